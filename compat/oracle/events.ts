@@ -3,6 +3,9 @@
  *
  * A node publishes the events of its own clients in their order. Those of clients at several nodes may overtake each other,
  * so they are compared in order only if there is one node.
+ *
+ * Redis tells `expired` when it happens upon the key, by a command or by its random search. So that event has a certain place
+ * only among the events of its own key.
  */
 import { RespClient } from '../harness/client.ts';
 import type { Deployment } from '../harness/deployment.ts';
@@ -69,11 +72,30 @@ function withoutMarks(messages: readonly string[]): readonly string[] {
 }
 
 /** The first difference, or null. */
-export function differenceOf(redis: readonly string[], kahuna: readonly string[], isOrdered: boolean): string | null {
-  const expected = isOrdered ? redis : redis.toSorted();
+export function differenceOf(redis: readonly string[], told: readonly string[], isOrdered: boolean): string | null {
+  const expected = isOrdered ? withEarlyExpiries(redis) : redis.toSorted();
+  const kahuna = isOrdered ? withEarlyExpiries(told) : told;
   const at = expected.findIndex((event, i) => event !== kahuna[i]);
   if (at === -1 && expected.length === kahuna.length) return null;
   const from = at === -1 ? expected.length : at;
   const around = (events: readonly string[]): string => events.slice(Math.max(0, from - 2), from + 3).join(' | ');
   return `event ${from + 1}\n    redis:  ${around(expected)}\n    kahuna: ${around(kahuna)}`;
+}
+
+/** Moves each `expired` right behind the event before it that has the same key. */
+function withEarlyExpiries(events: readonly string[]): readonly string[] {
+  const moved: string[] = [];
+  for (const event of events) {
+    const { key, name } = partsOf(event);
+    const at = name === 'expired' ? moved.findLastIndex((other) => partsOf(other).key === key) + 1 : moved.length;
+    moved.splice(at, 0, event);
+  }
+  return moved;
+}
+
+function partsOf(event: string): { readonly key?: string; readonly name?: string } {
+  const match =
+    /^__keyspace@\d+__:(?<key>.*): (?<name>\S+)$/s.exec(event) ??
+    /^__keyevent@\d+__:(?<name>\S+?): (?<key>.*)$/s.exec(event);
+  return match?.groups ?? {};
 }

@@ -36,6 +36,14 @@ export const REGRESSIONS: Readonly<Record<string, Stream>> = {
     'EXEC',
     'DBSIZE',
   ]),
+  'keys that have expired within EXEC tell so before their next event': script([
+    'MULTI',
+    'SET a x PXAT 1',
+    'SET b x PXAT 1',
+    'SET c x',
+    'APPEND b y',
+    'EXEC',
+  ]),
   'a BITFIELD that fails may have lengthened the string': script([
     'WATCH a',
     '2> BITFIELD a OVERFLOW FAIL INCRBY u2 0 5',
