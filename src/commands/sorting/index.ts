@@ -79,7 +79,7 @@ function* sortSteps(view: View, place: KeyPlace, options: SortOptions): InSteps<
   const order = isUnordered ? { ...options, isSorted: true, isAlphabetic: true, by: null } : options;
   const { first, end } = rangeOf(texts.length, options);
   let chosen: readonly string[];
-  if (order.isSorted) chosen = (yield* inOrder(view, place, texts, order)).slice(first, end);
+  if (order.isSorted) chosen = yield* inOrder(view, place, texts, order);
   else if (options.isDescending && type !== 'set') {
     chosen = texts.slice(texts.length - end, texts.length - first).reverse();
   } else chosen = texts.slice(first, end);
@@ -145,6 +145,7 @@ interface Weighted {
   readonly weight: number | string | null;
 }
 
+/** The elements that LIMIT leaves, in order. */
 function* inOrder(
   view: View,
   place: KeyPlace,
@@ -165,8 +166,11 @@ function* inOrder(
   });
   if (seen.isUnsortable) fail(UNSORTABLE);
   const compare = isAlphabetic ? byWeight : byWeightAndText;
-  const sorted = yield* sortedInSteps(items, isDescending ? (a, b) => compare(b, a) : compare);
-  return sorted.map(({ text }) => text);
+  const { first, end } = rangeOf(texts.length, options);
+  const sorted = yield* sortedInSteps(items, isDescending ? (a, b) => compare(b, a) : compare, end);
+  const chosen: string[] = [];
+  yield* eachInSteps(end - first, (i) => chosen.push(sorted[first + i]?.text ?? ''));
+  return chosen;
 }
 
 /** Absent ones first. */
