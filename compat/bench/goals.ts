@@ -3,7 +3,7 @@
  */
 import type { Load } from './load.ts';
 
-export type Contestant = 'redis' | 'kahuna-1' | 'kahuna-3 leader' | 'kahuna-3 follower';
+export type Contestant = 'redis' | 'kahuna-1' | 'kahuna-1 8 partitions' | 'kahuna-3 leader' | 'kahuna-3 follower';
 
 export interface Measurement {
   readonly contestant: Contestant;
@@ -20,7 +20,7 @@ export interface RatioGoal {
 
 export interface LimitGoal {
   readonly what: string;
-  readonly unit: 's' | 'MB' | 'syncs' | '×';
+  readonly unit: 's' | 'ms' | 'MB' | 'syncs' | '×';
   /** Highest value allowed. */
   readonly floor: number;
   readonly aim: number;
@@ -55,39 +55,39 @@ const STRING_GOALS: readonly RatioGoal[] = [
     what: '1 node SET c50 P1 / Redis always',
     of: at('kahuna-1', SET1),
     against: at('redis', SET1),
-    floor: 0.5,
-    aim: 0.8,
+    floor: 0.8,
+    aim: 1,
   },
   {
     what: '1 node SET c50 P16 / Redis always',
     of: at('kahuna-1', SET16),
     against: at('redis', SET16),
-    floor: 0.3,
-    aim: 0.5,
+    floor: 0.5,
+    aim: 0.7,
   },
-  { what: '1 node GET c50 P1 / Redis', of: at('kahuna-1', GET1), against: at('redis', GET1), floor: 0.5, aim: 0.6 },
-  { what: '1 node GET c50 P16 / Redis', of: at('kahuna-1', GET16), against: at('redis', GET16), floor: 0.35, aim: 0.5 },
+  { what: '1 node GET c50 P1 / Redis', of: at('kahuna-1', GET1), against: at('redis', GET1), floor: 0.9, aim: 1 },
+  { what: '1 node GET c50 P16 / Redis', of: at('kahuna-1', GET16), against: at('redis', GET16), floor: 0.6, aim: 0.8 },
   {
     what: '3 nodes SET c50 P1 / Redis always',
     of: at('kahuna-3 leader', SET1),
     against: at('redis', SET1),
-    floor: 0.2,
-    aim: 0.3,
+    floor: 0.4,
+    aim: 0.6,
   },
   { what: '3 nodes SET c50 P1 / etcd check perf', of: at('kahuna-3 leader', SET1), against: 'etcd', floor: 4, aim: 8 },
   {
     what: '3 nodes SET c200 P16 / Redis always',
     of: at('kahuna-3 leader', WIDE_SET),
     against: at('redis', WIDE_SET),
-    floor: 0.12,
-    aim: 0.2,
+    floor: 0.25,
+    aim: 0.35,
   },
   {
     what: '3 nodes GET c50 P1 / Redis',
     of: at('kahuna-3 leader', GET1),
     against: at('redis', GET1),
-    floor: 0.3,
-    aim: 0.45,
+    floor: 0.7,
+    aim: 0.9,
   },
   {
     what: '3 nodes SET c50 P1 follower / leader',
@@ -100,8 +100,15 @@ const STRING_GOALS: readonly RatioGoal[] = [
     what: '3 nodes GET c50 P16 / Redis',
     of: at('kahuna-3 leader', GET16),
     against: at('redis', GET16),
-    floor: 0.3,
+    floor: 0.5,
     aim: 0.7,
+  },
+  {
+    what: '1 node SET c50 P1, 8 partitions / 1',
+    of: at('kahuna-1 8 partitions', SET1),
+    against: at('kahuna-1', SET1),
+    floor: 1,
+    aim: 1,
   },
   {
     what: '1 node INCR c50 P1 / own SET',

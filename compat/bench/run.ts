@@ -10,12 +10,12 @@ import { join } from 'node:path';
 import type { Deployment, Endpoint } from '../harness/deployment.ts';
 import { type KahunaCluster, PROJECT_FOLDER, startKahuna } from '../harness/kahuna.ts';
 import { type OptionValues, readOptions } from '../harness/options.ts';
-import { startRedis } from '../harness/redis.ts';
 import type { ServerProcess } from '../harness/process.ts';
 import { median, seconds, table } from '../harness/report.ts';
-import { findTool, findToolOrSay } from '../harness/tools.ts';
+import { findToolOrSay } from '../harness/tools.ts';
 import { COLLECTION_SIZE, fillCollections } from './collections.ts';
 import { measureEtcd } from './etcd.ts';
+import { FIRST_USE_TRIAL } from './first-use.ts';
 import {
   ALL_LOADS,
   ALONE_GOALS,
@@ -34,6 +34,8 @@ import {
   RATIO_GOALS,
   RESTART_GOAL,
 } from './goals.ts';
+import { LARGE_COLLECTION_TRIAL } from './large-collections.ts';
+import { LARGE_VALUE_TRIALS } from './large-values.ts';
 import { fillKeys, type Load, LoadGenerator, type Operation, type Rate } from './load.ts';
 import { measureLocks } from './locks.ts';
 import { profile } from './profile.ts';
@@ -45,6 +47,9 @@ import {
   measureMemory,
   measureRestart,
 } from './scenarios.ts';
+import { startDurableRedis } from './trial.ts';
+
+const TRIALS = [FIRST_USE_TRIAL, ...LARGE_VALUE_TRIALS, LARGE_COLLECTION_TRIAL];
 
 const OPTIONS = {
   quick: { default: false, doc: 'one short round, only what the goals need, no etcd, fewer keys: for a first look' },
@@ -191,16 +196,15 @@ async function startContestants(wanted: ReadonlySet<Contestant>): Promise<Contes
   const single = new Map<Contestant, Endpoint>();
   let cluster: KahunaCluster | null = null;
   if (wanted.has('redis')) {
-    const binary = findTool('redis-server');
-    if (binary === null) throw new Error('redis-benchmark is here, but redis-server is not');
-    const redis = await startRedis({ binary, durable: true });
+    const redis = await startDurableRedis();
     deployments.push(redis);
     if (redis.endpoints[0] !== undefined) single.set('redis', redis.endpoints[0]);
   }
-  if (wanted.has('kahuna-1')) {
-    const alone = await startKahuna({ nodes: 1 });
+  for (const contestant of ['kahuna-1', 'kahuna-1 8 partitions'] as const) {
+    if (!wanted.has(contestant)) continue;
+    const alone = await startKahuna({ nodes: 1, partitions: contestant === 'kahuna-1' ? 1 : 8 });
     deployments.push(alone);
-    if (alone.endpoints[0] !== undefined) single.set('kahuna-1', alone.endpoints[0]);
+    if (alone.endpoints[0] !== undefined) single.set(contestant, alone.endpoints[0]);
   }
   if (wanted.has('kahuna-3 leader') || wanted.has('kahuna-3 follower')) {
     cluster = await startKahuna({ nodes: 3 });
@@ -314,6 +318,9 @@ async function limitRows(options: Options, binary: string): Promise<Row[]> {
     const memory = await measureMemory(keys);
     const note = `peak ${Math.round(memory.peakBytes / 1e6)} MB${keys === 1_000_000 ? '' : `, only ${keys} keys`}`;
     rows.push(limitRow(MEMORY_GOAL, memory.residentBytes / 1e6, note));
+  }
+  for (const trial of options.quick ? [] : TRIALS.filter(({ name }) => name.includes(options.match))) {
+    for (const { goal, value, note } of await trial.measure(binary)) rows.push(limitRow(goal, value, note));
   }
   return rows;
 }
