@@ -2,7 +2,7 @@
 import type { InSteps } from '../../base/in-steps.ts';
 
 /** Items that are sorted, or merged, between two places at which the caller may pause. */
-const ITEMS_PER_STEP = 1024;
+const ITEMS_PER_STEP = 4096;
 
 /** The first `countMax` items in order; equal ones stay as they stand. */
 export function* sortedInSteps<T>(
