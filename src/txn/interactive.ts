@@ -33,6 +33,7 @@ import type { KeyName } from '../partition/records/key-locks.ts';
 import type { KeyCheck, KeyWrite } from '../partition/records/transaction-codec.ts';
 import { steady } from '../partition/wall-time.ts';
 import { conflict, genericError, TRANSACTION_READ_ONLY } from '../resp/errors.ts';
+import { isElsewhere } from '../resp/key-elsewhere.ts';
 import { ErrorReply, type Protocol, type Reply, ReplyError } from '../resp/reply.ts';
 import { LOCK_SPACE } from '../values/value.ts';
 import { type Attempt, KeySet } from './attempt.ts';
@@ -412,6 +413,7 @@ const CHANGED = conflict('something that the transaction has read was changed; n
 
 /** Turns the refusal of a step into the error that ends the transaction. */
 function explained(error: ErrorReply): ErrorReply {
+  if (isElsewhere(error)) return conflict('a partition was split; nothing was applied. Begin a new one');
   if (!error.text.startsWith('TRYAGAIN')) return error;
   return conflict(
     'a key could not be had in time, perhaps because of a deadlock; nothing was applied. Begin a new one',
