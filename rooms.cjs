@@ -82,7 +82,7 @@ const ROOMS = {
     imports: ['config', 'resp', 'values', 'commands', 'raft', 'storage', 'transport', 'partition', 'txn'],
     node: ['node:buffer', 'node:crypto'],
     npm: [],
-    floors: ['node', 'snapshots', 'members', 'scrub', 'pubsub', 'changes', 'requests', 'metadata'],
+    floors: ['node', 'shape', 'snapshots', 'members', 'scrub', 'pubsub', 'changes', 'requests', 'metadata'],
     advice: 'cluster/ routes work to partitions. What needs a client’s connection belongs into server/.',
   },
   server: {

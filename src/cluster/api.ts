@@ -16,6 +16,7 @@ import type { ErrorReply, Protocol, Reply } from '../resp/reply.ts';
 import type { TransactionOptions, TransactionStatus } from '../txn/interactive.ts';
 import type { TransactionStats } from '../txn/transaction-stats.ts';
 import type { HoldsApi } from './holds.ts';
+import type { ClusterShape } from './shape-api.ts';
 import type { NodeState } from './topology.ts';
 
 /** One command to be evaluated at a leader. The buffers belong to the call: the server does not reuse them. */
@@ -93,7 +94,10 @@ export interface NodeDescription {
   readonly clusterPort: number;
   readonly isSelf: boolean;
   readonly isConnected: boolean;
-  readonly state: NodeState;
+  /** draining: it is to be drained, and still has replicas. */
+  readonly state: NodeState | 'draining';
+  /** Empty if it has none. */
+  readonly zone: string;
 }
 
 export interface PartitionDescription {
@@ -258,15 +262,12 @@ export interface Cluster {
   readonly self: NodeDescription;
   /** False until this node knows the leader of every group. Requests are answered with LOADING until then. */
   readonly isReady: boolean;
+  /** This node gives up its replicas, or has done so. */
+  readonly isDrained: boolean;
   nodes(): readonly NodeDescription[];
-  /** Has a node give up its replicas and leave. Resolves when that has begun. Rejects with ReplyError. */
-  removeNode(name: string): Promise<void>;
   partitions(): readonly PartitionDescription[];
-  /** Splits a partition before a slot, or in the middle (null). Resolves when that is decided. Rejects with ReplyError. */
-  splitPartition(partition: GroupId, at: Slot | null): Promise<void>;
   partitionOfSlot(slot: Slot): PartitionDescription;
-  /** Has a node lead a partition from now on. Resolves when it does. Rejects with ReplyError. */
-  transferLeadership(partition: GroupId, node: string, deadlineMs: number): Promise<void>;
+  readonly shape: ClusterShape;
   replicaStatus(): readonly ReplicaStatus[];
   readonly scrub: { readonly report: ScrubReport };
 

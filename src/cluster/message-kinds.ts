@@ -60,10 +60,10 @@ export const MESSAGE_KINDS = {
   joinAnswer: 55,
   /** The list of members that the sender knows (members.ts). */
   members: 56,
-  /** A group has no members but those that the list of an epoch wants (seats.ts). */
-  settled: 57,
   /** The protocol that the sender follows (data-formats.ts). */
   protocol: 58,
   /** The sender shuts down, and leads nothing any more (leaderships.ts). It has no content. */
   shuttingDown: 60,
+  /** The sizes and request rates of the partitions that the sender leads (loads.ts). */
+  loads: 61,
 } as const;

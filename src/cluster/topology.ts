@@ -18,20 +18,27 @@ export interface Member {
   readonly port: number;
 }
 
-/** leaving: it gives up its replicas, and is taken off the list then. */
-export type NodeState = 'active' | 'leaving';
+/**
+ * drained: it gives up its replicas, and gets none. leaving: the same, and it is taken off the list then. replacing: the next node that
+ * joins under its name takes its place.
+ */
+export type NodeState = 'active' | 'drained' | 'leaving' | 'replacing';
 
 export interface ListedNode extends Member {
   readonly id: NodeId;
   /** Absent: active. */
-  readonly state?: Exclude<NodeState, 'active'>;
+  readonly state?: Exclude<NodeState, 'active'> | undefined;
+  readonly zone?: string | undefined;
 }
 
 /** The members of a cluster and the places of its replicas. All nodes have the same list. */
 export interface MemberList {
   readonly clusterId: string;
-  /** Maximum number of replicas per partition. */
+  /** Maximum number of replicas per partition at the first start. */
   readonly replicationFactor: number;
+  /** The same since an operator has changed it: for all partitions, and for single ones. */
+  readonly factor?: number;
+  readonly factors?: Readonly<Record<GroupId, number>>;
   /** Number of the members at the first start. */
   readonly founderCount: number;
   /** Number of the next node that joins. Numbers are never used again. */
@@ -40,9 +47,15 @@ export interface MemberList {
   readonly nodes: readonly ListedNode[];
   /** By partition, the nodes that shall have a replica; the preferred leader first. */
   readonly replicas: readonly (readonly NodeId[])[];
+  /** The partitions whose groups are not as `replicas` wants them yet, each with the other nodes that may still be members. */
+  readonly moves?: Readonly<Record<GroupId, readonly NodeId[]>>;
+  /** Partitions that an operator has placed: the balancer only repairs them. */
+  readonly pinned?: readonly GroupId[];
+  /** The balancer takes no step. */
+  readonly isPaused?: boolean;
   /** In order. Absent: no partition was ever split. */
   readonly splits?: readonly ListedSplit[];
-  /** The next split, until it has happened (members/splits.ts). */
+  /** The next split, until it has happened (shape/splits.ts). */
   readonly splitting?: ListedSplit;
 }
 
@@ -58,6 +71,8 @@ export interface TopologyNode extends Member {
   /** 40 hex digits, stable for the name within the cluster. */
   readonly hexId: string;
   readonly state: NodeState;
+  /** Empty if it has none. */
+  readonly zone: string;
 }
 
 export interface TopologyPartition {
@@ -109,13 +124,14 @@ export function firstMembers(options: Omit<TopologyOptions, 'selfName'>): Member
 export function topologyOf(list: MemberList, selfName: string): Topology {
   const { clusterId } = list;
   const nodes = list.nodes.map(
-    ({ id, name, host, port, state }): TopologyNode => ({
+    ({ id, name, host, port, state, zone }): TopologyNode => ({
       id,
       name,
       host,
       port,
       hexId: hexOf(`${clusterId} ${name}`),
       state: state ?? 'active',
+      zone: zone ?? '',
     }),
   );
   const self = nodes.find(({ name }) => name === selfName);
@@ -127,7 +143,7 @@ export function topologyOf(list: MemberList, selfName: string): Topology {
       return { id: i + 1, firstSlot: first, lastSlot: last, replicas };
     })
     .sort((a, b) => a.firstSlot - b.firstSlot);
-  const replicas = nodes.filter(({ state }) => state === 'active').map(({ id }) => id);
+  const replicas = nodes.filter(({ state }) => state !== 'leaving').map(({ id }) => id);
   return {
     clusterId,
     self,
@@ -160,14 +176,19 @@ function spansOf(list: MemberList): readonly SlotSpan[] {
 export class LiveTopology implements Topology {
   /** The list is that of the settings, and the cluster may never have started. */
   readonly isFirst: boolean;
+  readonly #founders: readonly Member[];
+  readonly #firstSpans: readonly SlotSpan[];
   #list: MemberList;
   #now: Topology;
   #groups: readonly GroupId[];
 
-  constructor(list: MemberList, selfName: string, isFirst: boolean) {
+  /** `founders`: as the settings name them now. Their addresses win over those in a list, so that an operator can change them. */
+  constructor(list: MemberList, selfName: string, isFirst: boolean, founders: readonly Member[] = []) {
     this.isFirst = isFirst;
-    this.#list = list;
-    this.#now = topologyOf(list, selfName);
+    this.#founders = founders;
+    this.#firstSpans = firstSpans(list);
+    this.#list = withAddresses(list, founders);
+    this.#now = topologyOf(this.#list, selfName);
     this.#groups = this.#now.partitions.map(({ id }) => id);
   }
 
@@ -204,14 +225,14 @@ export class LiveTopology implements Topology {
   firstVoters(group: GroupId): readonly NodeId[] {
     const { founderCount, replicationFactor } = this.#list;
     const ids = Array.from({ length: founderCount }, (_, i) => i + 1);
-    const isNewer = group > firstSpans(this.#list).length;
+    const isNewer = group > this.#firstSpans.length;
     const voters = group === METADATA_GROUP ? ids : isNewer ? [] : replicasFrom(ids, group - 1, replicationFactor);
     return voters.includes(this.self.id) ? voters : [];
   }
 
   /** The slots with which a partition has begun, unless it comes from a split: then its own data tells them. */
   firstSpan(group: GroupId): SlotSpan | undefined {
-    return firstSpans(this.#list)[group - 1];
+    return this.#firstSpans[group - 1];
   }
 
   /** The nodes that shall have a replica of a group. Each leader asks several times a second. */
@@ -226,10 +247,17 @@ export class LiveTopology implements Topology {
 
   adopt(list: MemberList): void {
     const hasSplit = list.replicas.length !== this.#list.replicas.length;
-    this.#now = topologyOf(list, this.self.name);
-    this.#list = list;
+    this.#list = withAddresses(list, this.#founders);
+    this.#now = topologyOf(this.#list, this.self.name);
     if (hasSplit) this.#groups = this.#now.partitions.map(({ id }) => id);
   }
+}
+
+function withAddresses(list: MemberList, founders: readonly Member[]): MemberList {
+  const nodes = list.nodes.map((node) =>
+    node.id > list.founderCount ? node : { ...node, ...founders.find(({ name }) => name === node.name) },
+  );
+  return { ...list, nodes };
 }
 
 /** The partition that holds a slot, by binary search. */

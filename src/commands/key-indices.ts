@@ -1,4 +1,5 @@
 /** Finds the keys of a request, for routing, COMMAND GETKEYS and KAHUNA.EXPLAIN. */
+import { ReplyError } from '../resp/reply.ts';
 import { LOCK_SPACE, SEQUENCE_SPACE, type Space } from '../values/value.ts';
 import type { CommandSpec } from './define.ts';
 import type { KeyUse } from './key-uses.ts';
@@ -34,4 +35,14 @@ export function keyUse(spec: CommandSpec, argv: readonly Uint8Array[], i: number
 export function keySpace({ name }: CommandSpec, database: Space): Space {
   if (name.startsWith('KAHUNA.LOCK|') || name === 'KAHUNA.FENCE') return LOCK_SPACE;
   return name.startsWith('KAHUNA.SEQ|') ? SEQUENCE_SPACE : database;
+}
+
+/** Undefined if the request has no key, or is malformed: its evaluation says so. */
+export function firstKeyOf(spec: CommandSpec, argv: readonly Buffer[]): Buffer | undefined {
+  try {
+    return argv[keyIndices(spec, argv)[0] ?? -1];
+  } catch (thrown) {
+    if (thrown instanceof ReplyError) return undefined;
+    throw thrown;
+  }
 }

@@ -278,7 +278,41 @@ export const SETTINGS = {
   'replication-factor': own('cluster', {
     kind: integer({ min: 1, max: 9 }),
     default: 3,
-    doc: 'Replicas of each partition, as far as there are nodes; the same on all nodes, and fixed once data exists.',
+    doc: 'Replicas of each partition with which the cluster begins, as far as there are nodes; the same on all nodes. KAHUNA.CLUSTER REPLICATION changes it.',
+  }),
+  zone: ownLive('cluster', {
+    kind: text({
+      description: 'name',
+      pattern: /^[\w.-]{0,64}$/,
+      reason: 'argument must be up to 64 letters, digits, points, dashes or underscores',
+    }),
+    default: '',
+    doc: 'The rack or data centre of this node. The replicas of a partition are spread over as many zones as possible.',
+  }),
+  'balance-interval': ownLive('cluster', {
+    kind: duration({ min: 0, max: DAY }),
+    default: 10 * SECOND,
+    doc: 'Time between two rounds of the balancer, which measures the partitions and takes one step; 0 = no balancer. To be the same on all nodes.',
+  }),
+  'repair-after': ownLive('cluster', {
+    kind: duration({ min: 0, max: 365 * DAY }),
+    default: 300 * SECOND,
+    doc: 'How long a node may be away before the balancer gives its replicas to others; 0 = for ever. To be the same on all nodes.',
+  }),
+  'split-size': ownLive('cluster', {
+    kind: memory({ min: 0, max: 1024 * GB }),
+    default: 0,
+    doc: 'Size on disk above which the balancer splits a partition; 0 = never. To be the same on all nodes.',
+  }),
+  'split-load': ownLive('cluster', {
+    kind: integer({ min: 0, max: 100_000_000 }),
+    default: 0,
+    doc: 'Requests a second above which the balancer splits a partition; 0 = never. To be the same on all nodes.',
+  }),
+  'snapshot-rate': ownLive('cluster', {
+    kind: memory({ min: 0, max: 1024 * GB }),
+    default: 64 * MB,
+    doc: 'Bytes a second that a node sends to all replicas that it fills with a copy of a partition; 0 = no limit.',
   }),
   'read-consistency': own('cluster', {
     kind: oneOf(['quorum', 'lease']),

@@ -321,6 +321,14 @@ function createCluster(options: NodeOptions, parts: ClusterParts): ClusterNode {
       bytesPerSecond: () => options.settings.values['scrub-rate'],
       intervalMs: () => options.settings.values['scrub-interval'],
     },
+    balance: {
+      intervalMs: () => options.settings.values['balance-interval'],
+      repairAfterMs: () => options.settings.values['repair-after'],
+      splitBytes: () => options.settings.values['split-size'],
+      splitRequests: () => options.settings.values['split-load'],
+      zone: () => options.settings.values.zone,
+    },
+    snapshotBytesPerSecond: () => options.settings.values['snapshot-rate'],
   });
 }
 

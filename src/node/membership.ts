@@ -27,7 +27,7 @@ function topologyOfSettings(values: SettingValues): LiveTopology {
   const self = selfOf(values);
   const members = listed.length === 0 ? [self] : listed.map((member) => (member.name === self.name ? self : member));
   const { partitions, 'replication-factor': replicationFactor } = values;
-  return new LiveTopology(firstMembers({ members, partitions, replicationFactor }), self.name, true);
+  return new LiveTopology(firstMembers({ members, partitions, replicationFactor }), self.name, true, listed);
 }
 
 /** Throws KahunaError for settings with which the node can be no member of any cluster. */
@@ -44,7 +44,7 @@ export async function presentTopology(
 ): Promise<LiveTopology> {
   const { dir, join: contacts } = values;
   const known = await loadMembers(platform.disk, dir);
-  if (known !== null) return new LiveTopology(known, values['node-id'], false);
+  if (known !== null) return new LiveTopology(known, values['node-id'], false, values['initial-cluster']);
   // A node with a log, but without a list, is one of the first members, and the list has never changed.
   const hasLog = (await platform.disk.list(`${dir}/log`)).length > 0;
   if (contacts.length === 0 || hasLog) return topologyOfSettings(values);

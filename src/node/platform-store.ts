@@ -48,6 +48,7 @@ const ENCODING = { keyEncoding: 'view', valueEncoding: 'view' } as const;
  */
 type Database = Level<Uint8Array, Uint8Array> & {
   compactRange(start: Uint8Array, end: Uint8Array): Promise<void>;
+  approximateSize(start: Uint8Array, end: Uint8Array): Promise<number>;
 };
 type Snapshot = ReturnType<Database['snapshot']>;
 type ChainedBatch = ReturnType<typeof chainedBatch>;
@@ -116,6 +117,10 @@ class LevelStore implements KeyValueStore {
 
   async compactRange(range: StoreRange): Promise<void> {
     await this.#database.compactRange(range.start, range.end);
+  }
+
+  approximateSize(range: StoreRange): Promise<number> {
+    return this.#database.approximateSize(range.start, range.end);
   }
 
   async close(): Promise<void> {

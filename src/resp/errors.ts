@@ -606,3 +606,7 @@ function cutBytes(bytes: Uint8Array | undefined, length: number): string {
   const cut = bytes.byteLength > length ? bytes.subarray(0, length) : bytes;
   return cString(Buffer.from(cut.buffer, cut.byteOffset, cut.byteLength).toString('latin1'));
 }
+
+export function moved(slot: number, address: string): ErrorReply {
+  return new ErrorReply(`MOVED ${slot} ${address}`);
+}

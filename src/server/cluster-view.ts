@@ -5,8 +5,8 @@
  * slots that it leads, and nowhere as a replica: clients keep one role for each node. A node that leads nothing is shown as a
  * replica of the leader of its first partition. Clients need no more: any node serves any key, the maps only save them a hop.
  *
- * With `cluster-clients` clients also count by the map, and Kahuna never tells them to read it again (MOVED). Then the master of slots is the node
- * that is intended to lead them, even while another one does: the map changes only when nodes come and go.
+ * With `cluster-clients` clients also count by the map, and are rarely told to read it again (redirect.ts). Then the master of slots is the node
+ * that is intended to lead them, even while another one does: the map changes only when nodes come and go, or partitions move.
  */
 import type { NodeId, Slot } from '../base/ids.ts';
 import type { Cluster, NodeDescription, PartitionDescription } from '../cluster/api.ts';
@@ -168,4 +168,12 @@ export function clusterHealth(cluster: Cluster): ClusterHealth {
     epoch = Math.max(epoch, term);
   }
   return { slotsServed, slotsUnserved, leaders: leaders.size, epoch };
+}
+
+/** The endpoint at which clients reach a node, by `cluster-preferred-endpoint-type` (cluster.c getPreferredEndpoint). */
+export function endpointOf({ context }: SessionState, node: NodeDescription): string | null {
+  const preferred = context.settings.values['cluster-preferred-endpoint-type'];
+  if (preferred === 'ip') return node.clientHost;
+  if (preferred === 'unknown-endpoint') return null;
+  return node.clientHostname === '' ? '?' : node.clientHostname;
 }

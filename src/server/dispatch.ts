@@ -30,6 +30,7 @@ import { callOf, refusalOf as accessRefusal } from './access/session-access.ts';
 import { ANY_SCRIPT, type CommandEntry, ENTRY, type OwnCommand } from './command-entry.ts';
 import type { CommandTable } from './command-table.ts';
 import type { ServerContext } from './context.ts';
+import { redirection } from './redirect.ts';
 import { SESSION_ARGUMENTS_MAX, SLOWLOG_ARGUMENTS_MAX } from './limits.ts';
 import type { Monitors } from './observe/monitor.ts';
 import { ensureScript, isScriptKnown, mayWrite, scriptRefusal } from './script-bodies.ts';
@@ -98,6 +99,11 @@ export class Dispatcher {
       return;
     }
     if (gate !== 0 && !this.#passes(session, entry, argv, gate)) return;
+    const moved = this.#context.cluster.isDrained ? redirection(session, entry, argv) : null;
+    if (moved !== null) {
+      this.#reject(session, entry, moved);
+      return;
+    }
     session.commandCount++;
     if (entry.data === null) {
       this.#runSession(session, entry, argv);

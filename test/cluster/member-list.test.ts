@@ -3,13 +3,14 @@ import { strict as assert } from 'node:assert';
 import {
   decodeMembers,
   encodeMembers,
-  withLeaving,
+  withState,
   withNode,
   withoutLeaving,
 } from '../../src/cluster/metadata/member-list.ts';
 import { firstMembers } from '../../src/cluster/topology.ts';
 
 const member = (name: string) => ({ name, host: name, port: 7101 });
+const withLeaving = (list, id: number) => withState(list, { id, state: 'leaving' }, () => true);
 
 describe('the list of members', () => {
   it('gives a new node a replica where there are too few, and its share of the leaderships', () => {

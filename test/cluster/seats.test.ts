@@ -1,6 +1,6 @@
 /** How a group gets the members that the list names, one change at a time. */
 import { strict as assert } from 'node:assert';
-import { type GroupNow, nextStep, type Step } from '../../src/cluster/members/seats.ts';
+import { type GroupNow, nextStep, Seats, type Step } from '../../src/cluster/shape/seats.ts';
 import { BLANK_CONF } from '../../src/raft/membership.ts';
 import type { ConfState } from '../../src/raft/types.ts';
 
@@ -40,6 +40,10 @@ describe('seats', () => {
     }
   });
 
+  it('make a learner of an idle group a voter after its restart', () => {
+    assert.equal(step({ voters: [1], learners: [2] }, [follower(2, { state: 'probe' })], [1, 2]), '^2');
+  });
+
   it('wait until a joint change is complete', () => {
     assert.equal(step({ voters: [1, 2], votersOutgoing: [1] }, [follower(2)], [1, 2, 3]), '');
   });
@@ -62,5 +66,44 @@ describe('seats', () => {
   it('are given up by a leader after its office', () => {
     assert.equal(step({ voters: [1, 2, 3] }, [follower(2, { match: 990 }), follower(3)], [2, 3]), '>3');
     assert.equal(step({ voters: [1], learners: [2] }, [follower(2)], [2]), '^2');
+  });
+});
+
+describe('the leader of a group that moves', () => {
+  /** Node 1 leads voters 1 and 2 in term 5. */
+  function leader(wanted: readonly number[], knownTerm: number) {
+    const done: string[] = [];
+    const core = {
+      confState: { ...BLANK_CONF, voters: [1, 2] },
+      commitIndex: COMMITTED,
+      followers: () => [follower(2)],
+    };
+    const replica = { group: 1, node: 1, term: 5, isServing: true, core, changeMembers: () => done.push('changes') };
+    const seats = new Seats({
+      topology: { list: { moves: { 1: [4] } }, replicasOf: () => wanted, metadata: { replicas: [1, 2, 3, 4] } },
+      replicas: new Map([[1, replica]]),
+      text: { refresh: async () => done.push('reads the list') },
+      members: { change: async () => done.push('settles') },
+      read: async () => done.push('confirms'),
+      termOf: () => knownTerm,
+    } as never);
+    const look = async (): Promise<readonly string[]> => {
+      seats.look();
+      await new Promise(setImmediate);
+      return done.splice(0);
+    };
+    return { replica, look };
+  }
+
+  it('reads the list in each term before it changes the members', async () => {
+    const { replica, look } = leader([1, 3], 5);
+    assert.deepEqual([await look(), await look()], [['reads the list'], ['changes']]);
+    replica.term++;
+    assert.deepEqual(await look(), ['reads the list']);
+  });
+
+  it('lets other nodes delete their replicas only if no later leader has answered', async () => {
+    assert.deepEqual(await leader([1, 2], 5).look(), ['confirms', 'settles']);
+    assert.deepEqual(await leader([1, 2], 6).look(), ['confirms']);
   });
 });

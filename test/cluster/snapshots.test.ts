@@ -102,13 +102,20 @@ class Bench {
       ...silentLogger,
       warn: (event, fields) => this.warnings.push(`${event}: ${String(fields?.['error'])}`),
     };
-    this.snapshotSender = new SnapshotSender({ platform, data, log, transport: () => this.#receiver });
+    this.snapshotSender = new SnapshotSender({
+      platform,
+      data,
+      log,
+      transport: () => this.#receiver,
+      bytesPerSecond: () => 0,
+    });
     this.installer = new SnapshotInstaller({
       platform,
       data,
       hold: () => Promise.resolve(),
       raftLog: this.raftLog,
       dataDirectory: '/d',
+      firstSpan: () => undefined,
       log,
       engine: () => ({ replicas: new Map([[GROUP, this.replica]]) }) as unknown as Engine,
     });

@@ -206,7 +206,7 @@ function partExamples(): void {
   peers.sendServing(2, replica as never);
   peers.sendCancel(2, 7, 5);
   new DataFormats(transport, [2]).linkUp(2);
-  new Members({ text: { revision: 7, text: 'list' }, transport } as never).linkUp(2);
+  new Members({ text: { revision: 7, text: 'list' }, topology: {}, transport } as never).linkUp(2);
   new Founding({ clock: time, transport, replicas: () => [replica] } as never).linkUp(2);
   const barrier = new AppliedBarrier({ timers: time, transport, nodes: [2], appliedIndexOf: () => 9, wake });
   void barrier.wait(2, 9);

@@ -159,17 +159,10 @@ export class MemoryCluster implements Cluster {
     return found;
   }
 
-  removeNode(): Promise<void> {
-    return Promise.resolve();
-  }
-
-  splitPartition(): Promise<void> {
-    return Promise.resolve();
-  }
-
-  transferLeadership(): Promise<void> {
-    return Promise.resolve();
-  }
+  /** Its shape never changes; test/node tests that with whole nodes. */
+  readonly shape = {
+    placementOf: () => ({ state: 'steady', factor: 3, isPinned: false, load: undefined }),
+  } as unknown as Cluster['shape'];
 
   replicaStatus(): readonly ReplicaStatus[] {
     return this.partitionList.map(({ id, leader, term }) => ({
@@ -401,6 +394,7 @@ export function memoryNode(id: number, isSelf: boolean): NodeDescription {
     isSelf,
     isConnected: true,
     state: 'active',
+    zone: '',
   };
 }
 

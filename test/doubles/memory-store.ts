@@ -222,9 +222,12 @@ export class MemoryDevice {
   }
 
   /** What the store holds. */
-  volume(): { readonly records: number; readonly bytes: number } {
+  volume(range?: StoreRange): { readonly records: number; readonly bytes: number } {
     const map = this.#store === null ? this.#whole() : this.#store.map;
-    const entries = map.view().range('', '\u0100');
+    const [start = '', end = '\u0100'] = range
+      ? [range.start, range.end].map((key) => Buffer.from(key).toString('latin1'))
+      : [];
+    const entries = map.view().range(start, end);
     let [records, bytes] = [0, 0];
     for (let next = entries.next(); next.done !== true; next = entries.next()) {
       records++;
@@ -452,6 +455,11 @@ class MemoryStore implements KeyValueStore {
     } finally {
       await iterator.close();
     }
+  }
+
+  approximateSize(range: StoreRange): Promise<number> {
+    const { bytes } = this.#device.volume(range);
+    return this.laterValue(() => bytes);
   }
 
   async compactRange(): Promise<void> {

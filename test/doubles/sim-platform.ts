@@ -557,6 +557,7 @@ function mortal(boot: SimBoot, store: KeyValueStore): KeyValueStore {
     iterator: (options) => alive().iterator(options),
     clear: (range) => alive().clear(range),
     compactRange: (range) => alive().compactRange(range),
+    approximateSize: (range) => alive().approximateSize(range),
     close: () => alive().close(),
   };
 }

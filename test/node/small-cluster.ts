@@ -91,6 +91,11 @@ export class SmallCluster {
     return machine;
   }
 
+  /** The machine gets empty disks. */
+  wipe(name: string): void {
+    this.#machines.delete(name);
+  }
+
   /** Starts a node; resolves when startNode has. `platform` replaces parts of the node's world, `values` its settings. */
   async start(
     name: string,

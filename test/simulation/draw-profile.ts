@@ -17,7 +17,8 @@ export function drawProfile(seed: number): Profile {
   const mixed = drawMixed(seed, draw);
   if (draw.chance('aims at clocks', 0.05)) return withClocks(mixed);
   const aimed = draw.chance('aims at snapshots', 0.2) ? withSnapshots(mixed, draw) : mixed;
-  const pointed = draw.chance('aims at points', 0.25) ? withPoints(aimed) : aimed;
+  const shaped = draw.chance('aims at shapes', 0.15) ? withShapes(aimed, draw) : aimed;
+  const pointed = draw.chance('aims at points', 0.25) ? withPoints(shaped) : shaped;
   const grown = { ...pointed, founderCount: draw.chance('grows', 0.12) ? drawFounders(draw, pointed) : 0 };
   return grown.faults.includes('atPoint') ? { ...grown, points: drawPoints(draw) } : grown;
 }
@@ -78,6 +79,21 @@ function withClocks(profile: Profile): Profile {
     ...profile,
     faults: [...new Set([...others, 'stepClock', 'driftClock', 'transfer', 'isolateLeader'])],
     workloads: [...new Set([...profile.workloads, 'expiry', 'lock'] as const)],
+  };
+}
+
+/** Half of all strikes change the shape of a cluster that has more nodes than a partition has replicas. */
+function withShapes(profile: Profile, draw: Draw): Profile {
+  const others = profile.faults.filter((name) => name !== 'stepClock');
+  const changes = ['move', 'move', 'move', 'split', 'split', 'drain', 'replicate', 'balance', 'leave', 'chooseLeader'];
+  const drawn = Array.from({ length: Math.max(4, others.length) }, (_, i) => draw.pick(`change ${i}`, changes));
+  return {
+    ...profile,
+    nodeCount: Math.max(4, profile.nodeCount),
+    replicationFactor: Math.min(3, profile.replicationFactor),
+    partitions: Math.min(4, profile.partitions),
+    faultGapMs: Math.min(1_000, profile.faultGapMs),
+    faults: [...others, ...drawn],
   };
 }
 

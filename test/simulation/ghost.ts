@@ -5,12 +5,14 @@
  * Rules: there is one leader per term; a new leader holds all entries committed in earlier terms; the entry committed
  * at an index is the same everywhere and never changes; commit and applied indices of a running node never fall; a node
  * never starts in a term below one that it led; equal applied indices have equal state hashes; the log contains the
- * answer to a request only once.
+ * answer to a request only once; no voter deletes its replica.
  */
 import { crc32 } from '../../src/base/checksum.ts';
 import type { ClusterNode } from '../../src/cluster/node/cluster-node.ts';
 import { decodeAnswers } from '../../src/partition/records/entry-format.ts';
 import type { Replica } from '../../src/partition/replica/replica.ts';
+import { BLANK_CONF, isVoterOf } from '../../src/raft/membership.ts';
+import type { ConfState } from '../../src/raft/types.ts';
 
 interface Seen {
   readonly replica: Replica;
@@ -31,6 +33,8 @@ interface GhostGroup {
   /** Index of the entry with a request's answer. */
   readonly answered: Map<string, number>;
   commitIndex: number;
+  /** The members as of that index. */
+  conf: ConfState;
   /** The latest term with a leader. */
   term: number;
 }
@@ -38,7 +42,7 @@ interface GhostGroup {
 export class Ghost {
   readonly #groups = new Map<number, GhostGroup>();
   /** The replicas of each process; after a restart they are new objects. */
-  readonly #seen = new WeakMap<ClusterNode, readonly Seen[]>();
+  readonly #seen = new WeakMap<ClusterNode, Map<number, Seen>>();
   readonly #violation: (text: string) => void;
   /** Number of leaderships seen, over all groups. */
   leaderCount = 0;
@@ -48,12 +52,31 @@ export class Ghost {
   }
 
   look(node: string, cluster: ClusterNode): void {
+    const { replicas } = cluster.engine;
     let all = this.#seen.get(cluster);
     if (all === undefined) {
-      all = [...cluster.engine.replicas.values()].map((replica) => this.#starts(node, replica));
+      all = new Map();
       this.#seen.set(cluster, all);
     }
-    for (const seen of all) this.#lookAt(node, seen);
+    for (const seen of all.values()) {
+      const { replica } = seen;
+      if (replicas.get(replica.group) === replica) this.#lookAt(node, seen);
+      else if (all.delete(replica.group)) this.#leaves(node, replica);
+    }
+    if (all.size === replicas.size) return;
+    for (const [group, replica] of replicas) {
+      if (all.has(group)) continue;
+      const seen = this.#starts(node, replica);
+      all.set(group, seen);
+      this.#lookAt(node, seen);
+    }
+  }
+
+  #leaves(node: string, replica: Replica): void {
+    const group = this.#group(replica.group);
+    group.ledTerms.delete(node);
+    if (isVoterOf(group.conf, replica.node))
+      this.#violation(`${node} deletes its replica of group ${replica.group}, in which it votes`);
   }
 
   /** The node has lost its disks, so it may have forgotten its terms. */
@@ -91,7 +114,10 @@ export class Ghost {
     const group = this.#group(replica.group);
     for (let index = seen.commitIndex + 1; index <= commitIndex; index++) this.#committed(where, group, replica, index);
     if (appliedIndex !== seen.appliedIndex && appliedIndex !== 0) this.#applied(where, group, replica);
-    if (commitIndex > group.commitIndex) group.commitIndex = commitIndex;
+    if (commitIndex > group.commitIndex) {
+      group.commitIndex = commitIndex;
+      if (core.confIndex <= commitIndex) group.conf = core.confState;
+    }
     seen.term = term;
     seen.commitIndex = commitIndex;
     seen.appliedIndex = appliedIndex;
@@ -168,6 +194,7 @@ export class Ghost {
         ledTerms: new Map(),
         answered: new Map(),
         commitIndex: 0,
+        conf: BLANK_CONF,
         term: 0,
       };
       this.#groups.set(id, group);

@@ -8,12 +8,13 @@ import type { World } from './world.ts';
 
 const POLL_MS = 20;
 
-export async function rebuild(world: World, machine: SimMachine): Promise<void> {
+export async function rebuild(world: World, machine: SimMachine, afterMs: number): Promise<void> {
   if (machine.boot !== null) world.kill(machine);
   machine.wipe();
   world.ghost.forget(machine.name);
   world.trace(`${machine.name} gets empty disks`);
-  world.start(machine);
+  if (afterMs > 0) await world.scheduler.sleep(afterMs);
+  if (machine.boot === null) world.start(machine);
   while (!votesAgain(world, machine)) await world.scheduler.sleep(POLL_MS);
   world.trace(`${machine.name} votes again`);
   world.mark('rebuilt');

@@ -8,6 +8,7 @@ import { drawProfile, planOf } from './draw-profile.ts';
 import { startNemesis } from './nemesis.ts';
 import { watchPoints } from './points.ts';
 import type { Plan, Profile } from './profile.ts';
+import { areStoresClean } from './shape.ts';
 import { createSimStage } from './sim-stage.ts';
 import type { Workload } from './workload.ts';
 import { createWorkload } from './workloads/index.ts';
@@ -158,6 +159,7 @@ class Run {
     }
     world.mark('leaderships', world.ghost.leaderCount);
     await this.#compareRecords();
+    if (world.isGrowing) await this.#within('records that have moved away are deleted', () => areStoresClean(world));
   }
 
   /** The other nodes join while the faults go on. */
@@ -183,7 +185,10 @@ class Run {
     world.trace('healed');
     if (!(await this.#mended())) return false;
     if (world.isGrowing) {
-      if (!(await this.#within('every node has its replicas', () => world.isGrown))) return false;
+      if (!(await this.#within('every node has its replicas', () => world.isGrown))) {
+        this.#tellDifferences();
+        return false;
+      }
       world.mark('nodes that joined', world.machines.length - world.founders.length);
     }
     const absent = this.#outsideCore();
@@ -203,8 +208,8 @@ class Run {
   }
 
   #outsideCore(): readonly SimMachine[] {
-    const { profile, machines, random } = this.#world;
-    const dispensable = Math.floor((Math.min(profile.replicationFactor, machines.length) - 1) / 2);
+    const { profile, machines, random, fewestReplicas } = this.#world;
+    const dispensable = Math.floor((fewestReplicas - 1) / 2);
     if (!profile.isCoreFirst || dispensable === 0 || machines.some(({ boot }) => boot === null)) return [];
     const draw = random.fork('core');
     const left = [...machines];
@@ -325,7 +330,7 @@ class Run {
         const { index } = replica.applier;
         const { commitIndex, lastIndex, role, term } = replica;
         this.#world.trace(
-          `${machine.name} group ${group}: ${JSON.stringify({ index, commitIndex, lastIndex, role, term })} ${JSON.stringify(replica.core.followers())}`,
+          `${machine.name} group ${group}: ${JSON.stringify({ index, commitIndex, lastIndex, role, term, ...replica.slots, ...replica.core.confState })} ${JSON.stringify(replica.core.followers())}`,
         );
       }
     }

@@ -5,6 +5,7 @@ import { openCache } from './caching-client.ts';
 import { SimClient } from './client.ts';
 import { surelyUntil } from './profile.ts';
 import { plain, type Stage } from './workloads/stage.ts';
+import { movesReplicas } from './shape.ts';
 import type { World } from './world.ts';
 
 /** Errors that workloads expect as answers. */
@@ -21,7 +22,8 @@ export function createSimStage(world: World, home: string | null = null): Stage 
     // The node that does not belong to the core loses its power; one that joins cannot be reached before.
     hasFaults: profile.faults.length > 0 || profile.isCoreFirst || world.isGrowing,
     nodeCount: machines.length,
-    replicaCount: Math.min(profile.replicationFactor, machines.length),
+    // A replica that moves is in two places for a while.
+    replicaCount: movesReplicas(profile) ? machines.length : Math.min(profile.replicationFactor, machines.length),
     history: profile,
     random: world.random,
     get nowMs() {

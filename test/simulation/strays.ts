@@ -14,8 +14,9 @@ const DATABASE = 15;
 
 interface Stray {
   readonly key: Uint8Array;
-  /** The machines with a replica of the partition. */
-  readonly members: readonly SimMachine[];
+  readonly slot: number;
+  /** The machines with a replica of its partition, when a node was last there to ask. */
+  members: readonly SimMachine[];
 }
 
 export class Strays {
@@ -37,7 +38,7 @@ export class Strays {
     const key = encodeRecordKey(slot, DATABASE, `stray ${this.#strays.length}`);
     machine.device.add(key, sealRecord(key, Math.max(1, lastTimestamp), encodeKeyRecord('back again', 0)));
     const members = partition.replicas.flatMap((node) => this.#world.machineOf(node) ?? []);
-    this.#strays.push({ key, members });
+    this.#strays.push({ key, slot, members });
     this.#world.trace(`${machine.name}: a deleted record of group ${group} comes back`);
     return true;
   }
@@ -51,7 +52,11 @@ export class Strays {
    * records to them.)
    */
   get areLeft(): boolean {
-    return this.#strays.some(({ key, members }) => {
+    return this.#strays.some((stray) => {
+      const world = this.#world;
+      const replicas = world.running(world.leaderOf(0)?.machine)?.cluster.partitionOfSlot(stray.slot).replicas;
+      if (replicas !== undefined) stray.members = replicas.flatMap((node) => world.machineOf(node) ?? []);
+      const { key, members } = stray;
       const holders = members.filter(({ device }) => device.has(key)).length;
       return holders > 0 && holders < members.length;
     });

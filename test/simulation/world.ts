@@ -24,6 +24,7 @@ import { Links } from './links.ts';
 import { PointWaits } from './points.ts';
 import type { Profile } from './profile.ts';
 import { rebuild } from './rebuild.ts';
+import { balancerSettings, isAtRest, movesReplicas } from './shape.ts';
 import { SimNetwork } from './sim-network.ts';
 import { Strays } from './strays.ts';
 import { Turn } from './turn.ts';
@@ -103,6 +104,9 @@ export class World {
   readonly points = new PointWaits();
   readonly turn = new Turn();
   readonly #expectations = new Expectations();
+  /** No partition was ever meant to have fewer replicas. */
+  fewestReplicas: number;
+  readonly #liveSettings = new Map<SimMachine, Settings>();
   #partitionCount: number;
   #rebuilding: Promise<void> | null = null;
   #onSnapshotSent: ((from: SimMachine, to: SimMachine) => void)[] = [];
@@ -117,6 +121,7 @@ export class World {
   constructor(profile: Profile, options: WorldOptions) {
     this.profile = profile;
     this.#partitionCount = profile.partitions;
+    this.fewestReplicas = Math.min(profile.replicationFactor, profile.nodeCount);
     this.options = options;
     this.random = new SeededRandom(profile.seed);
     this.#clientRandom = this.random.fork('clients');
@@ -214,9 +219,11 @@ export class World {
     this.links.started(machine);
     const isTailTorn = this.#tearing.chance(TORN_CHANCE);
     if (isTailTorn && machine.bootCount > 1) this.mark('a torn end of a write-ahead file');
+    const settings = new Settings(this.#settings(machine));
+    this.#liveSettings.set(machine, settings);
     const options: NodeOptions = {
       platform: boot,
-      settings: new Settings(this.#settings(machine)),
+      settings,
       log: this.#logger(machine, boot),
       version: '0.0.0',
       facts: unknownProcess,
@@ -304,7 +311,7 @@ export class World {
     const wrong = this.machines.filter(({ wallOffsetMs }) => Math.abs(wallOffsetMs) > CLOCK_WRONG_MS).length;
     const { nowMs } = this.scheduler;
     const areTogether = nowMs - this.links.lastApartMs > CLOCK_SETTLED_MS;
-    const mayBeWrong = areTogether && Math.min(this.profile.replicationFactor, this.machines.length) >= 3 ? 1 : 0;
+    const mayBeWrong = areTogether && this.fewestReplicas >= 3 ? 1 : 0;
     const haveSettled = nowMs - this.clockSetMs > CLOCK_SETTLED_MS;
     return wrong <= mayBeWrong && haveSettled ? WALL_START_MS + nowMs : undefined;
   }
@@ -360,10 +367,16 @@ export class World {
   }
 
   /** The node's data is lost or cannot be trusted: starts it with empty disks. One node at a time. */
-  rebuild(machine: SimMachine): void {
-    this.#rebuilding = rebuild(this, machine).then(() => {
+  rebuild(machine: SimMachine, afterMs = 0): void {
+    this.#rebuilding = rebuild(this, machine, afterMs).then(() => {
       this.#rebuilding = null;
     });
+  }
+
+  /** The machine dies, and after this time a new one joins under its name. */
+  replace(machine: SimMachine, afterMs: number): void {
+    this.#returned.add(machine);
+    this.rebuild(machine, afterMs);
   }
 
   /** Does the work after this time, ms, but not before the disks have completed all operations. */
@@ -381,6 +394,7 @@ export class World {
     this.slowness = 1;
     this.network.healAll();
     for (const machine of this.machines) {
+      this.#liveSettings.get(machine)?.set([['balance-interval', '0']]);
       machine.wakeUp();
       if (machine.boot?.isPaused === true) machine.boot.resume();
       forgetFailures(machine);
@@ -464,6 +478,7 @@ export class World {
       'version-retention-count': profile.retentionCount,
       'scrub-rate': profile.scrubIntervalMs === 0 ? 0 : SCRUB_RATE,
       'scrub-interval': profile.scrubIntervalMs,
+      ...balancerSettings(this, machine),
     };
   }
 
@@ -486,9 +501,9 @@ export class World {
     return founderCount === 0 ? this.machines : this.machines.slice(0, founderCount);
   }
 
-  /** Nodes join during the run. */
+  /** Nodes join, or replicas move, during the run. */
   get isGrowing(): boolean {
-    return this.founders.length < this.machines.length || this.profile.faults.includes('leave');
+    return this.founders.length < this.machines.length || movesReplicas(this.profile);
   }
 
   #membersFor(machine: SimMachine): readonly SimMachine[] {
@@ -515,15 +530,7 @@ export class World {
 
   /** Each group has all its voters. */
   get isGrown(): boolean {
-    return this.groups.every((group) => {
-      const { replica, machine } = this.leaderOf(group) ?? {};
-      const cluster = machine === undefined ? undefined : this.running(machine)?.cluster;
-      if (replica === undefined || cluster?.nodes().length !== this.machines.length) return false;
-      if (cluster.nodes().some(({ state }) => state !== 'active')) return false;
-      const { voters, votersOutgoing } = replica.core.confState;
-      const count = group === 0 ? this.machines.length : Math.min(this.machines.length, this.profile.replicationFactor);
-      return voters.length === count && votersOutgoing.length === 0;
-    });
+    return isAtRest(this);
   }
 
   /**

@@ -108,7 +108,10 @@ export class Founding {
     for (const replica of this.#host.replicas()) {
       const { group, core } = replica;
       if (!core.isAmnesiac) continue;
-      if (core.isBlank && !this.#lost.has(group)) {
+      const { length: voterCount } = core.confState.voters;
+      // It has moved here, and gets its data.
+      if (voterCount === 0 && core.leader !== 0) continue;
+      if (core.isBlank && voterCount > 0 && !this.#lost.has(group)) {
         const members = this.#missing(replica).map((node) => this.#host.nameOf(node));
         this.#host.log.warn('a first start needs every member once: still waiting for some', { group, members });
       } else {

@@ -7,19 +7,12 @@ import type { NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Disk, ProcessControl, TimerHandle, Timers } from '../../base/platform.ts';
 import { DATA_FORMAT } from '../../storage/data/metadata.ts';
-import { genericError, noQuorum, tryAgain } from '../../resp/errors.ts';
+import { tryAgain } from '../../resp/errors.ts';
 import { ReplyError } from '../../resp/reply.ts';
 import type { Transport } from '../../transport/transport.ts';
 import type { Channel } from '../../transport/channel.ts';
 import { MESSAGE_KINDS } from '../message-kinds.ts';
-import {
-  decodeMembers,
-  encodeMembers,
-  NODES_MAX,
-  withLeaving,
-  withNode,
-  withoutLeaving,
-} from '../metadata/member-list.ts';
+import { decodeMembers, encodeMembers, NODES_MAX, withNode, withReplacement } from '../metadata/member-list.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
 import type { LiveTopology, Member, MemberList } from '../topology.ts';
 import { JOIN_OUTCOMES, type JoinAnswer, type JoinRequest, readJoinRequest, writeJoinAnswer } from './joining.ts';
@@ -41,12 +34,12 @@ export interface MembersHost {
   readonly log: Logger;
   readonly dataDirectory: string;
   readonly isConnected: (node: NodeId) => boolean;
-  /** The node runs a build whose nodes may leave. */
-  readonly knowsLeaving: (node: NodeId) => boolean;
   /** The topology is about to change. */
   readonly changing: (list: MemberList) => void;
   /** It has changed. */
   readonly changed: () => void;
+  /** The file has the change. */
+  readonly stored: () => void;
 }
 
 export class Members {
@@ -58,13 +51,20 @@ export class Members {
   #writing: Promise<void> = Promise.resolve();
   #again: TimerHandle | null = null;
   #isClosed = false;
-  #isDropping = false;
+  /** The list with which this node would start again. */
+  #stored: MemberList;
 
   constructor(host: MembersHost) {
     this.#host = host;
+    this.#stored = host.topology.list;
     host.text.onChange = () => {
       this.#adopt();
     };
+  }
+
+  /** A start would find the present list. Replicas come and go only then, so that it explains what is on the disk. */
+  get isStored(): boolean {
+    return this.#stored === this.#host.topology.list;
   }
 
   #adopt(): void {
@@ -83,14 +83,23 @@ export class Members {
     const { topology, timers, log, disk, dataDirectory } = this.#host;
     this.#again?.cancel();
     this.#writing = this.#writing
-      .then(() => storeMembers(disk, dataDirectory, topology.list))
-      .catch((error: unknown) => {
-        log.warn('the list of members was not stored', { error: String(error) });
-        if (this.#isClosed) return;
-        this.#again = timers.after(STORE_AGAIN_MS, () => {
-          this.#store();
-        });
-      });
+      .then(async () => {
+        const { list } = topology;
+        await storeMembers(disk, dataDirectory, list);
+        this.#stored = list;
+      })
+      .then(
+        () => {
+          if (!this.#isClosed) this.#host.stored();
+        },
+        (error: unknown) => {
+          log.warn('the list of members was not stored', { error: String(error) });
+          if (this.#isClosed) return;
+          this.#again = timers.after(STORE_AGAIN_MS, () => {
+            this.#store();
+          });
+        },
+      );
   }
 
   /** This node must not take part in the cluster any more. */
@@ -169,72 +178,28 @@ export class Members {
 
   /** Adds a node to the list, unless it is there already. */
   async admit(request: JoinRequest): Promise<JoinAnswer> {
-    const { text, topology } = this.#host;
+    const { text, topology, isConnected } = this.#host;
     if (request.format < DATA_FORMAT) return refused('it runs an earlier build');
     if (!this.#areAllFollowing) return later('a member runs an earlier build');
     try {
       await text.refresh();
       for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
         const { list } = topology;
-        if (list.nodes.some((node) => isSame(node, request))) return admitted(list);
-        const objection = objectionTo(list, request);
+        const lost = list.nodes.find(({ name, state }) => name === request.name && state === 'replacing');
+        const others = list.nodes.filter((node) => node !== lost);
+        if (others.some((node) => isSame(node, request))) return admitted(list);
+        const objection = objectionTo(others, request);
         if (objection !== null) return refused(objection);
-        await text.replace(text.revision, encodeMembers(withNode(list, request)));
+        if (lost !== undefined && (lost.id === topology.self.id || isConnected(lost.id)))
+          return later(`the member ${lost.name} is still connected`);
+        const next = lost === undefined ? withNode(list, request) : withReplacement(list, lost.id, request);
+        await text.replace(text.revision, encodeMembers(next));
       }
       return later('the members change too often');
     } catch (error) {
       if (error instanceof ReplyError) return later(error.reply.text);
       throw error;
     }
-  }
-
-  /**
-   * Has a node give up its replicas, and then takes it off the list. Resolves when that has begun. Rejects with ReplyError if
-   * a majority would be missing afterwards.
-   */
-  async remove(name: string): Promise<void> {
-    const { text, topology, isConnected, knowsLeaving } = this.#host;
-    if (topology.others.some((id) => isConnected(id) && !knowsLeaving(id)))
-      throw new ReplyError(tryAgain('a member runs an earlier build'));
-    await text.refresh();
-    await this.change((list) => {
-      const node = list.nodes.find((one) => one.name === name);
-      if (node === undefined) throw new ReplyError(genericError(`there is no member ${name}`));
-      if (node.state === 'leaving') return null;
-      if (list.nodes.some(({ state }) => state === 'leaving'))
-        throw new ReplyError(tryAgain('another member is leaving'));
-      const next = withLeaving(list, node.id);
-      this.#mustGoOn(next);
-      return next;
-    });
-  }
-
-  /** Throws ReplyError if the metadata, or a partition, would have no connected majority. */
-  #mustGoOn(list: MemberList): void {
-    const { topology, isConnected } = this.#host;
-    const staying = list.nodes.flatMap(({ id, state }) => (state === undefined ? [id] : []));
-    if (staying.length === 0) throw new ReplyError(genericError('the last member cannot leave'));
-    for (const nodes of [staying, ...list.replicas]) {
-      const connected = nodes.filter((id) => id === topology.self.id || isConnected(id));
-      if (connected.length * 2 > nodes.length) continue;
-      const reason = `only ${connected.length} of the ${nodes.length} nodes that would be left are connected`;
-      throw new ReplyError(noQuorum(`${reason}; nothing was changed`));
-    }
-  }
-
-  /** Takes the nodes off the list that have given up their replicas. */
-  left(): void {
-    const { text, topology, log } = this.#host;
-    if (this.#isDropping) return;
-    this.#isDropping = true;
-    const done = (): void => {
-      this.#isDropping = false;
-    };
-    text.replace(text.revision, encodeMembers(withoutLeaving(topology.list))).then(done, (reason: unknown) => {
-      done();
-      if (!(reason instanceof ReplyError)) throw reason;
-      log.debug('a member cannot be taken off the list yet', { reason: reason.reply.text });
-    });
   }
 
   /** Resolves when the file is complete. */
@@ -262,16 +227,17 @@ function isSame(node: Member, { name, host, port }: Member): boolean {
   return node.name === name && node.host === host && node.port === port;
 }
 
-function objectionTo(list: MemberList, { name, host, port }: JoinRequest): string | null {
+function objectionTo(nodes: readonly Member[], { name, host, port }: JoinRequest): string | null {
   if (name === '' || host === '' || port < 1 || port > 65_535) return 'it gives no name or address';
   if (Buffer.byteLength(name) > NAME_BYTES_MAX || Buffer.byteLength(host) > NAME_BYTES_MAX)
     return 'its name is too long';
-  const namesake = list.nodes.find((node) => node.name === name);
-  if (namesake !== undefined) return `the member ${name} has another address, ${namesake.host}:${namesake.port}`;
-  const neighbour = list.nodes.find((node) => node.host === host && node.port === port);
+  const namesake = nodes.find((node) => node.name === name);
+  if (namesake !== undefined)
+    return `the member ${name} has another address, ${namesake.host}:${namesake.port}; see KAHUNA.CLUSTER REPLACE`;
+  const neighbour = nodes.find((node) => node.host === host && node.port === port);
   if (neighbour !== undefined)
     return `${neighbour.name} has the address ${host}:${port}; set cluster-host and cluster-port`;
-  return list.nodes.length >= NODES_MAX ? `a cluster has at most ${NODES_MAX} members` : null;
+  return nodes.length >= NODES_MAX ? `a cluster has at most ${NODES_MAX} members` : null;
 }
 
 export function storeMembers(

@@ -25,7 +25,6 @@ import type { WorkProgress } from './work-progress.ts';
 import type { Peers } from './peers.ts';
 import type { Quarantine } from './quarantine.ts';
 import type { ReplicaWait } from './replica-wait.ts';
-import type { Seats } from './seats.ts';
 
 /** The parts that handle them. */
 export interface Listeners {
@@ -40,7 +39,7 @@ export interface Listeners {
   readonly founding: Founding;
   readonly formats: DataFormats;
   readonly members: Members;
-  readonly seats: Seats;
+  readonly shape: { readonly loads: { received(payload: Uint8Array): void } };
   readonly leaderships: Leaderships;
   readonly peers: Peers;
   readonly scrub: Scrub;
@@ -127,8 +126,8 @@ export class PeerMessages {
       case MESSAGE_KINDS.members:
         this.#parts.members.told(from, payload);
         return;
-      case MESSAGE_KINDS.settled:
-        this.#parts.seats.reported(payload);
+      case MESSAGE_KINDS.loads:
+        this.#parts.shape.loads.received(payload);
         return;
       case MESSAGE_KINDS.shuttingDown:
         this.#parts.leaderships.linkDown(from);

@@ -91,13 +91,22 @@ export class Quarantine {
 
   /** The data of a replica was replaced, whether it was in quarantine or not. */
   end(group: GroupId): void {
-    const { log, disk } = this.#host;
-    this.#change(async () => {
-      if (!this.#marked.delete(group)) return;
-      log.info('this replica was rebuilt', { group });
-      await disk.remove(`${this.#directory}/${group}`);
-      await disk.syncDirectory(this.#directory);
+    this.#change(() => {
+      if (this.#marked.has(group)) this.#host.log.info('this replica was rebuilt', { group });
+      return this.#unmark(group);
     });
+  }
+
+  /** The replica has left this node. Resolves when no mark of it is left. */
+  forget(group: GroupId): Promise<void> {
+    this.#change(() => this.#unmark(group));
+    return this.#writing;
+  }
+
+  async #unmark(group: GroupId): Promise<void> {
+    if (!this.#marked.delete(group)) return;
+    await this.#host.disk.remove(`${this.#directory}/${group}`);
+    await this.#host.disk.syncDirectory(this.#directory);
   }
 
   /** Changes are made one after the other, so that an end never overtakes its beginning. */

@@ -69,7 +69,21 @@ export const killRow: DataCommand = defineCommand({
   run: (): Reply => NOT_BUSY,
 });
 
+/** A read of nothing: its answer shows that the leader still leads. */
+export const confirmRow: DataCommand = defineCommand({
+  name: '%CONFIRM',
+  group: 'server',
+  since: '0.2.0',
+  summary: 'Has a leader confirm its office; internal',
+  complexity: 'O(1)',
+  flags: ['readonly', 'fast'],
+  args: [],
+  arity: -1,
+  run: (): Reply => 1,
+});
+
 export const internalRows: readonly DataCommand[] = [
+  confirmRow,
   keyspaceRow,
   timestampRow,
   killRow,

@@ -2,35 +2,51 @@
  * How the list of members changes, and its text. The metadata group holds the present list (shared-text.ts); its revision
  * is the list's epoch. Without one, the members of the settings are in force.
  *
- * The list says where replicas shall be. The leader of each partition then moves them (members/seats.ts).
+ * The list says where replicas shall be (placement.ts). The leader of each partition then moves them (shape/seats.ts).
  */
 import { mustExist } from '../../base/assert.ts';
 import type { GroupId, NodeId } from '../../base/ids.ts';
-import type { ListedNode, Member, MemberList } from '../topology.ts';
+import type { ListedNode, Member, MemberList, NodeState } from '../topology.ts';
+import { type IsUp, withEnoughReplicas, withReplicas } from './placement.ts';
 
 /** Bounds the size of the list, and the votes that the metadata group needs. */
 export const NODES_MAX = 100;
+/** As many as a cluster may begin with. */
+export const PARTITIONS_MAX = 1_024;
 
 /** The list with one more node, which gets a replica of each partition that has fewer than it may have. */
 export function withNode(list: MemberList, member: Member): MemberList {
   const { name, host, port } = member;
   const node: ListedNode = { id: list.nextId, name, host, port };
-  const replicas = list.replicas.map((ids) => (ids.length < list.replicationFactor ? [...ids, node.id] : ids));
-  return { ...list, nextId: node.id + 1, nodes: [...list.nodes, node], replicas: withFairLeaders(replicas, node.id) };
+  const grown = withEnoughReplicas({ ...list, nextId: node.id + 1, nodes: [...list.nodes, node] }, () => true);
+  return { ...grown, replicas: withFairLeaders(grown, node.id) };
 }
 
-/** The list in which a node is to give up its replicas. Others take its place where there are enough nodes. */
-export function withLeaving(list: MemberList, leaving: NodeId): MemberList {
-  const nodes = list.nodes.map((node): ListedNode => (node.id === leaving ? { ...node, state: 'leaving' } : node));
-  const staying = nodes.flatMap(({ id, state }) => (state === undefined ? [id] : []));
-  const count = Math.min(list.replicationFactor, staying.length);
-  const replicas = list.replicas.map((ids) => ids.filter((id) => id !== leaving));
-  const heldBy = (id: NodeId): number => replicas.filter((ids) => ids.includes(id)).length;
-  replicas.forEach((ids, i) => {
-    const free = staying.filter((id) => !ids.includes(id)).sort((a, b) => heldBy(a) - heldBy(b));
-    replicas[i] = [...ids, ...free.slice(0, Math.max(0, count - ids.length))];
-  });
-  return { ...list, nodes, replicas };
+/** The list in which a new node has the replicas of a lost one. It has a new number, so no group takes it for the old voter. */
+export function withReplacement(list: MemberList, lost: NodeId, { name, host, port }: Member): MemberList {
+  const id = list.nextId;
+  const nodes = [...list.nodes.filter((node) => node.id !== lost), { id, name, host, port }];
+  const replicas = list.replicas.map((ids) => ids.map((one) => (one === lost ? id : one)));
+  return withEnoughReplicas(withReplicas({ ...list, nodes, nextId: id + 1 }, replicas), () => true);
+}
+
+/** The list in which a node has another state. Others take the replicas that it gives up, where there are enough nodes. */
+export function withState(
+  list: MemberList,
+  { id, state }: { readonly id: NodeId; readonly state: NodeState },
+  isUp: IsUp,
+): MemberList {
+  return withEnoughReplicas(withChanged(list, id, { state: state === 'active' ? undefined : state }), isUp);
+}
+
+/** Null if the node has this zone already. */
+export function withZone(list: MemberList, id: NodeId, zone: string): MemberList | null {
+  if ((list.nodes.find((node) => node.id === id)?.zone ?? '') === zone) return null;
+  return withChanged(list, id, { zone: zone === '' ? undefined : zone });
+}
+
+function withChanged(list: MemberList, id: NodeId, change: Pick<ListedNode, 'state' | 'zone'>): MemberList {
+  return { ...list, nodes: list.nodes.map((node) => (node.id === id ? { ...node, ...change } : node)) };
 }
 
 /** The list without the nodes that were about to leave. */
@@ -46,16 +62,27 @@ export function withSplit(list: MemberList): MemberList {
   const ledBy = (id: NodeId): number => list.replicas.filter(([first]) => first === id).length;
   const leader = held.toSorted((a, b) => ledBy(a) - ledBy(b))[0];
   const replicas = [...held].sort((a, b) => Number(b === leader) - Number(a === leader));
-  return { ...rest, replicas: [...list.replicas, replicas], splits: [...(list.splits ?? []), splitting] };
+  const inherited = <T>(byPartition: Readonly<Record<GroupId, T>> = {}): Readonly<Record<GroupId, T>> => {
+    const value = byPartition[splitting.from];
+    return value === undefined ? byPartition : { ...byPartition, [splitting.to]: value };
+  };
+  return {
+    ...rest,
+    replicas: [...list.replicas, replicas],
+    splits: [...(list.splits ?? []), splitting],
+    moves: inherited(list.moves),
+    factors: inherited(list.factors),
+  };
 }
 
 /** The new node becomes the preferred leader of its share of the partitions, taken from the nodes that lead most. */
-function withFairLeaders(replicas: MemberList['replicas'], node: NodeId): MemberList['replicas'] {
+function withFairLeaders({ replicas, pinned = [] }: MemberList, node: NodeId): MemberList['replicas'] {
   const changed = [...replicas];
   const ledBy = (id: NodeId | undefined): number => changed.filter(([first]) => first === id).length;
   for (;;) {
     let busiest = -1;
     changed.forEach((ids, i) => {
+      if (pinned.includes(i + 1)) return;
       if (ids[0] !== node && ids.includes(node) && ledBy(ids[0]) > ledBy(changed[busiest]?.[0])) busiest = i;
     });
     const ids = changed[busiest];

@@ -33,11 +33,13 @@ import type { Leaderships } from '../members/leaderships.ts';
 import type { ClientAddress } from '../members/peers.ts';
 import { statusOf } from '../members/replica-status.ts';
 import type { ReplicatedFunctions } from '../metadata/function-catalog.ts';
+import { isHandingOver } from '../metadata/placement.ts';
 import type { ReplicatedScripts } from '../metadata/script-catalog.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
 import { fanOut } from '../requests/fan-out.ts';
 import type { Route } from '../route.ts';
 import type { Scrub } from '../scrub/scrub.ts';
+import type { ClusterShape } from '../shape-api.ts';
 import { type LiveTopology, partitionOfSlot, type TopologyNode, type TopologyPartition } from '../topology.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
 import { NodeParts, type WholeNode } from './node-parts.ts';
@@ -63,6 +65,7 @@ export class ClusterNode implements Cluster, WholeNode {
   readonly pubsub: PubSub;
   readonly changes: KeyChanges;
   readonly feed: ChangeFeed;
+  readonly shape: ClusterShape;
   readonly random: Random;
   readonly #clock: Clock;
   readonly #topology: LiveTopology;
@@ -90,6 +93,7 @@ export class ClusterNode implements Cluster, WholeNode {
     this.pubsub = parts.pubsub;
     this.feed = parts.feed;
     this.changes = parts.changes.subscriptions;
+    this.shape = parts.shape.operations;
     this.#parts = parts;
     this.#replicas = new NodeReplicas(options, parts);
   }
@@ -119,7 +123,7 @@ export class ClusterNode implements Cluster, WholeNode {
     this.#parts.changes.close();
     this.#parts.transactions.close();
     this.#parts.snapshotSender.close();
-    await this.#parts.snapshotInstaller.close();
+    await Promise.all([this.#parts.snapshotInstaller.close(), this.#replicas.close()]);
     await Promise.all([this.scrub.close(), this.engine.close()]);
     await this.#parts.quarantine.close();
     await this.#parts.timeLag.close();
@@ -136,8 +140,10 @@ export class ClusterNode implements Cluster, WholeNode {
     this.#parts.clockCheck.compare();
     this.#parts.timeLag.update();
     this.holds.runDue();
-    this.#parts.splits.look();
-    const againMs = Math.min(PERIODIC_MS, this.#parts.seats.look());
+    this.#replicas.look();
+    this.#parts.shape.balancer.tick();
+    this.#parts.shape.splits.look();
+    const againMs = Math.min(PERIODIC_MS, this.#parts.shape.seats.look());
     this.#parts.alarm.at(Math.min(nextMs, this.#clock.monotonicMs() + againMs));
   }
 
@@ -148,10 +154,6 @@ export class ClusterNode implements Cluster, WholeNode {
   // -------------------------------------------------------------------------------------------------------------
   // Cluster
 
-  removeNode(name: string): Promise<void> {
-    return this.#parts.members.remove(name);
-  }
-
   get self(): NodeDescription {
     return this.#describe(this.#topology.self);
   }
@@ -161,6 +163,11 @@ export class ClusterNode implements Cluster, WholeNode {
     return [this.#topology.metadata, ...this.#topology.partitions].every(
       ({ id }) => this.#parts.router.route(id).leader !== 0,
     );
+  }
+
+  get isDrained(): boolean {
+    const { state } = this.#topology.self;
+    return state === 'drained' || state === 'leaving';
   }
 
   nodes(): readonly NodeDescription[] {
@@ -180,7 +187,8 @@ export class ClusterNode implements Cluster, WholeNode {
       isAnnounced: host !== '',
       clusterPort: isSelf ? this.#parts.transport.port : node.port,
       isSelf,
-      state: node.state,
+      state: node.state === 'drained' && isHandingOver(this.#topology.list, node.id) ? 'draining' : node.state,
+      zone: node.zone,
       isConnected: isSelf || this.#parts.transport.isUp(node.id),
     };
   }
@@ -188,10 +196,6 @@ export class ClusterNode implements Cluster, WholeNode {
   /** Tells other nodes how clients reach this one, once its port is bound and whenever that changes. */
   announceClientAddress(address: ClientAddress): void {
     this.#parts.peers.announce(address);
-  }
-
-  splitPartition(group: GroupId, at: Slot | null): Promise<void> {
-    return this.#parts.splits.begin(group, at);
   }
 
   partitions(): readonly PartitionDescription[] {
@@ -206,10 +210,6 @@ export class ClusterNode implements Cluster, WholeNode {
     const { leader, term } = this.#parts.router.route(partition.id);
     const { id, firstSlot, lastSlot, replicas } = partition;
     return { id, firstSlot, lastSlot, replicas, leader, term };
-  }
-
-  transferLeadership(partition: GroupId, node: string, deadlineMs: number): Promise<void> {
-    return this.#parts.chooseLeader({ partition, node, deadlineMs });
   }
 
   replicaStatus(): readonly ReplicaStatus[] {

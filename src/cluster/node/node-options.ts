@@ -13,6 +13,7 @@ import type { RaftLog } from '../../storage/log/types.ts';
 import type { Identity } from '../../transport/handshake.ts';
 import type { ScriptCatalog } from '../api.ts';
 import type { ScrubSettings } from '../scrub/scrub-rounds.ts';
+import type { BalanceSettings } from '../shape/balancer.ts';
 import type { LiveTopology } from '../topology.ts';
 
 export interface ClusterNodeOptions {
@@ -38,4 +39,7 @@ export interface ClusterNodeOptions {
   readonly history: HistorySettings;
   readonly encodingLimits: () => EncodingLimits;
   readonly scrub: ScrubSettings;
+  readonly balance: BalanceSettings;
+  /** For all snapshots that this node sends; 0 = no limit. */
+  readonly snapshotBytesPerSecond: () => number;
 }

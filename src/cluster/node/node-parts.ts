@@ -25,9 +25,8 @@ import { ClusterChanges } from '../changes/changes.ts';
 import { holdRows, Holds, readHolds } from '../holds.ts';
 import { AppliedBarrier } from '../members/applied-barrier.ts';
 import { ClockCheck } from '../members/clock-check.ts';
-import { DataFormats, PROTOCOLS } from '../members/data-formats.ts';
+import { DataFormats } from '../members/data-formats.ts';
 import { Founding } from '../members/founding.ts';
-import { chooseLeader, type LeaderChoice } from '../members/leader-choice.ts';
 import { Leaderships } from '../members/leaderships.ts';
 import { Members } from '../members/members.ts';
 import { WorkProgress } from '../members/work-progress.ts';
@@ -35,8 +34,6 @@ import { PeerMessages } from '../members/peer-messages.ts';
 import { Peers } from '../members/peers.ts';
 import { Quarantine } from '../members/quarantine.ts';
 import { ReplicaWait } from '../members/replica-wait.ts';
-import { Seats } from '../members/seats.ts';
-import { Splits } from '../members/splits.ts';
 import { TimeLag } from '../members/time-lag.ts';
 import { internalRows } from '../metadata/internal-rows.ts';
 import { ReplicatedFunctions } from '../metadata/function-catalog.ts';
@@ -55,6 +52,7 @@ import { SnapshotInstaller } from '../snapshots/snapshot-installer.ts';
 import { SnapshotSender } from '../snapshots/snapshot-sender.ts';
 import { type LiveTopology, partitionOfSlot, type Topology } from '../topology.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
+import { ShapeParts } from './shape-parts.ts';
 
 /** Least time between two runs of due work, in ms. */
 const WAKE_GAP_MS = 20;
@@ -102,9 +100,7 @@ export class NodeParts {
   readonly functions: ReplicatedFunctions;
   readonly memberText: SharedText;
   readonly members: Members;
-  readonly seats: Seats;
-  readonly chooseLeader: (choice: LeaderChoice) => Promise<void>;
-  readonly splits: Splits;
+  readonly shape: ShapeParts;
   readonly holds: Holds;
   readonly snapshotHolds: SnapshotHolds;
   readonly dataCommands: readonly DataCommand[];
@@ -190,7 +186,13 @@ export class NodeParts {
       bootEpoch: options.identity.bootEpoch,
       supports,
     });
-    this.snapshotSender = new SnapshotSender({ platform, data, log, transport: () => this.transport });
+    this.snapshotSender = new SnapshotSender({
+      platform,
+      data,
+      log,
+      transport: () => this.transport,
+      bytesPerSecond: options.snapshotBytesPerSecond,
+    });
     this.snapshotInstaller = new SnapshotInstaller({
       platform,
       data,
@@ -198,6 +200,7 @@ export class NodeParts {
       dataDirectory: options.dataDirectory,
       log,
       engine: () => this.engine,
+      firstSpan: (group) => topology.firstSpan(group),
       hold: (group, floor) => this.engine.history.holds(group, floor),
     });
     this.pubsub = new ClusterPubSub({
@@ -482,7 +485,9 @@ export class NodeParts {
       log,
       dataDirectory: options.dataDirectory,
       isConnected: (id) => this.transport.isUp(id),
-      knowsLeaving: (id) => this.formats.follows(id, PROTOCOLS.leaving),
+      stored: () => {
+        node.membersChanged();
+      },
       changing: ({ splits = [] }) => {
         split = splits.slice(topology.list.splits?.length ?? 0).map(({ from }) => from);
         this.changes.subscriptions.partitionsSplit(split);
@@ -498,39 +503,7 @@ export class NodeParts {
         this.alarm.at(0);
       },
     });
-    this.chooseLeader = (choice) =>
-      chooseLeader(
-        {
-          clock: platform.clock,
-          timers: platform.timers,
-          topology,
-          text: this.memberText,
-          members: this.members,
-          isConnected: (id) => this.transport.isUp(id),
-          leaderOf: (group) => this.router.route(group).leader,
-        },
-        choice,
-      );
-    this.seats = new Seats({
-      clock: platform.clock,
-      topology,
-      transport: this.transport,
-      replicas: () => this.engine.replicas,
-      epoch: () => this.memberText.revision,
-      left: () => {
-        this.members.left();
-      },
-      wake,
-    });
-    this.splits = new Splits({
-      topology,
-      clock: platform.clock,
-      timers: platform.timers,
-      log,
-      members: this.members,
-      replicas: this.engine.replicas,
-      areAllReady: () => this.formats.areNew && topology.others.every((node) => this.transport.isUp(node)),
-    });
+    this.shape = new ShapeParts(options, this);
     this.holds = new Holds({
       clock: platform.clock,
       log,

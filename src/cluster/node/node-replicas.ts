@@ -29,8 +29,9 @@ import { RaftWriter } from '../members/raft-writer.ts';
 import { MESSAGE_KINDS } from '../message-kinds.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
 import type { NodeParts } from './node-parts.ts';
-import { openGroup } from './open-replica.ts';
+import { hasTakenPart, openGroup } from './open-replica.ts';
 import { overlap, type Place, placesHere } from './places.ts';
+import { ReplicaRemoval } from './replica-removal.ts';
 import { SplitOff } from './split-off.ts';
 
 /** Length of a lease as a share of the shortest election time-out, in thousandths; the rest allows for clock drift. */
@@ -56,6 +57,10 @@ export class NodeReplicas implements ReplicaHost {
   readonly #splitOff: SplitOff;
   /** Number of the groups that have a replica here. */
   #placeCount = 1;
+  readonly #removal: ReplicaRemoval;
+  /** Groups that are opened when the present list is known; see `#mayHaveSpread`. */
+  readonly #postponed = new Set<GroupId>();
+  #isClosed = false;
 
   constructor(options: ClusterNodeOptions, parts: NodeParts) {
     const { clock, timers, random } = options.platform;
@@ -73,6 +78,7 @@ export class NodeReplicas implements ReplicaHost {
     this.#options = options;
     this.#parts = parts;
     this.#splitOff = new SplitOff({ raftLog: options.raftLog, data: options.data, engine: parts.engine });
+    this.#removal = new ReplicaRemoval(options, parts, this);
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -86,10 +92,12 @@ export class NodeReplicas implements ReplicaHost {
     const { quarantine, timeLag, snapshotInstaller, engine } = this.#parts;
     await quarantine.load();
     await timeLag.load();
+    await this.#removal.resume();
     const places = this.#places;
     this.#placeCount = places.length;
     for (const place of places) {
-      if (this.#isOccupied(place)) continue;
+      if (this.#mayHaveSpread(place)) this.#postponed.add(place.id);
+      if (this.#postponed.has(place.id) || this.#isOccupied(place)) continue;
       const installed = await snapshotInstaller.resume(place.id, place.slots);
       // The installation has replaced the damaged data.
       if (installed !== undefined) quarantine.end(place.id);
@@ -100,11 +108,16 @@ export class NodeReplicas implements ReplicaHost {
 
   /** Opens the replicas that this node has got since, by the list of members or by a split. */
   openNew(): void {
-    const { engine } = this.#parts;
+    if (this.#isClosed) return;
+    const { engine, members, memberText } = this.#parts;
     const { begun } = this.#splitOff;
     for (const place of this.#places) {
       if (engine.replicas.has(place.id) || this.#isOccupied(place)) continue;
-      const replica = this.#open(place, { begun: begun.get(place.id), isLate: true });
+      if (!begun.has(place.id) && !members.isStored) continue;
+      if (this.#postponed.has(place.id) && !memberText.isCurrent) continue;
+      const isFirst = this.#postponed.delete(place.id) && !place.hasOthers;
+      const replica = this.#open(place, { begun: begun.get(place.id), isLate: !isFirst });
+      if (isFirst) replica.core.campaign();
       begun.delete(place.id);
       engine.add(replica);
       // Its log is applied again, as those of the others were at the start.
@@ -112,6 +125,37 @@ export class NodeReplicas implements ReplicaHost {
       engine.wake(replica);
     }
     this.#mayReleaseLog();
+  }
+
+  /** Does the work that is due: replicas that waited for the list come, and those that have moved away go. */
+  look(): void {
+    const { members, memberText } = this.#parts;
+    if (this.#postponed.size > 0 && memberText.isCurrent && members.isStored) {
+      this.openNew();
+      this.#postponed.clear();
+    }
+    this.#removal.look();
+  }
+
+  /** Opens and removes no more replicas. */
+  close(): Promise<void> {
+    this.#isClosed = true;
+    return this.#removal.close();
+  }
+
+  /**
+   * By the settings this node is the group's only voter, and would serve at once. But it may have lost its disk after others
+   * have got replicas.
+   */
+  #mayHaveSpread({ id, hasOthers }: Place): boolean {
+    const { isFirst, nodes } = this.#options.topology;
+    return isFirst && nodes.length > 1 && !hasOthers && !this.raftLog.recovered.has(id);
+  }
+
+  abandonWithin(slots: SlotSpan): readonly GroupId[] {
+    const { begun } = this.#splitOff;
+    const within = this.#places.filter((place) => overlap(place.slots, slots)).map(({ id }) => id);
+    return within.filter((id) => begun.delete(id) || this.raftLog.recovered.has(id));
   }
 
   get #places(): readonly Place[] {
@@ -122,6 +166,7 @@ export class NodeReplicas implements ReplicaHost {
 
   /** Another replica here still has slots of this group: it has not applied the entry that splits them off. */
   #isOccupied({ id, slots }: Place): boolean {
+    if (this.#removal.slots !== null && overlap(slots, this.#removal.slots)) return true;
     for (const { group, slots: other } of this.#parts.engine.replicas.values())
       if (group !== id && overlap(slots, other)) return true;
     return false;
@@ -135,7 +180,7 @@ export class NodeReplicas implements ReplicaHost {
       this.raftLog.releaseRecovered();
   }
 
-  /** `isLate`: another partition had its slots at the start. */
+  /** `isLate`: at the start, it was not to be here, or another partition had its slots. */
   #open(
     { id: group, slots: placed, hasOthers }: Place,
     {
@@ -150,7 +195,7 @@ export class NodeReplicas implements ReplicaHost {
   ): Replica {
     const { platform, data, raftLog, topology, electionTimeoutMs, heartbeatMs } = this.#options;
     const isMetadata = group === METADATA_GROUP;
-    const hasLog = raftLog.recovered.has(group);
+    const hasLog = hasTakenPart(raftLog.recovered.get(group));
     // Its records went with those of the other partition, unless that one was split here.
     const isLost = isLate && hasLog && begun === undefined;
     const quarantine = isLost ? 'a copy of another partition has replaced it' : this.#parts.quarantine.reasonOf(group);
@@ -159,7 +204,7 @@ export class NodeReplicas implements ReplicaHost {
       group,
       node: this.node,
       voters: topology.firstVoters(group),
-      mayBeFirst: topology.isFirst,
+      mayBeFirst: topology.isFirst && !isLate,
       hasOthers,
       raftLog,
       data,
@@ -297,7 +342,7 @@ export class NodeReplicas implements ReplicaHost {
   }
 
   hasSplit(_replica: Replica, { group }: Split, hasLed: boolean): void {
-    if (hasLed) this.#parts.splits.completed(group);
+    if (hasLed) this.#parts.shape.splits.completed(group);
   }
 
   slotsChanged(): void {

@@ -76,7 +76,7 @@ export function openGroup(options: OpenGroupOptions): StoredGroup {
   if (begun !== undefined) return afterSplit(options, begun);
   const stored = raftLog.recovered.get(group);
   const inData = data.recovered.get(group);
-  const voters = stored === undefined && !options.mayBeFirst ? [] : options.voters;
+  const voters = hasTakenPart(stored) || options.mayBeFirst ? options.voters : [];
   const first = emptyPartitionState({ voters, votersOutgoing: [], learners: [], learnersNext: [] });
   if (stored === undefined) {
     if (inData !== undefined && inData.index > 0) {
@@ -97,6 +97,12 @@ export function openGroup(options: OpenGroupOptions): StoredGroup {
   const { earlier, ...log } = entriesOf(stored, applied);
   const core = makeCore(options, { applied, ...log, stored });
   return { applied, checkpoint: stored.checkpoint, core, earlier, damage };
+}
+
+/** False if the log holds no more than the term of a leader that was about to send a snapshot. */
+export function hasTakenPart(stored: RecoveredGroup | undefined): boolean {
+  if (stored === undefined) return false;
+  return stored.hardState.vote !== FORGOTTEN || stored.entries.length > 0 || stored.checkpoint.index > 0;
 }
 
 function afterSplit(options: OpenGroupOptions, begun: RecoveredGroup): StoredGroup {

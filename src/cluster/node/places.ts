@@ -7,7 +7,8 @@ import { decodePartitionState } from '../../partition/records/partition-state.ts
 import type { SlotSpan } from '../../partition/records/splits.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import type { RecoveredGroup } from '../../storage/log/types.ts';
-import type { LiveTopology, TopologyPartition } from '../topology.ts';
+import { holdersOf } from '../metadata/placement.ts';
+import type { LiveTopology } from '../topology.ts';
 
 export interface Place {
   readonly id: GroupId;
@@ -28,8 +29,11 @@ export interface PlacesHost {
 /** Older groups first: what is split off comes after the partition that had its slots. */
 export function placesHere({ node, topology, data, logs }: PlacesHost): readonly Place[] {
   const places = new Map<GroupId, Place>();
-  for (const partition of [topology.metadata, ...topology.partitions])
-    if (partition.replicas.includes(node) || logs.has(partition.id)) places.set(partition.id, listed(partition));
+  for (const { id, firstSlot, lastSlot } of [topology.metadata, ...topology.partitions]) {
+    const holders = id === METADATA_GROUP ? topology.nodes.map((one) => one.id) : holdersOf(topology.list, id);
+    if (!holders.includes(node) && !logs.has(id)) continue;
+    places.set(id, { id, slots: { first: firstSlot, last: lastSlot }, hasOthers: holders.some((one) => one !== node) });
+  }
   for (const [id, { checkpoint }] of logs) {
     const inData = data.recovered.get(id)?.state ?? NOTHING;
     const stored = inData.length > 0 ? inData : checkpoint.state;
@@ -42,10 +46,6 @@ export function placesHere({ node, topology, data, logs }: PlacesHost): readonly
 }
 
 const NOTHING = new Uint8Array(0);
-
-function listed({ id, firstSlot, lastSlot, replicas }: TopologyPartition): Place {
-  return { id, slots: { first: firstSlot, last: lastSlot }, hasOthers: replicas.length > 1 };
-}
 
 export function overlap(a: SlotSpan, b: SlotSpan): boolean {
   return a.first <= b.last && b.first <= a.last;

@@ -46,6 +46,8 @@ export interface SnapshotInstallerOptions {
   readonly dataDirectory: string;
   readonly log: Logger;
   readonly engine: () => Engine;
+  /** The slots of a partition that was never split. */
+  readonly firstSpan: (group: GroupId) => Replica['slots'] | undefined;
   /**
    * Keeps all versions of a group that are needed to read it as of `floor` or later, 0 = none. Resolves when that is in
    * effect.
@@ -104,13 +106,16 @@ export class SnapshotInstaller {
    * The stage for the group's snapshot, which the caller alone may use until `release`; null if no snapshot is wanted
    * now.
    */
-  claim(
-    group: GroupId,
-    purpose: SnapshotPurpose,
-  ): { readonly stage: SnapshotStage; readonly slots: Replica['slots'] } | null {
+  claim({ group, purpose, state }: Pick<StagedSnapshot['header'], 'group' | 'purpose' | 'state'>): {
+    readonly stage: SnapshotStage;
+    readonly slots: Replica['slots'];
+  } | null {
     const replica = this.#options.engine().replicas.get(group);
     if (replica === undefined || this.isReceiving(group)) return null;
     if (purpose === SNAPSHOT_PURPOSES.rebuild && !replica.isQuarantined) return null;
+    // A snapshot from before a split would reach into the slots of another replica here.
+    const slots = decodePartitionState(state).slots ?? this.#options.firstSpan(group) ?? replica.slots;
+    if (replica.isMuted || slots.last > replica.slots.last) return null;
     this.#receiving.add(group);
     return { stage: this.#stage(group), slots: replica.slots };
   }

@@ -109,7 +109,7 @@ export class SnapshotReception {
   async #handle({ kind, payload }: Received): Promise<void> {
     if (kind === MESSAGE_KINDS.snapshotHeader && this.#content === null) {
       const header = checkedHeader(payload, this.#from);
-      const claimed = this.#installer.claim(header.group, header.purpose);
+      const claimed = this.#installer.claim(header);
       if (claimed === null) {
         this.#answer(false);
         return;
@@ -150,6 +150,7 @@ interface CheckedHeader {
   readonly purpose: SnapshotPurpose;
   readonly group: GroupId;
   readonly message: Message;
+  readonly state: Uint8Array;
   readonly encoded: Uint8Array;
 }
 
@@ -161,7 +162,7 @@ function checkedHeader(encoded: Uint8Array, from: NodeId): CheckedHeader {
   if (message.from !== from) throw malformed(`node ${from} sends the snapshot of node ${message.from}`);
   decodePartitionState(header.state);
   decodeCarriedAnswers(header.answers);
-  return { purpose: header.purpose, group: header.group, message, encoded };
+  return { purpose: header.purpose, group: header.group, message, state: header.state, encoded };
 }
 
 class IncomingSnapshot {

@@ -2,7 +2,8 @@
  * This folder moves the data of a partition to another node. node/ calls the sender here and the installer
  * (snapshot-installer.ts). The sender serves nodes whose log is too far behind, or whose data is damaged.
  *
- * It reads the partition's range at an explicit LevelDB snapshot, and writes no faster than the connection takes it.
+ * It reads the partition's range at an explicit LevelDB snapshot, and writes no faster than the connection takes it and
+ * `snapshot-rate` allows.
  * The receiver answers once: installed or not.
  */
 import type { NodeId } from '../../base/ids.ts';
@@ -32,17 +33,22 @@ import {
   type SnapshotPurpose,
   writeRecords,
 } from './snapshot-format.ts';
+import { Throttle } from './throttle.ts';
 
 const RECORDS_PER_MESSAGE = 2_000;
 const BYTES_PER_MESSAGE = 1024 * 1024;
 /** Unsent bytes at which the sender waits for the connection. */
 const UNSENT_BYTES_MAX = 4 * 1024 * 1024;
+/** Streams at a time; each takes memory, and keeps old files of LevelDB. */
+const STREAMS_MAX = 16;
 
 export interface SnapshotSenderOptions {
   readonly platform: Platform;
   readonly data: DataStore;
   readonly log: Logger;
   readonly transport: () => Transport;
+  /** For all streams together; 0 = no limit. */
+  readonly bytesPerSecond: () => number;
 }
 
 export class SnapshotSender {
@@ -50,10 +56,12 @@ export class SnapshotSender {
   /** Streams that have not ended, by group and receiver. */
   readonly #sending = new Set<string>();
   readonly #channels = new Set<Channel>();
+  readonly #throttle: Throttle;
   #isClosed = false;
 
   constructor(options: SnapshotSenderOptions) {
     this.#options = options;
+    this.#throttle = new Throttle(options.platform, options.bytesPerSecond);
   }
 
   /** Sends the snapshot that Raft asks for, and reports to it how that ended. */
@@ -74,7 +82,7 @@ export class SnapshotSender {
       replica.core.reportSnapshot(message.to, isInstalled);
       replica.wake();
     };
-    if (this.#sending.has(name)) {
+    if (this.#sending.has(name) || this.#sending.size >= STREAMS_MAX) {
       // Without a report, the core would wait for ever for the end of a stream that never began.
       report(false);
       return;
@@ -105,6 +113,7 @@ export class SnapshotSender {
     const snapshot = this.#options.data.snapshot();
     try {
       const { index, term, state } = replica.applier;
+      const range = partitionRange(replica.slots);
       const metadata = { index, term, confState: state.confState };
       const header = encodeHeader({
         purpose,
@@ -126,7 +135,7 @@ export class SnapshotSender {
         await stream.send(MESSAGE_KINDS.snapshotHeader, (writer) => {
           writer.bytes(header);
         });
-        const end = await sendRecords(stream, snapshot, partitionRange(replica.slots));
+        const end = await sendRecords(stream, { snapshot, range }, this.#throttle);
         if (!stream.isAnswered) {
           await stream.send(MESSAGE_KINDS.snapshotEnd, (writer) => {
             writer.bytes(encodeEnd(end));
@@ -156,7 +165,11 @@ export class SnapshotSender {
 }
 
 /** Ends early if the receiver refuses the snapshot: it may be busy with another one, and is to be asked again soon. */
-async function sendRecords(stream: SnapshotStream, snapshot: DataSnapshot, range: RecordRange): Promise<SnapshotEnd> {
+async function sendRecords(
+  stream: SnapshotStream,
+  { snapshot, range }: { readonly snapshot: DataSnapshot; readonly range: RecordRange },
+  throttle: Throttle,
+): Promise<SnapshotEnd> {
   const iterator = snapshot.iterate(range, { withVersions: true });
   let recordCount = 0;
   let partCount = 0;
@@ -167,6 +180,7 @@ async function sendRecords(stream: SnapshotStream, snapshot: DataSnapshot, range
       for (const record of records) checkRawRecord(record, recordKeyLength(record.key));
       recordCount += records.length;
       partCount++;
+      await throttle.pass(records.reduce((sum, { key, sealed }) => sum + key.length + sealed.length, 0));
       await stream.send(MESSAGE_KINDS.snapshotRecords, (writer) => {
         writeRecords(writer, records);
       });

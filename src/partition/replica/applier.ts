@@ -68,6 +68,8 @@ export class Applier {
   /** Index of the last entry that was handed to LevelDB. */
   #handedIndex: LogIndex;
   #resumeCount = 0;
+  /** Entries up to this one are applied without a pause. */
+  #urgentIndex: LogIndex = 0;
   readonly #pace: ApplyPace;
   readonly #pumpNow = (): void => {
     this.#pump();
@@ -132,6 +134,11 @@ export class Applier {
     const stop = this.#stop;
     this.#stop = null;
     stop?.reached(false);
+  }
+
+  /** Requests wait until this entry is applied. */
+  hurryTo(index: LogIndex): void {
+    this.#urgentIndex = index;
   }
 
   /** Entries that arrive during a suspension are dropped; the caller of `resume` hands them in again. */
@@ -257,9 +264,9 @@ export class Applier {
     stop?.reached(true);
   }
 
-  /** Starts the next batch now if the pause is over or many bytes wait, otherwise after the pause. */
+  /** Starts the next batch now if the pause is over, or many bytes or requests wait, otherwise after the pause. */
   #pumpSoon(): void {
-    if (this.#queuedBytes >= APPLY_EARLY_BYTES) this.#pump();
+    if (this.#queuedBytes >= APPLY_EARLY_BYTES || this.#index < this.#urgentIndex) this.#pump();
     else this.#pace.soon(this.#pumpNow);
   }
 }

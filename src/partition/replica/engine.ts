@@ -106,6 +106,16 @@ export class Engine {
     this.replicas.set(replica.group, replica);
   }
 
+  /** The replica gets no more turns. Resolves when it does not use the data. */
+  remove(replica: Replica): Promise<void> {
+    this.replicas.delete(replica.group);
+    return replica.close();
+  }
+
+  #has(replica: Replica): boolean {
+    return this.replicas.get(replica.group) === replica;
+  }
+
   start(): void {
     this.#tickLater();
     this.#collectLater(0);
@@ -179,6 +189,7 @@ export class Engine {
     const awake = [...this.#awake];
     this.#awake.clear();
     for (const replica of awake) {
+      if (!this.#has(replica)) continue;
       const isLogFull = raftLog.stagedBytes > STAGED_BYTES_MAX;
       if (isLogBusy || isLogFull) this.#held.add(replica);
       if (isLogFull && this.#mustWait(replica)) continue;
@@ -368,6 +379,15 @@ export class Engine {
     return this.#checkpointing;
   }
 
+  /** Resolves when no entry that is applied now will be applied again after a crash, except by damaged replicas. */
+  async checkpointAll(): Promise<void> {
+    await this.#checkpointing;
+    await this.checkpoint();
+    await new Promise<void>((resolve) => {
+      this.flushed(resolve);
+    });
+  }
+
   async #checkpoint(): Promise<void> {
     const candidates = new Map<Replica, LogCheckpoint>();
     for (const replica of this.replicas.values()) {
@@ -377,7 +397,7 @@ export class Engine {
     if (this.#isClosed) return;
     for (const [replica, checkpoint] of candidates) {
       // A snapshot may have moved the replica further during the sync.
-      if (checkpoint.index <= replica.window.checkpointIndex || replica.isQuarantined) continue;
+      if (checkpoint.index <= replica.window.checkpointIndex || replica.isQuarantined || !this.#has(replica)) continue;
       replica.window.checkpointed(checkpoint);
       this.wake(replica);
     }

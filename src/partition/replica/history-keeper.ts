@@ -109,6 +109,13 @@ export class HistoryKeeper {
     if (this.#behind.size === 0) this.settingsChanged();
   }
 
+  /** The group has left this node. */
+  forget(group: GroupId): void {
+    this.#floors.delete(group);
+    this.#behind.delete(group);
+    this.settingsChanged();
+  }
+
   /** The group holds all timestamps from `floor` on, 0 = none. Resolves when that is in effect. */
   holds(group: GroupId, floor: Timestamp): Promise<void> {
     this.#note(group, floor);

@@ -24,6 +24,7 @@ import type { Clock, Random } from '../../base/platform.ts';
 import type { Announcement } from '../../commands/publication.ts';
 import { tagOfSlot } from '../../base/slots.ts';
 import type { RaftCore } from '../../raft/core.ts';
+import { isJoint } from '../../raft/membership.ts';
 import {
   type ConfChange,
   type ConfState,
@@ -62,6 +63,7 @@ import { AnnouncementsOfEntries } from './entry-announcements.ts';
 import { LogWindow, type LogWindowHost } from './log-window.ts';
 import { MissedChanges } from './missed-changes.ts';
 import type { ReplicaHost, ReplicaOptions } from './replica-host.ts';
+import { RequestSample } from './request-sample.ts';
 
 /** Data of the entry with which a leader begins its term. */
 const NO_DATA = new Uint8Array(0);
@@ -98,6 +100,9 @@ export class Replica implements LeadingReplica, LogWindowHost {
   readonly #announcements: AnnouncementsOfEntries;
   /** Results of `turn` that were not passed to `persisted`. */
   unpersistedReadies = 0;
+  readonly requests = new RequestSample();
+  /** The replica ignores all messages, because it is about to leave this node. */
+  isMuted = false;
   /** Proposed as soon as no batch is open. */
   #memberChange: ConfChange | null = null;
   /** True if this replica started without its log and votes (raft/amnesia.ts) and has not yet recovered them. */
@@ -355,6 +360,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
   // Requests
 
   submit(job: Job): void {
+    this.requests.note(job.call ?? job.transaction?.calls[0]);
     const tenure = this.#leadership.activeTenure();
     if (tenure === null) job.owner.retry(job);
     else tenure.submit(job);
@@ -362,12 +368,16 @@ export class Replica implements LeadingReplica, LogWindowHost {
 
   /** See Tenure.answerAtOnce. */
   answerAtOnce(call: JobCall, supporter: NodeId): Reply | undefined {
-    return this.#leadership.activeTenure()?.answerAtOnce(call, supporter);
+    const reply = this.#leadership.activeTenure()?.answerAtOnce(call, supporter);
+    if (reply !== undefined) this.requests.note(call);
+    return reply;
   }
 
   /** See Tenure.readAtOnce. */
   readAtOnce(call: DirectCall): Reply | undefined {
-    return this.#leadership.activeTenure()?.readAtOnce(call);
+    const reply = this.#leadership.activeTenure()?.readAtOnce(call);
+    if (reply !== undefined) this.requests.note(call);
+    return reply;
   }
 
   /** Index of the last entry that `onCommit` got, or would have got. */
@@ -435,6 +445,12 @@ export class Replica implements LeadingReplica, LogWindowHost {
     this.wake();
   }
 
+  /** True from `changeMembers` until the change is committed, or given up. */
+  get isChangingMembers(): boolean {
+    const { confState, confIndex, commitIndex } = this.core;
+    return this.#memberChange !== null || isJoint(confState) || confIndex > commitIndex;
+  }
+
   /** See Tenure.countLeaving. */
   countLeaving(at: Slot): LeavingKeys | null {
     return this.#leadership.activeTenure()?.countLeaving(at) ?? null;
@@ -452,7 +468,9 @@ export class Replica implements LeadingReplica, LogWindowHost {
 
   /** See Leadership.split. */
   split(split: () => Split | null): boolean {
-    return this.#leadership.split(split);
+    const isDone = this.#leadership.split(split);
+    if (isDone) this.applier.hurryTo(this.lastIndex);
+    return isDone;
   }
 
   /** The members of the cluster have changed: this replica may have waited for that. */
@@ -495,6 +513,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
   }
 
   step(message: Message): void {
+    if (this.isMuted) return;
     if (isAnswerToLeader(message)) this.wallTime.heard(message.from, message.senderTimeMs);
     else if (message.term >= this.core.term) this.time.heard(message.senderTimeMs, message.term);
     // The counted entries are committed: LevelDB will take them without further messages, and then there is room again.
@@ -610,6 +629,8 @@ export class Replica implements LeadingReplica, LogWindowHost {
   #take(ready: Ready): void {
     const { tenure } = this.#leadership;
     for (const entry of ready.committed) {
+      // A new leader serves once its first entry is applied, and a group that was split off begins with the entry before.
+      if (entry.data.length === 0) this.applier.hurryTo(entry.index);
       this.applier.enqueue(entry);
       if (this.onCommit !== null) this.onCommit(entry, tenure?.authors.take(entry.index) ?? null);
       this.#announcements.committed(entry);

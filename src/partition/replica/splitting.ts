@@ -24,6 +24,7 @@ export async function splitPartition(
   { at, group }: { readonly at: Slot; readonly group: GroupId },
   timers: Timers,
 ): Promise<boolean> {
+  if (!areVotersReady(replica)) return false;
   const leaving = replica.countLeaving(at);
   if (leaving === null) return false;
   const { first, last } = replica.slots;
@@ -31,7 +32,7 @@ export async function splitPartition(
   if (before === null) return false;
   try {
     for (let looks = 0; looks < LOOKS_MAX; looks++) {
-      if (!replica.counts(leaving)) return false;
+      if (!replica.counts(leaving) || !areVotersReady(replica)) return false;
       const isDone = replica.split(() => {
         const counts = leaving.since(before);
         return counts === null ? null : { first, at, last, group, counts };
@@ -45,6 +46,17 @@ export async function splitPartition(
   } finally {
     replica.admitTransactions(true);
   }
+}
+
+/**
+ * The new group begins with the same voters, and needs a majority of them for its first election. One that leaves the partition, or
+ * gets past the split by a snapshot, has no vote there.
+ */
+function areVotersReady({ core, isChangingMembers }: Replica): boolean {
+  const voters = core.followers().filter(({ id }) => core.confState.voters.includes(id));
+  return (
+    !isChangingMembers && voters.every(({ isThere, hasMemory, state }) => isThere && hasMemory && state !== 'snapshot')
+  );
 }
 
 async function countedBefore(

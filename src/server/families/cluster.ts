@@ -7,21 +7,13 @@ import { CLUSTER_DISABLED, cString, fail, genericError } from '../../resp/errors
 import { MapReply, OK, VerbatimReply } from '../../resp/reply.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { textAt } from '../arguments.ts';
-import { ClusterView, clusterHealth, isPresent } from '../cluster-view.ts';
+import { ClusterView, endpointOf, clusterHealth, isPresent } from '../cluster-view.ts';
 import { isClusterMode } from '../mode.ts';
 import { sessionCommand } from '../session/session-command.ts';
 import { sessionContainer } from '../session/session-container.ts';
 import type { Session } from '../session/session.ts';
 import { refusedClusterCommands } from './cluster-refused.ts';
 import { helpCommand } from './help.ts';
-
-/** The endpoint at which clients reach a node, by `cluster-preferred-endpoint-type` (cluster.c getPreferredEndpoint). */
-function endpointOf({ context }: Session, node: NodeDescription): Reply {
-  const preferred = context.settings.values['cluster-preferred-endpoint-type'];
-  if (preferred === 'ip') return node.clientHost;
-  if (preferred === 'unknown-endpoint') return null;
-  return node.clientHostname === '' ? '?' : node.clientHostname;
-}
 
 /** A node in CLUSTER SLOTS: its preferred endpoint, and its other addresses. */
 function slotsNode(session: Session, node: NodeDescription): Reply {

@@ -2,18 +2,19 @@
 import { slotOfKey } from '../../base/slots.ts';
 import type { PartitionDescription } from '../../cluster/api.ts';
 import { slotWithoutKeys } from '../../cluster/requests/fan-out.ts';
-import { integer, many, optional, text } from '../../commands/grammar.ts';
+import type { Placement } from '../../cluster/shape-api.ts';
+import { many, optional, text } from '../../commands/grammar.ts';
 import { keyIndices } from '../../commands/key-indices.ts';
-import { fail, SYNTAX_ERROR, unknownCommand, wrongArity } from '../../resp/errors.ts';
-import { MapReply, OK } from '../../resp/reply.ts';
+import { fail, unknownCommand, wrongArity } from '../../resp/errors.ts';
+import { MapReply } from '../../resp/reply.ts';
 import type { Reply } from '../../resp/reply.ts';
-import { mustIntegerAt, textAt } from '../arguments.ts';
 import { ClusterView, leaderOf } from '../cluster-view.ts';
 import type { CommandEntry } from '../command-entry.ts';
 import type { ServerContext } from '../context.ts';
 import { sessionCommand } from '../session/session-command.ts';
 import { sessionContainer } from '../session/session-container.ts';
 import { helpCommand } from './help.ts';
+import { shapeCommands } from './kahuna-shape.ts';
 
 const time = sessionCommand({
   name: 'KAHUNA.TIME',
@@ -108,6 +109,7 @@ const nodes = sessionCommand({
               .partitions()
               .flatMap((partition) => (partition.leader === node.id ? [partition.id] : [])),
           ],
+          ['zone', node.zone === '' ? null : node.zone],
         ]),
     ),
 });
@@ -123,68 +125,32 @@ const partitions = sessionCommand({
   args: [],
   run: ({ context: { cluster } }) => {
     const names = new Map(cluster.nodes().map((node) => [node.id, node.name]));
-    return cluster.partitions().map(
-      (partition) =>
-        new MapReply([
-          ['id', partition.id],
-          ['first-slot', partition.firstSlot],
-          ['last-slot', partition.lastSlot],
-          ['replicas', partition.replicas.map((id) => names.get(id) ?? String(id))],
-          ['leader', partition.leader === 0 ? null : (names.get(partition.leader) ?? String(partition.leader))],
-          ['term', partition.term],
-        ]),
-    );
+    return cluster
+      .partitions()
+      .map(
+        (partition) =>
+          new MapReply([
+            ['id', partition.id],
+            ['first-slot', partition.firstSlot],
+            ['last-slot', partition.lastSlot],
+            ['replicas', partition.replicas.map((id) => names.get(id) ?? String(id))],
+            ['leader', partition.leader === 0 ? null : (names.get(partition.leader) ?? String(partition.leader))],
+            ['term', partition.term],
+            ...placementFields(cluster.shape.placementOf(partition.id)),
+          ]),
+      );
   },
 });
 
-const remove = sessionCommand({
-  name: 'KAHUNA.CLUSTER|REMOVE',
-  group: 'kahuna',
-  since: '0.1.0',
-  summary: 'Has a node hand over its leaderships and replicas, and leave the cluster',
-  complexity: 'O(N) where N is the number of partitions',
-  flags: ['admin', 'noscript', 'no_multi'],
-  arity: 3,
-  args: [text('node')],
-  run: async ({ context: { cluster } }, argv) => {
-    await cluster.removeNode(textAt(argv, 2));
-    return OK;
-  },
-});
-
-const split = sessionCommand({
-  name: 'KAHUNA.CLUSTER|SPLIT',
-  group: 'kahuna',
-  since: '0.2.0',
-  summary: 'Splits a partition in two, before a slot or in the middle of its slots',
-  complexity: 'O(N) where N is the number of keys that get a new partition',
-  flags: ['admin', 'noscript'],
-  arity: -3,
-  args: [integer('partition'), optional(integer('slot'))],
-  run: async ({ context: { cluster } }, argv): Promise<Reply> => {
-    if (argv.length > 4) return SYNTAX_ERROR;
-    const slot = argv.length === 4 ? mustIntegerAt(argv, 3) : null;
-    await cluster.splitPartition(mustIntegerAt(argv, 2), slot);
-    return OK;
-  },
-});
-
-const transfer = sessionCommand({
-  name: 'KAHUNA.CLUSTER|TRANSFER',
-  group: 'kahuna',
-  since: '0.1.0',
-  summary: 'Has a node lead a partition, from now on and after each restart',
-  complexity: 'O(N) where N is the number of nodes',
-  flags: ['admin', 'noscript', 'no_multi'],
-  arity: 4,
-  args: [integer('partition'), text('node')],
-  run: async (session, argv) => {
-    const partition = mustIntegerAt(argv, 2);
-    const deadlineMs = session.nowMs + session.commandTimeoutMs;
-    await session.context.cluster.transferLeadership(partition, textAt(argv, 3), deadlineMs);
-    return OK;
-  },
-});
+function placementFields({ state, factor, isPinned, load }: Placement): readonly (readonly [string, Reply])[] {
+  return [
+    ['state', state],
+    ['replication-factor', factor],
+    ['pinned', isPinned ? 1 : 0],
+    ['bytes', load?.bytes ?? null],
+    ['requests-per-second', load?.requestsPerSecond ?? null],
+  ];
+}
 
 const help = helpCommand('KAHUNA.CLUSTER', { group: 'kahuna', since: '0.1.0' });
 
@@ -195,8 +161,6 @@ export const kahunaClusterCommands = [
     help,
     nodes,
     partitions,
-    remove,
-    transfer,
-    split,
+    ...shapeCommands,
   ]),
 ] as const;

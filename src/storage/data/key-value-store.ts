@@ -19,6 +19,8 @@ export interface KeyValueStore {
   clear(range: StoreRange): Promise<void>;
   /** Rewrites the files under a range, to free the space of deleted keys. */
   compactRange(range: StoreRange): Promise<void>;
+  /** Bytes that a range takes in the files, without reading it. The latest writes may be missing, and deleted keys may count. */
+  approximateSize(range: StoreRange): Promise<number>;
   /** Call this only after all writes have completed. Closes open iterators and snapshots. */
   close(): Promise<void>;
 }

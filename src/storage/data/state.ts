@@ -104,7 +104,7 @@ interface GroupState {
 }
 
 class KeyValueDataStore implements DataStore {
-  readonly recovered: ReadonlyMap<GroupId, RecoveredState>;
+  readonly recovered: Map<GroupId, RecoveredState>;
   readonly isSameBoot: boolean;
   readonly #options: DataStoreOptions;
   readonly #store: KeyValueStore;
@@ -130,7 +130,7 @@ class KeyValueDataStore implements DataStore {
   constructor(options: DataStoreOptions, recovered: RecoveredStore) {
     this.#options = options;
     this.#store = options.store;
-    this.recovered = recovered.groups;
+    this.recovered = new Map(recovered.groups);
     this.isSameBoot = recovered.isSameBoot;
     this.#marks = recovered.marks;
     for (const [group, stored] of recovered.groups) this.#groups.set(group, newGroupState(group, stored));
@@ -286,7 +286,12 @@ class KeyValueDataStore implements DataStore {
     await this.#writer.writeAsync(batch);
     await this.sync();
     this.#groups.delete(group);
+    this.recovered.delete(group);
     this.#endReplacement(state);
+  }
+
+  sizeOf(range: RecordRange): Promise<number> {
+    return this.#isClosed ? Promise.resolve(0) : this.#store.approximateSize(range);
   }
 
   hashRange(snapshot: DataSnapshot, range: RecordRange): Promise<{ readonly hash: string; readonly count: number }> {

@@ -42,7 +42,7 @@ export interface AppliedState {
   readonly state: Uint8Array;
 }
 
-/** The state of one group when the store was opened. */
+/** The state of one group when the store was opened, and not removed since. */
 export interface RecoveredState extends AppliedState {
   /**
    * Index of the last installed snapshot, 0 if there was none; everything up to it is durable. If it is above the log's
@@ -136,6 +136,9 @@ export interface DataStore {
 
   /** Empties the ranges and removes the group. Durable when it resolves; after a crash, the next open completes it. */
   removeGroup(group: GroupId, ranges: readonly RecordRange[]): Promise<void>;
+
+  /** See KeyValueStore.approximateSize; 0 once the store is closed. */
+  sizeOf(range: RecordRange): Promise<number>;
 
   /** Order-independent hash and count of the newest records in a range, for comparing replicas. */
   hashRange(snapshot: DataSnapshot, range: RecordRange): Promise<{ readonly hash: string; readonly count: number }>;

@@ -195,6 +195,7 @@ export class SegmentedLog implements RaftLog {
 
   stageRemoval(group: GroupId): void {
     this.#mustTakeChanges();
+    this.#recovered.delete(group);
     if (!this.#groups.delete(group)) return;
     this.#staging.putRemoval(group);
     this.#mayFree = true;

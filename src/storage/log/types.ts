@@ -48,7 +48,7 @@ export interface LogIdentity {
  * A failed write ends the process (FatalReason `logWrite`): `done` is never called with an error.
  */
 export interface RaftLog {
-  /** Groups found at open, by id; empty after `releaseRecovered`. */
+  /** Groups found at open and not removed since, by id; empty after `releaseRecovered`. */
   readonly recovered: ReadonlyMap<GroupId, RecoveredGroup>;
   /** Frees the memory of `recovered`. Call it once its content has been read. */
   releaseRecovered(): void;

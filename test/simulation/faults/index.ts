@@ -4,8 +4,9 @@ import type { Fault } from './fault.ts';
 import { NETWORK_FAULTS } from './network.ts';
 import { POINT_FAULTS } from './points.ts';
 import { PROCESS_FAULTS } from './processes.ts';
+import { SHAPE_FAULTS } from './shape.ts';
 
-const ROWS = [...NETWORK_FAULTS, ...PROCESS_FAULTS, ...DISK_FAULTS, ...POINT_FAULTS] as const;
+const ROWS = [...NETWORK_FAULTS, ...PROCESS_FAULTS, ...DISK_FAULTS, ...POINT_FAULTS, ...SHAPE_FAULTS] as const;
 export type FaultName = (typeof ROWS)[number]['name'];
 export const FAULTS: readonly Fault<FaultName>[] = ROWS;
 

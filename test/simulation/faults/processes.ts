@@ -111,7 +111,7 @@ export const PROCESS_FAULTS = [
       const group = random.pick(world.groups.slice(1));
       machine.boot?.enter(() => {
         const deadlineMs = machine.monotonicMs() + 2_000;
-        running?.cluster.transferLeadership(group, name, deadlineMs).then(strike.did, () => undefined);
+        running?.cluster.shape.transfer(group, name, deadlineMs).then(strike.did, () => undefined);
       });
     },
   },
@@ -127,7 +127,7 @@ export const PROCESS_FAULTS = [
       if (asked === undefined || world.isRebuilding || world.isInTrouble(machine) || !world.isGrown) return;
       world.removed.add(machine);
       boot?.enter(() => {
-        asked.cluster.removeNode(machine.name).then(strike.did, () => undefined);
+        asked.cluster.shape.remove(machine.name).then(strike.did, () => undefined);
       });
     },
   },
@@ -147,7 +147,7 @@ export const PROCESS_FAULTS = [
         else strike.later(20, 100, look);
       };
       machine.boot?.enter(() => {
-        running.cluster.splitPartition(id, at).then(look, () => undefined);
+        running.cluster.shape.split(id, at).then(look, () => undefined);
       });
     },
   },

@@ -11,12 +11,11 @@ import type { Replica } from '../../partition/replica/replica.ts';
 import { splitPartition } from '../../partition/replica/splitting.ts';
 import { genericError, tryAgain } from '../../resp/errors.ts';
 import { ReplyError } from '../../resp/reply.ts';
-import { withSplit } from '../metadata/member-list.ts';
+import { PARTITIONS_MAX, withSplit } from '../metadata/member-list.ts';
 import type { LiveTopology } from '../topology.ts';
-import type { Members } from './members.ts';
+import type { Members } from '../members/members.ts';
+import { Errand } from './errand.ts';
 
-/** As many as a cluster may begin with. */
-const PARTITIONS_MAX = 1_024;
 /** Time between two attempts to split a partition, in ms. */
 const AGAIN_MS = 1_000;
 /** Time between two attempts to elect the first leader of a new partition, in ms, and their number. */
@@ -40,7 +39,7 @@ export interface SplitsHost {
 export class Splits {
   readonly #host: SplitsHost;
   #isSplitting = false;
-  #isTelling = false;
+  readonly #telling = new Errand();
   #againMs = 0;
 
   constructor(host: SplitsHost) {
@@ -123,17 +122,7 @@ export class Splits {
 
   /** Writes into the list that the split has happened that has made this group. */
   #tell(group: GroupId): void {
-    if (this.#isTelling) return;
-    this.#isTelling = true;
-    const { members, log } = this.#host;
-    members
-      .change((list) => (list.splitting?.to === group ? withSplit(list) : null))
-      .catch((error: unknown) => {
-        if (!(error instanceof ReplyError)) throw error;
-        log.debug('the list of members cannot say yet that a partition was split', { reason: error.reply.text });
-      })
-      .finally(() => {
-        this.#isTelling = false;
-      });
+    const { members } = this.#host;
+    this.#telling.run(() => members.change((list) => (list.splitting?.to === group ? withSplit(list) : null)));
   }
 }

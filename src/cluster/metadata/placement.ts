@@ -1,0 +1,146 @@
+/**
+ * Decides which nodes shall have the replicas of a partition, as changes of the list of members.
+ *
+ * Invariant: each member of a partition's Raft group is one of its *holders*: the list wants it there, or names it among the
+ * `moves`. Only the partition's leader takes a node out of `moves` (shape/seats.ts), and only then does the node delete its
+ * replica (node/replica-removal.ts).
+ */
+import type { GroupId, NodeId } from '../../base/ids.ts';
+import type { MemberList } from '../topology.ts';
+
+/** As many as the setting `replication-factor` allows. */
+export const FACTOR_MAX = 9;
+
+export type IsUp = (node: NodeId) => boolean;
+
+export function partitionsOf(list: MemberList): readonly GroupId[] {
+  return list.replicas.map((_, i) => i + 1);
+}
+
+/** The nodes that shall have a replica; the preferred leader first. */
+export function wantedOf(list: MemberList, partition: GroupId): readonly NodeId[] {
+  return list.replicas[partition - 1] ?? [];
+}
+
+/** The nodes that must keep a replica. */
+export function holdersOf(list: MemberList, partition: GroupId): readonly NodeId[] {
+  return [...wantedOf(list, partition), ...(list.moves?.[partition] ?? [])];
+}
+
+export function isMoving(list: MemberList, partition: GroupId): boolean {
+  return list.moves?.[partition] !== undefined;
+}
+
+/** True while the node has a replica that it is to give up. */
+export function isHandingOver({ moves = {} }: MemberList, node: NodeId): boolean {
+  return Object.values(moves).some((outgoing) => outgoing.includes(node));
+}
+
+/** Number of the replicas that a partition shall have, if there are enough nodes. */
+export function factorOf(list: MemberList, partition: GroupId): number {
+  return list.factors?.[partition] ?? list.factor ?? list.replicationFactor;
+}
+
+/** The nodes that may get replicas. */
+export function activeNodes({ nodes }: MemberList): readonly NodeId[] {
+  return nodes.flatMap(({ id, state }) => (state === undefined ? [id] : []));
+}
+
+export function nameOf({ nodes }: MemberList, node: NodeId): string {
+  return nodes.find(({ id }) => id === node)?.name ?? String(node);
+}
+
+/** Number of the other nodes among `nodes` that are in this node's zone. A node without a zone shares none. */
+export function neighboursOf(list: MemberList, node: NodeId, nodes: readonly NodeId[]): number {
+  const zoneOf = (one: NodeId): string | undefined => list.nodes.find(({ id }) => id === one)?.zone;
+  const zone = zoneOf(node);
+  return zone === undefined ? 0 : nodes.filter((other) => other !== node && zoneOf(other) === zone).length;
+}
+
+/** The list that wants the replicas on these nodes. Every change of their places goes through here. */
+export function withReplicas(list: MemberList, replicas: MemberList['replicas']): MemberList {
+  const moves = { ...list.moves };
+  replicas.forEach((wanted, i) => {
+    const before = wantedOf(list, i + 1);
+    if (before.length === wanted.length && before.every((id) => wanted.includes(id))) return;
+    moves[i + 1] = holdersOf(list, i + 1).filter((id) => !wanted.includes(id));
+  });
+  return { ...list, replicas, moves };
+}
+
+export interface Move {
+  readonly partition: GroupId;
+  readonly from: NodeId;
+  readonly to: NodeId;
+}
+
+export function withMove(list: MemberList, { partition, from, to }: Move): MemberList {
+  const wanted = wantedOf(list, partition).map((id) => (id === from ? to : id));
+  return withReplicas(list, list.replicas.with(partition - 1, wanted));
+}
+
+/** A group that has no members but the wanted ones. */
+export interface Settled {
+  readonly partition: GroupId;
+  /** All of those vote, too. */
+  readonly isComplete: boolean;
+}
+
+export function withSettled(list: MemberList, settled: readonly Settled[]): MemberList {
+  const moves = new Map(Object.entries(list.moves ?? {}));
+  for (const { partition, isComplete } of settled) {
+    if (isComplete) moves.delete(String(partition));
+    else moves.set(String(partition), []);
+  }
+  return { ...list, moves: Object.fromEntries(moves) };
+}
+
+/** The list in which the balancer leaves a partition where an operator has put it. */
+export function withPinned(list: MemberList, partition: GroupId): MemberList {
+  return { ...list, pinned: [...new Set([...(list.pinned ?? []), partition])] };
+}
+
+/**
+ * The list in which each partition has as many replicas as it shall, and none on a node that is drained or leaves. A node is the
+ * better place if it is up, then if its zone has fewer replicas of the partition, then if it has fewer replicas.
+ */
+export function withEnoughReplicas(list: MemberList, isUp: IsUp): MemberList {
+  const active = activeNodes(list);
+  const emptied = list.nodes.flatMap(({ id, state }) => (state === 'drained' || state === 'leaving' ? [id] : []));
+  const counts = new Map<NodeId, number>();
+  const countOf = (id: NodeId): number => counts.get(id) ?? 0;
+  const count = (ids: readonly NodeId[], change: number): void => {
+    for (const id of ids) counts.set(id, countOf(id) + change);
+  };
+  const bestFirst = (nodes: readonly NodeId[], beside: readonly NodeId[]): readonly NodeId[] =>
+    nodes.toSorted(
+      (a, b) =>
+        Number(isUp(b)) - Number(isUp(a)) ||
+        neighboursOf(list, a, beside) - neighboursOf(list, b, beside) ||
+        countOf(a) - countOf(b),
+    );
+  count(list.replicas.flat(), 1);
+  const replicas = list.replicas.map((before, i) => {
+    const factor = factorOf(list, i + 1);
+    const wanted = before.filter((id) => !emptied.includes(id));
+    while (wanted.length > factor) wanted.splice(wanted.indexOf(bestFirst(wanted, wanted).at(-1) ?? 0), 1);
+    while (wanted.length < factor) {
+      const free = active.filter((id) => !wanted.includes(id));
+      const [best] = bestFirst(free, wanted);
+      if (best === undefined) break;
+      wanted.push(best);
+    }
+    count(before, -1);
+    count(wanted, 1);
+    return wanted;
+  });
+  return withReplicas(list, replicas);
+}
+
+/** A group that would have no majority that is up, in words; null if there is none. */
+export function missingMajority(list: MemberList, isUp: IsUp): string | null {
+  const staying = list.nodes.flatMap(({ id, state }) => (state === 'leaving' ? [] : [id]));
+  const weak = [staying, ...list.replicas].find((nodes) => nodes.filter(isUp).length * 2 <= nodes.length);
+  if (weak === undefined) return null;
+  return `only ${weak.filter(isUp).length} of the ${weak.length} nodes that would be left are connected`;
+}

@@ -1,0 +1,143 @@
+/**
+ * Deletes the replicas that have moved to other nodes, one at a time.
+ *
+ * The list that a node knows may be old, and the group may count on the replica again. So the replica first stops answering, and
+ * then the node reads the present list. If the node is no holder there (metadata/placement.ts), no leader has counted on it since.
+ * If it gets the partition again, it begins like a node that has lost its disk (raft/amnesia.ts).
+ *
+ * Log and data cannot be deleted in one step. The file `removal` names them meanwhile, and a start finishes the work.
+ */
+import { type GroupId, METADATA_GROUP } from '../../base/ids.ts';
+import { carriedAnswersKey } from '../../partition/records/carried-answers.ts';
+import { partitionRange } from '../../partition/records/ranges.ts';
+import { startAfter } from '../../partition/records/record-reader.ts';
+import type { SlotSpan } from '../../partition/records/splits.ts';
+import type { Replica } from '../../partition/replica/replica.ts';
+import { ReplyError } from '../../resp/reply.ts';
+import { holdersOf } from '../metadata/placement.ts';
+import { SnapshotStage } from '../snapshots/snapshot-stage.ts';
+import type { ClusterNodeOptions } from './node-options.ts';
+import type { NodeParts } from './node-parts.ts';
+
+const FILE = 'removal';
+
+interface Removal {
+  readonly groups: readonly GroupId[];
+  readonly slots: SlotSpan;
+}
+
+export interface RemovalEvents {
+  /** Gives up the groups in these slots that have a log and wait for a split to be applied again, and returns them. */
+  abandonWithin(slots: SlotSpan): readonly GroupId[];
+  /** The slots are free for other replicas. */
+  openNew(): void;
+}
+
+export class ReplicaRemoval {
+  /** The slots whose records are being deleted; null if there are none. */
+  slots: SlotSpan | null = null;
+  readonly #options: ClusterNodeOptions;
+  readonly #parts: NodeParts;
+  readonly #events: RemovalEvents;
+  readonly #path: string;
+  #isBusy = false;
+  #isClosed = false;
+  /** The part of the work that uses the stores. */
+  #removing: Promise<void> = Promise.resolve();
+
+  constructor(options: ClusterNodeOptions, parts: NodeParts, events: RemovalEvents) {
+    this.#options = options;
+    this.#parts = parts;
+    this.#events = events;
+    this.#path = `${options.dataDirectory}/${FILE}`;
+  }
+
+  /** At start, before any replica is opened. */
+  async resume(): Promise<void> {
+    const { platform, dataDirectory } = this.#options;
+    if (!(await platform.disk.list(dataDirectory)).includes(FILE)) return;
+    await this.#erase(JSON.parse((await platform.disk.readFile(this.#path)).toString()) as Removal);
+  }
+
+  /** Begins to remove a replica, if there is one that has moved away. */
+  look(): void {
+    if (this.#isBusy || this.#parts.memberText.revision === 0) return;
+    const replica = [...this.#parts.engine.replicas.values()].find((one) => this.#mayGo(one));
+    if (replica === undefined) return;
+    this.#isBusy = true;
+    replica.isMuted = true;
+    this.#removeIfSure(replica)
+      .catch((error: unknown) => {
+        // Without the present list, the next look tries again.
+        if (error instanceof ReplyError) return;
+        this.#options.platform.process.fatal('dataWrite', `group ${replica.group} could not be removed`, error);
+      })
+      .finally(() => {
+        replica.isMuted = false;
+        this.#isBusy = false;
+      });
+  }
+
+  #mayGo(replica: Replica): boolean {
+    const { group, node } = replica;
+    const { members, snapshotInstaller, engine } = this.#parts;
+    const holders = holdersOf(this.#options.topology.list, group);
+    // The list names neither the metadata group, nor one that has just been split off.
+    if (holders.length === 0 || holders.includes(node)) return false;
+    if (this.#isClosed || !members.isStored || snapshotInstaller.isReceiving(group)) return false;
+    // An entry may still split off a group that stays here.
+    if (replica.appliedIndex < replica.commitIndex && !replica.isQuarantined) return false;
+    // A damaged replica makes no checkpoint, and this group may come from it.
+    const mayBeParent = (other: Replica): boolean => other.group !== METADATA_GROUP && other.group < group;
+    return ![...engine.replicas.values()].some((other) => other.isQuarantined && mayBeParent(other));
+  }
+
+  async #removeIfSure(replica: Replica): Promise<void> {
+    await this.#parts.memberText.refresh();
+    if (!this.#mayGo(replica)) return;
+    this.#removing = this.#remove(replica);
+    await this.#removing;
+  }
+
+  async #remove(replica: Replica): Promise<void> {
+    const { engine } = this.#parts;
+    // After a power cut no split must be applied again: it would begin this group anew, without its records.
+    await engine.checkpointAll();
+    if (!this.#mayGo(replica)) return;
+    const slots = { ...replica.slots };
+    this.slots = slots;
+    await engine.remove(replica);
+    const removal: Removal = { groups: [...new Set([replica.group, ...this.#events.abandonWithin(slots)])], slots };
+    await this.#options.platform.disk.writeFileAtomically(this.#path, Buffer.from(JSON.stringify(removal)));
+    await this.#erase(removal);
+    this.slots = null;
+    if (this.#isClosed) return;
+    this.#events.openNew();
+    this.#parts.alarm.at(0);
+  }
+
+  async #erase({ groups, slots }: Removal): Promise<void> {
+    const { raftLog, data, platform, dataDirectory, log } = this.#options;
+    const { engine, quarantine } = this.#parts;
+    for (const group of groups) {
+      raftLog.stageRemoval(group);
+      const answers = carriedAnswersKey(group);
+      await data.removeGroup(group, [partitionRange(slots), { start: answers, end: startAfter(answers) }]);
+      await new SnapshotStage(platform.disk, dataDirectory, group).clear();
+      await quarantine.forget(group);
+      engine.history.forget(group);
+    }
+    await new Promise<void>((resolve) => {
+      engine.flushed(resolve);
+    });
+    await platform.disk.remove(this.#path);
+    await platform.disk.syncDirectory(dataDirectory);
+    for (const group of groups) log.info('removed a replica that has moved away', { group });
+  }
+
+  /** Resolves when no removal uses the stores. The engine must still run. */
+  close(): Promise<void> {
+    this.#isClosed = true;
+    return this.#removing;
+  }
+}

@@ -1,0 +1,64 @@
+/** Creates the parts of a node that change the shape of the cluster (shape/). */
+import type { GroupId, NodeId } from '../../base/ids.ts';
+import { ErrorReply, ReplyError } from '../../resp/reply.ts';
+import { type DataFormats, PROTOCOLS } from '../members/data-formats.ts';
+import type { Engine } from '../../partition/replica/engine.ts';
+import type { Transport } from '../../transport/transport.ts';
+import type { Members } from '../members/members.ts';
+import { confirmRow } from '../metadata/internal-rows.ts';
+import type { SharedText } from '../metadata/shared-text.ts';
+import type { GroupCalls } from '../requests/group-calls.ts';
+import type { Router } from '../requests/router.ts';
+import { Balancer } from '../shape/balancer.ts';
+import { Loads } from '../shape/loads.ts';
+import { Operations } from '../shape/operations.ts';
+import { Seats } from '../shape/seats.ts';
+import { Splits } from '../shape/splits.ts';
+import type { ClusterNodeOptions } from './node-options.ts';
+
+interface OtherParts {
+  readonly engine: Engine;
+  readonly transport: Transport;
+  readonly router: Router;
+  readonly calls: GroupCalls;
+  readonly formats: DataFormats;
+  readonly members: Members;
+  readonly memberText: SharedText;
+}
+
+export class ShapeParts {
+  readonly seats: Seats;
+  readonly splits: Splits;
+  readonly loads: Loads;
+  readonly balancer: Balancer;
+  readonly operations: Operations;
+
+  constructor({ platform, topology, log, data, balance }: ClusterNodeOptions, parts: OtherParts) {
+    const { transport, router, formats } = parts;
+    const isUp = (node: NodeId): boolean => node === topology.self.id || transport.isUp(node);
+    const host = {
+      clock: platform.clock,
+      timers: platform.timers,
+      log,
+      topology,
+      isUp,
+      members: parts.members,
+      text: parts.memberText,
+      replicas: parts.engine.replicas,
+      leaderOf: (group: GroupId) => router.route(group).leader,
+      areAllUpgraded: () => topology.others.every((node) => !isUp(node) || formats.follows(node, PROTOCOLS.moves)),
+    };
+    this.seats = new Seats({
+      ...host,
+      termOf: (group) => router.route(group).term,
+      read: async (group) => {
+        const reply = await parts.calls.call(group, confirmRow, []);
+        if (reply instanceof ErrorReply) throw new ReplyError(reply);
+      },
+    });
+    this.splits = new Splits({ ...host, areAllReady: () => formats.areNew && topology.others.every(isUp) });
+    this.loads = new Loads({ ...host, ...balance, data, transport });
+    this.balancer = new Balancer({ ...host, settings: balance, loads: this.loads, splits: this.splits });
+    this.operations = new Operations({ ...host, loads: this.loads, splits: this.splits, balancer: this.balancer });
+  }
+}

@@ -1,0 +1,48 @@
+/** The part of the cluster's interface (api.ts) that changes its shape. */
+import type { GroupId, Slot } from '../base/ids.ts';
+
+/** Each change resolves when it is decided, and goes on in the background. A refused one rejects with ReplyError. */
+export interface ClusterShape {
+  /** Has a node give up its replicas and leave. */
+  remove(node: string): Promise<void>;
+  /** Has a node give up its replicas and stay a member. */
+  drain(node: string): Promise<void>;
+  /** Lets the next node that joins under this name take the place of a lost one. */
+  replace(node: string): Promise<void>;
+  /** Takes `drain` or `replace` back. */
+  activate(node: string): Promise<void>;
+  move(partition: GroupId, nodes: { readonly from: string; readonly to: string }): Promise<void>;
+  /** Sets the number of replicas of one partition, or of all (null). */
+  replicate(factor: number, partition: GroupId | null): Promise<void>;
+  /** Splits a partition before a slot, or in the middle (null). */
+  split(partition: GroupId, at: Slot | null): Promise<void>;
+  /** Has a node lead a partition from now on. Resolves when it does. */
+  transfer(partition: GroupId, node: string, deadlineMs: number): Promise<void>;
+  placementOf(partition: GroupId): Placement;
+  balancePlan(): BalancePlan;
+  pauseBalancer(isPaused: boolean): Promise<void>;
+  /** Gives the partitions that `move` and `transfer` have placed back to the balancer. */
+  unpin(): Promise<void>;
+}
+
+export interface Placement {
+  readonly state: 'steady' | 'moving' | 'splitting';
+  readonly factor: number;
+  readonly isPinned: boolean;
+  /** Undefined until it was measured. */
+  readonly load: PartitionLoad | undefined;
+}
+
+export interface BalancePlan {
+  /** In words: whether the balancer works, or what it waits for. */
+  readonly state: string;
+  /** The next steps, in order. `action`: in the words of KAHUNA.CLUSTER. */
+  readonly steps: readonly { readonly action: string; readonly reason: string }[];
+}
+
+/** The size and the work of a partition, as its leader has reported them. */
+export interface PartitionLoad {
+  /** On the leader's disk; an estimate. */
+  readonly bytes: number;
+  readonly requestsPerSecond: number;
+}

@@ -1,0 +1,252 @@
+/**
+ * The rules of the balancer, as a pure function from the list of members and the measurements to the next step. The first rule
+ * that finds a step wins: repair, zones, splits, data, leaders.
+ *
+ * Why it comes to rest: a replica or a leadership of weight w goes to another node only if that one carries over 1.5 w less. So
+ * each step lowers the sum of the squares of what the nodes carry, and the measurements must change by more than w before the
+ * step back is due. No rule makes worse what an earlier rule looks at.
+ */
+import type { GroupId, NodeId, Slot } from '../../base/ids.ts';
+import { PARTITIONS_MAX, withLeader } from '../metadata/member-list.ts';
+import {
+  activeNodes,
+  type IsUp,
+  type Move,
+  nameOf,
+  neighboursOf,
+  partitionsOf,
+  wantedOf,
+  withMove,
+} from '../metadata/placement.ts';
+import type { MemberList } from '../topology.ts';
+import type { Load } from './loads.ts';
+
+const MB = 1024 * 1024;
+/** The weight of an empty replica in bytes, and of an idle leadership in requests a second: small ones are spread by their number. */
+const REPLICA_BYTES = 64 * MB;
+const LEADER_REQUESTS = 1_000;
+/** Two nodes are uneven if they differ by this multiple of the weight that would move, plus this share of what the fuller one has. */
+const GAP_WEIGHTS = 1.5;
+const GAP_SHARE = 0.1;
+/** With more partitions for each node, another one does not spread requests better. */
+const BUSY_PARTITIONS_PER_NODE = 4;
+
+export interface Situation {
+  readonly list: MemberList;
+  readonly isUp: IsUp;
+  /** The node has been away for longer than the grace time. */
+  readonly isLost: (node: NodeId) => boolean;
+  readonly loads: ReadonlyMap<GroupId, Load>;
+  /** The partition was moved a short while ago. */
+  readonly isResting: (partition: GroupId) => boolean;
+}
+
+export type BalanceStep = { readonly reason: string } & (
+  | ({ readonly kind: 'move' | 'transfer' } & Move)
+  | { readonly kind: 'split'; readonly partition: GroupId; readonly at: Slot }
+);
+
+/** The step that gives a replica of a lost node to another one; null if there is none. */
+export function nextRepair(situation: Situation): BalanceStep | null {
+  const { list, isUp, isLost } = situation;
+  for (const partition of partitionsOf(list)) {
+    const wanted = wantedOf(list, partition);
+    const from = wanted.find(isLost);
+    // Without a majority the group cannot change its members.
+    if (from === undefined || wanted.filter(isUp).length * 2 <= wanted.length) continue;
+    const to = bestPlace(situation, { partition, from });
+    if (to !== undefined)
+      return {
+        kind: 'move',
+        partition,
+        from,
+        to,
+        reason: `${nameOf(list, from)} is away for longer than repair-after`,
+      };
+  }
+  return null;
+}
+
+/** The step that makes the cluster more even; null if there is none. */
+export function nextImprovement(situation: Situation): BalanceStep | null {
+  return spreadZones(situation) ?? splitOne(situation) ?? spreadData(situation) ?? spreadLeaders(situation);
+}
+
+/** The list after a move or a transfer. */
+export function withStep(list: MemberList, step: Exclude<BalanceStep, { kind: 'split' }>): MemberList {
+  return step.kind === 'move' ? withMove(list, step) : withLeader(list, step.partition, step.to);
+}
+
+/** In the words of KAHUNA.CLUSTER. */
+export function actionOf(list: MemberList, step: BalanceStep): string {
+  if (step.kind === 'split') return `SPLIT ${step.partition} ${step.at}`;
+  if (step.kind === 'transfer') return `TRANSFER ${step.partition} ${nameOf(list, step.to)}`;
+  return `MOVE ${step.partition} FROM ${nameOf(list, step.from)} TO ${nameOf(list, step.to)}`;
+}
+
+function spreadZones(situation: Situation): BalanceStep | null {
+  const { list } = situation;
+  for (const partition of movable(situation)) {
+    const wanted = wantedOf(list, partition);
+    // The preferred leader comes last.
+    for (const from of wanted.filter((id) => neighboursOf(list, id, wanted) > 0).reverse()) {
+      const isBetter = (to: NodeId): boolean => crowding(list, { partition, from, to }) < 0;
+      const to = freeNodes(situation, partition).some(isBetter) ? bestPlace(situation, { partition, from }) : undefined;
+      if (to !== undefined)
+        return {
+          kind: 'move',
+          partition,
+          from,
+          to,
+          reason: `${nameOf(list, from)} shares its zone with another replica`,
+        };
+    }
+  }
+  return null;
+}
+
+function splitOne({ list, loads, isUp }: Situation): BalanceStep | null {
+  const { length: count } = partitionsOf(list);
+  if (count >= PARTITIONS_MAX || !list.nodes.every(({ id }) => isUp(id))) return null;
+  const { length: nodeCount } = activeNodes(list);
+  const maySpread = nodeCount > 1 && count < nodeCount * BUSY_PARTITIONS_PER_NODE;
+  for (const [partition, { bytes, requestsPerSecond, sizeSlot, requestSlot }] of loads) {
+    if (sizeSlot !== 0)
+      return { kind: 'split', partition, at: sizeSlot, reason: `${megabytes(bytes)} are more than split-size` };
+    if (requestSlot !== 0 && maySpread) {
+      const reason = `${requestsPerSecond} requests a second are more than split-load`;
+      return { kind: 'split', partition, at: requestSlot, reason };
+    }
+  }
+  return null;
+}
+
+function spreadData(situation: Situation): BalanceStep | null {
+  const { list } = situation;
+  const burden = dataOf(situation);
+  const move = bestMove(situation, burden, {
+    targetsOf: (partition) => freeNodes(situation, partition),
+    isAllowed: (one) => crowding(list, one) <= 0,
+  });
+  if (move === null) return null;
+  const told = (node: NodeId): string =>
+    `${nameOf(list, node)} has ${burden.countAt(node)} (${megabytes(burden.amountAt(node))})`;
+  return { kind: 'move', ...move, reason: `replicas: ${told(move.from)}, ${told(move.to)}` };
+}
+
+function spreadLeaders(situation: Situation): BalanceStep | null {
+  const { list, loads, isUp } = situation;
+  const burden = new Burden(list, {
+    least: LEADER_REQUESTS,
+    amountOf: (partition) => loads.get(partition)?.requestsPerSecond ?? 0,
+    bearersOf: (partition) => wantedOf(list, partition).slice(0, 1),
+  });
+  const move = bestMove(situation, burden, {
+    targetsOf: (partition) => wantedOf(list, partition),
+    isAllowed: ({ to }) => isUp(to),
+  });
+  if (move === null) return null;
+  const told = (node: NodeId): string =>
+    `${nameOf(list, node)} has ${burden.countAt(node)} (${burden.amountAt(node)} requests a second)`;
+  return { kind: 'transfer', ...move, reason: `leaderships: ${told(move.from)}, ${told(move.to)}` };
+}
+
+interface Measure {
+  /** Added to the amount of each partition. */
+  readonly least: number;
+  readonly amountOf: (partition: GroupId) => number;
+  readonly bearersOf: (partition: GroupId) => readonly NodeId[];
+}
+
+/** The sums of a measure, by node. */
+class Burden {
+  readonly measure: Measure;
+  readonly #counts = new Map<NodeId, number>();
+  readonly #amounts = new Map<NodeId, number>();
+
+  constructor(list: MemberList, measure: Measure) {
+    this.measure = measure;
+    for (const partition of partitionsOf(list)) {
+      for (const node of measure.bearersOf(partition)) {
+        this.#counts.set(node, this.countAt(node) + 1);
+        this.#amounts.set(node, this.amountAt(node) + measure.amountOf(partition));
+      }
+    }
+  }
+
+  countAt(node: NodeId): number {
+    return this.#counts.get(node) ?? 0;
+  }
+
+  amountAt(node: NodeId): number {
+    return this.#amounts.get(node) ?? 0;
+  }
+
+  weightAt(node: NodeId): number {
+    return this.amountAt(node) + this.countAt(node) * this.measure.least;
+  }
+
+  /** By how much the move evens the two nodes; 0 if they are even enough. */
+  gainOf({ partition, from, to }: Move): number {
+    const weight = this.measure.amountOf(partition) + this.measure.least;
+    const gap = this.weightAt(from) - this.weightAt(to);
+    return gap > GAP_WEIGHTS * weight + GAP_SHARE * this.amountAt(from) ? weight * (gap - weight) : 0;
+  }
+}
+
+function dataOf({ list, loads }: Situation): Burden {
+  return new Burden(list, {
+    least: REPLICA_BYTES,
+    amountOf: (partition) => loads.get(partition)?.bytes ?? 0,
+    bearersOf: (partition) => wantedOf(list, partition),
+  });
+}
+
+interface Choices {
+  readonly targetsOf: (partition: GroupId) => readonly NodeId[];
+  readonly isAllowed: (move: Move) => boolean;
+}
+
+function bestMove(situation: Situation, burden: Burden, { targetsOf, isAllowed }: Choices): Move | null {
+  let best: Move | null = null;
+  let bestGain = 0;
+  for (const partition of movable(situation)) {
+    const targets = targetsOf(partition);
+    for (const from of burden.measure.bearersOf(partition)) {
+      for (const to of targets) {
+        const move = { partition, from, to };
+        const gain = burden.gainOf(move);
+        if (gain > bestGain && isAllowed(move)) [best, bestGain] = [move, gain];
+      }
+    }
+  }
+  return best;
+}
+
+/** The node for a replica that must leave its own: in the emptiest zone, then with the least data. */
+function bestPlace(situation: Situation, leaving: Omit<Move, 'to'>): NodeId | undefined {
+  const free = freeNodes(situation, leaving.partition);
+  if (free.length < 2) return free[0];
+  const data = dataOf(situation);
+  const crowdingAt = (to: NodeId): number => crowding(situation.list, { ...leaving, to });
+  return free.toSorted((a, b) => crowdingAt(a) - crowdingAt(b) || data.weightAt(a) - data.weightAt(b))[0];
+}
+
+/** By how many the pairs of replicas that share a zone grow with the move. */
+function crowding(list: MemberList, { partition, from, to }: Move): number {
+  const others = wantedOf(list, partition).filter((id) => id !== from);
+  return neighboursOf(list, to, others) - neighboursOf(list, from, others);
+}
+
+function freeNodes({ list, isUp }: Situation, partition: GroupId): readonly NodeId[] {
+  return activeNodes(list).filter((id) => isUp(id) && !wantedOf(list, partition).includes(id));
+}
+
+function movable({ list, isResting, isUp }: Situation): readonly GroupId[] {
+  const pinned = new Set(list.pinned);
+  return partitionsOf(list).filter((id) => !pinned.has(id) && !isResting(id) && wantedOf(list, id).every(isUp));
+}
+
+function megabytes(bytes: number): string {
+  return `${Math.round(bytes / MB)} MB`;
+}

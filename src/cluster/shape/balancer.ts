@@ -1,0 +1,162 @@
+/**
+ * The balancer. In each round every node reports its loads, and the leader of the metadata group takes the next steps of
+ * balance-rules.ts: the repairs that are due, or else one improvement, and that only while nothing else changes.
+ */
+import { type GroupId, METADATA_GROUP, type NodeId } from '../../base/ids.ts';
+import type { Logger } from '../../base/log.ts';
+import type { Clock } from '../../base/platform.ts';
+import type { Members } from '../members/members.ts';
+import { withZone } from '../metadata/member-list.ts';
+import { activeNodes, isMoving, type IsUp, nameOf } from '../metadata/placement.ts';
+import type { BalancePlan } from '../shape-api.ts';
+import type { LiveTopology, MemberList } from '../topology.ts';
+import { actionOf, type BalanceStep, nextImprovement, nextRepair, type Situation, withStep } from './balance-rules.ts';
+import { Errand } from './errand.ts';
+import type { Load, Loads } from './loads.ts';
+import type { Splits } from './splits.ts';
+
+/** Steps that a plan shows, and repairs that one round begins. */
+const STEPS_MAX = 16;
+/** Rounds for which a partition stays where a step has put it, however the load changes. */
+const RESTING_ROUNDS = 30;
+
+/** Each is read again at each use. */
+export interface BalanceSettings {
+  /** Time between two rounds, in ms; 0 = none. */
+  readonly intervalMs: () => number;
+  /** Time after which a node that is away loses its replicas, in ms; 0 = never. */
+  readonly repairAfterMs: () => number;
+  readonly splitBytes: () => number;
+  readonly splitRequests: () => number;
+  /** That of this node; empty if it has none. */
+  readonly zone: () => string;
+}
+
+export interface BalancerHost {
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly settings: BalanceSettings;
+  readonly topology: LiveTopology;
+  readonly loads: Pick<Loads, 'of' | 'report'>;
+  readonly members: Pick<Members, 'change'>;
+  readonly splits: Pick<Splits, 'begin'>;
+  readonly isUp: IsUp;
+  readonly areAllUpgraded: () => boolean;
+  readonly leaderOf: (group: GroupId) => NodeId;
+}
+
+export class Balancer {
+  readonly #host: BalancerHost;
+  /** Monotonic ms since which each node that is away has been so. */
+  #awaySinceMs: ReadonlyMap<NodeId, number> = new Map();
+  /** Monotonic ms of the last step, by partition. */
+  readonly #steppedMs = new Map<GroupId, number>();
+  #roundMs: number;
+  readonly #errand = new Errand();
+
+  constructor(host: BalancerHost) {
+    this.#host = host;
+    this.#roundMs = host.clock.monotonicMs();
+  }
+
+  /** Begins a round if one is due. */
+  tick(): void {
+    const { clock, settings, topology, isUp, members, areAllUpgraded } = this.#host;
+    const nowMs = clock.monotonicMs();
+    const away = topology.others.filter((node) => !isUp(node));
+    this.#awaySinceMs = new Map(away.map((node) => [node, this.#awaySinceMs.get(node) ?? nowMs]));
+    if (topology.self.zone !== settings.zone() && areAllUpgraded()) {
+      this.#errand.run(() => members.change((list) => withZone(list, topology.self.id, settings.zone())));
+    } else if (settings.intervalMs() > 0 && nowMs - this.#roundMs >= settings.intervalMs()) {
+      this.#roundMs = nowMs;
+      this.#errand.run(() => this.#round());
+    }
+  }
+
+  plan(): BalancePlan {
+    const { list } = this.#host.topology;
+    const steps = this.#steps((situation) => nextRepair(situation) ?? nextImprovement(situation), STEPS_MAX);
+    return {
+      state: this.#stopped ?? this.#waiting ?? (steps.length === 0 ? 'balanced' : 'working'),
+      steps: steps.map((step) => ({ action: actionOf(list, step), reason: step.reason })),
+    };
+  }
+
+  async #round(): Promise<void> {
+    const { loads, leaderOf, topology } = this.#host;
+    await loads.report();
+    if (leaderOf(METADATA_GROUP) !== topology.self.id || this.#stopped !== null) return;
+    const repairs = this.#steps(nextRepair, STEPS_MAX);
+    if (repairs.length > 0) await this.#take(repairs);
+    else if (this.#waiting === null) await this.#take(this.#steps(nextImprovement, 1));
+  }
+
+  async #take(steps: readonly BalanceStep[]): Promise<void> {
+    const { topology, members, splits, clock, log } = this.#host;
+    const { list } = topology;
+    let next = list;
+    for (const step of steps) {
+      log.info('the balancer takes a step', { action: actionOf(list, step), reason: step.reason });
+      if (step.kind === 'split') return splits.begin(step.partition, step.at);
+      this.#steppedMs.set(step.partition, clock.monotonicMs());
+      next = withStep(next, step);
+    }
+    // The steps were chosen for this list. If another one comes first, the next round decides anew.
+    if (next !== list) await members.change((present) => (present === list ? next : null));
+  }
+
+  /** The steps that follow from each other. A split is the last one, because its parts must be measured first. */
+  #steps(rule: (situation: Situation) => BalanceStep | null, countMax: number): readonly BalanceStep[] {
+    const steps: BalanceStep[] = [];
+    for (let { list } = this.#host.topology; steps.length < countMax; ) {
+      const step = rule(this.#situation(list));
+      if (step === null) break;
+      steps.push(step);
+      if (step.kind === 'split') break;
+      list = withStep(list, step);
+    }
+    return steps;
+  }
+
+  #situation(list: MemberList): Situation {
+    const { topology, clock, settings, isUp } = this.#host;
+    const loads = new Map<GroupId, Load>();
+    for (const partition of topology.partitions) {
+      const load = this.#host.loads.of(partition);
+      if (load !== undefined) loads.set(partition.id, load);
+    }
+    const restedMs = clock.monotonicMs() - RESTING_ROUNDS * settings.intervalMs();
+    const isResting = (partition: GroupId): boolean => (this.#steppedMs.get(partition) ?? restedMs) > restedMs;
+    return { list, loads, isUp, isResting, isLost: (node) => this.#isLost(node) };
+  }
+
+  #isLost(node: NodeId): boolean {
+    const { clock, settings } = this.#host;
+    const sinceMs = this.#awaySinceMs.get(node);
+    const graceMs = settings.repairAfterMs();
+    return sinceMs !== undefined && graceMs > 0 && clock.monotonicMs() - sinceMs >= graceMs;
+  }
+
+  /** Why no step at all is taken; null if some may be. */
+  get #stopped(): string | null {
+    const { topology, settings, areAllUpgraded } = this.#host;
+    if (topology.list.isPaused === true) return 'paused';
+    if (settings.intervalMs() === 0) return 'off: balance-interval is 0';
+    return areAllUpgraded() ? null : 'waiting: a member runs an earlier build';
+  }
+
+  /** Why only repairs are made now; null if other steps are, too. */
+  get #waiting(): string | null {
+    const { topology, isUp, loads, leaderOf } = this.#host;
+    const { list } = topology;
+    const away = activeNodes(list).find((node) => !isUp(node) && !this.#isLost(node));
+    if (away !== undefined) return `waiting: ${nameOf(list, away)} is away`;
+    if (list.splitting !== undefined) return `waiting: partition ${list.splitting.from} is being split`;
+    for (const partition of topology.partitions) {
+      if (isMoving(list, partition.id)) return `waiting: partition ${partition.id} is moving`;
+      if (leaderOf(partition.id) === 0) return `waiting: partition ${partition.id} has no leader`;
+      if (loads.of(partition) === undefined) return `waiting: partition ${partition.id} was not measured yet`;
+    }
+    return null;
+  }
+}

@@ -1,0 +1,19 @@
+/** Work in the background that asks other nodes, and that its owner begins again at each look for as long as it is needed. */
+import { ReplyError } from '../../resp/reply.ts';
+
+export class Errand {
+  #isRunning = false;
+
+  /** Does nothing while earlier work runs. A ReplyError ends the work: a leader is missing, and the next look tries again. */
+  run(work: () => Promise<void>): void {
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    work()
+      .catch((error: unknown) => {
+        if (!(error instanceof ReplyError)) throw error;
+      })
+      .finally(() => {
+        this.#isRunning = false;
+      });
+  }
+}

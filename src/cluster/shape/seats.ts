@@ -1,0 +1,199 @@
+/**
+ * Brings the members of each group to where the list wants them (metadata/member-list.ts). The leader of a group compares
+ * both and makes one change at a time, so a crash between two changes needs no repair: the next leader goes on.
+ *
+ * A node that is to have a replica becomes a learner first. It gets the data, and a vote only when it has caught up, so the
+ * group never waits for it. A node that leaves gives up its leadership first, and its vote in the change in which the last
+ * node that takes its place gets one.
+ *
+ * When a group is as the list wants it, its leader says so in the list. Then the nodes that have left it delete their replicas,
+ * so no leader may bring them back by an older list:
+ * - A leader reads the present list once in its term, before it changes anything.
+ * - Before it calls the group settled, it confirms that it still leads. Each later leader then reads this list or a later one.
+ */
+import { type GroupId, METADATA_GROUP, type NodeId, type Term } from '../../base/ids.ts';
+import type { Clock } from '../../base/platform.ts';
+import type { Replica } from '../../partition/replica/replica.ts';
+import { isJoint, membersOf } from '../../raft/membership.ts';
+import type { FollowerProgress } from '../../raft/progress.ts';
+import type { ConfChange, ConfState } from '../../raft/types.ts';
+import type { Members } from '../members/members.ts';
+import { withoutLeaving } from '../metadata/member-list.ts';
+import { isHandingOver, type IsUp, type Settled, withSettled } from '../metadata/placement.ts';
+import type { SharedText } from '../metadata/shared-text.ts';
+import type { LiveTopology, MemberList } from '../topology.ts';
+import { Errand } from './errand.ts';
+
+/** A learner that lacks at most this many entries has caught up: it gets the rest while the change is committed. */
+const LAG_MAX = 100;
+/** Time between two looks while a group is not as it shall be, in ms. */
+const LOOK_MS = 50;
+/** Time between two attempts to hand over the leadership of a group, in ms: during one, no node serves. */
+const TRANSFER_AGAIN_MS = 3_000;
+
+type Follower = Pick<FollowerProgress, 'id' | 'match' | 'state' | 'isThere' | 'hasMemory'>;
+
+export interface GroupNow {
+  /** The leader. */
+  readonly node: NodeId;
+  readonly conf: ConfState;
+  readonly commitIndex: number;
+  readonly followers: readonly Follower[];
+  /** No voter leaves before these nodes have caught up, even if they do not answer now. */
+  readonly awaited?: readonly NodeId[];
+}
+
+/** What the leader does next: a change of the members, or a transfer of its office. */
+export type Step = { readonly change: ConfChange } | { readonly successor: NodeId };
+
+/** The next step towards `wanted`; null if none is possible or needed now. */
+export function nextStep(now: GroupNow, wanted: readonly NodeId[]): Step | null {
+  const { node, conf, commitIndex, followers, awaited = [] } = now;
+  const { voters, learners } = conf;
+  if (isJoint(conf)) return null;
+  const unwanted = learners.find((id) => !wanted.includes(id));
+  if (unwanted !== undefined) return changing([{ kind: 'remove', node: unwanted }]);
+  const missing = wanted.find((id) => !voters.includes(id) && !learners.includes(id));
+  if (missing !== undefined) return changing([{ kind: 'addLearner', node: missing }]);
+  // A node that was connected anew stays in `probe` for as long as the group has no new entry.
+  const hasCaughtUp = ({ state, match }: Follower): boolean =>
+    state !== 'snapshot' && commitIndex - match <= (state === 'replicate' ? LAG_MAX : 0);
+  const sound = followers.filter(({ id, isThere, hasMemory }) => wanted.includes(id) && isThere && hasMemory);
+  const ready = sound.filter((one) => learners.includes(one.id) && hasCaughtUp(one)).map(({ id }) => id);
+  const added = ready.map((id) => ({ kind: 'addVoter', node: id }) as const);
+  const removed = voters.filter((id) => !wanted.includes(id)).map((id) => ({ kind: 'remove', node: id }) as const);
+  // A node that is away may never come.
+  const isAwaited = (id: NodeId): boolean =>
+    awaited.includes(id) || followers.some((one) => one.id === id && one.isThere);
+  const isComplete = wanted.every((id) => voters.includes(id) || ready.includes(id) || !isAwaited(id));
+  if (removed.length === 0 || !isComplete || !voters.includes(node) || !wanted.includes(node)) {
+    if (added.length > 0) return changing(added);
+    const successors = sound.filter((one) => voters.includes(one.id) && hasCaughtUp(one));
+    // One transfer is enough if it goes to the preferred leader.
+    const [preferred = 0] = wanted;
+    const best =
+      awaited.includes(preferred) && (!voters.includes(preferred) || successors.some(({ id }) => id === preferred))
+        ? successors.find(({ id }) => id === preferred)
+        : successors.sort((a, b) => b.match - a.match)[0];
+    return wanted.includes(node) || best === undefined ? null : { successor: best.id };
+  }
+  // The voters that are left must be able to go on.
+  const left = wanted.filter((id) => voters.includes(id) || ready.includes(id));
+  const soundCount = left.filter((id) => id === node || sound.some((one) => one.id === id)).length;
+  return soundCount * 2 > left.length ? changing([...added, ...removed]) : null;
+}
+
+function changing(changes: ConfChange['changes']): Step {
+  return { change: { changes, joint: changes.some(({ kind }) => kind !== 'addLearner'), context: NOTHING } };
+}
+
+const NOTHING = new Uint8Array(0);
+
+export interface SeatsHost {
+  readonly clock: Clock;
+  readonly topology: LiveTopology;
+  readonly replicas: ReadonlyMap<GroupId, Replica>;
+  readonly text: Pick<SharedText, 'refresh'>;
+  readonly members: Pick<Members, 'change'>;
+  readonly isUp: IsUp;
+  /** The greatest term in which this node has heard of a serving leader; 0 = none. */
+  readonly termOf: (group: GroupId) => Term;
+  /** Reads at the leader of that term, or at a later one. Rejects with ReplyError. */
+  readonly read: (group: GroupId) => Promise<void>;
+}
+
+export class Seats {
+  readonly #host: SeatsHost;
+  /** The term in which each leader here has read the list. */
+  readonly #informed = new WeakMap<Replica, Term>();
+  readonly #transferredMs = new WeakMap<Replica, number>();
+  readonly #reading = new Errand();
+  readonly #settling = new Errand();
+
+  constructor(host: SeatsHost) {
+    this.#host = host;
+  }
+
+  /** Returns the time until the next look that is needed, in ms; Infinity if all groups led here are as they shall be. */
+  look(): number {
+    const led = [...this.#host.replicas.values()].filter(({ isServing }) => isServing);
+    const unsettled = led.filter((replica) => this.#settledOf(replica)?.isComplete !== true);
+    for (const replica of unsettled) {
+      if (this.#isInformed(replica)) this.#go(replica);
+      else this.#reading.run(() => this.#inform(led));
+    }
+    const settled = led.filter((replica) => this.#hasNews(replica));
+    if (settled.length > 0) this.#settling.run(() => this.#settle(settled));
+    return unsettled.length + settled.length > 0 ? LOOK_MS : Number.POSITIVE_INFINITY;
+  }
+
+  #isInformed(replica: Replica): boolean {
+    return this.#informed.get(replica) === replica.term;
+  }
+
+  async #inform(led: readonly Replica[]): Promise<void> {
+    const terms = led.map((replica) => [replica, replica.term] as const);
+    await this.#host.text.refresh();
+    for (const [replica, term] of terms) this.#informed.set(replica, term);
+  }
+
+  /** Null while the group has other members than the wanted ones, or a change is under way. */
+  #settledOf({ group, core, isChangingMembers }: Replica): Settled | null {
+    const wanted = this.#host.topology.replicasOf(group);
+    if (isChangingMembers || !membersOf(core.confState).every((node) => wanted.includes(node))) return null;
+    return { partition: group, isComplete: core.confState.voters.length === wanted.length };
+  }
+
+  /** True if the group is further than the list says. */
+  #hasNews(replica: Replica): boolean {
+    const { list } = this.#host.topology;
+    if (replica.group === METADATA_GROUP) return mayDropLeaving(list) && this.#settledOf(replica) !== null;
+    const outgoing = list.moves?.[replica.group];
+    if (outgoing === undefined) return false;
+    const settled = this.#settledOf(replica);
+    return settled !== null && (settled.isComplete || outgoing.length > 0);
+  }
+
+  async #settle(replicas: readonly Replica[]): Promise<void> {
+    const { topology, members, read, termOf } = this.#host;
+    const { list } = topology;
+    const terms = replicas.map(({ term }) => term);
+    const settled = replicas.map((replica) => this.#settledOf(replica));
+    const reads = await Promise.allSettled(replicas.map(({ group }) => read(group)));
+    const confirmed = settled.flatMap((one, i) =>
+      one !== null && reads[i]?.status === 'fulfilled' && termOf(one.partition) === terms[i] ? [one] : [],
+    );
+    if (confirmed.length === 0) return;
+    const partitions = confirmed.filter(({ partition }) => partition !== METADATA_GROUP);
+    const next = withSettled(partitions.length < confirmed.length ? withoutLeaving(list) : list, partitions);
+    await members.change((present) => (present === list ? next : null));
+  }
+
+  #go(replica: Replica): void {
+    const { topology, clock, isUp, termOf } = this.#host;
+    const { core, group, node } = replica;
+    if (replica.isChangingMembers) return;
+    // A replica that leaves may not have begun the group that was split off, and that one may need it for its first election.
+    if (topology.list.splits?.some(({ from, to }) => from === group && termOf(to) === 0) === true) return;
+    const wanted = topology.replicasOf(group);
+    // Only the removal of a node may leave a group with fewer voters.
+    const mustShrink = core.confState.voters.some((id) => !topology.metadata.replicas.includes(id));
+    const awaited = mustShrink ? wanted.filter(isUp) : wanted;
+    const { confState: conf, commitIndex } = core;
+    const step = nextStep({ node, conf, commitIndex, followers: core.followers(), awaited }, wanted);
+    if (step === null) return;
+    if ('change' in step) {
+      replica.changeMembers(step.change);
+      return;
+    }
+    const now = clock.monotonicMs();
+    if (now - (this.#transferredMs.get(replica) ?? Number.NEGATIVE_INFINITY) < TRANSFER_AGAIN_MS) return;
+    this.#transferredMs.set(replica, now);
+    replica.transferLeadership(step.successor);
+  }
+}
+
+/** A node is leaving, and no partition needs it any more. */
+function mayDropLeaving(list: MemberList): boolean {
+  return list.nodes.some(({ id, state }) => state === 'leaving' && !isHandingOver(list, id));
+}

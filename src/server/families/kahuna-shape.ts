@@ -1,0 +1,118 @@
+/** The subcommands of KAHUNA.CLUSTER that change the shape of the cluster. */
+import { after, integer, oneOf, optional, text, token } from '../../commands/grammar.ts';
+import { genericError, SYNTAX_ERROR } from '../../resp/errors.ts';
+import { MapReply, OK, type Reply } from '../../resp/reply.ts';
+import { mustIntegerAt, textAt, upperAt } from '../arguments.ts';
+import { sessionCommand } from '../session/session-command.ts';
+
+const CHANGE = {
+  group: 'kahuna',
+  since: '0.1.0',
+  complexity: 'O(N) where N is the number of partitions',
+  flags: ['admin', 'noscript', 'no_multi'],
+} as const;
+
+const NODE_CHANGES = [
+  ['remove', 'Has a node hand over its leaderships and replicas, and leave the cluster'],
+  ['drain', 'Has a node hand over its leaderships and replicas, and stay a member'],
+  ['replace', 'Lets a new machine join under the name of a lost node, and take its replicas'],
+  ['activate', 'Takes DRAIN or REPLACE back: the node may have replicas again'],
+] as const;
+
+const nodeCommands = NODE_CHANGES.map(([change, summary]) =>
+  sessionCommand({
+    ...CHANGE,
+    name: `KAHUNA.CLUSTER|${change.toUpperCase()}`,
+    summary,
+    arity: 3,
+    args: [text('node')],
+    run: ({ context: { cluster } }, argv) => okAfter(cluster.shape[change](textAt(argv, 2))),
+  }),
+);
+
+const move = sessionCommand({
+  ...CHANGE,
+  name: 'KAHUNA.CLUSTER|MOVE',
+  summary: 'Moves a replica of a partition to another node, where the balancer leaves it',
+  arity: 7,
+  args: [integer('partition'), after('FROM', text('source')), after('TO', text('target'))],
+  run: ({ context: { cluster } }, argv) => {
+    if (upperAt(argv, 3) !== 'FROM' || upperAt(argv, 5) !== 'TO') return SYNTAX_ERROR;
+    return okAfter(cluster.shape.move(mustIntegerAt(argv, 2), { from: textAt(argv, 4), to: textAt(argv, 6) }));
+  },
+});
+
+const replication = sessionCommand({
+  ...CHANGE,
+  name: 'KAHUNA.CLUSTER|REPLICATION',
+  summary: 'Sets the number of replicas of all partitions, or of one',
+  arity: -3,
+  args: [integer('factor'), optional(after('PARTITION', integer('partition')))],
+  run: ({ context: { cluster } }, argv) => {
+    const isOfOne = argv.length === 5 && upperAt(argv, 3) === 'PARTITION';
+    if (argv.length > 3 && !isOfOne) return SYNTAX_ERROR;
+    return okAfter(cluster.shape.replicate(mustIntegerAt(argv, 2), isOfOne ? mustIntegerAt(argv, 4) : null));
+  },
+});
+
+const split = sessionCommand({
+  ...CHANGE,
+  name: 'KAHUNA.CLUSTER|SPLIT',
+  summary: 'Splits a partition in two, before a slot or in the middle of its slots',
+  complexity: 'O(N) where N is the number of keys that get a new partition',
+  arity: -3,
+  args: [integer('partition'), optional(integer('slot'))],
+  run: ({ context: { cluster } }, argv) => {
+    if (argv.length > 4) return SYNTAX_ERROR;
+    return okAfter(cluster.shape.split(mustIntegerAt(argv, 2), argv.length === 4 ? mustIntegerAt(argv, 3) : null));
+  },
+});
+
+const merge = sessionCommand({
+  ...CHANGE,
+  name: 'KAHUNA.CLUSTER|MERGE',
+  summary: 'Is refused: partitions cannot be merged',
+  complexity: 'O(1)',
+  arity: 4,
+  args: [integer('partition'), integer('other')],
+  run: () => genericError('partitions cannot be merged; MOVE and TRANSFER bring two of them to the same nodes'),
+});
+
+const transfer = sessionCommand({
+  ...CHANGE,
+  name: 'KAHUNA.CLUSTER|TRANSFER',
+  summary: 'Has a node lead a partition, from now on and after each restart',
+  arity: 4,
+  args: [integer('partition'), text('node')],
+  run: (session, argv) => {
+    const deadlineMs = session.nowMs + session.commandTimeoutMs;
+    return okAfter(session.context.cluster.shape.transfer(mustIntegerAt(argv, 2), textAt(argv, 3), deadlineMs));
+  },
+});
+
+const balance = sessionCommand({
+  ...CHANGE,
+  name: 'KAHUNA.CLUSTER|BALANCE',
+  summary:
+    "Shows the balancer's next steps and their reasons, pauses or resumes it, or gives it back what MOVE and TRANSFER have pinned",
+  arity: 3,
+  args: [oneOf('action', token('PLAN'), token('PAUSE'), token('RESUME'), token('UNPIN'))],
+  run: ({ context: { cluster } }, argv) => {
+    const action = upperAt(argv, 2);
+    if (action === 'PAUSE' || action === 'RESUME') return okAfter(cluster.shape.pauseBalancer(action === 'PAUSE'));
+    if (action === 'UNPIN') return okAfter(cluster.shape.unpin());
+    if (action !== 'PLAN') return SYNTAX_ERROR;
+    const { state, steps } = cluster.shape.balancePlan();
+    return new MapReply([
+      ['state', state],
+      ['steps', steps.map((step) => new MapReply(Object.entries(step)))],
+    ]);
+  },
+});
+
+export const shapeCommands = [...nodeCommands, move, replication, transfer, split, merge, balance] as const;
+
+async function okAfter(change: Promise<void>): Promise<Reply> {
+  await change;
+  return OK;
+}

@@ -1,0 +1,23 @@
+/**
+ * Clients of Redis Cluster read the map again only after MOVED or a lost connection. So a node that is drained, or leaves, sends them
+ * on while it still runs. All other nodes serve every key.
+ */
+import { slotOfKey } from '../base/slots.ts';
+import { firstKeyOf } from '../commands/key-indices.ts';
+import { moved } from '../resp/errors.ts';
+import type { ErrorReply } from '../resp/reply.ts';
+import { ClusterView, endpointOf } from './cluster-view.ts';
+import type { CommandEntry } from './command-entry.ts';
+import type { SessionState } from './session/session-state.ts';
+
+/** For a node that gives up its replicas; null if it answers the command itself. */
+export function redirection(session: SessionState, { data }: CommandEntry, argv: readonly Buffer[]): ErrorReply | null {
+  // Watched keys belong to this connection.
+  if (data === null || !session.isClusterClient || session.watched.length > 0) return null;
+  const key = firstKeyOf(data, argv);
+  if (key === undefined) return null;
+  const slot = slotOfKey(key.toString('latin1'));
+  const master = new ClusterView(session).ranges.find(({ lastSlot }) => slot <= lastSlot)?.master;
+  if (master?.state !== 'active') return null;
+  return moved(slot, `${endpointOf(session, master) ?? ''}:${master.clientPort}`);
+}

@@ -1,0 +1,63 @@
+/** The settings of a cluster that changes its shape, and how it must be when it has come to rest. */
+import type { SettingValues } from '../../src/config/settings.ts';
+import { partitionRange } from '../../src/partition/records/ranges.ts';
+import { SeededRandom } from '../doubles/seeded-random.ts';
+import type { SimMachine } from '../doubles/sim-platform.ts';
+import type { Profile } from './profile.ts';
+import type { World } from './world.ts';
+
+const MOVING = ['leave', 'move', 'drain', 'replicate', 'replace', 'balance'];
+
+export function movesReplicas({ faults }: Profile): boolean {
+  return faults.some((name) => MOVING.includes(name));
+}
+
+export function balancerSettings({ profile, isHealed }: World, machine: SimMachine): Partial<SettingValues> {
+  if (!profile.faults.includes('balance')) return { 'balance-interval': 0 };
+  const random = new SeededRandom(profile.seed).fork('balancer');
+  return {
+    'balance-interval': isHealed ? 0 : 500,
+    'repair-after': random.pick([1_000, 4_000]),
+    'split-size': random.pick([0, 0, 4_000]),
+    'split-load': random.pick([0, 20]),
+    zone: random.fork(machine.name).pick(['', 'east', 'west', 'north']),
+  };
+}
+
+/** Each machine is a member, and each group has all its voters, and no replica anywhere else. */
+export function isAtRest(world: World): boolean {
+  const cluster = world.running(world.leaderOf(0)?.machine)?.cluster;
+  const nodes = cluster?.nodes() ?? [];
+  if (cluster === undefined || nodes.length !== world.machines.length) return false;
+  if (nodes.some(({ state }) => state === 'leaving')) return false;
+  const isOn = (group: number, wanted: readonly number[]): boolean => {
+    const conf = world.leaderOf(group)?.replica.core.confState;
+    if (conf?.voters.length !== wanted.length || conf.votersOutgoing.length > 0) return false;
+    const others = nodes.filter(({ id }) => !wanted.includes(id)).map(({ id }) => world.machineOf(id));
+    return wanted.every((id) => conf.voters.includes(id)) && others.every((one) => !world.replicaOn(one, group));
+  };
+  const { length: activeCount } = nodes.filter(({ state }) => state === 'active');
+  const areSteady = cluster.partitions().every(({ id, replicas }) => {
+    const { state, factor } = cluster.shape.placementOf(id);
+    const areEnough = replicas.length >= Math.min(factor, activeCount) && replicas.length <= factor;
+    return state === 'steady' && areEnough && isOn(id, replicas);
+  });
+  return (
+    areSteady &&
+    isOn(
+      0,
+      nodes.map(({ id }) => id),
+    )
+  );
+}
+
+/** No machine has records of a partition without having a replica of it. */
+export function areStoresClean(world: World): boolean {
+  return world.machines.every((machine) =>
+    (world.running(machine)?.cluster.partitions() ?? []).every(
+      ({ id, firstSlot: first, lastSlot: last }) =>
+        world.replicaOn(machine, id) !== undefined ||
+        machine.device.volume(partitionRange({ first, last })).records === 0,
+    ),
+  );
+}
