@@ -16,6 +16,7 @@ const SIZES_MEASURED: readonly (readonly [nodes: number, partitions: number])[] 
   [5, 16],
   [10, 16],
   [20, 32],
+  [50, 64],
 ];
 
 interface Counts {

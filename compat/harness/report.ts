@@ -44,3 +44,9 @@ export interface StepResult {
 export function stepLine(result: StepResult): string {
   return `${result.verdict.toUpperCase().padEnd(7)} ${result.name.padEnd(28)} ${seconds(result.tookMs).padStart(8)}  ${result.summary}`;
 }
+
+/** Sorts the values. Without one there is no evidence: Infinity. */
+export function percentile(values: number[], share: number): number {
+  values.sort((a, b) => a - b);
+  return values[Math.floor((values.length - 1) * share)] ?? Number.POSITIVE_INFINITY;
+}

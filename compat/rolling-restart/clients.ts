@@ -123,6 +123,15 @@ async function queue(setup: Setup): Promise<void> {
   last.disconnect();
 }
 
+function sequences(setup: Setup): Promise<void> {
+  const { findings, id } = setup;
+  const client = single(setup);
+  return loop(setup, client, async (round) => {
+    if (round === 1) await client.call('KAHUNA.SEQ', 'CREATE', id);
+    findings.expect('NEXT', await findings.time(client.call('KAHUNA.SEQ', 'NEXT', id)), round);
+  });
+}
+
 let lockedRounds = 0;
 
 /** All clients of this kind change one number, which is right only if the lock excludes them. */
@@ -200,6 +209,7 @@ export const KINDS: readonly Kind[] = [
   { name: 'MULTI', count: 2, run: multi },
   { name: 'blocking pops', count: 2, run: queue },
   { name: 'locks', count: 3, run: locks },
+  { name: 'sequences', count: 1, run: sequences },
   { name: 'messages', count: 2, run: messages },
   { name: 'transactions', count: 2, run: transactions },
 ];

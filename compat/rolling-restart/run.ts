@@ -10,7 +10,7 @@ import type { Endpoint } from '../harness/deployment.ts';
 import { kahunaServer, type KahunaNode, startKahuna } from '../harness/kahuna.ts';
 import { readOptions } from '../harness/options.ts';
 import { keepEvidence, temporaryFolder } from '../harness/process.ts';
-import { seconds, table } from '../harness/report.ts';
+import { percentile, seconds, table } from '../harness/report.ts';
 import { pause, waitFor } from '../harness/wait.ts';
 import { Balancer } from './balancer.ts';
 import { Findings, KINDS } from './clients.ts';
@@ -98,12 +98,6 @@ async function handRound({ host, port }: Endpoint, nodes: readonly KahunaNode[])
     console.log(`partition 1 to ${name}: ${outcome.class === 'ok' ? 'OK' : outcome.reason}`);
   }
   operator.close();
-}
-
-/** Sorts the values. Without one there is no evidence: Infinity. */
-function percentile(values: number[], share: number): number {
-  values.sort((a, b) => a - b);
-  return values[Math.floor((values.length - 1) * share)] ?? Number.POSITIVE_INFINITY;
 }
 
 await main();

@@ -1,0 +1,14 @@
+"""A cluster client that reads the map again when it gets MOVED."""
+import itertools
+import sys
+import time
+
+from redis.cluster import RedisCluster
+
+client = RedisCluster(host='127.0.0.1', port=int(sys.argv[1]))
+for number in itertools.count(1):
+    key = f'python:{number % 50}'
+    client.set(key, number)
+    assert int(client.get(key)) == number
+    print(number, flush=True)
+    time.sleep(0.02)
