@@ -126,7 +126,7 @@ function exceeds(amount: number, limit: number): boolean {
 }
 
 /** The slot before which a split divides an amount best; 0 if one part would get too little. */
-export async function middleOf(slots: SlotSpan, amountIn: (span: SlotSpan) => Promise<number>): Promise<Slot> {
+async function middleOf(slots: SlotSpan, amountIn: (span: SlotSpan) => Promise<number>): Promise<Slot> {
   const total = await amountIn(slots);
   let best = { at: 0, smaller: total * PART_SHARE_MIN };
   for (let low = slots.first + 1, high = slots.last; low <= high; ) {

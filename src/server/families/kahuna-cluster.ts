@@ -102,13 +102,13 @@ const nodes = sessionCommand({
           ['cluster-port', node.clusterPort],
           ['self', node.isSelf ? 1 : 0],
           ['connected', node.isSelf || node.isConnected ? 1 : 0],
-          ['state', node.state],
           [
             'leads',
             session.context.cluster
               .partitions()
               .flatMap((partition) => (partition.leader === node.id ? [partition.id] : [])),
           ],
+          ['state', node.state],
           ['zone', node.zone === '' ? null : node.zone],
         ]),
     ),
