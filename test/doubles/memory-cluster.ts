@@ -161,6 +161,12 @@ export class MemoryCluster implements Cluster {
 
   /** Its shape never changes; test/node tests that with whole nodes. */
   readonly shape = {
+    ...Object.fromEntries(
+      'remove drain replace activate move replicate split transfer pauseBalancer unpin'
+        .split(' ')
+        .map((change) => [change, () => Promise.resolve()]),
+    ),
+    balancePlan: () => ({ state: 'balanced', steps: [] }),
     placementOf: () => ({ state: 'steady', factor: 3, isPinned: false, load: undefined }),
   } as unknown as Cluster['shape'];
 

@@ -24,7 +24,9 @@ function hasTurn(stagedBytes: number, unstagedBytes: number): boolean {
     turns++;
     return null;
   };
-  engine.wake({ core: { unstagedBytes }, turn } as unknown as Replica);
+  const replica = { core: { unstagedBytes }, turn } as unknown as Replica;
+  engine.add(replica);
+  engine.wake(replica);
   for (const callback of due) callback();
   return turns > 0;
 }

@@ -321,6 +321,7 @@ describe('CLUSTER', () => {
       'n2',
       'term',
       5,
+      ...['state', 'steady', 'replication-factor', 3, 'pinned', 0, 'bytes', null, 'requests-per-second', null],
     ]);
     world.cluster.isHolding = true;
     assert.equal(await client.send('SET a 1', 'KAHUNA.TIME'), '');

@@ -241,7 +241,7 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
     name: 'a node that was suspended repeats what leaders have forgotten',
     plant: () => method(SleepWatch.prototype, 'hasSlept', () => () => false),
     options: aimed({ ...sleeping, workloads: ['counter'] }),
-    firstSeed: 100,
+    firstSeed: 133,
   },
   {
     name: 'times of the wall clock are taken for those of the partition',
