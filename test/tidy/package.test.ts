@@ -2,9 +2,11 @@
 import { strict as assert } from 'node:assert';
 import { spawnSync } from 'node:child_process';
 import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { filesUnder } from './tree.ts';
 
 const read = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8');
 
@@ -33,4 +35,21 @@ it('npx builds nothing: a program that is not built yet says what to do', () => 
   } finally {
     rmSync(folder, { recursive: true });
   }
+});
+
+it('the files of the package can be reached by their paths', () => {
+  const { resolve } = createRequire(import.meta.url);
+  for (const path of ['package.json', 'docs/recipes.md', 'dist/bin/kahuna-server.js', 'dist/bin/kahuna-server']) {
+    assert.equal(resolve(`kahuna/${path}`), resolve(`../../${path}`));
+  }
+});
+
+it('kahuna/client loads only its own files and modules of Node', () => {
+  const loaded = filesUnder('src/client', ['.ts']).flatMap(({ text }) =>
+    [...text.matchAll(/^import (?!type )[^']*'([^']+)'/gm)].map(([, name]) => name),
+  );
+  assert.deepEqual(
+    loaded.filter((name) => !/^(\.\/|node:)/.test(name)),
+    [],
+  );
 });

@@ -1,0 +1,36 @@
+/** The client's own errors, and what errors of ioredis mean. Error replies of the server reach the caller unchanged. */
+
+/**
+ * - BUSY: the lock or permit was not free within `waitMs`.
+ * - LOST: the lease has ended, or may end any moment.
+ * - RELEASED: the holder gave the lease back.
+ * - TIMEOUT: the server did not answer in time.
+ * - UNCERTAIN: the transaction may or may not be committed.
+ */
+export type KahunaErrorCode = 'BUSY' | 'LOST' | 'RELEASED' | 'TIMEOUT' | 'UNCERTAIN';
+
+export class KahunaError extends Error {
+  override readonly name = 'KahunaError';
+  readonly code: KahunaErrorCode;
+
+  constructor(code: KahunaErrorCode, message: string, cause?: unknown) {
+    super(message, cause === undefined ? {} : { cause });
+    this.code = code;
+  }
+}
+
+/** The first word of an error reply; null for all other errors, such as a lost connection. */
+export function replyCode(error: unknown): string | null {
+  return error instanceof Error && error.name === 'ReplyError' ? (error.message.split(' ', 1)[0] ?? '') : null;
+}
+
+/** The server has applied nothing, and another attempt may succeed (docs/guarantees.md, section 5). */
+export function isRefusedForNow(error: unknown): boolean {
+  return ['CONFLICT', 'TRYAGAIN', 'CLUSTERDOWN', 'LOADING'].includes(replyCode(error) ?? '');
+}
+
+/** The command that failed so may have been applied. */
+export function isOutcomeUnknown(error: unknown): boolean {
+  const code = replyCode(error);
+  return code === null || code === 'UNCERTAIN';
+}

@@ -1,0 +1,68 @@
+/** Fenced locks, by KAHUNA.LOCK. Each acquisition has an owner of its own, so locks are not reentrant. */
+import { randomUUID } from 'node:crypto';
+import type { Redis } from 'ioredis';
+import { acquire, type AcquireOptions, type Claim, ttlOf } from './acquire.ts';
+import { closeConnection, openConnection, prefixed } from './connection.ts';
+import { Lease } from './lease.ts';
+import { ANSWER_TIMEOUT_MS } from './limits.ts';
+import { onAbort } from './waiting.ts';
+
+/** The arguments of KAHUNA.FENCE. */
+export interface Fence {
+  /** The lock's name at the server, with the connection's `keyPrefix`. */
+  readonly resource: string;
+  /** Greater than the token of every earlier holder. */
+  readonly token: number;
+}
+
+export interface Lock extends Lease, Fence {}
+
+/** `label` becomes part of the owner, where others can read it. */
+export async function acquireLock(
+  redis: Redis,
+  name: string,
+  options: AcquireOptions & { readonly label?: string },
+): Promise<Lock> {
+  const resource = prefixed(redis, name);
+  const owner = options.label === undefined ? randomUUID() : `${options.label}/${randomUUID()}`;
+  const ttlMs = ttlOf(options);
+  const terms = [resource, owner, 'PX', ttlMs];
+  let token = 0;
+  const claim: Claim = {
+    title: `lock ${JSON.stringify(resource)}`,
+    ttlMs,
+    take: async (waitMs, signal) => {
+      const reply = await (waitMs === 0
+        ? redis.call('KAHUNA.LOCK', 'ACQUIRE', ...terms)
+        : queueUp(redis, terms, { waitMs, signal }));
+      if (reply === null) return false;
+      // The reply to an attempt that was given up may come after that of a later one.
+      token = Math.max(token, Number(reply));
+      return true;
+    },
+    renew: async () => Number(await redis.call('KAHUNA.LOCK', 'EXTEND', ...terms)) === token,
+    release: () => redis.call('KAHUNA.LOCK', 'RELEASE', resource, owner),
+  };
+  const ageMs = await acquire(redis, claim, options);
+  return Object.assign(new Lease(claim, ageMs), { resource, token });
+}
+
+export function labelOf(owner: string): string {
+  return owner.replace(/\/[0-9a-f-]{36}$/, '');
+}
+
+/** Waits on a connection of its own: on the user's, it would hold up all commands, renewals too. */
+async function queueUp(
+  redis: Redis,
+  terms: readonly (string | number)[],
+  { waitMs, signal }: { readonly waitMs: number; readonly signal: AbortSignal | undefined },
+): Promise<unknown> {
+  const connection = await openConnection(redis, { timeoutMs: waitMs + ANSWER_TIMEOUT_MS, signal });
+  const stopListening = onAbort(signal, () => closeConnection(connection));
+  try {
+    return await connection.call('KAHUNA.LOCK', 'ACQUIRE', ...terms, 'WAIT', waitMs);
+  } finally {
+    stopListening();
+    closeConnection(connection);
+  }
+}

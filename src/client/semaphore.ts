@@ -1,0 +1,60 @@
+/**
+ * A semaphore is a hash with a field for each holder. The field's expiry is the lease, so the partition's clock ends
+ * it. A repeated command finds its own field, and takes no second permit.
+ */
+import { randomUUID } from 'node:crypto';
+import type { Redis } from 'ioredis';
+import { acquire, type AcquireOptions, type Claim, type LeaseOptions, nullIfBusy, ttlOf } from './acquire.ts';
+import { holding, Lease } from './lease.ts';
+import { LIMIT_MAX, mustBeInteger, mustBeText } from './limits.ts';
+
+const TAKE = `
+local holders, owner, ttl, limit = KEYS[1], ARGV[1], ARGV[2], tonumber(ARGV[3])
+if redis.call('HEXISTS', holders, owner) == 0 and redis.call('HLEN', holders) >= limit then return 0 end
+return redis.call('HSETEX', holders, 'PX', ttl, 'FIELDS', 1, owner, '')`;
+
+/** A script, so that `keyPrefix` is applied whether or not ioredis knows HSETEX. */
+const RENEW = `return redis.call('HSETEX', KEYS[1], 'FXX', 'PX', ARGV[2], 'FIELDS', 1, ARGV[1], '')`;
+
+export interface SemaphoreOptions {
+  /** A permit is granted while fewer than this many are held. */
+  readonly limit: number;
+}
+
+export class Semaphore {
+  readonly #redis: Redis;
+  readonly #name: string;
+  readonly #limit: number;
+
+  constructor(redis: Redis, name: string, { limit }: SemaphoreOptions) {
+    this.#redis = redis;
+    this.#name = mustBeText('name', name);
+    this.#limit = mustBeInteger('limit', limit, { min: 1, max: LIMIT_MAX });
+  }
+
+  /** Waits for a permit, which renews itself until it is released. Rejects with BUSY after `waitMs`. */
+  async acquire(options: AcquireOptions = {}): Promise<Lease> {
+    const redis = this.#redis;
+    const key = `kahuna:semaphore:${this.#name}`;
+    const owner = randomUUID();
+    const ttlMs = ttlOf(options);
+    const claim: Claim = {
+      title: `permit of ${JSON.stringify(this.#name)}`,
+      ttlMs,
+      take: async () => Number(await redis.eval(TAKE, 1, key, owner, ttlMs, this.#limit)) === 1,
+      renew: async () => Number(await redis.eval(RENEW, 1, key, owner, ttlMs)) === 1,
+      release: () => redis.hdel(key, owner),
+    };
+    return new Lease(claim, await acquire(redis, claim, options));
+  }
+
+  /** Null if all permits are held. */
+  tryAcquire(options: LeaseOptions = {}): Promise<Lease | null> {
+    return this.acquire({ ...options, waitMs: 0 }).catch(nullIfBusy);
+  }
+
+  /** Holds a permit while the work runs. Rejects with LOST if it was lost meanwhile. */
+  async withPermit<T>(work: (permit: Lease) => T | Promise<T>, options: AcquireOptions = {}): Promise<T> {
+    return holding(await this.acquire(options), work);
+  }
+}

@@ -1,0 +1,91 @@
+/**
+ * KAHUNA.TX with retry. An attempt is repeated only if it is known to have applied nothing: the server said so, or
+ * COMMIT was never sent. Each attempt has a new connection, so a late command of one cannot become part of the next.
+ */
+import type { Redis } from 'ioredis';
+import { closeConnection, openConnection } from './connection.ts';
+import { isOutcomeUnknown, isRefusedForNow, KahunaError, replyCode } from './errors.ts';
+import { ANSWER_TIMEOUT_MS, mustBeInteger, mustBeText, TRANSACTION_TIMEOUT_MS_MAX } from './limits.ts';
+import type { Fence } from './lock.ts';
+import { backOff, onAbort } from './waiting.ts';
+
+export interface TransactionOptions {
+  readonly mode?: 'optimistic' | 'pessimistic' | undefined;
+  readonly isolation?: 'serializable' | 'snapshot' | undefined;
+  readonly isReadOnly?: boolean | undefined;
+  /** Of each attempt. Default 10,000. */
+  readonly timeoutMs?: number | undefined;
+  /** Default 20. */
+  readonly attemptsMax?: number | undefined;
+  /** A lock: the transaction fails with FENCED if a newer token was granted. */
+  readonly fence?: Fence | undefined;
+  /** Rolls back, unless COMMIT was sent. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Sends its commands through `tx`. It may run several times. */
+export type TransactionWork<T> = (tx: Redis) => T | Promise<T>;
+
+type Outcome<T> = { readonly result: T } | { readonly error: unknown; readonly mayRepeat: boolean };
+
+export async function runTransaction<T>(
+  redis: Redis,
+  work: TransactionWork<T>,
+  options: TransactionOptions,
+): Promise<T> {
+  const { attemptsMax = 20, timeoutMs = 10_000, fence, signal } = options;
+  mustBeInteger('attemptsMax', attemptsMax, { min: 1 });
+  mustBeInteger('timeoutMs', timeoutMs, { min: 1, max: TRANSACTION_TIMEOUT_MS_MAX });
+  if (fence !== undefined) mustBeText('fence.resource', fence.resource);
+  for (let attempt = 1; ; attempt++) {
+    signal?.throwIfAborted();
+    const outcome = await runAttempt(redis, work, { ...options, timeoutMs });
+    if ('result' in outcome) return outcome.result;
+    if (!outcome.mayRepeat || attempt === attemptsMax) throw outcome.error;
+    await backOff(attempt, { signal });
+  }
+}
+
+async function runAttempt<T>(
+  redis: Redis,
+  work: TransactionWork<T>,
+  options: TransactionOptions & { readonly timeoutMs: number },
+): Promise<Outcome<T>> {
+  const { mode = 'optimistic', isolation = 'serializable', isReadOnly = false, timeoutMs, fence, signal } = options;
+  let tx: Redis | undefined;
+  // The server rolls back when the connection ends.
+  const close = (): void => {
+    if (tx !== undefined) closeConnection(tx);
+  };
+  const stopListening = onAbort(signal, close);
+  try {
+    tx = await openConnection(redis, { timeoutMs: timeoutMs + ANSWER_TIMEOUT_MS, signal });
+    await tx.call('KAHUNA.TX', 'BEGIN', mode, isolation, 'TIMEOUT', timeoutMs, ...(isReadOnly ? ['READONLY'] : []));
+    const result = await work(tx);
+    // The fence comes last: in a pessimistic transaction it holds up the renewals of its lock.
+    if (fence !== undefined) await tx.call('KAHUNA.FENCE', fence.resource, fence.token);
+    signal?.throwIfAborted();
+    if (tx.status !== 'ready') throw new Error('The connection ended before the commit; nothing was applied');
+    stopListening();
+    return await commit(tx, result);
+  } catch (error) {
+    // This may be the uncertain commit of another transaction that the work has run.
+    if (error instanceof KahunaError && error.code === 'UNCERTAIN') return { error, mayRepeat: false };
+    signal?.throwIfAborted();
+    const isDisconnected = tx?.status !== 'ready' && replyCode(error) === null;
+    return { error, mayRepeat: isDisconnected || isRefusedForNow(error) };
+  } finally {
+    stopListening();
+    close();
+  }
+}
+
+async function commit<T>(tx: Redis, result: T): Promise<Outcome<T>> {
+  // The server runs nothing after QUIT. Without it, a late command of the work would run outside the transaction.
+  const [committed] = await Promise.allSettled([tx.call('KAHUNA.TX', 'COMMIT'), tx.quit()]);
+  if (committed.status === 'fulfilled') return { result };
+  const error: unknown = committed.reason;
+  if (!isOutcomeUnknown(error)) return { error, mayRepeat: isRefusedForNow(error) };
+  const message = 'The transaction may have been committed; check its effect before you repeat it';
+  return { error: new KahunaError('UNCERTAIN', message, error), mayRepeat: false };
+}

@@ -1,0 +1,296 @@
+/** The client with ioredis and a real node of several partitions. A relay between them loses replies. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Cluster } from 'ioredis';
+import { Kahuna } from '../../src/client/index.ts';
+import { until, untilWaiters, useServers } from './servers.ts';
+
+const HOUR_MS = 3_600_000;
+const many = <T>(length: number, run: (index: number) => Promise<T>) =>
+  Promise.all(Array.from({ length }, (_, index) => run(index)));
+
+describe('client', () => {
+  const { connect } = useServers({ nodes: 1, partitions: 3 });
+
+  for (const [kind, word, take] of [
+    ['lock', 'ACQUIRE', (kahuna: Kahuna, name: string, options) => kahuna.lock(name, options)],
+    [
+      'permit',
+      'HEXISTS',
+      (kahuna: Kahuna, name: string, options) => kahuna.semaphore(name, { limit: 1 }).acquire(options),
+    ],
+  ] as const) {
+    describe(`a ${kind}`, () => {
+      it('has told a holder that is cut off before the next one gets it', async () => {
+        const [first, second] = await many(2, () => connect());
+        const { signal } = await take(first.kahuna, 'cut', { ttlMs: 500, waitMs: 60_000 });
+        first.relay.isSilent = true;
+        const next = await take(second.kahuna, 'cut', { waitMs: 60_000 });
+        assert.equal(signal.reason?.code, 'LOST');
+        await next.release();
+      });
+
+      it('is granted once if ioredis repeats the command', async () => {
+        const { kahuna, relay } = await connect();
+        relay.loseReplyTo(word);
+        const lease = await take(kahuna, 'again', { waitMs: 0 });
+        assert.equal(relay.lostReplies, 1);
+        await assert.rejects(take(kahuna, 'again', { waitMs: 50 }), { code: 'BUSY' });
+        await lease.release();
+        await (await take(kahuna, 'again', { waitMs: 0 })).release();
+      });
+
+      it('is given back if the caller cancels while it is granted', async () => {
+        const { kahuna } = await connect();
+        const stop = new AbortController();
+        const taking = take(kahuna, 'cancelled', { ttlMs: HOUR_MS, signal: stop.signal });
+        stop.abort(new Error('enough'));
+        await assert.rejects(taking, /enough/);
+        await (await take(kahuna, 'cancelled', { waitMs: 60_000 })).release();
+      });
+    });
+  }
+
+  describe('locks', () => {
+    it('have one holder at a time, with rising tokens, and are released when the work throws', async () => {
+      const { kahuna, redis } = await connect();
+      await assert.rejects(
+        kahuna.withLock('count', () => assert.fail('mine'), { ttlMs: HOUR_MS }),
+        /mine/,
+      );
+      const seen: number[] = [];
+      const work = async ({ token }) => {
+        seen.push(token);
+        await redis.ping();
+        seen.push(token);
+      };
+      await many(4, () => kahuna.withLock('count', work, { waitMs: 60_000 }));
+      assert.deepEqual(seen, [2, 2, 3, 3, 4, 4, 5, 5]);
+    });
+
+    it('drop a cancelled waiter from the queue, and keep one whose connection broke', async () => {
+      const { kahuna, redis, relay } = await connect();
+      const lock = await kahuna.lock('queue');
+      const stop = new AbortController();
+      const cancelled = kahuna.lock('queue', { waitMs: Infinity, signal: stop.signal });
+      const patient = kahuna.lock('queue', { waitMs: Infinity });
+      await untilWaiters(redis, 'queue', 2);
+      stop.abort();
+      await assert.rejects(cancelled, { name: 'AbortError' });
+      await untilWaiters(redis, 'queue', 1);
+      relay.cut();
+      await lock.release();
+      await (await patient).release();
+    });
+
+    it('and permits end the work with LOST when they were taken away', async () => {
+      const { kahuna, redis } = await connect();
+      const losing =
+        (takeAway: () => Promise<unknown>) =>
+        async ({ signal }) => {
+          await takeAway();
+          await sleep(60_000, null, { signal });
+        };
+      const unlock = async () =>
+        redis.call('KAHUNA.LOCK', 'RELEASE', 'away', (await redis.call('KAHUNA.LOCK', 'INFO', 'away'))[1]);
+      const remove = () => redis.del('kahuna:semaphore:away');
+      const options = { ttlMs: 5000 };
+      await Promise.all([
+        assert.rejects(kahuna.withLock('away', losing(unlock), options), { code: 'LOST' }),
+        assert.rejects(kahuna.semaphore('away', { limit: 1 }).withPermit(losing(remove), options), { code: 'LOST' }),
+      ]);
+    });
+  });
+
+  it('a semaphore grants exactly its limit to rivals', async () => {
+    const clients = await many(3, () => connect());
+    const answers = await many(200, (i) => clients[i % 3].kahuna.semaphore('many', { limit: 150 }).tryAcquire());
+    await Promise.all(answers.map(async (permit) => permit?.release()));
+    assert.equal(answers.filter(Boolean).length, 150);
+    assert.equal(await clients[0].redis.exists('kahuna:semaphore:many'), 0);
+  });
+
+  describe('a rate limit', () => {
+    it('grants exactly its limit to rivals', async () => {
+      const clients = await many(3, () => connect());
+      const answers = await many(200, (i) =>
+        clients[i % 3].kahuna.rateLimit('many', { limit: 301, windowMs: HOUR_MS }).take(2),
+      );
+      assert.equal(answers.filter(({ isAllowed }) => isAllowed).length, 150);
+    });
+
+    it('counts a repeated command once', async () => {
+      const { kahuna, relay } = await connect();
+      const limit = kahuna.rateLimit('again', { limit: 1001, windowMs: HOUR_MS });
+      relay.loseReplyTo('HMGET');
+      assert.deepEqual(await limit.take(1000), { isAllowed: true, remaining: 1, retryAfterMs: 0 });
+      assert.deepEqual([relay.lostReplies, (await limit.take()).isAllowed], [1, true]);
+    });
+
+    it('tells the time until enough units have ended', async () => {
+      const { kahuna, redis } = await connect();
+      const limit = kahuna.rateLimit('aged', { limit: 3, windowMs: 3 * HOUR_MS });
+      await limit.take(3);
+      // As if the first unit had ended, and the second were two hours old.
+      const key = `kahuna:rate:{${3 * HOUR_MS}:aged}:units`;
+      await redis.hdel(key, '1');
+      await redis.call('HPEXPIRE', key, HOUR_MS, 'FIELDS', 1, 2);
+      const answers = await many(3, (i) => limit.take(3 - i));
+      assert.deepEqual(
+        answers.map(({ retryAfterMs }) => Math.round(retryAfterMs / HOUR_MS)),
+        [3, 1, 0],
+      );
+    });
+
+    it('exceeds its limit in no window, and leaves no key behind', async () => {
+      const { kahuna, redis } = await connect();
+      const limit = kahuna.rateLimit('slide', { limit: 3, windowMs: 150 });
+      const grants: { sentMs: number; answeredMs: number }[] = [];
+      await until('nine grants', async () => {
+        const sentMs = performance.now();
+        if ((await limit.take()).isAllowed) grants.push({ sentMs, answeredMs: performance.now() });
+        return grants.length === 9;
+      });
+      // The server counts whole milliseconds.
+      for (let i = 3; i < 9; i++) assert.ok(grants[i].answeredMs - grants[i - 3].sentMs >= 149);
+      await until('no keys', async () => (await redis.keys('*slide*')).length === 0);
+    });
+  });
+
+  it('a sequence has no gap after a lost reply if the call has an id, and gives no rounded value', async () => {
+    const { kahuna, relay } = await connect();
+    const sequence = await kahuna.sequence('high', { start: 9e15 - 2 });
+    relay.loseReplyTo('NEXT');
+    assert.deepEqual([await sequence.next({ id: 'a' }), await sequence.next(), relay.lostReplies], [9e15 - 1, 9e15, 1]);
+    await assert.rejects(sequence.next(), RangeError);
+    await assert.rejects(kahuna.sequence('high'), /SEQEXISTS/);
+  });
+
+  describe('a transaction', () => {
+    it('begins again after a conflict, up to attemptsMax times', async () => {
+      const { kahuna, redis } = await connect();
+      let runs = 0;
+      const copy = async (tx) => {
+        await tx.set('copy', await tx.get('source'));
+        if (++runs < 4) await redis.incr('source');
+      };
+      await assert.rejects(kahuna.transaction(copy, { attemptsMax: 2 }), /CONFLICT/);
+      assert.deepEqual([runs, await redis.get('copy')], [2, null]);
+      await kahuna.transaction(copy);
+      assert.deepEqual([runs, await redis.get('copy')], [4, '3']);
+    });
+
+    it('begins again if its connection ends before the commit', async () => {
+      const { kahuna, redis, relay } = await connect();
+      let runs = 0;
+      relay.loseReplyTo('incr');
+      await kahuna.transaction(async (tx) => {
+        runs++;
+        await tx.incr('early');
+        if (runs !== 2) return;
+        tx.disconnect();
+        await once(tx, 'end');
+      });
+      assert.deepEqual([runs, await redis.get('early')], [3, '1']);
+    });
+
+    for (const [what, instead] of [
+      ['no reply', ''],
+      ['UNCERTAIN', '-UNCERTAIN too late\r\n'],
+    ]) {
+      it(`is not repeated if its commit gets ${what}`, async () => {
+        const { kahuna, redis, relay } = await connect({ reconnectOnError: () => 2 });
+        relay.loseReplyTo('COMMIT', instead);
+        await assert.rejects(
+          kahuna.transaction((tx) => tx.incr(what)),
+          { code: 'UNCERTAIN' },
+        );
+        assert.equal(await redis.get(what), '1');
+      });
+    }
+
+    it('applies nothing, and runs once, if it throws, is cancelled, fenced or read-only', async () => {
+      const { kahuna, redis } = await connect();
+      const stale = await kahuna.withLock('fence', (lock) => lock);
+      await kahuna.withLock('fence', () => {});
+      const stop = new AbortController();
+      let runs = 0;
+      const write = (options, then = () => {}) =>
+        kahuna.transaction((tx) => tx.set('never', ++runs).then(then), options);
+      await assert.rejects(
+        write({}, () => assert.fail('mine')),
+        /mine/,
+      );
+      await assert.rejects(
+        write({ signal: stop.signal }, () => stop.abort()),
+        { name: 'AbortError' },
+      );
+      for (const options of [{}, { mode: 'pessimistic' }, { isolation: 'snapshot' }]) {
+        await assert.rejects(write({ ...options, fence: stale }), /FENCED/);
+      }
+      await assert.rejects(write({ isReadOnly: true }), { name: 'ReplyError' });
+      assert.deepEqual([runs, await redis.get('never')], [6, null]);
+    });
+
+    it('refuses a command that comes after the work has returned', async () => {
+      const { kahuna, redis } = await connect();
+      let late: Promise<void>;
+      await kahuna.transaction((tx) => {
+        late = assert.rejects(new Promise(setImmediate).then(() => tx.set('late', 1)));
+      });
+      await late;
+      assert.equal(await redis.get('late'), null);
+    });
+  });
+
+  for (const options of [
+    { protocol: 2, enableOfflineQueue: false },
+    { replyMapping: 'resp3' },
+    { stringNumbers: true, enableAutoPipelining: true },
+  ] as const) {
+    it(`follows keyPrefix and SELECT, with ${JSON.stringify(options)}`, async () => {
+      const { kahuna, redis } = await connect({ ...options, keyPrefix: `${Object.keys(options)[0]}:` });
+      await redis.select(3);
+      const election = kahuna.election('e');
+      assert.equal(await election.leader(), null);
+      const fence = await election.campaign('a/b');
+      assert.deepEqual(await election.leader(), { candidate: 'a/b', token: 1 });
+      await kahuna.transaction((tx) => tx.incr('k'), { fence });
+      await fence.release();
+      assert.equal(await redis.get('k'), '1');
+      assert.equal(await (await kahuna.sequence('s')).next(), 1);
+      assert.equal((await kahuna.rateLimit('r', { limit: 1, windowMs: HOUR_MS }).take()).isAllowed, true);
+      await kahuna.semaphore('s', { limit: 1 }).withPermit(() => {});
+      assert.equal(await redis.type('kahuna:semaphore:s'), 'none');
+    });
+  }
+
+  it('refuses wrong arguments without the server', async () => {
+    const { kahuna, redis, relay } = await connect();
+    relay.isSilent = true;
+    for (const wrong of [
+      () => new Kahuna(undefined),
+      () => new Kahuna(new Cluster([{ host: '127.0.0.1', port: redis.options.port }], { lazyConnect: true }) as any),
+      () => kahuna.lock(''),
+      () => kahuna.lock('a', { ttlMs: 30 }),
+      () => kahuna.lock('a', { waitMs: NaN }),
+      () => kahuna.semaphore('a', { limit: 0 }),
+      () => kahuna.rateLimit('a', { limit: 2, windowMs: 0.5 }),
+      () => kahuna.rateLimit('a', { limit: 2, windowMs: 1 }).take(3),
+      () => kahuna.sequence('a', { start: 2 ** 60 }),
+      () => kahuna.election('a').campaign(undefined),
+      () => kahuna.transaction(() => {}, { attemptsMax: 0 }),
+    ]) {
+      await assert.rejects(async () => wrong(), /must be|needs a/);
+    }
+  });
+
+  it('does not wait on after an error that will not pass', async () => {
+    const { kahuna, redis } = await connect();
+    await redis.set('kahuna:semaphore:text', 1);
+    await assert.rejects(kahuna.semaphore('text', { limit: 1 }).acquire({ waitMs: Infinity }), /WRONGTYPE/);
+    redis.disconnect();
+    await assert.rejects(kahuna.election('closed').campaign('a'), /Connection is closed/);
+  });
+});
