@@ -7,7 +7,7 @@ import { builtinModules } from 'node:module';
 import tseslint from 'typescript-eslint';
 import { ROOMS } from './rooms.cjs';
 
-const PLATFORM = 'Only src/node and src/bin touch the world; take it from the interfaces of src/base/platform.ts.';
+const PLATFORM = 'Only src/node and the programs above it touch the world; take it from the interfaces of src/base/platform.ts.';
 
 const WORLD_GLOBALS = [
   'Date',
@@ -77,7 +77,7 @@ export default tseslint.config(
   },
   {
     files: ['src/**/*.ts'],
-    ignores: ['src/node/**', 'src/bin/**'],
+    ignores: Object.keys(ROOMS).flatMap((room) => (ROOMS[room].node === null ? [`src/${room}/**`] : [])),
     rules: {
       'no-restricted-globals': ['error', ...WORLD_GLOBALS],
       'no-restricted-properties': ['error', { object: 'Math', property: 'random', message: PLATFORM }],

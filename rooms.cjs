@@ -111,6 +111,12 @@ const ROOMS = {
     npm: ['level', 'abstract-level', 'pino'],
     advice: 'node/ builds a node from configuration and platform; only bin/ may import it.',
   },
+  client: {
+    imports: [],
+    node: null,
+    npm: ['ioredis'],
+    advice: 'client/ runs in the programs of users: it loads nothing of the server, and takes only types from ioredis.',
+  },
   bin: {
     imports: ['config', 'resp', 'node'],
     node: null,
