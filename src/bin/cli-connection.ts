@@ -2,6 +2,7 @@
 import { CommandClient, type CommandClientOptions } from '../node/command-client.ts';
 import { ErrorReply } from '../resp/reply.ts';
 import type { CliOptions } from './cli-options.ts';
+import { readTlsOptions } from './cli-tls.ts';
 
 const CONNECT_TIMEOUT_MS = 5_000;
 
@@ -10,13 +11,19 @@ export class LoginRefused extends Error {}
 
 /** Rejects with KahunaError 'CONNECTION', with LoginRefused, or with an Error that contains the server's text. */
 export async function connectCli(
-  { host, port, user, password, protocol }: CliOptions,
-  { database, ...events }: { readonly database: number } & Pick<CommandClientOptions, 'onUnsolicited' | 'onClose'>,
+  { host, port, user, password, protocol, tls }: CliOptions,
+  {
+    database,
+    signal,
+    ...events
+  }: { readonly database: number } & Pick<CommandClientOptions, 'onUnsolicited' | 'onClose' | 'signal'>,
 ): Promise<CommandClient> {
   let isOpen = false;
   const connection = await CommandClient.connect({
     host,
     port,
+    signal,
+    tls: tls && readTlsOptions(tls, host),
     connectTimeoutMs: CONNECT_TIMEOUT_MS,
     onUnsolicited: (reply) => events.onUnsolicited?.(reply),
     onClose: () => {
@@ -40,6 +47,11 @@ export async function connectCli(
   }
   isOpen = true;
   return connection;
+}
+
+/** The opposite of `latin1`. Bytes that are no UTF-8 become U+FFFD. */
+export function utf8(bytes: string): string {
+  return Buffer.from(bytes, 'latin1').toString('utf8');
 }
 
 /** Encodes text with one character per byte, as in requests. */

@@ -40,6 +40,21 @@ export class CommandDocs {
     return members.length === 0 ? null : `\n${list(members)}\n`;
   }
 
+  /** The arguments that may follow `words`; empty if that is not known. */
+  hint(words: readonly string[]): string {
+    const nameOf = (count: number): string => words.slice(0, count).join(' ').toUpperCase();
+    const nameCount = words.length > 1 && this.#commands.has(nameOf(2)) ? 2 : 1;
+    const all = itemsOf(this.#commands.get(nameOf(nameCount))?.get('arguments')).map(usageOfArgument);
+    // Only the words before the first choice or repetition have fixed places.
+    const text = all.join(' ');
+    const fixed = /^[^[<]*/.exec(text)?.[0] ?? '';
+    const missing = fixed
+      .split(' ')
+      .filter(Boolean)
+      .slice(words.length - nameCount);
+    return [...missing, text.slice(fixed.length)].join(' ').trim();
+  }
+
   /** For readline: words that can replace the last one of `line`, in the same letter case, and that word itself. */
   complete(line: string, own: readonly string[]): [string[], string] {
     const [, help = '', typed = ''] = /^\s*(help\s+)?(.*)$/is.exec(line) ?? [];
@@ -91,7 +106,7 @@ export function fieldsOf(reply: Reply): Fields {
   return fields;
 }
 
-function itemsOf(reply: Reply | undefined): readonly Reply[] {
+export function itemsOf(reply: Reply | undefined): readonly Reply[] {
   const items: readonly Reply[] = Array.isArray(reply) ? reply : [];
   return reply instanceof SetReply ? reply.items : items;
 }

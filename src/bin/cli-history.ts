@@ -7,7 +7,7 @@ const LINES_MAX = 1_000;
 /** A file with more lines is cut to the newest ones. */
 const FILE_LINES_MAX = 10_000;
 /** Lines that may contain a password are not stored. */
-const SECRET = /\b(?:auth|hello|acl|config\s+set)\b/i;
+const SECRET = /\b(?:auth|hello|acl|config\s+set)\b|:\/\/\S*@|\s-(?:a\b|-\S*(?:pass|secret))/i;
 
 /** For readline: the newest line first. */
 export function readHistory(): { readonly history: string[]; readonly historySize: number } {

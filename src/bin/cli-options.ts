@@ -1,4 +1,5 @@
 /** The command line of kahuna-cli, with the common options of redis-cli. */
+import type { TlsFlags } from './cli-tls.ts';
 
 const DATABASE_MAX = 15;
 /** Also used for -1, which means without end. */
@@ -9,6 +10,8 @@ export interface CliOptions {
   readonly port: number;
   readonly user: string;
   readonly password: string;
+  /** Absent: the connection is not encrypted. */
+  readonly tls?: TlsFlags;
   readonly database: number;
   readonly protocol: 2 | 3;
   /** 'auto' means 'people' on a terminal and 'raw' in a pipe; 'json' prints one line per reply. */
@@ -21,21 +24,38 @@ export interface CliOptions {
   readonly command: readonly string[];
 }
 
+export const DEFAULT_OPTIONS: CliOptions = {
+  host: '127.0.0.1',
+  port: 6379,
+  user: 'default',
+  password: '',
+  database: 0,
+  protocol: 3,
+  output: 'auto',
+  repeat: 1,
+  intervalMs: 0,
+  isLastFromInput: false,
+  command: [],
+};
+
 export const CLI_HELP = `kahuna-cli [options] [command [argument…]]
 
   -h host      host (127.0.0.1)           -p port   port (6379)
   -a password  password (or KAHUNA_CLI_PASSWORD in the environment)
   --user name  user (default)             -n db     database (0)
-  -u url       redis://user:password@host:port/db
+  -u url       redis://user:password@host:port/db, or rediss://… for TLS
   -2, -3       protocol (3)               -r count  send the command so often (-1: until Ctrl-C)
   -i seconds   pause between them         -x        last argument from standard input
   --raw, --no-raw   output for programs, for people
   --json       one line of JSON a reply   --help, --version
+  --tls        encrypt the connection     --cacert file   authorities to trust
+  --cert file, --key file   certificate and key of this client
+  --sni name   name of the server         --insecure      accept any certificate
 
 Without a command, commands are read from standard input, one a line, quoted as in redis-cli.
-Besides the server's commands:  status   nodes and partitions of the cluster     help [command | @group]     exit
-Exit code: 0; 1 if a command was answered with an error, or status finds a partition without a leader;
-2 without a connection; 3 if the password is refused; 64 for wrong options.
+Besides the server's commands:  help [command | @group]     exit     and the sub-commands below
+Exit code: 0; 1 if a command was answered with an error, or status or doctor finds a fault; 2 without a connection;
+3 if the password is refused; 4 if a sub-command's answer is no (lock taken, key absent); 64 for wrong options.
 `;
 
 export type CliRequest = { readonly kind: 'run'; readonly options: CliOptions } | { readonly kind: 'help' | 'version' };
@@ -46,18 +66,16 @@ export function readCliOptions(
   environment: Readonly<Record<string, string | undefined>>,
 ): CliRequest {
   const options = {
-    host: '127.0.0.1',
-    port: 6379,
-    user: 'default',
+    ...DEFAULT_OPTIONS,
     password: environment['KAHUNA_CLI_PASSWORD'] ?? environment['REDISCLI_AUTH'] ?? '',
-    database: 0,
-    protocol: 3 as 2 | 3,
-    output: 'auto' as CliOptions['output'],
-    repeat: 1,
-    intervalMs: 0,
-    isLastFromInput: false,
   };
   let i = 0;
+  let isTls = false;
+  let tls: TlsFlags = {};
+  const request = (): CliRequest => {
+    checkTlsFlags(tls, isTls);
+    return { kind: 'run', options: { ...options, ...(isTls ? { tls } : {}), command: argv.slice(i) } };
+  };
   const value = (): string => {
     const text = argv[++i];
     if (text === undefined) throw new Error(`${argv[i - 1] ?? ''} needs a value`);
@@ -85,8 +103,29 @@ export function readCliOptions(
       case '--user':
         options.user = value();
         break;
-      case '-u':
-        Object.assign(options, readUrl(value()));
+      case '-u': {
+        const url = value();
+        Object.assign(options, readUrl(url));
+        isTls ||= url.startsWith('rediss:');
+        break;
+      }
+      case '--tls':
+        isTls = true;
+        break;
+      case '--cacert':
+        tls = { ...tls, cacert: value() };
+        break;
+      case '--cert':
+        tls = { ...tls, cert: value() };
+        break;
+      case '--key':
+        tls = { ...tls, key: value() };
+        break;
+      case '--sni':
+        tls = { ...tls, sni: value() };
+        break;
+      case '--insecure':
+        tls = { ...tls, insecure: true };
         break;
       case '-n':
         options.database = number(DATABASE_MAX);
@@ -131,10 +170,17 @@ export function readCliOptions(
         return { kind: 'version' };
       default:
         if (argv[i]?.startsWith('-') === true) throw new Error(`unknown option ${argv[i] ?? ''}`);
-        return { kind: 'run', options: { ...options, command: argv.slice(i) } };
+        return request();
     }
   }
-  return { kind: 'run', options: { ...options, command: [] } };
+  return request();
+}
+
+function checkTlsFlags(flags: TlsFlags, isTls: boolean): void {
+  const [first] = Object.keys(flags);
+  // Ignoring the flag would send the password in the clear.
+  if (!isTls && first !== undefined) throw new Error(`--${first} needs --tls`);
+  if ((flags.cert === undefined) !== (flags.key === undefined)) throw new Error('--cert and --key need each other');
 }
 
 type Address = Partial<Pick<CliOptions, 'host' | 'port' | 'user' | 'password' | 'database'>>;
@@ -145,7 +191,7 @@ type Address = Partial<Pick<CliOptions, 'host' | 'port' | 'user' | 'password' | 
  */
 function readUrl(text: string): Address {
   const [, login = '', host = '', port = '', database = ''] =
-    /^redis:\/\/(?:([^@/]*)@)?(\[[^\]]*\]|[^:/@[\]]*)(?::(\d{1,5}))?(?:\/(\d{0,4}))?$/.exec(text) ??
+    /^rediss?:\/\/(?:([^@/]*)@)?(\[[^\]]*\]|[^:/@[\]]*)(?::(\d{1,5}))?(?:\/(\d{0,4}))?$/.exec(text) ??
     refuseUrl('must look like redis://user:password@host:port/db');
   if (Number(port) > 65_535 || Number(database) > DATABASE_MAX) return refuseUrl('has a port or database out of range');
   const colon = login.indexOf(':');

@@ -1,14 +1,17 @@
 /**
- * kahuna-cli on a terminal: a prompt with the server's address, history, and completion. Ctrl-C ends the running
+ * kahuna-cli on a terminal: a prompt with the server's address, history, hints and completion. Ctrl-C ends the running
  * command, or clears the line, or exits if the line is empty; Ctrl-D exits.
  */
 import { clearLine, createInterface, cursorTo, type Interface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
 import { splitQuotedWords } from '../base/quoted-words.ts';
 import { latin1 } from './cli-connection.ts';
+import { CommandDocs } from './cli-docs.ts';
+import { showHints } from './cli-hints.ts';
 import { keepInHistory, readHistory } from './cli-history.ts';
 import type { CliOptions } from './cli-options.ts';
-import { CommandRunner, OUTCOME } from './cli-runner.ts';
+import { OUTCOME } from './cli-outcome.ts';
+import { CommandRunner } from './cli-runner.ts';
 
 const OWN_COMMANDS = ['STATUS', 'HELP', 'EXIT'];
 
@@ -36,10 +39,13 @@ class Conversation {
   readonly #lines: Interface;
   readonly #runner: CommandRunner;
   readonly #terminal: Terminal;
+  readonly #signalListenerCount = process.listenerCount('SIGINT');
   #isBusy = true;
   #isClosed = false;
   /** Ctrl-C ended the last command, and its connection. */
   #isInterrupted = false;
+  /** Asked for once for each line, so that a server that refuses is not asked at each key. */
+  #docs: Promise<CommandDocs> | null = null;
 
   constructor(options: CliOptions, terminal: Terminal) {
     this.#terminal = terminal;
@@ -60,16 +66,12 @@ class Conversation {
       crlfDelay: Number.POSITIVE_INFINITY,
       ...readHistory(),
       completer: (line: string, done: (error: null, found: [string[], string]) => void) => {
-        this.#runner.docs().then(
-          (docs) => {
-            done(null, docs.complete(line, OWN_COMMANDS));
-          },
-          // Without a server there are no completions.
-          () => {
-            done(null, [[], line]);
-          },
-        );
+        void this.#complete(line).then((found) => done(null, found));
       },
+    });
+    showHints(this.#lines, terminal, {
+      isWanted: () => !this.#isBusy && !this.#isClosed,
+      of: (line) => this.#hint(line),
     });
   }
 
@@ -106,7 +108,26 @@ class Conversation {
     return OUTCOME.done;
   }
 
+  /** Without a server, only the sub-commands are known. */
+  #serverDocs(): Promise<CommandDocs> {
+    this.#docs ??= this.#runner.docs().catch(() => new CommandDocs([]));
+    return this.#docs;
+  }
+
+  async #complete(line: string): Promise<[string[], string]> {
+    const [found, last] = (await this.#serverDocs()).complete(line, OWN_COMMANDS);
+    const own = this.#runner.subCommands.complete(line.replace(/^\s*(help\s+)?/i, '').split(/\s+/));
+    return [[...new Set([...found, ...own.map((word) => `${word} `)])].sort(), last];
+  }
+
+  async #hint(line: string): Promise<string> {
+    const words = splitQuotedWords(latin1(line));
+    if (words === null) return '';
+    return this.#runner.subCommands.hint(words) ?? (await this.#serverDocs()).hint(words);
+  }
+
   #ready(): void {
+    this.#docs = null;
     this.#isBusy = false;
     this.#lines.setPrompt(this.#runner.prompt);
     this.#lines.prompt();
@@ -126,7 +147,10 @@ class Conversation {
   }
 
   #interrupted(): void {
-    if (this.#isBusy) {
+    if (process.listenerCount('SIGINT') > this.#signalListenerCount) {
+      // A sub-command waits for the signal to finish in order, and a terminal in raw mode sends none.
+      process.emit('SIGINT', 'SIGINT');
+    } else if (this.#isBusy) {
       if (!this.#runner.isConnected) process.exit(INTERRUPTED_EXIT_CODE);
       this.#isInterrupted = true;
       this.#runner.close();

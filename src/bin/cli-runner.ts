@@ -1,35 +1,27 @@
 /** Runs commands one after the other, on a connection that is opened when needed, and returns the outcome of each. */
 import type { CommandClient } from '../node/command-client.ts';
 import { ErrorReply, type Reply } from '../resp/reply.ts';
-import { connectCli, LoginRefused } from './cli-connection.ts';
+import { connectCli, LoginRefused, latin1 } from './cli-connection.ts';
 import { CommandDocs } from './cli-docs.ts';
 import { formatForPeople, formatJson, formatRaw } from './cli-format.ts';
 import { CLI_HELP, type CliOptions } from './cli-options.ts';
+import { messageOf, OUTCOME, type Output } from './cli-outcome.ts';
 import { ConnectionState } from './cli-state.ts';
-import { clusterStatus } from './cli-status.ts';
-
-/** Outcomes of a command; the numbers are exit codes of the program. */
-export const OUTCOME = { done: 0, error: 1, disconnected: 2, loginRefused: 3 } as const;
+import { SubCommands } from './tools/sub-commands.ts';
 
 /** Commands that send replies until the connection ends. */
 const ENDLESS: ReadonlySet<string> = new Set(['MONITOR', 'SUBSCRIBE', 'PSUBSCRIBE', 'SSUBSCRIBE']);
 
-export interface Output {
-  /** One character per byte, with line ends. */
-  print(bytes: string): void;
-  /** A line about the program itself. */
-  warn(text: string): void;
-  /** The connection has ended while no command was running. */
-  lost?(text: string): void;
-}
-
 export class CommandRunner {
+  readonly subCommands: SubCommands;
   #options: CliOptions;
   readonly #output: Output;
   readonly #show: (reply: Reply, argv?: readonly string[]) => string;
   readonly #state: ConnectionState;
   #connection: CommandClient | null = null;
   #docs: Promise<CommandDocs> | null = null;
+  /** Ends the sub-command that is running. */
+  #interruption = new AbortController();
   /** Called when the connection ends; null while a command waits for its reply, which then fails. */
   #onEnd: (() => void) | null = null;
 
@@ -37,6 +29,12 @@ export class CommandRunner {
     this.#options = options;
     this.#output = output;
     this.#state = new ConnectionState(options.database);
+    this.subCommands = new SubCommands({
+      output,
+      options: () => ({ ...this.#options, database: this.#state.database }),
+      signal: () => this.#interruption.signal,
+      connection: () => this.#connect(),
+    });
     const isRaw = options.output === 'raw' || (options.output === 'auto' && !process.stdout.isTTY);
     if (options.output === 'json') this.#show = formatJson;
     else this.#show = isRaw ? formatRaw : formatForPeople;
@@ -71,22 +69,12 @@ export class CommandRunner {
   async run(argv: readonly string[]): Promise<number> {
     const name = (argv[0] ?? '').toUpperCase();
     if (name === 'HELP') return this.#help(argv.slice(1));
-    if (name === 'STATUS' && argv.length > 1) {
-      this.#output.warn('status has no arguments; options stand before it: kahuna-cli --json status');
-      return OUTCOME.error;
-    }
+    if (this.subCommands.takes(argv, this.#state)) return this.#runSubCommand(argv);
     const connected = await this.connect();
     const connection = this.#connection;
     if (connected !== OUTCOME.done || connection === null) return connected;
     this.#onEnd = null;
     try {
-      if (name === 'STATUS') {
-        const { text, unserved } = await clusterStatus(connection, { isJson: this.#options.output === 'json' });
-        this.#output.print(text);
-        if (unserved.length === 0) return OUTCOME.done;
-        this.#output.warn(`no leader: partition ${unserved.join(', ')}`);
-        return OUTCOME.error;
-      }
       const reply = await connection.call(argv);
       this.#state.answered(argv, reply);
       if (name === 'AUTH' && !(reply instanceof ErrorReply)) this.#rememberLogin(argv.slice(1));
@@ -122,14 +110,23 @@ export class CommandRunner {
 
   /** Closes the connection, which also ends a command that waits for its reply. */
   close(): void {
+    this.#interruption.abort();
     const connection = this.#connection;
     this.#connection = null;
     this.#state.disconnected();
     connection?.close();
   }
 
-  async #connect(): Promise<void> {
-    if (this.isConnected) return;
+  async #runSubCommand(argv: readonly string[]): Promise<number> {
+    this.#interruption = new AbortController();
+    this.#onEnd = null;
+    const code = await this.subCommands.run(argv);
+    this.#onEnd = this.#ended;
+    return code;
+  }
+
+  async #connect(): Promise<CommandClient> {
+    if (this.#connection?.isClosed === false) return this.#connection;
     this.#state.disconnected();
     this.#connection = await connectCli(this.#options, {
       database: this.#state.database,
@@ -144,6 +141,7 @@ export class CommandRunner {
       },
     });
     this.#onEnd = this.#ended;
+    return this.#connection;
   }
 
   readonly #ended = (): void => {
@@ -175,8 +173,9 @@ export class CommandRunner {
   }
 
   async #help(words: readonly string[]): Promise<number> {
-    if (words.length === 0) {
-      this.#output.print(Buffer.from(CLI_HELP, 'utf8').toString('latin1'));
+    const own = words.length === 0 ? `${CLI_HELP}\n${this.subCommands.overview()}` : this.subCommands.help(words);
+    if (own !== null) {
+      this.#output.print(latin1(own));
       return OUTCOME.done;
     }
     try {
@@ -200,8 +199,4 @@ export class CommandRunner {
       connection.close();
     }
   }
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

@@ -5,11 +5,11 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { splitQuotedWords } from '../base/quoted-words.ts';
 import { readVersion } from '../node/version.ts';
 import { latin1 } from './cli-connection.ts';
-import { CLI_HELP, type CliOptions, readCliOptions } from './cli-options.ts';
+import { CLI_HELP, type CliOptions, DEFAULT_OPTIONS, readCliOptions } from './cli-options.ts';
+import { messageOf, OUTCOME, type Output } from './cli-outcome.ts';
 import { converse } from './cli-prompt.ts';
-import { CommandRunner, OUTCOME, type Output } from './cli-runner.ts';
-
-const USAGE_EXIT_CODE = 64;
+import { CommandRunner } from './cli-runner.ts';
+import { readTlsOptions } from './cli-tls.ts';
 
 const LINUX_ARGUMENTS = '/proc/self/cmdline';
 
@@ -20,8 +20,8 @@ const OUTPUT: Output = {
 
 async function main(): Promise<number> {
   const request = readRequest();
-  if (request === null) return USAGE_EXIT_CODE;
-  if (request.kind === 'help') process.stdout.write(CLI_HELP);
+  if (request === null) return OUTCOME.usage;
+  if (request.kind === 'help') return new CommandRunner(DEFAULT_OPTIONS, OUTPUT).run(['help']);
   if (request.kind === 'version') process.stdout.write(`kahuna-cli ${readVersion()}\n`);
   if (request.kind !== 'run') return OUTCOME.done;
   const { options } = request;
@@ -34,9 +34,12 @@ async function main(): Promise<number> {
 
 function readRequest(): ReturnType<typeof readCliOptions> | null {
   try {
-    return readCliOptions(process.argv.slice(2), process.env);
+    const request = readCliOptions(process.argv.slice(2), process.env);
+    // A file that cannot be used is a wrong option, not a failed connection.
+    if (request.kind === 'run' && request.options.tls) readTlsOptions(request.options.tls, request.options.host);
+    return request;
   } catch (error) {
-    process.stderr.write(`kahuna-cli: ${error instanceof Error ? error.message : String(error)}\n${CLI_HELP}`);
+    process.stderr.write(`kahuna-cli: ${messageOf(error)}\n${CLI_HELP}`);
     return null;
   }
 }
@@ -61,7 +64,7 @@ async function runOnce(options: CliOptions, argv: string[]): Promise<number> {
   for (let i = 0; i < repeat; i++) {
     if (i > 0 && intervalMs > 0) await pause(intervalMs);
     code = await runner.run(argv);
-    if (code === OUTCOME.loginRefused) break;
+    if (code === OUTCOME.loginRefused || code === OUTCOME.usage) break;
   }
   runner.close();
   return code;

@@ -3,6 +3,7 @@
  * order. It repeats nothing and does not reconnect by itself.
  */
 import { createConnection, type Socket } from 'node:net';
+import { type ConnectionOptions, connect as connectTls } from 'node:tls';
 import { KahunaError } from '../base/errors.ts';
 import { ReplyDecoder } from '../resp/decode.ts';
 import { PushReply, type Reply } from '../resp/reply.ts';
@@ -12,6 +13,10 @@ export interface CommandClientOptions {
   readonly port: number;
   /** Time limit for connecting, in ms. */
   readonly connectTimeoutMs: number;
+  /** Absent: the connection is not encrypted. */
+  readonly tls?: ConnectionOptions | undefined;
+  /** Ends the connection, or the attempt to make it. Its reason must be an Error. */
+  readonly signal?: AbortSignal | undefined;
   /** Receives replies that do not answer a command: pushes, and the output of MONITOR. */
   readonly onUnsolicited?: (reply: Reply) => void;
   /** The connection has ended; called once. */
@@ -37,15 +42,17 @@ export class CommandClient {
     this.#options = options;
     socket.setNoDelay(true);
     socket.on('data', (chunk) => this.#received(chunk));
-    socket.on('error', (error) => this.#ended(error.message));
+    socket.on('error', (error) => this.#ended(reasonOf(error)));
     socket.on('close', () => this.#ended('the server closed the connection'));
   }
 
   /** Rejects with KahunaError 'CONNECTION' if no connection can be made in time. */
   static connect(options: CommandClientOptions): Promise<CommandClient> {
-    const { host, port, connectTimeoutMs } = options;
+    const { host, port, connectTimeoutMs, tls, signal } = options;
     return new Promise((resolve, reject) => {
-      const socket = createConnection({ host, port });
+      signal?.throwIfAborted();
+      const socket = tls === undefined ? createConnection({ host, port }) : connectTls({ ...tls, host, port });
+      signal?.addEventListener('abort', () => socket.destroy(signal.reason as Error), { once: true });
       const timer = setTimeout(
         () => socket.destroy(new Error(`no answer within ${connectTimeoutMs} ms`)),
         connectTimeoutMs,
@@ -54,7 +61,7 @@ export class CommandClient {
         clearTimeout(timer);
         reject(new KahunaError('CONNECTION', `cannot connect to ${host}:${port}: ${reasonOf(error)}`, error));
       });
-      socket.once('connect', () => {
+      socket.once(tls === undefined ? 'connect' : 'secureConnect', () => {
         clearTimeout(timer);
         socket.removeAllListeners('error');
         resolve(new CommandClient(socket, options));
@@ -121,6 +128,8 @@ function encodeRequest(words: readonly string[]): Buffer {
 
 /** An error that covers several addresses (localhost) has no message of its own. */
 function reasonOf(error: Error): string {
+  // OpenSSL's own message is mostly the place in its source.
+  if ('library' in error && 'reason' in error) return `TLS: ${String(error.reason)}`;
   if (error.message !== '') return error.message;
   return 'code' in error ? String(error.code) : error.name;
 }

@@ -63,8 +63,10 @@ describe('the prompt of kahuna-cli', () => {
   let answers: Answers;
   const sockets = new Set<Socket>();
   const historyFile = process.env['KAHUNACLI_HISTFILE'];
+  const terminalKind = process.env['TERM'];
 
   beforeEach(async () => {
+    process.env['TERM'] = 'xterm';
     process.env['KAHUNACLI_HISTFILE'] = '';
     answers = { HELLO: '+OK\r\n', MULTI: '+OK\r\n', PING: '+PONG\r\n', COMMAND: DOCS };
     server = createServer((socket) => {
@@ -83,6 +85,8 @@ describe('the prompt of kahuna-cli', () => {
     for (const socket of sockets) socket.destroy();
     sockets.clear();
     server.close();
+    if (terminalKind === undefined) delete process.env['TERM'];
+    else process.env['TERM'] = terminalKind;
     if (historyFile === undefined) delete process.env['KAHUNACLI_HISTFILE'];
     else process.env['KAHUNACLI_HISTFILE'] = historyFile;
   });
@@ -131,6 +135,34 @@ describe('the prompt of kahuna-cli', () => {
     await typist.sees('kahuna-cli: the server closed the connection, and so its transaction');
     await typist.sees('not connected> ');
     typist.type('exit\r');
+    assert.equal(await typist.code, 0);
+  });
+
+  it('completes a sub-command, hints at its arguments, and erases the hint at the next key', async () => {
+    const typist = new Typist(port);
+    await typist.sees('> ');
+    typist.type('locks rel\t');
+    await typist.sees('release ');
+    typist.type('r');
+    await typist.sees('\x1b[2m --owner <name> [--json]');
+    typist.type('\r');
+    await typist.sees('\x1b[0K');
+    await typist.sees("required option '--owner <name>'");
+    await typist.sees('> ');
+    typist.type(CTRL_D);
+    assert.equal(await typist.code, 0);
+  });
+
+  it('Ctrl-C ends watch, and the prompt goes on', async () => {
+    const typist = new Typist(port);
+    await typist.sees('> ');
+    typist.type('watch --key k\r');
+    await once([...sockets][0]!, 'data');
+    typist.type(CTRL_C);
+    await typist.sees(`127.0.0.1:${port}> `);
+    typist.type('PING\r');
+    await typist.sees('PONG');
+    typist.type(CTRL_D);
     assert.equal(await typist.code, 0);
   });
 

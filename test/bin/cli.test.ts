@@ -125,9 +125,21 @@ describe('kahuna-cli', () => {
     assert.deepEqual(read('redis://ann:p%40ss@example.test:7000/3'), ['example.test', 7000, 'ann', 'p@ss', 3]);
     assert.deepEqual(read('redis://secret@[::1]'), ['::1', 6379, 'default', 'secret', 0]);
     assert.deepEqual(read('redis://:secret@localhost'), ['localhost', 6379, 'default', 'secret', 0]);
-    for (const wrong of ['localhost:1', 'redis://h:70000', 'redis://h/16', 'redis://%zz@h', 'rediss://h']) {
+    for (const wrong of ['localhost:1', 'redis://h:70000', 'redis://h/16', 'redis://%zz@h', 'http://h']) {
       assert.throws(() => read(wrong), /^Error: -u: the address /);
     }
+  });
+
+  it('encrypts for --tls and rediss://, and refuses TLS flags that would have no effect', () => {
+    const read = (line: string): unknown => {
+      const request = readCliOptions(line.split(' '), {});
+      assert.equal(request.kind, 'run');
+      return request.options.tls;
+    };
+    assert.deepEqual(read('-u rediss://h PING'), {});
+    assert.deepEqual(read('--sni db --tls -u redis://h'), { sni: 'db' });
+    assert.throws(() => read('--cacert ca.pem PING'), /--cacert needs --tls/);
+    assert.throws(() => read('--tls --cert c.pem'), /need each other/);
   });
 
   it('tells usage and summary of a command, from maps and from flat arrays', () => {
@@ -167,6 +179,8 @@ describe('kahuna-cli', () => {
     assert.equal(docs.help(['Config']), '\n  CONFIG: A container\n\n  CONFIG GET\n      Reads\n\n');
     assert.equal(docs.help(['config', 'get']), docs.help(['config|get']));
     assert.equal(docs.help(['@String']), '\n  SET key [key ...] [NX | EX seconds]\n      Sets it\n\n');
+    assert.equal(docs.hint(['set']), 'key [key ...] [NX | EX seconds]');
+    assert.equal(docs.hint(['set', 'k']), '[key ...] [NX | EX seconds]');
     for (const unknown of ['nosuch', '@nosuch']) assert.equal(docs.help([unknown]), null);
   });
 

@@ -171,8 +171,8 @@ describe('the programs', function () {
     >;
     assert.equal(nodes.length, 1);
     assert.equal(partitions[0]?.leader, 'n1');
-    assert.deepEqual([late.code, late.out], [1, '']);
-    assert.match(late.err, /options stand before it: kahuna-cli --json status/);
+    assert.deepEqual([late.code, late.err], [0, '']);
+    assert.deepEqual((JSON.parse(late.out) as { nodes: unknown }).nodes, nodes);
     assert.match(help.out, /^\n {2}INCRBY key increment\n {2}summary: /);
   });
 

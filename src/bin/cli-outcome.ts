@@ -1,0 +1,27 @@
+/** How a command of kahuna-cli ends, and where its output goes. */
+
+/** The numbers are exit codes of the program. */
+export const OUTCOME = { done: 0, error: 1, disconnected: 2, loginRefused: 3, declined: 4, usage: 64 } as const;
+
+export interface Output {
+  /** One character per byte, with line ends. */
+  print(bytes: string): void;
+  /** A line about the program itself. */
+  warn(text: string): void;
+  /** The connection has ended while no command was running. */
+  lost?(text: string): void;
+}
+
+/** Ends a sub-command with a message and an exit code other than that of an error. */
+export class Failure extends Error {
+  readonly outcome: number;
+
+  constructor(outcome: keyof typeof OUTCOME, message: string) {
+    super(message);
+    this.outcome = OUTCOME[outcome];
+  }
+}
+
+export function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}

@@ -1,0 +1,51 @@
+/** The kinds of arguments that sub-commands share. Readers throw commander's error, so nothing is sent. */
+import { type Command, InvalidArgumentError } from 'commander';
+import { timestampFromMs } from '../../base/hlc.ts';
+import type { Word } from './context.ts';
+
+const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
+const COUNT_MAX = 100_000;
+
+/** Adds a command that has --json. */
+export function addTool(parent: Command, usage: string, description: string): Command {
+  return parent.command(usage).description(description).option('--json', 'print JSON');
+}
+
+/** The words for the options that are given: `{ PX: 5, NX: true, XX: undefined }` is `PX 5 NX`. */
+export function given(options: Readonly<Record<string, Word | true | undefined>>): Word[] {
+  return Object.entries(options).flatMap(([token, value]) => {
+    if (value === undefined) return [];
+    return value === true ? [token] : [token, value];
+  });
+}
+
+/** Stays text, because it may have 64 bits. */
+export function readInteger(text: string): string {
+  return /^(0|-?[1-9]\d{0,18})$/.test(text) ? text : refuse('a whole number');
+}
+
+export function readCount(text: string): number {
+  return /^[1-9]\d*$/.test(text) && Number(text) <= COUNT_MAX
+    ? Number(text)
+    : refuse(`a number from 1 to ${COUNT_MAX}`);
+}
+
+/** In ms. The unit is required: `--ttl 30` could be meant as seconds or as milliseconds. */
+export function readDuration(text: string): number {
+  const [, amount, unit = ''] = /^(\d{1,8})(ms|s|m|h|d)$/.exec(text) ?? [];
+  return Number(amount) * (UNIT_MS[unit] ?? refuse('a duration such as 500ms, 30s, 10m, 1h or 7d'));
+}
+
+/** A timestamp of the cluster, given as such or as a time with its zone. */
+export function readMoment(text: string): string {
+  if (/^\d{1,16}$/.test(text)) return text;
+  const [, date = ''] = /^(\d{4}-\d\d-\d\d)T[\d:.]+(?:Z|[+-]\d\d:\d\d)$/.exec(text) ?? [];
+  const ms = Date.parse(text);
+  // Date takes 30 February for a day in March.
+  const isTime = date !== '' && ms > 0 && new Date(date).toISOString().startsWith(date);
+  return isTime ? String(timestampFromMs(ms)) : refuse('a timestamp, or a time such as 2026-01-31T12:00:00Z');
+}
+
+function refuse(wanted: string): never {
+  throw new InvalidArgumentError(`It must be ${wanted}.`);
+}

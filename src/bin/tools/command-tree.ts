@@ -1,0 +1,44 @@
+/** Finds what may follow a half-typed sub-command, for hints and completion. */
+import type { Command } from 'commander';
+
+export function childOf(command: Command, name: string): Command | undefined {
+  return command.commands.find((child) => child.name() === name);
+}
+
+export function flagsOf(command: Command): string[] {
+  return [...command.options.flatMap(({ long }) => long ?? []), '--help'];
+}
+
+/** The innermost command that the words name, and the words behind its name. */
+export function locate(command: Command, words: readonly string[]): { command: Command; rest: readonly string[] } {
+  const child = childOf(command, words[0] ?? '');
+  return child === undefined ? { command, rest: words } : locate(child, words.slice(1));
+}
+
+/** The words that can replace the last one, which may be empty. */
+export function completeWords(program: Command, words: readonly string[]): string[] {
+  const last = words.at(-1) ?? '';
+  const { command, rest } = locate(program, words.slice(0, -1));
+  if ((command === program && rest.length > 0) || takesValue(command, rest.at(-1))) return [];
+  const names = rest.length === 0 ? command.commands.map((child) => child.name()) : [];
+  const choices = command.registeredArguments[rest.length]?.argChoices ?? [];
+  return (last.startsWith('-') ? flagsOf(command) : [...names, ...choices]).filter((word) => word.startsWith(last));
+}
+
+/** The arguments and options that are not yet typed. */
+export function hintFor(program: Command, words: readonly string[]): string {
+  const { command, rest } = locate(program, words);
+  if (command.commands.length > 0) return rest.length > 0 ? '' : command.commands.map((one) => one.name()).join(' | ');
+  const typed = rest.filter((word, i) => !word.startsWith('--') && !takesValue(command, rest[i - 1]));
+  const args = command.registeredArguments.slice(typed.length);
+  const options = command.options.filter(({ long = '' }) => !rest.includes(long));
+  return [
+    ...args.map((arg) => (arg.required ? arg.name() : `[${arg.name()}]`)),
+    ...options.filter(({ mandatory }) => mandatory).map(({ flags }) => flags),
+    ...options.filter(({ mandatory }) => !mandatory).map(({ flags }) => `[${flags}]`),
+  ].join(' ');
+}
+
+function takesValue(command: Command, word = ''): boolean {
+  return command.options.some(({ long, required }) => required && long === word);
+}

@@ -1,0 +1,102 @@
+/** What a sub-command works with: the server, and output for people or as JSON. */
+import { setTimeout as pause } from 'node:timers/promises';
+import type { RedisOptions } from 'ioredis';
+import type { CommandClient } from '../../node/command-client.ts';
+import { ErrorReply, NullArray, type Reply } from '../../resp/reply.ts';
+import { LoginRefused, latin1, utf8 } from '../cli-connection.ts';
+import { fieldsOf } from '../cli-docs.ts';
+import { formatJson } from '../cli-format.ts';
+import type { CliOptions } from '../cli-options.ts';
+import { Failure, messageOf, type Output } from '../cli-outcome.ts';
+import { readTlsOptions } from '../cli-tls.ts';
+import { cell, fieldTable, mapOf, type Row, rowTable } from './tables.ts';
+
+export interface ToolHost {
+  readonly output: Output;
+  /** With the present login and database. */
+  options(): CliOptions;
+  /** Aborted by Ctrl-C at the prompt. */
+  signal(): AbortSignal;
+  connection(): Promise<CommandClient>;
+}
+
+export type Word = string | number;
+
+export class ToolContext {
+  readonly host: ToolHost;
+  /** Set before the action runs. */
+  isJson = false;
+  /** Never renewed within a sub-command: the rest of a transaction must not run without its beginning. */
+  #connection: Promise<CommandClient> | null = null;
+
+  constructor(host: ToolHost) {
+    this.host = host;
+  }
+
+  /** For sub-commands that connect with ioredis. */
+  readonly server = (): RedisOptions => {
+    const { host, port, user, password, tls } = this.host.options();
+    return {
+      host,
+      port,
+      ...(password === '' ? {} : { username: user, password }),
+      ...(tls === undefined ? {} : { tls: readTlsOptions(tls, host) }),
+    };
+  };
+
+  /** Sends the words as UTF-8. Throws if the reply is an error. */
+  call(...words: readonly Word[]): Promise<Reply> {
+    return this.callBytes(words.map((word) => latin1(String(word))));
+  }
+
+  /** The same for words with one character per byte. */
+  async callBytes(words: readonly string[]): Promise<Reply> {
+    this.#connection ??= this.host.connection().catch((error: unknown) => {
+      throw error instanceof LoginRefused ? error : new Failure('disconnected', messageOf(error));
+    });
+    return mustSucceed(await (await this.#connection).call(words));
+  }
+
+  /** Rejects at Ctrl-C. */
+  pause(ms: number): Promise<void> {
+    return pause(ms, undefined, { signal: this.host.signal() });
+  }
+
+  /** Runs work whose normal end is Ctrl-C. */
+  async untilInterrupted(work: () => Promise<void>): Promise<void> {
+    try {
+      await work();
+    } catch (error) {
+      if (!this.host.signal().aborted) throw error;
+    }
+  }
+
+  print(text: string): void {
+    this.host.output.print(latin1(text));
+  }
+
+  show(reply: Reply, forPeople = (): string => `${cell(reply)}\n`): void {
+    this.host.output.print(this.isJson ? formatJson(reply) : latin1(forPeople()));
+  }
+
+  /** JSON has all fields, the table only `columns`. */
+  showRows(rows: readonly Row[], columns: readonly string[]): void {
+    this.show(rows.map(mapOf), () => rowTable(rows, columns));
+  }
+
+  showFields(reply: Reply): void {
+    const row = fieldsOf(reply);
+    this.show(mapOf(row), () => fieldTable(row));
+  }
+}
+
+export function mustSucceed(reply: Reply): Reply {
+  if (reply instanceof ErrorReply) throw new Error(utf8(reply.text));
+  return reply instanceof NullArray ? null : reply;
+}
+
+/** For replies in which nil or 0 means no. */
+export function unlessDeclined(reply: Reply, reason: string): Reply {
+  if (reply === null || reply === 0) throw new Failure('declined', reason);
+  return reply;
+}

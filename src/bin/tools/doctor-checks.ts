@@ -1,0 +1,195 @@
+/** The checks of `doctor`: pure functions from the facts of a cluster to findings with advice. */
+import { itemsOf } from '../cli-docs.ts';
+import { type InfoFields, partOf, type Survey } from './survey.ts';
+import { cell, size } from './tables.ts';
+
+const CLOCKS_APART_MAX_MS = 500;
+/** From here on the server's log warns too. */
+const PARTITION_CLOCK_MAX_MS = 2_000;
+const UNAPPLIED_ENTRIES_MAX = 10_000;
+/** What the log of a small cluster may take by default. */
+const FREE_BYTES_MIN = 512 << 20;
+const USED_SHARE_MAX = 0.9;
+
+/** If these differ, the cluster's behaviour depends on which node leads. */
+const COMMON_SETTINGS = [
+  'balance-interval',
+  'repair-after',
+  'split-size',
+  'split-load',
+  'version-retention',
+  'version-retention-count',
+  'read-consistency',
+  'election-timeout',
+];
+
+export interface NodeFacts {
+  readonly fields: InfoFields;
+  readonly settings: ReadonlyMap<string, string>;
+  /** Ahead of this machine's clock; the bounds are one round trip apart. */
+  readonly clockAheadMs: { readonly min: number; readonly max: number };
+  readonly needsNoPassword: boolean;
+  readonly balancer: string;
+  /** Null if it cannot be seen from here. */
+  readonly disk: { readonly freeBytes: number; readonly totalBytes: number } | null;
+}
+
+export interface Finding {
+  readonly check: string;
+  readonly level: 'ok' | 'skipped' | 'warning' | 'fault';
+  readonly text: string;
+  readonly advice: string;
+}
+
+type Cluster = Survey<NodeFacts>;
+type Remark = readonly [level: Finding['level'], text: string, advice: string];
+type Remarks = Iterable<Remark>;
+
+/** At least one finding for each check that has facts to look at. */
+export function diagnose(cluster: Cluster): Finding[] {
+  const ofAnswers = cluster.answers.size > 0 ? { replicas, versions, clocks, settings, security, capacity, disks } : {};
+  return Object.entries<(cluster: Cluster) => Remarks>({ nodes, partitions, ...ofAnswers }).flatMap(([check, run]) => {
+    const remarks = [...run(cluster)];
+    if (remarks.length === 0) remarks.push(['ok', '', '']);
+    return remarks.map(([level, text, advice]) => ({ check, level, text, advice }));
+  });
+}
+
+function* nodes(cluster: Cluster): Remarks {
+  for (const node of cluster.nodes) {
+    const name = cell(node.get('name'));
+    const failure = cluster.failures.get(name);
+    if (node.get('connected') !== 1) {
+      yield ['fault', `${name} is not connected`, `Start it. If its machine is lost: kahuna-cli nodes replace ${name}`];
+    } else if (failure !== undefined) {
+      yield ['fault', `${name} was not examined: ${failure}`, 'Run doctor --local there, as a user with +@all.'];
+    }
+  }
+}
+
+function* partitions(cluster: Cluster): Remarks {
+  const up = new Set(cluster.nodes.filter((node) => node.get('connected') === 1).map((node) => node.get('name')));
+  const leaderless: string[] = [];
+  const fragile: string[] = [];
+  for (const partition of cluster.partitions) {
+    const all = itemsOf(partition.get('replicas'));
+    const upCount = all.filter((name) => up.has(name)).length;
+    if (partition.get('leader') === null) leaderless.push(cell(partition.get('id')));
+    else if ((upCount - 1) * 2 <= all.length) fragile.push(cell(partition.get('id')));
+  }
+  if (leaderless.length > 0) {
+    yield ['fault', `no leader: partition ${leaderless.join(', ')}`, 'Bring back a majority of the replicas.'];
+  }
+  if (fragile.length > 0) {
+    const advice = 'Keep three replicas running: start or --join nodes; see kahuna-cli partitions replication --help.';
+    yield ['warning', `the loss of one node would stop partition ${fragile.join(', ')}`, advice];
+  }
+}
+
+function* replicas({ answers }: Cluster): Remarks {
+  for (const [name, { fields }] of answers) {
+    if (Number(fields.get('replicas_quarantined')) > 0) {
+      yield ['fault', `${name} has a damaged replica`, "Read the node's log, and check its disk."];
+    }
+    if (Number(fields.get('scrub_undecided')) > 0) {
+      yield ['fault', `${name} has found replicas that differ`, 'Follow "Comparing replicas" in docs/operations.md.'];
+    }
+    const groups = [...fields].flatMap(([field, value]) => (/^replica\d+$/.test(field) ? [value] : []));
+    const behind = Math.max(...groups.map((group) => partOf(group, 'commit') - partOf(group, 'applied')));
+    if (behind > UNAPPLIED_ENTRIES_MAX) {
+      yield ['warning', `${name} has ${behind} entries to apply`, 'If that lasts, give it a faster disk or less load.'];
+    }
+  }
+}
+
+function* versions(cluster: Cluster): Remarks {
+  const found = differences(cluster, ({ fields }) => fields.get('kahuna_version'));
+  if (found !== null) yield ['warning', `versions differ: ${found}`, 'Finish the upgrade: docs/upgrading.md.'];
+}
+
+function* clocks({ answers }: Cluster): Remarks {
+  const [slowest] = [...answers].sort(([, a], [, b]) => a.clockAheadMs.max - b.clockAheadMs.max);
+  if (slowest === undefined) return;
+  for (const [name, { clockAheadMs, fields }] of answers) {
+    // Only the part that slow answers cannot explain.
+    const apartMs = Math.round(clockAheadMs.min - slowest[1].clockAheadMs.max);
+    if (apartMs > CLOCKS_APART_MAX_MS) {
+      yield ['warning', `${name} is at least ${apartMs} ms ahead of ${slowest[0]}`, 'Let NTP set all clocks.'];
+    }
+    const offMs = Math.abs(Number(fields.get('clock_difference_ms')));
+    if (offMs > PARTITION_CLOCK_MAX_MS) {
+      yield ['warning', `${name} is ${offMs} ms off the time of a partition`, 'Follow "Clocks" in docs/operations.md.'];
+    }
+  }
+}
+
+function* settings(cluster: Cluster): Remarks {
+  for (const setting of COMMON_SETTINGS) {
+    const found = differences(cluster, (node) => node.settings.get(setting));
+    if (found !== null) yield ['warning', `${setting} differs: ${found}`, 'Give all nodes the same value.'];
+  }
+  if (namesWhere(cluster, ({ balancer }) => balancer.startsWith('paused')) !== '') {
+    yield ['warning', 'the balancer is paused, so lost replicas are not replaced', 'kahuna-cli balancer resume'];
+  }
+  const unscrubbed = namesWhere(cluster, (node) => node.settings.get('scrub-rate') === '0');
+  if (unscrubbed !== '') yield ['warning', `replicas are not compared by ${unscrubbed}`, 'Set scrub-rate above 0.'];
+}
+
+function* security(cluster: Cluster): Remarks {
+  const open = namesWhere(cluster, (node) => {
+    const isLoopback = node.settings
+      .get('bind')
+      ?.split(' ')
+      .every((address) => /^-?(127\.|::1$|localhost$)/.test(address));
+    return node.needsNoPassword && node.settings.get('protected-mode') === 'no' && !isLoopback;
+  });
+  if (open !== '') yield ['warning', `other machines need no password for ${open}`, 'Set requirepass.'];
+  const trusting = namesWhere(
+    cluster,
+    (node) => !node.settings.get('cluster-secret') && !node.settings.get('cluster-secret-file'),
+  );
+  if (trusting !== '' && cluster.nodes.length > 1) {
+    yield ['warning', `there is no cluster secret on ${trusting}`, 'Set cluster-secret-file on all nodes.'];
+  }
+}
+
+function* capacity({ answers }: Cluster): Remarks {
+  for (const [name, { fields }] of answers) {
+    const value = (field: string): number => Number(fields.get(field));
+    if (value('connected_clients') > USED_SHARE_MAX * value('maxclients')) {
+      const text = `${name} has ${value('connected_clients')} of at most ${value('maxclients')} clients`;
+      yield ['warning', text, 'Raise maxclients and ulimit -n, or look for leaks with CLIENT LIST.'];
+    }
+    if (Math.max(value('maxmemory'), value('used_memory_rss')) > USED_SHARE_MAX * value('total_system_memory')) {
+      yield ['warning', `${name} may use up its ${size(value('total_system_memory'))} of memory`, 'Lower maxmemory.'];
+    }
+  }
+}
+
+function* disks(cluster: Cluster): Remarks {
+  for (const [name, { disk }] of cluster.answers) {
+    if (disk === null || disk.freeBytes >= Math.max(FREE_BYTES_MIN, (1 - USED_SHARE_MAX) * disk.totalBytes)) continue;
+    yield [
+      disk.freeBytes < FREE_BYTES_MIN ? 'fault' : 'warning',
+      `${name} has ${size(disk.freeBytes)} free of ${size(disk.totalBytes)}`,
+      'A full disk stops the node. Make room, shorten version-retention, or release holds.',
+    ];
+  }
+  const unseen = namesWhere(cluster, ({ disk }) => disk === null);
+  if (unseen !== '') {
+    yield ['skipped', `free space of ${unseen} cannot be seen from here`, "Run doctor there, as the server's user."];
+  }
+}
+
+function namesWhere({ answers }: Cluster, holds: (node: NodeFacts) => boolean): string {
+  return [...answers].flatMap(([name, node]) => (holds(node) ? [name] : [])).join(', ');
+}
+
+/** `1 on n1, n2; 2 on n3`, or null if all nodes agree. */
+function differences(cluster: Cluster, read: (node: NodeFacts) => string | undefined): string | null {
+  const values = [...new Set([...cluster.answers.values()].map(read))];
+  if (values.length < 2) return null;
+  return values
+    .map((value) => `${value ?? 'none'} on ${namesWhere(cluster, (node) => read(node) === value)}`)
+    .join('; ');
+}

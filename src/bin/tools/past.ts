@@ -1,0 +1,92 @@
+/** `versions`, `timestamp` and `holds`: revisions of keys, and moments of the past. */
+import { type Command, Option } from 'commander';
+import { msOfTimestamp } from '../../base/hlc.ts';
+import { addTool, given, readDuration, readInteger, readMoment } from './arguments.ts';
+import { type ToolContext, unlessDeclined } from './context.ts';
+import { limitOption, listNames, PAGE_COUNT } from './listing.ts';
+import { cell, type Row, rowsOf } from './tables.ts';
+
+const HOLD = 'KAHUNA.HOLD';
+
+interface SetFlags {
+  readonly nx?: true;
+  readonly xx?: true;
+  readonly ifValue?: string;
+  readonly ifRevision?: string;
+  readonly ttl?: number;
+  readonly history: boolean;
+}
+
+export function atOption(): Option {
+  return new Option('--at <moment>', 'a timestamp, or a time such as 2026-01-31T12:00:00Z (default: now)').argParser(
+    readMoment,
+  );
+}
+
+export function addVersionCommands(program: Command, context: ToolContext): void {
+  const group = program.command('versions').description('read and write keys by revision, and read their past');
+  addTool(group, 'get <key>', 'show a value with its revision')
+    .addOption(atOption().conflicts('revision'))
+    .option('--revision <revision>', 'this version', readInteger)
+    .action(async (key: string, { at, revision }: { at?: string; revision?: string }) => {
+      const reply = await context.call('KAHUNA.GET', key, ...given({ ASOF: at, REVISION: revision }));
+      context.showFields(unlessDeclined(reply, 'there is no such key or version'));
+    });
+  addTool(group, 'set <key> <value>', 'set a value, and print its revision')
+    .option('--nx', 'only if the key is absent')
+    .option('--xx', 'only if the key is there')
+    .option('--if-value <value>', 'only if the key has this value')
+    .option('--if-revision <revision>', 'only if the key has this revision', readInteger)
+    .option('--ttl <duration>', 'let the key expire', readDuration)
+    .option('--no-history', 'delete the past of the key')
+    .action(async (key: string, value: string, { nx, xx, ifValue, ifRevision, ttl, history }: SetFlags) => {
+      const words = given({ NX: nx, XX: xx, IFEQ: ifValue, IFREV: ifRevision, PX: ttl });
+      const reply = await context.call('KAHUNA.SET', key, value, ...words, ...(history ? [] : ['NOHISTORY']));
+      context.show(unlessDeclined(reply, 'the key is not as expected; nothing was set'));
+    });
+  addTool(group, 'history <key>', 'list the kept versions of a key, newest first')
+    .addOption(limitOption(10))
+    .action(async (key: string, { limit }: { limit: number }) => {
+      const versions = rowsOf(await context.call('KAHUNA.HISTORY', key, 'COUNT', limit));
+      context.showRows(versions.map(withTime), ['revision', 'time', 'kind', 'expires-at', 'value']);
+    });
+  addTool(group, 'scan <prefix>', 'list the keys that begin with a prefix')
+    .addOption(atOption())
+    .addOption(limitOption())
+    .action(async (prefix: string, { at, limit }: { at?: string; limit: number }) => {
+      const filter = given({ PREFIX: prefix, COUNT: PAGE_COUNT, ASOF: at });
+      const keys = await listNames(context, limit, (cursor) => context.call('KAHUNA.SCAN', cursor, ...filter));
+      context.show(keys, () => keys.map((key) => `${cell(key)}\n`).join(''));
+    });
+  addTool(program, 'timestamp', "print the cluster's present timestamp").action(async () => {
+    context.show(await context.call('KAHUNA.TIME'));
+  });
+}
+
+export function addHoldCommands(program: Command, context: ToolContext): void {
+  const group = program.command('holds').description('keep moments of the past readable');
+  const addLeased = (usage: string, description: string): Command =>
+    addTool(group, usage, description).requiredOption('--ttl <duration>', 'the lease, such as 1h', readDuration);
+  addTool(group, 'list', 'list the holds (default)').action(async () => {
+    const holds = rowsOf(await context.call(HOLD, 'LIST'));
+    context.showRows(holds.map(withTime), ['id', 'holder', 'timestamp', 'time', 'ttl']);
+  });
+  addLeased('acquire <holder>', 'hold a moment')
+    .addOption(atOption())
+    .action(async (holder: string, { at = '0', ttl }: { at?: string; ttl: number }) => {
+      context.showFields(await context.call(HOLD, 'ACQUIRE', holder, at, 'PX', ttl));
+    });
+  addLeased('renew <id>', 'renew a lease').action(async (id: string, { ttl }: { ttl: number }) => {
+    context.show(unlessDeclined(await context.call(HOLD, 'RENEW', id, 'PX', ttl), 'there is no such hold'));
+  });
+  addTool(group, 'release <id>', 'end a hold').action(async (id: string) => {
+    context.show(unlessDeclined(await context.call(HOLD, 'RELEASE', id), 'there is no such hold'));
+  });
+  addTool(group, 'floor', 'print the oldest timestamp that can be read of all keys').action(async () => {
+    context.show(await context.call(HOLD, 'FLOOR'));
+  });
+}
+
+function withTime(row: Row): Row {
+  return new Map(row).set('time', msOfTimestamp(Number(row.get('timestamp'))));
+}

@@ -1,0 +1,30 @@
+/** All sub-commands of kahuna-cli, in the order of its help. */
+import { Command } from 'commander';
+import { addCompletionCommand } from './completion.ts';
+import type { ToolContext } from './context.ts';
+import { addDoctorCommand } from './doctor.ts';
+import { addLockCommands, addSequenceCommands } from './locks-and-sequences.ts';
+import { addHoldCommands, addVersionCommands } from './past.ts';
+import { addShapeCommands } from './shape.ts';
+import { addSlowlogCommand } from './slowlog.ts';
+import { addStatusCommand } from './status.ts';
+import { addTopCommand } from './top.ts';
+import { addTransactionCommand } from './transaction.ts';
+import { addWatchCommand } from './watch.ts';
+
+export function createProgram(context: ToolContext): Command {
+  const program = new Command('kahuna-cli').enablePositionalOptions();
+  addStatusCommand(program, context);
+  addDoctorCommand(program, context);
+  addTopCommand(program, context);
+  addSlowlogCommand(program, context);
+  addShapeCommands(program, context);
+  addLockCommands(program, context);
+  addSequenceCommands(program, context);
+  addVersionCommands(program, context);
+  addHoldCommands(program, context);
+  addWatchCommand(program, context);
+  addTransactionCommand(program, context);
+  addCompletionCommand(program, context);
+  return program;
+}

@@ -1,0 +1,148 @@
+/** `nodes`, `partitions`, `balancer` and `explain`: the shape of the cluster, and its changes. */
+import type { Command } from 'commander';
+import { fieldsOf, itemsOf } from '../cli-docs.ts';
+import { Failure } from '../cli-outcome.ts';
+import { addTool, given, readDuration, readInteger } from './arguments.ts';
+import type { ToolContext, Word } from './context.ts';
+import { readShape, type Shape } from './survey.ts';
+import { cell, mapOf, type Row, rowOf, rowsOf, rowTable } from './tables.ts';
+
+const CLUSTER = 'KAHUNA.CLUSTER';
+const POLL_MS = 200;
+
+interface Waiting {
+  readonly wait?: number | undefined;
+}
+
+export function addShapeCommands(program: Command, context: ToolContext): void {
+  addNodeCommands(program.command('nodes').description('list, drain, remove and replace nodes'), context);
+  addPartitionCommands(program.command('partitions').description('list, split and move partitions'), context);
+  addBalancerCommands(program.command('balancer').description('show and steer the balancer'), context);
+  addTool(program, 'explain <command...>', 'tell where a command would run, without running it')
+    .passThroughOptions()
+    .action(async (words: string[]) => context.showFields(await context.call('KAHUNA.EXPLAIN', ...words)));
+}
+
+function addNodeCommands(group: Command, context: ToolContext): void {
+  addTool(group, 'list', 'list the members (default)').action(async () => {
+    context.showRows(rowsOf(await context.call(CLUSTER, 'NODES')), [
+      'name',
+      'client',
+      'connected',
+      'state',
+      'zone',
+      'leads',
+    ]);
+  });
+  addChange(group, 'drain <node>', 'move all replicas off a node').action((node: string, { wait }: Waiting) =>
+    change(context, ['DRAIN', node], { wait, isDone: (shape) => nodeOf(shape, node)?.get('state') === 'drained' }),
+  );
+  addChange(group, 'remove <node>', 'empty a node, and take it out of the cluster for good').action(
+    async (node: string, { wait }: Waiting) => {
+      if (wait !== undefined && nodeOf(await readShape(context), node)?.get('self') === 1) {
+        throw new Failure('usage', `${node} cannot report its own removal; for --wait, connect to another node`);
+      }
+      await change(context, ['REMOVE', node], { wait, isDone: (shape) => nodeOf(shape, node) === undefined });
+    },
+  );
+  addTool(group, 'replace <node>', 'let a new machine join under the name of a lost node').action(
+    async (node: string) => context.show(await context.call(CLUSTER, 'REPLACE', node)),
+  );
+  addTool(group, 'activate <node>', 'take drain or replace back').action(async (node: string) =>
+    context.show(await context.call(CLUSTER, 'ACTIVATE', node)),
+  );
+}
+
+function addPartitionCommands(group: Command, context: ToolContext): void {
+  addTool(group, 'list', 'list the partitions (default)').action(async () => {
+    const columns = ['id', 'first-slot', 'last-slot', 'state', 'leader', 'replicas', 'pinned'];
+    context.showRows(rowsOf(await context.call(CLUSTER, 'PARTITIONS')), [...columns, 'bytes', 'requests-per-second']);
+  });
+  addChange(group, 'split', 'make two partitions of one, for good')
+    .argument('<partition>', 'its id', readInteger)
+    .option('--at <slot>', 'first slot of the new partition (default: the middle)', readInteger)
+    .action(async (id: string, { at, wait }: Waiting & { at?: string }) => {
+      const countBefore = wait === undefined ? 0 : (await readShape(context)).partitions.length;
+      const isDone = ({ partitions }: Shape): boolean => partitions.length > countBefore;
+      await change(context, ['SPLIT', id, ...(at === undefined ? [] : [at])], { wait, isDone });
+    });
+  addChange(group, 'move', 'move a replica, and pin the partition')
+    .argument('<partition>', 'its id', readInteger)
+    .requiredOption('--from <node>', 'the node that has the replica')
+    .requiredOption('--to <node>', 'the node that gets it')
+    .action((id: string, { from, to, wait }: Waiting & { from: string; to: string }) => {
+      const isDone = (shape: Shape): boolean =>
+        chosen(shape, id).every((row) => itemsOf(row.get('replicas')).includes(to));
+      return change(context, ['MOVE', id, 'FROM', from, 'TO', to], { wait, isDone });
+    });
+  addTool(group, 'transfer', 'choose the leader, and pin the partition')
+    .argument('<partition>', 'its id', readInteger)
+    .requiredOption('--to <node>', 'the new leader')
+    .action(async (id: string, { to }: { to: string }) =>
+      context.show(await context.call(CLUSTER, 'TRANSFER', id, to)),
+    );
+  addChange(group, 'replication', 'set the number of replicas')
+    .argument('<factor>', 'replicas of each partition', readInteger)
+    .option('--partition <id>', 'of this partition only', readInteger)
+    .action((factor: string, { partition, wait }: Waiting & { partition?: string }) => {
+      const isDone = (shape: Shape): boolean =>
+        chosen(shape, partition).every((row) => cell(row.get('replication-factor')) === factor);
+      return change(context, ['REPLICATION', factor, ...given({ PARTITION: partition })], { wait, isDone });
+    });
+}
+
+function addBalancerCommands(group: Command, context: ToolContext): void {
+  addTool(group, 'plan', 'show its state, and its next steps with their reasons').action(async () => {
+    const plan = fieldsOf(await context.call(CLUSTER, 'BALANCE', 'PLAN'));
+    const state = plan.get('state') ?? null;
+    const steps = rowsOf(plan.get('steps'));
+    const forPeople = (): string =>
+      `${cell(state)}\n${steps.length === 0 ? 'no step is due\n' : rowTable(steps, ['action', 'reason'])}`;
+    context.show(mapOf(rowOf({ state, steps: steps.map(mapOf) })), forPeople);
+  });
+  const actions = {
+    pause: 'stop it, repairs included',
+    resume: 'let it go on',
+    unpin: 'give it back the partitions that move and transfer have pinned',
+  };
+  for (const [name, description] of Object.entries(actions)) {
+    addTool(group, name, description).action(async () => context.show(await context.call(CLUSTER, 'BALANCE', name)));
+  }
+}
+
+function addChange(group: Command, usage: string, description: string): Command {
+  return addTool(group, usage, description).option(
+    '--wait <duration>',
+    'wait at most so long until it is complete',
+    readDuration,
+  );
+}
+
+/** `isDone` looks for the change itself: a node that has not heard of it yet also calls all partitions steady. */
+async function change(
+  context: ToolContext,
+  words: readonly Word[],
+  { wait, isDone }: Waiting & { readonly isDone: (shape: Shape) => boolean },
+): Promise<void> {
+  const reply = await context.call(CLUSTER, ...words);
+  const startMs = performance.now();
+  while (wait !== undefined) {
+    const shape = await readShape(context);
+    if (isDone(shape) && shape.partitions.every((row) => row.get('state') === 'steady' && row.get('leader') !== null))
+      break;
+    if (performance.now() - startMs >= wait) {
+      throw new Failure('declined', 'the change is not complete yet, and goes on; see kahuna-cli partitions');
+    }
+    await context.pause(POLL_MS);
+  }
+  context.show(reply);
+}
+
+function nodeOf({ nodes }: Shape, name: string): Row | undefined {
+  return nodes.find((node) => node.get('name') === name);
+}
+
+/** All partitions, or the one with this id. */
+function chosen({ partitions }: Shape, id: string | undefined): readonly Row[] {
+  return partitions.filter((row) => id === undefined || cell(row.get('id')) === id);
+}

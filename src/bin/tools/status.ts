@@ -1,0 +1,41 @@
+/** `kahuna-cli status`: prints nodes and partitions as two tables. */
+import type { Command } from 'commander';
+import { addTool } from './arguments.ts';
+import type { ToolContext } from './context.ts';
+import { readShape, type Shape } from './survey.ts';
+import { cell, mapOf, rowOf, table } from './tables.ts';
+
+export function addStatusCommand(program: Command, context: ToolContext): void {
+  addTool(program, 'status', 'show nodes and partitions; fails while a partition has no leader').action(async () => {
+    const shape = await readShape(context);
+    const { nodes, partitions } = shape;
+    context.show(mapOf(rowOf({ nodes: nodes.map(mapOf), partitions: partitions.map(mapOf) })), () => asTables(shape));
+    const unserved = partitions.filter((row) => row.get('leader') === null).map((row) => cell(row.get('id')));
+    if (unserved.length > 0) throw new Error(`no leader: partition ${unserved.join(', ')}`);
+  });
+}
+
+function asTables({ nodes, partitions }: Shape): string {
+  const nodeTable = table(
+    ['node', 'client', 'link', 'leads'],
+    nodes.map((node) => [
+      `${cell(node.get('name'))}${node.get('self') === 1 ? ' (this)' : ''}`,
+      cell(node.get('client')),
+      node.get('connected') === 1 ? 'up' : 'down',
+      cell(node.get('leads')),
+    ]),
+  );
+  const partitionTable = table(
+    ['partition', 'slots', 'leader', 'term', 'replicas'],
+    partitions.map((partition) => [
+      cell(partition.get('id')),
+      `${cell(partition.get('first-slot'))}-${cell(partition.get('last-slot'))}`,
+      cell(partition.get('leader') ?? 'none'),
+      cell(partition.get('term')),
+      cell(partition.get('replicas')),
+    ]),
+    // Scripts read this table, so it has its head only once.
+    Number.POSITIVE_INFINITY,
+  );
+  return `${nodeTable}\n${partitionTable}`;
+}

@@ -1,0 +1,140 @@
+/** Tells the sub-commands of kahuna-cli from the server's commands, runs them, and turns their ends into exit codes. */
+import { type Command, CommanderError } from 'commander';
+import { KahunaError } from '../../base/errors.ts';
+import { LoginRefused, latin1, utf8 } from '../cli-connection.ts';
+import { Failure, messageOf, OUTCOME } from '../cli-outcome.ts';
+import { childOf, completeWords, flagsOf, hintFor, locate } from './command-tree.ts';
+import { ToolContext, type ToolHost } from './context.ts';
+import { createProgram } from './program.ts';
+
+/**
+ * Names that Redis has too, with the number of arguments that its command needs. The server gets the line if so many
+ * stand before the first option of the sub-command.
+ */
+const SHARED_NAMES: ReadonlyMap<string, number> = new Map([
+  ['slowlog', 1],
+  ['watch', 1],
+  ['restore', 3],
+]);
+
+/** Groups whose name alone means `list`. Commander's default command would also swallow misspelt names. */
+const LISTS: ReadonlySet<string> = new Set(['nodes', 'partitions', 'locks', 'sequences', 'holds']);
+
+/** All words that it is given have one character per byte. */
+export class SubCommands {
+  readonly #host: ToolHost;
+  readonly #create: typeof createProgram;
+  /** For looking up only: each run has a program of its own, so that no option outlives its line. */
+  readonly #tree: Command;
+
+  constructor(host: ToolHost, create = createProgram) {
+    this.#host = host;
+    this.#create = create;
+    this.#tree = this.#program();
+  }
+
+  takes([name = '', ...args]: readonly string[], { isInTransaction = false } = {}): boolean {
+    if (isStatus(name)) return true;
+    const command = childOf(this.#tree, name);
+    // A sub-command cannot work with QUEUED for an answer. The server refuses it, and so the whole MULTI.
+    if (command === undefined || isInTransaction) return false;
+    const needed = SHARED_NAMES.get(name);
+    if (needed === undefined || args.length < needed) return true;
+    return args.slice(0, needed).some((word) => flagsOf(command).includes(word.split('=', 1)[0] ?? ''));
+  }
+
+  /** Resolves with the exit code; never rejects. */
+  async run(argv: readonly string[]): Promise<number> {
+    const codeBefore = process.exitCode;
+    process.exitCode = OUTCOME.done;
+    try {
+      await this.#program().parseAsync(spelledOut(argv), { from: 'user' });
+      // An action may set the exit code instead of throwing.
+      return process.exitCode;
+    } catch (error) {
+      if (error instanceof CommanderError) return error.exitCode === 0 ? OUTCOME.done : OUTCOME.usage;
+      const isInterrupted = this.#host.signal().aborted;
+      this.#host.output.warn(isInterrupted ? 'interrupted; the command may have been carried out' : messageOf(error));
+      return outcomeOf(error);
+    } finally {
+      process.exitCode = codeBefore;
+    }
+  }
+
+  overview(): string {
+    const lines = this.#tree.commands.map(
+      (one) => `  ${one.name().padEnd(12)} ${one.summary() || one.description()}\n`,
+    );
+    return `Sub-commands, in lower case; each has --help:\n${lines.join('')}`;
+  }
+
+  /** Null if the words are about a command of the server. */
+  help(words: readonly string[]): string | null {
+    return this.#isOwnName(words[0] ?? '') ? locate(this.#tree, words).command.helpInformation() : null;
+  }
+
+  /** Null if the words begin a command of the server. */
+  hint(words: readonly string[]): string | null {
+    const isOwn = this.#isOwnName(words[0] ?? '') || (words[1]?.startsWith('--') === true && this.takes(words));
+    return isOwn ? hintFor(this.#tree, words) : null;
+  }
+
+  complete(words: readonly string[]): string[] {
+    return completeWords(this.#tree, words);
+  }
+
+  #isOwnName(name: string): boolean {
+    return childOf(this.#tree, name) !== undefined && !SHARED_NAMES.has(name);
+  }
+
+  #program(): Command {
+    const context = new ToolContext(this.#host);
+    const program = this.#create(context).hook('preAction', (_program, command) => {
+      if (this.#host.options().output === 'json') command.setOptionValue('json', true);
+      context.isJson = command.getOptionValue('json') === true;
+    });
+    this.#configure(program);
+    return program;
+  }
+
+  #configure(command: Command): void {
+    const { output } = this.#host;
+    // No -h: who writes it means the host, and must not get exit code 0.
+    command
+      .helpOption('--help', 'show this text')
+      .helpCommand(false)
+      .exitOverride()
+      .configureOutput({
+        writeOut: (text) => output.print(latin1(text)),
+        writeErr: (text) => output.warn(text.trimEnd()),
+        outputError: (text, write) => {
+          const isOfConnection = /unknown option '(-[hpanu]|--tls|--user)'/.test(text);
+          write(
+            `${text.replace(/^error: /, '').trimEnd()}${isOfConnection ? '; it stands before the sub-command' : ''}`,
+          );
+        },
+      });
+    for (const child of command.commands) this.#configure(child);
+  }
+}
+
+/** Only `status` may be written in capitals. */
+function isStatus(name: string): boolean {
+  return name.toLowerCase() === 'status';
+}
+
+function spelledOut(argv: readonly string[]): string[] {
+  if (argv.some((word) => latin1(utf8(word)) !== word)) {
+    throw new Failure('usage', "sub-commands take UTF-8; for other bytes use the server's command");
+  }
+  const [name = '', ...args] = argv.map(utf8);
+  const [first] = args;
+  const isList = LISTS.has(name) && (first === undefined || (first.startsWith('-') && first !== '--help'));
+  return [name.toLowerCase(), ...(isList ? ['list'] : []), ...args];
+}
+
+function outcomeOf(error: unknown): number {
+  if (error instanceof Failure) return error.outcome;
+  if (error instanceof LoginRefused) return OUTCOME.loginRefused;
+  return error instanceof KahunaError && error.code === 'CONNECTION' ? OUTCOME.disconnected : OUTCOME.error;
+}

@@ -1,0 +1,107 @@
+/** Asks all nodes of a cluster the same question, each on a connection of its own and with a time limit. */
+import type { Command } from 'commander';
+import type { Reply } from '../../resp/reply.ts';
+import { connectCli } from '../cli-connection.ts';
+import { formatRaw } from '../cli-format.ts';
+import type { CliOptions } from '../cli-options.ts';
+import { messageOf } from '../cli-outcome.ts';
+import { addTool } from './arguments.ts';
+import { mustSucceed, type ToolContext } from './context.ts';
+import { cell, type Row, rowsOf } from './tables.ts';
+
+const ANSWER_TIMEOUT_MS = 10_000;
+
+export interface Caller {
+  /** Throws if the reply is an error. */
+  call(...words: string[]): Promise<Reply>;
+}
+
+export interface Shape {
+  readonly nodes: readonly Row[];
+  readonly partitions: readonly Row[];
+}
+
+export interface Survey<Answer> extends Shape {
+  /** By the node's name. */
+  readonly answers: ReadonlyMap<string, Answer>;
+  /** Why the other nodes gave none. */
+  readonly failures: ReadonlyMap<string, string>;
+}
+
+export interface SurveyFlags {
+  readonly local?: true;
+}
+
+export type InfoFields = ReadonlyMap<string, string>;
+
+export function addSurveyTool(program: Command, name: string, description: string): Command {
+  return addTool(program, name, description).option('--local', 'ask only the node that -h and -p name');
+}
+
+export async function readShape(node: Caller): Promise<Shape> {
+  const nodes = rowsOf(await node.call('KAHUNA.CLUSTER', 'NODES'));
+  return { nodes, partitions: rowsOf(await node.call('KAHUNA.CLUSTER', 'PARTITIONS')) };
+}
+
+export async function readInfo(node: Caller, ...sections: string[]): Promise<InfoFields> {
+  const lines = formatRaw(await node.call('INFO', ...sections)).matchAll(/^([^#:\r\n]+):(.*)$/gm);
+  return new Map([...lines].map(([, name = '', value = '']) => [name, value]));
+}
+
+/** One number out of a field such as `calls=3,usec=20`; 0 if it is absent. */
+export function partOf(field: string | undefined, name: string): number {
+  return Number(
+    field
+      ?.split(',')
+      .find((part) => part.startsWith(`${name}=`))
+      ?.slice(name.length + 1) ?? 0,
+  );
+}
+
+/** Rejects only if the node of the command line does not list the members. All nodes get the same login and TLS. */
+export async function survey<Answer>(
+  context: ToolContext,
+  { local }: SurveyFlags,
+  ask: (node: Caller, host: string) => Promise<Answer>,
+): Promise<Survey<Answer>> {
+  const options = context.host.options();
+  const shape = await visit(options, readShape);
+  const askMember = async (member: Row): Promise<Answer> => {
+    if (member.get('connected') !== 1) throw new Error('it is not connected to the cluster');
+    const address = member.get('self') === 1 ? options : { ...options, ...addressOf(member) };
+    return visit(address, async (node) => {
+      // Behind a tunnel or a load balancer, an address may lead elsewhere.
+      const isMeant = (await readInfo(node, 'kahuna')).get('node_hex_id') === member.get('hex-id');
+      if (!isMeant) throw new Error(`another server answers at ${address.host}:${address.port}`);
+      return ask(node, address.host);
+    });
+  };
+  const members = shape.nodes.filter((member) => !local || member.get('self') === 1);
+  const answers = new Map<string, Answer>();
+  const failures = new Map<string, string>();
+  for (const [i, result] of (await Promise.allSettled(members.map(askMember))).entries()) {
+    const name = cell(members[i]?.get('name'));
+    if (result.status === 'fulfilled') answers.set(name, result.value);
+    else failures.set(name, messageOf(result.reason));
+  }
+  return { ...shape, answers, failures };
+}
+
+function addressOf(member: Row): { host: string; port: number } {
+  const address = cell(member.get('client'));
+  const [, host, port] = /^(.+):([1-9]\d*)$/.exec(address) ?? [];
+  if (host === undefined) throw new Error(`its address is not known: ${address}`);
+  return { host, port: Number(port) };
+}
+
+async function visit<Answer>(options: CliOptions, ask: (node: Caller) => Promise<Answer>): Promise<Answer> {
+  const end = new AbortController();
+  const timer = setTimeout(() => end.abort(new Error(`no answer within ${ANSWER_TIMEOUT_MS} ms`)), ANSWER_TIMEOUT_MS);
+  try {
+    const connection = await connectCli(options, { database: 0, signal: end.signal });
+    return await ask({ call: async (...words) => mustSucceed(await connection.call(words)) });
+  } finally {
+    clearTimeout(timer);
+    end.abort();
+  }
+}

@@ -1,0 +1,151 @@
+/** The sub-commands of kahuna-cli against three server processes. The last tests change the cluster for good. */
+import assert from 'node:assert/strict';
+import { type KahunaCluster, startKahuna } from '../../compat/harness/kahuna.ts';
+import { waitFor } from '../../compat/harness/wait.ts';
+import { splitQuotedWords } from '../../src/base/quoted-words.ts';
+import { latin1, utf8 } from '../../src/bin/cli-connection.ts';
+import { DEFAULT_OPTIONS } from '../../src/bin/cli-options.ts';
+import { CommandRunner } from '../../src/bin/cli-runner.ts';
+import type { Finding } from '../../src/bin/tools/doctor-checks.ts';
+
+describe('sub-commands of kahuna-cli on a cluster', () => {
+  let cluster: KahunaCluster;
+  let runner: CommandRunner;
+  let out = '';
+  let err = '';
+
+  async function run(line: string, code = 0): Promise<string> {
+    out = err = '';
+    assert.equal(await runner.run(splitQuotedWords(latin1(line))!), code, `${line}: ${out}${err}`);
+    return out.trimEnd();
+  }
+  const json = async (line: string, code = 0): Promise<any> => JSON.parse(await run(`${line} --json`, code));
+  const column = async (line: string, name: string): Promise<unknown[]> =>
+    (await json(line)).map((row: any) => row[name]);
+  const soon = (what: string, check: () => Promise<unknown>): Promise<unknown> =>
+    waitFor({ what, timeoutMs: 60_000, everyMs: 100 }, check);
+
+  before(async () => {
+    const args = '--bind 127.0.0.1 --version-retention 10m --command-timeout 60s --slowlog-log-slower-than 0';
+    cluster = await startKahuna({ nodes: 3, args: args.split(' ') });
+    runner = new CommandRunner(
+      { ...DEFAULT_OPTIONS, port: cluster.endpoints[0]!.port, output: 'raw' },
+      { print: (bytes) => (out += utf8(bytes)), warn: (text) => (err += text) },
+    );
+    await run('balancer pause');
+    await soon('all nodes answer', () => run('slowlog'));
+  });
+
+  after(async () => {
+    runner.close();
+    await cluster.stop();
+  });
+
+  it('no sub-command hides a command of the server', async () => {
+    const names = (await run('COMMAND LIST')).split('\n');
+    assert.ok(names.includes('watch'));
+    assert.deepEqual(
+      names.filter((name) => runner.subCommands.takes([name, 'a', 'b', 'c'])),
+      [],
+    );
+  });
+
+  it('locks', async () => {
+    assert.equal(await run('locks acquire é --owner ann --ttl 1h'), '1');
+    assert.equal(await run('locks acquire é b --owner bob --ttl 1h --wait 10ms', 4), '');
+    assert.equal(await run('locks acquire b c --owner bob --ttl 1h'), '1 1');
+    assert.equal(await run('locks extend é --owner ann --ttl 2h'), '1');
+    assert.ok((await json('locks info é')).ttl > 3_600_000);
+    assert.match(await run('locks --match é'), /^name +owner +token.*\né +ann +1 [^\n]*$/);
+    await run('locks release é --owner bob', 4);
+    await run('locks release é --owner ann');
+    await run('locks info é', 4);
+    assert.equal(await run('locks token é'), '1');
+    assert.deepEqual(await column('locks', 'name'), ['b', 'c']);
+  });
+
+  it('sequences, with all 64 bits', async () => {
+    await run('sequences create s --start 9007199254740993 --increment 2 --max 9007199254740999');
+    for (let i = 0; i < 2; i++) assert.equal(await run('sequences next s --idempotency x'), '9007199254740995');
+    assert.equal(await run('sequences reserve s 2 --json'), '[9007199254740997,9007199254740999]');
+    await run('sequences next s', 1);
+    assert.match(await run('sequences'), /^s +9007199254740999 +2 /m);
+    await run('sequences delete s');
+    await run('sequences get s', 4);
+  });
+
+  it('a list follows the cursor, and says when it is cut', async () => {
+    await run(`MSET ${Array.from({ length: 1_200 }, (_, i) => `many:${i} v`).join(' ')}`);
+    assert.deepEqual([(await json('versions scan many: --limit 1200')).length, err], [1_200, '']);
+    assert.equal((await json('versions scan many:')).length, 1_000);
+    assert.match(err, /raise --limit/);
+  });
+
+  it('versions, holds and watch', async () => {
+    const first = await run('versions set k one --nx');
+    const { id, timestamp } = await json(`holds acquire me --ttl 1h --at ${await run('timestamp')}`);
+    const second = await run(`versions set k "t\\nwo" --if-revision ${first}`);
+    await run('versions set k three --if-value one', 4);
+    assert.equal((await json(`versions get k --at ${timestamp}`)).value, 'one');
+    assert.deepEqual(await json(`transaction 'GET k' --at ${timestamp}`), ['one']);
+    assert.deepEqual(await column('versions history k', 'value'), ['t\nwo', 'one']);
+    assert.equal(await run(`watch --key k --since ${first} --values --count 1`), `${second}\tstring\tk\t"t\\nwo"`);
+    assert.deepEqual(await column('holds', 'id'), [id]);
+    assert.ok((await json('holds floor')) <= timestamp);
+    await run(`holds renew ${id} --ttl 1h`);
+    await run(`holds release ${id}`);
+    await run(`holds release ${id}`, 4);
+  });
+
+  it('a transaction is applied whole or not at all', async () => {
+    assert.deepEqual(await soon('no conflict', () => json("transaction 'SET t 1' 'INCR t' --pessimistic")), ['OK', 2]);
+    assert.equal(await run("transaction 'INCR t' 'LPUSH t x'", 1), '');
+    assert.equal(await run('GET t'), '2');
+    assert.match(await run('explain SET t --x'), /^type +write$/m);
+  });
+
+  it('slowlog and top ask all nodes, or one', async () => {
+    assert.deepEqual(new Set(await column('slowlog --limit 1000', 'node')), new Set(['n1', 'n2', 'n3']));
+    assert.deepEqual(new Set(await column('slowlog --local', 'node')), new Set(['n1']));
+    const { nodes } = await json('top --count 1 --interval 100ms');
+    assert.deepEqual(
+      nodes.map((node: any) => node['commands/s'] > 0),
+      [true, true, true],
+    );
+  });
+
+  it('doctor compares the settings of nodes', async () => {
+    await run('CONFIG SET repair-after 1h');
+    const report = await run('doctor --strict', 1);
+    assert.match(report, /repair-after differs: \S+ on n1; \S+ on n2, n3/);
+    assert.match(report, /→ kahuna-cli balancer resume/);
+    if (process.platform === 'linux') assert.doesNotMatch(report, /skipped/);
+  });
+
+  it('changes of the shape are complete when --wait returns', async () => {
+    await run('partitions replication 2 --wait 1m');
+    await run('nodes drain n3 --wait 1m');
+    assert.deepEqual(await column('nodes', 'state'), ['active', 'active', 'drained']);
+    await run('nodes activate n3');
+    await run('partitions move 1 --from n2 --to n3 --wait 1m');
+    const [moved] = await json('partitions');
+    assert.deepEqual([moved.state, moved.replicas.sort()], ['steady', ['n1', 'n3']]);
+    await run('partitions transfer 1 --to n1');
+    await run('partitions split 1 --at 100 --wait 1m');
+    assert.deepEqual(await column('partitions', 'first-slot'), [0, 100]);
+    assert.equal((await json('balancer plan')).state, 'paused');
+  });
+
+  it('a lost node is named, and can be removed', async () => {
+    await cluster.nodes[1]!.kill();
+    await soon('n2 is missed', async () =>
+      (await json('doctor', 1)).some(({ text }: Finding) => text === 'n2 is not connected'),
+    );
+    await run('slowlog', 1);
+    assert.match(err, /^n2 is missing/);
+    await run('nodes remove n1 --wait 1m', 64);
+    await soon('the metadata has a leader', () => run('balancer unpin'));
+    await run('nodes remove n2 --wait 1m');
+    assert.deepEqual(await column('nodes', 'name'), ['n1', 'n3']);
+  });
+});

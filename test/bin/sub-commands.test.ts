@@ -1,0 +1,183 @@
+/** The parts of kahuna-cli's sub-commands that need no server. */
+import assert from 'node:assert/strict';
+import { latin1 } from '../../src/bin/cli-connection.ts';
+import { DEFAULT_OPTIONS } from '../../src/bin/cli-options.ts';
+import { readMoment } from '../../src/bin/tools/arguments.ts';
+import { completeLine } from '../../src/bin/tools/completion.ts';
+import { ToolContext, type ToolHost } from '../../src/bin/tools/context.ts';
+import { diagnose, type NodeFacts } from '../../src/bin/tools/doctor-checks.ts';
+import { createProgram } from '../../src/bin/tools/program.ts';
+import { SubCommands } from '../../src/bin/tools/sub-commands.ts';
+import { cell, rowOf, table } from '../../src/bin/tools/tables.ts';
+import { type Reading, ratesSince } from '../../src/bin/tools/top.ts';
+
+const HOST: ToolHost = {
+  output: { print: () => undefined, warn: () => undefined },
+  options: () => ({ ...DEFAULT_OPTIONS, port: 0, user: 'ann', password: 'secret', tls: { sni: 'db' } }),
+  signal: () => new AbortController().signal,
+  connection: () => Promise.reject(new Error('no server')),
+};
+
+const texts = (fields: object): Map<string, string> =>
+  new Map(Object.entries(fields).map(([name, value]) => [name, String(value)]));
+
+describe('sub-commands of kahuna-cli', () => {
+  it('leave the commands of Redis to the server', () => {
+    const tools = new SubCommands(HOST, (context) => {
+      const program = createProgram(context);
+      if (!program.commands.some((one) => one.name() === 'restore')) program.command('restore').option('--at <time>');
+      return program;
+    });
+    const ofServer = [
+      'slowlog get',
+      'SLOWLOG',
+      'watch k',
+      'watch k --key',
+      'watch --k',
+      'WATCH --key k',
+      'cluster nodes',
+      'restore k 0 x',
+      'restore k 0 x REPLACE',
+      'time',
+      'get --help',
+    ];
+    const own = [
+      'slowlog',
+      'slowlog --limit 1',
+      'watch --key=k',
+      'watch --help',
+      'restore a 1',
+      'restore a 1 --at t',
+      'restore --at t a b',
+      'STATUS',
+    ];
+    assert.deepEqual(
+      [...ofServer, ...own].filter((line) => tools.takes(line.split(' '))),
+      own,
+    );
+    assert.equal(tools.takes(['nodes'], { isInTransaction: true }), false);
+  });
+
+  it('refuse wrong arguments before they connect', async () => {
+    const tools = new SubCommands(HOST);
+    const wrong = [
+      'nodes drian n1',
+      'nodes remove n1 -h other',
+      'nodes remove n1 n2',
+      'partitions split x',
+      'locks acquire r --owner o --ttl 30',
+      'locks --limit 0',
+      'locks info \xff',
+      'watch',
+      'watch --key a --prefix b',
+      'top --interval 1ms',
+      'transaction RESET',
+      'transaction "',
+      'completion csh',
+      'balancer',
+    ];
+    for (const line of wrong) assert.equal(await tools.run(line.split(' ')), 64, line);
+    assert.equal(await tools.run(['locks', 'acquire', '--help']), 0);
+    assert.equal(await tools.run(['locks']), 2);
+  });
+
+  it('may connect by themselves, and set the exit code', async () => {
+    const tools = new SubCommands(HOST, (context) => {
+      const program = createProgram(context);
+      program.command('other').action(() => {
+        const tls = { rejectUnauthorized: true, servername: 'db' };
+        assert.deepEqual(context.server(), { host: '127.0.0.1', port: 0, username: 'ann', password: 'secret', tls });
+        process.exitCode = 7;
+      });
+      return program;
+    });
+    assert.equal(await tools.run(['other']), 7);
+    assert.notEqual(process.exitCode, 7);
+  });
+
+  it('take only times that exist and have a zone', () => {
+    assert.equal(readMoment('1970-01-01T01:00:01+01:00'), '4096000');
+    for (const wrong of ['2026-02-30T00:00Z', '2026-01-01T00:00', 'now'])
+      assert.throws(() => readMoment(wrong), /must be/);
+  });
+
+  it('show hostile and wide text in straight columns', () => {
+    const cells = ['a\x1b[2J\n', '\xff', latin1('\u202e'), '', '-', latin1('é')].map((bytes) => cell(bytes));
+    assert.deepEqual(cells, ['"a\\x1b[2J\\n"', '"\\xff"', '"\\xe2\\x80\\xae"', '""', '"-"', 'é']);
+    assert.equal(table(['a', 'b'], [['日本', '1']]), 'a     b\n日本  1\n');
+  });
+
+  it("complete a shell's line", () => {
+    const program = createProgram(new ToolContext(HOST));
+    const cases = {
+      no: 'nodes',
+      '-p $PORT -a "a b" nodes re': 'remove replace',
+      '--ca': '--cacert',
+      '--tls --cacert ': '',
+      'locks acquire r --o': '--owner',
+      'completion ': 'bash zsh fish',
+      'get no': '',
+    };
+    for (const [line, words] of Object.entries(cases))
+      assert.equal(completeLine(program, `kahuna-cli ${line}`).join(' '), words);
+  });
+
+  it('top adds up the rates of nodes, and gives none for a node that has restarted', () => {
+    const reading = (run: string, calls: number, atMs: number): Reading => ({
+      fields: texts({ run_id: run, total_commands_processed: calls, cmdstat_get: `calls=${calls},usec=${calls * 7}` }),
+      atMs,
+    });
+    const before = new Map(['a', 'b', 'c'].map((name) => [name, reading('old', 100, 1_000)]));
+    const answers = new Map(['a', 'b', 'c'].map((name) => [name, reading(name === 'c' ? 'new' : 'old', 300, 3_000)]));
+    const { nodes, commands } = ratesSince(before, { answers });
+    assert.deepEqual(
+      nodes.map((node) => node.get('commands/s')),
+      [100, 100, null],
+    );
+    assert.deepEqual(commands, [rowOf({ command: 'get', 'calls/s': 200, 'microseconds/call': 7 })]);
+  });
+
+  it('doctor finds each ailment of one node, and nothing else', () => {
+    const secret = { 'cluster-secret': '***' };
+    const healthy: NodeFacts = {
+      fields: texts({}),
+      settings: texts(secret),
+      clockAheadMs: { min: 9_000, max: 9_001 },
+      needsNoPassword: true,
+      balancer: 'working',
+      disk: { freeBytes: 5e10, totalBytes: 1e11 },
+    };
+    const cases: readonly (readonly [Partial<NodeFacts>, string])[] = [
+      [{}, ''],
+      [{ clockAheadMs: { min: 5_000, max: 13_000 } }, ''],
+      [{ clockAheadMs: { min: 10_000, max: 10_001 } }, 'warning clocks'],
+      [{ fields: texts({ clock_difference_ms: -3_000 }) }, 'warning clocks'],
+      [{ fields: texts({ kahuna_version: '9' }) }, 'warning versions'],
+      [{ fields: texts({ replicas_quarantined: 1 }) }, 'fault replicas'],
+      [{ fields: texts({ scrub_undecided: 1 }) }, 'fault replicas'],
+      [{ fields: texts({ replica1: 'commit=20000,applied=1' }) }, 'warning replicas'],
+      [{ fields: texts({ connected_clients: 95, maxclients: 100 }) }, 'warning capacity'],
+      [{ fields: texts({ maxmemory: 9, used_memory_rss: 1, total_system_memory: 8 }) }, 'warning capacity'],
+      [{ settings: texts({ ...secret, 'scrub-rate': 0 }) }, 'warning settings'],
+      [{ settings: texts({ ...secret, 'protected-mode': 'no', bind: '*' }) }, 'warning security'],
+      [{ settings: texts({ ...secret, 'protected-mode': 'no', bind: '127.0.0.1' }) }, ''],
+      [{ settings: texts({}) }, 'warning security'],
+      [{ disk: { freeBytes: 5e9, totalBytes: 1e11 } }, 'warning disks'],
+      [{ disk: { freeBytes: 1e6, totalBytes: 1e11 } }, 'fault disks'],
+      [{ disk: null }, 'skipped disks'],
+    ];
+    const names = ['a', 'b', 'c'];
+    for (const [ailment, expected] of cases) {
+      const findings = diagnose({
+        nodes: names.map((name) => rowOf({ name, connected: 1 })),
+        partitions: [rowOf({ id: 1, leader: 'a', replicas: names })],
+        answers: new Map(names.map((name) => [name, name === 'c' ? { ...healthy, ...ailment } : healthy])),
+        failures: new Map(),
+      });
+      assert.equal(
+        findings.flatMap(({ level, check }) => (level === 'ok' ? [] : `${level} ${check}`)).join(),
+        expected,
+      );
+    }
+  });
+});
