@@ -25,7 +25,7 @@ describe('sub-commands of kahuna-cli', () => {
   it('leave the commands of Redis to the server', () => {
     const tools = new SubCommands(HOST, (context) => {
       const program = createProgram(context);
-      if (!program.commands.some((one) => one.name() === 'restore')) program.command('restore').option('--at <time>');
+      if (!program.commands.some((one) => one.name() === 'restore')) program.command('restore').option('--json');
       return program;
     });
     const ofServer = [
@@ -48,7 +48,7 @@ describe('sub-commands of kahuna-cli', () => {
       'watch --help',
       'restore a 1',
       'restore a 1 --at t',
-      'restore --at t a b',
+      'restore --json a b',
       'STATUS',
     ];
     assert.deepEqual(
@@ -72,6 +72,7 @@ describe('sub-commands of kahuna-cli', () => {
       'watch --key a --prefix b',
       'top --interval 1ms',
       'transaction RESET',
+      'transaction MONITOR',
       'transaction "',
       'completion csh',
       'balancer',

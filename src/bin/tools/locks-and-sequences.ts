@@ -11,6 +11,8 @@ import type { Row } from './tables.ts';
 const LOCK = 'KAHUNA.LOCK';
 const SEQ = 'KAHUNA.SEQ';
 const NOT_HELD = 'this owner does not hold the lock';
+/** Commands at the end of a longer pipeline wait so long that they fill the log of slow commands. */
+const PIPELINE_COUNT = 16;
 
 interface Lease {
   readonly owner: string;
@@ -98,7 +100,7 @@ function addList(
       const filter = given({ MATCH: match, COUNT: PAGE_COUNT });
       const names = await listNames(context, limit, (cursor) => context.call(family, 'LIST', cursor, ...filter));
       const rows: Row[] = [];
-      while (names.length > 0) rows.push(...(await Promise.all(names.splice(0, PAGE_COUNT).map(describe))).flat());
+      while (names.length > 0) rows.push(...(await Promise.all(names.splice(0, PIPELINE_COUNT).map(describe))).flat());
       context.showRows(rows, ['name', ...columns]);
     });
 }

@@ -40,7 +40,9 @@ export class SubCommands {
     if (command === undefined || isInTransaction) return false;
     const needed = SHARED_NAMES.get(name);
     if (needed === undefined || args.length < needed) return true;
-    return args.slice(0, needed).some((word) => flagsOf(command).includes(word.split('=', 1)[0] ?? ''));
+    // The first argument may be a key with any name. No ttl or payload looks like an option.
+    const [first = '', ...others] = args.slice(0, needed);
+    return flagsOf(command).includes(first.split('=', 1)[0] ?? '') || others.some((word) => word.startsWith('--'));
   }
 
   /** Resolves with the exit code; never rejects. */

@@ -10,7 +10,8 @@ import type { ToolContext } from './context.ts';
 import { atOption } from './past.ts';
 
 /** These would end the transaction early, or change the connection behind the back of the prompt. */
-const REFUSED = /^(kahuna\.tx|kahuna\.asof|multi|exec|discard|reset|quit|select|auth|hello|client)$/i;
+const REFUSED =
+  /^(kahuna\.tx|kahuna\.asof|multi|exec|discard|reset|quit|select|auth|hello|client|monitor|[ps]?subscribe)$/i;
 
 interface TransactionFlags {
   readonly pessimistic?: true;
