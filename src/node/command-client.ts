@@ -57,7 +57,7 @@ export class CommandClient {
         () => socket.destroy(new Error(`no answer within ${connectTimeoutMs} ms`)),
         connectTimeoutMs,
       );
-      socket.once('error', (error) => {
+      socket.once('error', (error: Error) => {
         clearTimeout(timer);
         reject(new KahunaError('CONNECTION', `cannot connect to ${host}:${port}: ${reasonOf(error)}`, error));
       });
