@@ -56,6 +56,12 @@ const GROUPS: readonly Group[] = [
     },
   },
   {
+    name: 'of moves',
+    points: /members of a group|moved replica/,
+    faults: ['move'],
+    change: { nodeCount: 4, workloads: ['counter'] },
+  },
+  {
     name: 'of the past',
     points: /old versions|the past/,
     faults: ['kill'],
