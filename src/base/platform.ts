@@ -67,6 +67,8 @@ export type FatalReason = keyof typeof FATAL_EXIT_CODES;
 export interface Connection {
   readonly remoteAddress: string;
   readonly localAddress: string;
+  /** Present if the connection is encrypted. `commonName` is that of the peer's verified certificate; null without one. */
+  readonly tls?: { readonly commonName: string | null };
   /** Bytes passed to `write` that the operating system has not accepted yet. */
   readonly bufferedBytes: number;
   /** Takes ownership of `chunk`: the caller must not change it afterwards. */
@@ -110,6 +112,8 @@ export interface AcceptOptions extends ListenOptions {
    * never.
    */
   readonly keepAliveMs?: () => number;
+  /** With TLS: the number of connections that may be in their handshake now. */
+  readonly handshakesMax?: () => number;
 }
 
 export interface Listener {

@@ -14,6 +14,7 @@ import { openPlatformStore } from '../node/platform-store.ts';
 import { readProcessFacts } from '../node/process-facts.ts';
 import { readyLine } from '../node/ready-line.ts';
 import { noticeDataOfRedis, noticeSettings } from '../node/setting-notices.ts';
+import { PlatformTls } from '../node/tls/platform-tls.ts';
 import { readVersion } from '../node/version.ts';
 
 async function main(): Promise<void> {
@@ -74,6 +75,7 @@ async function serve(request: StartRequest & { readonly kind: 'start' }): Promis
   };
   const running = startNode({
     platform,
+    tls: new PlatformTls(logger),
     settings,
     log: internals,
     scriptLog: logger,

@@ -87,6 +87,8 @@ export interface NodeDescription {
   /** As announced by `cluster-announce-ip`, else the address at which the other nodes reach it. */
   readonly clientHost: string;
   readonly clientPort: number;
+  /** For clients that speak TLS; absent or 0 = none. */
+  readonly clientTlsPort?: number;
   /** `cluster-announce-hostname`; empty if there is none. */
   readonly clientHostname: string;
   /** True if `clientHost` was announced, and is therefore valid for all clients. */

@@ -66,4 +66,6 @@ export const MESSAGE_KINDS = {
   shuttingDown: 60,
   /** The sizes and request rates of the partitions that the sender leads (loads.ts). */
   loads: 61,
+  /** The sender's port for clients that speak TLS (peers.ts). */
+  tlsPort: 62,
 } as const;

@@ -9,6 +9,7 @@ import type { SettingName } from './settings.ts';
 
 const GROUPS: readonly (readonly [group: SettingGroup, title: string])[] = [
   ['network', 'Network and clients'],
+  ['tls', 'TLS'],
   ['memory', 'Memory'],
   ['values', 'Values'],
   ['cluster', 'Cluster'],

@@ -29,7 +29,6 @@ const LAZY = 'Deleting never holds up a client for long.';
 const NO_DEFRAG = 'There is nothing to defragment.';
 const NO_EVICTION = 'Nothing is ever evicted from the database.';
 const SYSTEM = 'How the process runs is left to the system.';
-const NO_TLS = 'Connections are not encrypted, and tls-port is refused.';
 const OUTPUT = 'The log goes to standard output.';
 const SLOTS = 'Any node serves any key.';
 
@@ -148,7 +147,6 @@ export const INERT_SETTINGS = {
   'cluster-config-file': atStart(text(), 'nodes.conf', 'The members are in initial-cluster.'),
   'cluster-link-sendbuf-limit': live(size, 0, REPLICATION),
   'cluster-announce-bus-port': live(port, 0, 'The ports of the members are in initial-cluster.'),
-  'cluster-announce-tls-port': live(port, 0, NO_TLS),
   'cluster-announce-human-nodename': live(
     text({ pattern: /^[^!#$%&()*+:;<>?@[\]^{|}~]*$/, reason: 'Announced human node name contained invalid character' }),
     '',
@@ -204,21 +202,5 @@ export const INERT_SETTINGS = {
   dbfilename: atStart(text(), 'dump.rdb', NO_FILES),
 
   // TLS
-  'tls-auth-clients': live(oneOf(['no', 'yes', 'optional']), 'yes', NO_TLS),
-  'tls-ca-cert-dir': live(text(), '', NO_TLS),
-  'tls-ca-cert-file': live(text(), '', NO_TLS),
-  'tls-cert-file': live(text(), '', NO_TLS),
-  'tls-key-file': live(text(), '', NO_TLS),
-  'tls-key-file-pass': live(text(), '', NO_TLS, { isSecret: true }),
-  'tls-client-cert-file': live(text(), '', NO_TLS),
-  'tls-client-key-file': live(text(), '', NO_TLS),
-  'tls-client-key-file-pass': live(text(), '', NO_TLS, { isSecret: true }),
-  'tls-dh-params-file': live(text(), '', NO_TLS),
-  'tls-ciphers': live(text(), '', NO_TLS),
-  'tls-ciphersuites': live(text(), '', NO_TLS),
-  'tls-protocols': live(text(), '', NO_TLS),
-  'tls-prefer-server-ciphers': live(yesNo, false, NO_TLS),
-  'tls-session-caching': live(yesNo, true, NO_TLS),
-  'tls-session-cache-size': live(upTo(INT), 20_480, NO_TLS),
-  'tls-session-cache-timeout': live(upTo(INT), 300, NO_TLS),
+  'tls-session-cache-size': live(upTo(INT), 20_480, 'Clients keep their TLS sessions, as tickets.'),
 } as const;

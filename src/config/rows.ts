@@ -3,6 +3,7 @@ import type { ValueKind } from './kinds.ts';
 
 export type SettingGroup =
   | 'network'
+  | 'tls'
   | 'memory'
   /** How values appear to be stored. */
   | 'values'

@@ -22,6 +22,7 @@ import {
 } from './kinds.ts';
 import { eventClasses, memoryOrPercent, percentiles } from './redis-kinds.ts';
 import { own, ownLive, redis, redisLive, type SettingRow } from './rows.ts';
+import { TLS_SETTINGS } from './tls-settings.ts';
 
 const KB = 1024;
 const MB = 1024 * KB;
@@ -34,14 +35,13 @@ const INT32_MAX = 2 ** 31 - 1;
 /** Redis accepts up to 2^63; the difference has no practical effect. */
 const LONG_MAX = Number.MAX_SAFE_INTEGER;
 const ENCODING = 'OBJECT ENCODING';
-const NO_TLS = 'connections are not encrypted; put a proxy that speaks TLS in front of the port';
 
 export const SETTINGS = {
   // Network
   port: redisLive('network', {
     kind: integer({ min: 0, max: 65_535 }),
     default: 6379,
-    doc: 'Port for clients. 0 takes any free port, and the log says which.',
+    doc: 'Port for clients. 0 takes any free port, and the log says which; with a tls-port, 0 = no port without TLS.',
   }),
   bind: redisLive('network', {
     kind: addressList,
@@ -268,7 +268,7 @@ export const SETTINGS = {
     doc:
       'Who is answered as a master of Redis Cluster answers: DBSIZE, KEYS, SCAN, RANDOMKEY and the keyspace in INFO speak of its own slots, ' +
       'since clients of Redis Cluster ask every master and join the answers. A port = who comes to this second port for clients, ' +
-      'which CLUSTER SLOTS and its like then tell; all = everybody; no = nobody: each node speaks of all keys.',
+      'which CLUSTER SLOTS and its like then tell; all = everybody; no = nobody: each node speaks of all keys. With a tls-port, the second port speaks TLS.',
   }),
   partitions: own('cluster', {
     kind: integer({ min: 1, max: 1024 }),
@@ -498,22 +498,8 @@ export const SETTINGS = {
     aliases: ['slaveof'],
     doc: 'Replication follows initial-cluster.',
   }),
-  'tls-port': redisLive('fixed', {
-    kind: fixed('0', NO_TLS),
-    default: '0',
-    doc: 'Connections of clients are not encrypted.',
-  }),
-  'tls-cluster': redisLive('fixed', {
-    kind: fixed('no', NO_TLS),
-    default: 'no',
-    doc: 'Connections between nodes are not encrypted.',
-  }),
-  'tls-replication': redisLive('fixed', {
-    kind: fixed('no', NO_TLS),
-    default: 'no',
-    doc: 'Connections between nodes are not encrypted.',
-  }),
 
+  ...TLS_SETTINGS,
   ...INERT_SETTINGS,
 } as const satisfies Readonly<Record<string, { readonly kind: object; readonly doc: string }>>;
 

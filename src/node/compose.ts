@@ -24,6 +24,7 @@ import {
   scriptUnpausedMsMax,
   type SettingValues,
 } from '../config/settings.ts';
+import { hasTlsBetweenNodes } from '../config/tls-settings.ts';
 import { MemoryBudget } from '../partition/evaluate/resident.ts';
 import { createScriptHost, type ScriptHost, type ScriptHostOptions } from '../scripting/host.ts';
 import { isLoopback } from '../server/addresses.ts';
@@ -33,18 +34,22 @@ import { ScriptCallers } from '../server/access/script-callers.ts';
 import { CommandsInScripts } from '../server/families/in-scripts.ts';
 import { ScriptCalls } from '../server/script-calls.ts';
 import { createServer, type Server } from '../server/server.ts';
+import { noTls, type Tls } from '../server/tls.ts';
 import type { KeyValueStore } from '../storage/data/key-value-store.ts';
 import { openDataStore } from '../storage/data/state.ts';
 import type { DataStore } from '../storage/data/types.ts';
 import type { Checkpoints } from '../storage/data/wal-holes.ts';
 import { openRaftLog } from '../storage/log/open.ts';
 import type { RaftLog } from '../storage/log/types.ts';
+import { ADDRESS_SETTINGS, clientAddressOf } from './client-address.ts';
 import { checkMembership, presentTopology } from './membership.ts';
 import { rehearse } from './rehearse.ts';
 import { ScriptLog } from './script-log.ts';
 
 export interface NodeOptions {
   readonly platform: Platform;
+  /** Absent = settings that need TLS are refused. */
+  readonly tls?: Tls;
   readonly settings: Settings;
   readonly log: Logger;
   /** Receives the output of redis.log; absent = `log`. */
@@ -77,14 +82,17 @@ export interface RunningNode {
 
 /** Rejects with a KahunaError that contains the reason; ends the process if the data cannot be trusted. */
 export async function startNode(options: NodeOptions): Promise<RunningNode> {
-  const { platform, settings, log, version } = options;
+  const { platform, settings, log, version, tls = noTls } = options;
   const { values } = settings;
   refuseUnsupported(values);
   const directory = values.dir;
   // Wrong settings are refused before the directory is touched.
   checkMembership(values);
+  tls.load(values);
+  // Links, joins and snapshots all use this network.
+  const amongNodes = hasTlsBetweenNodes(values) ? { ...platform, network: tls.network('nodes') } : platform;
   const lock = await lockDirectory(platform, directory);
-  const topology = await presentTopology(values, { platform, log });
+  const topology = await presentTopology(values, { platform: amongNodes, log });
   const mayGrow = values['cluster-port'] !== 0;
   log.info('starting', {
     node: topology.self.name,
@@ -112,6 +120,7 @@ export async function startNode(options: NodeOptions): Promise<RunningNode> {
   const pausedScripts = new Set<RunningScript>();
   const scriptLog = new ScriptLog(options.scriptLog ?? log, platform.clock);
   const cluster = createCluster(options, {
+    platform: amongNodes,
     scriptLog,
     pausedScripts,
     topology,
@@ -135,18 +144,14 @@ export async function startNode(options: NodeOptions): Promise<RunningNode> {
       cluster.engine.historyChanged();
     });
   }
-  const forCluster = values['cluster-clients'];
   const announce = (port: number): void => {
-    cluster.announceClientAddress({
-      host: settings.values['cluster-announce-ip'],
-      port: settings.values['cluster-announce-port'] || (typeof forCluster === 'number' ? forCluster : port),
-      hostname: settings.values['cluster-announce-hostname'],
-    });
+    cluster.announceClientAddress(clientAddressOf(settings.values, port));
   };
   announce(values.port);
   await listening(cluster.start());
   const server = createServer({
     platform,
+    tls,
     settings,
     cluster,
     dataCommands: cluster.dataCommands,
@@ -168,7 +173,7 @@ export async function startNode(options: NodeOptions): Promise<RunningNode> {
   commandsInScripts.serve(server.context);
   await server.start();
   announce(server.port);
-  for (const name of ['port', 'cluster-announce-ip', 'cluster-announce-port', 'cluster-announce-hostname'] as const) {
+  for (const name of ADDRESS_SETTINGS) {
     settings.onChange(name, () => {
       announce(server.port);
     });
@@ -269,6 +274,7 @@ async function openStores(
 }
 
 interface ClusterParts {
+  readonly platform: Platform;
   readonly topology: LiveTopology;
   readonly mayGrow: boolean;
   readonly directory: string;
@@ -284,9 +290,9 @@ interface ClusterParts {
 }
 
 function createCluster(options: NodeOptions, parts: ClusterParts): ClusterNode {
-  const { platform, log } = options;
+  const { log } = options;
   const { values } = options.settings;
-  const { topology } = parts;
+  const { platform, topology } = parts;
   const { random } = platform;
   return new ClusterNode({
     platform,

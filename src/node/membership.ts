@@ -14,7 +14,8 @@ import type { SettingValues } from '../config/settings.ts';
 function selfOf(values: SettingValues): Member {
   const name = values['node-id'];
   const listed = values['initial-cluster'].find((member) => member.name === name);
-  const port = values['cluster-port'] || listed?.port || (values.port === 0 ? 0 : values.port + 10_000);
+  const clientPort = values.port || values['tls-port'];
+  const port = values['cluster-port'] || listed?.port || (clientPort === 0 ? 0 : clientPort + 10_000);
   return { name, host: listed?.host ?? (values['cluster-host'] || '127.0.0.1'), port };
 }
 

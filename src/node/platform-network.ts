@@ -33,13 +33,14 @@ class Reader implements OnReadOpts {
   };
 }
 
-class TcpConnection implements Connection {
+export class TcpConnection implements Connection {
   readonly remoteAddress: string;
   readonly localAddress: string;
   readonly #socket: Socket;
-  readonly #reader: Reader;
+  /** Null for a socket that delivers its bytes as events, as those of TLS do. */
+  readonly #reader: Reader | null;
 
-  constructor(socket: Socket, reader: Reader, keepAliveMs = KEEP_ALIVE_MS) {
+  constructor(socket: Socket, reader: Reader | null, keepAliveMs = KEEP_ALIVE_MS) {
     this.#socket = socket;
     this.#reader = reader;
     this.remoteAddress = withPort(socket.remoteAddress, socket.remotePort);
@@ -55,7 +56,8 @@ class TcpConnection implements Connection {
   attach(handler: ConnectionHandler): void {
     const socket = this.#socket;
     let failure: Error | undefined;
-    this.#reader.handler = handler;
+    if (this.#reader === null) socket.on('data', (chunk: Buffer) => handler.onData(chunk));
+    else this.#reader.handler = handler;
     socket.on('drain', () => {
       handler.onDrain();
     });
@@ -114,7 +116,7 @@ function withReader(accepted: Socket, reader: Reader): Socket {
 }
 
 /** In Redis's notation: 127.0.0.1:6379, [::1]:6379. */
-function withPort(address = '?', port = 0): string {
+export function withPort(address = '?', port = 0): string {
   return address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`;
 }
 
@@ -139,42 +141,55 @@ class TcpListener implements Listener {
 
 const BACKLOG = 511;
 
+export function bindServer(server: Server, { host, port }: ListenOptions): Promise<Listener> {
+  return new Promise((resolve, reject) => {
+    server.once('error', reject);
+    // Each address family is bound separately, so `*` and `::*` can be used together.
+    server.listen({ host, port, backlog: BACKLOG, ipv6Only: host.includes(':') }, () => {
+      server.off('error', reject);
+      // A failed accept (no descriptors) must not end the listener.
+      server.on('error', () => undefined);
+      resolve(new TcpListener(server));
+    });
+  });
+}
+
+/** Resolves at `event`; rejects with the socket's error, or when the time is over. */
+export function whenConnected(
+  socket: Socket,
+  event: 'connect' | 'secureConnect',
+  options: ListenOptions & { readonly timeoutMs: number },
+): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(() => {
+      socket.destroy(new Error(`no connection to ${options.host}:${options.port} within ${options.timeoutMs} ms`));
+    }, options.timeoutMs);
+    const fail = (error: Error): void => {
+      clearTimeout(timer);
+      reject(error);
+    };
+    socket.once('error', fail);
+    socket.once(event, () => {
+      clearTimeout(timer);
+      socket.off('error', fail);
+      resolve();
+    });
+  });
+}
+
 export const nodeNetwork: Network = {
   listen(options: AcceptOptions, onConnection: (connection: Connection) => void): Promise<Listener> {
-    return new Promise((resolve, reject) => {
-      const server = createServer({ allowHalfOpen: true, pauseOnConnect: true }, (socket) => {
-        const reader = new Reader();
-        onConnection(new TcpConnection(withReader(socket, reader), reader, options.keepAliveMs?.()));
-      });
-      server.once('error', reject);
-      // Each address family is bound separately, so `*` and `::*` can be used together.
-      const ipv6Only = options.host.includes(':');
-      server.listen({ host: options.host, port: options.port, backlog: BACKLOG, ipv6Only }, () => {
-        server.off('error', reject);
-        // A failed accept (no descriptors) must not end the listener.
-        server.on('error', () => undefined);
-        resolve(new TcpListener(server));
-      });
+    const server = createServer({ allowHalfOpen: true, pauseOnConnect: true }, (socket) => {
+      const reader = new Reader();
+      onConnection(new TcpConnection(withReader(socket, reader), reader, options.keepAliveMs?.()));
     });
+    return bindServer(server, options);
   },
 
-  connect(options: ListenOptions & { readonly timeoutMs: number }): Promise<Connection> {
-    return new Promise((resolve, reject) => {
-      const reader = new Reader();
-      const socket = connectSocket({ host: options.host, port: options.port, allowHalfOpen: true, onread: reader });
-      const timer = setTimeout(() => {
-        socket.destroy(new Error(`no connection to ${options.host}:${options.port} within ${options.timeoutMs} ms`));
-      }, options.timeoutMs);
-      const fail = (error: Error): void => {
-        clearTimeout(timer);
-        reject(error);
-      };
-      socket.once('error', fail);
-      socket.once('connect', () => {
-        clearTimeout(timer);
-        socket.off('error', fail);
-        resolve(new TcpConnection(socket, reader));
-      });
-    });
+  async connect(options: ListenOptions & { readonly timeoutMs: number }): Promise<Connection> {
+    const reader = new Reader();
+    const socket = connectSocket({ host: options.host, port: options.port, allowHalfOpen: true, onread: reader });
+    await whenConnected(socket, 'connect', options);
+    return new TcpConnection(socket, reader);
   },
 };

@@ -23,7 +23,7 @@ export interface SlotRange {
 
 /** The cluster as one client sees it. */
 export class ClusterView {
-  /** The nodes, with addresses that the client can reach. */
+  /** The nodes, with addresses that the client can reach: `clientPort` speaks TLS if the client does. */
   readonly nodes: readonly NodeDescription[];
   /** The partitions in order of their slots. */
   readonly #partitions: readonly PartitionDescription[];
@@ -35,7 +35,13 @@ export class ClusterView {
     const { cluster, settings } = context;
     const here = hostOf(connection.localAddress);
     this.#isSteady = settings.values['cluster-clients'] !== 'no';
-    this.nodes = cluster.nodes().map((node) => ({ ...node, clientHost: hostFor(node, here) }));
+    this.nodes = cluster
+      .nodes()
+      .map((node) => ({
+        ...node,
+        clientHost: hostFor(node, here),
+        clientPort: connection.tls === undefined ? node.clientPort : (node.clientTlsPort ?? 0),
+      }));
     this.#partitions = [...cluster.partitions()].sort((a, b) => a.firstSlot - b.firstSlot);
     this.#masters = this.#partitions.map((partition) => this.#masterOfPartition(partition));
   }
@@ -129,7 +135,7 @@ export class ClusterView {
   }
 }
 
-/** True if clients can connect to the node. Port 0: this node does not know the other one's port yet. */
+/** True if clients can connect to the node. Port 0: it has none for this kind of client, or has not told it yet. */
 export function isPresent(node: NodeDescription): boolean {
   return node.isSelf || (node.isConnected && node.clientPort !== 0);
 }

@@ -23,6 +23,7 @@ import type { Pause } from './pause.ts';
 import type { SubscriberRegistry } from './pubsub/subscribers.ts';
 import type { ScriptDigests } from './script-digests.ts';
 import type { TurnQueue } from './session/turn.ts';
+import type { Tls } from './tls.ts';
 import type { Tracking } from './tracking/tracking.ts';
 
 /** The Redis version whose behaviour and words the server follows, as INFO says. */
@@ -41,8 +42,11 @@ export type CompileScript = (sha: string, body: Buffer) => ErrorReply | null;
 /** Finds out which functions a library has; otherwise the error that FUNCTION LOAD answers. Throws ReplyError past a limit. */
 export type LoadLibrary = (code: string) => Library | ErrorReply;
 
+export type ClientPorts = Pick<SettingValues, 'bind' | 'port' | 'tls-port'>;
+
 export interface ServerContext {
   readonly platform: Platform;
+  readonly tls: Tls;
   readonly settings: Settings;
   /** The settings that are read for each command or byte. */
   readonly live: LiveSettings;
@@ -81,6 +85,6 @@ export interface ServerContext {
   /** The port of the first listener; 0 before it is bound. */
   readonly port: () => number;
   /** Moves the listeners; rejects with KahunaError 'LISTEN', with nothing changed. */
-  readonly listenOn: (wanted: Pick<SettingValues, 'bind' | 'port'>) => Promise<void>;
+  readonly listenOn: (wanted: ClientPorts) => Promise<void>;
   readonly onShutdown: (request: ShutdownRequest) => void;
 }

@@ -1,15 +1,27 @@
 /** Accepts clients: on each bound address, up to `maxclients`, and from this machine only in protected mode. */
 import { KahunaError } from '../base/errors.ts';
 import type { Connection, Listener, ListenOptions } from '../base/platform.ts';
-import { listenAddresses, type SettingValues } from '../config/settings.ts';
+import { listenAddresses } from '../config/settings.ts';
+import { hasPlainPort } from '../config/tls-settings.ts';
 import { MAX_CLIENTS_REACHED, PROTECTED_MODE } from '../resp/errors.ts';
 import { encodeReply } from '../resp/encode.ts';
 import type { ErrorReply } from '../resp/reply.ts';
+import { logInByCertificate } from './access/logins.ts';
 import { isLoopback } from './addresses.ts';
+import type { ClientPorts } from './context.ts';
 import { REFUSED_LINGER_MS, REFUSED_MAX } from './limits.ts';
 import type { ServerParts } from './server-parts.ts';
 
+/** Handshakes that a full node still makes, to tell their clients that it is full. */
+const HANDSHAKES_MIN = 16;
+
+interface PortKind {
+  readonly isTls: boolean;
+  readonly isForCluster: boolean;
+}
+
 interface Bound {
+  readonly isTls: boolean;
   /** The address in the form that the operating system takes. */
   readonly host: string;
   readonly listener: Listener;
@@ -49,7 +61,7 @@ export class ClientListener {
    * Accepts clients on these addresses and no others; connections that are open stay. Rejects with KahunaError 'LISTEN', and leaves everything as it
    * was, if one that is not optional cannot be bound.
    */
-  async move(wanted: Pick<SettingValues, 'bind' | 'port'>): Promise<void> {
+  async move(wanted: ClientPorts): Promise<void> {
     if (this.#isMoving) throw new KahunaError('LISTEN', 'the addresses are being changed already');
     this.#isMoving = true;
     try {
@@ -59,15 +71,26 @@ export class ClientListener {
     }
   }
 
-  async #move({ bind, port }: Pick<SettingValues, 'bind' | 'port'>): Promise<void> {
+  async #move(ports: ClientPorts): Promise<void> {
+    const { bind, port, 'tls-port': tlsPort } = ports;
     const before = this.#listeners;
     const forCluster = this.#server.settings.values['cluster-clients'];
     if (port === forCluster) throw new KahunaError('LISTEN', 'port and cluster-clients name the same port');
+    const isTls = tlsPort !== 0;
+    if (isTls && (tlsPort === port || tlsPort === forCluster)) {
+      throw new KahunaError(
+        'LISTEN',
+        'tls-port must differ from port and cluster-clients; port 0 turns the plain port off',
+      );
+    }
+    const isForCluster = forCluster === 'all';
     const wanted: Bound[] = [];
     try {
       // 0 is any port, and the present one is as good as another.
-      await this.#bind({ bind, port: port === 0 ? this.port : port, isForCluster: forCluster === 'all' }, wanted);
-      if (typeof forCluster === 'number') await this.#bind({ bind, port: forCluster, isForCluster: true }, wanted);
+      if (hasPlainPort(ports)) await this.#bind({ bind, port: port || this.port, isTls: false, isForCluster }, wanted);
+      if (isTls) await this.#bind({ bind, port: tlsPort, isTls, isForCluster }, wanted);
+      if (typeof forCluster === 'number')
+        await this.#bind({ bind, port: forCluster, isTls, isForCluster: true }, wanted);
     } catch (error) {
       await Promise.all(wanted.filter((bound) => !before.includes(bound)).map(({ listener }) => listener.close()));
       throw error;
@@ -79,7 +102,7 @@ export class ClientListener {
 
   /** Adds the listeners to `all`, those that are there already among them. */
   async #bind(
-    { bind, port: wantedPort, isForCluster }: Pick<SettingValues, 'bind' | 'port'> & { readonly isForCluster: boolean },
+    { bind, port: wantedPort, isTls, isForCluster }: Pick<ClientPorts, 'bind' | 'port'> & PortKind,
     all: Bound[],
   ): Promise<void> {
     const { log } = this.#server;
@@ -87,16 +110,21 @@ export class ClientListener {
     let port = wantedPort;
     for (const { host, isOptional } of listenAddresses(bind)) {
       const present = this.#listeners.find((bound) => bound.host === host && bound.listener.port === port);
-      if (present !== undefined) {
+      if (present?.isTls === isTls) {
         all.push(present);
         continue;
       }
       try {
-        const listener = await this.#listen({ host, port }, isForCluster);
-        all.push({ host, listener });
+        const listener = await this.#listen({ host, port }, { isTls, isForCluster });
+        all.push({ host, listener, isTls });
         // Port 0: all addresses share the one that the system chose for the first.
         ({ port } = listener);
-        log.info('clients are accepted', { host, port, ...(isForCluster ? { isForCluster } : {}) });
+        log.info('clients are accepted', {
+          host,
+          port,
+          ...(isTls ? { isTls } : {}),
+          ...(isForCluster ? { isForCluster } : {}),
+        });
       } catch (error) {
         if (!isOptional) {
           throw new KahunaError('LISTEN', `cannot accept clients on ${host}:${port}: ${messageOf(error)}`, error);
@@ -107,10 +135,12 @@ export class ClientListener {
     if (all.length === countBefore) throw new KahunaError('LISTEN', 'no address of bind could be bound');
   }
 
-  #listen(address: ListenOptions, isForCluster: boolean): Promise<Listener> {
-    const { platform, settings } = this.#server;
+  #listen(address: ListenOptions, { isTls, isForCluster }: PortKind): Promise<Listener> {
+    const { clients, platform, settings, tls } = this.#server;
     const keepAliveMs = (): number => settings.values['tcp-keepalive'] * 1000;
-    return platform.network.listen({ ...address, keepAliveMs }, (connection) => {
+    const handshakesMax = (): number => Math.max(HANDSHAKES_MIN, clients.countMax - clients.openCount);
+    const network = isTls ? tls.network('clients') : platform.network;
+    return network.listen({ ...address, keepAliveMs, handshakesMax }, (connection) => {
       this.#accept(connection, isForCluster);
     });
   }
@@ -131,7 +161,9 @@ export class ClientListener {
       } else if (this.#isProtected() && !isLoopback(connection.remoteAddress)) {
         this.#refuse(connection, PROTECTED_MODE);
       } else {
-        clients.open(connection).isClusterClient = isForCluster;
+        const session = clients.open(connection);
+        session.isClusterClient = isForCluster;
+        logInByCertificate(session);
       }
     } catch (error) {
       stats.acceptFailures++;

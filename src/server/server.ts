@@ -39,10 +39,13 @@ import type { ServerParts } from './server-parts.ts';
 import { Farewell } from './session/farewell.ts';
 import { runOf } from './session/session-command.ts';
 import { TurnQueue } from './session/turn.ts';
+import { noTls, type Tls } from './tls.ts';
 import { Tracking } from './tracking/tracking.ts';
 
 export interface ServerOptions {
   readonly platform: Platform;
+  /** With its certificates loaded; absent = there is no TLS. */
+  readonly tls?: Tls;
   readonly settings: Settings;
   readonly cluster: Cluster;
   readonly dataCommands: readonly DataCommand[];
@@ -76,7 +79,7 @@ export interface Server {
    * the server is left; pending work is cancelled.
    */
   close(): Promise<void>;
-  /** Port for clients; 0 before `start`. */
+  /** Port for clients, that of TLS if there is no other; 0 before `start`. */
   readonly port: number;
   /** Port of the admin service; 0 if there is none. */
   readonly adminPort: number;
@@ -87,7 +90,7 @@ export function createServer(options: ServerOptions): Server {
   const { platform } = options;
   const context = buildParts(options, { port: () => listener.port, listenOn: (wanted) => listener.move(wanted) });
   const listener = new ClientListener(context);
-  const admin = new AdminService(context);
+  const admin = new AdminService(withAdminNetwork(context));
   const housekeeping = new Housekeeping(context);
   return {
     context,
@@ -126,6 +129,11 @@ export function createServer(options: ServerOptions): Server {
   };
 }
 
+function withAdminNetwork(context: ServerParts): ServerParts {
+  if (!context.settings.values['admin-tls']) return context;
+  return { ...context, platform: { ...context.platform, network: context.tls.network('admin') } };
+}
+
 function buildParts(options: ServerOptions, listening: Pick<ServerParts, 'port' | 'listenOn'>): ServerParts {
   const { platform, settings } = options;
   const monitors = new Monitors();
@@ -156,6 +164,7 @@ function buildParts(options: ServerOptions, listening: Pick<ServerParts, 'port' 
   void options.cluster.pubsub.wantEvents(eventBitsOf(settings.values['notify-keyspace-events']));
   const server: ServerParts = {
     platform,
+    tls: options.tls ?? noTls,
     settings,
     live,
     cluster: options.cluster,

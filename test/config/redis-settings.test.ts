@@ -53,9 +53,6 @@ const OTHER_DEFAULTS: Readonly<Record<string, string>> = {
   'slave-serve-stale-data': 'no',
 };
 
-/** Other values would promise something that Kahuna does not do, so they are refused. */
-const REFUSED = ['tls-cluster', 'tls-port', 'tls-replication'];
-
 describe('config: the settings of Redis 7.2', () => {
   const shown = new Map(new Settings().shown(() => true));
 
@@ -71,10 +68,7 @@ describe('config: the settings of Redis 7.2', () => {
         }
       };
       assert.equal(attempt(shown.get(name) ?? ''), change === 'live' ? 'OK' : `can't set ${change} config`);
-      for (const [text, answer] of answers) {
-        if (!REFUSED.includes(name)) assert.equal(attempt(text), answer, text);
-        else assert.match(attempt(text), /not encrypted/);
-      }
+      for (const [text, answer] of answers) assert.equal(attempt(text), answer, text);
     });
   }
 

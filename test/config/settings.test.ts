@@ -409,7 +409,7 @@ describe('config: live changes', () => {
     fails(settings, 'immutable', ['timeout', '5'], ['node-id', 'x']);
     fails(settings, 'duplicate', ['timeout', '5'], ['TIMEOUT', '6']);
     fails(settings, 'duplicate', ['loglevel', 'debug'], ['log-level', 'debug']);
-    fails(settings, 'invalid', ['tls-port', '1']);
+    fails(settings, 'invalid', ['tls-port', '65536']);
     fails(settings, 'immutable', ['databases', '16']);
     // Names are checked before values.
     fails(settings, 'unknown', ['timeout', 'x'], ['foo', '1']);

@@ -135,6 +135,9 @@ export class PeerMessages {
       case MESSAGE_KINDS.address:
         this.#parts.peers.addressTold(from, payload);
         return;
+      case MESSAGE_KINDS.tlsPort:
+        this.#parts.peers.tlsPortTold(from, payload);
+        return;
       default:
         if (this.#parts.pubsub.received(from, kind, payload, isOwned)) return;
         if (this.#parts.changes.received(from, kind, payload)) return;

@@ -18,8 +18,10 @@ import type { TopologyNode } from '../topology.ts';
 export interface ClientAddress {
   /** Empty = the address at which the other nodes reach it. */
   readonly host: string;
-  /** 0 = not known yet. */
+  /** 0 = none, or not known yet. */
   readonly port: number;
+  /** Absent or 0 = none. */
+  readonly tlsPort?: number;
   /** Empty = none. */
   readonly hostname: string;
 }
@@ -77,16 +79,25 @@ export class Peers {
     this.#addresses.set(from, { host, port, hostname });
   }
 
+  /** u32 port. It follows the address, in a message of its own, which earlier builds ignore. */
+  tlsPortTold(from: NodeId, payload: Buffer): void {
+    this.#addresses.set(from, { ...this.addressOf(from), tlsPort: new ByteReader(payload).u32() });
+  }
+
   /** u64 boot epoch | u32 client port | client host | hostname (both after their lengths). */
   sendAddress(to: NodeId): void {
     const { transport, bootEpoch, node } = this.#host;
-    const { host, port, hostname } = this.addressOf(node);
+    const { host, port, hostname, tlsPort = 0 } = this.addressOf(node);
     const writer = transport.begin(to, MESSAGE_KINDS.address, false);
     if (writer === null) return;
     writer.u64(bootEpoch);
     writer.u32(port);
     writer.lengthPrefixed(Buffer.from(host, 'utf8'));
     writer.lengthPrefixed(Buffer.from(hostname, 'utf8'));
+    transport.end(to);
+    const second = tlsPort === 0 ? null : transport.begin(to, MESSAGE_KINDS.tlsPort, false);
+    if (second === null) return;
+    second.u32(tlsPort);
     transport.end(to);
   }
 

@@ -176,13 +176,14 @@ export class ClusterNode implements Cluster, WholeNode {
 
   #describe(node: TopologyNode): NodeDescription {
     const isSelf = node.id === this.node;
-    const { host, port, hostname } = this.#parts.peers.addressOf(node.id);
+    const { host, port, hostname, tlsPort = 0 } = this.#parts.peers.addressOf(node.id);
     return {
       id: node.id,
       name: node.name,
       hexId: node.hexId,
       clientHost: host || node.host,
       clientPort: port,
+      clientTlsPort: tlsPort,
       clientHostname: hostname,
       isAnnounced: host !== '',
       clusterPort: isSelf ? this.#parts.transport.port : node.port,

@@ -68,7 +68,7 @@ const shards = sessionCommand({
 function shardNode(session: Session, node: NodeDescription, isMaster: boolean): Reply {
   return new MapReply([
     ['id', node.hexId],
-    ['port', node.clientPort],
+    ...shardPorts(session, node),
     ['ip', node.clientHost],
     ['endpoint', endpointOf(session, node)],
     ...(node.clientHostname === '' ? [] : [['hostname', node.clientHostname] as const]),
@@ -76,6 +76,13 @@ function shardNode(session: Session, node: NodeDescription, isMaster: boolean): 
     ['replication-offset', 0],
     ['health', isPresent(node) ? 'online' : 'fail'],
   ]);
+}
+
+/** Redis names both ports here, whichever the client uses. */
+function shardPorts({ context }: Session, { id }: NodeDescription): (readonly [string, number])[] {
+  const { clientPort = 0, clientTlsPort = 0 } = context.cluster.nodes().find((node) => node.id === id) ?? {};
+  if (clientTlsPort === 0) return [['port', clientPort]];
+  return [...(clientPort === 0 ? [] : [['port', clientPort] as const]), ['tls-port', clientTlsPort]];
 }
 
 const nodes = sessionCommand({

@@ -4,6 +4,7 @@ import { block, many, text } from '../../commands/grammar.ts';
 import { eventBitsOf } from '../../commands/key-events.ts';
 import { SettingError, textOf } from '../../config/live.ts';
 import type { SettingValues } from '../../config/settings.ts';
+import { hasPlainPort, hasTlsBetweenNodes } from '../../config/tls-settings.ts';
 import {
   CONFIG_NO_FILE,
   SYNTAX_ERROR,
@@ -21,6 +22,7 @@ import type { ServerContext } from '../context.ts';
 import { CONFIG_PARAMETER_BYTES_MAX, CONFIG_PARAMETERS_MAX } from '../limits.ts';
 import { sessionCommand } from '../session/session-command.ts';
 import { sessionContainer } from '../session/session-container.ts';
+import type { Tls } from '../tls.ts';
 import { helpCommand } from './help.ts';
 
 const get = sessionCommand({
@@ -81,9 +83,15 @@ const set = sessionCommand({
     const { settings } = session.context;
     try {
       const wanted = settings.after(changes);
-      const moved = (['port', 'bind'] as const).find((name) => textOf(wanted, name) !== textOf(settings.values, name));
-      if (moved !== undefined) return move(session.context, { wanted, moved, changes });
-      settings.set(changes);
+      checkEncryption(settings.values, { wanted, changes });
+      const moved = (['port', 'tls-port', 'bind'] as const).find(
+        (name) => textOf(wanted, name) !== textOf(settings.values, name),
+      );
+      if (moved !== undefined) {
+        withTls(session.context, changes, (tls) => tls.check(wanted));
+        return move(session.context, { wanted, moved, changes });
+      }
+      apply(session.context, changes);
     } catch (error) {
       if (error instanceof SettingError) return fail(refusal(error));
       throw error;
@@ -104,12 +112,13 @@ const set = sessionCommand({
 interface Move {
   readonly wanted: SettingValues;
   /** The setting that an error names. */
-  readonly moved: 'port' | 'bind';
+  readonly moved: 'port' | 'tls-port' | 'bind';
   readonly changes: readonly [string, string][];
 }
 
 /** The new addresses are bound first: if they cannot be, nothing changes. */
-async function move({ listenOn, log, settings }: ServerContext, { wanted, moved, changes }: Move): Promise<Reply> {
+async function move(context: ServerContext, { wanted, moved, changes }: Move): Promise<Reply> {
+  const { listenOn, log, settings } = context;
   try {
     await listenOn(wanted);
   } catch (error) {
@@ -117,18 +126,48 @@ async function move({ listenOn, log, settings }: ServerContext, { wanted, moved,
     log.warn('the addresses for clients were not changed', { error: error.message });
     return configSetFailed(
       moved,
-      moved === 'port' ? 'Unable to listen on this port. Check server logs.' : 'Failed to bind to specified addresses.',
+      moved !== 'bind' ? 'Unable to listen on this port. Check server logs.' : 'Failed to bind to specified addresses.',
     );
   }
   try {
-    settings.set(changes);
+    apply(context, changes);
   } catch (error) {
-    // Meanwhile another client has changed a setting that conflicts with these.
+    // Meanwhile another client has changed a setting that conflicts with these, or a TLS file has changed.
     if (!(error instanceof SettingError)) throw error;
     await listenOn(settings.values);
     return refusal(error);
   }
   return OK;
+}
+
+/** Throws SettingError for changes that would leave something unencrypted against the operator's belief. */
+function checkEncryption(present: SettingValues, { wanted, changes }: Omit<Move, 'moved'>): void {
+  if (hasTlsBetweenNodes(wanted) !== hasTlsBetweenNodes(present)) {
+    const [name = ''] = changes.find(([given]) => /^tls-(cluster|replication)$/i.test(given)) ?? [];
+    throw new SettingError('immutable', name, 'TLS between nodes changes only with a restart');
+  }
+  if (!hasPlainPort(present) && wanted.port === 0 && wanted['tls-port'] === 0) {
+    throw new SettingError('invalid', 'tls-port', 'it is the only port for clients; set port first');
+  }
+}
+
+/** Naming a TLS setting reads the files again, even if its value stays. Throws SettingError, with nothing changed. */
+function apply(context: ServerContext, changes: Move['changes']): void {
+  withTls(context, changes, (tls) => tls.load(context.settings.after(changes)));
+  context.settings.set(changes);
+}
+
+/** Calls `use` if the changes concern TLS. The reason for a failure speaks of the server's files, so only the log gets it. */
+function withTls({ tls, log }: ServerContext, changes: Move['changes'], use: (tls: Tls) => void): void {
+  const [name] = changes.find(([given]) => /^tls-/i.test(given)) ?? [];
+  if (name === undefined) return;
+  try {
+    use(tls);
+  } catch (error) {
+    if (!(error instanceof KahunaError) || error.code !== 'TLS') throw error;
+    log.warn('the TLS settings were not changed', { reason: error.message });
+    throw new SettingError('invalid', name, 'Unable to update TLS configuration. Check server logs.');
+  }
 }
 
 function refusal(error: SettingError): ErrorReply {

@@ -15,8 +15,8 @@ import {
 import { MapReply, OK, PONG, Status } from '../../resp/reply.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { isKeyword, mustDatabase, mustIntegerAt, textAt } from '../arguments.ts';
+import { logIn, noteRefusedLogin } from '../access/logins.ts';
 import { DEFAULT_USER } from '../access/users.ts';
-import { describeClient } from '../client-line.ts';
 import { GREETING_VERSION } from '../context.ts';
 import { CLIENT_TEXT_BYTES_MAX } from '../limits.ts';
 import { isClusterMode } from '../mode.ts';
@@ -81,15 +81,7 @@ function authenticate(session: Session, by: 'AUTH' | 'hello', [user, password]: 
   const { context } = session;
   const known = context.users.authenticate(user.toString('latin1'), password);
   if (known === null) {
-    context.stats.authFailures++;
-    context.aclLog.record({
-      reason: 'auth',
-      context: session.isInExec ? 'multi' : 'toplevel',
-      object: by,
-      user: user.toString('latin1', 0, CLIENT_TEXT_BYTES_MAX),
-      clientInfo: describeClient(session),
-      wallMs: context.platform.clock.wallMs(),
-    });
+    noteRefusedLogin(session, by, user);
     // One log line for each connection, so that guessing passwords does not fill the disk. ACL LOG has all failures.
     if (!session.hasFailedAuthentication) {
       context.log.warn('authentication failed', { client: session.id, address: session.connection.remoteAddress });
@@ -97,8 +89,7 @@ function authenticate(session: Session, by: 'AUTH' | 'hello', [user, password]: 
     session.hasFailedAuthentication = true;
     return fail(WRONG_PASS);
   }
-  session.setUser(known);
-  session.setAuthenticated(true);
+  logIn(session, known);
   return OK;
 }
 
