@@ -6,6 +6,7 @@ import { FATAL_EXIT_CODES } from '../base/platform.ts';
 import { helpText } from '../config/describe.ts';
 import { Settings } from '../config/live.ts';
 import { readStartRequest, type StartRequest } from '../config/parse.ts';
+import { openAuditFile } from '../node/audit-file.ts';
 import { type RunningNode, startNode } from '../node/compose.ts';
 import { boundHeapGrowth } from '../node/heap-growth.ts';
 import { createLogger } from '../node/pino-log.ts';
@@ -31,12 +32,19 @@ async function main(): Promise<void> {
 }
 
 function readRequest(): StartRequest {
-  try {
-    return readStartRequest({
+  return orRefuse(() =>
+    readStartRequest({
       arguments: process.argv.slice(2),
       environment: process.env,
       readFile: (path) => readFileSync(path),
-    });
+    }),
+  );
+}
+
+/** A KahunaError of `prepare` ends the process as a wrong configuration. */
+function orRefuse<T>(prepare: () => T): T {
+  try {
+    return prepare();
   } catch (error) {
     return refuse(error, FATAL_EXIT_CODES.configuration);
   }
@@ -77,6 +85,7 @@ async function serve(request: StartRequest & { readonly kind: 'start' }): Promis
     platform,
     tls: new PlatformTls(logger),
     settings,
+    auditOutput: orRefuse(() => openAuditFile(values, logger)),
     log: internals,
     scriptLog: logger,
     version: readVersion(),

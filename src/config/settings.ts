@@ -23,6 +23,7 @@ import {
 import { eventClasses, memoryOrPercent, percentiles } from './redis-kinds.ts';
 import { own, ownLive, redis, redisLive, type SettingRow } from './rows.ts';
 import { TLS_SETTINGS } from './tls-settings.ts';
+import { userLimits } from './user-limits.ts';
 
 const KB = 1024;
 const MB = 1024 * KB;
@@ -68,6 +69,11 @@ export const SETTINGS = {
     kind: integer({ min: 1, max: 2 ** 32 - 1 }),
     default: 10_000,
     doc: 'Clients connected at the same time; one more is told so and closed.',
+  }),
+  'user-limits': ownLive('network', {
+    kind: userLimits,
+    default: new Map(),
+    doc: 'What all connections of a user may take of this node; 0 = no limit ([security.md](security.md#limits-per-user)).',
   }),
   timeout: redisLive('network', {
     kind: integer({ min: 0, max: INT32_MAX }, 's'),
@@ -427,6 +433,11 @@ export const SETTINGS = {
     default: 'notice',
     aliases: ['log-level'],
     doc: 'What goes to the log; info and warn are understood as notice and warning.',
+  }),
+  'audit-log': own('monitoring', {
+    kind: text({ description: 'path' }),
+    default: '',
+    doc: 'File that records administrative commands and refused logins ([security.md](security.md#audit-log)); empty = none.',
   }),
   'admin-port': own('monitoring', {
     kind: integer({ min: 0, max: 65_535 }),

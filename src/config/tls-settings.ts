@@ -92,7 +92,7 @@ export const TLS_SETTINGS = {
     default: 0,
     doc: 'Port of this node in CLUSTER SLOTS and its like, for clients that speak TLS; 0 = tls-port.',
   }),
-  'admin-tls': own('tls', { kind: yesNo, default: false, doc: 'admin-port speaks HTTPS, with tls-cert-file.' }),
+  'admin-tls': own('tls', { kind: yesNo, default: false, doc: 'The admin port speaks HTTPS, with tls-cert-file.' }),
   'admin-tls-auth-clients': own('tls', { kind: demand, default: 'no', doc: 'As tls-auth-clients, for admin-port.' }),
 } as const;
 

@@ -28,6 +28,7 @@ import { hasTlsBetweenNodes } from '../config/tls-settings.ts';
 import { MemoryBudget } from '../partition/evaluate/resident.ts';
 import { createScriptHost, type ScriptHost, type ScriptHostOptions } from '../scripting/host.ts';
 import { isLoopback } from '../server/addresses.ts';
+import type { AuditOutput } from '../server/audit/audit-log.ts';
 import { REDIS_VERSION, type ShutdownRequest } from '../server/context.ts';
 import type { ProcessFacts } from '../server/observe/facts.ts';
 import { ScriptCallers } from '../server/access/script-callers.ts';
@@ -51,6 +52,8 @@ export interface NodeOptions {
   /** Absent = settings that need TLS are refused. */
   readonly tls?: Tls;
   readonly settings: Settings;
+  /** Absent or null = there is no audit log. */
+  readonly auditOutput?: AuditOutput | null;
   readonly log: Logger;
   /** Receives the output of redis.log; absent = `log`. */
   readonly scriptLog?: Logger;
@@ -152,6 +155,7 @@ export async function startNode(options: NodeOptions): Promise<RunningNode> {
   const server = createServer({
     platform,
     tls,
+    auditOutput: options.auditOutput ?? null,
     settings,
     cluster,
     dataCommands: cluster.dataCommands,

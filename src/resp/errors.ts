@@ -113,6 +113,8 @@ export const helloSyntax = (option: string): ErrorReply =>
   error(`ERR Syntax error in HELLO option '${cString(option)}'`);
 
 export const MAX_CLIENTS_REACHED = error('ERR max number of clients reached');
+/** Clients recognize a full server by the first words. */
+export const MAX_USER_CLIENTS_REACHED = error('ERR max number of clients reached for this user');
 export const PROTECTED_MODE = error(
   'DENIED Redis is running in protected mode because protected mode is enabled and no password is set for the ' +
     'default user. In this mode connections are only accepted from the loopback interface. If you want to connect ' +

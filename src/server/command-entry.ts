@@ -2,6 +2,7 @@
  * One command of the table: its row, its statistics, and the properties that the dispatcher tests, as bits.
  */
 import type { CommandFlag, CommandSpec, DataCommand } from '../commands/define.ts';
+import { isAudited } from './audit/audited-commands.ts';
 import { CommandStats } from './observe/stats.ts';
 
 /** The properties of a row that the hot path tests. */
@@ -28,6 +29,7 @@ export const ENTRY = {
   /** CLIENT TRACKING remembers its keys: it only reads, or is a script, which may read. */
   tracked: 32768,
   functionCall: 65536,
+  audited: 131072,
 } as const;
 
 /** A command that the client's node runs. Its function is known to session-command.ts, since it takes a session. */
@@ -121,6 +123,7 @@ function bitsOf(spec: CommandSpec, session: OwnCommand | null): number {
   // Flagged skip_monitor in Redis, because scripts are shown by other code, before the commands that they call (eval.c
   // evalCommand).
   if (spec.name in SCRIPT_BITS) bits &= ~ENTRY.unmonitored;
+  if (isAudited(spec)) bits |= ENTRY.audited;
   if (spec.waitMsOf !== null) bits |= ENTRY.blocking;
   if ((bits & ENTRY.write) === 0) bits |= ENTRY.longReply;
   if (session?.isImmediateInMulti === true) bits |= ENTRY.immediateInMulti;

@@ -9,9 +9,11 @@ import type { SettingValues } from '../config/settings.ts';
 import type { ErrorReply } from '../resp/reply.ts';
 import type { RequestNames } from '../resp/request-names.ts';
 import type { Library } from '../scripting/library.ts';
+import type { Allowances } from './access/allowances.ts';
 import type { UsersFile } from './access/users-file.ts';
 import type { Users } from './access/users.ts';
 import type { AclLog } from './acl-log.ts';
+import type { AuditLog } from './audit/audit-log.ts';
 import type { ClientMemory } from './client-memory.ts';
 import type { LiveSettings } from './live-settings.ts';
 import type { ProcessFacts } from './observe/facts.ts';
@@ -63,6 +65,9 @@ export interface ServerContext {
   readonly users: Users;
   readonly usersFile: UsersFile;
   readonly aclLog: AclLog;
+  /** Null without `audit-log`. */
+  readonly audit: AuditLog | null;
+  readonly allowances: Allowances;
   readonly scriptDigests: ScriptDigests;
   readonly subscribers: SubscriberRegistry;
   readonly tracking: Tracking;

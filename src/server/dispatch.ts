@@ -161,6 +161,7 @@ export class Dispatcher {
       reply = error.reply;
     }
     const answer = typeof reply === 'symbol' ? null : reply;
+    if (answer instanceof ErrorReply) this.#context.audit?.failed(session, entry, answer);
     this.recordInExec(entry, answer);
     return answer;
   }
@@ -217,6 +218,10 @@ export class Dispatcher {
   #passes(session: Session, entry: CommandEntry, argv: readonly Buffer[], gate: number): boolean {
     const { bits } = entry;
     if ((gate & GATE.ending) !== 0) return false;
+    if ((gate & GATE.rated) !== 0 && session.allowance?.takeToken(session) === false) {
+      session.park(argv, STALL.rate);
+      return false;
+    }
     if ((gate & GATE.unauthenticated) !== 0 && (bits & ENTRY.noAuth) === 0) {
       this.#reject(session, entry, NO_AUTH);
       return false;
@@ -279,6 +284,7 @@ export class Dispatcher {
   /** Inside KAHUNA.TX. */
   async #runInTransaction(session: Session, entry: CommandEntry, argv: readonly Buffer[]): Promise<Reply> {
     const { openTransaction, database, protocol, user } = session;
+    this.#context.audit?.command(session, { entry, argv });
     if ((entry.bits & ANY_SCRIPT) !== 0 && !isScriptKnown(this.#context, entry, argv)) {
       const refusal = scriptRefusal(this.#context, entry, argv);
       if (refusal !== null) return refusal;
@@ -299,6 +305,7 @@ export class Dispatcher {
   #submitSpecial(session: Session, entry: CommandEntry, argv: readonly Buffer[]): void {
     const { data } = entry;
     assert(data !== null, `${entry.fullName} is no data command`);
+    this.#context.audit?.command(session, { entry, argv });
     if ((entry.bits & ANY_SCRIPT) !== 0) {
       if (!isScriptKnown(this.#context, entry, argv)) {
         this.#submitAfterScript(session, entry, argv);
@@ -350,6 +357,7 @@ export class Dispatcher {
 
   #runOwn(session: Session, entry: CommandEntry, argv: readonly Buffer[]): SessionReply | Promise<Reply> {
     assert(entry.session !== null, `${entry.fullName} has nothing that runs it`);
+    this.#context.audit?.command(session, { entry, argv });
     if (argv.length > SESSION_ARGUMENTS_MAX && entry.fullName !== 'watch') return fail(TOO_MANY_ARGUMENTS);
     return this.#run(entry.session, session, argv);
   }
@@ -389,7 +397,10 @@ export class Dispatcher {
     const error = typeof reply === 'object' ? errorOf(reply) : null;
     stats.commandsProcessed++;
     entry.stats.recordCall(usec, error !== null);
-    if (error !== null) stats.recordError(error);
+    if (error !== null) {
+      stats.recordError(error);
+      this.#context.audit?.failed(session, entry, error);
+    }
     if (usec >= live.slowestOrdinaryUsec) this.#recordSlow(session, entry, argv, usec);
     return tookMs;
   }
@@ -433,7 +444,7 @@ const WHILE_SUBSCRIBED: ReadonlySet<string> = new Set([
   'quit',
   'reset',
 ]);
-const SPECIAL_DATA = ENTRY.blocking | ANY_SCRIPT;
+const SPECIAL_DATA = ENTRY.blocking | ENTRY.audited | ANY_SCRIPT;
 
 /**
  * The error for a command that KAHUNA.TX or KAHUNA.ASOF does not allow: a transaction cannot begin inside another one,

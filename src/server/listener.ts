@@ -6,7 +6,7 @@ import { hasPlainPort } from '../config/tls-settings.ts';
 import { MAX_CLIENTS_REACHED, PROTECTED_MODE } from '../resp/errors.ts';
 import { encodeReply } from '../resp/encode.ts';
 import type { ErrorReply } from '../resp/reply.ts';
-import { logInByCertificate } from './access/logins.ts';
+import { logInAtStart } from './access/logins.ts';
 import { isLoopback } from './addresses.ts';
 import type { ClientPorts } from './context.ts';
 import { REFUSED_LINGER_MS, REFUSED_MAX } from './limits.ts';
@@ -163,7 +163,7 @@ export class ClientListener {
       } else {
         const session = clients.open(connection);
         session.isClusterClient = isForCluster;
-        logInByCertificate(session);
+        logInAtStart(session);
       }
     } catch (error) {
       stats.acceptFailures++;

@@ -70,6 +70,10 @@ export function execTransaction(
     calls = callsOf(session, queued);
   }
   server.tracking.transaction(session, queued);
+  if (server.audit !== null) {
+    // The dispatcher records session commands when it runs them.
+    for (const one of queued) if (one.entry.data !== null && !one.refusal) server.audit.command(session, one);
+  }
   if (calls.length < queued.length || !areScriptsKnown(session, queued)) {
     session.runningTransaction = transaction;
     return execInSteps({ session, server }, queued, watched).finally(() => {

@@ -12,9 +12,11 @@ import { rewriteConfigFile } from '../config/file.ts';
 import type { Settings } from '../config/live.ts';
 import { genericError } from '../resp/errors.ts';
 import { RequestNames } from '../resp/request-names.ts';
+import { Allowances } from './access/allowances.ts';
 import { UsersFile } from './access/users-file.ts';
 import { Users } from './access/users.ts';
 import { AclLog } from './acl-log.ts';
+import { AuditLog, type AuditOutput } from './audit/audit-log.ts';
 import { ClientMemory } from './client-memory.ts';
 import { Clients } from './clients.ts';
 import { CommandTable } from './command-table.ts';
@@ -59,6 +61,8 @@ export interface ServerOptions {
   readonly loadLibrary?: LoadLibrary;
   /** Absent = no scripts run here. */
   readonly pausedScripts?: ReadonlySet<RunningScript>;
+  /** Absent or null = there is no audit log. */
+  readonly auditOutput?: AuditOutput | null;
   readonly log: Logger;
   /** Kahuna's own version. */
   readonly version: string;
@@ -125,6 +129,7 @@ export function createServer(options: ServerOptions): Server {
       await context.clients.closeAll();
       await accepting;
       await admin.close();
+      context.audit?.flush();
     },
   };
 }
@@ -135,7 +140,7 @@ function withAdminNetwork(context: ServerParts): ServerParts {
 }
 
 function buildParts(options: ServerOptions, listening: Pick<ServerParts, 'port' | 'listenOn'>): ServerParts {
-  const { platform, settings } = options;
+  const { platform, settings, auditOutput = null } = options;
   const monitors = new Monitors();
   const clients = new Clients(monitors);
   const dispatcher = new Dispatcher((command, session, argv) => runOf(command)(session, argv, server));
@@ -150,14 +155,20 @@ function buildParts(options: ServerOptions, listening: Pick<ServerParts, 'port' 
     password: () => settings.values.requirepass,
     isAllChannels: () => settings.values['acl-pubsub-default'] === 'allchannels',
   });
+  const stats = new ServerStats();
+  const allowances = new Allowances(settings, { platform, stats, log: options.log });
+  settings.onChange('user-limits', () => {
+    allowances.settingChanged();
+    for (const session of clients.all()) session.updateAllowance();
+  });
   users.onChange = () => {
+    allowances.usersChanged(users);
     clients.usersChanged(users);
   };
   settings.onChange('requirepass', () => {
     users.passwordChanged();
   });
   const live = new LiveSettings(settings);
-  const stats = new ServerStats();
   const turn = new TurnQueue(platform.timers);
   const subscribers = new SubscriberRegistry();
   options.cluster.pubsub.attach(subscribers);
@@ -194,6 +205,8 @@ function buildParts(options: ServerOptions, listening: Pick<ServerParts, 'port' 
       users,
     }),
     aclLog: new AclLog(() => settings.values['acllog-max-len']),
+    audit: auditOutput === null ? null : new AuditLog(auditOutput, platform.timers),
+    allowances,
     scriptDigests: new ScriptDigests(),
     subscribers,
     tracking: new Tracking({

@@ -1,33 +1,57 @@
 /** How a connection becomes a user, and what is recorded if it may not. */
+import { MAX_USER_CLIENTS_REACHED } from '../../resp/errors.ts';
 import { describeClient } from '../client-line.ts';
 import { CLIENT_TEXT_BYTES_MAX } from '../limits.ts';
 import type { Session } from '../session/session.ts';
 import type { User } from './users.ts';
 
-export function logIn(session: Session, user: User): void {
-  session.setUser(user);
-  session.setAuthenticated(true);
+/** False if the user has all the connections that `user-limits` allows, and this is none of them. */
+export function hasRoom(session: Session, user: User): boolean {
+  return session.context.allowances.of(user)?.hasRoomFor(session) ?? true;
 }
 
-/** For a new connection. If its certificate names no user that is on, it begins like any other connection. */
-export function logInByCertificate(session: Session): void {
+/** False, with the session unchanged, if the user has no room for it. */
+export function logIn(session: Session, user: User): boolean {
+  if (!hasRoom(session, user)) {
+    session.context.audit?.loginRefused(session, user, 'connections');
+    return false;
+  }
+  session.setUser(user);
+  session.setAuthenticated(true);
+  return true;
+}
+
+/** A new connection is the user of its certificate, else `default` if that needs no password. Without room it is closed. */
+export function logInAtStart(session: Session): void {
+  const user = userOfCertificate(session) ?? (session.isAuthenticated ? session.user : null);
+  if (user === null || logIn(session, user)) return;
+  session.context.stats.connectionsRejected++;
+  session.answer(MAX_USER_CLIENTS_REACHED);
+  session.endAfterReplies();
+}
+
+function userOfCertificate(session: Session): User | null {
   const { settings, users } = session.context;
   const commonName = session.connection.tls?.commonName ?? null;
-  if (commonName === null || settings.values['tls-auth-clients-user'] === 'off') return;
+  if (commonName === null || settings.values['tls-auth-clients-user'] === 'off') return null;
   const name = Buffer.from(commonName, 'utf8');
   const user = users.get(name.toString('latin1'));
-  if (user?.rules.isOn === true) logIn(session, user);
-  else noteRefusedLogin(session, 'certificate', name);
+  if (user?.rules.isOn === true) return user;
+  noteRefusedLogin(session, 'certificate', name);
+  return null;
 }
 
 export function noteRefusedLogin(session: Session, by: 'AUTH' | 'hello' | 'certificate', name: Buffer): void {
   const { context } = session;
+  const user = name.toString('latin1', 0, CLIENT_TEXT_BYTES_MAX);
+  if (by === 'certificate') context.audit?.loginRefused(session, { name: user }, by);
+  else context.audit?.loginRefused(session, context.users.get(user), 'password');
   context.stats.authFailures++;
   context.aclLog.record({
     reason: 'auth',
     context: session.isInExec ? 'multi' : 'toplevel',
     object: by,
-    user: name.toString('latin1', 0, CLIENT_TEXT_BYTES_MAX),
+    user,
     clientInfo: describeClient(session),
     wallMs: context.platform.clock.wallMs(),
   });

@@ -10,6 +10,7 @@ import { type CommandEntry, ENTRY } from '../command-entry.ts';
 import type { ClusterSlot } from '../session/pending.ts';
 import type { QueuedCommand } from '../session/queued-transaction.ts';
 import type { Session } from '../session/session.ts';
+import { hasRoom } from './logins.ts';
 import { missingRight, noteDenial, patternRefusal } from './refusals.ts';
 import type { Denial } from './rights.ts';
 import { encodeRights } from './script-callers.ts';
@@ -36,6 +37,7 @@ interface Request {
 function note(session: Session, { user, entry, argv }: Request, denial: Denial, context: 'toplevel' | 'multi'): void {
   const wallMs = session.context.platform.clock.wallMs();
   const clientInfo = describeClient(session);
+  session.context.audit?.denied(session, { user, entry, argv });
   noteDenial(session.context, denial, { context, user: user.name, clientInfo, wallMs, entry, argv });
 }
 
@@ -65,7 +67,8 @@ function userAfter(session: Session, entry: CommandEntry, argv: readonly Buffer[
   try {
     const [name, password] = entry.session?.credentialsOf?.(argv) ?? [];
     if (name === undefined || password === undefined) return null;
-    return session.context.users.authenticate(name.toString('latin1'), password);
+    const user = session.context.users.authenticate(name.toString('latin1'), password);
+    return user !== null && hasRoom(session, user) ? user : null;
   } catch (error) {
     // The request is malformed, and changes nothing.
     if (error instanceof ReplyError) return null;

@@ -4,6 +4,7 @@ import {
   AUTH_WITHOUT_PASSWORD,
   CLIENT_NAME_INVALID,
   HELLO_NOAUTH,
+  MAX_USER_CLIENTS_REACHED,
   NO_PROTO,
   PROTO_NOT_AN_INTEGER,
   SYNTAX_ERROR,
@@ -15,7 +16,7 @@ import {
 import { MapReply, OK, PONG, Status } from '../../resp/reply.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { isKeyword, mustDatabase, mustIntegerAt, textAt } from '../arguments.ts';
-import { logIn, noteRefusedLogin } from '../access/logins.ts';
+import { hasRoom, logIn, noteRefusedLogin } from '../access/logins.ts';
 import { DEFAULT_USER } from '../access/users.ts';
 import { GREETING_VERSION } from '../context.ts';
 import { CLIENT_TEXT_BYTES_MAX } from '../limits.ts';
@@ -89,8 +90,7 @@ function authenticate(session: Session, by: 'AUTH' | 'hello', [user, password]: 
     session.hasFailedAuthentication = true;
     return fail(WRONG_PASS);
   }
-  logIn(session, known);
-  return OK;
+  return logIn(session, known) ? OK : fail(MAX_USER_CLIENTS_REACHED);
 }
 
 interface HelloOptions {
@@ -242,7 +242,7 @@ const reset = sessionCommand({
       server.dispatcher.updateGate();
     }
     session.setUser(server.users.default);
-    session.setAuthenticated(server.users.default.isForAll);
+    session.setAuthenticated(server.users.default.isForAll && hasRoom(session, server.users.default));
     return RESET_STATUS;
   },
 });

@@ -25,6 +25,8 @@ export const GATE = {
   restricted: 4096,
   subscribed: 128,
   tracking: 8192,
+  /** Its user has a limit on commands a second. */
+  rated: 16384,
 } as const;
 
 const WATCHED_KEY_BYTES = COMMAND_BYTES + ARGUMENT_BYTES;
@@ -35,7 +37,8 @@ export interface Asker {
   readonly isClusterClient: boolean;
 }
 
-export class SessionState implements Asker {
+export abstract class SessionState implements Asker {
+  abstract readonly id: number;
   readonly context: ServerContext;
   readonly connection: Connection;
   protocol: Protocol = 2;

@@ -19,6 +19,7 @@ import type { Call, Work } from '../../cluster/api.ts';
 import { compactReply, encodeReply } from '../../resp/encode.ts';
 import { EncodedReply, type Protocol, type Reply, bulkBytes } from '../../resp/reply.ts';
 import { ProtocolError, RequestReader } from '../../resp/requests.ts';
+import type { Allowance } from '../access/allowance.ts';
 import { type CommandEntry, ENTRY } from '../command-entry.ts';
 import type { ServerContext } from '../context.ts';
 import {
@@ -54,6 +55,8 @@ export const STALL = {
   earlier: 16,
   /** Other sessions get their turn first. */
   turn: 32,
+  /** Its user has sent more commands than `user-limits` allows. */
+  rate: 64,
 } as const;
 
 /** The server as a session calls it. */
@@ -81,6 +84,8 @@ export class Session extends SessionState implements ConnectionHandler {
   lastEntry: CommandEntry | null = null;
   commandCount = 0;
   isMarked = false;
+  /** Null unless it is logged in as a user with limits; `updateAllowance` sets it. */
+  allowance: Allowance | null = null;
 
   readonly #server: SessionServer;
   readonly #reader: RequestReader;
@@ -438,6 +443,23 @@ export class Session extends SessionState implements ConnectionHandler {
   override setAuthenticated(isAuthenticated: boolean): void {
     super.setAuthenticated(isAuthenticated);
     this.#reader.setAuthenticated(isAuthenticated);
+    this.updateAllowance();
+  }
+
+  /** Counts the session against the present limits of its present user. */
+  updateAllowance(): void {
+    const allowance = this.isAuthenticated && !this.#isClosed ? this.context.allowances.of(this.user) : null;
+    if (allowance === this.allowance) return;
+    this.allowance?.leave(this);
+    this.allowance = allowance;
+    allowance?.hold(this, this.#toldBytes);
+    this.gate &= ~GATE.rated;
+    if (allowance !== null && allowance.limit.commandsPerSecond > 0) this.gate |= GATE.rated;
+    this.unstall(STALL.rate);
+  }
+
+  tokenArrived(): void {
+    this.unstall(STALL.rate);
   }
 
   override setUnbegun(unbegun: SessionState['unbegun']): void {
@@ -560,6 +582,7 @@ export class Session extends SessionState implements ConnectionHandler {
     this.#toldBytes = held;
     this.#toldExpectedBytes = expected;
     this.context.clientMemory.change(more, moreExpected);
+    this.allowance?.hold(this, held);
   }
 
   #resume(): void {
@@ -667,6 +690,7 @@ export class Session extends SessionState implements ConnectionHandler {
     this.transaction = null;
     this.watched = [];
     this.tellMemory();
+    this.updateAllowance();
     this.#server.clients.remove(this);
   }
 }
