@@ -115,6 +115,7 @@ export const helloSyntax = (option: string): ErrorReply =>
 export const MAX_CLIENTS_REACHED = error('ERR max number of clients reached');
 /** Clients recognize a full server by the first words. */
 export const MAX_USER_CLIENTS_REACHED = error('ERR max number of clients reached for this user');
+export const CERTIFICATE_REFUSED = error('DENIED the client certificate is missing, expired or not trusted');
 export const PROTECTED_MODE = error(
   'DENIED Redis is running in protected mode because protected mode is enabled and no password is set for the ' +
     'default user. In this mode connections are only accepted from the loopback interface. If you want to connect ' +

@@ -21,9 +21,10 @@ import { encode, memoryCommands } from '../server/harness.ts';
 import { type Certificate, makeCertificate } from '../support/certificates.ts';
 
 const host = '127.0.0.1';
+const DENIED = '-DENIED the client certificate is missing, expired or not trusted\r\n';
 const PONG = '+PONG\r\n';
 
-/** Sends the text and closes its half. Resolves with all that came back: nothing if the connection was refused. */
+/** Sends the text and closes its half. Resolves with all that came back. */
 function exchange(socket: Socket, text: string): Promise<string> {
   let received = '';
   socket.on('data', (chunk) => (received += chunk.toString())).on('error', () => socket.destroy());
@@ -119,8 +120,8 @@ describe('TLS', () => {
   });
 
   for (const [demand, without, wrong] of [
-    ['yes', '', ''],
-    ['optional', PONG, ''],
+    ['yes', DENIED, DENIED],
+    ['optional', PONG, DENIED],
     ['no', PONG, PONG],
   ] as const) {
     it(`follows tls-auth-clients ${demand}`, async () => {
@@ -129,7 +130,9 @@ describe('TLS', () => {
       const forged = makeCertificate(folder, { name: 'app', by: { ...otherCa, name: ca.name } });
       for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const) {
         assert.equal(await ask('PING', { maxVersion }), without);
-        for (const one of [stranger, expired, forged]) assert.equal(await ask('PING', { ...one, maxVersion }), wrong);
+        for (const one of [stranger, expired]) assert.equal(await ask('PING', { ...one, maxVersion }), wrong);
+        // After a wrong signature OpenSSL may end the connection before the reason is sent.
+        assert.equal((await ask('PING', { ...forged, maxVersion })) || DENIED, wrong);
         assert.equal(await ask('PING', { ...app, maxVersion }), PONG);
       }
     });
@@ -177,7 +180,7 @@ describe('TLS', () => {
     const [[session]] = await Promise.all([once(first, 'session'), exchange(first, 'PING')]);
     assert.equal(await ask('PING', { session }), PONG);
     await ask(`CONFIG SET tls-ca-cert-file ${otherCa.certFile}`);
-    assert.equal(await ask('PING', { session }), '');
+    assert.equal(await ask('PING', { session }), DENIED);
     assert.equal(await ask('PING', stranger), PONG);
   });
 

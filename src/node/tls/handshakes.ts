@@ -15,6 +15,8 @@ interface AcceptorHost {
   readonly tlsOptions: () => TlsOptions | undefined;
   readonly onConnection: (connection: Connection) => void;
   readonly onFailure: OnFailure;
+  /** The last bytes for a peer whose certificate is missing or wrong. */
+  readonly refusal: Uint8Array;
 }
 
 class TlsConnection extends TcpConnection {
@@ -96,14 +98,20 @@ export class TlsAcceptor {
   #finish(socket: TLSSocket, needsCertificate: boolean): void {
     // node:tls leaves a socket open after an error of the protocol.
     socket.on('error', () => socket.destroy());
-    const isAwaited = this.#take(endsOf(socket)) !== undefined;
-    const objection = isAwaited ? objectionTo(socket, needsCertificate) : 'the connection was closed';
+    const ends = endsOf(socket);
+    if (!this.#pending.has(ends)) {
+      socket.destroy();
+      return;
+    }
+    const objection = objectionTo(socket, needsCertificate);
     if (objection === null) {
+      this.#take(ends);
       this.#host.onConnection(new TlsConnection(socket, this.#options.keepAliveMs?.()));
       return;
     }
     this.#host.onFailure(addressOf(socket), objection);
-    socket.destroy();
+    // After an abrupt close redis-cli ends without a word. The socket stays pending, and so within the bounds.
+    socket.resume().end(this.#host.refusal);
   }
 
   #giveUp(ends: string, reason: string): void {

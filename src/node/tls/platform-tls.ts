@@ -7,6 +7,8 @@ import { KahunaError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Network } from '../../base/platform.ts';
 import type { SettingValues } from '../../config/settings.ts';
+import { encodeReply } from '../../resp/encode.ts';
+import { CERTIFICATE_REFUSED } from '../../resp/errors.ts';
 import type { Tls, TlsPeers } from '../../server/tls.ts';
 import { blaming, type Credentials, readCredentials, tlsModule } from './credentials.ts';
 import { connectTls, type OnFailure, TlsAcceptor } from './handshakes.ts';
@@ -38,12 +40,14 @@ export class PlatformTls implements Tls {
 
   network(peers: TlsPeers): Network {
     const onFailure = this.#failureLog(peers);
+    const refusal = peers === 'clients' ? encodeReply(CERTIFICATE_REFUSED, 2) : new Uint8Array(0);
     return {
       listen: (options, onConnection) =>
         new TlsAcceptor(options, {
           tlsOptions: () => this.#credentials?.accepting[peers],
           onConnection,
           onFailure,
+          refusal,
         }).listen(),
       connect: (options) =>
         connectTls(options, mustExist(this.#connecting, 'certificates are loaded first'), onFailure),
