@@ -1,6 +1,8 @@
 /**
  * The contract of Network on real sockets, and cases that only they have: connections without any answer.
  */
+import { once } from 'node:events';
+import { Worker } from 'node:worker_threads';
 import assert from 'node:assert/strict';
 import { nodeNetwork } from '../../src/node/platform-network.ts';
 import { networkContract } from '../contracts/network.ts';
@@ -34,12 +36,24 @@ networkContract('the real one', () => ({
 
 describe('platform-network', () => {
   it('gives up a connection that is not accepted in time', async () => {
-    // TEST-NET-1 (RFC 5737): no machine has this address. Without any route the error comes at once.
-    const connecting = nodeNetwork.connect({ host: '192.0.2.1', port: 9, timeoutMs: 50 });
-    await assert.rejects(
-      connecting,
-      /no connection to 192\.0\.2\.1:9 within 50 ms|ENETUNREACH|EHOSTUNREACH|ECONNREFUSED/,
+    // This thread listens and never accepts: once its backlog is full, the kernel leaves further connections unanswered.
+    const deaf = new Worker(
+      `const server = require('node:net').createServer().listen({ host: '127.0.0.1', port: 0, backlog: 1 }, () => {
+        require('node:worker_threads').parentPort.postMessage(server.address().port);
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
+      });`,
+      { eval: true, execArgv: [] },
     );
+    const [port] = await once(deaf, 'message');
+    const queued = [];
+    try {
+      await assert.rejects(async () => {
+        while (queued.length < 20) queued.push(await nodeNetwork.connect({ host: '127.0.0.1', port, timeoutMs: 50 }));
+      }, /no connection to 127\.0\.0\.1:\d+ within 50 ms/);
+    } finally {
+      for (const connection of queued) connection.destroy();
+      await deaf.terminate();
+    }
   });
 
   it('shows an IPv6 address in brackets', async function () {
