@@ -45,7 +45,9 @@ export async function presentTopology(
 ): Promise<LiveTopology> {
   const { dir, join: contacts } = values;
   const known = await loadMembers(platform.disk, dir);
-  if (known !== null) return new LiveTopology(known, values['node-id'], false, values['initial-cluster']);
+  // A single node may get the address for others only now.
+  const founders = known?.nodes.length === 1 ? [selfOf(values)] : values['initial-cluster'];
+  if (known !== null) return new LiveTopology(known, values['node-id'], false, founders);
   // A node with a log, but without a list, is one of the first members, and the list has never changed.
   const hasLog = (await platform.disk.list(`${dir}/log`)).length > 0;
   if (contacts.length === 0 || hasLog) return topologyOfSettings(values);

@@ -282,6 +282,17 @@ describe('the shape of a cluster', () => {
     await restsAt('n1 n2 n3');
   });
 
+  it('a single node may get its address for others after the list has changed', async () => {
+    await begin(1, { 'initial-cluster': [] });
+    await must('BALANCE PAUSE');
+    await stop('n1');
+    await start('n1', { 'cluster-host': 'n1', 'cluster-port': CLUSTER_PORT });
+    await join('n2');
+    assert.equal(nodes.get('n2').cluster.nodes()[0].clusterPort, CLUSTER_PORT);
+    client = await world.client('n1');
+    await restsAt('n1 n2');
+  });
+
   it('refuses what makes no sense, or would lose a majority', async () => {
     await begin(5);
     await stop('n4');
