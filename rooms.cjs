@@ -120,7 +120,7 @@ const ROOMS = {
   bin: {
     imports: ['config', 'resp', 'node'],
     node: null,
-    npm: ['picocolors'],
+    npm: ['picocolors', 'commander', 'cli-table3', 'ioredis'],
     advice: 'bin/ is argv and exit codes. What a test wants to call belongs into node/ or below.',
   },
 };

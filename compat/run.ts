@@ -12,7 +12,7 @@ import { type StepResult, stepLine, type Verdict } from './harness/report.ts';
 import { findTool, type ToolName } from './harness/tools.ts';
 
 const OPTIONS = {
-  only: { default: '', doc: 'steps to run, separated by commas: oracle, clients, chaos, powercut, blackout' },
+  only: { default: '', doc: 'steps to run, separated by commas: oracle, clients, tls, cli, console, migrate, chaos, powercut, blackout' },
   clients: { default: false, doc: 'try all clients and frameworks, and write docs/compatibility.md; no other steps' },
 } as const;
 
@@ -25,6 +25,8 @@ interface Step {
 const STEPS: readonly Step[] = [
   { name: 'oracle', program: 'oracle/run.ts', args: [] },
   { name: 'clients', program: 'clients/run.ts', args: [] },
+  { name: 'tls', program: 'tls/run.ts', args: [] },
+  { name: 'cli', program: 'cli/run.ts', args: [] },
   { name: 'chaos', program: 'chaos/run.ts', args: ['--minutes', '3'] },
   { name: 'powercut', program: 'powercut/run.ts', args: [] },
   { name: 'blackout', program: 'powercut/servers.ts', args: [] },
