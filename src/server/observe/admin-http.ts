@@ -1,5 +1,6 @@
 /**
- * The admin service: GET /metrics (Prometheus text), /healthz (the process turns), /readyz (it can serve clients).
+ * The admin service: GET /metrics (Prometheus text), /healthz (the process turns), /readyz (it can serve clients),
+ * and the console (console/routes.ts).
  *
  * A small HTTP/1.1 responder over the platform's connections, so that it runs in the simulator too: one request a
  * connection, no body, no keep-alive, a head of at most HTTP_HEAD_BYTES_MAX that must arrive within HTTP_HEAD_MS_MAX.
@@ -7,32 +8,14 @@
 import { KahunaError } from '../../base/errors.ts';
 import type { Connection, ConnectionHandler, Listener, TimerHandle } from '../../base/platform.ts';
 import { listenAddresses } from '../../config/settings.ts';
+import { answerConsole } from '../console/routes.ts';
 import { HTTP_CONNECTIONS_MAX, HTTP_HEAD_BYTES_MAX, HTTP_HEAD_MS_MAX } from '../limits.ts';
 import type { ServerParts } from '../server-parts.ts';
+import { type Answer, encodeAnswer, type HttpRequest, parseRequest, plain } from './http-messages.ts';
 import { renderMetrics } from './metrics.ts';
 
-interface Answer {
-  readonly status: number;
-  readonly type: string;
-  readonly body: string;
-}
-
-const REASONS: Readonly<Record<number, string>> = {
-  200: 'OK',
-  400: 'Bad Request',
-  404: 'Not Found',
-  405: 'Method Not Allowed',
-  408: 'Request Timeout',
-  431: 'Request Header Fields Too Large',
-  500: 'Internal Server Error',
-  503: 'Service Unavailable',
-};
-
-const plain = (status: number, body: string): Answer => ({
-  status,
-  type: 'text/plain; charset=utf-8',
-  body: `${body}\n`,
-});
+/** Time for the commands behind a page of the console. */
+const ANSWER_MS_MAX = 15_000;
 
 export class AdminService {
   readonly #server: ServerParts;
@@ -93,10 +76,12 @@ class AdminConnection implements ConnectionHandler {
   readonly #server: ServerParts;
   readonly #connection: Connection;
   readonly #onGone: () => void;
-  /** Limits the time until the request has arrived, then until the client has closed its end. */
+  /** Limits the time until the request has arrived, then until it is answered, then until the client has closed its end. */
   #timer: TimerHandle;
   #head = '';
-  #isAnswered = false;
+  #isReceived = false;
+  /** Aborted when the answer is sent or the client has left: work for the request ends then. */
+  readonly #done = new AbortController();
 
   constructor(server: ServerParts, connection: Connection, onGone: () => void) {
     this.#server = server;
@@ -108,7 +93,7 @@ class AdminConnection implements ConnectionHandler {
   }
 
   onData(chunk: Buffer): void {
-    if (this.#isAnswered) return;
+    if (this.#isReceived || this.#done.signal.aborted) return;
     this.#head += chunk.toString('latin1');
     const end = this.#head.indexOf('\r\n\r\n');
     if (end === -1 && this.#head.length <= HTTP_HEAD_BYTES_MAX) return;
@@ -116,10 +101,11 @@ class AdminConnection implements ConnectionHandler {
       this.#answer(plain(431, 'the request head is too large'), true);
       return;
     }
-    const [method = '', target = '', version = ''] = this.#head.slice(0, this.#head.indexOf('\r\n')).split(' ');
-    if (!/^HTTP\/1\.[01]$/.test(version)) this.#answer(plain(400, 'this is no HTTP/1.1 request'), true);
-    else if (method !== 'GET' && method !== 'HEAD') this.#answer(plain(405, 'only GET is served'), true);
-    else this.#answer(this.#route(target.split('?')[0] ?? ''), method === 'GET');
+    this.#isReceived = true;
+    const request = parseRequest(this.#head.slice(0, end));
+    if (request === null) this.#answer(plain(400, 'this is no HTTP/1.1 request'), true);
+    else if (!['GET', 'HEAD'].includes(request.method)) this.#answer(plain(405, 'only GET is served'), true);
+    else void this.#serve(request);
   }
 
   onDrain(): void {
@@ -128,7 +114,7 @@ class AdminConnection implements ConnectionHandler {
 
   onClose(): void {
     this.#timer.cancel();
-    this.#isAnswered = true;
+    this.#done.abort();
     this.#onGone();
   }
 
@@ -136,41 +122,55 @@ class AdminConnection implements ConnectionHandler {
     this.#connection.destroy();
   }
 
-  #route(path: string): Answer {
+  /** Never rejects. */
+  async #serve(request: HttpRequest): Promise<void> {
+    const hasBody = request.method === 'GET';
     try {
-      switch (path) {
-        case '/metrics':
-          return { status: 200, type: 'text/plain; version=0.0.4; charset=utf-8', body: renderMetrics(this.#server) };
-        case '/healthz':
-          return plain(200, 'ok');
-        case '/readyz':
-          if (this.#server.port() === 0) return plain(503, 'clients are not accepted');
-          return this.#server.cluster.isReady
-            ? plain(200, 'ready')
-            : plain(503, 'a partition on this node has no leader yet');
-        default:
-          return plain(404, 'there are /metrics, /healthz and /readyz');
-      }
+      this.#answer(probe(this.#server, request.path) ?? (await this.#askConsole(request)), hasBody);
     } catch (error) {
       this.#server.log.error('the admin service failed', {
-        path,
+        path: request.path,
         error: error instanceof Error ? error.message : String(error),
       });
-      return plain(500, 'the node failed to answer; its log tells why');
+      this.#answer(plain(500, 'the node failed to answer; its log tells why'), hasBody);
     }
   }
 
-  #answer({ status, type, body }: Answer, hasBody: boolean): void {
-    this.#isAnswered = true;
-    this.#timer.cancel();
-    this.#timer = this.#server.platform.timers.after(HTTP_HEAD_MS_MAX, () => {
+  async #askConsole(request: HttpRequest): Promise<Answer> {
+    this.#limit(ANSWER_MS_MAX, () => {
+      this.#answer(plain(503, 'The node did not answer in time.'), request.method === 'GET');
+    });
+    const answer = await answerConsole(this.#server, request, { peer: this.#connection, signal: this.#done.signal });
+    return answer ?? plain(404, 'there are /metrics, /healthz, /readyz, and the console at /');
+  }
+
+  #answer(answer: Answer, hasBody: boolean): void {
+    if (this.#done.signal.aborted) return;
+    this.#done.abort();
+    this.#limit(HTTP_HEAD_MS_MAX, () => {
       this.#connection.destroy();
     });
-    const bytes = Buffer.from(body, 'utf8');
-    const head =
-      `HTTP/1.1 ${status} ${REASONS[status] ?? ''}\r\nContent-Type: ${type}\r\nContent-Length: ${bytes.length}\r\n` +
-      'Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\nConnection: close\r\n\r\n';
-    this.#connection.write(Buffer.concat([Buffer.from(head, 'latin1'), hasBody ? bytes : Buffer.alloc(0)]));
+    this.#connection.write(encodeAnswer(answer, hasBody));
     this.#connection.end();
+  }
+
+  #limit(ms: number, onOver: () => void): void {
+    this.#timer.cancel();
+    this.#timer = this.#server.platform.timers.after(ms, onOver);
+  }
+}
+
+/** The answers for monitoring programs, which need no password; null for other paths. */
+function probe(server: ServerParts, path: string): Answer | null {
+  switch (path) {
+    case '/metrics':
+      return { status: 200, type: 'text/plain; version=0.0.4; charset=utf-8', body: renderMetrics(server) };
+    case '/healthz':
+      return plain(200, 'ok');
+    case '/readyz':
+      if (server.port() === 0) return plain(503, 'clients are not accepted');
+      return server.cluster.isReady ? plain(200, 'ready') : plain(503, 'a partition on this node has no leader yet');
+    default:
+      return null;
   }
 }

@@ -1,10 +1,13 @@
 /** GET /metrics: the node's counters in Prometheus's text format (version 0.0.4). A new metric is a new row. */
 import { msOfTimestamp } from '../../base/hlc.ts';
+import type { Placement } from '../../cluster/shape-api.ts';
 import { clusterHealth } from '../cluster-view.ts';
 import type { CommandEntry } from '../command-entry.ts';
 import type { ServerParts } from '../server-parts.ts';
 import { memoryReport } from './memory-report.ts';
+import { connectedReplicas, missingReplicas } from './partition-health.ts';
 import { HISTOGRAM_BUCKETS } from './stats.ts';
+import { mayWait } from './waiting-commands.ts';
 
 interface Sample {
   readonly labels?: Readonly<Record<string, string | number>>;
@@ -30,6 +33,17 @@ const perReplica =
   (read: (replica: ReturnType<ServerParts['cluster']['replicaStatus']>[number]) => number) =>
   (server: ServerParts): Sample[] =>
     server.cluster.replicaStatus().map((replica) => ({ labels: { partition: replica.group }, value: read(replica) }));
+
+/** All partitions of the cluster, also those without a replica here. */
+const perPartition =
+  (read: (partition: Placement & { readonly members: number; readonly connected: number }) => number) =>
+  ({ cluster }: ServerParts): Sample[] => {
+    const nodes = cluster.nodes();
+    return cluster.partitions().map(({ id, replicas }) => {
+      const counts = { members: nodes.length, connected: connectedReplicas(replicas, nodes) };
+      return { labels: { partition: id }, value: read({ ...cluster.shape.placementOf(id), ...counts }) };
+    });
+  };
 
 const METRICS: readonly Metric[] = [
   {
@@ -117,6 +131,12 @@ const METRICS: readonly Metric[] = [
     type: 'counter',
     help: 'Commands refused before they ran, by command.',
     read: perCommand((entry) => entry.stats.rejected),
+  },
+  {
+    name: 'kahuna_command_blocking',
+    type: 'gauge',
+    help: '1 for each command in kahuna_command_seconds whose time may include a wait that the client asked for.',
+    read: perCommand((entry) => (entry.stats.histogram !== null && mayWait(entry) ? 1 : 0)),
   },
   {
     name: 'kahuna_errors_total',
@@ -210,6 +230,30 @@ const METRICS: readonly Metric[] = [
       cluster
         .nodes()
         .flatMap((node) => (node.isSelf ? [] : [{ labels: { peer: node.name }, value: node.isConnected ? 1 : 0 }])),
+  },
+  {
+    name: 'kahuna_partition_replicas_connected',
+    type: 'gauge',
+    help: 'Replicas of the partition on this node and on those that it has a link to.',
+    read: perPartition(({ connected }) => connected),
+  },
+  {
+    name: 'kahuna_partition_replicas_missing',
+    type: 'gauge',
+    help: 'Connected replicas that the partition lacks to its replication factor, or to the number of nodes.',
+    read: perPartition(missingReplicas),
+  },
+  {
+    name: 'kahuna_partition_moving',
+    type: 'gauge',
+    help: '1 while a replica of the partition is added, moved or removed.',
+    read: perPartition(({ state }) => (state === 'moving' ? 1 : 0)),
+  },
+  {
+    name: 'kahuna_partition_splitting',
+    type: 'gauge',
+    help: '1 while the partition is split.',
+    read: perPartition(({ state }) => (state === 'splitting' ? 1 : 0)),
   },
   {
     name: 'kahuna_replica_leader',

@@ -1,0 +1,60 @@
+/** Takes replies apart, and turns their parts into text for people. */
+import { isUtf8 } from 'node:buffer';
+import { ErrorReply, MapReply, type Reply, Status, VerbatimReply } from '../../resp/reply.ts';
+
+const SHOWN_BYTES_MAX = 256;
+const NOTHING = '–';
+/** Characters that are invisible or reorder their neighbours, and the backslash that begins an escape. */
+const MISLEADING = /[\p{C}\p{Zl}\p{Zp}\\]/gu;
+const NOT_PLAIN_ASCII = /[^ -~]|\\/g;
+
+type Part = Reply | undefined;
+
+/** One character a byte; empty for a reply that is neither text nor number. */
+export function textOf(reply: Part): string {
+  if (typeof reply === 'string' || typeof reply === 'number' || typeof reply === 'bigint') return String(reply);
+  if (reply instanceof Uint8Array) return Buffer.from(reply).toString('latin1');
+  return reply instanceof Status || reply instanceof VerbatimReply ? reply.text : '';
+}
+
+export function itemsOf(reply: Part): readonly Reply[] {
+  return Array.isArray(reply) ? (reply as readonly Reply[]) : [];
+}
+
+export function fieldsOf(reply: Part): ReadonlyMap<string, Reply> {
+  return new Map(reply instanceof MapReply ? reply.entries.map(([name, value]) => [textOf(name), value]) : []);
+}
+
+/** The text of the first error among the replies; null if there is none. */
+export function errorIn(replies: readonly Reply[]): string | null {
+  const error = replies.find((reply) => reply instanceof ErrorReply);
+  return error === undefined ? null : shown(error.text);
+}
+
+/** UTF-8 is shown as it is; other bytes and misleading characters as \xNN. A long text is cut. */
+export function shown(reply: Part): string {
+  if (reply === undefined || reply === null || reply instanceof ErrorReply) return NOTHING;
+  const bytes = Buffer.from(textOf(reply), 'latin1');
+  if (bytes.length === 0) return '""';
+  const encoding = isUtf8(bytes) ? 'utf8' : 'latin1';
+  const escape = (character: string): string =>
+    Buffer.from(character, encoding).toString('hex').replace(/../g, '\\x$&');
+  const text = bytes
+    .toString(encoding, 0, SHOWN_BYTES_MAX)
+    .replace(encoding === 'utf8' ? MISLEADING : NOT_PLAIN_ASCII, escape);
+  return bytes.length > SHOWN_BYTES_MAX ? `${text}… (${bytes.length} bytes)` : text;
+}
+
+export function shownSize(bytes: Part): string {
+  return inUnits(bytes, { B: 1, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30 });
+}
+
+export function shownDuration(ms: Part): string {
+  return inUnits(ms, { µs: 0.001, ms: 1, s: 1000, min: 60_000, h: 3_600_000, d: 86_400_000 });
+}
+
+function inUnits(reply: Part, units: Readonly<Record<string, number>>): string {
+  if (typeof reply !== 'number' && typeof reply !== 'bigint') return NOTHING;
+  const unit = Object.entries(units).findLast(([, size]) => size <= reply);
+  return unit === undefined ? '0' : `${Number((Number(reply) / unit[1]).toFixed(1))} ${unit[0]}`;
+}

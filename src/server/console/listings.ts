@@ -1,0 +1,112 @@
+/** The views of keys, locks and sequences: names that match a pattern, page by page, and some facts about each. */
+import { ErrorReply, type Reply } from '../../resp/reply.ts';
+import { errorIn, fieldsOf, itemsOf, shown, shownDuration, shownSize, textOf } from './cells.ts';
+import type { Words } from './console-client.ts';
+import type { ReadView, View, ViewSources } from './view.ts';
+
+/** A page ends with the step that reaches this many names, or at one of the bounds of the search. */
+const PAGE_NAMES = 50;
+const SEARCH_STEPS_MAX = 400;
+const SEARCH_MS_MAX = 2_000;
+/** COUNT of a step after one that has found nothing. Wider steps would fill the slow log. */
+const WIDE_STEP_NAMES = 250;
+
+interface Listing {
+  readonly title: string;
+  readonly columns: readonly string[];
+  /** Takes the arguments of SCAN. */
+  readonly scan: Words;
+  readonly questions: (name: string) => readonly Words[];
+  /** The cells behind the name, from the replies to the questions; null if the name is gone by now. */
+  readonly cells: (replies: readonly Reply[]) => readonly string[] | null;
+}
+
+export const keys = viewOf({
+  title: 'Keys',
+  columns: ['Key', 'Type', 'Size', 'Expires in'],
+  scan: ['SCAN'],
+  questions: (name) => [
+    ['TYPE', name],
+    ['MEMORY', 'USAGE', name],
+    ['PTTL', name],
+  ],
+  cells: ([type, size, ttl]) =>
+    ttl === -2 ? null : [shown(type), shownSize(size), ttl === -1 ? 'never' : shownDuration(ttl)],
+});
+
+export const locks = viewOf({
+  title: 'Locks',
+  columns: ['Resource', 'Owner', 'Token', 'Waiters', 'Lease ends in'],
+  scan: ['KAHUNA.LOCK', 'LIST'],
+  questions: (name) => [['KAHUNA.LOCK', 'INFO', name]],
+  cells: ([reply]) => {
+    if (reply === null) return null;
+    const lock = fieldsOf(reply);
+    return [...['owner', 'token', 'waiters'].map((field) => shown(lock.get(field))), shownDuration(lock.get('ttl'))];
+  },
+});
+
+export const sequences = viewOf({
+  title: 'Sequences',
+  columns: ['Name', 'Current', 'Increment', 'Maximum'],
+  scan: ['KAHUNA.SEQ', 'LIST'],
+  questions: (name) => [['KAHUNA.SEQ', 'GET', name]],
+  cells: ([reply]) => ['current', 'increment', 'max'].map((field) => shown(fieldsOf(reply).get(field))),
+});
+
+function viewOf(listing: Listing): ReadView {
+  const { title, columns } = listing;
+  return async (sources): Promise<View> => {
+    const found = await search(listing, sources);
+    if (found instanceof ErrorReply) return { tables: [{ title, columns, rows: [], note: shown(found.text) }] };
+    const { names, cursor } = found;
+    const replies = await Promise.all(
+      names.map((name) => Promise.all(listing.questions(name).map((words) => sources.client.call(words)))),
+    );
+    const rows = replies.flatMap((ofName, i) => {
+      const cells = listing.cells(ofName);
+      return cells === null ? [] : [[shown(names[i]), ...cells]];
+    });
+    const nothing =
+      cursor === '0' ? 'Nothing found that this user may see.' : 'Nothing found so far. The next page searches on.';
+    const tables = [{ title, columns, rows, note: errorIn(replies.flat()) ?? (rows.length === 0 ? nothing : '') }];
+    return cursor === '0' ? { tables } : { tables, cursor };
+  };
+}
+
+interface Found {
+  readonly names: readonly string[];
+  readonly cursor: string;
+}
+
+async function search(listing: Listing, { client, query, clock }: ViewSources): Promise<Found | ErrorReply> {
+  const parameter = (name: string): string => Buffer.from(query.get(name) ?? '').toString('latin1');
+  const database = parameter('database') || '0';
+  const selected = database === '0' ? null : await client.call(['SELECT', database]);
+  if (selected instanceof ErrorReply) return selected;
+  // SCAN also names keys outside the user's patterns, as it does in Redis.
+  const isVisible = (name: string): boolean =>
+    listing.questions(name).some((words) => client.refusalOf(words) === null);
+  const endMs = clock.monotonicMs() + SEARCH_MS_MAX;
+  const names: string[] = [];
+  let cursor = parameter('cursor') || '0';
+  let count = PAGE_NAMES;
+  for (let step = 0; step < SEARCH_STEPS_MAX; step++) {
+    const reply = await client.call([
+      ...listing.scan,
+      cursor,
+      'MATCH',
+      parameter('pattern') || '*',
+      'COUNT',
+      String(count),
+    ]);
+    if (reply instanceof ErrorReply) return reply;
+    const [next, matches] = itemsOf(reply);
+    const visible = itemsOf(matches).map(textOf).filter(isVisible);
+    names.push(...visible);
+    cursor = textOf(next);
+    count = visible.length === 0 ? WIDE_STEP_NAMES : PAGE_NAMES;
+    if (cursor === '0' || names.length >= PAGE_NAMES || clock.monotonicMs() > endMs) break;
+  }
+  return { names: names.sort(), cursor };
+}

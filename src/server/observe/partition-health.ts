@@ -1,0 +1,15 @@
+/** How many replicas a partition has and lacks, as this node sees it. Metrics and console share the rule. */
+import type { NodeDescription } from '../../cluster/api.ts';
+
+/** A cluster with fewer nodes than the replication factor lacks nothing while each node has a replica. */
+export function missingReplicas(counts: {
+  readonly factor: number;
+  readonly members: number;
+  readonly connected: number;
+}): number {
+  return Math.max(0, Math.min(counts.factor, counts.members) - counts.connected);
+}
+
+export function connectedReplicas(replicas: readonly number[], nodes: readonly NodeDescription[]): number {
+  return nodes.filter(({ id, isSelf, isConnected }) => (isSelf || isConnected) && replicas.includes(id)).length;
+}

@@ -1,0 +1,184 @@
+/** The console's server side, over HTTP against whole nodes. compat/console tries its page in a browser. */
+import assert from 'node:assert/strict';
+import { shown } from '../../src/server/console/cells.ts';
+import type { View } from '../../src/server/console/view.ts';
+import { type WatchedCluster, watchedCluster } from './watched-cluster.ts';
+
+const VIEWS = ['overview', 'slow', 'keys', 'locks', 'sequences'];
+const bytesOf = (text: string): string => Buffer.from(text).toString('latin1');
+const login = (user = 'ada', password = 'secret') => ({ Authorization: `Kahuna ${btoa(user)}:${btoa(password)}` });
+
+describe('the console', () => {
+  let cluster: WatchedCluster;
+  const run = (line: string) => cluster.must(...line.split(' '));
+
+  async function start(...options: Parameters<typeof watchedCluster>): Promise<void> {
+    cluster = await watchedCluster(...options);
+    await run('ACL SETUSER ada on >secret ~* +@all');
+  }
+
+  async function view(path: string): Promise<View> {
+    const { status, body } = await cluster.get(`/api/${path}`, login());
+    assert.equal(status, 200, body);
+    return JSON.parse(body);
+  }
+
+  const rows = async (path: string) => (await view(path)).tables[0].rows;
+  const names = async (path: string) => (await rows(path)).map(([name]) => name);
+
+  afterEach(() => {
+    assert.deepEqual(cluster.world.failures, []);
+    assert.equal(cluster.server.clients.openCount, 1, 'no session outlives its request');
+  });
+
+  it('needs a password, even where other clients need none', async () => {
+    await start();
+    await run('ACL SETUSER former off >secret ~* +@all');
+    const refused = [
+      {},
+      { Authorization: 'Kahuna ?' },
+      login('ada', 'wrong'),
+      login('default'),
+      login('former'),
+      login('', ''),
+    ];
+    for (const name of VIEWS) {
+      for (const headers of refused) assert.equal((await cluster.get(`/api/${name}`, headers)).status, 401);
+    }
+    assert.match(JSON.stringify(await run('ACL LOG')), /addr=browser/);
+    await run('CONFIG SET requirepass secret');
+    assert.equal((await cluster.get('/api/keys', login('default'))).status, 200);
+    assert.equal((await cluster.get('/api/keys', login('default', 'wrong'))).status, 401);
+  });
+
+  it('tries no password under a foreign host name, and serves metrics under any', async () => {
+    await start(['n1'], { 'cluster-announce-hostname': 'db.example' });
+    for (const Host of ['other.example', '127.0.0.1.example', 'localhost.example:80', '', 'x\r\nHost: localhost']) {
+      assert.equal((await cluster.get('/api/keys', { ...login('ada', 'wrong'), Host })).status, 403, Host);
+      assert.equal((await cluster.get('/metrics', { Host })).status, 200);
+    }
+    assert.equal(cluster.server.stats.authFailures, 0);
+    for (const Host of ['127.0.0.1:9100', '[::1]:9100', 'localhost', 'DB.example:443', 'n1']) {
+      const { status, head } = await cluster.get('/', { Host });
+      assert.equal(status, 200, Host);
+      assert.match(head, /Content-Security-Policy: default-src 'none'; script-src 'self';/);
+    }
+  });
+
+  it('shows only what the rights allow, and leaves ACL LOG empty', async () => {
+    await start(['n1'], { 'slowlog-log-slower-than': 0 });
+    for (const name of ['own:1', 'other:1']) {
+      await run(`SET ${name} v`);
+      await run(`KAHUNA.LOCK ACQUIRE ${name} w PX 60000`);
+      await run(`KAHUNA.SEQ CREATE ${name}`);
+    }
+    await run('ACL SETUSER ada resetkeys %R~own:*');
+    for (const name of ['keys', 'locks', 'sequences']) assert.deepEqual(await names(name), ['own:1']);
+    await run('ACL SETUSER ada -@all');
+    for (const name of VIEWS) {
+      const { tables, counters } = await view(name);
+      assert.equal(counters, undefined);
+      for (const table of tables) assert.deepEqual([table.rows, table.note.split(' ')[0]], [[], 'NOPERM']);
+    }
+    assert.deepEqual(await run('ACL LOG'), []);
+  });
+
+  it('describes keys, locks and sequences', async () => {
+    await start();
+    await run('SELECT 3');
+    await run(`SET ${bytesOf('größe')} v EX 7200`);
+    await run('RPUSH jobs a');
+    await run('KAHUNA.SEQ CREATE ids START 9007199254740993');
+    await run('KAHUNA.LOCK ACQUIRE printer w1 PX 600000');
+    const waiter = await cluster.world.client('n1');
+    waiter.send(...'KAHUNA.LOCK ACQUIRE printer w2 PX 1000 WAIT 60000'.split(' '));
+    assert.deepEqual(await rows('locks'), [['printer', 'w1', '1', '1', '10 min']]);
+    waiter.connection.destroy();
+    assert.deepEqual(await rows('sequences'), [['ids', '9007199254740993', '1', '–']]);
+    assert.deepEqual(await rows('keys'), []);
+    assert.match((await rows('keys?database=3')).join(';'), /^größe,string,\d+ B,2 h;jobs,list,\d+ B,never$/);
+    assert.deepEqual(await names('keys?database=3&pattern=gr%C3%B6*'), ['größe']);
+  });
+
+  it('pages through all keys, and finds a rare one at once', async () => {
+    await start();
+    const all = Array.from({ length: 300 }, (_, i) => `k${i}`);
+    await cluster.must('MSET', ...all.flatMap((name) => [name, 'v']));
+    const seen: unknown[] = [];
+    for (let cursor = '0'; cursor !== undefined; ) {
+      const page = await view(`keys?cursor=${cursor}`);
+      assert.ok(page.tables[0].rows.length < 200);
+      seen.push(...page.tables[0].rows.map(([name]) => name));
+      ({ cursor } = page);
+    }
+    assert.deepEqual(seen.sort(), all.sort());
+    assert.deepEqual(await names('keys?pattern=*299'), ['k299']);
+  });
+
+  it('takes parameters as arguments, never as commands', async () => {
+    await start();
+    await run('SET k v');
+    for (const name of ['cursor', 'database', 'pattern']) {
+      assert.match((await view(`keys?${name}=0%0D%0AFLUSHALL%0D%0A%`)).tables[0].note, /^(ERR|Nothing)/);
+    }
+    assert.deepEqual(await names('keys'), ['k']);
+  });
+
+  it('escapes misleading names, cuts long ones, and refuses enormous ones', async () => {
+    await start();
+    const odd = ['', 'a\n\xff', '\\x0a', bytesOf('é\u202e')];
+    assert.deepEqual(odd.map(shown), ['""', 'a\\x0a\\xff', '\\x5cx0a', 'é\\xe2\\x80\\xae']);
+    for (let i = 0; i < 300; i++) await run(`SET ${`{a}${i}:`.padEnd(60_000, 'x')} v`);
+    assert.match(String(await names('keys?pattern={a}7:*')), /^\{a\}7:x{251}… \(60000 bytes\)$/);
+    // The search passes over names that the user may not see, so it reads all of them.
+    await run('ACL SETUSER ada resetkeys ~own:*');
+    assert.match((await view('keys')).tables[0].note, /too long/);
+  });
+
+  it('shows slow commands, and no password among them', async () => {
+    await start(['n1'], { 'slowlog-log-slower-than': 0 });
+    await run('SET k v');
+    const commands = await names('slow');
+    assert.ok(commands.includes('SET k v'));
+    assert.doesNotMatch(commands.join(), /secret/);
+  });
+
+  it('charts neither its own refreshes nor the waits of blocking commands', async () => {
+    await start();
+    const { counters: before } = await view('overview');
+    await run('SET k v');
+    await run('BLPOP jobs 1');
+    const { counters: after } = await view('overview');
+    assert.equal(after.commands - before.commands, 2);
+    assert.equal(
+      after.latencies.reduce((sum, count, i) => sum + count - before.latencies[i], 0),
+      1,
+    );
+  });
+
+  it('shows the health of the cluster, also without a majority', async () => {
+    await start(['n1', 'n2', 'n3']);
+    const health = async (): Promise<string> =>
+      (await view('overview')).tables
+        .slice(1)
+        .flatMap((table) => table.rows.map(([, cell]: any) => cell.text))
+        .join();
+    assert.equal(await health(), 'active,active,active,steady,steady');
+    assert.deepEqual(await rows('keys'), []);
+    await cluster.stop('n3');
+    assert.equal(await health(), 'active,active,not connected,lacks 1 replica,lacks 1 replica');
+    await cluster.stop('n2');
+    assert.equal(await health(), 'active,not connected,not connected,no leader,no leader');
+    assert.match((await view('keys')).tables[0].note, /^CLUSTERDOWN/);
+  });
+
+  it('ends a request that takes too long, or whose browser has left', async () => {
+    await start();
+    await run('CLIENT PAUSE 600000 ALL');
+    assert.equal((await cluster.get('/api/keys', login())).status, 503);
+    const { connection } = await cluster.send('/api/keys', login());
+    await cluster.world.time.until(() => cluster.server.clients.openCount === 2);
+    connection.destroy();
+    await cluster.world.time.settle();
+  });
+});
