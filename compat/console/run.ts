@@ -1,0 +1,34 @@
+/** Tries the console in headless Chromium, and the dashboard and the alerts with promtool. */
+import { readOptions } from '../harness/options.ts';
+import { type StepResult, stepLine } from '../harness/report.ts';
+import { findToolOrSay } from '../harness/tools.ts';
+import { checkPage } from './page.ts';
+import { checkQueries } from './queries.ts';
+
+const OPTIONS = {
+  screenshots: { default: '', doc: 'folder for a picture of each view: phone and desktop, light and dark' },
+} as const;
+const SKIPPED_CODE = 3;
+
+const { screenshots } = readOptions('npx tsx compat/console/run.ts', OPTIONS, process.argv.slice(2));
+const PARTS = [
+  { name: 'queries', tool: 'promtool', check: checkQueries },
+  { name: 'page', tool: 'chromium', check: (path: string) => checkPage(path, screenshots) },
+] as const;
+
+const results: StepResult[] = [];
+for (const { name, tool, check } of PARTS) {
+  const path = findToolOrSay(tool, name);
+  if (path === null) continue;
+  const startMs = performance.now();
+  try {
+    const summary = await check(path);
+    results.push({ name, verdict: 'passed', summary, tookMs: performance.now() - startMs });
+  } catch (error) {
+    console.log(error);
+    results.push({ name, verdict: 'failed', summary: 'see above', tookMs: performance.now() - startMs });
+  }
+}
+console.log(`\n${results.map(stepLine).join('\n')}`);
+if (results.some(({ verdict }) => verdict === 'failed')) process.exit(1);
+process.exit(results.length < PARTS.length ? SKIPPED_CODE : 0);
