@@ -27,6 +27,7 @@ const STEPS: readonly Step[] = [
   { name: 'clients', program: 'clients/run.ts', args: [] },
   { name: 'tls', program: 'tls/run.ts', args: [] },
   { name: 'cli', program: 'cli/run.ts', args: [] },
+  { name: 'console', program: 'console/run.ts', args: [] },
   { name: 'chaos', program: 'chaos/run.ts', args: ['--minutes', '3'] },
   { name: 'powercut', program: 'powercut/run.ts', args: [] },
   { name: 'blackout', program: 'powercut/servers.ts', args: [] },
@@ -44,6 +45,8 @@ const TOOLS: readonly ToolName[] = [
   'etcd',
   'etcdctl',
   'libfaketime',
+  'chromium',
+  'promtool',
 ];
 
 async function main(): Promise<void> {

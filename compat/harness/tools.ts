@@ -13,7 +13,7 @@ export type ToolName =
   | 'etcd'
   | 'etcdctl'
   | 'python3-redis'
-  | 'libfaketime';
+  | 'libfaketime' | 'chromium' | 'promtool';
 
 const DEBIAN_PACKAGE: Readonly<Record<ToolName, string>> = {
   'redis-server': 'redis-server',
@@ -22,6 +22,8 @@ const DEBIAN_PACKAGE: Readonly<Record<ToolName, string>> = {
   etcd: 'etcd-server',
   etcdctl: 'etcd-client',
   'python3-redis': 'python3-redis',
+  chromium: 'chromium',
+  promtool: 'prometheus',
   libfaketime: 'libfaketime',
 };
 

@@ -442,7 +442,7 @@ export const SETTINGS = {
   'admin-port': own('monitoring', {
     kind: integer({ min: 0, max: 65_535 }),
     default: 0,
-    doc: 'Port of the HTTP service for metrics and health; 0 = none.',
+    doc: 'Port of the HTTP service for the console, metrics and health; 0 = none.',
   }),
   'admin-bind': own('monitoring', {
     kind: addressList,
