@@ -60,3 +60,24 @@ export const COMPRESSED = 0xc3;
 /** Nodes of `listOfListpacks`. */
 export const NODE_TEXT = 1;
 export const NODE_LISTPACK = 2;
+
+/**
+ * An RDB file is
+ *
+ *   "REDIS" | version in four digits | records | `end` | u64 CRC-64 of all before it (0 = not computed)
+ *
+ * A record is one of these opcodes with its arguments, or a key: u8 form | name as a text | value as in a dump.
+ */
+export const OPCODES = {
+  slotSizes: 244,
+  library: 245,
+  moduleState: 247,
+  idleTime: 248,
+  frequency: 249,
+  property: 250,
+  databaseSizes: 251,
+  expiryMs: 252,
+  expirySeconds: 253,
+  database: 254,
+  end: 255,
+} as const;

@@ -5,11 +5,10 @@
 import { atOnce } from '../../base/in-steps.ts';
 import { latin1 } from '../string.ts';
 import { DumpReader } from './dump-reader.ts';
-import { FOOTER_BYTES } from './format.ts';
+import { FOOTER_BYTES, OPCODES } from './format.ts';
 import { isMalformed } from './malformed.ts';
 import { DumpWriter } from './writer.ts';
 
-const LIBRARY = 245;
 /** Release candidates of Redis 7.0. */
 const LIBRARY_BEFORE_RELEASE = 246;
 const VERSION_OF_FUNCTIONS = 10;
@@ -19,7 +18,7 @@ export function dumpLibraries(codes: readonly string[]): Uint8Array {
   const bytes = codes.reduce((sum, code) => sum + code.length, 0);
   const writer = new DumpWriter(null, bytes, VERSION_OF_FUNCTIONS);
   for (const code of codes) {
-    writer.bytes(Uint8Array.of(LIBRARY));
+    writer.bytes(Uint8Array.of(OPCODES.library));
     writer.text(code);
   }
   return atOnce(writer.finish());
@@ -33,7 +32,7 @@ export function readLibraries(dump: Uint8Array): readonly string[] | { readonly 
   while (at < end) {
     const opcode = dump[at];
     if (opcode === LIBRARY_BEFORE_RELEASE) return { problem: 'Pre-GA function format not supported' };
-    if (opcode !== LIBRARY) return { problem: 'given type is not a function' };
+    if (opcode !== OPCODES.library) return { problem: 'given type is not a function' };
     const reader = new DumpReader(dump.subarray(at + 1, end));
     try {
       codes.push(latin1(reader.text()));

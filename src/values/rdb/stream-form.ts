@@ -246,7 +246,11 @@ function difference(a: Int64, b: Int64): string {
 export function writeStream(
   writer: DumpWriter,
   nodes: readonly Node[],
-  stream: Omit<DumpedStream, 'entries'> & { readonly length: number; readonly firstId: StreamId },
+  stream: Omit<DumpedStream, 'entries'> & {
+    readonly length: number;
+    readonly firstId: StreamId;
+    readonly form?: typeof FORMS.stream7;
+  },
 ): void {
   writer.length(nodes.length);
   for (const { id, listpack } of nodes) {
@@ -258,7 +262,7 @@ export function writeStream(
   for (const id of [stream.lastId, stream.firstId, stream.maxDeletedId]) writeId(writer, id);
   writer.u64(stream.entriesAdded);
   writer.length(stream.groups.length);
-  for (const group of stream.groups) writeGroup(writer, group);
+  for (const group of stream.groups) writeGroup(writer, group, stream.form ?? FORMS.stream);
 }
 
 function writeId(writer: DumpWriter, id: StreamId): void {
@@ -266,7 +270,11 @@ function writeId(writer: DumpWriter, id: StreamId): void {
   writer.u64(sequenceOf(id));
 }
 
-function writeGroup(writer: DumpWriter, { name, lastId, entriesRead, pending, consumers }: DumpedGroup): void {
+function writeGroup(
+  writer: DumpWriter,
+  { name, lastId, entriesRead, pending, consumers }: DumpedGroup,
+  form: number,
+): void {
   writer.text(name);
   writeId(writer, lastId);
   writer.u64(entriesRead === -1 ? UNKNOWN_COUNT : entriesRead);
@@ -283,7 +291,7 @@ function writeGroup(writer: DumpWriter, { name, lastId, entriesRead, pending, co
     const own = ids.get(consumer.name) ?? [];
     writer.text(consumer.name);
     writer.time(consumer.seenAtMs);
-    writer.time(consumer.activeAtMs);
+    if (form === FORMS.stream) writer.time(consumer.activeAtMs);
     writer.length(own.length);
     for (const id of own) writer.raw(id);
   }

@@ -1,0 +1,109 @@
+/** `kahuna-cli import` and `export` (docs/moving.md). */
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import type { RedisOptions } from 'ioredis';
+import type { ExportOptions } from '../../migrate/export.ts';
+import type { FileOptions } from '../../migrate/import-files.ts';
+import type { Job } from '../../migrate/loader.ts';
+
+interface ImportOptions extends FileOptions {
+  readonly from?: string;
+  readonly untilQuiet?: number;
+  readonly resumeExpiries?: true;
+}
+
+/** Returns a summary for people. */
+type Work = (job: Job) => Promise<string>;
+
+const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
+
+export function addMigrateCommands(program: Command, server: () => RedisOptions): void {
+  program
+    .command('import')
+    .description('copy the data of a Redis into Kahuna, from its files or while it runs')
+    .argument('[path]', 'an RDB file, an append-only file, or an appendonlydir')
+    .option('--merge', 'add an RDB file to present data, replacing keys of the same name', false)
+    .option('--allow-truncated', 'leave out an unfinished last change of an append-only file', false)
+    .addOption(
+      new Option(
+        '--from <url>',
+        'copy redis[s]://[user@]host[:port], and follow it until Ctrl-C; password in KAHUNACLI_SOURCE_AUTH',
+      ).conflicts(['merge', 'allowTruncated']),
+    )
+    .option('--until-quiet <seconds>', 'with --from: finish when Redis has not changed for so long', parseSeconds)
+    .option('--resume-expiries', 'keep what an unfinished import has written: give its keys their real expiries')
+    .action(async (path: string | undefined, options: ImportOptions, command: Command) => {
+      await run(command, server(), await chooseImport(path, options));
+    });
+  program
+    .command('export')
+    .description('write the keys of one moment, and the functions, to an RDB file that Redis loads')
+    .argument('<file>', 'the file to write')
+    .addOption(
+      new Option('--redis <version>', 'the oldest Redis that is to load it')
+        .choices(['7.0', '7.2', '7.4'])
+        .default('7.0'),
+    )
+    .option('--force', 'replace the file if it exists', false)
+    .action(async (path: string, options: ExportOptions, command: Command) => {
+      const { exportFile } = await import('../../migrate/export.ts');
+      await run(command, server(), (job) => exportFile(job, path, options));
+    });
+}
+
+async function chooseImport(path: string | undefined, options: ImportOptions): Promise<Work> {
+  const { from, untilQuiet } = options;
+  if ([path, from, options.resumeExpiries].filter((each) => each !== undefined).length !== 1) {
+    throw new Error('import takes exactly one of: a path, --from, --resume-expiries.');
+  }
+  if (from !== undefined) {
+    const { parseSource } = await import('../../migrate/replica-link.ts');
+    const { importLive } = await import('../../migrate/import-live.ts');
+    const address = parseSource(from, process.env['KAHUNACLI_SOURCE_AUTH']);
+    return (job) => importLive(job, address, 1000 * (untilQuiet ?? Infinity));
+  }
+  if (untilQuiet !== undefined) throw new Error('--until-quiet needs --from.');
+  if (path !== undefined) {
+    if (/^rediss?:\/\//.test(path)) throw new Error('Put --from before the address of a running Redis.');
+    const { importFiles } = await import('../../migrate/import-files.ts');
+    return (job) => importFiles(job, path, options);
+  }
+  const { resumeExpiries } = await import('../../migrate/expiries.ts');
+  return async ({ kahuna, progress }) => {
+    await resumeExpiries(kahuna, { hasKeys: true, hasFields: true }, progress);
+    return 'All keys have their real expiries.';
+  };
+}
+
+async function run(command: Command, server: RedisOptions, work: Work): Promise<void> {
+  const { Connection } = await import('../../migrate/connection.ts');
+  const { Progress } = await import('../../migrate/progress.ts');
+  const output = command.configureOutput();
+  const progress = new Progress((text) => output.writeErr?.(text), process.stderr.isTTY);
+  const kahuna = new Connection('Kahuna', server);
+  const ending = new AbortController();
+  const interrupt = (): void => {
+    progress.say('Ending. A second Ctrl-C kills the program.');
+    ending.abort(new Error('Interrupted'));
+  };
+  let summary: string;
+  try {
+    await kahuna.open();
+    // Both listen on port 6379 by default, so a forgotten option would otherwise write to the Redis.
+    if (!String(await kahuna.call<Buffer>('INFO', 'server')).includes('kahuna_version:')) {
+      throw new Error('The server is not a Kahuna. Check its host and port.');
+    }
+    for (const name of SIGNALS) process.once(name, interrupt);
+    summary = await work({ kahuna, progress, signal: ending.signal });
+  } finally {
+    for (const name of SIGNALS) process.off(name, interrupt);
+    ending.abort();
+    kahuna.close();
+    progress.clear();
+  }
+  output.writeOut?.(`${summary}\n`);
+}
+
+function parseSeconds(text: string): number {
+  if (!/^\d+(\.\d+)?$/.test(text)) throw new InvalidArgumentError('It must be a number of seconds.');
+  return Number(text);
+}

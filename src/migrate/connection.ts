@@ -1,0 +1,113 @@
+/** A connection that never repeats a command by itself. ioredis would, after a lost connection, and INCR would count twice. */
+import { Redis, type RedisOptions } from 'ioredis';
+import { messageOf, printable } from './words.ts';
+
+export type Argument = Buffer | string | number;
+export type Request = readonly [name: string, ...args: Argument[]];
+
+/** Long enough for RESTORE of the largest value. */
+const SILENCE_MS_MAX = 600_000;
+const SCAN_COUNT = 1000;
+const PASSING_ERRORS = /^(TRYAGAIN|CLUSTERDOWN|LOADING|UNCERTAIN|BUSY) /;
+
+export class RequestFailed extends Error {
+  /** The connection was lost, or the server could not answer for now. The request may have been applied. */
+  readonly isPassing: boolean;
+
+  constructor(what: string, error: unknown) {
+    // Without a cause: the errors of ioredis carry arguments, also passwords.
+    super(`${what}: ${printable(messageOf(error)).replace(/\.$/, '')}`);
+    this.isPassing = !(error instanceof Error && error.name === 'ReplyError') || PASSING_ERRORS.test(error.message);
+  }
+}
+
+export class Connection {
+  readonly #name: string;
+  readonly #options: RedisOptions;
+  #client: Redis | null = null;
+
+  /** `name` stands for the server in messages. */
+  constructor(name: string, options: RedisOptions) {
+    this.#name = name;
+    this.#options = options;
+  }
+
+  /** Connects, or connects anew. Database 0 is selected. */
+  async open(): Promise<void> {
+    this.close();
+    const client = new Redis({
+      ...this.#options,
+      db: 0,
+      protocol: 2,
+      replyMapping: 'legacy',
+      stringNumbers: true,
+      lazyConnect: true,
+      enableReadyCheck: false,
+      retryStrategy: () => null,
+      reconnectOnError: null,
+      commandTimeout: undefined,
+      socketTimeout: SILENCE_MS_MAX,
+    });
+    this.#client = client;
+    // The event has the reason; the promise only says that the connection is closed.
+    let reason: unknown;
+    client.on('error', (error) => (reason ??= error));
+    try {
+      await client.connect();
+      await client.ping();
+    } catch (error) {
+      throw new RequestFailed(`Cannot connect to ${this.#name}`, reason ?? error);
+    }
+  }
+
+  /** The replies, with texts as buffers and integers as strings. Throws the first error, once all have come. */
+  async pipeline<T>(requests: readonly Request[]): Promise<T[]> {
+    if (this.#client === null) throw new RequestFailed(this.#name, 'not connected');
+    const pipeline = this.#client.pipeline();
+    for (const [name, ...args] of requests) pipeline.callBuffer(name, args);
+    return ((await pipeline.exec()) ?? []).map(([error, reply], at) => {
+      if (error === null) return reply as T;
+      const words = (requests[at] ?? [])
+        .slice(0, 2)
+        .map((word) => printable(Buffer.isBuffer(word) ? word : String(word)));
+      throw new RequestFailed(`${words.join(' ')} failed at ${this.#name}`, error);
+    });
+  }
+
+  async call<T>(...request: Request): Promise<T> {
+    return (await this.pipeline<T>([request]))[0] as T;
+  }
+
+  /** The pages of SCAN, or of `HSCAN key`. */
+  async *scan(command: Request, ...options: Argument[]): AsyncGenerator<Buffer[], void, void> {
+    let cursor = '0';
+    do {
+      const [next, page] = await this.call<[Buffer, Buffer[]]>(...command, cursor, 'COUNT', SCAN_COUNT, ...options);
+      cursor = String(next);
+      if (page.length > 0) yield page;
+    } while (cursor !== '0');
+  }
+
+  /** The number of keys in each database that the server has. Leaves any of them selected. */
+  async databaseSizes(): Promise<number[]> {
+    const sizes: number[] = [];
+    for (;;) {
+      try {
+        await this.call('SELECT', sizes.length);
+      } catch (error) {
+        if (/out of range|not allowed in cluster mode/.test(messageOf(error))) return sizes;
+        throw error;
+      }
+      sizes.push(Number(await this.call('DBSIZE')));
+    }
+  }
+
+  close(): void {
+    if (this.#client?.status !== 'end') this.#client?.disconnect();
+    this.#client = null;
+  }
+}
+
+export function sumOf(numbers: readonly number[]): number {
+  return numbers.reduce((sum, each) => sum + each, 0);
+}

@@ -1,0 +1,130 @@
+/** Writes the keys of one moment as an RDB file (values/rdb/format.ts). The file gets its name only when it is whole. */
+import { randomUUID } from 'node:crypto';
+import { statSync } from 'node:fs';
+import { open, rename, rm } from 'node:fs/promises';
+import { atOnce } from '../base/in-steps.ts';
+import { Crc64 } from '../values/rdb/crc64.ts';
+import { FOOTER_BYTES, OPCODES, VERSION, VERSION_OF_ENDS } from '../values/rdb/format.ts';
+import { hasExpiringFields, inFormsOf7_0, VERSION_7_0 } from '../values/rdb/rewrite.ts';
+import { DumpWriter } from '../values/rdb/writer.ts';
+import { type Connection, sumOf } from './connection.ts';
+import type { Job } from './loader.ts';
+import { counted, messageOf, printable } from './words.ts';
+
+const VERSIONS = { '7.0': VERSION_7_0, '7.2': VERSION, '7.4': VERSION_OF_ENDS } as const;
+
+export interface ExportOptions {
+  /** The oldest Redis that is to load the file. */
+  readonly redis: keyof typeof VERSIONS;
+  readonly force: boolean;
+}
+
+type Write = (parts: readonly Uint8Array[]) => Promise<void>;
+
+const LEASE_MS = 300_000;
+/** So many values are in memory at a time. */
+const KEYS_PER_BATCH = 64;
+
+/** Returns a summary for people. */
+export async function exportFile(job: Job, path: string, options: ExportOptions): Promise<string> {
+  const present = statSync(path, { throwIfNoEntry: false });
+  if (present?.isFile() === false) throw new Error(`${path} is not a regular file.`);
+  if (present !== undefined && !options.force) throw new Error(`${path} exists. --force replaces it.`);
+  const partial = `${path}.${randomUUID()}.partial`;
+  try {
+    const count = await writeWithChecksum(partial, (write) => writeMoment(job, VERSIONS[options.redis], write));
+    await rename(partial, path);
+    return `Exported ${counted(count, 'key')} to ${path}, for Redis ${options.redis} and later.`;
+  } catch (error) {
+    await rm(partial, { force: true });
+    throw new Error(`${messageOf(error)}. No file was written.`, { cause: error });
+  }
+}
+
+async function writeWithChecksum<T>(path: string, fill: (write: Write) => Promise<T>): Promise<T> {
+  const file = await open(path, 'wx', 0o600);
+  try {
+    const sum = new Crc64();
+    const result = await fill((parts) => {
+      const bytes = Buffer.concat(parts);
+      sum.add(bytes, 0, bytes.length);
+      return file.appendFile(bytes);
+    });
+    const checksum = Buffer.alloc(8);
+    checksum.writeUInt32LE(sum.low, 0);
+    checksum.writeUInt32LE(sum.high, 4);
+    await file.appendFile(checksum);
+    await file.sync();
+    return result;
+  } finally {
+    await file.close();
+  }
+}
+
+async function writeMoment({ kahuna, progress, signal }: Job, version: number, write: Write): Promise<number> {
+  const sizes = await kahuna.databaseSizes();
+  const [, id, , moment] = await kahuna.call<[Buffer, string, Buffer, string]>(
+    'KAHUNA.HOLD',
+    'ACQUIRE',
+    `export-${randomUUID()}`,
+    0,
+    'PX',
+    LEASE_MS,
+  );
+  // A hold that has ended shows as HISTORYGONE in the next read.
+  const renewal = setInterval(() => {
+    kahuna.call('KAHUNA.HOLD', 'RENEW', id, 'PX', LEASE_MS).catch((error: unknown) => progress.say(messageOf(error)));
+  }, LEASE_MS / 5);
+  try {
+    const libraries = await kahuna.call<Buffer>('FUNCTION', 'DUMP');
+    await write([Buffer.from(`REDIS${String(version).padStart(4, '0')}`), libraries.subarray(0, -FOOTER_BYTES)]);
+    await kahuna.call('KAHUNA.ASOF', moment);
+    const report = progress.step('Exporting', 'key');
+    let count = 0;
+    for (const database of sizes.keys()) {
+      await kahuna.call('SELECT', database);
+      // Empty databases are not named, since Redis may have fewer.
+      const heading = [encoded(OPCODES.database, (writer) => writer.length(database))];
+      for await (const page of kahuna.scan(['SCAN'])) {
+        count += page.length;
+        while (page.length > 0) {
+          signal.throwIfAborted();
+          await write([...heading.splice(0), ...(await recordsOf(kahuna, page.splice(0, KEYS_PER_BATCH), version))]);
+        }
+        report(count, count / sumOf(sizes));
+      }
+    }
+    await write([Uint8Array.of(OPCODES.end)]);
+    return count;
+  } finally {
+    clearInterval(renewal);
+    await kahuna
+      .call('KAHUNA.HOLD', 'RELEASE', id)
+      .catch((error: unknown) => progress.say(`${messageOf(error)}. The hold ends with its lease.`));
+  }
+}
+
+async function recordsOf(kahuna: Connection, keys: readonly Buffer[], version: number): Promise<Uint8Array[]> {
+  const [dumps, times] = await Promise.all([
+    kahuna.pipeline<Buffer | null>(keys.map((key) => ['DUMP', key])),
+    kahuna.pipeline<string>(keys.map((key) => ['PEXPIRETIME', key])),
+  ]);
+  return keys.flatMap((key, at) => {
+    const found = dumps[at] ?? null;
+    // A hash whose last field had expired.
+    if (found === null) return [];
+    if (hasExpiringFields(found) && version < VERSION_OF_ENDS) {
+      throw new Error(`The hash "${printable(key)}" has fields that expire, which need --redis 7.4`);
+    }
+    const dump = version === VERSION_7_0 ? inFormsOf7_0(found) : found;
+    const atMs = Number(times[at]);
+    const expiry = atMs < 0 ? [] : [encoded(OPCODES.expiryMs, (writer) => writer.time(atMs))];
+    return [...expiry, encoded(dump[0] ?? 0, (writer) => writer.blob(key)), dump.subarray(1, -FOOTER_BYTES)];
+  });
+}
+
+function encoded(opcode: number, fill: (writer: DumpWriter) => void): Uint8Array {
+  const writer = new DumpWriter(opcode, 0);
+  fill(writer);
+  return atOnce(writer.finish()).subarray(0, -FOOTER_BYTES);
+}

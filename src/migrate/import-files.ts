@@ -1,0 +1,131 @@
+/** Imports files. They are read twice: first to check them, so that a damaged one changes nothing. */
+import { isMalformed } from '../values/rdb/malformed.ts';
+import { type Connection, sumOf } from './connection.ts';
+import { resumeExpiries, Suspension } from './expiries.ts';
+import { checkTarget, incomplete, type Job, Loader } from './loader.ts';
+import {
+  type FileItem,
+  findSourceFiles,
+  openSourceFile,
+  readSourceFile,
+  type SourceFile,
+  Truncated,
+} from './source-files.ts';
+import { translate } from './translate.ts';
+import { counted, messageOf, printable } from './words.ts';
+
+export interface FileOptions {
+  readonly merge: boolean;
+  readonly allowTruncated: boolean;
+}
+
+/** What the check has found so far. */
+interface Findings {
+  /** Without an unfinished last change. */
+  readonly files: SourceFile[];
+  readonly commandNames: Set<string>;
+  lastDatabase: number;
+}
+
+/** Redis logs these, although they have no flag `write`. */
+const LOGGED_WITHOUT_FLAG: readonly string[] = ['FUNCTION', 'XGROUP', 'PFCOUNT'];
+
+/** Returns a summary for people. */
+export async function importFiles(job: Job, path: string, options: FileOptions): Promise<string> {
+  const files: SourceFile[] = [];
+  try {
+    const findings: Findings = { files, commandNames: new Set(), lastDatabase: 0 };
+    try {
+      for (const each of await findSourceFiles(path)) files.push(await openSourceFile(each));
+      if (files.every(({ size }) => size === 0)) throw new Error(`${path} is empty`);
+      await checkFiles(job, findings, options);
+    } catch (error) {
+      throw new Error(`${messageOf(error)}. Nothing was imported.`, { cause: error });
+    }
+    const expectsChanges = findings.commandNames.size > 0;
+    if (expectsChanges && options.merge)
+      throw new Error('--merge takes only RDB files: logged commands would change other keys.');
+    await checkTarget(job.kahuna, { lastDatabase: findings.lastDatabase, merge: options.merge });
+    return await load(job, files, new Loader(job, { expectsChanges })).catch((error: unknown) => {
+      throw incomplete(error, options);
+    });
+  } finally {
+    await Promise.all(files.map(({ handle }) => handle.close()));
+  }
+}
+
+async function checkFiles(job: Job, findings: Findings, { allowTruncated }: FileOptions): Promise<void> {
+  const { files } = findings;
+  const advance = meter(job, 'Checking', files);
+  for (const [at, file] of files.entries()) {
+    try {
+      for await (const { content, end } of readSourceFile(file)) {
+        await checkItem(job.kahuna, content, findings);
+        advance(at, end);
+      }
+    } catch (error) {
+      if (isMalformed(error)) throw new Error(`${printable(file.path)}: ${messageOf(error)}`, { cause: error });
+      if (!(error instanceof Truncated) || at < files.length - 1) throw error;
+      if (!allowTruncated)
+        throw new Error(`${error.message}; --allow-truncated imports what comes before`, { cause: error });
+      job.progress.say(`${error.message}: leaving out ${counted(file.size - error.validSize, 'byte')}.`);
+      files[at] = { ...file, size: error.validSize };
+    }
+  }
+}
+
+async function checkItem(kahuna: Connection, content: FileItem['content'], findings: Findings): Promise<void> {
+  if (content.kind === 'database') findings.lastDatabase = Math.max(findings.lastDatabase, content.database);
+  if (content.kind !== 'change') return;
+  for (const command of content.commands) {
+    const [name, first] = translate(command, new Suspension());
+    if (name === 'SELECT') findings.lastDatabase = Math.max(findings.lastDatabase, Number(String(first)));
+    else if (!findings.commandNames.has(name)) {
+      await checkCommand(kahuna, name);
+      findings.commandNames.add(name);
+    }
+  }
+}
+
+/** Refuses the commands of modules, and those that are not about data, such as CONFIG. */
+async function checkCommand(kahuna: Connection, name: string): Promise<void> {
+  const [row] = await kahuna.call<([name: Buffer, arity: string, flags: Buffer[]] | null)[]>('COMMAND', 'INFO', name);
+  if (row?.[2].map(String).includes('write') === true || LOGGED_WITHOUT_FLAG.includes(name)) return;
+  throw new Error(`The files have the command ${printable(name)}, which is none of Kahuna's commands that write data`);
+}
+
+async function load(job: Job, files: readonly SourceFile[], loader: Loader): Promise<string> {
+  const advance = meter(job, 'Importing', files);
+  for (const [at, file] of files.entries()) {
+    let hasChanges = false;
+    for await (const { content, end } of readSourceFile(file)) {
+      if (content.kind !== 'change') await loader.load(content);
+      else {
+        // The commands of each file begin in database 0.
+        if (!hasChanges) await loader.select(0);
+        hasChanges = true;
+        await loader.replay(content.commands);
+      }
+      advance(at, end);
+    }
+  }
+  await loader.flush();
+  await resumeExpiries(job.kahuna, loader.suspension, job.progress);
+  return loader.summary;
+}
+
+/** The returned function counts a record, and throws if the user has asked for the end. */
+function meter(
+  { progress, signal }: Job,
+  title: string,
+  files: readonly SourceFile[],
+): (fileIndex: number, position: number) => void {
+  const sizes = files.map(({ size }) => size);
+  const total = sumOf(sizes);
+  const report = progress.step(title, 'record');
+  let count = 0;
+  return (fileIndex, position) => {
+    signal.throwIfAborted();
+    report(++count, (sumOf(sizes.slice(0, fileIndex)) + position) / total);
+  };
+}

@@ -1,0 +1,30 @@
+import { setTimeout as pause } from 'node:timers/promises';
+import { type Connection, RequestFailed } from './connection.ts';
+import { InputEnded } from './input.ts';
+
+/** Long enough for an election or a restart. */
+const PATIENCE_MS = 30_000;
+const PAUSE_MS = 250;
+
+/** Repeats `work` while it fails for a reason that may pass. */
+export async function retry<T>(work: (isRepeated: boolean) => Promise<T>, signal?: AbortSignal): Promise<T> {
+  let deadlineMs: number | undefined;
+  for (;;) {
+    try {
+      return await work(deadlineMs !== undefined);
+    } catch (error) {
+      deadlineMs ??= performance.now() + PATIENCE_MS;
+      const isPassing = error instanceof InputEnded || (error instanceof RequestFailed && error.isPassing);
+      if (!isPassing || performance.now() > deadlineMs) throw error;
+    }
+    await pause(PAUSE_MS, undefined, { signal });
+  }
+}
+
+/** The same, on a new connection each time. Only for work that may be applied twice. */
+export function retryOn<T>(connection: Connection, work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
+  return retry(async (isRepeated) => {
+    if (isRepeated) await connection.open();
+    return work();
+  }, signal);
+}

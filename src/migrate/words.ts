@@ -1,0 +1,21 @@
+/** Parts of messages for people. */
+const SHOWN_MAX = 200;
+
+/** Foreign text, cut, and without anything that a terminal would obey. */
+export function printable(text: Buffer | string): string {
+  const characters = typeof text === 'string' ? text : text.toString('latin1', 0, SHOWN_MAX + 1);
+  const shown = characters
+    .slice(0, SHOWN_MAX)
+    .replace(/[^ -~]/g, (each) => `\\x${each.charCodeAt(0).toString(16).padStart(2, '0')}`);
+  return characters.length > SHOWN_MAX ? `${shown}…` : shown;
+}
+
+export function messageOf(error: unknown): string {
+  // A host with several addresses fails with one error for each, and no message of its own.
+  if (error instanceof AggregateError) return messageOf(error.errors[0]);
+  return error instanceof Error ? error.message : String(error);
+}
+
+export function counted(count: number, noun: string): string {
+  return `${count.toLocaleString('en-US')} ${noun}${count === 1 ? '' : 's'}`;
+}

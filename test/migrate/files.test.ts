@@ -1,0 +1,165 @@
+/** Import and export of files, with one server process. compat/migrate does the same with a real Redis, and live. */
+import assert from 'node:assert/strict';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { Redis } from 'ioredis';
+import { type KahunaCluster, startKahuna } from '../../compat/harness/kahuna.ts';
+import { removeFolder, temporaryFolder } from '../../compat/harness/process.ts';
+import { waitFor } from '../../compat/harness/wait.ts';
+import { logOf, runTool, type Trap, withTrap } from './tool.ts';
+
+const RDB = fileURLToPath(new URL('redis-7.2.rdb', import.meta.url));
+const PAST = 1_000_000_000_000;
+const FUTURE = 5_000_000_000_000;
+
+describe('importing and exporting files', () => {
+  let cluster: KahunaCluster;
+  let client: Redis;
+  let port = 0;
+  let folder = '';
+
+  const tool = (...args: string[]): Promise<string> => runTool(port, args);
+  const file = (name: string, content: string | Buffer): string => {
+    writeFileSync(join(folder, name), content);
+    return join(folder, name);
+  };
+  /** The server reports times by a clock that may be set. */
+  const assertFuture = (atMs: unknown): void => assert.ok(Math.abs(Number(atMs) - FUTURE) < 60_000, String(atMs));
+
+  before(async () => {
+    folder = temporaryFolder('migrate');
+    cluster = await startKahuna({ nodes: 1, partitions: 2 });
+    port = cluster.endpoints[0]!.port;
+    client = new Redis(port, '127.0.0.1');
+  });
+
+  beforeEach(async () => {
+    await client.flushall();
+    await client.function('FLUSH');
+  });
+
+  after(async () => {
+    client.disconnect();
+    await cluster.stop();
+    removeFolder(folder);
+  });
+
+  it('imports an RDB file, and adds it to present keys only with --merge', async () => {
+    await client.mset('mine', 1, 'text', 'old');
+    await assert.rejects(tool('import', RDB), /not empty/);
+    assert.match(await tool('import', RDB, '--merge'), /Imported 8 keys/);
+    assert.deepEqual(await client.mget('mine', 'text'), ['1', 'a'.repeat(40)]);
+    assertFuture(await client.pexpiretime('text'));
+    assert.equal((await client.xpending('stream', 'group'))[0], 1);
+    assert.equal(await client.fcall('seven', 0), 7);
+  });
+
+  it('changes nothing if the end of a file is wrong', async () => {
+    const many = logOf('INCR n').repeat(3000);
+    for (const [content, reason] of [
+      [Buffer.concat([readFileSync(RDB).subarray(0, -8), Buffer.from('12345678')]), /checksum is wrong/],
+      ['', /is empty/],
+      ['hello', /neither/],
+      [`${many}junk\r\n`, /at byte \d+: it is damaged/],
+      [`${many}*2\r\n$3`, /--allow-truncated/],
+      [many + logOf('JSON.SET k . 1'), /JSON.SET/],
+      [many + logOf('CONFIG SET timeout 0'), /CONFIG/],
+      [many + logOf('EVAL return 0'), /script/],
+      [many + logOf('SELECT 99'), /database 99/],
+    ] as const) {
+      await assert.rejects(tool('import', file('bad', content)), reason);
+      assert.equal(await client.dbsize(), 0);
+    }
+  });
+
+  it('leaves out the whole of an unfinished transaction', async () => {
+    await tool('import', '--allow-truncated', file('cut', logOf('INCR n', 'MULTI', 'INCR n')));
+    assert.equal(await client.get('n'), '1');
+  });
+
+  it('follows a manifest, but not out of its directory or over a gap', async () => {
+    const directory = join(folder, 'dir');
+    mkdirSync(directory);
+    file('dir/a b', logOf('RPUSH l 1', 'SELECT 1'));
+    file('dir/c', `#TS:1\r\n${logOf('RPUSH l 2')}`);
+    file('dir/m.manifest', 'file c seq 1 type i\nfile gone seq 1 type h\nfile "a b" seq 2 type b\n');
+    await tool('import', directory);
+    assert.deepEqual(await client.lrange('l', 0, -1), ['1', '2']);
+    file('dir/a b', '*2\r\n');
+    await assert.rejects(tool('import', directory, '--allow-truncated'), /ends within/);
+    file('dir/m.manifest', 'file ../c seq 1 type i\n');
+    await assert.rejects(tool('import', directory), /damaged in line 1/);
+  });
+
+  it('lets nothing expire before the last change is replayed', async () => {
+    const log = logOf(
+      ...[`SET kept 5 PXAT ${PAST}`, 'INCR kept', 'PERSIST kept'],
+      ...['SET gone 5', `PEXPIREAT gone ${PAST}`, 'INCR gone'],
+      ...[`SET a 1 PXAT ${PAST}`, `PEXPIREAT a ${FUTURE}`, 'RENAME a b'],
+      ...['HSET h f 1 g 2', `HPEXPIREAT h ${PAST} FIELDS 2 f g`, `HPEXPIREAT h ${FUTURE} FIELDS 1 f`],
+    );
+    await tool('import', file('log', log));
+    assert.deepEqual(await client.mget('kept', 'gone', 'b'), ['6', null, '1']);
+    assertFuture(await client.pexpiretime('b'));
+    assert.deepEqual(await client.hkeys('h'), ['f']);
+    assertFuture(await client.call('HPEXPIRETIME', 'h', 'FIELDS', 1, 'f'));
+  });
+
+  it('stops at a lost connection rather than apply a change twice', async () => {
+    const path = file('log', logOf('INCR n', `SET t 1 PXAT ${FUTURE}`, 'SET u mark', 'INCR n'));
+    const action = async (): Promise<'cut'> => {
+      await waitFor(
+        { what: 'the first changes', timeoutMs: 60_000 },
+        async () => (await client.exists('n', 't')) === 2,
+      );
+      return 'cut';
+    };
+    await assert.rejects(
+      withTrap(port, { side: 'request', text: 'mark', action }, (proxy) => runTool(proxy, ['import', path])),
+      /incomplete/,
+    );
+    assert.equal(await client.get('n'), '1');
+    await tool('import', '--resume-expiries');
+    assertFuture(await client.pexpiretime('t'));
+  });
+
+  it('goes on with an RDB file after a lost connection', async () => {
+    await withTrap(port, { side: 'request', text: 'stream', action: async () => 'cut' }, (proxy) =>
+      runTool(proxy, ['import', RDB]),
+    );
+    assert.equal(await client.dbsize(), 7);
+  });
+
+  it('exports one moment, whatever is written meanwhile, and releases its hold', async () => {
+    const path = join(folder, 'moment.rdb');
+    const members = Array.from({ length: 1000 }, (_, i) => `m${i}`);
+    await client.mset('a', 1, 'b', 1);
+    await client.sadd('large', members);
+    const action: Trap['action'] = async () => {
+      await client.multi().incr('a').del('b').set('c', 1).spop('large', 10).exec();
+      return 'pass';
+    };
+    await withTrap(port, { side: 'request', text: 'SCAN', action }, (proxy) => runTool(proxy, ['export', path]));
+    assert.deepEqual(await client.call('KAHUNA.HOLD', 'LIST'), []);
+    await assert.rejects(tool('export', path), /--force/);
+    await client.flushall();
+    await tool('import', path);
+    assert.deepEqual(await client.mget('a', 'b', 'c'), ['1', '1', null]);
+    assert.equal(await client.scard('large'), 1000);
+  });
+
+  it('exports fields that expire only for a Redis that has them, and leaves no half file', async () => {
+    const path = join(folder, 'fields.rdb');
+    await client.hset('h', 'f', 1, 'g', 2);
+    await client.call('HPEXPIREAT', 'h', FUTURE, 'FIELDS', 1, 'f');
+    await assert.rejects(tool('export', path), /--redis 7.4/);
+    assert.ok(!readdirSync(folder).some((name) => name.startsWith('fields')));
+    await tool('export', path, '--redis', '7.4');
+    await client.flushall();
+    await tool('import', file('mixed', Buffer.concat([readFileSync(path), Buffer.from(logOf('INCR n'))])));
+    const [f, g] = (await client.call('HPEXPIRETIME', 'h', 'FIELDS', 2, 'f', 'g')) as number[];
+    assertFuture(f);
+    assert.equal(g, -1);
+  });
+});
