@@ -9,6 +9,7 @@ import { hasExpiringFields, inFormsOf7_0, VERSION_7_0 } from '../values/rdb/rewr
 import { DumpWriter } from '../values/rdb/writer.ts';
 import { type Connection, sumOf } from './connection.ts';
 import type { Job } from './loader.ts';
+import { chooseMoment, withoutRepeats } from './moment.ts';
 import { counted, messageOf, printable } from './words.ts';
 
 const VERSIONS = { '7.0': VERSION_7_0, '7.2': VERSION, '7.4': VERSION_OF_ENDS } as const;
@@ -62,8 +63,7 @@ async function writeWithChecksum<T>(path: string, fill: (write: Write) => Promis
 }
 
 async function writeMoment({ kahuna, progress, signal }: Job, version: number, write: Write): Promise<number> {
-  const sizes = await kahuna.databaseSizes();
-  const [, id, , moment] = await kahuna.call<[Buffer, string, Buffer, string]>(
+  const [, id] = await kahuna.call<[Buffer, string]>(
     'KAHUNA.HOLD',
     'ACQUIRE',
     `export-${randomUUID()}`,
@@ -76,22 +76,23 @@ async function writeMoment({ kahuna, progress, signal }: Job, version: number, w
     kahuna.call('KAHUNA.HOLD', 'RENEW', id, 'PX', LEASE_MS).catch((error: unknown) => progress.say(messageOf(error)));
   }, LEASE_MS / 5);
   try {
+    const { timestamp, sizes } = await chooseMoment(kahuna);
     const libraries = await kahuna.call<Buffer>('FUNCTION', 'DUMP');
     await write([Buffer.from(`REDIS${String(version).padStart(4, '0')}`), libraries.subarray(0, -FOOTER_BYTES)]);
-    await kahuna.call('KAHUNA.ASOF', moment);
+    await kahuna.call('KAHUNA.ASOF', timestamp);
     const report = progress.step('Exporting', 'key');
     let count = 0;
     for (const database of sizes.keys()) {
       await kahuna.call('SELECT', database);
       // Empty databases are not named, since Redis may have fewer.
       const heading = [encoded(OPCODES.database, (writer) => writer.length(database))];
-      for await (const page of kahuna.scan(['SCAN'])) {
+      for await (const page of withoutRepeats(kahuna.scan(['SCAN']))) {
         count += page.length;
         while (page.length > 0) {
           signal.throwIfAborted();
           await write([...heading.splice(0), ...(await recordsOf(kahuna, page.splice(0, KEYS_PER_BATCH), version))]);
         }
-        report(count, count / sumOf(sizes));
+        report(count, count / sumOf([...sizes.values()]));
       }
     }
     await write([Uint8Array.of(OPCODES.end)]);

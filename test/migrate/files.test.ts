@@ -149,6 +149,17 @@ describe('importing and exporting files', () => {
     assert.equal(await client.scard('large'), 1000);
   });
 
+  it('exports databases that get their first key just before the moment', async () => {
+    await client.mset('a', 1, 'b', 1);
+    const action: Trap['action'] = async () => {
+      await client.move('a', 5);
+      await client.swapdb(0, 6);
+      return 'pass';
+    };
+    const exporting = (proxy: number): Promise<string> => runTool(proxy, ['export', join(folder, 'late.rdb')]);
+    assert.match(await withTrap(port, { side: 'request', text: 'KAHUNA.TIME', action }, exporting), /Exported 2 keys/);
+  });
+
   it('exports fields that expire only for a Redis that has them, and leaves no half file', async () => {
     const path = join(folder, 'fields.rdb');
     await client.hset('h', 'f', 1, 'g', 2);

@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import { readChange } from '../../src/migrate/change-reader.ts';
 import { Suspension } from '../../src/migrate/expiries.ts';
 import { Input, InputEnded } from '../../src/migrate/input.ts';
+import { withoutRepeats } from '../../src/migrate/moment.ts';
 import { describeWork } from '../../src/migrate/progress.ts';
 import { parseSource } from '../../src/migrate/replica-link.ts';
 import { readSnapshot, type SnapshotRecord } from '../../src/migrate/snapshot-reader.ts';
@@ -24,7 +25,7 @@ async function recordsOf(input: Input): Promise<SnapshotRecord[]> {
   return records;
 }
 
-describe('reading what Redis writes', () => {
+describe('the parts of import and export', () => {
   it('finds the same records in a whole file and byte by byte', async () => {
     const records = await recordsOf(inputOf(FILE));
     assert.equal(records.filter(({ kind }) => kind === 'key').length, 8);
@@ -82,6 +83,15 @@ describe('reading what Redis writes', () => {
     for (const url of ['secret', 'http://:secret@h', 'redis://:secret@h/3']) {
       assert.throws(() => parseSource(url), /^(?!.*secret).*--from takes/);
     }
+  });
+
+  it('drops the keys that a scan repeats', async () => {
+    const pages = async function* (): AsyncGenerator<Buffer[]> {
+      for (const page of ['{a}1 {a}2', '{a}1 {a}2 {a}3 b']) yield page.split(' ').map((key) => Buffer.from(key));
+    };
+    const keys = [];
+    for await (const page of withoutRepeats(pages())) keys.push(...page);
+    assert.equal(keys.join(' '), '{a}1 {a}2 {a}3 b');
   });
 
   it('tells the rate and the time left', () => {
