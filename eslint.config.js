@@ -7,7 +7,8 @@ import { builtinModules } from 'node:module';
 import tseslint from 'typescript-eslint';
 import { ROOMS } from './rooms.cjs';
 
-const PLATFORM = 'Only src/node and the programs above it touch the world; take it from the interfaces of src/base/platform.ts.';
+const PLATFORM =
+  'Only src/node and the programs above it touch the world; take it from the interfaces of src/base/platform.ts.';
 
 const WORLD_GLOBALS = [
   'Date',

@@ -111,6 +111,12 @@ const ROOMS = {
     npm: ['level', 'abstract-level', 'pino'],
     advice: 'node/ builds a node from configuration and platform; only bin/ may import it.',
   },
+  migrate: {
+    imports: ['values'],
+    node: null,
+    npm: ['ioredis'],
+    advice: 'migrate/ moves data from and to Redis as a client of a running Kahuna; only bin/ may import it.',
+  },
   client: {
     imports: [],
     node: null,
@@ -118,7 +124,7 @@ const ROOMS = {
     advice: 'client/ runs in the programs of users: it loads nothing of the server, and takes only types from ioredis.',
   },
   bin: {
-    imports: ['config', 'resp', 'node'],
+    imports: ['config', 'resp', 'node', 'migrate'],
     node: null,
     npm: ['picocolors', 'commander', 'cli-table3', 'ioredis'],
     advice: 'bin/ is argv and exit codes. What a test wants to call belongs into node/ or below.',

@@ -12,7 +12,10 @@ import { type StepResult, stepLine, type Verdict } from './harness/report.ts';
 import { findTool, type ToolName } from './harness/tools.ts';
 
 const OPTIONS = {
-  only: { default: '', doc: 'steps to run, separated by commas: oracle, clients, tls, cli, console, migrate, chaos, powercut, blackout' },
+  only: {
+    default: '',
+    doc: 'steps to run, separated by commas: oracle, clients, tls, cli, console, migrate, chaos, powercut, blackout',
+  },
   clients: { default: false, doc: 'try all clients and frameworks, and write docs/compatibility.md; no other steps' },
 } as const;
 
@@ -28,6 +31,7 @@ const STEPS: readonly Step[] = [
   { name: 'tls', program: 'tls/run.ts', args: [] },
   { name: 'cli', program: 'cli/run.ts', args: [] },
   { name: 'console', program: 'console/run.ts', args: [] },
+  { name: 'migrate', program: 'migrate/run.ts', args: [] },
   { name: 'chaos', program: 'chaos/run.ts', args: ['--minutes', '3'] },
   { name: 'powercut', program: 'powercut/run.ts', args: [] },
   { name: 'blackout', program: 'powercut/servers.ts', args: [] },

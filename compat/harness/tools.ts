@@ -13,7 +13,9 @@ export type ToolName =
   | 'etcd'
   | 'etcdctl'
   | 'python3-redis'
-  | 'libfaketime' | 'chromium' | 'promtool';
+  | 'libfaketime'
+  | 'chromium'
+  | 'promtool';
 
 const DEBIAN_PACKAGE: Readonly<Record<ToolName, string>> = {
   'redis-server': 'redis-server',

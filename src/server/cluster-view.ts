@@ -35,13 +35,11 @@ export class ClusterView {
     const { cluster, settings } = context;
     const here = hostOf(connection.localAddress);
     this.#isSteady = settings.values['cluster-clients'] !== 'no';
-    this.nodes = cluster
-      .nodes()
-      .map((node) => ({
-        ...node,
-        clientHost: hostFor(node, here),
-        clientPort: connection.tls === undefined ? node.clientPort : (node.clientTlsPort ?? 0),
-      }));
+    this.nodes = cluster.nodes().map((node) => ({
+      ...node,
+      clientHost: hostFor(node, here),
+      clientPort: connection.tls === undefined ? node.clientPort : (node.clientTlsPort ?? 0),
+    }));
     this.#partitions = [...cluster.partitions()].sort((a, b) => a.firstSlot - b.firstSlot);
     this.#masters = this.#partitions.map((partition) => this.#masterOfPartition(partition));
   }

@@ -4,6 +4,7 @@ import { addCompletionCommand } from './completion.ts';
 import type { ToolContext } from './context.ts';
 import { addDoctorCommand } from './doctor.ts';
 import { addLockCommands, addSequenceCommands } from './locks-and-sequences.ts';
+import { addMigrateCommands } from './migrate.ts';
 import { addHoldCommands, addVersionCommands } from './past.ts';
 import { addShapeCommands } from './shape.ts';
 import { addSlowlogCommand } from './slowlog.ts';
@@ -25,6 +26,7 @@ export function createProgram(context: ToolContext): Command {
   addHoldCommands(program, context);
   addWatchCommand(program, context);
   addTransactionCommand(program, context);
+  addMigrateCommands(program, context.server);
   addCompletionCommand(program, context);
   return program;
 }
