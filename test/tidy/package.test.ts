@@ -12,7 +12,7 @@ const read = (path: string): string => readFileSync(new URL(`../../${path}`, imp
 
 it('each program of src/bin is in package.json', () => {
   const programs = readdirSync(new URL('../../src/bin/', import.meta.url))
-    .filter((file) => read(`src/bin/${file}`).startsWith('#!'))
+    .filter((file) => file.endsWith('.ts') && read(`src/bin/${file}`).startsWith('#!'))
     .map((file) => file.replace(/\.ts$/, ''));
   const { bin } = JSON.parse(read('package.json')) as { readonly bin: Readonly<Record<string, string>> };
   assert.deepEqual(bin, Object.fromEntries(programs.map((name) => [name, `dist/bin/${name}.js`])));
