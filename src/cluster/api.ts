@@ -259,6 +259,18 @@ export interface ChangeFeed {
   values(changes: readonly KeyChange[]): Promise<readonly (string | null)[]>;
 }
 
+/** The operations of KAHUNA.BACKUP. Both reject with ReplyError. */
+export interface Backups {
+  /** As `Cluster.timestamp`, but changes of users, functions and scripts count too. */
+  moment(deadlineMs: number): Promise<Timestamp>;
+  /** Entries (partition/records/backup-entries.ts) as of a timestamp. The first and the last cursor are '0'. */
+  page(
+    at: Timestamp,
+    cursor: string,
+    deadlineMs: number,
+  ): Promise<{ readonly next: string; readonly entries: Uint8Array }>;
+}
+
 export interface Cluster {
   readonly clusterId: string;
   readonly self: NodeDescription;
@@ -322,6 +334,7 @@ export interface Cluster {
   /** The past timestamps that this node can read. */
   readonly historyReport: HistoryReport;
   readonly holds: HoldsApi;
+  readonly backups: Backups;
   /** The latest time of any partition: greater timestamps lie in the future. Rejects with ReplyError. */
   latestTimestamp(deadlineMs: number): Promise<Timestamp>;
 

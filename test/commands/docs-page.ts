@@ -37,6 +37,7 @@ const KAHUNA_SECTIONS: Readonly<Record<string, readonly string[]>> = {
     'KAHUNA.ASOF',
     'KAHUNA.HOLD',
     'KAHUNA.TIME',
+    'KAHUNA.BACKUP',
   ],
   interactive: ['KAHUNA.TX'],
 };

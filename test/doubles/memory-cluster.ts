@@ -270,6 +270,11 @@ export class MemoryCluster implements Cluster {
     list: () => Promise.resolve([{ id: 7, holder: 'me', at: 5, ttlMs: 1_000 }]),
   };
 
+  readonly backups: Cluster['backups'] = {
+    moment: () => Promise.resolve(5),
+    page: () => Promise.resolve({ next: '0', entries: new Uint8Array(0) }),
+  };
+
   historyFloor(): Promise<Timestamp> {
     return Promise.resolve(0);
   }

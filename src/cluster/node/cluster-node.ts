@@ -36,6 +36,7 @@ import type { ReplicatedFunctions } from '../metadata/function-catalog.ts';
 import { isHandingOver } from '../metadata/placement.ts';
 import type { ReplicatedScripts } from '../metadata/script-catalog.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
+import { BackupRequests } from '../requests/backup-requests.ts';
 import { fanOut } from '../requests/fan-out.ts';
 import type { Route } from '../route.ts';
 import type { Scrub } from '../scrub/scrub.ts';
@@ -59,6 +60,7 @@ export class ClusterNode implements Cluster, WholeNode {
   readonly users: SharedText;
   readonly functions: ReplicatedFunctions;
   readonly holds: Holds;
+  readonly backups: BackupRequests;
   readonly keyspaceStats: KeyspaceStats;
   readonly leaderships: Leaderships;
   readonly scrub: Scrub;
@@ -87,6 +89,7 @@ export class ClusterNode implements Cluster, WholeNode {
     this.users = parts.users;
     this.functions = parts.functions;
     this.holds = parts.holds;
+    this.backups = new BackupRequests(parts.calls, options.topology);
     this.keyspaceStats = parts.keyspaceStats;
     this.leaderships = parts.leaderships;
     this.scrub = parts.scrub;

@@ -37,6 +37,8 @@ import { PackedCollection } from '../../values/collections/packed.ts';
 import { latin1, PagedString } from '../../values/string.ts';
 import type { Space } from '../../values/value.ts';
 import { HISTORY_BYTES_MAX } from '../limits.ts';
+import type { BackupPage, BackupRequest } from '../records/backup-cursor.ts';
+import { readBackupPage } from '../records/backup-walk.ts';
 import { spaceAt } from '../records/databases.ts';
 import { HistoryScanner } from '../records/history-scan.ts';
 import { type ChangedSlots, type ChangesPage, type ChangesWanted, readPastChanges } from '../records/past-changes.ts';
@@ -63,6 +65,7 @@ export type PastRequest =
   | { readonly kind: 'moment' | 'revision'; readonly space: Space; readonly key: string; readonly at: Timestamp }
   | { readonly kind: 'history'; readonly space: Space; readonly key: string; readonly count: number }
   | { readonly kind: 'scan'; readonly scan: ScanRequest; readonly at: Timestamp }
+  | { readonly kind: 'backup'; readonly wanted: BackupRequest; readonly wallAheadMs: number }
   | { readonly kind: 'changes'; readonly wanted: ChangesWanted }
   | {
       readonly kind: 'revisions';
@@ -109,6 +112,7 @@ interface Answers {
   readonly keys: Map<string, PastKey | undefined | ErrorReply>;
   readonly histories: Map<string, readonly PastKey[] | ErrorReply>;
   readonly pages: Page[];
+  backup: BackupPage | ErrorReply | null;
   changes: ChangesPage | ErrorReply | null;
   revisions: RevisionsRead | null;
   /** Number of pages that the present evaluation has used. */
@@ -175,6 +179,13 @@ export class HistoryReads implements PastView {
         case 'history':
           answers.histories.set(nameOf(request), await answerOf(this.#history(snapshot, state, request)));
           return;
+        case 'backup': {
+          const { reader, slots } = this.#host;
+          const { wanted, wallAheadMs } = request;
+          const source = { snapshot, state, reader, wallAheadMs, slots: { first: slots.first, last: slots.last } };
+          answers.backup = await answerOf(readBackupPage(source, wanted));
+          return;
+        }
         case 'changes':
           answers.changes = await answerOf(
             readPastChanges(snapshot, state, request.wanted, this.#slotsOf(request.wanted)),
@@ -276,6 +287,16 @@ export class HistoryReads implements PastView {
     return known(next.page);
   }
 
+  backupPage(wanted: BackupRequest): BackupPage {
+    const view = this.#view;
+    view.promise(wanted.at);
+    // Parts that were prepared after the moment commit after it: a long backup does not wait for them, nor they for it.
+    if (view.parts.locks.preparedFloor <= wanted.at) view.parts.passAll();
+    const page = this.#active?.backup ?? null;
+    if (page === null) throw this.#missing({ kind: 'backup', wanted, wallAheadMs: view.wallAheadOf() }, wanted.at);
+    return known(page);
+  }
+
   /** A page of the changes of a time that is over: nothing more can be committed in it. */
   changes(wanted: ChangesWanted): ChangesPage {
     const known = this.#active?.changes;
@@ -347,6 +368,7 @@ export class HistoryReads implements PastView {
       keys: new Map(),
       histories: new Map(),
       pages: [],
+      backup: null,
       changes: null,
       revisions: null,
       position: 0,
@@ -483,7 +505,9 @@ function revisionName(name: KeyRevision | undefined): string {
   return name === undefined ? '' : `${name.revision} ${name.key}`;
 }
 
-function nameOf(request: Exclude<PastRequest, { kind: 'scan' | 'moments' | 'changes' | 'revisions' }>): string {
+function nameOf(
+  request: Exclude<PastRequest, { kind: 'scan' | 'moments' | 'backup' | 'changes' | 'revisions' }>,
+): string {
   const moment = request.kind === 'history' ? request.count : request.at;
   return `${request.kind} ${moment} ${request.space} ${request.key}`;
 }

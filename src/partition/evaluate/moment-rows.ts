@@ -83,7 +83,7 @@ export const revisionsRow = row('%REVISIONS', 'readonly', decodeRevisions, (view
 
 export const momentRows: readonly DataCommand[] = [keysAtRow, pageAtRow, closeRow, changesRow, revisionsRow];
 
-function pastOf(view: EvaluationView): HistoryReads {
+export function pastOf(view: EvaluationView): HistoryReads {
   assert(view.past instanceof HistoryReads, 'a leader reads the past from its own data');
   return view.past;
 }

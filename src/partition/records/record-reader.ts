@@ -197,11 +197,24 @@ export class RecordReader {
     if (decoded.value !== undefined) return { timestamp, expiresAtMs, value: decoded.value };
     const assembly = new ValueAssembly(decoded);
     for (let page = decoded.firstPage; page < decoded.firstPage + decoded.pageCount; page++) {
-      const found = await this.#data.getAt(snapshot, pageKeyOf(recordKey, decoded, page), at);
-      if (found === undefined) throw missingPage(recordKey, page, decoded.type);
-      assembly.add(pageIn(found.payload, decoded));
+      assembly.add(await this.readPageAt(snapshot, { recordKey, decoded, page }, at));
     }
     return { timestamp, expiresAtMs, value: assembly.value() };
+  }
+
+  /** One page of a value as of a timestamp. Rejects with HistoryGone. */
+  async readPageAt(
+    snapshot: DataSnapshot,
+    {
+      recordKey,
+      decoded,
+      page,
+    }: { readonly recordKey: Uint8Array; readonly decoded: DecodedKey; readonly page: number },
+    at: Timestamp,
+  ): Promise<Uint8Array> {
+    const found = await this.#data.getAt(snapshot, pageKeyOf(recordKey, decoded, page), at);
+    if (found === undefined) throw missingPage(recordKey, page, decoded.type);
+    return pageIn(found.payload, decoded);
   }
 
   /** The payload of an element; undefined if there is none. `storedName`: as LargeCollection tells it. */
@@ -445,7 +458,7 @@ function behind(slot: Slot, id: string, name: string): Uint8Array {
 }
 
 /** Decodes an element's payload as record-writer.ts wrote it. */
-function elementPayload(payload: Uint8Array): string {
+export function elementPayload(payload: Uint8Array): string {
   const [flags = -1] = payload;
   if (flags !== 0 && flags !== 1) throw new KahunaError('VALUE_MALFORMED', `an element has the flags ${flags}`);
   return readPayload(payload.subarray(1), flags === 1);

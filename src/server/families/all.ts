@@ -11,6 +11,7 @@ import { functionCommands } from './functions.ts';
 import { infoCommands } from './info.ts';
 import { introspectionCommands } from './introspection.ts';
 import { kahunaAsofCommands } from './kahuna-asof.ts';
+import { kahunaBackupCommands } from './kahuna-backup.ts';
 import { kahunaClusterCommands } from './kahuna-cluster.ts';
 import { kahunaHoldsCommands } from './kahuna-holds.ts';
 import { kahunaTxCommands } from './kahuna-tx.ts';
@@ -36,6 +37,7 @@ export const sessionCommands: readonly (SessionCommand | CommandSpec)[] = [
   ...infoCommands,
   ...introspectionCommands,
   ...kahunaAsofCommands,
+  ...kahunaBackupCommands,
   ...kahunaClusterCommands,
   ...kahunaHoldsCommands,
   ...kahunaTxCommands,

@@ -1,0 +1,79 @@
+/** Internal commands that read and load the entries of a backup. Clients cannot call them. */
+import { assert } from '../../base/assert.ts';
+import type { View } from '../../commands/view.ts';
+import { OK } from '../../resp/reply.ts';
+import { hasEnded, withEnd } from '../../values/collections/ends.ts';
+import { LargeCollection } from '../../values/collections/large.ts';
+import { PackedCollection } from '../../values/collections/packed.ts';
+import { append, isStringValue } from '../../values/string.ts';
+import { decodeBackupRequest, encodeBackupPage } from '../records/backup-cursor.ts';
+import { decodeContent, entriesIn, type Head, type Part } from '../records/backup-entries.ts';
+import { shiftedTime, shiftedValue } from '../records/backup-times.ts';
+import { pastOf } from './moment-rows.ts';
+import { row } from './transaction-steps.ts';
+
+export const backupPageRow = row('%BACKUP-PAGE', 'readonly', decodeBackupRequest, (view, request) =>
+  encodeBackupPage(pastOf(view).backupPage(request)),
+);
+
+/** Adds entries to a new cluster. Parts follow their head; if a key takes several requests, each repeats the head. */
+export const backupLoadRow = row('%BACKUP-LOAD', 'write', decodeLoadedKeys, (view, keys) => {
+  for (const key of keys) load(view, key);
+  return OK;
+});
+
+interface LoadedKey {
+  readonly key: string;
+  readonly head: Head;
+  readonly parts: Part[];
+}
+
+function decodeLoadedKeys(bytes: Uint8Array): readonly LoadedKey[] {
+  const keys: LoadedKey[] = [];
+  for (const { key, body } of entriesIn(bytes)) {
+    const content = decodeContent(body);
+    if ('database' in content) keys.push({ key, head: content, parts: [] });
+    else {
+      const last = keys.at(-1);
+      assert(last?.key === key, 'a part follows its head');
+      last.parts.push(content);
+    }
+  }
+  return keys;
+}
+
+function load(view: View, { key, head, parts }: LoadedKey): void {
+  // A new cluster has swapped no databases.
+  const space = head.database;
+  const byMs = -view.wallAheadOf(space, key);
+  const expiresAtMs = shiftedTime(head.expiresAtMs, byMs);
+  if (hasEnded(expiresAtMs, view.nowMs)) return;
+  if (head.kind === 'whole') {
+    const whole = shiftedValue(head.value, byMs);
+    if (!(whole instanceof PackedCollection)) view.put(space, key, whole, expiresAtMs);
+    else if (!hasEnded(whole.lastEndMs, view.nowMs)) view.put(space, key, whole.withoutEnded(view.nowMs), expiresAtMs);
+    return;
+  }
+  let value = view.peek(space, key)?.value;
+  if (head.kind === 'string') {
+    value ??= '';
+    assert(isStringValue(value), 'pieces are added to a string');
+    const pieces = parts.map((part) => {
+      assert(part.kind === 'piece', 'a string has pieces');
+      return part.bytes;
+    });
+    view.put(space, key, append(value, Buffer.concat(pieces)), expiresAtMs);
+    return;
+  }
+  for (const part of parts) {
+    assert(part.kind === 'element', 'a collection has elements');
+    const endsAtMs = shiftedTime(part.endsAtMs, byMs);
+    if (hasEnded(endsAtMs, view.nowMs)) continue;
+    // No collection is empty, so the first element that has not ended creates it.
+    if (value === undefined) {
+      const empty = { id: '', seed: view.random.u32(), count: 0, bytes: 0, state: head.state };
+      view.put(space, key, new LargeCollection(head.type, empty), expiresAtMs);
+    }
+    value = view.setElement(space, key, part.name, withEnd(part.value, endsAtMs));
+  }
+}

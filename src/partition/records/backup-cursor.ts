@@ -1,0 +1,80 @@
+/**
+ * The messages with which a backup is read. A cursor says everything about its place, so any leader can go on from it,
+ * also after a split.
+ *
+ *   cursor   u16 slot | unless it is the start of the slot: u8 space | varint bytes, key | varint bytes, part
+ *   request  u64 timestamp | cursor
+ *   page     varint bytes, next cursor (none at the end) | entries (backup-entries.ts)
+ *
+ * On the wire: append-only.
+ */
+import { ByteReader, ByteWriter } from '../../base/bytes.ts';
+import { KahunaError } from '../../base/errors.ts';
+import type { Slot, Timestamp } from '../../base/ids.ts';
+import { METADATA_SLOT } from '../../storage/data/keys.ts';
+import { asBuffer } from '../../values/string.ts';
+import { SEQUENCE_SPACE } from '../../values/value.ts';
+import type { EntryName } from './backup-entries.ts';
+
+export interface BackupCursor {
+  readonly slot: Slot;
+  /** The last part that was read; without a part, all of the key was. Null: nothing of the slot was read. */
+  readonly after: Omit<EntryName, 'slot'> | null;
+}
+
+export interface BackupRequest {
+  readonly at: Timestamp;
+  readonly cursor: BackupCursor;
+}
+
+export interface BackupPage {
+  /** Null at the end. */
+  readonly next: BackupCursor | null;
+  readonly entries: Uint8Array;
+}
+
+export function encodeCursor({ slot, after }: BackupCursor): Buffer {
+  const writer = new ByteWriter();
+  writer.u16(slot);
+  if (after !== null) {
+    writer.u8(after.space);
+    writer.latin1(after.key);
+    writer.latin1(after.part);
+  }
+  return asBuffer(writer.finish());
+}
+
+/** Throws KahunaError, as the other decoders do. */
+export function decodeCursor(bytes: Uint8Array): BackupCursor {
+  const reader = new ByteReader(bytes);
+  const slot = reader.u16();
+  const after = reader.remaining === 0 ? null : { space: reader.u8(), key: reader.latin1(), part: reader.latin1() };
+  reader.expectEnd();
+  if (slot > METADATA_SLOT || (after?.space ?? 0) > SEQUENCE_SPACE)
+    throw new KahunaError('REQUEST_MALFORMED', 'a cursor points behind all keys');
+  return { slot, after };
+}
+
+export function encodeBackupRequest({ at, cursor }: BackupRequest): Buffer {
+  const writer = new ByteWriter();
+  writer.u64(at);
+  writer.bytes(encodeCursor(cursor));
+  return asBuffer(writer.finish());
+}
+
+export function decodeBackupRequest(bytes: Uint8Array): BackupRequest {
+  const reader = new ByteReader(bytes);
+  return { at: reader.u64(), cursor: decodeCursor(reader.rest()) };
+}
+
+export function encodeBackupPage({ next, entries }: BackupPage): Buffer {
+  const writer = new ByteWriter();
+  writer.lengthPrefixed(next === null ? new Uint8Array(0) : encodeCursor(next));
+  return Buffer.concat([writer.finish(), entries]);
+}
+
+export function decodeBackupPage(bytes: Uint8Array): BackupPage {
+  const reader = new ByteReader(bytes);
+  const cursor = reader.lengthPrefixed();
+  return { next: cursor.length === 0 ? null : decodeCursor(cursor), entries: reader.rest() };
+}

@@ -1,0 +1,186 @@
+/**
+ * Reads one page of a backup: the keys of all spaces as they were at a timestamp, with their values. Unlike a scan
+ * (history-scan.ts) it returns nothing twice, and a page may end within a collection or a long string.
+ */
+import { ByteWriter } from '../../base/bytes.ts';
+import { msOfTimestamp } from '../../base/hlc.ts';
+import type { Timestamp } from '../../base/ids.ts';
+import { u32At, u32Text } from '../../base/u32-text.ts';
+import { fail, tryAgain } from '../../resp/errors.ts';
+import {
+  afterRecord,
+  decodeRecordKey,
+  elementNameOf,
+  elementRange,
+  encodeElementKey,
+  keyRange,
+  METADATA_SLOT,
+} from '../../storage/data/keys.ts';
+import type { DataSnapshot, OpenedRecord } from '../../storage/data/types.ts';
+import { HistoryGone, PastScan } from '../../storage/data/versions.ts';
+import { assembleValue, type DecodedKey, decodeKeyRecord } from '../../values/codec.ts';
+import { endOf, hasEnded, valueOf } from '../../values/collections/ends.ts';
+import { LargeCollection } from '../../values/collections/large.ts';
+import { ZERO_PAGE } from '../../values/string.ts';
+import { DATABASE_COUNT, SEQUENCE_SPACE, type Space, type Value } from '../../values/value.ts';
+import type { BackupCursor, BackupPage, BackupRequest } from './backup-cursor.ts';
+import { type Content, type EntryName, encodeContent, writeEntry } from './backup-entries.ts';
+import { shiftedTime, shiftedValue } from './backup-times.ts';
+import { spaceAt } from './databases.ts';
+import { flushedBefore, flushesOf, type PartitionState } from './partition-state.ts';
+import { elementPayload, keysEnd, type RecordReader, recordKeyOf, slotStart } from './record-reader.ts';
+import type { SlotSpan } from './splits.ts';
+
+/** A page ends when it has visited so many records and versions, or has read or written so many bytes. */
+const RECORDS_PER_PAGE = 4_000;
+const BYTES_PER_PAGE = 512 * 1024;
+/** A new iterator reads ahead, so it counts as this many records. */
+const RECORDS_PER_SEEK = 32;
+/** The metadata besides scripts that a backup takes. Members and holds belong to one cluster. */
+const SHARED_TEXTS = /^(users|functions)(\/|$)/;
+
+export interface BackupSource {
+  readonly snapshot: DataSnapshot;
+  /** As of the snapshot, like `slots`. */
+  readonly state: PartitionState;
+  readonly slots: SlotSpan;
+  readonly reader: RecordReader;
+  readonly wallAheadMs: number;
+}
+
+/** Rejects with HistoryGone, or with ReplyError if the cursor lies in another partition. */
+export async function readBackupPage(source: BackupSource, { at, cursor }: BackupRequest): Promise<BackupPage> {
+  const { snapshot, slots } = source;
+  if (cursor.slot < slots.first || cursor.slot > slots.last) fail(tryAgain('the partition was split'));
+  if (at < snapshot.historyFloor) throw new HistoryGone(at, snapshot.historyFloor);
+  const walk = new BackupWalk(source, at);
+  let next = cursor;
+  while (next.slot <= slots.last && !walk.isFull()) next = await walk.keys(next);
+  return { next: next.slot > METADATA_SLOT ? null : next, entries: walk.entries.finish() };
+}
+
+class BackupWalk {
+  readonly entries = new ByteWriter();
+  readonly #body = new ByteWriter();
+  readonly #walked = { records: 0, bytes: 0 };
+  readonly #source: BackupSource;
+  readonly #at: Timestamp;
+  /** The space that each database had then. */
+  readonly #spaces: readonly Space[];
+
+  constructor(source: BackupSource, at: Timestamp) {
+    this.#source = source;
+    this.#at = at;
+    const { databases } = source.state;
+    this.#spaces = databases.spaces.map((space) => {
+      const then = spaceAt(databases, space, at);
+      if (then === null) throw new HistoryGone(at, databases.earlierSwap);
+      return then;
+    });
+  }
+
+  readonly isFull = (): boolean =>
+    this.#walked.records >= RECORDS_PER_PAGE || Math.max(this.#walked.bytes, this.entries.length) >= BYTES_PER_PAGE;
+
+  /** Adds keys until the page is full, or records must be skipped. Returns where to go on. */
+  async keys(cursor: BackupCursor): Promise<BackupCursor> {
+    const { last } = this.#source.slots;
+    const scan = this.#scan(startOf(cursor), keysEnd(last));
+    try {
+      for (let next = await scan.next(this.isFull); next !== null; next = await scan.next(this.isFull)) {
+        const { slot, space, key, kind } = decodeRecordKey(next.key);
+        if (space > SEQUENCE_SPACE) return { slot: slot + 1, after: null };
+        if (next.record === null || kind !== 'key') return { slot, after: { space, key, part: '' } };
+        const { after } = cursor;
+        const isResumed = slot === cursor.slot && space === after?.space && key === after.key;
+        const part = await this.#key({ slot, space, key, part: isResumed ? after.part : '' }, next.record);
+        if (part !== '') return { slot, after: { space, key, part } };
+      }
+      return { slot: last + 1, after: null };
+    } finally {
+      await scan.close();
+    }
+  }
+
+  /** Adds the key, or what follows the part that `name` has. Returns the last part if more may follow, otherwise ''. */
+  async #key(name: EntryName, { timestamp, payload }: OpenedRecord): Promise<string> {
+    const { state, wallAheadMs } = this.#source;
+    const { slot, space, key, part } = name;
+    if (slot === METADATA_SLOT && space !== 0 && !SHARED_TEXTS.test(key)) return '';
+    const flushedAt = flushedBefore(state, space, this.#at);
+    if (flushedAt === null) throw new HistoryGone(this.#at, flushesOf(state, space).from);
+    const decoded = decodeKeyRecord(payload);
+    if (timestamp <= flushedAt || hasEnded(decoded.expiresAtMs, msOfTimestamp(this.#at))) return '';
+    const database = space < DATABASE_COUNT ? this.#spaces.indexOf(space) : space;
+    const expiresAtMs = shiftedTime(decoded.expiresAtMs, wallAheadMs);
+    if (decoded.value === undefined && decoded.type === 'string') {
+      if (part === '') this.#add(name, { kind: 'string', database, expiresAtMs });
+      return this.#pieces(name, decoded);
+    }
+    const value = decoded.value ?? (await this.#assembled(name, decoded));
+    if (value instanceof LargeCollection) {
+      if (part === '')
+        this.#add(name, { kind: 'collection', database, expiresAtMs, type: value.type, state: value.state });
+      return this.#elements(name, value);
+    }
+    if (part === '') this.#add(name, { kind: 'whole', database, expiresAtMs, value: shiftedValue(value, wallAheadMs) });
+    return '';
+  }
+
+  async #pieces(name: EntryName, decoded: DecodedKey): Promise<string> {
+    // The part comes from a client's cursor, and may have any length.
+    const first = name.part === '' ? 0 : (u32At(name.part.padEnd(4), 0) >>> 0) + 1;
+    for (let page = first; page < decoded.pageCount; page++) {
+      const bytes = await this.#page(name, decoded, page);
+      const part = u32Text(page);
+      this.#add(name, { kind: 'piece', bytes: bytes.length === 0 ? ZERO_PAGE : bytes }, part);
+      if (this.isFull()) return part;
+    }
+    return '';
+  }
+
+  async #elements(name: EntryName, collection: LargeCollection): Promise<string> {
+    // The element without a name only says whose the others are, so it is always skipped.
+    const start = afterRecord(encodeElementKey(name.slot, collection.id, name.part));
+    const scan = this.#scan(start, elementRange(name.slot, collection.id).end);
+    try {
+      for (let next = await scan.next(this.isFull); next !== null; next = await scan.next(this.isFull)) {
+        const part = elementNameOf(next.key);
+        if (next.record === null) return part;
+        const payload = elementPayload(next.record.payload);
+        const endsAtMs = shiftedTime(endOf(payload), this.#source.wallAheadMs);
+        this.#add(name, { kind: 'element', name: collection.nameOf(part), value: valueOf(payload), endsAtMs }, part);
+      }
+      return '';
+    } finally {
+      await scan.close();
+    }
+  }
+
+  /** A sequence with many remembered ids. */
+  async #assembled(name: EntryName, decoded: DecodedKey): Promise<Value> {
+    const pages: Uint8Array[] = [];
+    while (pages.length < decoded.pageCount)
+      pages.push(await this.#page(name, decoded, decoded.firstPage + pages.length));
+    return assembleValue(decoded, pages);
+  }
+
+  #page({ slot, space, key }: EntryName, decoded: DecodedKey, page: number): Promise<Uint8Array> {
+    const { reader, snapshot } = this.#source;
+    return reader.readPageAt(snapshot, { recordKey: recordKeyOf(slot, space, key), decoded, page }, this.#at);
+  }
+
+  #scan(start: Uint8Array, end: Uint8Array): PastScan {
+    this.#walked.records += RECORDS_PER_SEEK;
+    return new PastScan(this.#source.snapshot, { start, end }, this.#at, this.#walked);
+  }
+
+  #add({ slot, space, key }: EntryName, content: Content, part = ''): void {
+    writeEntry(this.entries, { slot, space, key, part, body: encodeContent(content, this.#body) });
+  }
+}
+
+function startOf({ slot, after }: BackupCursor): Uint8Array {
+  if (after === null) return slotStart(slot);
+  return after.part === '' ? keyRange(slot, after.space, after.key).end : recordKeyOf(slot, after.space, after.key);
+}
