@@ -1,0 +1,99 @@
+/** The backups of a place: lists, reads, verifies and deletes them. */
+import { decodeContent } from '../partition/records/backup-entries.ts';
+import { type Entries, readChunks } from './chunks.ts';
+import { changed } from './differences.ts';
+import { BackupDamaged, isId, MANIFEST_FILE, type Manifest, readManifest } from './manifest.ts';
+import type { Place } from './place.ts';
+import { Tally } from './tally.ts';
+
+/** A reader has one chunk of each backup of a chain in memory. */
+export const CHAIN_LENGTH_MAX = 32;
+
+/** A backup, its base, and so on down to a full one. */
+export type Chain = readonly [Manifest, ...Manifest[]];
+
+export interface Listed {
+  readonly id: string;
+  /** As far as the manifest tells. */
+  readonly state: 'complete' | 'incomplete' | 'damaged';
+  readonly manifest: Manifest | null;
+}
+
+/** Oldest first. */
+export async function listBackups(place: Place): Promise<readonly Listed[]> {
+  const listed: Listed[] = [];
+  for (const id of await idsIn(place)) {
+    try {
+      const manifest = await readManifest(place, id);
+      listed.push({ id, state: manifest === null ? 'incomplete' : 'complete', manifest });
+    } catch (error) {
+      if (!(error instanceof BackupDamaged)) throw error;
+      listed.push({ id, state: 'damaged', manifest: null });
+    }
+  }
+  return listed;
+}
+
+/** The newest backup that was finished; null if none was. Rejects if it is damaged: an older one is the user's choice. */
+export async function newestChain(place: Place): Promise<Chain | null> {
+  for (const id of (await idsIn(place)).toReversed()) {
+    const manifest = await readManifest(place, id);
+    if (manifest !== null) return chainOf(place, manifest);
+  }
+  return null;
+}
+
+/** Without an id, the newest. */
+export async function mustFindChain(place: Place, id: string | undefined): Promise<Chain> {
+  if (id === undefined) {
+    const newest = await newestChain(place);
+    if (newest === null) throw new Error(`${place.name} has no complete backup`);
+    return newest;
+  }
+  await mustHave(place, id);
+  const manifest = await readManifest(place, id);
+  if (manifest === null) throw new Error(`backup ${id} is incomplete: it has no ${MANIFEST_FILE}`);
+  return chainOf(place, manifest);
+}
+
+export async function chainOf(place: Place, manifest: Manifest): Promise<Chain> {
+  const chain: [Manifest, ...Manifest[]] = [manifest];
+  for (let { base } = manifest; base !== null; ) {
+    if (chain.length === CHAIN_LENGTH_MAX) throw new BackupDamaged(manifest.id, 'it has too many bases');
+    const next = await readManifest(place, base);
+    if (next === null) throw new BackupDamaged(manifest.id, `its base ${base} is missing`);
+    chain.push(next);
+    base = next.base;
+  }
+  return chain;
+}
+
+/** All entries of the backup's moment. Throws, at the latest after the last one, unless they are those that the cluster sent. */
+export async function* readBackup(place: Place, chain: Chain): Entries {
+  const tally = new Tally();
+  const layers = chain.map((manifest) => readChunks(place, manifest));
+  yield* tally.count(layers.reduceRight((base, changes) => changed({ base, changes })));
+  const [{ id, digest }] = chain;
+  if (tally.finish().digest !== digest) throw new BackupDamaged(id, 'its entries have a wrong checksum');
+}
+
+export async function verifyBackup(place: Place, chain: Chain): Promise<void> {
+  for await (const { body } of readBackup(place, chain)) decodeContent(body);
+}
+
+export async function deleteBackup(place: Place, id: string): Promise<void> {
+  await mustHave(place, id);
+  const dependent = (await listBackups(place)).find(({ manifest }) => manifest?.base === id);
+  if (dependent !== undefined) throw new Error(`backup ${id} is the base of ${dependent.id}: delete that one first`);
+  // If this is interrupted, what is left counts as incomplete.
+  await place.remove(id, MANIFEST_FILE);
+  for (const file of await place.files(id)) await place.remove(id, file);
+}
+
+async function idsIn(place: Place): Promise<readonly string[]> {
+  return (await place.folders()).filter(isId).sort();
+}
+
+async function mustHave(place: Place, id: string): Promise<void> {
+  if (!(await idsIn(place)).includes(id)) throw new Error(`${place.name} has no backup ${JSON.stringify(id)}`);
+}

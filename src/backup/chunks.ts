@@ -1,0 +1,43 @@
+/** Stores entries in compressed files of a few megabytes, so that one of them at a time is in memory. */
+import { gunzipSync, gzipSync } from 'node:zlib';
+import { ByteWriter } from '../base/bytes.ts';
+import { type Entry, entriesIn, writeEntry } from '../partition/records/backup-entries.ts';
+import { BackupDamaged, type Chunk, type Manifest, sha256 } from './manifest.ts';
+import type { Place } from './place.ts';
+
+const CHUNK_BYTES = 4 * 1024 * 1024;
+
+/** In the order of their names. */
+export type Entries = AsyncGenerator<Entry, void>;
+
+export function chunkFile(index: number): string {
+  return `${String(index).padStart(8, '0')}.gz`;
+}
+
+export async function writeChunks(place: Place, id: string, entries: Entries): Promise<readonly Chunk[]> {
+  const chunks: Chunk[] = [];
+  const writer = new ByteWriter();
+  const flush = async (): Promise<void> => {
+    const packed = gzipSync(writer.finish(), { level: 3 });
+    await place.write(id, chunkFile(chunks.length), packed);
+    chunks.push({ size: packed.length, unpackedSize: writer.length, sha256: sha256(packed) });
+    writer.reset();
+  };
+  for await (const entry of entries) {
+    writeEntry(writer, entry);
+    if (writer.length >= CHUNK_BYTES) await flush();
+  }
+  if (writer.length > 0) await flush();
+  return chunks;
+}
+
+/** Checks each file before it yields any of its entries. */
+export async function* readChunks(place: Place, { id, chunks }: Manifest): Entries {
+  for (const [index, chunk] of chunks.entries()) {
+    const file = chunkFile(index);
+    const packed = await place.read(id, file, chunk.size);
+    if (packed === null) throw new BackupDamaged(id, `${file} is missing`);
+    if (sha256(packed) !== chunk.sha256) throw new BackupDamaged(id, `${file} has a wrong checksum`);
+    for (const entry of entriesIn(gunzipSync(packed, { maxOutputLength: chunk.unpackedSize }))) yield entry;
+  }
+}

@@ -1,0 +1,42 @@
+/** The connection over which a backup is read. */
+import { Redis, type RedisOptions } from 'ioredis';
+import { silentLogger } from '../base/log.ts';
+import { createNodePlatform } from '../node/platform-node.ts';
+import { ConnectionLost, type Source } from './held-moment.ts';
+
+const RECONNECT_MS = 500;
+const REPLY_MS_MAX = 30_000;
+
+/** Rejects at once if the server cannot be reached. A connection that breaks later is made again. */
+export async function withSource<T>(server: RedisOptions, use: (source: Source) => Promise<T>): Promise<T> {
+  const redis = new Redis({
+    ...server,
+    protocol: 2,
+    lazyConnect: true,
+    // The check needs the right to call INFO.
+    enableReadyCheck: false,
+    enableOfflineQueue: false,
+    maxRetriesPerRequest: 0,
+    commandTimeout: REPLY_MS_MAX,
+    retryStrategy: () => RECONNECT_MS,
+  });
+  const failures: { last?: string } = {};
+  redis.on('error', (error: Error) => {
+    failures.last = error.message;
+  });
+  const call = (command: string, ...args: readonly string[]): Promise<unknown> =>
+    redis.callBuffer(command, ...args).catch((error: unknown) => {
+      if (error instanceof Error && error.name === 'ReplyError') throw error;
+      throw new ConnectionLost(`lost the connection to the server: ${failures.last ?? String(error)}`);
+    });
+  try {
+    await redis.connect().catch((error: unknown) => {
+      failures.last ??= String(error);
+    });
+    if (failures.last !== undefined) throw new Error(`cannot connect to the server: ${failures.last}`);
+    const { clock, timers } = createNodePlatform(silentLogger);
+    return await use({ clock, timers, call });
+  } finally {
+    redis.disconnect();
+  }
+}

@@ -1,0 +1,39 @@
+/** Makes a backup of a running cluster. */
+import type { Timestamp } from '../base/ids.ts';
+import { CHAIN_LENGTH_MAX, chainOf, newestChain, readBackup } from './catalog.ts';
+import { chunkFile, writeChunks } from './chunks.ts';
+import { differences } from './differences.ts';
+import { readMoment, type Source, withHeldMoment } from './held-moment.ts';
+import { type Manifest, newId, writeManifest } from './manifest.ts';
+import type { Place } from './place.ts';
+import { Tally } from './tally.ts';
+
+export interface CreateOptions {
+  /** The backup is a full one all the same if the place has none, or if the chain would get too long. */
+  readonly isIncremental: boolean;
+  /** 0 = no limit. */
+  readonly bytesPerSecond: number;
+  /** A moment that the cluster still keeps; absent = the present. */
+  readonly at?: Timestamp | undefined;
+}
+
+/** If it rejects, the place may have an incomplete backup. */
+export async function createBackup(source: Source, place: Place, options: CreateOptions): Promise<Manifest> {
+  const newest = options.isIncremental ? await newestChain(place) : null;
+  const bases = newest !== null && newest.length < CHAIN_LENGTH_MAX ? newest : null;
+  const manifest = await withHeldMoment(source, options.at, async (at): Promise<Manifest> => {
+    const id = newId(at);
+    const tally = new Tally();
+    const present = tally.count(readMoment(source, { at, bytesPerSecond: options.bytesPerSecond }));
+    const entries = bases === null ? present : differences({ base: readBackup(place, bases), present });
+    const chunks = await writeChunks(place, id, entries);
+    return { id, timestamp: at, base: bases?.[0].id ?? null, ...tally.finish(), chunks };
+  });
+  // Meanwhile somebody may have deleted the base, or this backup because it looked incomplete.
+  await chainOf(place, manifest);
+  const files = new Set(await place.files(manifest.id));
+  if (!manifest.chunks.every((_, index) => files.has(chunkFile(index))))
+    throw new Error(`backup ${manifest.id} was deleted while it was written`);
+  await writeManifest(place, manifest);
+  return manifest;
+}

@@ -1,0 +1,50 @@
+/** Backups in a directory. Only their owner can read them. */
+import { readFile, rmdir, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { nodeDisk } from '../node/platform-disk.ts';
+import { FileTooLong, type Place } from './place.ts';
+
+export class DirectoryPlace implements Place {
+  readonly name: string;
+
+  constructor(path: string) {
+    this.name = path;
+  }
+
+  folders(): Promise<readonly string[]> {
+    return nodeDisk.list(this.name);
+  }
+
+  files(folder: string): Promise<readonly string[]> {
+    return nodeDisk.list(join(this.name, folder));
+  }
+
+  async read(folder: string, file: string, bytesMax: number): Promise<Buffer | null> {
+    const path = join(this.name, folder, file);
+    try {
+      if ((await stat(path)).size > bytesMax) throw new FileTooLong(folder, file, bytesMax);
+      return await readFile(path);
+    } catch (error) {
+      if (hasCode(error, 'ENOENT')) return null;
+      throw error;
+    }
+  }
+
+  async write(folder: string, file: string, bytes: Buffer): Promise<void> {
+    await nodeDisk.makeDirectory(join(this.name, folder));
+    await nodeDisk.writeFileAtomically(join(this.name, folder, file), bytes);
+  }
+
+  async remove(folder: string, file: string): Promise<void> {
+    await nodeDisk.remove(join(this.name, folder, file));
+    try {
+      await rmdir(join(this.name, folder));
+    } catch (error) {
+      if (!hasCode(error, 'ENOTEMPTY', 'EEXIST', 'ENOENT')) throw error;
+    }
+  }
+}
+
+function hasCode(error: unknown, ...codes: readonly unknown[]): boolean {
+  return error instanceof Error && 'code' in error && codes.includes(error.code);
+}

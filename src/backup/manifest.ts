@@ -1,0 +1,102 @@
+/** The manifest lists the files of a backup. It is written last, so a backup without it is incomplete. */
+import { createHash, randomBytes } from 'node:crypto';
+import { msOfTimestamp } from '../base/hlc.ts';
+import type { Timestamp } from '../base/ids.ts';
+import type { Place } from './place.ts';
+
+export const MANIFEST_FILE = 'manifest.json';
+const FORMAT = 1;
+const MANIFEST_BYTES_MAX = 256 * 1024 * 1024;
+/** The longest key with the longest element stays below this. */
+const CHUNK_BYTES_MAX = 2 ** 31 - 1;
+
+export interface Chunk {
+  readonly size: number;
+  readonly unpackedSize: number;
+  readonly sha256: string;
+}
+
+/** Describes all of a moment, also in an incremental backup. */
+export interface Summary {
+  /** Keys of the databases. */
+  readonly keyCount: number;
+  /** SHA-256 of all entries. */
+  readonly digest: string;
+}
+
+export interface Manifest extends Summary {
+  readonly id: string;
+  readonly timestamp: Timestamp;
+  /** The backup whose entries this one changes; null in a full backup. */
+  readonly base: string | null;
+  readonly chunks: readonly Chunk[];
+}
+
+/** The files were read, and are wrong. Other errors say nothing about the backup. */
+export class BackupDamaged extends Error {
+  constructor(id: string, what: string) {
+    super(`backup ${id} is damaged: ${what}`);
+  }
+}
+
+export function timeOf(timestamp: Timestamp): string {
+  return new Date(msOfTimestamp(timestamp)).toISOString();
+}
+
+/** Ids sort by their moment. The random end keeps backups of the same moment apart. */
+export function newId(timestamp: Timestamp): string {
+  return `${timeOf(timestamp).replace(/[-:]/g, '')}-${randomBytes(4).toString('hex')}`;
+}
+
+export function isId(text: unknown): boolean {
+  return typeof text === 'string' && /^\d{8}T\d{6}\.\d{3}Z-[0-9a-f]{8}$/.test(text);
+}
+
+export function sha256(content: string | Uint8Array): string {
+  return createHash('sha256').update(content).digest('hex');
+}
+
+export function writeManifest(place: Place, backup: Manifest): Promise<void> {
+  const text = JSON.stringify({ format: FORMAT, sha256: sha256(JSON.stringify(backup)), backup });
+  return place.write(backup.id, MANIFEST_FILE, Buffer.from(`${text}\n`));
+}
+
+/** Null if there is none. */
+export async function readManifest(place: Place, id: string): Promise<Manifest | null> {
+  const bytes = await place.read(id, MANIFEST_FILE, MANIFEST_BYTES_MAX);
+  if (bytes === null) return null;
+  const { format, sha256: sum, backup } = fieldsOf(parsed(bytes, id));
+  if (typeof format === 'number' && format > FORMAT)
+    throw new Error(
+      `backup ${id} has format ${format}, and this version reads format ${FORMAT}: use a newer kahuna-cli`,
+    );
+  if (format !== FORMAT || !isManifest(backup) || sum !== sha256(JSON.stringify(backup)))
+    throw new BackupDamaged(id, `${MANIFEST_FILE} was changed`);
+  if (backup.id !== id) throw new BackupDamaged(id, `${MANIFEST_FILE} belongs to ${backup.id}`);
+  return backup;
+}
+
+function parsed(bytes: Buffer, id: string): unknown {
+  try {
+    return JSON.parse(bytes.toString());
+  } catch {
+    throw new BackupDamaged(id, `${MANIFEST_FILE} is not JSON`);
+  }
+}
+
+function fieldsOf(value: unknown): Readonly<Record<string, unknown>> {
+  return typeof value === 'object' ? { ...value } : {};
+}
+
+function isManifest(value: unknown): value is Manifest {
+  const { id, timestamp, base, chunks, keyCount, digest } = fieldsOf(value);
+  const hasSummary = Number.isSafeInteger(keyCount) && typeof digest === 'string';
+  const hasChunks = Array.isArray(chunks) && chunks.every(isChunk);
+  return isId(id) && (base === null || isId(base)) && Number.isSafeInteger(timestamp) && hasSummary && hasChunks;
+}
+
+function isChunk(value: unknown): boolean {
+  const { size, unpackedSize, sha256: sum } = fieldsOf(value);
+  const isSize = (bytes: unknown): boolean => typeof bytes === 'number' && bytes > 0 && bytes <= CHUNK_BYTES_MAX;
+  return isSize(size) && isSize(unpackedSize) && typeof sum === 'string';
+}

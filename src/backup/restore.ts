@@ -1,0 +1,117 @@
+/**
+ * Makes the data directory of a new node from a backup. The node runs within this process, without a network, and
+ * stores the entries as it stores any write.
+ *
+ * No server may ever start on a part of the data, even if this process is killed. So from before the first entry until
+ * after the last one, a notice lies in place of the list of members, and a node refuses a list that it cannot read.
+ * Rejected: renaming a finished directory, which fails for a mounted volume.
+ */
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { silentLogger } from '../base/log.ts';
+import type { Network } from '../base/platform.ts';
+import { defaultValues, Settings } from '../config/live.ts';
+import { type RunningNode, startNode } from '../node/compose.ts';
+import { createLogger } from '../node/pino-log.ts';
+import { nodeDisk } from '../node/platform-disk.ts';
+import { createNodePlatform } from '../node/platform-node.ts';
+import { openPlatformStore } from '../node/platform-store.ts';
+import { readProcessFacts } from '../node/process-facts.ts';
+import { readVersion } from '../node/version.ts';
+import { ReplyError } from '../resp/reply.ts';
+import { advanced } from './advance.ts';
+import { type Chain, readBackup, verifyBackup } from './catalog.ts';
+import { loadEntries } from './load.ts';
+import type { Place } from './place.ts';
+
+const MEMBERS_FILE = 'members';
+const UNFINISHED = 'A restore into this directory has not finished. Empty the directory, and restore again.\n';
+const RESIDENT_BYTES = 64 * 1024 * 1024;
+const PATIENCE_MS = 120_000;
+const READY_CHECK_MS = 10;
+
+const NO_NETWORK: Network = {
+  listen: () => Promise.resolve({ port: 0, close: () => Promise.resolve() }),
+  connect: () => Promise.reject(new Error('a node that is being restored has no network')),
+};
+
+export interface RestoreOptions {
+  /** Absent or empty. */
+  readonly directory: string;
+  readonly nodeId: string;
+  readonly partitions: number;
+  readonly replicationFactor: number;
+  /** Values that each lock and each sequence skips. */
+  readonly advance: number;
+}
+
+export async function restoreBackup(place: Place, chain: Chain, options: RestoreOptions): Promise<void> {
+  const { directory, advance } = options;
+  await mustBeEmpty(directory);
+  await verifyBackup(place, chain);
+  // Verifying may have taken long.
+  await mustBeEmpty(directory);
+  const notice = join(directory, MEMBERS_FILE);
+  const node = await startWithoutNetwork(options);
+  try {
+    await nodeDisk.writeFileAtomically(notice, Buffer.from(UNFINISHED));
+    await untilReady(node);
+    const entries = readBackup(place, chain);
+    await loadEntries(node.cluster.backups, advance === 0 ? entries : advanced(entries, advance));
+  } catch (cause) {
+    const reason =
+      cause instanceof ReplyError ? cause.reply.text : cause instanceof Error ? cause.message : String(cause);
+    throw new Error(`the restore has failed: ${reason}. Empty ${directory} before you try again`, { cause });
+  } finally {
+    await node.close(0);
+  }
+  await nodeDisk.remove(notice);
+  await nodeDisk.syncDirectory(directory);
+}
+
+async function mustBeEmpty(directory: string): Promise<void> {
+  // A new file system has this folder.
+  if ((await nodeDisk.list(directory)).some((name) => name !== 'lost+found'))
+    throw new Error(`${directory} is not empty: a restore replaces nothing`);
+}
+
+function startWithoutNetwork(options: RestoreOptions): Promise<RunningNode> {
+  const settings = new Settings({
+    ...defaultValues(),
+    dir: options.directory,
+    'node-id': options.nodeId,
+    partitions: options.partitions,
+    'replication-factor': options.replicationFactor,
+    maxmemory: RESIDENT_BYTES,
+    'command-timeout': PATIENCE_MS,
+  });
+  // A node that must stop, as with a full disk, says why and ends the process.
+  const { logger } = createLogger('warning', { isForPeople: true });
+  const platform = { ...createNodePlatform(logger), network: NO_NETWORK };
+  return startNode({
+    platform,
+    settings,
+    log: silentLogger,
+    version: readVersion(),
+    facts: readProcessFacts(),
+    configPath: '',
+    openStore: (directory, checkpoints) =>
+      openPlatformStore({
+        directory,
+        checkpoints,
+        disk: platform.disk,
+        process: platform.process,
+        log: silentLogger,
+        cacheBytes: settings.values['data-cache-size'],
+        writeBufferBytes: settings.values['data-write-buffer-size'],
+      }),
+    onShutdown: () => undefined,
+  });
+}
+
+async function untilReady({ cluster }: RunningNode): Promise<void> {
+  for (let waitedMs = 0; !cluster.isReady; waitedMs += READY_CHECK_MS) {
+    if (waitedMs > PATIENCE_MS) throw new Error('the new node did not get ready');
+    await sleep(READY_CHECK_MS);
+  }
+}

@@ -1,0 +1,173 @@
+/** Backups in a bucket of an S3-compatible store. Requests go to the given endpoint only: redirects are not followed. */
+import { createHash } from 'node:crypto';
+import { basename } from 'node:path/posix';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { AwsClient } from 'aws4fetch';
+import { XMLParser } from 'fast-xml-parser';
+import { FileTooLong, type Place } from './place.ts';
+
+const ATTEMPTS_MAX = 6;
+const FIRST_PAUSE_MS = 200;
+const REQUEST_MS_MAX = 300_000;
+const XML_BYTES_MAX = 16 * 1024 * 1024;
+
+export interface S3Options {
+  readonly endpoint: URL;
+  readonly region: string;
+  readonly bucket: string;
+  /** Empty, or ends with a slash. */
+  readonly prefix: string;
+  readonly accessKeyId: string;
+  readonly secretAccessKey: string;
+  readonly sessionToken?: string;
+}
+
+interface S3Request {
+  readonly method: 'GET' | 'PUT' | 'DELETE';
+  readonly key: string;
+  readonly query?: Readonly<Record<string, string>>;
+  readonly body?: Buffer;
+  readonly bytesMax?: number;
+}
+
+interface S3Answer {
+  readonly status: number;
+  /** Cut soon after the limit of the request. */
+  readonly body: Buffer;
+}
+
+interface S3Document {
+  readonly ListBucketResult?: {
+    readonly IsTruncated?: string;
+    readonly NextContinuationToken?: string;
+    readonly Contents?: readonly { readonly Key: string }[];
+    readonly CommonPrefixes?: readonly { readonly Prefix: string }[];
+  };
+}
+
+export class S3Place implements Place {
+  readonly name: string;
+  readonly #options: S3Options;
+  readonly #client: AwsClient;
+  readonly #parser = new XMLParser({
+    parseTagValue: false,
+    isArray: (name) => name === 'Contents' || name === 'CommonPrefixes',
+  });
+
+  constructor(options: S3Options) {
+    this.name = `s3://${options.bucket}/${options.prefix}`;
+    this.#options = options;
+    this.#client = new AwsClient({ ...options, service: 's3' });
+  }
+
+  folders(): Promise<readonly string[]> {
+    return this.#list(this.#options.prefix);
+  }
+
+  files(folder: string): Promise<readonly string[]> {
+    return this.#list(this.#key(folder, ''));
+  }
+
+  async read(folder: string, file: string, bytesMax: number): Promise<Buffer | null> {
+    const request = { method: 'GET', key: this.#key(folder, file), bytesMax } as const;
+    const answer = await this.#send(request);
+    if (answer.status === 404 && this.#codeOf(answer) !== 'NoSuchBucket') return null;
+    if (this.#accepted(request, answer).length > bytesMax) throw new FileTooLong(folder, file, bytesMax);
+    return answer.body;
+  }
+
+  async write(folder: string, file: string, body: Buffer): Promise<void> {
+    await this.#call({ method: 'PUT', key: this.#key(folder, file), body });
+  }
+
+  async remove(folder: string, file: string): Promise<void> {
+    await this.#call({ method: 'DELETE', key: this.#key(folder, file) });
+  }
+
+  #key(folder: string, file: string): string {
+    return `${this.#options.prefix}${folder}/${file}`;
+  }
+
+  /** The names directly below a prefix (ListObjectsV2). */
+  async #list(prefix: string): Promise<readonly string[]> {
+    const names: string[] = [];
+    const query: Record<string, string> = { 'list-type': '2', delimiter: '/', prefix };
+    for (;;) {
+      const list = this.#parse(await this.#call({ method: 'GET', key: '', query })).ListBucketResult;
+      if (list === undefined) throw new Error(`${this.name}: the endpoint does not answer with a list of objects`);
+      for (const { Key } of list.Contents ?? []) names.push(basename(Key));
+      for (const { Prefix } of list.CommonPrefixes ?? []) names.push(basename(Prefix));
+      if (list.IsTruncated !== 'true') return names;
+      const token = list.NextContinuationToken;
+      if (token === undefined || token === query['continuation-token'])
+        throw new Error(`${this.name}: the store does not continue its list of objects`);
+      query['continuation-token'] = token;
+    }
+  }
+
+  async #call(request: S3Request): Promise<Buffer> {
+    return this.#accepted(request, await this.#send(request));
+  }
+
+  #accepted({ method, key }: S3Request, answer: S3Answer): Buffer {
+    if (answer.status < 300) return answer.body;
+    throw new Error(
+      `${method} s3://${this.#options.bucket}/${key} failed: ${answer.status} ${this.#codeOf(answer)}`.trim(),
+    );
+  }
+
+  /** Only the code is shown: the rest of an error may repeat the session token. */
+  #codeOf({ body }: S3Answer): string {
+    return /<Code>(\w{1,64})<\/Code>/.exec(body.toString())?.[1] ?? '';
+  }
+
+  #parse(body: Buffer): S3Document {
+    return this.#parser.parse(body) as S3Document;
+  }
+
+  /** Every request may be repeated, because no file changes. */
+  async #send(request: S3Request): Promise<S3Answer> {
+    for (let attempt = 1; ; attempt++) {
+      const signed = await this.#sign(request);
+      try {
+        const response = await fetch(signed, { redirect: 'manual', signal: AbortSignal.timeout(REQUEST_MS_MAX) });
+        const { status } = response;
+        const body = await bodyOf(response, Math.max(request.bytesMax ?? 0, XML_BYTES_MAX));
+        if ((status < 500 && status !== 429) || attempt === ATTEMPTS_MAX) return { status, body };
+      } catch (cause) {
+        const reason = cause instanceof Error && cause.cause instanceof Error ? cause.cause.message : String(cause);
+        if (attempt === ATTEMPTS_MAX)
+          throw new Error(`no answer from ${this.#options.endpoint.origin}: ${reason}`, { cause });
+      }
+      await sleep(FIRST_PAUSE_MS * 2 ** (attempt - 1));
+    }
+  }
+
+  #sign({ method, key, query = {}, body }: S3Request): Promise<Request> {
+    const { endpoint, bucket } = this.#options;
+    const path = `${bucket}/${key}`.split('/').map(encodeURIComponent).join('/');
+    const url = new URL(`${endpoint.origin}${endpoint.pathname.replace(/\/$/, '')}/${path}`);
+    url.search = Object.entries(query)
+      .map(([name, value]) => `${name}=${encodeURIComponent(value)}`)
+      .join('&');
+    // With the hash in the signature, the store refuses a body that was damaged on its way.
+    const headers = {
+      'x-amz-content-sha256': createHash('sha256')
+        .update(body ?? '')
+        .digest('hex'),
+    };
+    return this.#client.sign(url.href, { method, headers, body: body ?? null });
+  }
+}
+
+async function bodyOf(response: Response, bytesMax: number): Promise<Buffer> {
+  const pieces: Uint8Array[] = [];
+  const body: AsyncIterable<Uint8Array> | null = response.body;
+  let size = 0;
+  for await (const piece of body ?? []) {
+    pieces.push(piece);
+    size += piece.length;
+    if (size > bytesMax) break;
+  }
+  return Buffer.concat(pieces);
+}

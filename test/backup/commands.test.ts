@@ -1,0 +1,310 @@
+/** The commands as an operator gives them, with nodes on the real disk. */
+import assert from 'node:assert/strict';
+import { existsSync } from 'node:fs';
+import { cp, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { Command } from 'commander';
+import { Redis } from 'ioredis';
+import { mustFindChain } from '../../src/backup/catalog.ts';
+import { DirectoryPlace } from '../../src/backup/directory-place.ts';
+import { writeManifest } from '../../src/backup/manifest.ts';
+import { restoreBackup } from '../../src/backup/restore.ts';
+import { silentLogger } from '../../src/base/log.ts';
+import { addBackupCommands } from '../../src/bin/tools/backup.ts';
+import { defaultValues, Settings } from '../../src/config/live.ts';
+import { startNode } from '../../src/node/compose.ts';
+import { presentTopology } from '../../src/node/membership.ts';
+import { createNodePlatform } from '../../src/node/platform-node.ts';
+import { openPlatformStore } from '../../src/node/platform-store.ts';
+import { unknownProcess } from '../../src/server/observe/facts.ts';
+import { CREDENTIALS, startS3 } from './s3-stand-in.ts';
+
+/** A full and an incremental backup that must stay readable. */
+const FORMAT_1 = fileURLToPath(new URL('format-1', import.meta.url));
+const platform = createNodePlatform(silentLogger);
+const range = (count: number) => Array.from({ length: count }, (_, i) => i);
+const say = (redis: Redis, line: string): Promise<any> => redis.call(...(line.split(' ') as [string]));
+
+async function fill(redis: Redis): Promise<void> {
+  for (const count of [3, 4_500]) {
+    const pairs = range(count).flatMap((i) => [i, `m\0${i}`]);
+    await redis.hset(`hash${count}`, ...pairs);
+    await redis.zadd(`zset${count}`, ...pairs);
+    await redis.sadd(`set${count}`, ...range(count));
+    await redis.lpush(`list${count}`, ...range(count));
+    await redis.expire(`list${count}`, 100_000);
+  }
+  await Promise.all(range(300).map((i) => say(redis, `XADD stream ${i + 1}-1 n ${i}`)));
+  await redis.set('long', Buffer.alloc(5_000_001, 'abcdefg'));
+  await redis.mset('', '', 'a\0ü', 'binary');
+  for (const line of [
+    'SETBIT sparse 1000000 1',
+    'PFADD visitors a b',
+    'XGROUP CREATE stream group 0',
+    'XREADGROUP GROUP group reader COUNT 5 STREAMS stream >',
+    'XGROUP CREATE empty group 0 MKSTREAM',
+    'COPY hash3 elsewhere DB 15',
+    'KAHUNA.LOCK ACQUIRE held me PX 10000000',
+    'KAHUNA.LOCK ACQUIRE free me PX 10000000',
+    'KAHUNA.LOCK RELEASE free me',
+    'SET legacy me NX PX 10000000',
+    'KAHUNA.SEQ CREATE ids',
+    'KAHUNA.SEQ CREATE few MAX 10',
+    'KAHUNA.SEQ CREATE down INCREMENT -2',
+    'ACL SETUSER backup on >secret %R~* +kahuna.backup +kahuna.hold',
+  ])
+    await say(redis, line);
+  await Promise.all(range(600).map((i) => say(redis, `KAHUNA.SEQ NEXT ids IDEMPOTENCY id${i}`)));
+  const code = `#!lua name=lib\nredis.register_function('f', function() return 5 end)\n--${'x'.repeat(600_000)}`;
+  await redis.call('FUNCTION', 'LOAD', code);
+}
+
+async function contents(redis: Redis): Promise<unknown[]> {
+  const readers = {
+    string: (key) => redis.getBuffer(key),
+    hash: (key) => redis.hgetall(key),
+    set: async (key) => (await redis.smembers(key)).sort(),
+    zset: (key) => say(redis, `ZRANGE ${key} 0 -1 WITHSCORES`),
+    list: (key) => redis.lrange(key, 0, -1),
+    stream: (key) =>
+      Promise.all(
+        [`XRANGE ${key} - +`, `XINFO GROUPS ${key}`, `XPENDING ${key} group`].map((line) => say(redis, line)),
+      ),
+  };
+  const found = [];
+  for (const database of [15, 0]) {
+    await redis.select(database);
+    for (const key of (await redis.keys('*')).sort())
+      found.push([
+        database,
+        key,
+        (await redis.ttl(key)) > 0,
+        await redis.object('ENCODING', key),
+        await readers[await redis.type(key)](key),
+      ]);
+  }
+  for (const name of ['held', 'free', 'legacy']) found.push(await say(redis, `KAHUNA.LOCK TOKEN ${name}`));
+  for (const line of ['KAHUNA.SEQ NEXT ids IDEMPOTENCY id7', 'KAHUNA.SEQ GET ids', 'ACL LIST', 'FCALL f 0'])
+    found.push(await say(redis, line));
+  return found;
+}
+
+describe('kahuna-cli backup and restore', () => {
+  const closers: (() => unknown)[] = [];
+  let root = '';
+  let source: Redis;
+  let paths = 0;
+  const newPath = () => join(root, String(paths++));
+
+  async function serve(dir: string, partitions = 1): Promise<Redis> {
+    const { disk, process } = platform;
+    const log = silentLogger;
+    const node = await startNode({
+      platform,
+      settings: new Settings({
+        ...defaultValues(),
+        bind: ['127.0.0.1'],
+        port: 0,
+        dir,
+        partitions,
+        'command-timeout': 60_000,
+      }),
+      log,
+      version: '0.0.0',
+      facts: unknownProcess,
+      configPath: '',
+      openStore: (directory, checkpoints) =>
+        openPlatformStore({
+          directory,
+          checkpoints,
+          disk,
+          process,
+          log,
+          cacheBytes: 2 ** 23,
+          writeBufferBytes: 2 ** 23,
+        }),
+      onShutdown: () => undefined,
+    });
+    const redis = new Redis({ host: '127.0.0.1', port: node.server.port });
+    closers.push(
+      () => redis.disconnect(),
+      () => node.close(0),
+    );
+    return redis;
+  }
+
+  async function cli(...args: string[]): Promise<any> {
+    let out = '';
+    const program = new Command()
+      .exitOverride()
+      .configureOutput({ writeOut: (text) => (out += text), writeErr: () => undefined });
+    addBackupCommands(program, () => ({
+      host: '127.0.0.1',
+      port: source.options.port,
+      username: 'backup',
+      password: 'secret',
+    }));
+    await program.parseAsync([...args, '--json'], { from: 'user' });
+    return JSON.parse(out);
+  }
+
+  async function copyOfFormat1() {
+    const place = newPath();
+    await cp(FORMAT_1, place, { recursive: true });
+    const [full = '', later = ''] = (await readdir(place)).sort();
+    return { place, full, later };
+  }
+
+  before(async () => {
+    root = await mkdtemp(join(tmpdir(), 'kahuna-backup-'));
+    source = await serve(newPath(), 3);
+    await fill(source);
+  });
+  after(async () => {
+    for (const close of closers) await close();
+    await rm(root, { recursive: true });
+  });
+
+  it('bring back everything from a full and an incremental backup, with other partitions', async () => {
+    const place = newPath();
+    const first = await contents(source);
+    const full = await cli('backup', 'create', place);
+    for (const line of [
+      'DEL set3',
+      'HDEL hash4500 7',
+      'RPOP list4500',
+      'SETRANGE long 99999 x',
+      'SET zset3 x',
+      'SET new 1',
+      'KAHUNA.SEQ NEXT ids',
+    ])
+      await say(source, line);
+    const later = await cli('backup', 'create', place, '--incremental');
+    assert.equal(later.base, full.id);
+    assert.ok(later.bytes < full.bytes / 10);
+    const [one, other] = [newPath(), newPath()];
+    await cli('restore', place, one, '--backup', full.id);
+    assert.deepEqual(await contents(await serve(one)), first);
+    await cli('restore', place, other, '--partitions', '5');
+    assert.deepEqual(await contents(await serve(other, 5)), await contents(source));
+    await assert.rejects(cli('restore', place, other), /is not empty/);
+  });
+
+  it('work with an S3 store, and let tokens and sequences skip values', async () => {
+    const s3 = await startS3();
+    const environment = process.env;
+    const directory = newPath();
+    try {
+      process.env = { ...CREDENTIALS, AWS_ENDPOINT_URL: s3.endpoint };
+      const { id } = await cli('backup', 'create', 's3://bucket/nightly');
+      await cli('restore', 's3://bucket/nightly', directory, '--advance', '1000');
+      await cli('backup', 'delete', 's3://bucket/nightly', id);
+      assert.equal(s3.objects.size, 0);
+    } finally {
+      process.env = environment;
+      s3.close();
+    }
+    const redis = await serve(directory);
+    assert.equal(await say(redis, 'KAHUNA.LOCK ACQUIRE free you PX 1000'), 1002);
+    assert.equal(await say(redis, 'KAHUNA.LOCK ACQUIRE held you PX 1000'), null);
+    await assert.rejects(say(redis, 'KAHUNA.FENCE held 1'), /FENCED/);
+    assert.equal(await say(redis, 'KAHUNA.SEQ NEXT ids'), (await say(source, 'KAHUNA.SEQ NEXT ids')) + 1000);
+    assert.equal(await say(redis, 'KAHUNA.SEQ NEXT down'), -2002);
+    await assert.rejects(say(redis, 'KAHUNA.SEQ NEXT few'), /SEQEXHAUSTED/);
+  });
+
+  it('read format 1', async () => {
+    const directory = newPath();
+    await cli('restore', FORMAT_1, directory);
+    const redis = await serve(directory);
+    const lines = [
+      'MGET a b',
+      'GETRANGE long 39999 -1',
+      'LINDEX list 199',
+      'HGET hash f',
+      'KAHUNA.SEQ NEXT ids',
+      'KAHUNA.LOCK TOKEN lock',
+      'ACL USERS',
+    ];
+    assert.deepEqual(await Promise.all(lines.map((line) => say(redis, line))), [
+      ['2', null],
+      '\0end',
+      '200',
+      'v',
+      2,
+      1,
+      ['default', 'reader'],
+    ]);
+  });
+
+  it('name any file that is changed, cut, longer or missing, and restore nothing', async () => {
+    const { place, full, later } = await copyOfFormat1();
+    const directory = newPath();
+    for (const id of [full, later]) {
+      for (const file of await readdir(join(place, id))) {
+        const path = join(place, id, file);
+        const good = await readFile(path);
+        // Only the checksums notice these: a digit of the timestamp, and the time in the header of gzip.
+        const at = file.endsWith('.json') ? good.indexOf('timestamp') + 20 : 4;
+        const flipped = good.map((byte, i) => (i === at ? byte ^ 1 : byte));
+        for (const bad of [flipped, good.subarray(0, -5), Buffer.concat([good, good]), null]) {
+          await (bad === null ? rm(path) : writeFile(path, bad));
+          const named = new RegExp(`${id} is (damaged: ${file}|incomplete|missing)`);
+          await assert.rejects(cli('backup', 'verify', place, later), named);
+          await assert.rejects(cli('restore', place, directory, '--backup', later), named);
+          assert.equal(existsSync(directory), false);
+        }
+        await writeFile(path, good);
+      }
+    }
+    assert.equal((await cli('backup', 'verify', place)).id, later);
+  });
+
+  it('refuse a later format, and intact files that do not add up to the moment', async () => {
+    const { place, later } = await copyOfFormat1();
+    const opened = new DirectoryPlace(place);
+    await writeManifest(opened, { ...(await mustFindChain(opened, later))[0], chunks: [] });
+    await assert.rejects(cli('backup', 'verify', place), /its entries have a wrong checksum/);
+    await writeFile(join(place, later, 'manifest.json'), '{"format":2}');
+    await assert.rejects(cli('backup', 'verify', place), /has format 2/);
+  });
+
+  it('leave a directory on which no node starts if the restore breaks off', async () => {
+    const directory = newPath();
+    const place = new (class extends DirectoryPlace {
+      override read(folder: string, file: string, bytesMax: number) {
+        return existsSync(directory) ? Promise.reject(new Error('unplugged')) : super.read(folder, file, bytesMax);
+      }
+    })(FORMAT_1);
+    const options = { directory, nodeId: 'n1', partitions: 1, replicationFactor: 3, advance: 0 };
+    await assert.rejects(restoreBackup(place, await mustFindChain(place, undefined), options), /failed: unplugged/);
+    await assert.rejects(
+      presentTopology({ ...defaultValues(), dir: directory }, { platform, log: silentLogger }),
+      /restore/,
+    );
+  });
+
+  it('list incomplete backups, and delete no base and nothing that is no backup', async () => {
+    const { place, full, later } = await copyOfFormat1();
+    await writeFile(join(place, 'notes'), '');
+    await assert.rejects(cli('backup', 'delete', place, full), /is the base of/);
+    for (const id of ['notes', '.']) await assert.rejects(cli('backup', 'delete', place, id), /has no backup/);
+    await rm(join(place, later, 'manifest.json'));
+    assert.deepEqual(
+      (await cli('backup', 'list', place)).map(({ state }) => state),
+      ['complete', 'incomplete'],
+    );
+    for (const id of [later, full]) await cli('backup', 'delete', place, id);
+    assert.deepEqual(await readdir(place), ['notes']);
+    await assert.rejects(cli('restore', place, newPath()), /no complete backup/);
+  });
+
+  it('refuse bad options', async () => {
+    for (const option of ['--rate=fast', '--at=0', '--at=2024-02-31T00:00:00Z', '--at=2024-02-01T00:00:00'])
+      await assert.rejects(cli('backup', 'create', newPath(), option), /is invalid/);
+    for (const option of ['--partitions=0', '--node-id=a b', '--advance=-1'])
+      await assert.rejects(cli('restore', FORMAT_1, newPath(), option), /is invalid/);
+  });
+});
