@@ -12,6 +12,7 @@ export async function withSource<T>(server: RedisOptions, use: (source: Source) 
   const redis = new Redis({
     ...server,
     protocol: 2,
+    replyMapping: 'legacy',
     lazyConnect: true,
     // The check needs the right to call INFO.
     enableReadyCheck: false,

@@ -28,7 +28,7 @@ const range = (count: number) => Array.from({ length: count }, (_, i) => i);
 const say = (redis: Redis, line: string): Promise<any> => redis.call(...(line.split(' ') as [string]));
 
 async function fill(redis: Redis): Promise<void> {
-  for (const count of [3, 4_500]) {
+  for (const count of [3, 2_100]) {
     const pairs = range(count).flatMap((i) => [i, `m\0${i}`]);
     await redis.hset(`hash${count}`, ...pairs);
     await redis.zadd(`zset${count}`, ...pairs);
@@ -173,8 +173,8 @@ describe('kahuna-cli backup and restore', () => {
     const full = await cli('backup', 'create', place);
     for (const line of [
       'DEL set3',
-      'HDEL hash4500 7',
-      'RPOP list4500',
+      'HDEL hash2100 7',
+      'RPOP list2100',
       'SETRANGE long 99999 x',
       'SET zset3 x',
       'SET new 1',

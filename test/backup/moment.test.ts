@@ -14,8 +14,8 @@ const asBytes = (reply) =>
   Array.isArray(reply) ? reply.map(asBytes) : typeof reply === 'string' ? Buffer.from(reply, 'latin1') : reply;
 
 /** Unlike TestClient it lets no time pass, so several can wait at once. */
-async function connect(cluster: SmallCluster) {
-  const connecting = cluster.network.host('client').connect({ host: 'n1', port: CLIENT_PORT, timeoutMs: 1_000 });
+async function connect(cluster: SmallCluster, host = 'n1') {
+  const connecting = cluster.network.host('client').connect({ host, port: CLIENT_PORT, timeoutMs: 1_000 });
   const connection = await cluster.finished(connecting);
   const decoder = new ReplyDecoder();
   const waiting: ((reply: unknown) => void)[] = [];
@@ -90,7 +90,7 @@ async function bank(cluster: SmallCluster) {
         send('EXEC'),
       ];
       if ((await Promise.allSettled(steps)).at(-1)?.status === 'fulfilled') state.acknowledged++;
-      await new Promise<void>((resolve) => cluster.time.after(i < 60 ? teller : 100, resolve));
+      await new Promise<void>((resolve) => cluster.time.after(i < 15 ? teller : 300, resolve));
     }
   });
   await cluster.time.until(() => state.acknowledged > 10);
@@ -147,16 +147,27 @@ describe('a backup of a running cluster', () => {
     assert.deepEqual(cluster.failures, []);
   });
 
-  it('waits for transactions that are being decided, so that a page never changes', async () => {
-    const { cluster, call } = await open({ ...THREE, values: { partitions: 3, 'version-retention': 600_000 } });
-    const { close } = await bank(cluster);
-    const seen = [];
-    for (const i of range(60)) {
-      const request = ['KAHUNA.BACKUP', 'PAGE', await call('KAHUNA.SET', `mark:${i}`, 1), 0];
-      seen.push({ request, page: await call(...request) });
+  it('waits for a transaction whose decision has not arrived, so that a page never changes', async () => {
+    const { cluster, node } = await open({ ...THREE, values: { partitions: 3, 'version-retention': 600_000 } });
+    const { time, network } = cluster;
+    await time.until(() => node.partitions().every(({ id, leader }) => id === leader));
+    const reader = await connect(cluster, 'n2');
+    const writer = await connect(cluster, 'n3');
+    // n1 leads the partition of b, and stops hearing from the coordinator at each step in turn.
+    for (const delayMs of range(10)) {
+      const written = writer('MSET', 'a', delayMs, 'b', delayMs);
+      await time.pass(delayMs);
+      network.cut('n3', 'n1');
+      await time.pass(20);
+      const request = ['KAHUNA.BACKUP', 'PAGE', await cluster.finished(reader('KAHUNA.SET', '{b}mark', 1)), 0];
+      await time.pass(100);
+      const page = reader(...request);
+      await time.pass(50);
+      network.healAll();
+      await cluster.finished(Promise.all([written, page]));
+      await time.pass(500);
+      assert.deepEqual(await page, await cluster.finished(reader(...request)));
     }
-    await close();
-    for (const { request, page } of seen) assert.deepEqual(await call(...request), page);
   });
 
   it('has the databases, users and scripts of its moment, whatever is swapped and flushed around it', async () => {
