@@ -109,13 +109,19 @@ const ROOMS = {
     ],
     node: null,
     npm: ['level', 'abstract-level', 'pino'],
-    advice: 'node/ builds a node from configuration and platform; only bin/ may import it.',
+    advice: 'node/ builds a node from configuration and platform; only bin/ and backup/ may import it.',
   },
   migrate: {
     imports: ['values'],
     node: null,
     npm: ['ioredis'],
     advice: 'migrate/ moves data from and to Redis as a client of a running Kahuna; only bin/ may import it.',
+  },
+  backup: {
+    imports: ['config', 'resp', 'values', 'partition', 'cluster', 'node'],
+    node: null,
+    npm: ['aws4fetch', 'fast-xml-parser', 'ioredis', 'cli-table3'],
+    advice: 'backup/ stores and restores backups for kahuna-cli; only bin/ may import it.',
   },
   client: {
     imports: [],
@@ -124,7 +130,7 @@ const ROOMS = {
     advice: 'client/ runs in the programs of users: it loads nothing of the server, and takes only types from ioredis.',
   },
   bin: {
-    imports: ['config', 'resp', 'node', 'migrate'],
+    imports: ['config', 'resp', 'node', 'migrate', 'backup'],
     node: null,
     npm: ['picocolors', 'commander', 'cli-table3', 'ioredis'],
     advice: 'bin/ is argv and exit codes. What a test wants to call belongs into node/ or below.',

@@ -41,8 +41,7 @@ export const INERT_SETTINGS = {
     instead: 'every write is synced to disk, on a majority of its replicas, before its reply',
   }),
   save: live(saveRules, '', NO_FILES, {
-    instead:
-      'no dump.rdb is written: every write is in the log on disk, and a backup is a copy of the directory of a stopped node',
+    instead: 'no dump.rdb is written: every write is in the log on disk, and kahuna-cli backup makes copies',
   }),
   'stop-writes-on-bgsave-error': live(yesNo, true, 'A disk that fails stops the node.'),
   'min-replicas-to-write': live(upTo(INT), 0, 'A write always needs a majority of its replicas.', {

@@ -1,5 +1,6 @@
 /** All sub-commands of kahuna-cli, in the order of its help. */
 import { Command } from 'commander';
+import { addBackupCommands } from './backup.ts';
 import { addCompletionCommand } from './completion.ts';
 import type { ToolContext } from './context.ts';
 import { addDoctorCommand } from './doctor.ts';
@@ -27,6 +28,7 @@ export function createProgram(context: ToolContext): Command {
   addWatchCommand(program, context);
   addTransactionCommand(program, context);
   addMigrateCommands(program, context.server);
+  addBackupCommands(program, context.server);
   addCompletionCommand(program, context);
   return program;
 }

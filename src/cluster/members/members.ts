@@ -3,6 +3,7 @@
  * `members`, because it needs the addresses of the others, and the places of its replicas, before it can read anything.
  */
 import { ByteReader } from '../../base/bytes.ts';
+import { KahunaError } from '../../base/errors.ts';
 import type { NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Disk, ProcessControl, TimerHandle, Timers } from '../../base/platform.ts';
@@ -254,5 +255,8 @@ export async function loadMembers(
   dataDirectory: string,
 ): Promise<MemberList | null> {
   if (!(await disk.list(dataDirectory)).includes(FILE)) return null;
-  return decodeMembers((await disk.readFile(`${dataDirectory}/${FILE}`)).toString('latin1'));
+  const text = (await disk.readFile(`${dataDirectory}/${FILE}`)).toString('latin1');
+  // An unfinished restore leaves a notice here (backup/restore.ts).
+  if (text.startsWith('A restore')) throw new KahunaError('DIRECTORY', `dir: ${text.trim()}`);
+  return decodeMembers(text);
 }
