@@ -30,7 +30,7 @@ const time = sessionCommand({
 const refusedSave = (command: string): ErrorReply =>
   genericError(
     `${command} is refused: no snapshot file is ever written. What was acknowledged is on disk already; for a copy, ` +
-      'stop the node and copy its data directory, or run kahuna-cli backup',
+      'run kahuna-cli backup, or stop the node and copy its data directory',
   );
 const NO_LAST_SAVE = refusedSave('LASTSAVE');
 const NO_SAVE = refusedSave('SAVE');
