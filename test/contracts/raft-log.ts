@@ -239,7 +239,8 @@ export function raftLogContract(name: string, createEnvironment: () => Promise<R
       log.stageCheckpoint(3, { index: 59, term: 1, state: Buffer.alloc(0) });
       log.stageCompaction(3, { index: 59, term: 1 });
       assert.ok(log.heldBytes(3) > 0);
-      assert.ok(log.heldBytes(3) <= SEGMENT_BYTES);
+      // One segment. If the next one was prepared late, this one exceeds its size by a flush, here of three sectors.
+      assert.ok(log.heldBytes(3) <= SEGMENT_BYTES + 3 * 512);
     });
 
     it('frees the recovered entries when asked', async () => {
