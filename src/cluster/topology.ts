@@ -34,6 +34,8 @@ export interface ListedNode extends Member {
 /** The members of a cluster and the places of its replicas. All nodes have the same list. */
 export interface MemberList {
   readonly clusterId: string;
+  /** The revision at which this node has read it from the metadata group; absent if it has not. */
+  readonly epoch?: number;
   /** Maximum number of replicas per partition at the first start. */
   readonly replicationFactor: number;
   /** The same since an operator has changed it: for all partitions, and for single ones. */

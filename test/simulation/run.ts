@@ -8,7 +8,7 @@ import { drawProfile, planOf } from './draw-profile.ts';
 import { startNemesis } from './nemesis.ts';
 import { watchPoints } from './points.ts';
 import type { Plan, Profile } from './profile.ts';
-import { areStoresClean } from './shape.ts';
+import { areStoresClean, movesReplicas } from './shape.ts';
 import { createSimStage } from './sim-stage.ts';
 import type { Workload } from './workload.ts';
 import { createWorkload } from './workloads/index.ts';
@@ -159,7 +159,8 @@ class Run {
     }
     world.mark('leaderships', world.ghost.leaderCount);
     await this.#compareRecords();
-    if (world.isGrowing) await this.#within('records that have moved away are deleted', () => areStoresClean(world));
+    if (world.isGrowing)
+      await this.#within('records that have moved away are deleted', () => areStoresClean(world), REBUILDING_MS);
   }
 
   /** The other nodes join while the faults go on. */
@@ -185,7 +186,9 @@ class Run {
     world.trace('healed');
     if (!(await this.#mended())) return false;
     if (world.isGrowing) {
-      if (!(await this.#within('every node has its replicas', () => world.isGrown))) {
+      // Replicas that move are copied and deleted, as those of a lost disk are copied.
+      const limitMs = movesReplicas(world.profile) ? REBUILDING_MS : this.#recoveryMs;
+      if (!(await this.#within('every node has its replicas', () => world.isGrown, limitMs))) {
         this.#tellDifferences();
         return false;
       }

@@ -70,7 +70,9 @@ export class Members {
 
   #adopt(): void {
     const { topology, text, log, changing, changed } = this.#host;
-    const list = decodeMembers(text.text);
+    // After a start, the metadata here may be older than the file.
+    if (text.revision < (topology.list.epoch ?? 0)) return;
+    const list = { ...decodeMembers(text.text), epoch: text.revision };
     if (!list.nodes.some(({ id }) => id === topology.self.id)) this.removed();
     log.info('the members of the cluster', { epoch: text.revision, members: list.nodes.map(({ name }) => name) });
     changing(list);

@@ -54,9 +54,16 @@ export class ReplicaRemoval {
 
   /** At start, before any replica is opened. */
   async resume(): Promise<void> {
-    const { platform, dataDirectory } = this.#options;
-    if (!(await platform.disk.list(dataDirectory)).includes(FILE)) return;
-    await this.#erase(JSON.parse((await platform.disk.readFile(this.#path)).toString()) as Removal);
+    const { platform, dataDirectory, topology, raftLog, data } = this.#options;
+    if ((await platform.disk.list(dataDirectory)).includes(FILE))
+      await this.#erase(JSON.parse((await platform.disk.readFile(this.#path)).toString()) as Removal);
+    // A database that has lost synced writes may have a removed replica again.
+    for (const { id, firstSlot: first, lastSlot: last } of topology.partitions) {
+      const isBack = data.recovered.has(id) && !raftLog.recovered.has(id);
+      const hasOthers = holdersOf(topology.list, id).some((node) => node !== topology.self.id);
+      if (isBack && hasOthers && !topology.isFirst && raftLog.recovered.has(METADATA_GROUP))
+        await this.#erase({ groups: [id], slots: { first, last } });
+    }
   }
 
   /** Begins to remove a replica, if there is one that has moved away. */
