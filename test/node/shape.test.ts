@@ -252,6 +252,22 @@ describe('the shape of a cluster', () => {
     assert.ok(world.failures.splice(0).every((line) => line.startsWith('n3 ended: removed')));
   });
 
+  it('REPLACE does not shut out the only node that has the data of a moving partition', async () => {
+    await begin(3, { partitions: 2, 'replication-factor': 1, 'snapshot-rate': 10 });
+    await must('MOVE 2 FROM n2 TO n3');
+    await stop('n2');
+    assert.equal(await ask('REPLACE n2'), 'NOQUORUM partition 2 is moving and has no leader; nothing was changed');
+  });
+
+  it('moves to a node that has died are taken back, by command or by repair', async () => {
+    await begin(3, { ...BALANCED, partitions: 2, 'replication-factor': 1, 'snapshot-rate': 10, 'repair-after': 5_000 });
+    await must('MOVE 1 FROM n1 TO n3');
+    await must('MOVE 2 FROM n2 TO n3');
+    await stop('n3');
+    await must('MOVE 1 FROM n3 TO n1');
+    await restsAt('n1', 'n2');
+  });
+
   it('REPLICATION changes the number of replicas, of all partitions or of one', async () => {
     await begin(3, { partitions: 2, 'replication-factor': 1 });
     await must('REPLICATION 3');

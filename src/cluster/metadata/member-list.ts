@@ -72,6 +72,7 @@ export function withSplit(list: MemberList): MemberList {
     splits: [...(list.splits ?? []), splitting],
     moves: inherited(list.moves),
     factors: inherited(list.factors),
+    pinned: (list.pinned ?? []).flatMap((id) => (id === splitting.from ? [id, splitting.to] : [id])),
   };
 }
 

@@ -137,10 +137,16 @@ export function withEnoughReplicas(list: MemberList, isUp: IsUp): MemberList {
   return withReplicas(list, replicas);
 }
 
-/** A group that would have no majority that is up, in words; null if there is none. */
-export function missingMajority(list: MemberList, isUp: IsUp): string | null {
+/**
+ * A group that would have no majority that is up, in words; null if there is none. A move that `before` has begun does not count: if
+ * its target is away, the old replicas go on.
+ */
+export function missingMajority(before: MemberList, list: MemberList, isUp: IsUp): string | null {
   const staying = list.nodes.flatMap(({ id, state }) => (state === 'leaving' ? [] : [id]));
-  const weak = [staying, ...list.replicas].find((nodes) => nodes.filter(isUp).length * 2 <= nodes.length);
+  const groups = list.replicas.filter(
+    (ids, i) => !isMoving(before, i + 1) || ids.join() !== wantedOf(before, i + 1).join(),
+  );
+  const weak = [staying, ...groups].find((nodes) => nodes.filter(isUp).length * 2 <= nodes.length);
   if (weak === undefined) return null;
   return `only ${weak.filter(isUp).length} of the ${weak.length} nodes that would be left are connected`;
 }

@@ -10,6 +10,7 @@ import type { GroupId, NodeId, Slot } from '../../base/ids.ts';
 import { PARTITIONS_MAX, withLeader } from '../metadata/member-list.ts';
 import {
   activeNodes,
+  isMoving,
   type IsUp,
   type Move,
   nameOf,
@@ -52,8 +53,8 @@ export function nextRepair(situation: Situation): BalanceStep | null {
   for (const partition of partitionsOf(list)) {
     const wanted = wantedOf(list, partition);
     const from = wanted.find(isLost);
-    // Without a majority the group cannot change its members.
-    if (from === undefined || wanted.filter(isUp).length * 2 <= wanted.length) continue;
+    // Without a majority the group cannot change its members. One that moves may have its majority among the old replicas.
+    if (from === undefined || (!isMoving(list, partition) && wanted.filter(isUp).length * 2 <= wanted.length)) continue;
     const to = bestPlace(situation, { partition, from });
     if (to !== undefined)
       return {
@@ -111,6 +112,7 @@ function splitOne({ list, loads, isUp }: Situation): BalanceStep | null {
   const { length: nodeCount } = activeNodes(list);
   const maySpread = nodeCount > 1 && count < nodeCount * BUSY_PARTITIONS_PER_NODE;
   for (const [partition, { bytes, requestsPerSecond, sizeSlot, requestSlot }] of loads) {
+    if (list.pinned?.includes(partition) === true) continue;
     if (sizeSlot !== 0)
       return { kind: 'split', partition, at: sizeSlot, reason: `${megabytes(bytes)} are more than split-size` };
     if (requestSlot !== 0 && maySpread) {

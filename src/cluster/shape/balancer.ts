@@ -61,11 +61,14 @@ export class Balancer {
 
   /** Begins a round if one is due. */
   tick(): void {
-    const { clock, settings, topology, isUp, members, areAllUpgraded } = this.#host;
+    const { clock, settings, topology, isUp, members, areAllUpgraded, leaderOf } = this.#host;
     const nowMs = clock.monotonicMs();
     const away = topology.others.filter((node) => !isUp(node));
     this.#awaySinceMs = new Map(away.map((node) => [node, this.#awaySinceMs.get(node) ?? nowMs]));
-    if (topology.self.zone !== settings.zone() && areAllUpgraded()) {
+    // The first list waits until all groups have begun: a node that starts with a list founds none.
+    const hasBegun = (): boolean =>
+      topology.list.epoch !== undefined || topology.groups.every((id) => leaderOf(id) !== 0);
+    if (topology.self.zone !== settings.zone() && areAllUpgraded() && hasBegun()) {
       this.#errand.run(() => members.change((list) => withZone(list, topology.self.id, settings.zone())));
     } else if (settings.intervalMs() > 0 && nowMs - this.#roundMs >= settings.intervalMs()) {
       this.#roundMs = nowMs;

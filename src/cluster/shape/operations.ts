@@ -13,6 +13,7 @@ import {
   activeNodes,
   FACTOR_MAX,
   factorOf,
+  holdersOf,
   isMoving,
   type IsUp,
   missingMajority,
@@ -82,10 +83,16 @@ export class Operations implements ClusterShape {
   }
 
   replace(name: string): Promise<void> {
-    const { isUp } = this.#host;
+    const { isUp, leaderOf } = this.#host;
     return this.#place((list) => {
       const { id } = mustStay(list, name);
       if (isUp(id)) refuse(`${name} is connected; stop it first, or let another node join and remove this one`);
+      // The nodes that the list wants may have no data yet, and the group may need this one to go on.
+      const needing = partitionsOf(list).find(
+        (one) => isMoving(list, one) && holdersOf(list, one).includes(id) && leaderOf(one) === 0,
+      );
+      if (needing !== undefined)
+        throw new ReplyError(noQuorum(`partition ${needing} is moving and has no leader; nothing was changed`));
       return withState(list, { id, state: 'replacing' }, isUp);
     });
   }
@@ -164,7 +171,7 @@ export class Operations implements ClusterShape {
     return this.#change((list) => {
       const next = change(list);
       if (next === null) return null;
-      const missing = missingMajority(next, isUp);
+      const missing = missingMajority(list, next, isUp);
       if (missing !== null) throw new ReplyError(noQuorum(`${missing}; nothing was changed`));
       // Such a group cannot hand its data to anybody.
       const stuck = partitionsOf(list).find(
