@@ -11,3 +11,9 @@ export class KahunaError<Code extends string = string> extends Error {
     this.code = code;
   }
 }
+
+export function messageOf(error: unknown): string {
+  // A host with several addresses fails with one error for each, and no message of its own.
+  if (error instanceof AggregateError) return messageOf(error.errors[0]);
+  return error instanceof Error ? error.message : String(error);
+}

@@ -21,7 +21,3 @@ export class Failure extends Error {
     this.outcome = OUTCOME[outcome];
   }
 }
-
-export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
-}

@@ -1,11 +1,12 @@
 /** Runs commands one after the other, on a connection that is opened when needed, and returns the outcome of each. */
+import { messageOf } from '../base/errors.ts';
 import type { CommandClient } from '../node/command-client.ts';
 import { ErrorReply, type Reply } from '../resp/reply.ts';
 import { connectCli, LoginRefused, latin1 } from './cli-connection.ts';
 import { CommandDocs } from './cli-docs.ts';
 import { formatForPeople, formatJson, formatRaw } from './cli-format.ts';
 import { CLI_HELP, type CliOptions } from './cli-options.ts';
-import { messageOf, OUTCOME, type Output } from './cli-outcome.ts';
+import { OUTCOME, type Output } from './cli-outcome.ts';
 import { ConnectionState } from './cli-state.ts';
 import { SubCommands } from './tools/sub-commands.ts';
 

@@ -1,9 +1,9 @@
 /** Turns the TLS flags of kahuna-cli into options of a socket. */
+import { messageOf } from '../base/errors.ts';
 import { X509Certificate } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { type ConnectionOptions, createSecureContext } from 'node:tls';
-import { messageOf } from './cli-outcome.ts';
 
 const FILE_BYTES_MAX = 4 << 20;
 

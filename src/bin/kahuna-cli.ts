@@ -2,11 +2,12 @@
 /** The command-line client: runs one command, the commands from a pipe, or an interactive prompt. */
 import { existsSync, readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
+import { messageOf } from '../base/errors.ts';
 import { splitQuotedWords } from '../base/quoted-words.ts';
 import { readVersion } from '../node/version.ts';
 import { latin1 } from './cli-connection.ts';
 import { CLI_HELP, type CliOptions, DEFAULT_OPTIONS, readCliOptions } from './cli-options.ts';
-import { messageOf, OUTCOME, type Output } from './cli-outcome.ts';
+import { OUTCOME, type Output } from './cli-outcome.ts';
 import { converse } from './cli-prompt.ts';
 import { CommandRunner } from './cli-runner.ts';
 import { readTlsOptions } from './cli-tls.ts';

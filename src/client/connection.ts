@@ -1,4 +1,4 @@
-/** What the client derives from the user's connection. */
+/** Helpers around the user's connection. */
 import type { Redis } from 'ioredis';
 import { mustBeText } from './limits.ts';
 import { answerOf } from './waiting.ts';

@@ -23,7 +23,7 @@ import {
 import { eventClasses, memoryOrPercent, percentiles } from './redis-kinds.ts';
 import { own, ownLive, redis, redisLive, type SettingRow } from './rows.ts';
 import { TLS_SETTINGS } from './tls-settings.ts';
-import { userLimits } from './user-limits.ts';
+import { type UserLimit, userLimits } from './user-limits.ts';
 
 const KB = 1024;
 const MB = 1024 * KB;
@@ -70,7 +70,7 @@ export const SETTINGS = {
     default: 10_000,
     doc: 'Clients connected at the same time; one more is told so and closed.',
   }),
-  'user-limits': ownLive('network', {
+  'user-limits': ownLive<ReadonlyMap<string, UserLimit>>('network', {
     kind: userLimits,
     default: new Map(),
     doc: 'What all connections of a user may take of this node; 0 = no limit ([security.md](security.md#limits-per-user)).',
@@ -268,7 +268,7 @@ export const SETTINGS = {
     default: false,
     doc: 'What INFO says about cluster mode. CLUSTER commands work either way, and any node serves any key.',
   }),
-  'cluster-clients': own('cluster', {
+  'cluster-clients': own<number | 'no' | 'all'>('cluster', {
     kind: clusterClients,
     default: 'no',
     doc:

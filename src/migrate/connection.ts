@@ -1,6 +1,7 @@
 /** A connection that never repeats a command by itself. ioredis would, after a lost connection, and INCR would count twice. */
 import { Redis, type RedisOptions } from 'ioredis';
-import { messageOf, printable } from './words.ts';
+import { messageOf } from '../base/errors.ts';
+import { printable } from './words.ts';
 
 export type Argument = Buffer | string | number;
 export type Request = readonly [name: string, ...args: Argument[]];

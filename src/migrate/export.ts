@@ -2,6 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { open, rename, rm } from 'node:fs/promises';
+import { messageOf } from '../base/errors.ts';
 import { atOnce } from '../base/in-steps.ts';
 import { Crc64 } from '../values/rdb/crc64.ts';
 import { FOOTER_BYTES, OPCODES, VERSION, VERSION_OF_ENDS } from '../values/rdb/format.ts';
@@ -10,7 +11,7 @@ import { DumpWriter } from '../values/rdb/writer.ts';
 import { type Connection, sumOf } from './connection.ts';
 import type { Job } from './loader.ts';
 import { chooseMoment, withoutRepeats } from './moment.ts';
-import { counted, messageOf, printable } from './words.ts';
+import { counted, printable } from './words.ts';
 
 const VERSIONS = { '7.0': VERSION_7_0, '7.2': VERSION, '7.4': VERSION_OF_ENDS } as const;
 

@@ -1,4 +1,5 @@
 /** Imports files. They are read twice: first to check them, so that a damaged one changes nothing. */
+import { messageOf } from '../base/errors.ts';
 import { isMalformed } from '../values/rdb/malformed.ts';
 import { type Connection, sumOf } from './connection.ts';
 import { resumeExpiries, Suspension } from './expiries.ts';
@@ -12,14 +13,14 @@ import {
   Truncated,
 } from './source-files.ts';
 import { translate } from './translate.ts';
-import { counted, messageOf, printable } from './words.ts';
+import { counted, printable } from './words.ts';
 
 export interface FileOptions {
   readonly merge: boolean;
   readonly allowTruncated: boolean;
 }
 
-/** What the check has found so far. */
+/** The findings of the check so far. */
 interface Findings {
   /** Without an unfinished last change. */
   readonly files: SourceFile[];

@@ -1,12 +1,13 @@
 /** Imports from a running Redis. A second connection asks how far Redis's stream is, to tell when the two are equal. */
 import { setTimeout as pause } from 'node:timers/promises';
+import { messageOf } from '../base/errors.ts';
 import { Connection, sumOf } from './connection.ts';
 import { resumeExpiries } from './expiries.ts';
 import { Follower } from './follower.ts';
 import { checkTarget, incomplete, type Job, Loader } from './loader.ts';
 import type { SourceAddress, StreamPlace } from './replica-link.ts';
 import { retryOn } from './retry.ts';
-import { counted, messageOf } from './words.ts';
+import { counted } from './words.ts';
 
 /** Of one moment. */
 interface SourceState extends StreamPlace {

@@ -4,6 +4,7 @@
  * No request is sent twice unless nothing can follow it on its key. That holds only for the keys of a lone RDB file: a
  * request on a lost connection may still be applied later, and would then undo the changes that were replayed meanwhile.
  */
+import { messageOf } from '../base/errors.ts';
 import type { LoggedCommand } from './change-reader.ts';
 import { type Connection, type Request, sumOf } from './connection.ts';
 import { Suspension } from './expiries.ts';
@@ -11,9 +12,9 @@ import type { Progress } from './progress.ts';
 import { retryOn } from './retry.ts';
 import { dumpOf, type KeyRecord, type SnapshotRecord } from './snapshot-reader.ts';
 import { translate } from './translate.ts';
-import { counted, messageOf } from './words.ts';
+import { counted } from './words.ts';
 
-/** What each import and export works with. */
+/** The context of an import or export. */
 export interface Job {
   readonly kahuna: Connection;
   readonly progress: Progress;
@@ -133,6 +134,8 @@ export async function checkTarget(
 
 /** The error for an import that has begun to write. */
 export function incomplete(error: unknown, { merge } = { merge: false }): Error {
-  const advice = merge ? 'Run it again.' : 'Empty Kahuna (FLUSHALL, FUNCTION FLUSH), and run it again.';
+  const advice = merge
+    ? 'Run it again.'
+    : 'Empty Kahuna (FLUSHALL, FUNCTION FLUSH), and run it again. If the source is lost, keep what has arrived: import --resume-expiries.';
   return new Error(`${messageOf(error)}. The import is incomplete. ${advice}`, { cause: error });
 }

@@ -1,7 +1,7 @@
 /** The moment of an export, and its keys. The caller has a hold, which keeps all moments since. */
+import { messageOf } from '../base/errors.ts';
 import { slotOfKey } from '../base/slots.ts';
 import type { Connection } from './connection.ts';
-import { messageOf } from './words.ts';
 
 export interface Moment {
   readonly timestamp: string;

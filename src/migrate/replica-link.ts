@@ -1,9 +1,10 @@
 /** The connection of a replica to its Redis (replication.c, Redis 7.2). A lost connection is `InputEnded`. */
 import { connect, isIP, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
+import { messageOf } from '../base/errors.ts';
 import { Input, InputEnded } from './input.ts';
 import { readSnapshot, type SnapshotRecord } from './snapshot-reader.ts';
-import { messageOf, printable } from './words.ts';
+import { printable } from './words.ts';
 
 /** Also options for ioredis. */
 export interface SourceAddress {
@@ -137,6 +138,8 @@ export class ReplicaLink {
     // Redis sends empty lines while it prepares the snapshot.
     while (line === '') line = await this.input.read(this.input.line());
     if (!line.startsWith('-')) return line;
+    // These pass, so they count as a lost connection.
+    if (/^-(LOADING|NOMASTERLINK|BUSY) /.test(line)) throw new InputEnded(printable(line.slice(1)));
     // The error for an unknown command repeats its arguments.
     throw new Error(
       command === 'AUTH' ? 'Redis refused the password' : `Redis refused ${command}: ${printable(line.slice(1))}`,

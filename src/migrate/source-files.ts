@@ -1,12 +1,13 @@
 /** Finds and reads the files of a Redis: an RDB file, an append-only file, or those that a manifest lists (aof.c, Redis 7). */
 import { type FileHandle, open, readdir, readFile, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { messageOf } from '../base/errors.ts';
 import { splitQuotedWords } from '../base/quoted-words.ts';
 import { malformed } from '../values/rdb/malformed.ts';
 import { type LoggedCommand, readChange } from './change-reader.ts';
 import { Input, InputEnded } from './input.ts';
 import { readSnapshot, type SnapshotRecord } from './snapshot-reader.ts';
-import { messageOf, printable } from './words.ts';
+import { printable } from './words.ts';
 
 /** Stays open, so that each reading sees the same bytes, also if Redis replaces the file or appends to it. */
 export interface SourceFile {

@@ -10,12 +10,6 @@ export function printable(text: Buffer | string): string {
   return characters.length > SHOWN_MAX ? `${shown}…` : shown;
 }
 
-export function messageOf(error: unknown): string {
-  // A host with several addresses fails with one error for each, and no message of its own.
-  if (error instanceof AggregateError) return messageOf(error.errors[0]);
-  return error instanceof Error ? error.message : String(error);
-}
-
 export function counted(count: number, noun: string): string {
   return `${count.toLocaleString('en-US')} ${noun}${count === 1 ? '' : 's'}`;
 }

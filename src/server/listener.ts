@@ -1,5 +1,5 @@
 /** Accepts clients: on each bound address, up to `maxclients`, and from this machine only in protected mode. */
-import { KahunaError } from '../base/errors.ts';
+import { KahunaError, messageOf } from '../base/errors.ts';
 import type { Connection, Listener, ListenOptions } from '../base/platform.ts';
 import { listenAddresses } from '../config/settings.ts';
 import { hasPlainPort } from '../config/tls-settings.ts';
@@ -196,8 +196,4 @@ export class ClientListener {
     if (this.#refused.size > REFUSED_MAX) connection.destroy();
     else connection.end();
   }
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

@@ -6,6 +6,7 @@
  * (forwarded requests). If a peer connects again, the new link replaces the old one at once: nothing is read from the
  * old one afterwards.
  */
+import { messageOf } from '../base/errors.ts';
 import type { ByteWriter } from '../base/bytes.ts';
 import type { NodeId } from '../base/ids.ts';
 import type { Logger } from '../base/log.ts';
@@ -440,8 +441,4 @@ export class Transport {
       this.#watch();
     });
   }
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

@@ -32,8 +32,8 @@ describe('sub-commands of kahuna-cli on a cluster', () => {
       { ...DEFAULT_OPTIONS, port: cluster.endpoints[0]!.port, output: 'raw' },
       { print: (bytes) => (out += utf8(bytes)), warn: (text) => (err += text) },
     );
-    await run('balancer pause');
     await soon('all nodes answer', () => run('slowlog'));
+    await soon('the balancer pauses', () => run('balancer pause'));
   });
 
   after(async () => {

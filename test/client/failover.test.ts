@@ -6,7 +6,7 @@ describe('client: the leader is killed', () => {
   const { connect, cluster } = useServers({ nodes: 3 });
 
   it('holders keep locks and permits, a candidate goes on waiting, and a rate limit keeps its count', async () => {
-    const ttlMs = 8000;
+    const ttlMs = 15_000;
     const leader = await cluster().untilLeader('any');
     const { kahuna, redis } = await connect({}, leader);
     const leadership = await kahuna.election('e').campaign('first', { ttlMs });

@@ -45,6 +45,16 @@ describe('importing and exporting files', () => {
     removeFolder(folder);
   });
 
+  it('is refused where a scan shows only the keys of one node', async () => {
+    const other = await startKahuna({ nodes: 1, args: ['--cluster-clients', 'all'] });
+    try {
+      const exporting = runTool(other.endpoints[0]!.port, ['export', join(folder, 'part.rdb')]);
+      await assert.rejects(exporting, /only the keys of one node/);
+    } finally {
+      await other.stop();
+    }
+  });
+
   it('imports an RDB file, and adds it to present keys only with --merge', async () => {
     await client.mset('mine', 1, 'text', 'old');
     await assert.rejects(tool('import', RDB), /not empty/);

@@ -1,13 +1,14 @@
-/** What a sub-command works with: the server, and output for people or as JSON. */
+/** The context of a sub-command: the server, and output for people or as JSON. */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { RedisOptions } from 'ioredis';
+import { messageOf } from '../../base/errors.ts';
 import type { CommandClient } from '../../node/command-client.ts';
 import { ErrorReply, NullArray, type Reply } from '../../resp/reply.ts';
 import { LoginRefused, latin1, utf8 } from '../cli-connection.ts';
 import { fieldsOf } from '../cli-docs.ts';
 import { formatJson } from '../cli-format.ts';
 import type { CliOptions } from '../cli-options.ts';
-import { Failure, messageOf, type Output } from '../cli-outcome.ts';
+import { Failure, type Output } from '../cli-outcome.ts';
 import { readTlsOptions } from '../cli-tls.ts';
 import { cell, fieldTable, mapOf, type Row, rowTable } from './tables.ts';
 

@@ -7,7 +7,7 @@ const CLOCKS_APART_MAX_MS = 500;
 /** From here on the server's log warns too. */
 const PARTITION_CLOCK_MAX_MS = 2_000;
 const UNAPPLIED_ENTRIES_MAX = 10_000;
-/** What the log of a small cluster may take by default. */
+/** The disk space that the log of a small cluster may take by default. */
 const FREE_BYTES_MIN = 512 << 20;
 const USED_SHARE_MAX = 0.9;
 

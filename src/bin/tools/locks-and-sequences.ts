@@ -1,8 +1,8 @@
 /** `locks` and `sequences`: KAHUNA.LOCK and KAHUNA.SEQ. */
 import type { Command } from 'commander';
+import { messageOf } from '../../base/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { fieldsOf } from '../cli-docs.ts';
-import { messageOf } from '../cli-outcome.ts';
 import { addTool, given, readDuration, readInteger } from './arguments.ts';
 import { type ToolContext, unlessDeclined } from './context.ts';
 import { limitOption, listNames, PAGE_COUNT } from './listing.ts';

@@ -77,6 +77,7 @@ async function chooseImport(path: string | undefined, options: ImportOptions): P
 async function run(command: Command, server: RedisOptions, work: Work): Promise<void> {
   const { Connection } = await import('../../migrate/connection.ts');
   const { Progress } = await import('../../migrate/progress.ts');
+  const { mustSeeAllOfKahuna } = await import('../../migrate/server-check.ts');
   const output = command.configureOutput();
   const progress = new Progress((text) => output.writeErr?.(text), process.stderr.isTTY);
   const kahuna = new Connection('Kahuna', server);
@@ -88,10 +89,7 @@ async function run(command: Command, server: RedisOptions, work: Work): Promise<
   let summary: string;
   try {
     await kahuna.open();
-    // Both listen on port 6379 by default, so a forgotten option would otherwise write to the Redis.
-    if (!String(await kahuna.call<Buffer>('INFO', 'server')).includes('kahuna_version:')) {
-      throw new Error('The server is not a Kahuna. Check its host and port.');
-    }
+    await mustSeeAllOfKahuna(kahuna);
     for (const name of SIGNALS) process.once(name, interrupt);
     summary = await work({ kahuna, progress, signal: ending.signal });
   } finally {

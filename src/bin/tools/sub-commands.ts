@@ -1,8 +1,8 @@
 /** Tells the sub-commands of kahuna-cli from the server's commands, runs them, and turns their ends into exit codes. */
 import { type Command, CommanderError } from 'commander';
-import { KahunaError } from '../../base/errors.ts';
+import { KahunaError, messageOf } from '../../base/errors.ts';
 import { LoginRefused, latin1, utf8 } from '../cli-connection.ts';
-import { Failure, messageOf, OUTCOME } from '../cli-outcome.ts';
+import { Failure, OUTCOME } from '../cli-outcome.ts';
 import { childOf, completeWords, flagsOf, hintFor, locate } from './command-tree.ts';
 import { ToolContext, type ToolHost } from './context.ts';
 import { createProgram } from './program.ts';

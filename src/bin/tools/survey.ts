@@ -1,10 +1,10 @@
 /** Asks all nodes of a cluster the same question, each on a connection of its own and with a time limit. */
 import type { Command } from 'commander';
+import { messageOf } from '../../base/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { connectCli } from '../cli-connection.ts';
 import { formatRaw } from '../cli-format.ts';
 import type { CliOptions } from '../cli-options.ts';
-import { messageOf } from '../cli-outcome.ts';
 import { addTool } from './arguments.ts';
 import { mustSucceed, type ToolContext } from './context.ts';
 import { cell, type Row, rowsOf } from './tables.ts';

@@ -1,5 +1,5 @@
 /**
- * What the connections of one limited user share on this node: memory, and a bucket of tokens for commands.
+ * The connections of one limited user on this node share memory, and a bucket of tokens for commands.
  *
  * A command without a token waits instead of failing: clients need no new error, and no pipeline gets a hole. Waiting
  * connections get their tokens in turn, so that a long pipeline cannot starve the others.

@@ -1,5 +1,5 @@
 /**
- * Who may use the console. There are no cookies, and no scheme of authentication that browsers remember, so a foreign
+ * Decides who may use the console. There are no cookies, and no scheme of authentication that browsers remember, so a foreign
  * page has no login to borrow. The check of the host keeps it from trying passwords through DNS rebinding.
  */
 import { listenAddresses } from '../../config/settings.ts';

@@ -3,6 +3,7 @@
  * rights, ACL LOG, MONITOR and limits apply as they do to any client.
  */
 import type { Connection } from '../../base/platform.ts';
+import { hasPlainPort } from '../../config/tls-settings.ts';
 import { ReplyDecoder } from '../../resp/decode.ts';
 import { encodeReply } from '../../resp/encode.ts';
 import { genericError, noPermission } from '../../resp/errors.ts';
@@ -41,6 +42,8 @@ export class ConsoleClient {
     this.#session = server.clients.open({
       remoteAddress: peer.remoteAddress,
       localAddress: peer.localAddress,
+      // The addresses of nodes are those for its kind of client.
+      ...(hasPlainPort(server.settings.values) ? {} : { tls: { commonName: null } }),
       bufferedBytes: 0,
       write: (chunk) => this.#receive(chunk),
       end: close,

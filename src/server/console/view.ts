@@ -1,4 +1,4 @@
-/** What the server sends to the page, as JSON. All texts are ready to be shown. */
+/** The server's answers to the page, as JSON. All texts are ready to be shown. */
 import type { Clock } from '../../base/platform.ts';
 import type { CommandTable } from '../command-table.ts';
 import type { ConsoleClient } from './console-client.ts';

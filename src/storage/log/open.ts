@@ -8,7 +8,7 @@
  * - Prepared segments that no flush has announced are removed, because their zeros may not be synced.
  */
 import { AssertionFailure, assert } from '../../base/assert.ts';
-import { KahunaError } from '../../base/errors.ts';
+import { KahunaError, messageOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Disk, ProcessControl, Random, WritableFile } from '../../base/platform.ts';
 import { IDENTITY_FILE, segmentName } from './damage.ts';
@@ -190,10 +190,6 @@ async function mustWrite<T>(directory: string, write: () => Promise<T>): Promise
     if (error instanceof AssertionFailure) throw error;
     throw new KahunaError('LOG_WRITE', `cannot write the log in ${directory}: ${messageOf(error)}`, error);
   }
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }
 
 function isLittleEndian(): boolean {
