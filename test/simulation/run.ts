@@ -186,9 +186,7 @@ class Run {
     world.trace('healed');
     if (!(await this.#mended())) return false;
     if (world.isGrowing) {
-      // Replicas that move are copied and deleted, as those of a lost disk are copied.
-      const limitMs = movesReplicas(world.profile) ? REBUILDING_MS : this.#recoveryMs;
-      if (!(await this.#within('every node has its replicas', () => world.isGrown, limitMs))) {
+      if (!(await this.#reshaped())) {
         this.#tellDifferences();
         return false;
       }
@@ -208,6 +206,26 @@ class Run {
       world.absent.clear();
     }
     return this.#allLed('every group has a leader again');
+  }
+
+  /**
+   * Moves and splits wait for copies. With a slow store and a short log, clients may write faster than a replica installs them. Then
+   * the clients stop, and the change gets as long as a lost disk.
+   */
+  async #reshaped(): Promise<boolean> {
+    const world = this.#world;
+    const what = 'every node has its replicas';
+    const mayCopy = movesReplicas(world.profile) || world.profile.faults.includes('split');
+    if (!mayCopy) return this.#within(what, () => world.isGrown);
+    const untilMs = world.scheduler.nowMs + this.#recoveryMs;
+    const isDone = (): boolean => {
+      if (world.scheduler.nowMs > untilMs && !world.isStopping) {
+        world.isStopping = true;
+        world.mark('changes of shape for which the clients stopped');
+      }
+      return world.isGrown;
+    };
+    return this.#within(what, isDone, REBUILDING_MS);
   }
 
   #outsideCore(): readonly SimMachine[] {
