@@ -45,7 +45,15 @@ async function past(
   let start: Uint8Array = Buffer.alloc(0);
   do {
     const wanted = { ...range, space: 0, filter, start };
-    const page = await readPastChanges(snapshot, leader.applier.state, wanted, { ...leader.slots, only, recordsMax });
+    // The first page is late: it must end after one key, and the others must go on from there.
+    const isLate = (): boolean => wanted.start.length === 0;
+    const page = await readPastChanges(snapshot, leader.applier.state, wanted, {
+      ...leader.slots,
+      only,
+      recordsMax,
+      isLate,
+    });
+    if (isLate()) assert.ok(new Set(page.changes.map(({ key }) => key)).size <= 1);
     for (const { key, timestamp, type } of page.changes) told.push({ timestamp, text: `${key} ${type}` });
     for (const timestamp of page.flushes) told.push({ timestamp, text: 'flushed' });
     start = page.next;

@@ -25,6 +25,7 @@
  */
 import { msOfTimestamp } from '../../base/hlc.ts';
 import type { LogIndex, Timestamp } from '../../base/ids.ts';
+import type { Clock } from '../../base/platform.ts';
 import { slotOfKey, slotOfPrefix } from '../../base/slots.ts';
 import { NotResident, type PastKey, type PastView, type ScanPage, type ScanRequest } from '../../commands/view.ts';
 import { fail, historyGone, historyTooLong } from '../../resp/errors.ts';
@@ -92,6 +93,8 @@ export class PastNotRead extends NotResident {
 }
 
 export interface HistoryHost {
+  readonly clock: Clock;
+  readonly commandTimeoutMs: number;
   readonly data: DataStore;
   readonly reader: RecordReader;
   readonly slots: { readonly first: number; readonly last: number };
@@ -186,11 +189,14 @@ export class HistoryReads implements PastView {
           answers.backup = await answerOf(readBackupPage(source, wanted));
           return;
         }
-        case 'changes':
-          answers.changes = await answerOf(
-            readPastChanges(snapshot, state, request.wanted, this.#slotsOf(request.wanted)),
-          );
+        case 'changes': {
+          // On a slow disk a full page would miss its deadline, each time that it is asked for.
+          const { clock, commandTimeoutMs } = this.#host;
+          const untilMs = clock.monotonicMs() + commandTimeoutMs / 4;
+          const slots = { ...this.#slotsOf(request.wanted), isLate: () => clock.monotonicMs() > untilMs };
+          answers.changes = await answerOf(readPastChanges(snapshot, state, request.wanted, slots));
           return;
+        }
         case 'revisions': {
           const { known: revisions, names } = request;
           const values = await this.#revisions(snapshot, request);

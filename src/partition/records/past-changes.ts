@@ -76,6 +76,8 @@ export interface ChangedSlots {
   readonly only: Slot | null;
   /** A page ends after this many records and versions; absent: the usual number. */
   readonly recordsMax?: number;
+  /** The page has taken long enough, and ends after the present key. */
+  readonly isLate?: () => boolean;
 }
 
 /** Rejects with HistoryGone, or with 'DATA_DAMAGED'. */
@@ -195,6 +197,7 @@ class Walk {
   }
 
   get #isEnough(): boolean {
+    if (this.#records > 0 && this.#slots.isLate?.() === true) return true;
     return this.#records >= (this.#slots.recordsMax ?? RECORDS_PER_PAGE_MAX) || this.#bytes >= BYTES_PER_PAGE_MAX;
   }
 
