@@ -44,23 +44,25 @@ export class CacheWorkload implements Workload {
       this.#caches.set(name, cache);
       while (!stage.isStopping && !random.chance(0.0005)) {
         const key = random.pick(this.#keys);
-        if (cache.values.has(key)) this.#check(name, cache, key);
-        else if (!(await cache.read(key))) break;
+        if (cache.values.has(key)) {
+          const broken = this.#staleness(name, cache, key);
+          // A machine that has lost its power closes no connection: only a request shows that this one is dead.
+          if (broken !== null && (await cache.ping())) this.#broken.push(broken);
+        } else if (!(await cache.read(key))) break;
         await stage.sleep(random.below(READ_MS));
       }
       if (!stage.isStopping) cache.disconnect();
     }
   }
 
-  #check(client: string, cache: CachingConnection, key: string): void {
+  #staleness(client: string, cache: CachingConnection, key: string): string | null {
     this.#stage.mark('reads from a cache');
     const value = plain(cache.values.get(key));
     const number = value === null ? null : Number(value);
     const { nowMs, lastApartMs = Number.POSITIVE_INFINITY } = this.#stage;
     const settledMs = nowMs - SETTLED_MS;
-    if (lastApartMs >= settledMs) return;
-    const broken = staleness({ client, key, number, atMs: nowMs }, this.#writes, settledMs);
-    if (broken !== null) this.#broken.push(broken);
+    if (lastApartMs >= settledMs) return null;
+    return staleness({ client, key, number, atMs: nowMs }, this.#writes, settledMs);
   }
 
   async #write(actor: Actor): Promise<void> {
