@@ -191,6 +191,7 @@ function durableIndex(options: DataStoreOptions, group: GroupId, stored: StoredG
 /** One batch for all: if the new boot id is stored, the suspect groups are too, and the notes of parts are not needed. */
 async function noteBoot(options: DataStoreOptions, groups: ReadonlyMap<GroupId, StoredGroup>): Promise<void> {
   const batch = options.store.batch();
+  // This comes first: wal-holes.ts recognises the batch by it.
   batch.put(BOOT_KEY, encodeBoot(options.machineBootId));
   for (const [group, stored] of groups) {
     const key = groupKey(group);

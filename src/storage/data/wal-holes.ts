@@ -12,12 +12,16 @@
  * - a batch after the hole is not beyond its group's checkpoint, or
  * - the last batch before the hole is older than the checkpoint: then the batch in between is lost.
  *
+ * Two kinds of batches store the state of a group without applying an entry, so their indexes prove nothing: the one
+ * that notes a new boot (recovery.ts), and the one that begins the install of a snapshot, with index 0. A file with a
+ * hole can precede the first kind: LevelDB deletes it when it opens, and a second power cut may bring it back.
+ *
  * One loss is not detected: everything from the beginning of the oldest file up to the checkpoint. If no later batch of
  * the group exists either, the database lags behind the log, which is noticed when it is opened.
  */
-import { ByteReader, getU32 } from '../../base/bytes.ts';
+import { ByteReader, equalBytes, getU32 } from '../../base/bytes.ts';
 import type { GroupId, LogIndex } from '../../base/ids.ts';
-import { decodeGroup, GROUP_RANGE, groupOfKey } from './metadata.ts';
+import { BOOT_KEY, decodeGroup, GROUP_RANGE, groupOfKey } from './metadata.ts';
 import {
   BATCH_HEADER_BYTES,
   batchesFrom,
@@ -88,7 +92,7 @@ function noteFirst(next: Map<GroupId, LogIndex>, bytes: Uint8Array, from: number
   for (const [group, index] of appliedFrom(bytes, from)) if (!next.has(group)) next.set(group, index);
 }
 
-/** The group and applied index in each batch. */
+/** The group and applied index in each batch that applies entries. */
 function* appliedFrom(bytes: Uint8Array, from: number): Generator<readonly [GroupId, LogIndex]> {
   for (const batch of batchesFrom(bytes, from)) {
     const reader = new ByteReader(batch, BATCH_HEADER_BYTES);
@@ -97,7 +101,11 @@ function* appliedFrom(bytes: Uint8Array, from: number): Generator<readonly [Grou
       const key = reader.lengthPrefixed();
       if (!isPut) continue;
       const value = reader.lengthPrefixed();
-      if (key[0] === GROUP_RANGE.start[0]) yield [groupOfKey(key), decodeGroup(key, value).index];
+      // The boot's note is the first operation of its batch.
+      if (equalBytes(key, BOOT_KEY)) break;
+      if (key[0] !== GROUP_RANGE.start[0]) continue;
+      const { index } = decodeGroup(key, value);
+      if (index > 0) yield [groupOfKey(key), index];
     }
   }
 }

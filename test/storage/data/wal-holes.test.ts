@@ -5,12 +5,12 @@
 import { strict as assert } from 'node:assert';
 import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { silentLogger } from '../../../src/base/log.ts';
 import { nodeDisk } from '../../../src/node/platform-disk.ts';
 import { openPlatformStore } from '../../../src/node/platform-store.ts';
-import { type KeyValueStore, writeBatch } from '../../../src/storage/data/key-value-store.ts';
-import { decodeGroup, encodeGroup, groupKey } from '../../../src/storage/data/metadata.ts';
+import { type KeyValueStore, type StoreBatch, writeBatch } from '../../../src/storage/data/key-value-store.ts';
+import { BOOT_KEY, decodeGroup, encodeBoot, encodeGroup, groupKey } from '../../../src/storage/data/metadata.ts';
 import { checkWriteAhead } from '../../../src/storage/data/wal-scanner.ts';
 import { MemoryProcess, ProcessEnded } from '../../doubles/memory-process.ts';
 import { SeededRandom } from '../../doubles/seeded-random.ts';
@@ -60,18 +60,7 @@ describe('pages of a write-ahead file that were never written', () => {
     const outcomes = new Map<string, number>();
     for (const checkpoint of [0, 1, 40, 100]) {
       for (let at = 0; at + 2 * PAGE_BYTES < whole.length; at += PAGE_BYTES) {
-        const disk = { list: () => Promise.resolve(['000003.log']), readFile: () => Promise.resolve(withHole(at)) };
-        const checkpoints = new Map([[GROUP, { index: checkpoint }]]);
-        const found = await checkWriteAhead({
-          disk,
-          directory: '/data',
-          process: new MemoryProcess(),
-          log: silentLogger,
-          checkpoints,
-        }).then(
-          ({ isTailTorn }) => (isTailTorn ? 'replayed' : 'clean'),
-          (error: unknown) => (error instanceof ProcessEnded ? error.reason : String(error)),
-        );
+        const found = await verdictOn([withHole(at)], { [GROUP]: checkpoint });
         // If everything before the second batch is lost, no trace of the first one remains.
         const isSynced = at < (ends[checkpoint] ?? 0) && !(at === 0 && (ends[checkpoint] ?? 0) <= PAGE_BYTES);
         assert.equal(found, isSynced ? 'dataDamaged' : 'replayed', `page at ${at}, checkpoint ${checkpoint}`);
@@ -79,6 +68,31 @@ describe('pages of a write-ahead file that were never written', () => {
       }
     }
     assert.equal(outcomes.size, 2);
+  });
+
+  it('are replayed again if a second power cut brings the file back beside the one of the next start', async () => {
+    // An idle group has no batch in the first file. The next start stores its state again, at the checkpoint's index.
+    const idle = GROUP + 1;
+    const second = await fileOf((store) => {
+      const batch = store.batch();
+      batch.put(BOOT_KEY, encodeBoot('the second boot'));
+      putGroup(batch, idle, 5);
+      return writeBatch(batch);
+    });
+    assert.equal(await verdictOn([withHole(0), second], { [GROUP]: 0, [idle]: 5 }), 'replayed');
+    assert.equal(await verdictOn([withHole(0), second], { [GROUP]: 40, [idle]: 5 }), 'dataDamaged');
+  });
+
+  it('are replayed if the install of a snapshot has begun before or after them', async () => {
+    const installing = await fileOf((store) => apply(store, 0, new Uint8Array(0)));
+    const holed = withHole(4 * PAGE_BYTES);
+    const other = await fileOf(async (store) => {
+      for (let index = 1; index <= 20; index++) await apply(store, index, Buffer.alloc(1_000, 1), GROUP + 1);
+    });
+    other.fill(0, PAGE_BYTES, 2 * PAGE_BYTES);
+    assert.equal(await verdictOn([installing, other], { [GROUP]: 100 }), 'replayed');
+    assert.equal(await verdictOn([other, installing], { [GROUP]: 100 }), 'replayed');
+    assert.equal(await verdictOn([holed, installing], { [GROUP]: 100 }), 'dataDamaged');
   });
 
   it('leave a database that opens, and holds what came before and later, from which the log can be replayed', async () => {
@@ -100,11 +114,49 @@ function keyOf(index: number): Buffer {
   return Buffer.from(`entry ${index}`);
 }
 
-async function apply(store: KeyValueStore, index: number, value: Uint8Array): Promise<void> {
+/** Checks write-ahead files with these contents, oldest first, against the checkpoints' indexes by group. */
+function verdictOn(files: readonly Buffer[], indexes: Record<number, number>): Promise<string> {
+  const contents = new Map(files.map((file, i) => [`${i + 3}.log`, file]));
+  return checkWriteAhead({
+    disk: {
+      list: () => Promise.resolve([...contents.keys()]),
+      readFile: (path) => Promise.resolve(contents.get(basename(path)) ?? Buffer.alloc(0)),
+    },
+    directory: '/data',
+    process: new MemoryProcess(),
+    log: silentLogger,
+    checkpoints: new Map(Object.entries(indexes).map(([group, index]) => [Number(group), { index }])),
+  }).then(
+    ({ isTailTorn }) => (isTailTorn ? 'replayed' : 'clean'),
+    (error: unknown) => (error instanceof ProcessEnded ? error.reason : String(error)),
+  );
+}
+
+/** The write-ahead file of a new database after `write`. */
+async function fileOf(write: (store: KeyValueStore) => Promise<void>): Promise<Buffer> {
+  const directory = await mkdtemp(join(tmpdir(), 'kahuna-holes-'));
+  const { store } = await openPlatformStore({
+    directory,
+    disk: nodeDisk,
+    process: new MemoryProcess(),
+    log: silentLogger,
+  });
+  await write(store);
+  await store.close();
+  const file = await readFile(join(directory, (await readdir(directory)).find((name) => name.endsWith('.log')) ?? ''));
+  await rm(directory, { recursive: true });
+  return file;
+}
+
+async function apply(store: KeyValueStore, index: number, value: Uint8Array, group = GROUP): Promise<void> {
   const batch = store.batch();
   batch.put(keyOf(index), value);
-  const state = new Uint8Array(0);
-  const group = { index, term: 1, timestampMax: index, suspectUpTo: 0, installedIndex: 0, state };
-  batch.put(GROUP_KEY, encodeGroup(GROUP_KEY, group));
+  putGroup(batch, group, index);
   await writeBatch(batch);
+}
+
+function putGroup(batch: StoreBatch, group: number, index: number): void {
+  const key = groupKey(group);
+  const state = new Uint8Array(0);
+  batch.put(key, encodeGroup(key, { index, term: 1, timestampMax: index, suspectUpTo: 0, installedIndex: 0, state }));
 }
