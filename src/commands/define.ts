@@ -145,6 +145,11 @@ export interface DataCommand extends CommandSpec {
    * reads the clock after it.
    */
   readonly mayRunLongFrom: number;
+  /**
+   * A read that is short unless it takes steps (steps.ts). The leader tries to answer it within the call, and makes a job
+   * of it at its first pause.
+   */
+  readonly isQuickRead: boolean;
   /** Follows from the name, which starts with % unless clients call the command. */
   readonly origin: CommandOrigin;
   /** True if `flags` holds 'readonly': hot paths do not search the list. */
@@ -230,21 +235,24 @@ export function defineCommand(
     readonly countsLookups?: boolean;
     /** Only for exceptions: commands in O(1) never run long, all others may. */
     readonly mayRunLongFrom?: number;
-    /** Only for exceptions: reads in O(1) tell no time, all others may. */
+    /** Only for exceptions: reads that never run long are quick, all others are not. */
+    readonly isQuickRead?: true;
+    /** Only for exceptions: quick reads tell no time, all other commands may. */
     readonly tellsTimeFrom?: number;
   },
 ): DataCommand {
   const { run, complexity, countsLookups, flags, group, name } = definition;
   const isSubcommand = name.includes('|');
   const mayRunLongFrom = definition.mayRunLongFrom ?? (complexity === 'O(1)' ? Infinity : 0);
+  const isQuickRead = definition.isQuickRead ?? (flags.includes('readonly') && mayRunLongFrom === Infinity);
   return {
     ...deriveSpec(definition),
     mayRunLongFrom,
+    isQuickRead,
     origin: name.startsWith('%') ? 'node' : 'client',
     isReadonly: flags.includes('readonly'),
     mayBlock: flags.includes('blocking'),
-    tellsTimeFrom:
-      definition.tellsTimeFrom ?? (flags.includes('readonly') && mayRunLongFrom === Infinity ? Infinity : 0),
+    tellsTimeFrom: definition.tellsTimeFrom ?? (isQuickRead ? Infinity : 0),
     countsLookups: countsLookups ?? (flags.includes('readonly') && group !== 'kahuna' && group !== 'server'),
     perKey: definition.perKey ?? null,
     subcommands: [],
@@ -269,6 +277,7 @@ export function defineContainer(
     ...deriveSpec({ ...definition, args: [], flags: [], arity: -2, groupCategory: definition.groupCategory ?? null }),
     countsLookups: false,
     mayRunLongFrom: Infinity,
+    isQuickRead: false,
     origin: 'client',
     isReadonly: false,
     mayBlock: false,

@@ -28,7 +28,7 @@ import { MapReply, NULL_ARRAY, OK, type Reply, ReplyError } from '../resp/reply.
 import { clampToSafe, parseInt64 } from '../values/integer.ts';
 import { Lock } from '../values/lock.ts';
 import { LOCK_SPACE } from '../values/value.ts';
-import { Args } from './args.ts';
+import { Args, isToken } from './args.ts';
 import { defineCommand, defineContainer } from './define.ts';
 import { toWall } from './expiry-time.ts';
 import { after, integer, key, many, optional, pattern, text } from './grammar.ts';
@@ -252,6 +252,8 @@ function readWait(args: Args): number {
 
 /** See CommandSpec.waitMsOf. `readNames` reads the arguments before the owner. */
 function waitMsOf(argv: readonly Buffer[], readNames: (args: Args) => unknown): number {
+  const lastOption = argv.at(-2);
+  if (lastOption === undefined || !isToken(lastOption, 'WAIT')) return 0;
   const args = new Args().reset(argv, LOCK_SPACE);
   args.skip(1);
   try {

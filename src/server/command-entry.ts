@@ -24,7 +24,7 @@ export const ENTRY = {
   longReply: 4096,
   /** Runs when the session's earlier data commands are answered. */
   publishing: 8192,
-  /** Reads in constant time: it may be answered at once. */
+  /** A short read, which may be answered at once. */
   quickRead: 16384,
   /** CLIENT TRACKING remembers its keys: it only reads, or is a script, which may read. */
   tracked: 32768,
@@ -114,7 +114,7 @@ const SCRIPT_BITS: Readonly<Record<string, number>> = {
 function bitsOfData(data: DataCommand | null): number {
   if (data === null) return 0;
   if (!data.isReadonly) return data.group === 'scripting' ? ENTRY.tracked : 0;
-  return data.mayRunLongFrom === Infinity ? ENTRY.tracked | ENTRY.quickRead : ENTRY.tracked;
+  return data.isQuickRead ? ENTRY.tracked | ENTRY.quickRead : ENTRY.tracked;
 }
 
 function bitsOf(spec: CommandSpec, session: OwnCommand | null): number {

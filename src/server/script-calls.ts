@@ -2,6 +2,7 @@
  * Counts the commands that scripts call, under the same names as those of clients, and shows them to MONITOR. A run that is evaluated again
  * from its start counts once. Hot path: `ended` runs once a call of a script.
  */
+import { mustExist } from '../base/assert.ts';
 import type { Clock } from '../base/platform.ts';
 import type { ScriptCallCounter } from '../commands/script-runner.ts';
 import type { CommandTable } from './command-table.ts';
@@ -17,8 +18,10 @@ interface Target {
 
 export class ScriptCalls implements ScriptCallCounter {
   readonly #clock: Clock;
-  /** Calls of the present run, by full upper-case name of the command. */
-  readonly #run = new Map<string, CommandStats>();
+  /** Calls of the present run, by full upper-case name of the command. The counters are used again, since a new histogram is dear. */
+  readonly #counters = new Map<string, CommandStats>();
+  /** The commands that the present run has called. */
+  readonly #called: string[] = [];
   #target: Target | null = null;
   /** Lines of the present run for MONITOR. */
   #lines: string[] = [];
@@ -75,15 +78,15 @@ export class ScriptCalls implements ScriptCallCounter {
 
   endRun(isKept: boolean): void {
     if (this.#lines.length > 0) this.#endLines(isKept);
-    if (this.#run.size === 0) return;
-    if (isKept && this.#target !== null) {
-      const { table, stats } = this.#target;
-      for (const [name, counted] of this.#run) {
-        stats.commandsProcessed += counted.calls;
-        table.findByFullName(name)?.stats.add(counted);
+    const target = isKept ? this.#target : null;
+    for (let name = this.#called.pop(); name !== undefined; name = this.#called.pop()) {
+      const counted = mustExist(this.#counters.get(name), 'a called command has counters');
+      if (target !== null) {
+        target.stats.commandsProcessed += counted.calls;
+        target.table.findByFullName(name)?.stats.add(counted);
       }
+      counted.reset();
     }
-    this.#run.clear();
   }
 
   #endLines(isKept: boolean): void {
@@ -99,10 +102,12 @@ export class ScriptCalls implements ScriptCallCounter {
   }
 
   #of(name: string): CommandStats {
-    const known = this.#run.get(name);
-    if (known !== undefined) return known;
-    const stats = new CommandStats();
-    this.#run.set(name, stats);
-    return stats;
+    let counted = this.#counters.get(name);
+    if (counted === undefined) {
+      counted = new CommandStats();
+      this.#counters.set(name, counted);
+    }
+    if (counted.calls + counted.rejected === 0) this.#called.push(name);
+    return counted;
   }
 }

@@ -104,6 +104,21 @@ describe("a client's quick read is answered at once", () => {
     assert.equal(get(leader), 'new');
   });
 
+  it('unless it would have to pause: a job builds the order of a sorted set, and later ranks come at once', async () => {
+    const { leader } = await World.create();
+    const members = Array.from({ length: 2_000 }, (_, i) => [String(i), `m${i}`]).flat();
+    await leader.ask('ZADD', 'z', ...members);
+    leader.isLeaseValid = true;
+    const words = ['ZRANK', 'z', 'm1500'];
+    const command = rowOf(words);
+    assert.ok(command.isQuickRead);
+    const argv = words.map((word) => Buffer.from(word));
+    const rank = () => leader.tenure.readAtOnce({ command, argv, database: 0, protocol: 2, isNoTouch: false });
+    assert.equal(rank(), undefined);
+    assert.equal(await leader.ask(...words), ':1500');
+    assert.equal(rank(), 1_500);
+  });
+
   it('and counts as an access unless the client wants none', async () => {
     const { leader } = await holding('v');
     leader.isLeaseValid = true;

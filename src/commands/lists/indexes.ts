@@ -35,6 +35,7 @@ const lindex = defineCommand({
   summary: 'Returns the element at an index.',
   complexity: 'O(log(N)) in a list of N elements.',
   flags: ['readonly'],
+  isQuickRead: true,
   args: [key(), integer('index')],
   run: (view, args): Reply => {
     const list = findList(view, readPlace(args));

@@ -31,12 +31,15 @@ const ROOM_MIN = 8;
 /** The state of a small list that Redis would not keep in one listpack. */
 const QUICKLIST = '\u0001';
 
-/** The state of a large list. */
-interface Shape {
+interface Ends {
   readonly first: number;
   readonly last: number;
   /** Elements off the grid that pushes keep to. */
   readonly strayCount: number;
+}
+
+/** The state of a large list. */
+interface Shape extends Ends {
   /** Size of the elements in one listpack of Redis, without its head. */
   readonly packedBytes: number;
   readonly isQuicklist: boolean;
@@ -50,6 +53,8 @@ export class List {
   readonly #limit: ListpackLimit;
   /** More is being pushed than Redis keeps in one piece. */
   #isLong = false;
+  /** The state that was read or written last, and the shape in it: a push asks for the shape three times. */
+  #known: { readonly state: string; readonly shape: Shape } | null = null;
 
   constructor(elements: Elements) {
     this.#elements = elements;
@@ -167,7 +172,7 @@ export class List {
     const before = shape === null ? '' : this.#valueAt(position);
     this.#elements.put(positionName(position), value);
     if (shape === null) this.#keepMeasures();
-    else this.#keep(shape, packedBytesOf(value) - packedBytesOf(before), {});
+    else this.#keep(shape, packedBytesOf(value) - packedBytesOf(before), shape);
   }
 
   /** `index`: 0 up to and including `count`, of a list that is not empty. */
@@ -252,14 +257,8 @@ export class List {
 
   #shape(): Shape {
     const { state } = this.#elements;
-    const packed = positionOf(state, 21);
-    return {
-      first: positionOf(state, 0),
-      last: positionOf(state, 7),
-      strayCount: positionOf(state, 14),
-      packedBytes: Math.floor(packed / 2),
-      isQuicklist: packed % 2 === 1,
-    };
+    if (this.#known?.state !== state) this.#known = { state, shape: decodeShape(state) };
+    return this.#known.shape;
   }
 
   /** True if the elements stand on the grid, without a gap. */
@@ -272,7 +271,7 @@ export class List {
     return this.#elements.whole ?? (this.#isEven(this.#shape()) ? null : this.#elements.large());
   }
 
-  #keep(before: Shape, addedBytes: number, changed: Partial<Shape>): void {
+  #keep(before: Shape, addedBytes: number, { first, last, strayCount }: Ends): void {
     const packedBytes = before.packedBytes + addedBytes;
     const wasQuicklist = before.isQuicklist || this.#isLong;
     // Redis goes back at half of the limit.
@@ -280,7 +279,9 @@ export class List {
       addedBytes > 0
         ? wasQuicklist || this.#exceeds(packedBytes, 1)
         : wasQuicklist && this.#exceeds(packedBytes, 1 / 2);
-    this.#elements.setState(encodeShape({ ...before, ...changed, packedBytes, isQuicklist }));
+    const shape = { first, last, strayCount, packedBytes, isQuicklist };
+    this.#known = { state: encodeShape(shape), shape };
+    this.#elements.setState(this.#known.state);
   }
 
   #exceeds(packedBytes: number, share: number): boolean {
@@ -315,6 +316,17 @@ export class List {
 
 function isStray(position: number): boolean {
   return position % SPACING !== 0;
+}
+
+function decodeShape(state: string): Shape {
+  const packed = positionOf(state, 21);
+  return {
+    first: positionOf(state, 0),
+    last: positionOf(state, 7),
+    strayCount: positionOf(state, 14),
+    packedBytes: Math.floor(packed / 2),
+    isQuicklist: packed % 2 === 1,
+  };
 }
 
 function encodeShape({ first, last, strayCount, packedBytes, isQuicklist }: Shape): string {

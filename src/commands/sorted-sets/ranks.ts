@@ -23,6 +23,7 @@ function defineRank(row: {
     summary: row.summary,
     complexity: 'O(log(N))',
     flags: ['readonly', 'fast'],
+    isQuickRead: true,
     args: [key(), text('member'), optional(token('WITHSCORE'))],
     run: (view, args): Reply => takeSteps(view, rankSteps(view, args, row)),
   });

@@ -155,6 +155,13 @@ function countedPlaces(zset: Elements, range: Range): Places | null {
 
 /** How many members come before this one, which is there. */
 export function* rankOf(zset: Elements, { name, score }: Member): InSteps<number> {
+  if (zset.isSmall) {
+    let before = 0;
+    for (const other of membersOf(zset.all())) {
+      if (other.score < score || (other.score === score && other.name < name)) before++;
+    }
+    return before;
+  }
   if (zset.countMembers()) return zset.countBelow(placeOf(name, scorePayload(score)));
   return (yield* membersInOrder(zset)).countBefore(score, name);
 }

@@ -47,9 +47,9 @@ export class Stream {
     if (state === '') return;
     this.lastId = state.slice(0, ID_BYTES);
     this.maxDeletedId = state.slice(ID_BYTES, 2 * ID_BYTES);
-    const [length, added] = state.slice(2 * ID_BYTES).split(' ');
-    this.length = Number(length);
-    this.entriesAdded = parseInt64Text(added ?? '') ?? 0;
+    const space = state.indexOf(' ', 2 * ID_BYTES);
+    this.length = Number(state.slice(2 * ID_BYTES, space));
+    this.entriesAdded = parseInt64Text(state.slice(space + 1)) ?? 0;
   }
 
   /** Entries that Redis keeps in a node at most; 0 = as many as fit. */

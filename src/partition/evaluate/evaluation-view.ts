@@ -68,6 +68,8 @@ export class EvaluationView implements View {
   countsLookups = false;
   /** True if the evaluation may continue in a later turn. */
   mayPause = false;
+  /** True if the evaluation must end at its first pause, because it has no job that could continue it. */
+  isHurried = false;
   script: RunningScript | null = null;
   /** True if the answer may leave at once, because its receiver validates it before relying on it. */
   isUnconfirmed = false;
@@ -137,6 +139,7 @@ export class EvaluationView implements View {
     this.isNoTouch = false;
     this.countsLookups = false;
     this.mayPause = false;
+    this.isHurried = false;
     this.#sliceSinceMs = -1;
     this.script = null;
     this.isUnconfirmed = false;
@@ -153,7 +156,7 @@ export class EvaluationView implements View {
   }
 
   get isPauseDue(): boolean {
-    if (!this.mayPause) return false;
+    if (!this.mayPause) return this.isHurried;
     const { clock } = this.#context.host;
     if (this.#sliceSinceMs === -1) this.#sliceSinceMs = clock.monotonicMs();
     return isPauseDue(clock, this.#sliceSinceMs);

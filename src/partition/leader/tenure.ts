@@ -186,12 +186,13 @@ export class Tenure implements EvaluationContext {
     return reply;
   }
 
-  /** The same for a client's command in constant time, whose session has no unanswered request. */
+  /** The same for a client's quick read, whose session has no unanswered request. */
   readAtOnce(call: DirectCall): Reply | undefined {
     if (!this.#order.isOpen || this.locks.stopper !== null || !this.answers.isConfirmed(0)) return undefined;
     this.#begin(null, tellsTime(call));
     this.view.protocol = call.protocol;
     this.view.isNoTouch = call.isNoTouch;
+    this.view.isHurried = true;
     return this.#tryRead(call);
   }
 

@@ -76,6 +76,8 @@ export const ABSENT_MAX = 10_000;
 const ORDER_BYTES = 4;
 /** Memory for an element besides its name and payload: two strings and its place in the table. */
 const ELEMENT_BYTES = 72;
+/** The same in a SortedTable, which has no buckets. Measured: 51 to 56. */
+const SORTED_ELEMENT_BYTES = 56;
 /** Memory for an element in an index. */
 const INDEXED_BYTES = 24;
 
@@ -269,6 +271,7 @@ export class LargeCollection implements CollectionHead {
   }
 
   get #elementBytes(): number {
+    if (this.#table instanceof SortedTable) return SORTED_ELEMENT_BYTES;
     return this.index === null ? ELEMENT_BYTES : ELEMENT_BYTES + INDEXED_BYTES;
   }
 
