@@ -2,7 +2,9 @@
  * Unions, intersections and differences of sorted sets and sets (t_zset.c zunionInterDiffGenericCommand, Redis 7.2). A
  * member of a set has the score 1.
  */
+import { mustExist } from '../../base/assert.ts';
 import type { InSteps } from '../../base/in-steps.ts';
+import { hashOfName } from '../../base/name-hash.ts';
 import {
   fail,
   LIMIT_NEGATIVE,
@@ -29,11 +31,19 @@ type Operation = 'union' | 'intersection' | 'difference';
 
 /** Members that are looked at between two places at which the evaluation may pause. */
 const MEMBERS_PER_STEP = 500;
+/** A union spreads its members over many maps: V8 rebuilds a growing map in one piece, which holds up all clients. */
+const MEMBERS_PER_MAP = 4_096;
 
 interface Source {
   /** Undefined: the key is absent. */
   readonly elements: Elements | undefined;
   weight: number;
+}
+
+/** A member of a union, with its score so far. */
+interface Sum {
+  readonly name: string;
+  score: number;
 }
 
 interface Combination {
@@ -120,19 +130,21 @@ function* eachMember(source: Source, take: (name: string, score: number) => bool
 }
 
 function* union({ sources, aggregate }: Combination): InSteps<Member[]> {
-  const scores = new Map<string, number>();
+  const members: Sum[] = [];
+  const total = sources.reduce((sum, { elements }) => sum + (elements?.count ?? 0), 0);
+  const maps = Array.from({ length: Math.ceil(total / MEMBERS_PER_MAP) }, () => new Map<string, Sum>());
   for (const source of smallestFirst(sources)) {
     yield* eachMember(source, (name, score) => {
       const weighted = orZero(source.weight * score);
-      const before = scores.get(name);
-      scores.set(name, before === undefined ? weighted : aggregate(before, weighted));
+      const byName = mustExist(maps[(hashOfName(name, 0) >>> 0) % maps.length], 'each member has a map');
+      const known = byName.get(name);
+      if (known === undefined) {
+        const member = { name, score: weighted };
+        byName.set(name, member);
+        members.push(member);
+      } else known.score = aggregate(known.score, weighted);
       return true;
     });
-  }
-  const members: Member[] = [];
-  for (const [name, score] of scores) {
-    members.push({ name, score });
-    if (members.length % MEMBERS_PER_STEP === 0) yield;
   }
   return members;
 }
