@@ -1,5 +1,6 @@
 /** redis-benchmark as the load generator: the same program, written in C, against every server. */
 import { spawn } from 'node:child_process';
+import { setTimeout } from 'node:timers/promises';
 
 import {
   COLLECTION_SIZE,
@@ -38,6 +39,10 @@ export interface Rate {
 export const KEY_COUNT = 100_000;
 export const VALUE_SIZE = 64;
 const REQUESTS_MAX = 4_000_000;
+/** Servers are quiet when they have used less than this share of a core for so long. */
+const QUIET_SHARE = 0.1;
+const QUIET_MS = 600;
+const QUIET_WAIT_MS_MAX = 30_000;
 
 /** The release of a lock, as every lock library sends it. */
 export const COMPARE_AND_DELETE =
@@ -60,19 +65,18 @@ export class LoadGenerator {
   async measure(endpoint: Endpoint, load: Load, servers: readonly ServerProcess[] = []): Promise<Rate> {
     const id = `${endpoint.port} ${load.operation} ${load.clients} ${load.pipeline} ${load.keys ?? KEY_COUNT}`;
     const inFlight = load.clients * load.pipeline;
+    const target = { endpoint, servers };
     let expected = this.#lastRate.get(id);
     if (expected === undefined) {
-      expected = (await this.#run(endpoint, load, Math.max(2_000, inFlight * 4))).rps;
-      expected = (await this.#run(endpoint, load, clamp(expected * 0.5, inFlight * 4))).rps;
+      expected = (await this.#run(target, load, Math.max(2_000, inFlight * 4))).rps;
+      expected = (await this.#run(target, load, clamp(expected * 0.5, inFlight * 4))).rps;
     }
-    const used = (): number => servers.reduce((sum, server) => sum + server.cpuMicros(), 0);
-    const before = used();
-    const rate = await this.#run(endpoint, load, clamp(expected * this.#seconds, inFlight * 10));
+    const rate = await this.#run(target, load, clamp(expected * this.#seconds, inFlight * 10));
     this.#lastRate.set(id, rate.rps);
-    return { ...rate, cpuMicros: (used() - before) / rate.requests };
+    return rate;
   }
 
-  async #run(endpoint: Endpoint, load: Load, requests: number): Promise<Rate> {
+  async #run({ endpoint, servers }: Target, load: Load, requests: number): Promise<Rate> {
     this.requestsSent += requests;
     const args = [
       '-h',
@@ -85,22 +89,50 @@ export class LoadGenerator {
       String(load.pipeline),
     ];
     args.push('-n', String(requests), '--csv');
+    const timed = async (): Promise<Rate> => {
+      const before = cpuMicrosOf(servers);
+      const rate = parseCsv(await output(this.#binary, args), requests);
+      return { ...rate, cpuMicros: (cpuMicrosOf(servers) - before) / requests };
+    };
     if (isCollectionOperation(load.operation)) {
       const size = load.keys ?? COLLECTION_SIZE;
-      if (load.operation === 'RPOP') await fillList(endpoint, size, requests);
+      if (load.operation === 'RPOP') {
+        await fillList(endpoint, size, requests);
+        await untilQuiet(servers);
+      }
       args.push('-r', String(elementRange(load.operation, size)), ...collectionRequest(load.operation, size));
-      return parseCsv(await output(this.#binary, args), requests, null);
+      return timed();
     }
     if (load.operation !== 'EVALSHA') {
       args.push('-t', load.operation.toLowerCase(), '-r', String(load.keys ?? KEY_COUNT), '-d', String(VALUE_SIZE));
-      return parseCsv(await output(this.#binary, args), requests, null);
+      return timed();
     }
     const locks = await fillLocks(endpoint, requests);
     args.push('-r', String(requests), 'EVALSHA', locks.sha, '1', 'lock:__rand_int__', 'owner');
-    const csv = await output(this.#binary, args);
+    await untilQuiet(servers);
+    const rate = await timed();
     const left = await countKeys(endpoint);
     await clear(endpoint);
-    return parseCsv(csv, requests, (locks.count - left) / requests);
+    await untilQuiet(servers);
+    return { ...rate, hitShare: (locks.count - left) / requests };
+  }
+}
+
+interface Target {
+  readonly endpoint: Endpoint;
+  readonly servers: readonly ServerProcess[];
+}
+
+function cpuMicrosOf(servers: readonly ServerProcess[]): number {
+  return servers.reduce((sum, server) => sum + server.cpuMicros(), 0);
+}
+
+/** Kahuna deletes flushed keys and stores new ones in the background. That work must not fall into another load's time. */
+async function untilQuiet(servers: readonly ServerProcess[]): Promise<void> {
+  for (let waitedMs = 0; waitedMs < QUIET_WAIT_MS_MAX && servers.length > 0; waitedMs += QUIET_MS) {
+    const before = cpuMicrosOf(servers);
+    await setTimeout(QUIET_MS);
+    if (cpuMicrosOf(servers) - before < QUIET_SHARE * QUIET_MS * 1_000) return;
   }
 }
 
@@ -108,13 +140,13 @@ function clamp(requests: number, min: number): number {
   return Math.round(Math.min(REQUESTS_MAX, Math.max(min, requests)));
 }
 
-function parseCsv(csv: string, requests: number, hitShare: number | null): Rate {
+function parseCsv(csv: string, requests: number): Rate {
   const cells = (csv.trim().split('\n').at(-1) ?? '').split('","').map((cell) => Number(cell.replaceAll('"', '')));
   const [, rps, , , p50Ms, , p99Ms] = cells;
   if (rps === undefined || !(rps > 0) || p50Ms === undefined || p99Ms === undefined) {
     throw new Error(`redis-benchmark printed ${JSON.stringify(csv.slice(0, 500))}`);
   }
-  return { rps, p50Ms, p99Ms, requests, cpuMicros: 0, hitShare };
+  return { rps, p50Ms, p99Ms, requests, cpuMicros: 0, hitShare: null };
 }
 
 /** The output of a program. @throws with its errors if it fails, or prints any. */
