@@ -11,7 +11,7 @@
  * That leader may itself be behind earlier ones if it had not heard from them for a while; its promises refer to its
  * own time, so older readings, including this node's, are dropped. Only a node that has neither led nor heard from a
  * leader since its start anchors at its wall clock, minus the lag that a single node has stored
- * (cluster/members/time-lag.ts).
+ * (cluster/members/time-lag.ts). A group that is split off continues the time of the partition that it came from.
  *
  * After that the wall clock only tells how long a second is, not what time it is: setting it, or suspending the
  * machine, has no effect. Where the two clocks differ, the reading may run slower by a thousandth until they agree. It
@@ -82,8 +82,24 @@ export class PartitionTime {
     if (timeMs > this.#loggedMs) this.#loggedMs = timeMs;
   }
 
-  /** Called when this node becomes leader. */
-  anchor(): void {
+  /**
+   * The same for an entry of this term that has just arrived. It may be all that this node learns of that term's leader,
+   * whose time may be behind that of earlier ones.
+   */
+  appended(timeMs: number, term: Term): void {
+    this.logged(timeMs);
+    if (this.#heardMs !== 0 && term > this.#heardTerm) this.heard(timeMs, term);
+  }
+
+  /** Takes over what this node knows of another group's time. Any leader of this group that is heard replaces it. */
+  continueFrom(other: PartitionTime): void {
+    this.#heardMs = other.#heardMs;
+    this.#heardMonotonicMs = other.#heardMonotonicMs;
+  }
+
+  /** Called when this node becomes leader in this term. */
+  anchor(term: Term = this.#heardTerm): void {
+    this.#heardTerm = term;
     const now = this.#clock.monotonicMs();
     const wall = this.#clock.wallMs();
     const continued = this.#heardMs === 0 ? Math.floor(wall - this.#lagAtStartMs) : this.#toldAt(now);

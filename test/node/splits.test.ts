@@ -9,14 +9,12 @@ const KEYS = 40;
 /** The slots of the partitions, as each node knows them, once both parts have a leader. */
 async function partitionsOf(cluster: SmallCluster, nodes: readonly RunningNode[], count: number): Promise<string[]> {
   const seen = (): string[] =>
-    nodes.map(({ cluster: { partitions } }) => '').length === 0
-      ? []
-      : nodes.map((node) =>
-          node.cluster
-            .partitions()
-            .map(({ id, firstSlot, lastSlot, leader }) => (leader === 0 ? '?' : `${id}: ${firstSlot}-${lastSlot}`))
-            .join(', '),
-        );
+    nodes.map((node) =>
+      node.cluster
+        .partitions()
+        .map(({ id, firstSlot, lastSlot, leader }) => (leader === 0 ? '?' : `${id}: ${firstSlot}-${lastSlot}`))
+        .join(', '),
+    );
   await cluster.time.until(() => seen().every((text) => text.split(', ').length === count && !text.includes('?')));
   return seen();
 }
@@ -47,6 +45,24 @@ describe('a split', () => {
       await Promise.all(nodes.map((node) => cluster.finished(node.close(0))));
     });
   }
+
+  it('shortens no lease when the wall clocks are ahead of the partition', async () => {
+    const members = ['n1', 'n2', 'n3'];
+    const cluster = new SmallCluster({ members, values: { partitions: 1 } });
+    const nodes = [];
+    for (const name of members) nodes.push(await cluster.start(name));
+    await cluster.ready(...nodes);
+    const client = await cluster.client('n1');
+    // One lies in each half of the slots.
+    const resources = ['lock:a', 'lock:b'];
+    const acquire = (resource, owner) => client.call('KAHUNA.LOCK', 'ACQUIRE', resource, owner, 'PX', '600000');
+    for (const resource of resources) assert.equal(await acquire(resource, 'first'), 1);
+    cluster.time.stepWall(3_600_000);
+    assert.deepEqual(await client.call('KAHUNA.CLUSTER', 'SPLIT', '1'), OK);
+    await partitionsOf(cluster, nodes, 2);
+    for (const resource of resources) assert.equal(await acquire(resource, 'second'), null, resource);
+    await Promise.all(nodes.map((node) => cluster.finished(node.close(0))));
+  });
 
   it('is refused while a node is away', async () => {
     const cluster = new SmallCluster({ members: ['n1', 'n2', 'n3'], values: { partitions: 1 } });

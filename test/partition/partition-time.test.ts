@@ -150,6 +150,31 @@ describe('partition time', () => {
     assert.equal(time.now(), START_MS + 500);
   });
 
+  it('drops an older reading for the entries of a later leader, of whom it has heard nothing else', () => {
+    const world = new World();
+    const time = new PartitionTime(new Clocks(world));
+    time.heard(START_MS, 1);
+    world.nowMs = 5_000;
+    // The leader of term 2 is three seconds behind; that of term 3 passes its entry on before it serves.
+    time.appended(START_MS + 2_000, 2);
+    world.nowMs = 5_100;
+    time.anchor(4);
+    assert.equal(time.now(), START_MS + 2_100);
+    world.nowMs = 5_200;
+    time.appended(START_MS + 2_100, 4);
+    time.anchor(5);
+    assert.equal(time.now(), START_MS + 2_200, 'its own entries set nothing back');
+  });
+
+  it('takes no reading from the entries that a start finds in the log', () => {
+    const world = new World();
+    world.nowMs = 60_000;
+    const time = new PartitionTime(new Clocks(world));
+    time.appended(START_MS, 2);
+    time.anchor(3);
+    assert.equal(time.now(), START_MS + 60_000);
+  });
+
   it('does not go back to an older word of a leader', () => {
     const world = new World();
     const time = new PartitionTime(new Clocks(world));

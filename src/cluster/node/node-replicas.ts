@@ -116,7 +116,10 @@ export class NodeReplicas implements ReplicaHost {
       if (!begun.has(place.id) && !members.isStored) continue;
       if (this.#postponed.has(place.id) && !memberText.isCurrent) continue;
       const isFirst = this.#postponed.delete(place.id) && !place.hasOthers;
-      const replica = this.#open(place, { begun: begun.get(place.id), isLate: !isFirst });
+      const log = begun.get(place.id);
+      const replica = this.#open(place, { begun: log, isLate: !isFirst });
+      const timeBefore = log && this.#splitOff.timesBefore.get(log);
+      if (timeBefore !== undefined) replica.time.continueFrom(timeBefore);
       if (isFirst) replica.core.campaign();
       begun.delete(place.id);
       engine.add(replica);

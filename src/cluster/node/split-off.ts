@@ -10,6 +10,7 @@
  * (raft/amnesia.ts).
  */
 import { FORGOTTEN, type GroupId } from '../../base/ids.ts';
+import type { PartitionTime } from '../../partition/partition-time.ts';
 import { carriedAnswersKey, encodeCarriedAnswers } from '../../partition/records/carried-answers.ts';
 import { encodePartitionState, type PartitionState } from '../../partition/records/partition-state.ts';
 import { SPLIT_OFF_AT, type Split } from '../../partition/records/splits.ts';
@@ -29,6 +30,8 @@ export class SplitOff {
   readonly #host: SplitOffHost;
   /** Groups that have begun, or begun again, and are not open yet; and the logs with which they begin. */
   readonly begun = new Map<GroupId, RecoveredGroup>();
+  /** By the log with which a group has begun: the time of the partition that it came from, by which its leases count. */
+  readonly timesBefore = new WeakMap<RecoveredGroup, PartitionTime>();
 
   constructor(host: SplitOffHost) {
     this.#host = host;
@@ -56,6 +59,7 @@ export class SplitOff {
     await new Promise<void>((resolve) => {
       data.apply(group, [change], { ...SPLIT_OFF_AT, state }, resolve);
     });
+    this.timesBefore.set(begun, replica.time);
     this.begun.set(group, begun);
   }
 }

@@ -151,7 +151,7 @@ export class Leadership {
 
   #serve(open: StoredTransactions): void {
     const { core, log, group, time, appliedState } = this.#replica;
-    time.anchor();
+    time.anchor(core.term);
     this.#tenure = new Tenure(this.#replica, appliedState, open);
     log.info('serves as leader', { group, term: core.term });
     this.#replica.servingChanged(true);

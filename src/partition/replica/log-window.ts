@@ -102,7 +102,7 @@ export class LogWindow {
     if (entry.data.length >= UNCOUNTED_ENTRY_BYTES) this.#long.push({ index: entry.index, bytes: entry.data.length });
     if (entry.type !== ENTRY_TYPES.normal || entry.data.length === 0) return;
     const { timeMs } = decodeHeader(entry.data);
-    this.#host.time.logged(timeMs);
+    this.#host.time.appended(timeMs, entry.term);
     const appendedMs = this.#host.clock.monotonicMs();
     const last = this.#timeline.at(-1);
     if (last === undefined || appendedMs - last.appendedMs >= TIMELINE_STEP_MS) {
