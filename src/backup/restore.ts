@@ -8,14 +8,16 @@
  */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { messageOf } from '../base/errors.ts';
 import { silentLogger } from '../base/log.ts';
 import type { Network } from '../base/platform.ts';
+import { MEMBERS_FILE, UNFINISHED_RESTORE } from '../cluster/members/members.ts';
 import { defaultValues, Settings } from '../config/live.ts';
 import { type RunningNode, startNode } from '../node/compose.ts';
 import { createLogger } from '../node/pino-log.ts';
 import { nodeDisk } from '../node/platform-disk.ts';
 import { createNodePlatform } from '../node/platform-node.ts';
-import { openPlatformStore } from '../node/platform-store.ts';
+import { storeOpener } from '../node/platform-store.ts';
 import { readProcessFacts } from '../node/process-facts.ts';
 import { readVersion } from '../node/version.ts';
 import { ReplyError } from '../resp/reply.ts';
@@ -24,8 +26,6 @@ import { type Chain, readBackup, verifyBackup } from './catalog.ts';
 import { loadEntries } from './load.ts';
 import type { Place } from './place.ts';
 
-const MEMBERS_FILE = 'members';
-const UNFINISHED = 'A restore into this directory has not finished. Empty the directory, and restore again.\n';
 const RESIDENT_BYTES = 64 * 1024 * 1024;
 const PATIENCE_MS = 120_000;
 const READY_CHECK_MS = 10;
@@ -54,13 +54,12 @@ export async function restoreBackup(place: Place, chain: Chain, options: Restore
   const notice = join(directory, MEMBERS_FILE);
   const node = await startWithoutNetwork(options);
   try {
-    await nodeDisk.writeFileAtomically(notice, Buffer.from(UNFINISHED));
+    await nodeDisk.writeFileAtomically(notice, Buffer.from(UNFINISHED_RESTORE));
     await untilReady(node);
     const entries = readBackup(place, chain);
     await loadEntries(node.cluster.backups, advance === 0 ? entries : advanced(entries, advance));
   } catch (cause) {
-    const reason =
-      cause instanceof ReplyError ? cause.reply.text : cause instanceof Error ? cause.message : String(cause);
+    const reason = cause instanceof ReplyError ? cause.reply.text : messageOf(cause);
     throw new Error(`the restore has failed: ${reason}. Empty ${directory} before you try again`, { cause });
   } finally {
     await node.close(0);
@@ -95,16 +94,7 @@ function startWithoutNetwork(options: RestoreOptions): Promise<RunningNode> {
     version: readVersion(),
     facts: readProcessFacts(),
     configPath: '',
-    openStore: (directory, checkpoints) =>
-      openPlatformStore({
-        directory,
-        checkpoints,
-        disk: platform.disk,
-        process: platform.process,
-        log: silentLogger,
-        cacheBytes: settings.values['data-cache-size'],
-        writeBufferBytes: settings.values['data-write-buffer-size'],
-      }),
+    openStore: storeOpener(platform, settings.values, silentLogger),
     onShutdown: () => undefined,
   });
 }

@@ -11,7 +11,7 @@ import { type RunningNode, startNode } from '../node/compose.ts';
 import { boundHeapGrowth } from '../node/heap-growth.ts';
 import { createLogger } from '../node/pino-log.ts';
 import { createNodePlatform } from '../node/platform-node.ts';
-import { openPlatformStore } from '../node/platform-store.ts';
+import { storeOpener } from '../node/platform-store.ts';
 import { readProcessFacts } from '../node/process-facts.ts';
 import { readyLine } from '../node/ready-line.ts';
 import { noticeDataOfRedis, noticeSettings } from '../node/setting-notices.ts';
@@ -91,16 +91,7 @@ async function serve(request: StartRequest & { readonly kind: 'start' }): Promis
     version: readVersion(),
     facts: readProcessFacts(),
     configPath: request.configFile ?? '',
-    openStore: (directory, checkpoints) =>
-      openPlatformStore({
-        directory,
-        checkpoints,
-        disk: platform.disk,
-        process: platform.process,
-        log: internals,
-        cacheBytes: values['data-cache-size'],
-        writeBufferBytes: values['data-write-buffer-size'],
-      }),
+    openStore: storeOpener(platform, values, internals),
     onShutdown: ({ isImmediate }) => {
       stop(isImmediate ? 0 : settings.values['shutdown-timeout'] * 1_000);
     },

@@ -6,7 +6,8 @@ import { Level } from 'level';
 import { assert } from '../base/assert.ts';
 import { KahunaError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
-import type { Disk, ProcessControl } from '../base/platform.ts';
+import type { Disk, Platform, ProcessControl } from '../base/platform.ts';
+import type { SettingValues } from '../config/settings.ts';
 import {
   type KeyValueStore,
   READ_BYTES_MAX,
@@ -53,6 +54,16 @@ type Database = Level<Uint8Array, Uint8Array> & {
 type Snapshot = ReturnType<Database['snapshot']>;
 type ChainedBatch = ReturnType<typeof chainedBatch>;
 type Iterator = ReturnType<typeof byteIterator>;
+
+/** The `openStore` of a node on the real disk, with the sizes of its settings. */
+export function storeOpener(
+  { disk, process }: Pick<Platform, 'disk' | 'process'>,
+  values: Pick<SettingValues, 'data-cache-size' | 'data-write-buffer-size'>,
+  log: Logger,
+): (directory: string, checkpoints: Checkpoints) => ReturnType<typeof openPlatformStore> {
+  const sizes = { cacheBytes: values['data-cache-size'], writeBufferBytes: values['data-write-buffer-size'] };
+  return (directory, checkpoints) => openPlatformStore({ directory, checkpoints, disk, process, log, ...sizes });
+}
 
 /**
  * Checks the write-ahead files, then opens the database, creating it if absent. Ends the process with `dataDamaged` if

@@ -18,7 +18,10 @@ import type { SharedText } from '../metadata/shared-text.ts';
 import type { LiveTopology, Member, MemberList } from '../topology.ts';
 import { JOIN_OUTCOMES, type JoinAnswer, type JoinRequest, readJoinRequest, writeJoinAnswer } from './joining.ts';
 
-const FILE = 'members';
+export const MEMBERS_FILE = 'members';
+/** The content of that file while a restore loads the directory (backup/restore.ts). On disk. */
+export const UNFINISHED_RESTORE =
+  'A restore into this directory has not finished. Empty the directory, and restore again.\n';
 /** Pause before the file is written again, in ms. */
 const STORE_AGAIN_MS = 5_000;
 /** Attempts to change the list while other nodes change it, too. */
@@ -248,7 +251,7 @@ export function storeMembers(
   dataDirectory: string,
   list: MemberList,
 ): Promise<void> {
-  return disk.writeFileAtomically(`${dataDirectory}/${FILE}`, Buffer.from(encodeMembers(list), 'latin1'));
+  return disk.writeFileAtomically(`${dataDirectory}/${MEMBERS_FILE}`, Buffer.from(encodeMembers(list), 'latin1'));
 }
 
 /** The list that this node knew last; null if it knows only the members of its settings. */
@@ -256,9 +259,8 @@ export async function loadMembers(
   disk: Pick<Disk, 'list' | 'readFile'>,
   dataDirectory: string,
 ): Promise<MemberList | null> {
-  if (!(await disk.list(dataDirectory)).includes(FILE)) return null;
-  const text = (await disk.readFile(`${dataDirectory}/${FILE}`)).toString('latin1');
-  // An unfinished restore leaves a notice here (backup/restore.ts).
-  if (text.startsWith('A restore')) throw new KahunaError('DIRECTORY', `dir: ${text.trim()}`);
+  if (!(await disk.list(dataDirectory)).includes(MEMBERS_FILE)) return null;
+  const text = (await disk.readFile(`${dataDirectory}/${MEMBERS_FILE}`)).toString('latin1');
+  if (text === UNFINISHED_RESTORE) throw new KahunaError('DIRECTORY', `dir: ${text.trim()}`);
   return decodeMembers(text);
 }
