@@ -2,9 +2,20 @@
 import { resolve } from 'node:path';
 import Table from 'cli-table3';
 import type { RedisOptions } from 'ioredis';
-import type { Timestamp } from '../base/ids.ts';
-import { deleteBackup, listBackups, mustFindChain, verifyBackup } from './catalog.ts';
+import { unreachable } from '../base/assert.ts';
+import { type ArchiveEvent, Archiver } from './archiver.ts';
+import {
+  type Archive,
+  describeHole,
+  isBaseOf,
+  listArchives,
+  pruneArchives,
+  type Span,
+  verifyArchive,
+} from './archives.ts';
+import { completeBackups, deleteBackup, listBackups, manifestsOf, mustFindChain, verifyBackup } from './catalog.ts';
 import { withSource } from './connection.ts';
+import { coveredSpans, describeSpan, planRestore, type Stock } from './coverage.ts';
 import { createBackup } from './create.ts';
 import { type Manifest, timeOf } from './manifest.ts';
 import { openPlace, type PlaceOptions } from './open-place.ts';
@@ -16,16 +27,31 @@ export interface Invocation {
   readonly options: PlaceOptions;
   /** Prints the text for people, or the facts for programs. */
   print(text: string, facts: unknown): void;
+  warn(text: string): void;
+}
+
+export interface Session {
+  readonly server: RedisOptions;
+  /** Aborted by Ctrl-C at the prompt. */
+  readonly signal: AbortSignal;
 }
 
 export interface CreateFlags {
   readonly incremental?: boolean;
   readonly rate: number;
-  readonly at?: Timestamp;
+  readonly at?: Span;
+}
+
+export interface ArchiveFlags {
+  readonly interval: number;
+  readonly lease: number;
+  readonly rate: number;
+  readonly once?: boolean;
 }
 
 export interface RestoreFlags extends Omit<RestoreOptions, 'directory'> {
   readonly backup?: string;
+  readonly at?: Span;
 }
 
 interface Facts extends Pick<Manifest, 'id' | 'timestamp' | 'base'> {
@@ -34,31 +60,65 @@ interface Facts extends Pick<Manifest, 'id' | 'timestamp' | 'base'> {
   readonly bytes: number;
 }
 
-export async function create(call: Invocation, server: RedisOptions, flags: CreateFlags): Promise<void> {
+export async function create(call: Invocation, { server, signal }: Session, flags: CreateFlags): Promise<void> {
   const place = await placeOf(call);
-  const options = { isIncremental: flags.incremental === true, bytesPerSecond: flags.rate, at: flags.at };
-  const facts = factsOf(await withSource(server, (source) => createBackup(source, place, options)));
+  const options = { isIncremental: flags.incremental === true, bytesPerSecond: flags.rate, at: flags.at?.from };
+  const facts = factsOf(await withSource(server, (source) => createBackup({ ...source, signal }, place, options)));
   call.print(`Created ${facts.id}: ${kindOf(facts)}, ${facts.keys} keys, ${sizeOf(facts)}.`, facts);
+}
+
+export async function archive(call: Invocation, { server, signal }: Session, flags: ArchiveFlags): Promise<void> {
+  const place = await placeOf(call);
+  const report = (event: ArchiveEvent): void => {
+    if (event.event === 'gap' || event.event === 'failure') call.warn(textOf(event));
+    else call.print(textOf(event), { ...event, time: timeOf(event.timestamp) });
+  };
+  const options = { intervalMs: flags.interval, leaseMs: flags.lease, bytesPerSecond: flags.rate, report };
+  await withSource(server, async (source) => {
+    const archiver = new Archiver({ ...source, signal }, place, options);
+    try {
+      await (flags.once === true ? archiver.catchUp() : archiver.run());
+    } catch (error) {
+      if (flags.once === true || !signal.aborted) throw error;
+    }
+  });
 }
 
 export async function list(call: Invocation): Promise<void> {
   const place = await placeOf(call);
   const head = ['id', 'state', 'kind', 'keys', 'size'];
   const table = new Table({ head, style: { head: [], border: [], compact: true } });
-  const rows = (await listBackups(place)).map(({ id, state, manifest }) => {
+  const listed = await listBackups(place);
+  const rows = listed.map(({ id, state, manifest }) => {
     const facts = manifest === null ? null : factsOf(manifest);
     table.push([id, state, ...(facts === null ? ['', '', ''] : [kindOf(facts), facts.keys, sizeOf(facts)])]);
     return { id, state, ...facts };
   });
-  call.print(rows.length === 0 ? `${place.name} has no backups.` : table.toString(), rows);
+  const archives = await listArchives(place);
+  const backups = manifestsOf(listed);
+  const lines = [rows.length === 0 ? `${place.name} has no backups.` : table.toString()];
+  for (const one of archives) lines.push(summaryOf(one), ...one.holes.map((hole) => describeHole(one, hole)));
+  if (archives.length > 0) lines.push(coverageOf({ backups, archives }));
+  call.print(lines.join('\n'), [...rows, ...archives.map((one) => archiveFactsOf(one, backups))]);
 }
 
 export async function verify(call: Invocation, id: string | undefined): Promise<void> {
   const place = await placeOf(call);
   const chain = await mustFindChain(place, id);
   await verifyBackup(place, chain);
+  const archives = id === undefined ? await listArchives(place) : [];
+  for (const one of archives) await verifyArchive(place, one);
   const facts = factsOf(chain[0]);
-  call.print(`${facts.id} is intact: ${facts.keys} keys as of ${facts.time}.`, facts);
+  const lines = [`${facts.id} is intact: ${facts.keys} keys as of ${facts.time}.`];
+  for (const one of archives) lines.push(`${summaryOf(one)} All are intact.`);
+  if (archives.length > 0) lines.push(coverageOf({ backups: await completeBackups(place), archives }));
+  call.print(lines.join('\n'), { ...facts, archives: archives.map(({ folder }) => folder) });
+}
+
+export async function prune(call: Invocation, before: Span): Promise<void> {
+  const place = await placeOf(call);
+  const files = await pruneArchives(place, await completeBackups(place), before);
+  call.print(`Deleted ${files} files of the archive.`, { files });
 }
 
 export async function remove(call: Invocation, id: string): Promise<void> {
@@ -68,14 +128,15 @@ export async function remove(call: Invocation, id: string): Promise<void> {
 
 export async function restore(call: Invocation, path: string, flags: RestoreFlags): Promise<void> {
   const place = await placeOf(call);
-  const chain = await mustFindChain(place, flags.backup);
+  const plan = await planRestore(place, flags);
   const directory = resolve(path);
-  const { restoreBackup } = await import('./restore.ts');
-  await restoreBackup(place, chain, { ...flags, directory });
-  const facts = factsOf(chain[0]);
+  const { restoreMoment } = await import('./restore.ts');
+  const keys = await restoreMoment(place, plan, { ...flags, directory });
+  const segments = plan.archived?.segments.length ?? 0;
+  const facts = { ...factsOf(plan.backup), time: timeOf(plan.at), timestamp: plan.at, keys, segments };
   const shape = `--node-id ${flags.nodeId} --partitions ${flags.partitions} --replication-factor ${flags.replicationFactor}`;
   const lines = [
-    `Restored ${facts.id}: ${facts.keys} keys as of ${facts.time}.`,
+    `Restored ${facts.id}${segments === 0 ? '' : ` and ${segments} segments`}: ${facts.keys} keys as of ${facts.time}.`,
     flags.advance === 0
       ? 'Fencing tokens and sequence values given out since then will be given out again; see --advance.'
       : `The fencing counters and sequences that existed then have skipped ${flags.advance} values.`,
@@ -92,6 +153,45 @@ function placeOf({ place, options }: Invocation): Promise<Place> {
 function factsOf({ id, timestamp, base, keyCount, chunks }: Manifest): Facts {
   const bytes = chunks.reduce((sum, { size }) => sum + size, 0);
   return { id, time: timeOf(timestamp), timestamp, base, keys: keyCount, bytes };
+}
+
+function archiveFactsOf(archive: Archive, backups: readonly Manifest[]): unknown {
+  const { folder: id, segments, end, holes } = archive;
+  const bases = backups.filter((backup) => isBaseOf(archive, backup));
+  return {
+    id,
+    state: holes.length === 0 ? 'archive' : 'damaged',
+    time: timeOf(end),
+    timestamp: end,
+    segments: segments.length,
+    covered: coveredSpans({ backups: bases, archives: [archive] }),
+    missing: holes,
+  };
+}
+
+function coverageOf(stock: Stock): string {
+  return `Covered: ${coveredSpans(stock).map(describeSpan).join('\n         gap\n         ') || 'nothing'}`;
+}
+
+function summaryOf({ folder, segments, end }: Archive): string {
+  return `${folder}: ${segments.length} segments from ${timeOf(segments[0]?.after ?? end)} to ${timeOf(end)}.`;
+}
+
+function textOf(event: ArchiveEvent): string {
+  switch (event.event) {
+    case 'began':
+      return `Began ${event.archive} with backup ${event.backup}.`;
+    case 'resumed':
+      return `Going on with ${event.archive} from ${timeOf(event.timestamp)}.`;
+    case 'segment':
+      return `Archived up to ${timeOf(event.timestamp)}: ${event.changes} changes.`;
+    case 'gap':
+      return `gap: ${event.archive} ends at ${timeOf(event.timestamp)}, because this cluster does not hold all changes since then. A new archive begins with a full backup`;
+    case 'failure':
+      return `the archive is behind, and tries again: ${event.reason}`;
+    default:
+      return unreachable(event);
+  }
 }
 
 function kindOf({ base }: Facts): string {

@@ -2,8 +2,8 @@
 import { decodeContent } from '../partition/records/backup-entries.ts';
 import { type Entries, readChunks } from './chunks.ts';
 import { changed } from './differences.ts';
-import { BackupDamaged, isId, MANIFEST_FILE, type Manifest, readManifest } from './manifest.ts';
-import type { Place } from './place.ts';
+import { isId, MANIFEST_FILE, type Manifest, readManifest } from './manifest.ts';
+import { BackupDamaged, type Place } from './place.ts';
 import { Tally } from './tally.ts';
 
 /** A reader has one chunk of each backup of a chain in memory. */
@@ -32,6 +32,15 @@ export async function listBackups(place: Place): Promise<readonly Listed[]> {
     }
   }
   return listed;
+}
+
+/** Those whose manifest is intact, in the order of their moments. */
+export async function completeBackups(place: Place): Promise<readonly Manifest[]> {
+  return manifestsOf(await listBackups(place));
+}
+
+export function manifestsOf(listed: readonly Listed[]): readonly Manifest[] {
+  return listed.flatMap(({ manifest }) => manifest ?? []).sort((a, b) => a.timestamp - b.timestamp);
 }
 
 /** The newest backup that was finished; null if none was. Rejects if it is damaged: an older one is the user's choice. */

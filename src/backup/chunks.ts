@@ -2,12 +2,12 @@
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { ByteWriter } from '../base/bytes.ts';
 import { type Entry, entriesIn, writeEntry } from '../partition/records/backup-entries.ts';
-import { BackupDamaged, type Chunk, type Manifest, sha256 } from './manifest.ts';
-import type { Place } from './place.ts';
+import { type Chunk, type Manifest, sha256 } from './manifest.ts';
+import { BackupDamaged, type Place } from './place.ts';
 
-const CHUNK_BYTES = 4 * 1024 * 1024;
+export const CHUNK_BYTES = 4 * 1024 * 1024;
 
-/** In the order of their names. */
+/** In the order of their names, unless they are the changes of a segment. */
 export type Entries = AsyncGenerator<Entry, void>;
 
 export function chunkFile(index: number): string {
@@ -32,7 +32,7 @@ export async function writeChunks(place: Place, id: string, entries: Entries): P
 }
 
 /** Checks each file before it yields any of its entries. */
-export async function* readChunks(place: Place, { id, chunks }: Manifest): Entries {
+export async function* readChunks(place: Place, { id, chunks }: Pick<Manifest, 'id' | 'chunks'>): Entries {
   for (const [index, chunk] of chunks.entries()) {
     const file = chunkFile(index);
     const packed = await place.read(id, file, chunk.size);

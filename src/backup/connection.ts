@@ -2,7 +2,7 @@
 import { Redis, type RedisOptions } from 'ioredis';
 import { silentLogger } from '../base/log.ts';
 import { createNodePlatform } from '../node/platform-node.ts';
-import { ConnectionLost, type Source } from './held-moment.ts';
+import { ConnectionLost, type Source } from './source.ts';
 
 const RECONNECT_MS = 500;
 const REPLY_MS_MAX = 30_000;

@@ -3,9 +3,11 @@ import type { Timestamp } from '../base/ids.ts';
 import { CHAIN_LENGTH_MAX, chainOf, newestChain, readBackup } from './catalog.ts';
 import { chunkFile, writeChunks } from './chunks.ts';
 import { differences } from './differences.ts';
-import { readMoment, type Source, withHeldMoment } from './held-moment.ts';
+import { listHolds, withHeldMoment } from './holds.ts';
 import { type Manifest, newId, writeManifest } from './manifest.ts';
 import type { Place } from './place.ts';
+import { isArchiveFolder } from './segments.ts';
+import { readPages, type Source } from './source.ts';
 import { Tally } from './tally.ts';
 
 export interface CreateOptions {
@@ -23,11 +25,12 @@ export async function createBackup(source: Source, place: Place, options: Create
   const bases = newest !== null && newest.length < CHAIN_LENGTH_MAX ? newest : null;
   const manifest = await withHeldMoment(source, options.at, async (at): Promise<Manifest> => {
     const id = newId(at);
+    const archives = [...new Set((await listHolds(source)).map(({ holder }) => holder))].filter(isArchiveFolder);
     const tally = new Tally();
-    const present = tally.count(readMoment(source, { at, bytesPerSecond: options.bytesPerSecond }));
+    const present = tally.count(readPages(source, ['PAGE', String(at)], options.bytesPerSecond));
     const entries = bases === null ? present : differences({ base: readBackup(place, bases), present });
     const chunks = await writeChunks(place, id, entries);
-    return { id, timestamp: at, base: bases?.[0].id ?? null, ...tally.finish(), chunks };
+    return { id, timestamp: at, base: bases?.[0].id ?? null, ...tally.finish(), chunks, archives };
   });
   // Meanwhile somebody may have deleted the base, or this backup because it looked incomplete.
   await chainOf(place, manifest);

@@ -24,10 +24,10 @@ export function changed({ base, changes }: { readonly base: Entries; readonly ch
 }
 
 /** Calls `choose` for each name with the entries that the two lists have under it. */
-async function* merged(
+export async function* merged<T>(
   [lefts, rights]: readonly [Entries, Entries],
-  choose: (left: Entry | null, right: Entry | null) => Entry | null,
-): Entries {
+  choose: (left: Entry | null, right: Entry | null) => T | null,
+): AsyncGenerator<T, void> {
   let left = entryOf(await lefts.next());
   let right = entryOf(await rights.next());
   while (left !== null || right !== null) {

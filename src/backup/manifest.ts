@@ -2,13 +2,13 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { msOfTimestamp } from '../base/hlc.ts';
 import type { Timestamp } from '../base/ids.ts';
-import type { Place } from './place.ts';
+import { BackupDamaged, type Place } from './place.ts';
 
 export const MANIFEST_FILE = 'manifest.json';
 const FORMAT = 1;
 const MANIFEST_BYTES_MAX = 256 * 1024 * 1024;
 /** The longest key with the longest element stays below this. */
-const CHUNK_BYTES_MAX = 2 ** 31 - 1;
+export const CHUNK_BYTES_MAX = 2 ** 31 - 1;
 
 export interface Chunk {
   readonly size: number;
@@ -30,13 +30,8 @@ export interface Manifest extends Summary {
   /** The backup whose entries this one changes; null in a full backup. */
   readonly base: string | null;
   readonly chunks: readonly Chunk[];
-}
-
-/** The files were read, and are wrong. Other errors say nothing about the backup. */
-export class BackupDamaged extends Error {
-  constructor(id: string, what: string) {
-    super(`backup ${id} is damaged: ${what}`);
-  }
+  /** The folders of the archives that followed the cluster when the backup was made. Only these may continue it. */
+  readonly archives?: readonly string[];
 }
 
 export function timeOf(timestamp: Timestamp): string {
@@ -89,7 +84,8 @@ function fieldsOf(value: unknown): Readonly<Record<string, unknown>> {
 }
 
 function isManifest(value: unknown): value is Manifest {
-  const { id, timestamp, base, chunks, keyCount, digest } = fieldsOf(value);
+  const { id, timestamp, base, chunks, keyCount, digest, archives = [] } = fieldsOf(value);
+  if (!Array.isArray(archives)) return false;
   const hasSummary = Number.isSafeInteger(keyCount) && typeof digest === 'string';
   const hasChunks = Array.isArray(chunks) && chunks.every(isChunk);
   return isId(id) && (base === null || isId(base)) && Number.isSafeInteger(timestamp) && hasSummary && hasChunks;

@@ -13,8 +13,15 @@ export interface Place {
   remove(folder: string, file: string): Promise<void>;
 }
 
-export class FileTooLong extends Error {
+/** The files were read, and are wrong. Other errors say nothing about the backup. */
+export class BackupDamaged extends Error {
+  constructor(id: string, what: string) {
+    super(`backup ${id} is damaged: ${what}`);
+  }
+}
+
+export class FileTooLong extends BackupDamaged {
   constructor(folder: string, file: string, bytesMax: number) {
-    super(`backup ${folder} is damaged: ${file} has more than ${bytesMax} bytes`);
+    super(folder, `${file} has more than ${bytesMax} bytes`);
   }
 }

@@ -1,11 +1,13 @@
 /**
- * Makes the data directory of a new node from a backup. The node runs within this process, without a network, and
+ * Makes the data directory of a new node from a backup and the archive. The node runs within this process, without a network, and
  * stores the entries as it stores any write.
  *
  * No server may ever start on a part of the data, even if this process is killed. So from before the first entry until
  * after the last one, a notice lies in place of the list of members, and a node refuses a list that it cannot read.
  * Rejected: renaming a finished directory, which fails for a mounted volume.
  */
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf } from '../base/errors.ts';
@@ -20,11 +22,18 @@ import { createNodePlatform } from '../node/platform-node.ts';
 import { storeOpener } from '../node/platform-store.ts';
 import { readProcessFacts } from '../node/process-facts.ts';
 import { readVersion } from '../node/version.ts';
+import { decodeContent } from '../partition/records/backup-entries.ts';
 import { ReplyError } from '../resp/reply.ts';
 import { advanced } from './advance.ts';
-import { type Chain, readBackup, verifyBackup } from './catalog.ts';
+import { chainOf, readBackup } from './catalog.ts';
+import type { Entries } from './chunks.ts';
+import type { Plan } from './coverage.ts';
+import { DirectoryPlace } from './directory-place.ts';
 import { loadEntries } from './load.ts';
+import { NewestChanges } from './newest-changes.ts';
 import type { Place } from './place.ts';
+import { openMoment } from './replay.ts';
+import { Tally } from './tally.ts';
 
 const RESIDENT_BYTES = 64 * 1024 * 1024;
 const PATIENCE_MS = 120_000;
@@ -45,18 +54,38 @@ export interface RestoreOptions {
   readonly advance: number;
 }
 
-export async function restoreBackup(place: Place, chain: Chain, options: RestoreOptions): Promise<void> {
-  const { directory, advance } = options;
-  await mustBeEmpty(directory);
-  await verifyBackup(place, chain);
+/** Resolves with the number of keys. */
+export async function restoreMoment(place: Place, plan: Plan, options: RestoreOptions): Promise<number> {
+  await mustBeEmpty(options.directory);
+  if (plan.archived === null) {
+    const chain = await chainOf(place, plan.backup);
+    return restoreEntries(() => readBackup(place, chain), options);
+  }
+  const scratch = await mkdtemp(join(tmpdir(), 'kahuna-restore-'));
+  try {
+    return await restoreEntries(await openMoment(place, plan, new NewestChanges(new DirectoryPlace(scratch))), options);
+  } finally {
+    await rm(scratch, { recursive: true, force: true });
+  }
+}
+
+/** Reads all entries once before it writes anything. */
+async function restoreEntries(read: () => Entries, options: RestoreOptions): Promise<number> {
+  const tally = new Tally();
+  for await (const { body } of tally.count(read())) decodeContent(body);
   // Verifying may have taken long.
-  await mustBeEmpty(directory);
+  await mustBeEmpty(options.directory);
+  await fillDirectory(read(), options);
+  return tally.finish().keyCount;
+}
+
+async function fillDirectory(entries: Entries, options: RestoreOptions): Promise<void> {
+  const { directory, advance } = options;
   const notice = join(directory, MEMBERS_FILE);
   const node = await startWithoutNetwork(options);
   try {
     await nodeDisk.writeFileAtomically(notice, Buffer.from(UNFINISHED_RESTORE));
     await untilReady(node);
-    const entries = readBackup(place, chain);
     await loadEntries(node.cluster.backups, advance === 0 ? entries : advanced(entries, advance));
   } catch (cause) {
     const reason = cause instanceof ReplyError ? cause.reply.text : messageOf(cause);

@@ -269,6 +269,12 @@ export interface Backups {
     cursor: string,
     deadlineMs: number,
   ): Promise<{ readonly next: string; readonly entries: Uint8Array }>;
+  /** The same for the changes (partition/records/backup-changes.ts) that were committed after one timestamp and up to another. */
+  changes(
+    interval: { readonly after: Timestamp; readonly upTo: Timestamp },
+    cursor: string,
+    deadlineMs: number,
+  ): ReturnType<Backups['page']>;
 }
 
 export interface Cluster {

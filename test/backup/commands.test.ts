@@ -8,21 +8,24 @@ import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
 import { Redis } from 'ioredis';
 import { mustFindChain } from '../../src/backup/catalog.ts';
+import { planRestore } from '../../src/backup/coverage.ts';
 import { DirectoryPlace } from '../../src/backup/directory-place.ts';
 import { writeManifest } from '../../src/backup/manifest.ts';
-import { restoreBackup } from '../../src/backup/restore.ts';
+import { restoreMoment } from '../../src/backup/restore.ts';
 import { silentLogger } from '../../src/base/log.ts';
 import { addBackupCommands } from '../../src/bin/tools/backup.ts';
 import { defaultValues, Settings } from '../../src/config/live.ts';
 import { startNode } from '../../src/node/compose.ts';
 import { presentTopology } from '../../src/node/membership.ts';
 import { createNodePlatform } from '../../src/node/platform-node.ts';
-import { openPlatformStore } from '../../src/node/platform-store.ts';
+import { storeOpener } from '../../src/node/platform-store.ts';
 import { unknownProcess } from '../../src/server/observe/facts.ts';
 import { CREDENTIALS, startS3 } from './s3-stand-in.ts';
 
 /** A full and an incremental backup that must stay readable. */
 const FORMAT_1 = fileURLToPath(new URL('format-1', import.meta.url));
+/** A backup, and segments with each kind of change. */
+const ARCHIVE_1 = fileURLToPath(new URL('archive-1', import.meta.url));
 const platform = createNodePlatform(silentLogger);
 const range = (count: number) => Array.from({ length: count }, (_, i) => i);
 const say = (redis: Redis, line: string): Promise<any> => redis.call(...(line.split(' ') as [string]));
@@ -99,7 +102,6 @@ describe('kahuna-cli backup and restore', () => {
   const newPath = () => join(root, String(paths++));
 
   async function serve(dir: string, partitions = 1): Promise<Redis> {
-    const { disk, process } = platform;
     const log = silentLogger;
     const node = await startNode({
       platform,
@@ -115,16 +117,7 @@ describe('kahuna-cli backup and restore', () => {
       version: '0.0.0',
       facts: unknownProcess,
       configPath: '',
-      openStore: (directory, checkpoints) =>
-        openPlatformStore({
-          directory,
-          checkpoints,
-          disk,
-          process,
-          log,
-          cacheBytes: 2 ** 23,
-          writeBufferBytes: 2 ** 23,
-        }),
+      openStore: storeOpener(platform, { 'data-cache-size': 2 ** 23, 'data-write-buffer-size': 2 ** 23 }, log),
       onShutdown: () => undefined,
     });
     const redis = new Redis({ host: '127.0.0.1', port: node.server.port });
@@ -140,14 +133,10 @@ describe('kahuna-cli backup and restore', () => {
     const program = new Command()
       .exitOverride()
       .configureOutput({ writeOut: (text) => (out += text), writeErr: () => undefined });
-    addBackupCommands(program, () => ({
-      host: '127.0.0.1',
-      port: source.options.port,
-      username: 'backup',
-      password: 'secret',
-    }));
+    const server = { host: '127.0.0.1', port: source.options.port, username: 'backup', password: 'secret' };
+    addBackupCommands(program, () => ({ server, signal: new AbortController().signal }));
     await program.parseAsync([...args, '--json'], { from: 'user' });
-    return JSON.parse(out);
+    return JSON.parse(out.trimEnd().split('\n').at(-1)!);
   }
 
   async function copyOfFormat1() {
@@ -192,16 +181,63 @@ describe('kahuna-cli backup and restore', () => {
     await assert.rejects(cli('restore', place, other), /is not empty/);
   });
 
+  it('bring back moments between two backups from an archive, and write nothing if a segment is damaged', async () => {
+    const place = newPath();
+    const archive = () => cli('backup', 'archive', place, '--once');
+    const began = await archive();
+    const moments = [];
+    for (const lines of [
+      ['HSET hash2100 new 1', 'SETRANGE long 4000000 y', 'KAHUNA.SEQ NEXT ids IDEMPOTENCY late', 'LPOP list2100 5'],
+      ['DEL hash2100', 'RENAME zset2100 moved', 'XADD stream * n 1', 'ACL SETUSER late'],
+    ]) {
+      for (const line of lines) await say(source, line);
+      moments.push({ at: String(await say(source, 'KAHUNA.BACKUP MOMENT')), state: await contents(source) });
+    }
+    await archive();
+    await say(source, 'SET newest 1');
+    const last = await archive();
+    for (const [flags, state] of [
+      [['--at', moments[0].at], moments[0].state],
+      [['--at', moments[1].at, '--backup', began.backup], moments[1].state],
+      [[], await contents(source)],
+    ] as const) {
+      const directory = newPath();
+      await cli('restore', place, directory, '--partitions', '2', ...flags);
+      assert.deepEqual(await contents(await serve(directory, 2)), state);
+    }
+    const [, listed] = await cli('backup', 'list', place);
+    assert.deepEqual(listed.covered, [{ from: began.timestamp, to: last.timestamp }]);
+    assert.deepEqual((await cli('backup', 'verify', place)).archives, [began.archive]);
+
+    const directory = newPath();
+    const refused = new RegExp(`is not covered. Covered: ${began.time} to ${last.time}`);
+    await assert.rejects(cli('restore', place, directory, '--at', '2020-01-01T00:00:00Z'), refused);
+    const file = (await readdir(join(place, began.archive))).sort().at(-1)!;
+    await writeFile(join(place, began.archive, file), 'x', { flag: 'a' });
+    for (const command of [
+      ['backup', 'verify', place],
+      ['restore', place, directory, '--at', last.time],
+    ])
+      await assert.rejects(cli(...command), new RegExp(`is damaged: ${file} has a wrong checksum`));
+    assert.equal(existsSync(directory), false);
+    for (const [, id] of await say(source, 'KAHUNA.HOLD LIST')) await say(source, `KAHUNA.HOLD RELEASE ${id}`);
+  });
+
   it('work with an S3 store, and let tokens and sequences skip values', async () => {
     const s3 = await startS3();
     const environment = process.env;
     const directory = newPath();
     try {
       process.env = { ...CREDENTIALS, AWS_ENDPOINT_URL: s3.endpoint };
-      const { id } = await cli('backup', 'create', 's3://bucket/nightly');
-      await cli('restore', 's3://bucket/nightly', directory, '--advance', '1000');
-      await cli('backup', 'delete', 's3://bucket/nightly', id);
-      assert.equal(s3.objects.size, 0);
+      const place = 's3://bucket/nightly';
+      const { backup } = await cli('backup', 'archive', place, '--once');
+      await say(source, 'KAHUNA.SEQ NEXT ids');
+      await cli('backup', 'archive', place, '--once');
+      await cli('restore', place, directory, '--advance', '1000');
+      const { id, time } = await cli('backup', 'create', place);
+      assert.deepEqual(await cli('backup', 'prune', place, '--before', time), { files: 1 });
+      for (const one of [backup, id]) await cli('backup', 'delete', place, one);
+      assert.equal(s3.objects.size, 1);
     } finally {
       process.env = environment;
       s3.close();
@@ -237,6 +273,15 @@ describe('kahuna-cli backup and restore', () => {
       1,
       ['default', 'reader'],
     ]);
+  });
+
+  it('read format 1 of the archive', async () => {
+    const directory = newPath();
+    await cli('restore', ARCHIVE_1, directory);
+    const redis = await serve(directory);
+    await redis.select(3);
+    const lines = ['MGET flushed a', 'GETRANGE long 39999 -1', 'LRANGE list 198 -1', 'KAHUNA.SEQ NEXT ids'];
+    assert.deepEqual(await Promise.all(lines.map((line) => say(redis, line))), [[null, '2'], '\0end', ['199'], 301]);
   });
 
   it('name any file that is changed, cut, longer or missing, and restore nothing', async () => {
@@ -279,7 +324,7 @@ describe('kahuna-cli backup and restore', () => {
       }
     })(FORMAT_1);
     const options = { directory, nodeId: 'n1', partitions: 1, replicationFactor: 3, advance: 0 };
-    await assert.rejects(restoreBackup(place, await mustFindChain(place, undefined), options), /failed: unplugged/);
+    await assert.rejects(restoreMoment(place, await planRestore(place, {}), options), /failed: unplugged/);
     await assert.rejects(
       presentTopology({ ...defaultValues(), dir: directory }, { platform, log: silentLogger }),
       /restore/,
@@ -304,7 +349,9 @@ describe('kahuna-cli backup and restore', () => {
   it('refuse bad options', async () => {
     for (const option of ['--rate=fast', '--at=0', '--at=2024-02-31T00:00:00Z', '--at=2024-02-01T00:00:00'])
       await assert.rejects(cli('backup', 'create', newPath(), option), /is invalid/);
-    for (const option of ['--partitions=0', '--node-id=a b', '--advance=-1'])
+    for (const option of ['--interval=10', '--interval=1ms', '--lease=1s', '--lease=99d'])
+      await assert.rejects(cli('backup', 'archive', newPath(), option), /is invalid/);
+    for (const option of ['--at=yesterday', '--partitions=0', '--node-id=a b', '--advance=-1'])
       await assert.rejects(cli('restore', FORMAT_1, newPath(), option), /is invalid/);
   });
 });

@@ -1,46 +1,60 @@
 /** The arguments of `kahuna-cli backup …` and `kahuna-cli restore`. The code behind them is loaded when one runs. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import type { RedisOptions } from 'ioredis';
-import type { CreateFlags, Invocation, RestoreFlags } from '../../backup/actions.ts';
+import type { ArchiveFlags, CreateFlags, Invocation, RestoreFlags, Session } from '../../backup/actions.ts';
+import type { Span } from '../../backup/archives.ts';
 import { timestampFromMs } from '../../base/hlc.ts';
-import { InvalidValue, integer, memory, type ValueKind } from '../../config/kinds.ts';
+import { InvalidValue, integer, memory, showDuration, type ValueKind } from '../../config/kinds.ts';
 import { SETTINGS } from '../../config/settings.ts';
+import { readDuration, readMoment } from './arguments.ts';
 
 const RATE = memory({ min: 0, max: 2 ** 40 });
 const DEFAULT_RATE = 32 * 1024 * 1024;
 /** Tokens that SET NX grants are timestamps, and must stay below 2^53. */
 const ADVANCE = integer({ min: 0, max: 1e12 });
+/** Much longer pauses do not fit into a timer. */
+const DURATION_MS_MAX = 14 * 86_400_000;
 
 const actions = () => import('../../backup/actions.ts');
 
-export function addBackupCommands(program: Command, server: () => RedisOptions): void {
-  const backup = program.command('backup').description('make, list, verify and delete backups');
+export function addBackupCommands(program: Command, session: () => Session): void {
+  const backup = program
+    .command('backup')
+    .description('make, list, verify and delete backups, and archive the changes between them');
 
   const create = withPlace(backup.command('create'))
     .description('store one moment of the whole cluster')
     .option('--incremental', 'store only what differs from the newest backup in the place')
-    .addOption(
-      new Option('--rate <size>', 'bytes to read in a second; 0 = no limit')
-        .argParser(reader(RATE))
-        .default(DEFAULT_RATE, '32mb'),
-    )
-    .option(
-      '--at <time>',
-      'a moment that the cluster still keeps: a timestamp, or as 2030-01-31T12:00:00Z',
-      readMoment,
-    );
+    .addOption(rateOption())
+    .option('--at <time>', 'a moment that the cluster still keeps: a timestamp, or as 2030-01-31T12:00:00Z', readSpan);
   create.action(async (place: string, flags: CreateFlags) => {
-    await (await actions()).create(invocation(create, place), server(), flags);
+    await (await actions()).create(invocation(create, place), session(), flags);
   });
 
-  const list = withPlace(backup.command('list')).description('show the backups in a place');
+  const archive = withPlace(backup.command('archive'))
+    .description('keep storing all changes, so that any moment can be restored; begins with a backup')
+    .addOption(durationOption('--interval <duration>', 'pause between two segments', { min: 100, default: 10_000 }))
+    .addOption(
+      durationOption('--lease <duration>', 'how long the cluster keeps changes for a program that is down', {
+        min: 10_000,
+        default: 3_600_000,
+      }),
+    )
+    .addOption(rateOption())
+    .option('--once', 'store the changes up to now, and end');
+  archive.action(async (place: string, flags: ArchiveFlags) => {
+    await (await actions()).archive(invocation(archive, place), session(), flags);
+  });
+
+  const list = withPlace(backup.command('list')).description(
+    'show the backups in a place, and the moments that it covers',
+  );
   list.action(async (place: string) => {
     await (await actions()).list(invocation(list, place));
   });
 
   const verify = withPlace(backup.command('verify'))
     .description('read a backup and its bases, and check all checksums')
-    .argument('[id]', 'default: the newest complete backup');
+    .argument('[id]', 'default: the newest complete backup, and the whole archive');
   verify.action(async (place: string, id: string | undefined) => {
     await (await actions()).verify(invocation(verify, place), id);
   });
@@ -52,11 +66,19 @@ export function addBackupCommands(program: Command, server: () => RedisOptions):
     await (await actions()).remove(invocation(remove, place), id);
   });
 
+  const prune = withPlace(backup.command('prune'))
+    .description('delete old segments of the archive')
+    .requiredOption('--before <time>', 'the moments from this one on stay covered', readSpan);
+  prune.action(async (place: string, { before }: { readonly before: Span }) => {
+    await (await actions()).prune(invocation(prune, place), before);
+  });
+
   const { 'node-id': nodeId, partitions, 'replication-factor': factor } = SETTINGS;
   const restore = withPlace(program.command('restore'))
-    .description('make the data directory of the first node of a new cluster from a backup')
+    .description('make the data directory of the first node of a new cluster from a backup and the archive')
     .argument('<directory>', 'absent or empty')
-    .option('--backup <id>', 'default: the newest complete backup')
+    .option('--at <time>', 'a timestamp, or as 2030-01-31T12:00:00Z; default: the newest moment in the place', readSpan)
+    .option('--backup <id>', 'this backup; with --at, the one to begin with')
     .option('--node-id <name>', 'name of the node', reader(nodeId.kind), nodeId.default)
     .option('--partitions <count>', 'partitions of the new cluster', reader(partitions.kind), partitions.default)
     .option('--replication-factor <count>', 'replicas of each partition', reader(factor.kind), factor.default)
@@ -74,6 +96,21 @@ function withPlace(command: Command): Command {
     .option('--json', 'print JSON');
 }
 
+function rateOption(): Option {
+  return new Option('--rate <size>', 'bytes to read in a second; 0 = no limit')
+    .argParser(reader(RATE))
+    .default(DEFAULT_RATE, '32mb');
+}
+
+function durationOption(flags: string, help: string, ms: { readonly min: number; readonly default: number }): Option {
+  const read = (text: string): number => {
+    const value = readDuration(text);
+    if (value >= ms.min && value <= DURATION_MS_MAX) return value;
+    throw new InvalidArgumentError(`It must be from ${showDuration(ms.min)} to ${showDuration(DURATION_MS_MAX)}.`);
+  };
+  return new Option(flags, help).argParser(read).default(ms.default, showDuration(ms.default));
+}
+
 function invocation(command: Command, place: string): Invocation {
   const options = command.optsWithGlobals<Invocation['options'] & { readonly json?: boolean }>();
   return {
@@ -81,6 +118,7 @@ function invocation(command: Command, place: string): Invocation {
     options,
     print: (text, facts) =>
       command.configureOutput().writeOut?.(`${options.json === true ? JSON.stringify(facts) : text}\n`),
+    warn: (text) => command.configureOutput().writeErr?.(`${text}\n`),
   };
 }
 
@@ -94,12 +132,9 @@ function reader<T>(kind: ValueKind<T>): (text: string, current: T) => T {
   };
 }
 
-function readMoment(text: string): number {
-  const day = /^(\d{4}-\d\d-\d\d)T[\d:.]+(?:Z|[+-]\d\d:\d\d)$/.exec(text)?.[1];
-  // Date.parse takes 31 February for a day in March.
-  const isTime = day !== undefined && new Date(day).getUTCDate() === Number(day.slice(-2));
-  const at = isTime ? timestampFromMs(Date.parse(text)) : /^\d+$/.test(text) ? Number(text) : 0;
-  if (!Number.isSafeInteger(at) || at < 1)
-    throw new InvalidArgumentError('Give a timestamp, or a time with its zone, such as 2030-01-31T12:00:00Z.');
-  return at;
+/** A time stands for all timestamps of its millisecond. */
+function readSpan(text: string): Span {
+  const from = Number(readMoment(text));
+  if (!Number.isSafeInteger(from) || from < 1) throw new InvalidArgumentError('It must lie between 1970 and 2039.');
+  return { from, to: /^\d+$/.test(text) ? from : from + timestampFromMs(1) - 1 };
 }

@@ -28,7 +28,7 @@ export function createProgram(context: ToolContext): Command {
   addWatchCommand(program, context);
   addTransactionCommand(program, context);
   addMigrateCommands(program, context.server);
-  addBackupCommands(program, context.server);
+  addBackupCommands(program, () => ({ server: context.server(), signal: context.host.signal() }));
   addCompletionCommand(program, context);
   return program;
 }

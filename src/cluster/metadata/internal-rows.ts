@@ -3,7 +3,7 @@
  */
 import { timestampFromMs } from '../../base/hlc.ts';
 import { type DataCommand, defineCommand } from '../../commands/define.ts';
-import { backupLoadRow, backupPageRow } from '../../partition/evaluate/backup-rows.ts';
+import { backupChangesRow, backupLoadRow, backupPageRow } from '../../partition/evaluate/backup-rows.ts';
 import type { KeyspaceCounts } from '../../partition/evaluate/keyspace-stats.ts';
 import { KILL_NAME } from '../../partition/leader/job-answers.ts';
 import { NOT_BUSY } from '../../resp/errors.ts';
@@ -96,5 +96,6 @@ export const internalRows: readonly DataCommand[] = [
   memberRows.replace,
   memberRows.read,
   backupPageRow,
+  backupChangesRow,
   backupLoadRow,
 ];

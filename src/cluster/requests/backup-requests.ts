@@ -2,15 +2,16 @@
 import { KahunaError } from '../../base/errors.ts';
 import { timestampFromMs } from '../../base/hlc.ts';
 import { type GroupId, METADATA_GROUP, type Slot, type Timestamp } from '../../base/ids.ts';
-import { backupLoadRow, backupPageRow } from '../../partition/evaluate/backup-rows.ts';
+import type { DataCommand } from '../../commands/define.ts';
+import { backupChangesRow, backupLoadRow, backupPageRow } from '../../partition/evaluate/backup-rows.ts';
 import { keysAtRow } from '../../partition/evaluate/moment-rows.ts';
 import {
-  type BackupCursor,
-  decodeBackupPage,
-  decodeCursor,
-  encodeBackupRequest,
-  encodeCursor,
-} from '../../partition/records/backup-cursor.ts';
+  changeCursorAt,
+  decodeChangeCursor,
+  encodeChangeRequest,
+  type Interval,
+} from '../../partition/records/backup-change-cursor.ts';
+import { decodeBackupPage, decodeCursor, encodeBackupRequest } from '../../partition/records/backup-cursor.ts';
 import { encodeKeysAt } from '../../partition/records/moment-codec.ts';
 import { fail, futureMoment, INVALID_CURSOR } from '../../resp/errors.ts';
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
@@ -40,21 +41,15 @@ export class BackupRequests implements Backups {
   }
 
   async page(at: Timestamp, from: string, deadlineMs: number): ReturnType<Backups['page']> {
-    const cursor = cursorOf(from);
-    // Reading a future timestamp would push the clock of a partition there.
-    if (at > this.#reached) {
-      const now = await this.#calls.latestTimestamp(deadlineMs);
-      if (at > now) fail(futureMoment(Math.ceil((at - now) / timestampFromMs(1))));
-      this.#reached = now;
-    }
-    const request = encodeBackupRequest({ at, cursor });
-    const { next, entries } = await this.#calls.payload(
-      this.groupOf(cursor.slot),
-      backupPageRow,
-      request,
-      decodeBackupPage,
-    );
-    return { next: next === null ? '0' : encodeCursor(next).toString('base64url'), entries };
+    const cursor = from === '0' ? { slot: 0, after: null } : cursorOf(from, decodeCursor);
+    await this.#mustBePast(at, deadlineMs);
+    return this.#read(cursor.slot, backupPageRow, encodeBackupRequest({ at, cursor }));
+  }
+
+  async changes(interval: Interval, from: string, deadlineMs: number): ReturnType<Backups['page']> {
+    const cursor = from === '0' ? changeCursorAt(0) : cursorOf(from, decodeChangeCursor);
+    await this.#mustBePast(interval.upTo, deadlineMs);
+    return this.#read(cursor.slot, backupChangesRow, encodeChangeRequest({ ...interval, cursor }));
   }
 
   groupOf(slot: Slot): GroupId {
@@ -65,12 +60,24 @@ export class BackupRequests implements Backups {
   async load(group: GroupId, entries: Buffer): Promise<void> {
     answered(await this.#calls.call(group, backupLoadRow, [entries]));
   }
+
+  /** Reading a future timestamp would push the clock of a partition there. */
+  async #mustBePast(at: Timestamp, deadlineMs: number): Promise<void> {
+    if (at <= this.#reached) return;
+    const now = await this.#calls.latestTimestamp(deadlineMs);
+    if (at > now) fail(futureMoment(Math.ceil((at - now) / timestampFromMs(1))));
+    this.#reached = now;
+  }
+
+  async #read(slot: Slot, command: DataCommand, request: Buffer): ReturnType<Backups['page']> {
+    const { next, entries } = await this.#calls.payload(this.groupOf(slot), command, request, decodeBackupPage);
+    return { next: next === null ? '0' : Buffer.from(next).toString('base64url'), entries };
+  }
 }
 
-function cursorOf(text: string): BackupCursor {
-  if (text === '0') return { slot: 0, after: null };
+function cursorOf<T>(text: string, decode: (bytes: Uint8Array) => T): T {
   try {
-    return decodeCursor(Buffer.from(text, 'base64url'));
+    return decode(Buffer.from(text, 'base64url'));
   } catch (error) {
     if (error instanceof KahunaError) return fail(INVALID_CURSOR);
     throw error;

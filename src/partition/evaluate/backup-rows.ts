@@ -6,14 +6,21 @@ import { hasEnded, withEnd } from '../../values/collections/ends.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import { PackedCollection } from '../../values/collections/packed.ts';
 import { append, isStringValue } from '../../values/string.ts';
+import { decodeChangeRequest } from '../records/backup-change-cursor.ts';
+import { readChangePage } from '../records/backup-change-walk.ts';
 import { decodeBackupRequest, encodeBackupPage } from '../records/backup-cursor.ts';
 import { decodeContent, entriesIn, type Head, type Part } from '../records/backup-entries.ts';
 import { shiftedTime, shiftedValue } from '../records/backup-times.ts';
+import { readBackupPage } from '../records/backup-walk.ts';
 import { pastOf } from './moment-rows.ts';
 import { row } from './transaction-steps.ts';
 
 export const backupPageRow = row('%BACKUP-PAGE', 'readonly', decodeBackupRequest, (view, request) =>
-  encodeBackupPage(pastOf(view).backupPage(request)),
+  encodeBackupPage(pastOf(view).backupPage(request.at, (source) => readBackupPage(source, request))),
+);
+
+export const backupChangesRow = row('%BACKUP-CHANGES', 'readonly', decodeChangeRequest, (view, request) =>
+  encodeBackupPage(pastOf(view).backupPage(request.upTo, (source) => readChangePage(source, request))),
 );
 
 /** Adds entries to a new cluster. Parts follow their head; if a key takes several requests, each repeats the head. */

@@ -38,8 +38,8 @@ import { PackedCollection } from '../../values/collections/packed.ts';
 import { latin1, PagedString } from '../../values/string.ts';
 import type { Space } from '../../values/value.ts';
 import { HISTORY_BYTES_MAX } from '../limits.ts';
-import type { BackupPage, BackupRequest } from '../records/backup-cursor.ts';
-import { readBackupPage } from '../records/backup-walk.ts';
+import type { BackupPage } from '../records/backup-cursor.ts';
+import type { BackupSource } from '../records/backup-walk.ts';
 import { spaceAt } from '../records/databases.ts';
 import { HistoryScanner } from '../records/history-scan.ts';
 import { type ChangedSlots, type ChangesPage, type ChangesWanted, readPastChanges } from '../records/past-changes.ts';
@@ -66,7 +66,7 @@ export type PastRequest =
   | { readonly kind: 'moment' | 'revision'; readonly space: Space; readonly key: string; readonly at: Timestamp }
   | { readonly kind: 'history'; readonly space: Space; readonly key: string; readonly count: number }
   | { readonly kind: 'scan'; readonly scan: ScanRequest; readonly at: Timestamp }
-  | { readonly kind: 'backup'; readonly wanted: BackupRequest; readonly wallAheadMs: number }
+  | { readonly kind: 'backup'; readonly read: BackupRead; readonly wallAheadMs: number }
   | { readonly kind: 'changes'; readonly wanted: ChangesWanted }
   | {
       readonly kind: 'revisions';
@@ -75,6 +75,8 @@ export type PastRequest =
       /** The others that the command has asked for. */
       readonly known: RevisionsRead;
     };
+
+type BackupRead = (source: BackupSource) => Promise<BackupPage>;
 
 /** By `revisionName`. */
 type RevisionsRead = Map<string, string | null>;
@@ -184,9 +186,9 @@ export class HistoryReads implements PastView {
           return;
         case 'backup': {
           const { reader, slots } = this.#host;
-          const { wanted, wallAheadMs } = request;
+          const { read, wallAheadMs } = request;
           const source = { snapshot, state, reader, wallAheadMs, slots: { first: slots.first, last: slots.last } };
-          answers.backup = await answerOf(readBackupPage(source, wanted));
+          answers.backup = await answerOf(read(source));
           return;
         }
         case 'changes': {
@@ -293,13 +295,14 @@ export class HistoryReads implements PastView {
     return known(next.page);
   }
 
-  backupPage(wanted: BackupRequest): BackupPage {
+  /** Lets `read` make a page of a backup or an archive, from a snapshot that has everything up to `at`. */
+  backupPage(at: Timestamp, read: BackupRead): BackupPage {
     const view = this.#view;
-    view.promise(wanted.at);
+    view.promise(at);
     // Parts that were prepared after the moment commit after it: a long backup does not wait for them, nor they for it.
-    if (view.parts.locks.preparedFloor <= wanted.at) view.parts.passAll();
+    if (view.parts.locks.preparedFloor <= at) view.parts.passAll();
     const page = this.#active?.backup ?? null;
-    if (page === null) throw this.#missing({ kind: 'backup', wanted, wallAheadMs: view.wallAheadOf() }, wanted.at);
+    if (page === null) throw this.#missing({ kind: 'backup', read, wallAheadMs: view.wallAheadOf() }, at);
     return known(page);
   }
 

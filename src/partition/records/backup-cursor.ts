@@ -28,8 +28,8 @@ export interface BackupRequest {
 }
 
 export interface BackupPage {
-  /** Null at the end. */
-  readonly next: BackupCursor | null;
+  /** The encoded cursor; null at the end. */
+  readonly next: Uint8Array | null;
   readonly entries: Uint8Array;
 }
 
@@ -69,12 +69,12 @@ export function decodeBackupRequest(bytes: Uint8Array): BackupRequest {
 
 export function encodeBackupPage({ next, entries }: BackupPage): Buffer {
   const writer = new ByteWriter();
-  writer.lengthPrefixed(next === null ? new Uint8Array(0) : encodeCursor(next));
+  writer.lengthPrefixed(next ?? new Uint8Array(0));
   return Buffer.concat([writer.finish(), entries]);
 }
 
 export function decodeBackupPage(bytes: Uint8Array): BackupPage {
   const reader = new ByteReader(bytes);
   const cursor = reader.lengthPrefixed();
-  return { next: cursor.length === 0 ? null : decodeCursor(cursor), entries: reader.rest() };
+  return { next: cursor.length === 0 ? null : cursor, entries: reader.rest() };
 }

@@ -105,6 +105,13 @@ export function encodeContent(content: Content, writer = new ByteWriter()): Uint
   return writer.finish();
 }
 
+/** A copy of an encoded head, for another database. */
+export function withDatabase(head: Uint8Array, database: number): Uint8Array {
+  const copy = Buffer.from(head);
+  copy[1] = database;
+  return copy;
+}
+
 /** Throws KahunaError. */
 export function decodeContent(body: Uint8Array): Content {
   const reader = new ByteReader(body);

@@ -19,16 +19,15 @@ import {
 import type { DataSnapshot, OpenedRecord } from '../../storage/data/types.ts';
 import { HistoryGone, PastScan } from '../../storage/data/versions.ts';
 import { assembleValue, type DecodedKey, decodeKeyRecord } from '../../values/codec.ts';
-import { endOf, hasEnded, valueOf } from '../../values/collections/ends.ts';
+import { hasEnded } from '../../values/collections/ends.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
-import { ZERO_PAGE } from '../../values/string.ts';
 import { DATABASE_COUNT, SEQUENCE_SPACE, type Space, type Value } from '../../values/value.ts';
-import type { BackupCursor, BackupPage, BackupRequest } from './backup-cursor.ts';
+import { elementOf, headOf, isInBackup, pieceOf } from './backup-contents.ts';
+import { type BackupCursor, type BackupPage, type BackupRequest, encodeCursor } from './backup-cursor.ts';
 import { type Content, type EntryName, encodeContent, writeEntry } from './backup-entries.ts';
-import { shiftedTime, shiftedValue } from './backup-times.ts';
-import { spaceAt } from './databases.ts';
+import { type Databases, spaceAt } from './databases.ts';
 import { flushedBefore, flushesOf, type PartitionState } from './partition-state.ts';
-import { elementPayload, keysEnd, type RecordReader, recordKeyOf, slotStart } from './record-reader.ts';
+import { keysEnd, type RecordReader, recordKeyOf, slotStart } from './record-reader.ts';
 import type { SlotSpan } from './splits.ts';
 
 /** A page ends when it has visited so many records and versions, or has read or written so many bytes. */
@@ -36,8 +35,6 @@ const RECORDS_PER_PAGE = 4_000;
 const BYTES_PER_PAGE = 512 * 1024;
 /** A new iterator reads ahead, so it counts as this many records. */
 const RECORDS_PER_SEEK = 32;
-/** The metadata besides scripts that a backup takes. Members and holds belong to one cluster. */
-const SHARED_TEXTS = /^(users|functions)(\/|$)/;
 
 export interface BackupSource {
   readonly snapshot: DataSnapshot;
@@ -50,13 +47,26 @@ export interface BackupSource {
 
 /** Rejects with HistoryGone, or with ReplyError if the cursor lies in another partition. */
 export async function readBackupPage(source: BackupSource, { at, cursor }: BackupRequest): Promise<BackupPage> {
-  const { snapshot, slots } = source;
-  if (cursor.slot < slots.first || cursor.slot > slots.last) fail(tryAgain('the partition was split'));
-  if (at < snapshot.historyFloor) throw new HistoryGone(at, snapshot.historyFloor);
+  mustServe(source, { at, cursor });
   const walk = new BackupWalk(source, at);
   let next = cursor;
-  while (next.slot <= slots.last && !walk.isFull()) next = await walk.keys(next);
-  return { next: next.slot > METADATA_SLOT ? null : next, entries: walk.entries.finish() };
+  while (next.slot <= source.slots.last && !walk.isFull()) next = await walk.keys(next);
+  return { next: next.slot > METADATA_SLOT ? null : encodeCursor(next), entries: walk.entries.finish() };
+}
+
+/** Throws ReplyError unless the partition has the slot of the cursor, and HistoryGone unless it has the moment. */
+export function mustServe({ snapshot, slots }: BackupSource, { at, cursor }: BackupRequest): void {
+  if (cursor.slot < slots.first || cursor.slot > slots.last) fail(tryAgain('the partition was split'));
+  if (at < snapshot.historyFloor) throw new HistoryGone(at, snapshot.historyFloor);
+}
+
+/** The space that each database had at a moment. Throws HistoryGone. */
+export function spacesAt(databases: Databases, at: Timestamp): readonly Space[] {
+  return databases.spaces.map((space) => {
+    const then = spaceAt(databases, space, at);
+    if (then === null) throw new HistoryGone(at, databases.earlierSwap);
+    return then;
+  });
 }
 
 class BackupWalk {
@@ -71,12 +81,7 @@ class BackupWalk {
   constructor(source: BackupSource, at: Timestamp) {
     this.#source = source;
     this.#at = at;
-    const { databases } = source.state;
-    this.#spaces = databases.spaces.map((space) => {
-      const then = spaceAt(databases, space, at);
-      if (then === null) throw new HistoryGone(at, databases.earlierSwap);
-      return then;
-    });
+    this.#spaces = spacesAt(source.state.databases, at);
   }
 
   readonly isFull = (): boolean =>
@@ -105,26 +110,18 @@ class BackupWalk {
   /** Adds the key, or what follows the part that `name` has. Returns the last part if more may follow, otherwise ''. */
   async #key(name: EntryName, { timestamp, payload }: OpenedRecord): Promise<string> {
     const { state, wallAheadMs } = this.#source;
-    const { slot, space, key, part } = name;
-    if (slot === METADATA_SLOT && space !== 0 && !SHARED_TEXTS.test(key)) return '';
+    const { space, part } = name;
+    if (!isInBackup(name)) return '';
     const flushedAt = flushedBefore(state, space, this.#at);
     if (flushedAt === null) throw new HistoryGone(this.#at, flushesOf(state, space).from);
     const decoded = decodeKeyRecord(payload);
     if (timestamp <= flushedAt || hasEnded(decoded.expiresAtMs, msOfTimestamp(this.#at))) return '';
     const database = space < DATABASE_COUNT ? this.#spaces.indexOf(space) : space;
-    const expiresAtMs = shiftedTime(decoded.expiresAtMs, wallAheadMs);
-    if (decoded.value === undefined && decoded.type === 'string') {
-      if (part === '') this.#add(name, { kind: 'string', database, expiresAtMs });
-      return this.#pieces(name, decoded);
-    }
-    const value = decoded.value ?? (await this.#assembled(name, decoded));
-    if (value instanceof LargeCollection) {
-      if (part === '')
-        this.#add(name, { kind: 'collection', database, expiresAtMs, type: value.type, state: value.state });
-      return this.#elements(name, value);
-    }
-    if (part === '') this.#add(name, { kind: 'whole', database, expiresAtMs, value: shiftedValue(value, wallAheadMs) });
-    return '';
+    const isLongString = decoded.value === undefined && decoded.type === 'string';
+    const value = isLongString ? undefined : (decoded.value ?? (await this.#assembled(name, decoded)));
+    if (part === '') this.#add(name, headOf({ value, expiresAtMs: decoded.expiresAtMs }, database, wallAheadMs));
+    if (isLongString) return this.#pieces(name, decoded);
+    return value instanceof LargeCollection ? this.#elements(name, value) : '';
   }
 
   async #pieces(name: EntryName, decoded: DecodedKey): Promise<string> {
@@ -133,7 +130,7 @@ class BackupWalk {
     for (let page = first; page < decoded.pageCount; page++) {
       const bytes = await this.#page(name, decoded, page);
       const part = u32Text(page);
-      this.#add(name, { kind: 'piece', bytes: bytes.length === 0 ? ZERO_PAGE : bytes }, part);
+      this.#add(name, pieceOf(bytes), part);
       if (this.isFull()) return part;
     }
     return '';
@@ -147,9 +144,7 @@ class BackupWalk {
       for (let next = await scan.next(this.isFull); next !== null; next = await scan.next(this.isFull)) {
         const part = elementNameOf(next.key);
         if (next.record === null) return part;
-        const payload = elementPayload(next.record.payload);
-        const endsAtMs = shiftedTime(endOf(payload), this.#source.wallAheadMs);
-        this.#add(name, { kind: 'element', name: collection.nameOf(part), value: valueOf(payload), endsAtMs }, part);
+        this.#add(name, elementOf(collection.nameOf(part), next.record.payload, this.#source.wallAheadMs), part);
       }
       return '';
     } finally {

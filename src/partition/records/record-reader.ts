@@ -465,7 +465,7 @@ export function elementPayload(payload: Uint8Array): string {
 }
 
 /** The id under which the pages are stored; '' if that is the key's record. */
-function pagesIdOf({ header }: DecodedKey): string {
+export function pagesIdOf({ header }: DecodedKey): string {
   return header !== undefined && 'id' in header ? header.id : '';
 }
 
@@ -475,7 +475,7 @@ function pageKeyOf(recordKey: Uint8Array, decoded: DecodedKey, page: number): Ui
 }
 
 /** The page in a record as record-writer.ts wrote it. */
-function pageIn(payload: Uint8Array, decoded: DecodedKey): Uint8Array {
+export function pageIn(payload: Uint8Array, decoded: DecodedKey): Uint8Array {
   return pagesIdOf(decoded) === '' ? payload : payload.subarray(1);
 }
 

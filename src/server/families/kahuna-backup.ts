@@ -1,12 +1,15 @@
-/** KAHUNA.BACKUP: hands out one moment of the whole cluster. The client stores it, so none can make a node write anywhere. */
+/** KAHUNA.BACKUP: hands out one moment of the whole cluster, and what has changed since. The client stores it, so none can make a node write anywhere. */
 import { mustExist } from '../../base/assert.ts';
+import type { Timestamp } from '../../base/ids.ts';
 import { integer, text } from '../../commands/grammar.ts';
-import { BAD_MOMENT, fail, noPermission } from '../../resp/errors.ts';
+import { BAD_MOMENT, fail, noPermission, SYNTAX_ERROR } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { parseInt64Text } from '../../values/integer.ts';
 import { textAt } from '../arguments.ts';
+import type { CommandEntry } from '../command-entry.ts';
 import { sessionCommand } from '../session/session-command.ts';
 import { sessionContainer } from '../session/session-container.ts';
+import type { Session } from '../session/session.ts';
 import { helpCommand } from './help.ts';
 
 const FAMILY = { group: 'kahuna', since: '0.1.0' } as const;
@@ -33,19 +36,50 @@ const page = sessionCommand({
   args: [integer('timestamp'), text('cursor')],
   isAfterEarlier: true,
   run: async (session, argv, server): Promise<Reply> => {
-    const entry = mustExist(server.table.findByFullName('kahuna.backup|page'), 'a command that runs is in the table');
-    if (session.user.rights?.canReadAllKeys(entry, argv) === false)
-      fail(noPermission('A backup needs the right to read all keys'));
-    const at = parseInt64Text(textAt(argv, 2));
-    if (typeof at !== 'number' || at < 1) return fail(BAD_MOMENT);
+    mustReadAllKeys(session, server.table.findByFullName('kahuna.backup|page'), argv);
     const deadlineMs = session.nowMs + session.commandTimeoutMs;
-    const { next, entries } = await session.context.cluster.backups.page(at, textAt(argv, 3), deadlineMs);
+    const { next, entries } = await session.context.cluster.backups.page(
+      momentAt(argv, 2),
+      textAt(argv, 3),
+      deadlineMs,
+    );
     return [next, entries];
   },
 });
 
+const changes = sessionCommand({
+  ...FAMILY,
+  name: 'KAHUNA.BACKUP|CHANGES',
+  summary:
+    'Returns the next cursor and a page of all changes after a held moment and up to a later one; the first and last cursor are 0',
+  complexity: 'O(N) for all pages, where N is the number of keys and of the elements of changed keys',
+  flags: ['admin', 'noscript', 'no_multi'],
+  arity: 5,
+  args: [integer('after'), integer('timestamp'), text('cursor')],
+  isAfterEarlier: true,
+  run: async (session, argv, server): Promise<Reply> => {
+    mustReadAllKeys(session, server.table.findByFullName('kahuna.backup|changes'), argv);
+    const interval = { after: momentAt(argv, 2), upTo: momentAt(argv, 3) };
+    if (interval.after > interval.upTo) fail(SYNTAX_ERROR);
+    const deadlineMs = session.nowMs + session.commandTimeoutMs;
+    const { next, entries } = await session.context.cluster.backups.changes(interval, textAt(argv, 4), deadlineMs);
+    return [next, entries];
+  },
+});
+
+function mustReadAllKeys(session: Session, found: CommandEntry | undefined, argv: readonly Buffer[]): void {
+  if (session.user.rights?.canReadAllKeys(mustExist(found, 'a command that runs is in the table'), argv) === false)
+    fail(noPermission('A backup needs the right to read all keys'));
+}
+
+function momentAt(argv: readonly Buffer[], index: number): Timestamp {
+  const at = parseInt64Text(textAt(argv, index));
+  return typeof at === 'number' && at >= 1 ? at : fail(BAD_MOMENT);
+}
+
 export const kahunaBackupCommands = [
   sessionContainer({ ...FAMILY, name: 'KAHUNA.BACKUP', summary: 'Commands with which kahuna-cli reads a backup' }, [
+    changes,
     helpCommand('KAHUNA.BACKUP', FAMILY),
     moment,
     page,

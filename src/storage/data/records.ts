@@ -68,6 +68,11 @@ export function sealTombstone(key: Uint8Array, timestamp: Timestamp): Uint8Array
   return sealed;
 }
 
+/** True if a sealed version marks a deletion; the seal is not checked. */
+export function isTombstone(sealed: Uint8Array): boolean {
+  return sealed[FLAGS_AT] === TOMBSTONE;
+}
+
 /** Appends a sealed record to `writer`. */
 export function appendSealed(writer: ByteWriter, key: Uint8Array, record: OpenedRecord): void {
   const sealAt = beginSeal(writer, record.timestamp);

@@ -1,0 +1,181 @@
+/**
+ * Writes the archive of a running cluster, one segment after the other.
+ *
+ * Invariants:
+ * - The archive has a hold, named as its folder, at or before the end of its newest segment. The hold moves on only after
+ *   the segment is durable. So the place and the cluster together say where to go on, wherever this program was killed.
+ * - A segment is finished only if the cluster still has that hold after all of it was read. No backup contains holds, so
+ *   this also proves that it is the same cluster, and not one that was restored or emptied under the same address.
+ * - Without the hold the archive ends. Another one begins, with a full backup.
+ */
+import { messageOf } from '../base/errors.ts';
+import type { Timestamp } from '../base/ids.ts';
+import type { Interval } from '../partition/records/backup-change-cursor.ts';
+import { archiveFolders, openArchive } from './archives.ts';
+import type { Entries } from './chunks.ts';
+import { createBackup } from './create.ts';
+import { abandonHold, acquireHold, type Hold, listHolds, releaseHold, renewHold, whileRenewing } from './holds.ts';
+import { newId } from './manifest.ts';
+import type { Place } from './place.ts';
+import { archiveFolder, writeSegment } from './segments.ts';
+import { pause, presentMoment, readPages, type Source } from './source.ts';
+
+/** After a failure the pause doubles up to this length, unless the interval is longer. */
+const RETRY_MS_MAX = 60_000;
+/** A hold that is gone may only have been moved on, by a second program. */
+const ATTEMPTS_MAX = 3;
+
+export type ArchiveEvent =
+  | { readonly event: 'began'; readonly archive: string; readonly timestamp: Timestamp; readonly backup: string }
+  | { readonly event: 'resumed' | 'gap'; readonly archive: string; readonly timestamp: Timestamp }
+  | { readonly event: 'segment'; readonly archive: string; readonly timestamp: Timestamp; readonly changes: number }
+  | { readonly event: 'failure'; readonly reason: string };
+
+export interface ArchiverOptions {
+  /** The pause between two segments. */
+  readonly intervalMs: number;
+  readonly leaseMs: number;
+  /** 0 = no limit. */
+  readonly bytesPerSecond: number;
+  readonly report: (event: ArchiveEvent) => void;
+}
+
+interface Position {
+  readonly hold: Hold;
+  /** The end of the newest segment; 0 while the first backup is made. */
+  readonly end: Timestamp;
+}
+
+class HoldLost extends Error {}
+
+export class Archiver {
+  readonly #source: Source;
+  readonly #place: Place;
+  readonly #options: ArchiverOptions;
+  /** Null if it must be looked up. */
+  #position: Position | null = null;
+
+  constructor(source: Source, place: Place, options: ArchiverOptions) {
+    this.#source = source;
+    this.#place = place;
+    this.#options = options;
+  }
+
+  /** Stores everything that was acknowledged before the call. One call at a time; after a failure, another may follow. */
+  catchUp(): Promise<void> {
+    return this.#whileRenewing(() => this.#catchUp());
+  }
+
+  /**
+   * Catches up again and again, until the signal of the source ends it by an error. It also rejects if the first attempt
+   * fails, which most likely has a wrong place or user. Later failures are reported: nobody is there to start it again.
+   */
+  run(): Promise<never> {
+    const { intervalMs, report } = this.#options;
+    return this.#whileRenewing(async () => {
+      await this.#catchUp();
+      for (let pauseMs = intervalMs; ; ) {
+        await pause(this.#source, pauseMs);
+        try {
+          await this.#catchUp();
+          pauseMs = intervalMs;
+        } catch (error) {
+          this.#source.signal?.throwIfAborted();
+          report({ event: 'failure', reason: messageOf(error) });
+          pauseMs = Math.max(intervalMs, Math.min(2 * pauseMs, RETRY_MS_MAX));
+        }
+      }
+    });
+  }
+
+  #whileRenewing<T>(work: () => Promise<T>): Promise<T> {
+    const lease = { current: () => this.#position?.hold ?? null, leaseMs: this.#options.leaseMs };
+    return whileRenewing(this.#source, lease, work);
+  }
+
+  async #catchUp(): Promise<void> {
+    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+      const position = this.#position ?? (await this.#resume());
+      if (position === null) return this.#begin();
+      if (await this.#extend(position)) return;
+    }
+    throw new Error(`another program writes the archive in ${this.#place.name}`);
+  }
+
+  /** Null if the place has no archive that the cluster still holds. */
+  async #resume(): Promise<Position | null> {
+    // In this order, because a hold follows the segments.
+    const holds = await listHolds(this.#source);
+    const folder = (await archiveFolders(this.#place)).at(-1);
+    if (folder === undefined) return null;
+    const { end } = await openArchive(this.#place, folder);
+    const own = holds.filter(({ holder }) => holder === folder).sort((a, b) => a.at - b.at);
+    const hold = own.find(({ at }) => at <= end);
+    // Holds behind the end mean that the newest segments were lost.
+    if (hold === undefined) for (const useless of own) await releaseHold(this.#source, useless);
+    if (end !== 0)
+      this.#options.report({ event: hold === undefined ? 'gap' : 'resumed', archive: folder, timestamp: end });
+    this.#position = hold === undefined ? null : { hold, end };
+    return this.#position;
+  }
+
+  async #begin(): Promise<void> {
+    const source = this.#source;
+    const { leaseMs, bytesPerSecond, report } = this.#options;
+    const folder = archiveFolder(newId(await presentMoment(source)));
+    const hold = await acquireHold(source, { holder: folder, at: 0 }, leaseMs);
+    this.#position = { hold, end: 0 };
+    try {
+      const { id, timestamp } = await createBackup(source, this.#place, { isIncremental: false, bytesPerSecond });
+      await writeSegment(this.#place, { folder, after: timestamp, upTo: timestamp }, null);
+      this.#position = { hold, end: timestamp };
+      report({ event: 'began', archive: folder, timestamp, backup: id });
+    } catch (error) {
+      this.#position = null;
+      await abandonHold(source, hold);
+      throw error;
+    }
+  }
+
+  /** Adds a segment. False if the past since the last one is not held. */
+  async #extend({ hold, end: after }: Position): Promise<boolean> {
+    const source = this.#source;
+    const { holder: folder } = hold;
+    try {
+      await this.#mustRenew(hold);
+      const upTo = Math.max(after, await presentMoment(source));
+      const changes = await writeSegment(this.#place, { folder, after, upTo }, this.#changes(hold, { after, upTo }));
+      this.#position = { hold, end: upTo };
+      this.#options.report({ event: 'segment', archive: folder, timestamp: upTo, changes });
+      await this.#moveHold(hold, upTo);
+      return true;
+    } catch (error) {
+      if (!(error instanceof HoldLost) && !messageOf(error).startsWith('HISTORYGONE ')) throw error;
+      await releaseHold(source, hold);
+      this.#position = null;
+      return false;
+    }
+  }
+
+  async *#changes(hold: Hold, { after, upTo }: Interval): Entries {
+    yield* readPages(this.#source, ['CHANGES', String(after), String(upTo)], this.#options.bytesPerSecond);
+    await this.#mustRenew(hold);
+  }
+
+  async #moveHold(old: Hold, end: Timestamp): Promise<void> {
+    const source = this.#source;
+    const hold = await acquireHold(source, { holder: old.holder, at: end }, this.#options.leaseMs);
+    // The request may have been repeated at another cluster, which must not get a hold of this archive.
+    const holds = (await listHolds(source)).filter(({ holder }) => holder === old.holder);
+    if (!holds.some(({ id }) => id === old.id)) {
+      await releaseHold(source, hold);
+      return;
+    }
+    this.#position = { hold, end };
+    for (const earlier of holds) if (earlier.at < end) await releaseHold(source, earlier);
+  }
+
+  async #mustRenew(hold: Hold): Promise<void> {
+    if (!(await renewHold(this.#source, hold, this.#options.leaseMs))) throw new HoldLost();
+  }
+}

@@ -1,0 +1,115 @@
+/**
+ * The archives of a place: lists, verifies and prunes them. An archive is all that was committed in one cluster during
+ * one hold. When the hold is lost another archive begins, so nothing ever leads from one to the next.
+ */
+import type { Timestamp } from '../base/ids.ts';
+import type { Interval } from '../partition/records/backup-change-cursor.ts';
+import { decodeChange } from '../partition/records/backup-changes.ts';
+import { type Manifest, timeOf } from './manifest.ts';
+import type { Place } from './place.ts';
+import { fileNamesOf, isArchiveFolder, readSegment, type Segment, segmentFileOf } from './segments.ts';
+
+/** Moments; both ends belong to it. */
+export interface Span {
+  readonly from: Timestamp;
+  readonly to: Timestamp;
+}
+
+export interface Archive {
+  readonly folder: string;
+  /** Those that have all their files, in the order of their beginnings. Those of two writers may overlap. */
+  readonly segments: readonly Segment[];
+  /** The end of the newest segment that was finished; 0 if none was. */
+  readonly end: Timestamp;
+  /** Between the oldest finished segment and `end`: what no segment covers. */
+  readonly holes: readonly Hole[];
+}
+
+export interface Hole extends Interval {
+  /** A file that is missing there, if its name is known. */
+  readonly file: string | null;
+}
+
+/** Oldest first. Reads the names of files only. */
+export async function listArchives(place: Place): Promise<readonly Archive[]> {
+  const archives: Archive[] = [];
+  for (const folder of await archiveFolders(place)) archives.push(await openArchive(place, folder));
+  return archives;
+}
+
+/** Oldest first. */
+export async function archiveFolders(place: Place): Promise<readonly string[]> {
+  return (await place.folders()).filter(isArchiveFolder).sort();
+}
+
+export async function openArchive(place: Place, folder: string): Promise<Archive> {
+  const names = new Set(await place.files(folder));
+  const finished = [...names]
+    .map(segmentFileOf)
+    .flatMap((file) =>
+      file?.isLast === true ? [{ after: file.after, upTo: file.upTo, fileCount: file.index + 1 }] : [],
+    )
+    .sort((a, b) => a.after - b.after || a.upTo - b.upTo);
+  const missingOf = (segment: Segment): string | null => {
+    for (const name of fileNamesOf(segment)) if (!names.has(name)) return name;
+    return null;
+  };
+  const segments = finished.filter((segment) => missingOf(segment) === null);
+  const end = finished.reduce((latest, { upTo }) => Math.max(latest, upTo), 0);
+  const holes = uncovered(segments, { after: finished[0]?.after ?? 0, upTo: end }).map((hole) => {
+    const broken = finished.find(({ after, upTo }) => after < hole.upTo && upTo > hole.after);
+    return { ...hole, file: broken === undefined ? null : missingOf(broken) };
+  });
+  return { folder, segments, end, holes };
+}
+
+/** The parts of an interval that none of the segments covers. */
+export function uncovered(segments: readonly Segment[], wanted: Interval): readonly Interval[] {
+  const gaps: Interval[] = [];
+  let reached = wanted.after;
+  for (const { after, upTo } of segments) {
+    if (after >= wanted.upTo) break;
+    if (after > reached) gaps.push({ after: reached, upTo: after });
+    reached = Math.max(reached, upTo);
+  }
+  return reached < wanted.upTo ? [...gaps, { after: reached, upTo: wanted.upTo }] : gaps;
+}
+
+/** True if the backup was made of the cluster that the archive follows. */
+export function isBaseOf({ folder }: Archive, { archives = [] }: Manifest): boolean {
+  return archives.includes(folder);
+}
+
+export function describeHole({ folder }: Archive, { after, upTo, file }: Hole): string {
+  const what = file === null ? `the segments ${after}-…-${upTo} are` : `${file} is`;
+  return `${folder} is damaged: ${what} missing, with the changes from ${timeOf(after)} to ${timeOf(upTo)}`;
+}
+
+/** Reads every file. Rejects at the first one that is missing or damaged. */
+export async function verifyArchive(place: Place, archive: Archive): Promise<void> {
+  const [hole] = archive.holes;
+  if (hole !== undefined) throw new Error(describeHole(archive, hole));
+  for (const segment of archive.segments)
+    for await (const { body } of readSegment(place, archive.folder, segment)) decodeChange(body);
+}
+
+/** Deletes the segments that no moment from `before` on needs. Resolves with the number of files. */
+export async function pruneArchives(place: Place, backups: readonly Manifest[], before: Span): Promise<number> {
+  const archives = await listArchives(place);
+  let count = 0;
+  for (const archive of archives) {
+    const { folder, end } = archive;
+    const isOver = archive !== archives.at(-1) && end < before.from;
+    const base = backups.findLast((backup) => backup.timestamp <= before.to && isBaseOf(archive, backup));
+    // The newest segment tells a program that starts again where to go on.
+    const upTo = isOver ? Number.POSITIVE_INFINITY : Math.min(base?.timestamp ?? 0, end - 1);
+    const files = (await place.files(folder)).flatMap((name) => segmentFileOf(name) ?? []);
+    // If this is interrupted, it leaves no hole: the oldest segment goes first, and of each the last file.
+    files.sort((a, b) => a.after - b.after || Number(b.isLast) - Number(a.isLast));
+    for (const { name } of files.filter((file) => file.upTo <= upTo)) {
+      await place.remove(folder, name);
+      count++;
+    }
+  }
+  return count;
+}

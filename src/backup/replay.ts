@@ -1,0 +1,116 @@
+/**
+ * Computes the entries of a moment from an earlier backup and the archive. Nothing is executed again: each name gets its
+ * newest change up to the moment, or stays as in the backup. All changes of a transaction have one timestamp, so they
+ * count together or not at all.
+ */
+import type { Timestamp } from '../base/ids.ts';
+import { u32At } from '../base/u32-text.ts';
+import { decodeChange, type KeyChange } from '../partition/records/backup-changes.ts';
+import { decodeContent, type Entry, encodeContent, withDatabase } from '../partition/records/backup-entries.ts';
+import { assembleValue, changedPages, type DecodedKey, decodeKeyRecord } from '../values/codec.ts';
+import { chainOf, readBackup } from './catalog.ts';
+import type { Entries } from './chunks.ts';
+import type { Plan } from './coverage.ts';
+import { merged } from './differences.ts';
+import { keyChangeOf, type NewestChanges } from './newest-changes.ts';
+import type { Place } from './place.ts';
+import { readSegment } from './segments.ts';
+import { SpaceChanges } from './space-changes.ts';
+
+/** What a name has in the backup, and its newest change. */
+interface Pair {
+  readonly name: Entry;
+  readonly old: Entry | null;
+  readonly change: KeyChange | null;
+}
+
+/**
+ * Reads and checks the segments of the plan. Resolves with a function that reads the entries of its moment, as often as
+ * it is called; those throw if the backup is damaged.
+ */
+export async function openMoment(place: Place, plan: Plan, newest: NewestChanges): Promise<() => Entries> {
+  const { at, backup, archived } = plan;
+  const chain = await chainOf(place, backup);
+  if (archived === null) return () => readBackup(place, chain);
+  const spaces = new SpaceChanges();
+  for (const segment of archived.segments) {
+    for await (const entry of readSegment(place, archived.folder, segment)) {
+      const change = decodeChange(entry.body);
+      if (change.timestamp <= backup.timestamp || change.timestamp > at) continue;
+      if (change.kind === 'flush' || change.kind === 'swap') spaces.add(entry, change);
+      else await newest.add(entry);
+    }
+  }
+  return () => replayed(merged([readBackup(place, chain), newest.read()], pairOf), spaces);
+}
+
+function pairOf(old: Entry | null, changed: Entry | null): Pair | null {
+  const name = old ?? changed;
+  return name === null ? null : { name, old, change: changed === null ? null : keyChangeOf(changed) };
+}
+
+async function* replayed(pairs: AsyncIterable<Pair>, spaces: SpaceChanges): Entries {
+  /** Parts of the present key count from this timestamp on, 0 = those of the backup too; null if the key is absent. */
+  let begun: Timestamp | null = null;
+  let sequence: PagedSequence | null = null;
+  for await (const pair of pairs) {
+    const { name, change } = pair;
+    const body = change?.body ?? name.body;
+    const timestamp = change?.timestamp ?? 0;
+    if (name.part !== '') {
+      if (begun === null || timestamp < begun || body.length === 0) continue;
+      if (sequence === null) yield { ...name, body };
+      else sequence.add(name.part, body);
+      continue;
+    }
+    if (sequence !== null) yield sequence.finish();
+    sequence = null;
+    const flushedAt = spaces.flushedAt(name);
+    begun = body.length === 0 || (flushedAt !== 0 && timestamp <= flushedAt) ? null : (change?.begun ?? 0);
+    if (begun === null) continue;
+    if (begun === 0 && pair.old === null) throw misfit(name);
+    const database = spaces.databaseOf(name);
+    if (change?.kind === 'sequence') sequence = new PagedSequence({ ...name, body }, begun === 0 ? pair.old : null);
+    else yield { ...name, body: database === null ? body : withDatabase(body, database) };
+  }
+  if (sequence !== null) yield sequence.finish();
+}
+
+/** Joins the key record and the pages of a sequence into the one entry that it has in a backup. */
+class PagedSequence {
+  readonly #head: Entry;
+  readonly #record: DecodedKey;
+  readonly #pages = new Map<number, Uint8Array | null>();
+
+  constructor(head: Entry, old: Entry | null) {
+    this.#head = head;
+    this.#record = decodeKeyRecord(head.body);
+    const content = old === null ? null : decodeContent(old.body);
+    if (content?.kind !== 'whole') return;
+    for (const { index, payload } of changedPages(undefined, content.value)) this.#pages.set(index, payload);
+  }
+
+  add(part: string, body: Uint8Array): void {
+    const content = decodeContent(body);
+    if (content.kind !== 'piece') throw misfit(this.#head);
+    this.#pages.set(u32At(part, 0), content.bytes);
+  }
+
+  finish(): Entry {
+    const { firstPage, pageCount, expiresAtMs } = this.#record;
+    const pages = Array.from({ length: pageCount }, (_, index) => {
+      const page = this.#pages.get(firstPage + index) ?? null;
+      if (page === null) throw misfit(this.#head);
+      return page;
+    });
+    const value = assembleValue(this.#record, pages);
+    const whole = { kind: 'whole', database: this.#head.space, expiresAtMs, value } as const;
+    return { ...this.#head, body: encodeContent(whole) };
+  }
+}
+
+function misfit({ slot }: Entry): Error {
+  return new Error(
+    `the archive does not fit the backup: it changes a key of slot ${slot} that the backup does not have`,
+  );
+}

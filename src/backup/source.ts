@@ -1,0 +1,72 @@
+/** Asks a running cluster, and reads it page by page. */
+import type { Timestamp } from '../base/ids.ts';
+import type { Platform } from '../base/platform.ts';
+import { entriesIn } from '../partition/records/backup-entries.ts';
+import type { Entries } from './chunks.ts';
+
+/** A request is repeated for this long while a leader or the connection is missing. */
+const PATIENCE_MS = 60_000;
+const PAUSE_MS = 250;
+const PASSING_ERRORS = /^(TRYAGAIN|CLUSTERDOWN|UNCERTAIN|LOADING|BUSY) /;
+
+export class ConnectionLost extends Error {}
+
+export interface Source extends Pick<Platform, 'clock' | 'timers'> {
+  /** Replies as in RESP2, with bytes for strings. Rejects with ConnectionLost, or an Error with the server's text. */
+  call(command: string, ...args: readonly string[]): Promise<unknown>;
+  /** Once it is aborted, pauses and further requests reject. */
+  readonly signal?: AbortSignal;
+}
+
+/** Contains everything that was acknowledged before. */
+export async function presentMoment(source: Source): Promise<Timestamp> {
+  return Number(await ask(source, 'KAHUNA.BACKUP', 'MOMENT'));
+}
+
+/** `request`: the arguments of KAHUNA.BACKUP before the cursor. `bytesPerSecond` 0: as fast as possible. */
+export async function* readPages(source: Source, request: readonly string[], bytesPerSecond: number): Entries {
+  let cursor = '0';
+  do {
+    const startMs = source.clock.monotonicMs();
+    const [next, entries] = listOf(await ask(source, 'KAHUNA.BACKUP', ...request, cursor));
+    if (!Buffer.isBuffer(next) || !Buffer.isBuffer(entries)) throw new Error('the server sent no page of a backup');
+    for (const entry of entriesIn(entries)) yield entry;
+    cursor = next.toString('latin1');
+    const dueMs = bytesPerSecond === 0 ? startMs : startMs + (1_000 * entries.length) / bytesPerSecond;
+    const leftMs = dueMs - source.clock.monotonicMs();
+    if (leftMs > 0) await pause(source, leftMs);
+  } while (cursor !== '0');
+}
+
+/** Repeats the request while its failure may pass. */
+export async function ask(source: Source, command: string, ...args: readonly string[]): Promise<unknown> {
+  const untilMs = source.clock.monotonicMs() + PATIENCE_MS;
+  for (;;) {
+    source.signal?.throwIfAborted();
+    try {
+      return await source.call(command, ...args);
+    } catch (error) {
+      const mayPass = error instanceof ConnectionLost || (error instanceof Error && PASSING_ERRORS.test(error.message));
+      if (!mayPass || source.clock.monotonicMs() >= untilMs) throw error;
+    }
+    await pause(source, PAUSE_MS);
+  }
+}
+
+export async function pause({ timers, signal }: Source, ms: number): Promise<void> {
+  signal?.throwIfAborted();
+  await new Promise<void>((resolve) => {
+    const end = (): void => {
+      timer.cancel();
+      signal?.removeEventListener('abort', end);
+      resolve();
+    };
+    const timer = timers.after(ms, end);
+    signal?.addEventListener('abort', end);
+  });
+  signal?.throwIfAborted();
+}
+
+export function listOf(reply: unknown): readonly unknown[] {
+  return Array.isArray(reply) ? reply : [];
+}

@@ -1,0 +1,40 @@
+/** The last flush and the last swap of each space in each slot, since a backup. */
+import { SLOT_COUNT, type Timestamp } from '../base/ids.ts';
+import type { SpaceChange } from '../partition/records/backup-changes.ts';
+import type { EntryName } from '../partition/records/backup-entries.ts';
+import { DATABASE_COUNT } from '../values/value.ts';
+
+/** The metadata group counts as one more slot. */
+const SLOTS = SLOT_COUNT + 1;
+
+export class SpaceChanges {
+  readonly #flushedAt = new Float64Array(DATABASE_COUNT * SLOTS);
+  readonly #swappedAt = new Float64Array(DATABASE_COUNT * SLOTS);
+  readonly #databases = new Uint8Array(DATABASE_COUNT * SLOTS);
+
+  add(name: EntryName, change: SpaceChange): void {
+    const times = change.kind === 'flush' ? this.#flushedAt : this.#swappedAt;
+    const last = indexOf({ ...name, slot: change.lastSlot });
+    for (let index = indexOf(name); index <= last; index++) {
+      if (change.timestamp <= (times[index] ?? 0)) continue;
+      times[index] = change.timestamp;
+      if (change.kind === 'swap') this.#databases[index] = change.database;
+    }
+  }
+
+  /** What was committed up to this timestamp is gone; 0 if there was no flush. */
+  flushedAt(name: EntryName): Timestamp {
+    return this.#flushedAt[indexOf(name)] ?? 0;
+  }
+
+  /** The number that the space has; null if there was no swap. */
+  databaseOf(name: EntryName): number | null {
+    const index = indexOf(name);
+    return (this.#swappedAt[index] ?? 0) === 0 ? null : (this.#databases[index] ?? null);
+  }
+}
+
+/** Behind the tables for locks and sequences, which are neither flushed nor swapped. */
+function indexOf({ slot, space }: EntryName): number {
+  return space * SLOTS + slot;
+}

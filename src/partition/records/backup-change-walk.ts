@@ -1,0 +1,262 @@
+/**
+ * Reads one page of the changes (backup-changes.ts) that were committed in an interval, from the versions that a hold keeps.
+ *
+ * Problem. The elements of a large collection and the pages of a long value have records and versions of their own. They
+ * may lie under an id, may have been written before the key got them, and are deleted some time after it has lost them.
+ * A backup knows no ids, only keys and their parts.
+ *
+ * Idea. Every change of a part also writes the key's record, so the walk reads only those, the youngest version first.
+ * Consecutive versions that keep their parts in one place are a *run*. The parts are read once for each run: their
+ * versions within it, and, if it begins in the interval, what they were at its beginning. A run also ends where the key
+ * was flushed or had expired, because a backup of that time does not have the key.
+ *
+ * Rejected: reading the Raft log, which is cut without regard to readers and has prepared changes that never commit; an
+ * index by time, which every write would pay for. The price is that each interval reads the records of all keys.
+ */
+import { ByteWriter } from '../../base/bytes.ts';
+import { msOfTimestamp } from '../../base/hlc.ts';
+import type { Timestamp } from '../../base/ids.ts';
+import { u32At, u32Text } from '../../base/u32-text.ts';
+import {
+  afterRecord,
+  decodeRecordKey,
+  elementRange,
+  encodeElementKey,
+  encodePageKey,
+  keyRange,
+  METADATA_SLOT,
+} from '../../storage/data/keys.ts';
+import type { PastRecord, RecordRange } from '../../storage/data/types.ts';
+import { VersionScan } from '../../storage/data/version-scan.ts';
+import { HistoryGone } from '../../storage/data/versions.ts';
+import { type DecodedKey, decodeKeyRecord } from '../../values/codec.ts';
+import { hasEnded } from '../../values/collections/ends.ts';
+import { LargeCollection } from '../../values/collections/large.ts';
+import { DATABASE_COUNT, SEQUENCE_SPACE, type Space } from '../../values/value.ts';
+import {
+  type ChangeCursor,
+  type ChangeRequest,
+  changeCursorAt,
+  encodeChangeCursor,
+  type Interval,
+} from './backup-change-cursor.ts';
+import { type Change, encodeChange } from './backup-changes.ts';
+import { elementOf, headOf, isInBackup, pieceOf } from './backup-contents.ts';
+import type { BackupPage } from './backup-cursor.ts';
+import { type Content, type EntryName, encodeContent, writeEntry } from './backup-entries.ts';
+import { type BackupSource, mustServe, spacesAt } from './backup-walk.ts';
+import { flushedBefore, flushesOf } from './partition-state.ts';
+import { keysEnd, pageIn, pagesIdOf, recordKeyOf, slotEnd, slotStart } from './record-reader.ts';
+
+/** A page ends when it has read so many records and versions, or so many bytes of them, or has written so many. */
+const RECORDS_PER_PAGE = 8_000;
+const READ_BYTES_PER_PAGE = 4 * 1024 * 1024;
+const BYTES_PER_PAGE = 512 * 1024;
+const GONE = new Uint8Array(0);
+
+/** A version of a key's record; `decoded` is null for a deletion. */
+interface Version extends PastRecord {
+  readonly decoded: DecodedKey | null;
+}
+
+interface Run extends Interval {
+  /** Its oldest version in the interval. */
+  readonly decoded: DecodedKey;
+  /** True if it begins at `after`; otherwise it began before the interval. */
+  readonly isBegun: boolean;
+}
+
+/** Where the reading of a key goes on. */
+type Rest = Pick<ChangeCursor, 'headAt' | 'runEnd' | 'partAt'> & { readonly part: string };
+
+const NO_REST: Rest = { headAt: 0, runEnd: 0, partAt: 0, part: '' };
+
+/** Rejects with HistoryGone, or with ReplyError if the cursor lies in another partition. */
+export async function readChangePage(source: BackupSource, request: ChangeRequest): Promise<BackupPage> {
+  mustServe(source, { at: request.after, cursor: request.cursor });
+  const walk = new ChangeWalk(source, request);
+  walk.spaces();
+  const next = await walk.keys(request.cursor);
+  return { next: next.slot > METADATA_SLOT ? null : encodeChangeCursor(next), entries: walk.entries.finish() };
+}
+
+class ChangeWalk {
+  readonly entries = new ByteWriter();
+  readonly #content = new ByteWriter();
+  readonly #change = new ByteWriter();
+  readonly #walked = { records: 0, bytes: 0 };
+  readonly #source: BackupSource;
+  readonly #interval: Interval;
+  /** The space that each database had at the start of the interval, and after each swap within it. */
+  readonly #numberings: readonly { readonly since: Timestamp; readonly spaces: readonly Space[] }[];
+
+  constructor(source: BackupSource, { after, upTo }: Interval) {
+    this.#source = source;
+    this.#interval = { after, upTo };
+    const { databases } = source.state;
+    const swaps = databases.swaps.map(({ timestamp }) => timestamp).filter((at) => at > after && at <= upTo);
+    this.#numberings = [after, ...swaps].map((since) => ({ since, spaces: spacesAt(databases, since) }));
+  }
+
+  /** Adds the flushes and swaps. Each page has them, because the next one may come from the other part of a split. */
+  spaces(): void {
+    const { state, slots } = this.#source;
+    const { after, upTo } = this.#interval;
+    const lastSlot = slots.last;
+    for (let space = 0; space < DATABASE_COUNT; space++) {
+      const name = { slot: slots.first, space, key: '', part: '' };
+      const { from, moments } = flushesOf(state, space);
+      if (after < from) throw new HistoryGone(after, from);
+      for (const timestamp of moments)
+        if (timestamp > after && timestamp <= upTo) this.#add(name, { kind: 'flush', timestamp, lastSlot });
+      for (const { since: timestamp, spaces } of this.#numberings.slice(1))
+        this.#add(name, { kind: 'swap', timestamp, lastSlot, database: spaces.indexOf(space) });
+    }
+  }
+
+  /** Adds the changes of keys until the page is full. Returns where to go on. */
+  async keys(cursor: ChangeCursor): Promise<ChangeCursor> {
+    const { snapshot, slots } = this.#source;
+    const fresh = { ...NO_REST, headAt: this.#interval.upTo };
+    const scan = new VersionScan(snapshot, { start: startOf(cursor), end: keysEnd(slots.last) }, this.#walked);
+    try {
+      for (let recordKey = await scan.nextRecord(); recordKey !== null; recordKey = await scan.nextRecord()) {
+        const { slot, space, key, kind } = decodeRecordKey(recordKey);
+        if (space > SEQUENCE_SPACE) {
+          if (this.#isFull) return changeCursorAt(slot + 1);
+          scan.skipTo(slotEnd(slot));
+          continue;
+        }
+        const name = { slot, space, key, part: '' };
+        const { after } = cursor;
+        const isResumed = slot === cursor.slot && space === after?.space && key === after.key;
+        const from = isResumed ? { ...cursor, part: after.part } : fresh;
+        const rest = kind === 'key' && isInBackup(name) ? await this.#key(scan, name, from) : NO_REST;
+        if (rest !== NO_REST || this.#isFull) return { ...rest, slot, after: { space, key, part: rest.part } };
+        if (kind !== 'key') scan.skipTo(keyRange(slot, space, key).end);
+      }
+      return changeCursorAt(slots.last + 1);
+    } finally {
+      await scan.close();
+    }
+  }
+
+  get #isFull(): boolean {
+    const { records, bytes } = this.#walked;
+    return records >= RECORDS_PER_PAGE || bytes >= READ_BYTES_PER_PAGE || this.entries.length >= BYTES_PER_PAGE;
+  }
+
+  async #key(scan: VersionScan, name: EntryName, from: Rest): Promise<Rest> {
+    const { after, upTo } = this.#interval;
+    // The timestamps come from a client's cursor.
+    const youngest = await scan.versionAt(Math.max(after, Math.min(from.headAt, upTo)));
+    if (youngest === null || youngest.timestamp <= after) return NO_REST;
+    let runEnd = Math.min(from.runEnd, upTo);
+    for (let version = opened(youngest), parts = from; ; parts = NO_REST) {
+      const { timestamp, decoded } = version;
+      const older = await scan.versionAt(timestamp - 1);
+      const before = older === null ? null : opened(older);
+      const isBegun = before === null || !this.#isOneRun(name.space, { before, version });
+      const isOldest = before === null || before.timestamp <= after;
+      this.#addHead(name, version, isBegun);
+      if (runEnd === 0) runEnd = timestamp;
+      if (decoded !== null && placeOf(decoded) !== null && (isBegun || isOldest)) {
+        const run = { decoded, isBegun, after: isBegun ? timestamp : after, upTo: runEnd };
+        const rest = await this.#parts(name, run, parts);
+        if (rest !== null) return { ...rest, headAt: timestamp, runEnd };
+      }
+      if (isOldest) return NO_REST;
+      if (isBegun) runEnd = 0;
+      if (this.#isFull) return { ...NO_REST, headAt: before.timestamp, runEnd };
+      version = before;
+    }
+  }
+
+  #isOneRun(space: Space, { before, version }: { readonly before: Version; readonly version: Version }): boolean {
+    if (before.decoded === null || version.decoded === null) return false;
+    const place = placeOf(version.decoded);
+    if (place === null || place !== placeOf(before.decoded)) return false;
+    // `spaces` has made sure that the flushes of the interval are known.
+    const isFlushed = before.timestamp <= (flushedBefore(this.#source.state, space, version.timestamp) ?? 0);
+    return !isFlushed && !hasEnded(before.decoded.expiresAtMs, msOfTimestamp(version.timestamp));
+  }
+
+  #addHead(name: EntryName, { timestamp, payload, decoded }: Version, isBegun: boolean): void {
+    const begun = isBegun ? timestamp : 0;
+    if (decoded === null || (decoded.type === 'sequence' && decoded.value === undefined)) {
+      this.#add(name, { kind: decoded === null ? 'entry' : 'sequence', timestamp, begun, body: payload ?? GONE });
+      return;
+    }
+    const number = this.#numberings.findLast(({ since }) => since <= timestamp)?.spaces.indexOf(name.space) ?? -1;
+    const head = headOf(decoded, number === -1 ? name.space : number, this.#source.wallAheadMs);
+    this.#add(name, { kind: 'entry', timestamp, begun, body: encodeContent(head, this.#content) });
+  }
+
+  /** Adds the changes of the parts within a run. Returns null if that was all. */
+  async #parts(head: EntryName, run: Run, from: Rest): Promise<Pick<Rest, 'part' | 'partAt'> | null> {
+    const scan = new VersionScan(this.#source.snapshot, partsFrom(head, run.decoded, from), this.#walked);
+    try {
+      for (let recordKey = await scan.nextRecord(); recordKey !== null; recordKey = await scan.nextRecord()) {
+        const { kind, page, element } = decodeRecordKey(recordKey);
+        const part = kind === 'page' ? u32Text(page) : element;
+        let partAt = part === from.part ? Math.max(run.after, Math.min(from.partAt, run.upTo)) : run.upTo;
+        do {
+          const version = await scan.versionAt(partAt);
+          if (version !== null) this.#addPart({ ...head, part }, run, version);
+          partAt = version !== null && version.timestamp > run.after ? version.timestamp - 1 : 0;
+          if (this.#isFull) return { part, partAt };
+        } while (partAt !== 0);
+      }
+      return null;
+    } finally {
+      await scan.close();
+    }
+  }
+
+  #addPart(name: EntryName, { decoded, isBegun, after }: Run, { timestamp, payload }: PastRecord): void {
+    if (timestamp <= after && (!isBegun || payload === null || isLeftOver(name.part, decoded))) return;
+    const body = payload === null ? GONE : encodeContent(this.#partOf(name.part, decoded, payload), this.#content);
+    this.#add(name, { kind: 'entry', timestamp: Math.max(timestamp, after), begun: 0, body });
+  }
+
+  #partOf(part: string, decoded: DecodedKey, payload: Uint8Array): Content {
+    const { value } = decoded;
+    if (!(value instanceof LargeCollection)) return pieceOf(pageIn(payload, decoded));
+    return elementOf(value.nameOf(part), payload, this.#source.wallAheadMs);
+  }
+
+  #add({ slot, space, key, part }: EntryName, change: Change): void {
+    writeEntry(this.entries, { slot, space, key, part, body: encodeChange(change, this.#change) });
+  }
+}
+
+function opened({ timestamp, payload }: PastRecord): Version {
+  return { timestamp, payload, decoded: payload === null ? null : decodeKeyRecord(payload) };
+}
+
+/** The id under which the parts lie, '' if they lie under the key, and null if there are none. */
+function placeOf(decoded: DecodedKey): string | null {
+  if (decoded.value === undefined) return pagesIdOf(decoded);
+  return decoded.value instanceof LargeCollection ? decoded.value.id : null;
+}
+
+/** True for a page that belonged to a longer value, which was flushed. */
+function isLeftOver(part: string, { value, firstPage, pageCount }: DecodedKey): boolean {
+  return value === undefined && (u32At(part, 0) < firstPage || u32At(part, 0) >= firstPage + pageCount);
+}
+
+/** The records of the parts that are still to be read. */
+function partsFrom({ slot, space, key }: EntryName, decoded: DecodedKey, { part, partAt }: Rest): RecordRange {
+  const id = placeOf(decoded) ?? '';
+  const head = recordKeyOf(slot, space, key);
+  const { end } = id === '' ? keyRange(slot, space, key) : elementRange(slot, id);
+  // Under an id, the element without a name only says whose the others are.
+  if (part === '') return { start: afterRecord(id === '' ? head : encodeElementKey(slot, id, '')), end };
+  const recordKey = id === '' ? encodePageKey(head, u32At(part, 0)) : encodeElementKey(slot, id, part);
+  return { start: partAt === 0 ? afterRecord(recordKey) : recordKey, end };
+}
+
+function startOf({ slot, after, headAt }: ChangeCursor): Uint8Array {
+  if (after === null) return slotStart(slot);
+  return headAt === 0 ? keyRange(slot, after.space, after.key).end : recordKeyOf(slot, after.space, after.key);
+}

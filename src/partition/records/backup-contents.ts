@@ -1,0 +1,35 @@
+/** What a backup or an archive takes of a stored record. `wallAheadMs` turns times of the partition into those of the wall clock. */
+import { METADATA_SLOT } from '../../storage/data/keys.ts';
+import type { DecodedKey } from '../../values/codec.ts';
+import { endOf, valueOf } from '../../values/collections/ends.ts';
+import { LargeCollection } from '../../values/collections/large.ts';
+import { ZERO_PAGE } from '../../values/string.ts';
+import type { EntryName, Head, Part } from './backup-entries.ts';
+import { shiftedTime, shiftedValue } from './backup-times.ts';
+import { elementPayload } from './record-reader.ts';
+
+/** The metadata besides scripts that a backup takes. Members and holds belong to one cluster. */
+const SHARED_TEXTS = /^(users|functions)(\/|$)/;
+
+export function isInBackup({ slot, space, key }: EntryName): boolean {
+  return slot !== METADATA_SLOT || space === 0 || SHARED_TEXTS.test(key);
+}
+
+/** A record without its value stands for a long string. */
+export function headOf(record: Pick<DecodedKey, 'value' | 'expiresAtMs'>, database: number, wallAheadMs: number): Head {
+  const { value } = record;
+  const expiresAtMs = shiftedTime(record.expiresAtMs, wallAheadMs);
+  if (value === undefined) return { kind: 'string', database, expiresAtMs };
+  if (value instanceof LargeCollection)
+    return { kind: 'collection', database, expiresAtMs, type: value.type, state: value.state };
+  return { kind: 'whole', database, expiresAtMs, value: shiftedValue(value, wallAheadMs) };
+}
+
+export function pieceOf(page: Uint8Array): Part {
+  return { kind: 'piece', bytes: page.length === 0 ? ZERO_PAGE : page };
+}
+
+export function elementOf(name: string, stored: Uint8Array, wallAheadMs: number): Part {
+  const payload = elementPayload(stored);
+  return { kind: 'element', name, value: valueOf(payload), endsAtMs: shiftedTime(endOf(payload), wallAheadMs) };
+}

@@ -1,0 +1,437 @@
+/**
+ * Archives of whole nodes in virtual time. A test notes what the cluster holds at some moments, by reading it then, and
+ * later compares that with what backup and archive give for these moments.
+ */
+import assert from 'node:assert/strict';
+import { createHash } from 'node:crypto';
+import { type ArchiveEvent, Archiver } from '../../src/backup/archiver.ts';
+import { listArchives, pruneArchives, verifyArchive } from '../../src/backup/archives.ts';
+import { completeBackups } from '../../src/backup/catalog.ts';
+import type { Entries } from '../../src/backup/chunks.ts';
+import { coveredSpans, planRestore } from '../../src/backup/coverage.ts';
+import { createBackup } from '../../src/backup/create.ts';
+import { loadEntries } from '../../src/backup/load.ts';
+import { NewestChanges } from '../../src/backup/newest-changes.ts';
+import { openMoment } from '../../src/backup/replay.ts';
+import { presentMoment, readPages, type Source } from '../../src/backup/source.ts';
+import { SeededRandom } from '../doubles/seeded-random.ts';
+import { MemoryPlace } from './memory-place.ts';
+import { bank, connect, open, range, THREE } from './virtual-cluster.ts';
+
+type World = Awaited<ReturnType<typeof open>>;
+
+const LEASE_MS = 30_000;
+const only = (at: number) => ({ from: at, to: at });
+const segmentsIn = ({ stored }: MemoryPlace) => [...stored.keys()].filter((path) => path.startsWith('archive-'));
+
+/** Stands for a start of the program. */
+function program(world: World, source: Source = world.source(), place = world.place) {
+  const events: ArchiveEvent[] = [];
+  const report = (event: ArchiveEvent) => events.push(event);
+  const archiver = new Archiver(source, place, { intervalMs: 1_000, leaseMs: LEASE_MS, bytesPerSecond: 0, report });
+  return {
+    archiver,
+    kinds: () => events.map(({ event }) => event),
+    catchUp: () => world.cluster.finished(archiver.catchUp()),
+  };
+}
+
+async function linesOf(entries: Entries): Promise<string[]> {
+  const lines = [];
+  for await (const { slot, space, key, part, body } of entries)
+    lines.push(`${slot} ${space} ${key} ${JSON.stringify(part)} ${createHash('md5').update(body).digest('hex')}`);
+  return lines;
+}
+
+/** Everything that the cluster holds now. */
+async function note({ cluster, source }: World) {
+  const at = await cluster.finished(presentMoment(source()));
+  return { at, lines: await cluster.finished(linesOf(readPages(source(), ['PAGE', String(at)], 0))) };
+}
+
+/** With so little memory that changes are sorted in files. */
+async function entriesAt(place: MemoryPlace, at: number) {
+  const plan = await planRestore(place, { at: only(at) });
+  return (await openMoment(place, plan, new NewestChanges(new MemoryPlace(), 1_000_000)))();
+}
+
+async function mustGiveBack(place: MemoryPlace, notes: readonly { at: number; lines: string[] }[]) {
+  for (const [i, { at, lines }] of notes.entries())
+    assert.deepEqual(await linesOf(await entriesAt(place, at)), lines, `moment ${i}`);
+}
+
+async function restored(place: MemoryPlace, at: number) {
+  const target = await open({ values: { partitions: 2 } });
+  await target.cluster.finished(loadEntries(target.node.backups, await entriesAt(place, at)));
+  return target;
+}
+
+async function spansOf(place: MemoryPlace) {
+  return coveredSpans({ backups: await completeBackups(place), archives: await listArchives(place) });
+}
+
+/** One node with an archive of a segment for each of some values of a key. */
+async function counted(count: number) {
+  const world = await open();
+  const running = program(world);
+  await running.catchUp();
+  const notes = [];
+  const add = async () => {
+    await world.cluster.time.pass(10);
+    await world.call('INCR', 'k');
+    notes.push(await note(world));
+    await running.catchUp();
+  };
+  while (notes.length < count) await add();
+  return { ...world, world, running, notes, add };
+}
+
+/** A few keys that change their type, size and database all the time. */
+function randomCommands(random: SeededRandom): unknown[][] {
+  const below = (bound: number) => random.u32() % bound;
+  const key = () => ['a', 'b', '{a}c', 'd'][below(4)];
+  const size = () => [3, 200][below(2)];
+  const text = () => String(below(1_000)).padEnd([1, 20_000, 70_000][below(3)], 'x');
+  const fields = () => range(size()).flatMap((i) => [`f${i}`, below(3)]);
+  const anew = (command: string, ...args: unknown[]) => {
+    const name = key();
+    return [['MULTI'], ['DEL', name], [command, name, ...args], ['EXEC']];
+  };
+  const choices = [
+    () => [['SET', key(), text()]],
+    () => [['SETRANGE', key(), below(90_000), below(100)]],
+    () => [['HSET', key(), ...fields()]],
+    () => [['HDEL', key(), `f${below(200)}`, `f${below(3)}`]],
+    () => [['HPEXPIRE', key(), 10_000_000, 'FIELDS', 1, `f${below(3)}`]],
+    () => [['RPUSH', key(), ...range(size())]],
+    () => [['LPOP', key(), 2]],
+    () => anew('HSET', ...fields()),
+    () => anew('RPUSH', ...range(size())),
+    () => anew('SADD', ...range(size()).map((i) => `m${i}`)),
+    () => anew('ZADD', ...range(size()).flatMap((i) => [below(9), i])),
+    () => anew('XADD', '*', 'f', text()),
+    () => anew('SETBIT', below(700_000), 1),
+    () => [['SUNIONSTORE', key(), key(), key()]],
+    () => [['RENAME', key(), key()]],
+    () => [['COPY', key(), key(), 'DB', below(2), 'REPLACE']],
+    () => [['PEXPIRE', key(), [5, 10_000_000][below(2)]]],
+    () => [['DEL', key()]],
+    () => [[['FLUSHDB'], ['FLUSHALL'], ['SWAPDB', 0, 1], ['SWAPDB', 1, 2], ['SELECT', below(2)]][below(5)]],
+    () => [['KAHUNA.LOCK', ...(below(2) === 0 ? ['ACQUIRE', 'l', 'me', 'PX', 10_000_000] : ['RELEASE', 'l', 'me'])]],
+    () => range(size()).map(() => ['KAHUNA.SEQ', 'NEXT', 'ids', 'IDEMPOTENCY', random.u32()]),
+    () => [below(3) === 0 ? ['SCRIPT', 'FLUSH'] : ['SCRIPT', 'LOAD', `return ${below(3)}`]],
+    () => [['ACL', below(2) === 0 ? 'SETUSER' : 'DELUSER', `u${below(2)}`]],
+    () => [['FUNCTION', 'LOAD', 'REPLACE', `#!lua name=l\nredis.register_function('f${below(9)}', function() end)`]],
+  ];
+  return choices[below(choices.length)]();
+}
+
+describe('the archive of a running cluster', () => {
+  for (const seed of range(Number(process.env['ARCHIVE_SEEDS'] ?? 2))) {
+    it(`gives back each moment of random commands of all kinds (seed ${seed})`, async () => {
+      const world = await open({ values: { partitions: [1, 3][seed % 2] } });
+      const { cluster, call, send, backup, place } = world;
+      const random = new SeededRandom(seed + 1);
+      await call('KAHUNA.SEQ', 'CREATE', 'ids');
+      const notes = [];
+      for (const step of range(130)) {
+        await cluster.finished(Promise.allSettled(randomCommands(random).map((argv) => send(...argv))));
+        // Sometimes the sweeper gets its turn.
+        await cluster.time.pass(step % 7 === 0 ? 600 : 10);
+        if (step >= 10 && step % 2 === 0) notes.push(await note(world));
+        if (step % 20 === 9) await program(world).catchUp();
+        if (step % 50 === 45) await backup({ isIncremental: true });
+      }
+      await mustGiveBack(place, notes);
+      assert.equal((await call('KAHUNA.HOLD', 'LIST')).length, 1);
+      assert.deepEqual(cluster.failures, []);
+    });
+  }
+
+  it('has each transfer whole or not at all, despite a split and the loss of a leader within a segment', async () => {
+    const world = await open(THREE);
+    const { cluster, node, call, send, sleep, place } = world;
+    await cluster.time.until(() => node.partitionOfSlot(7365).leader === 2);
+    const { state, close, audit } = await bank(cluster);
+    let page = 0;
+    const faults = async ([, name]: readonly string[]) => {
+      if (name !== 'CHANGES') return;
+      if (++page === 3) {
+        await send('KAHUNA.CLUSTER', 'SPLIT', 2, 7000);
+        while (node.partitions().length < 4 || !node.isReady) await sleep(10);
+      }
+      if (page !== 4) return;
+      await send('KAHUNA.CLUSTER', 'TRANSFER', node.partitionOfSlot(7365).id, 'n2');
+      while (node.partitionOfSlot(7365).leader !== 2) await sleep(10);
+      for (const other of ['n1', 'n3']) {
+        cluster.network.cut('n2', other);
+        cluster.network.cut(other, 'n2');
+      }
+    };
+    const { catchUp, kinds } = program(world, world.source(faults));
+    await catchUp();
+    // The key lies in slot 7365: in the second partition, and behind the split.
+    const fields = range(150).flatMap((i) => [`f${i}`, String(i).padEnd(10_000, 'x')]);
+    await call('HSET', 'c', ...fields);
+    const moments = [];
+    for (const round of range(4)) {
+      const wanted = state.acknowledged + 3;
+      await cluster.time.until(() => state.acknowledged >= wanted);
+      const least = state.acknowledged;
+      moments.push({ least, at: await call('KAHUNA.BACKUP', 'MOMENT'), most: state.acknowledged + 4 });
+      if (round % 2 === 1) await catchUp();
+    }
+    await close();
+    assert.notEqual(node.partitionOfSlot(7365).leader, 2);
+    assert.deepEqual(kinds(), ['began', 'segment', 'segment']);
+    for (const { least, at, most } of moments) {
+      const target = await restored(place, at);
+      const { sum, count } = await audit(target);
+      assert.equal(sum, 0);
+      assert.ok(count >= least && count <= most, `${least} <= ${count} <= ${most}`);
+      assert.deepEqual((await target.call('HGETALL', 'c')).sort(), fields.toSorted());
+    }
+    assert.deepEqual(cluster.failures, []);
+  });
+
+  it('waits for a transaction whose decision has not arrived', async () => {
+    const { cluster, node, call } = await open({ ...THREE, values: { partitions: 3, 'version-retention': 600_000 } });
+    const { time, network } = cluster;
+    await time.until(() => node.partitions().every(({ id, leader }) => id === leader));
+    const after = await call('KAHUNA.BACKUP', 'MOMENT');
+    const reader = await connect(cluster, 'n2');
+    const writer = await connect(cluster, 'n3');
+    // n1 leads the partition of b, and stops hearing from the coordinator at each step in turn.
+    for (const delayMs of range(10)) {
+      const written = writer('MSET', 'a', delayMs, 'b', delayMs);
+      await time.pass(delayMs);
+      network.cut('n3', 'n1');
+      await time.pass(20);
+      const upTo = await cluster.finished(reader('KAHUNA.SET', '{b}mark', 1));
+      await time.pass(100);
+      const page = reader('KAHUNA.BACKUP', 'CHANGES', after, upTo, 0);
+      await time.pass(50);
+      network.healAll();
+      await cluster.finished(Promise.all([written, page]));
+      await time.pass(500);
+      assert.deepEqual(await page, await cluster.finished(reader('KAHUNA.BACKUP', 'CHANGES', after, upTo, 0)));
+    }
+  });
+
+  it('reads many versions of a key or an element, and values that were written ahead, in bounded pages', async () => {
+    const world = await open();
+    const { cluster, call, send, place } = world;
+    await call('HSET', 'hash', ...range(200).flatMap((i) => [i, i]));
+    const plain = world.source();
+    const sizes: number[] = [];
+    const measured = async (...argv: [string, ...string[]]) => {
+      const reply = await plain.call(...argv);
+      if (argv[1] === 'CHANGES') sizes.push(reply[1].length);
+      return reply;
+    };
+    const { catchUp } = program(world, { ...plain, call: measured });
+    await catchUp();
+    const notes = [];
+    for (const round of range(4)) {
+      const values = range(40).map((i) => `${round} ${i}`.padEnd(10_000));
+      await cluster.finished(
+        Promise.all(values.flatMap((one) => [send('SET', 'k', one), send('HSET', 'hash', 7, one)])),
+      );
+      if (round === 1) await call('SET', 'long', 'abcdefg'.repeat(650_000));
+      if (round === 2) await call('SETRANGE', 'long', 3_000_000, 'x');
+      notes.push(await note(world));
+    }
+    await catchUp();
+    assert.ok(Math.max(...sizes) < 600_000);
+    await mustGiveBack(place, notes);
+    const part = segmentsIn(place).find((path) => path.endsWith('.part'));
+    place.stored.delete(part);
+    await assert.rejects(entriesAt(place, notes[0].at), new RegExp(`is damaged: ${part.split('/')[1]} is missing`));
+  });
+
+  it('forgets the parts that a key had before a flush, and keeps those of a key that the backup saw expired', async () => {
+    const world = await open();
+    const { call, place } = world;
+    await call('SET', 'k', 'x'.repeat(70_000));
+    const { catchUp } = program(world);
+    await catchUp();
+    await call('FLUSHALL');
+    await call('SET', 'k', 'y'.repeat(20_000));
+    const notes = [await note(world)];
+    await call('HSET', 'h', ...range(400));
+    await call('PEXPIRE', 'h', 900);
+    // As a partition whose clock is ahead does, this read moves the timestamps past the expiry, but not the time.
+    await call('KAHUNA.GET', 'k', 'ASOF', (await call('KAHUNA.TIME')) + 950 * 4096);
+    await world.backup();
+    assert.equal(await call('PERSIST', 'h'), 1);
+    notes.push(await note(world));
+    await catchUp();
+    await mustGiveBack(place, notes);
+  });
+
+  it('goes on without a gap after it was killed at any request or write', async () => {
+    const { world, call, place, notes } = await counted(1);
+    for (let steps = 0, isKilled = true; isKilled; steps++) {
+      await call('INCR', 'k');
+      notes.push(await note(world));
+      let left = steps;
+      const step = async () => assert.ok(left-- > 0, 'killed');
+      const dying: MemoryPlace = Object.create(place);
+      dying.write = (...args) => step().then(() => place.write(...args));
+      isKilled = await program(world, world.source(step), dying)
+        .catchUp()
+        .then(
+          () => false,
+          (error) => error.message === 'killed',
+        );
+      await world.cluster.time.pass(3_000);
+      const next = program(world);
+      await next.catchUp();
+      assert.deepEqual(next.kinds(), ['resumed', 'segment']);
+    }
+    assert.ok(notes.length > 8);
+    await mustGiveBack(place, notes);
+    assert.equal((await call('KAHUNA.HOLD', 'LIST')).length, 1);
+  });
+
+  it('keeps its hold and catches up while the place fails for longer than a lease, and ends at its signal', async () => {
+    const { world, cluster, call, place, notes } = await counted(1);
+    const stop = new AbortController();
+    const failing: MemoryPlace = Object.create(place);
+    const { archiver, kinds } = program(world, { ...world.source(), signal: stop.signal }, failing);
+    const ended = assert.rejects(archiver.run(), /aborted/);
+    await cluster.time.until(() => kinds().length > 2);
+    failing.write = () => Promise.reject(new Error('no space'));
+    await call('INCR', 'k');
+    notes.push(await note(world));
+    await cluster.time.pass(4 * LEASE_MS);
+    delete failing.write;
+    assert.equal(kinds().at(-1), 'failure');
+    await cluster.time.pass(60_000);
+    stop.abort();
+    await cluster.finished(ended);
+    assert.deepEqual([...new Set(kinds())], ['resumed', 'segment', 'failure']);
+    await mustGiveBack(place, notes);
+  });
+
+  it('names a gap when its lease has ended, and restores nothing within it', async () => {
+    const { world, cluster, call, place, notes, add, running } = await counted(1);
+    await cluster.time.pass(2 * LEASE_MS);
+    await call('INCR', 'k');
+    const lost = await note(world);
+    await running.catchUp();
+    await add();
+    assert.deepEqual(running.kinds(), ['began', 'segment', 'gap', 'began', 'segment']);
+    await mustGiveBack(place, notes);
+    await assert.rejects(entriesAt(place, lost.at), /is not covered. Covered: \S+ to \S+, \S+ to \S+$/);
+  });
+
+  it('names a gap when the cluster has forgotten flushes despite the hold', async () => {
+    const { cluster, send, call, running } = await counted(1);
+    await cluster.finished(Promise.all(range(260).map(() => send('FLUSHDB'))));
+    await running.catchUp();
+    assert.deepEqual(running.kinds().slice(2), ['gap', 'began']);
+    assert.equal((await call('KAHUNA.HOLD', 'LIST')).length, 1);
+  });
+
+  it('takes neither changes nor backups of another cluster, even if that keeps the past', async () => {
+    const { world, cluster, place, notes, add } = await counted(1);
+    const other = await open({ values: { 'version-retention': 600_000 } });
+    await other.call('SET', 'foreign', 1);
+    await other.cluster.time.pass(cluster.time.wallMs() - other.cluster.time.wallMs() + 5);
+    await other.cluster.finished(createBackup(other.source(), place, { isIncremental: false, bytesPerSecond: 0 }));
+    await add();
+    await mustGiveBack(place, notes);
+    // The other cluster takes over the address while a segment is read.
+    await other.cluster.time.pass(1_000);
+    let isReplaced = false;
+    const call = (...argv: [string, ...string[]]) => {
+      isReplaced ||= argv[1] === 'CHANGES';
+      const { cluster: serving, source } = isReplaced ? other : world;
+      return serving.finished(source().call(...argv));
+    };
+    const { archiver, kinds } = program(world, { ...world.source(), call });
+    await archiver.catchUp();
+    assert.deepEqual(kinds(), ['resumed', 'gap', 'began']);
+  });
+
+  it('stays whole when two programs write it', async () => {
+    const { world, cluster, call, place, notes } = await counted(1);
+    const programs = [program(world), program(world)];
+    for (const _ of range(4)) {
+      await call('INCR', 'k');
+      notes.push(await note(world));
+      await cluster.finished(Promise.all(programs.map(({ archiver }) => archiver.catchUp())));
+    }
+    assert.equal((await listArchives(place)).length, 1);
+    await mustGiveBack(place, notes);
+  });
+
+  it('names a segment that is changed, cut, exchanged or missing, and still gives what does not need it', async () => {
+    const { place, notes, add, backup } = await counted(3);
+    await backup();
+    await add();
+    const [, first, path] = segmentsIn(place);
+    const good = place.stored.get(path);
+    const flipped = (at: number) => Buffer.from(good.map((byte, i) => (i === at ? byte ^ 2 : byte)));
+    // Byte 37 is the time in the header of gzip, which only the checksum covers.
+    for (const bad of [flipped(0), flipped(37), good.subarray(0, -1), Buffer.alloc(0), place.stored.get(first), null]) {
+      if (bad === null) place.stored.delete(path);
+      else place.stored.set(path, bad);
+      const named = new RegExp(`is damaged.*${/\/(\d+)-/.exec(path)[1]}`);
+      await assert.rejects(verifyArchive(place, (await listArchives(place))[0]), named);
+      for (const { at } of [notes[1], notes[2]]) await assert.rejects(entriesAt(place, at), named);
+      await mustGiveBack(place, [notes[0], notes[3]]);
+    }
+    assert.equal((await spansOf(place)).length, 2);
+  });
+
+  it('does not fall back to an older moment if the way to the newest is broken', async () => {
+    const { place } = await counted(3);
+    place.stored.delete(segmentsIn(place)[2]);
+    await assert.rejects(planRestore(place, {}), /is not covered. archive-\S+ is damaged/);
+  });
+
+  it('is pruned only of what later moments do not need', async () => {
+    const { world, cluster, place, notes, add, backup } = await counted(2);
+    const prune = async (at: number) => pruneArchives(place, await completeBackups(place), only(at));
+    await backup();
+    await add();
+    await add();
+    await prune(notes[1].at);
+    await mustGiveBack(place, notes);
+    assert.equal(await prune(notes[3].at), 2);
+    await mustGiveBack(place, notes.slice(2));
+    await assert.rejects(entriesAt(place, notes[1].at), /is not covered/);
+    await prune((await backup()).timestamp);
+    const next = program(world);
+    await next.catchUp();
+    assert.deepEqual(next.kinds(), ['resumed', 'segment']);
+    await cluster.time.pass(2 * LEASE_MS);
+    await next.catchUp();
+    await prune((await note(world)).at);
+    assert.equal((await listArchives(place)).length, 1);
+  });
+
+  it('is read only by valid requests of users who may read all keys', async () => {
+    const { cluster, call } = await open({ values: { 'version-retention': 600_000 } });
+    const after = await call('KAHUNA.BACKUP', 'MOMENT');
+    await call('SET', 'k', 'v'.repeat(2_000_000));
+    await call('RPUSH', 'list', ...range(200).map(() => 'v'.repeat(10_000)));
+    const upTo = await call('KAHUNA.BACKUP', 'MOMENT');
+    const changes = (...args: unknown[]) => call('KAHUNA.BACKUP', 'CHANGES', ...args);
+    const cursor = Buffer.from((await changes(after, upTo, 0))[0], 'base64url');
+    for (const at of cursor.keys()) {
+      const mutated = Buffer.from(cursor.map((byte, i) => (i === at ? byte ^ 0x11 : byte))).toString('base64url');
+      await changes(after, upTo, mutated).catch((error) => assert.match(error.message, /invalid cursor/));
+    }
+    await assert.rejects(changes(after, upTo, 'x'), /invalid cursor/);
+    await assert.rejects(changes(upTo, after, 0), /syntax error/);
+    await assert.rejects(changes(0, upTo, 0), /must be an integer/);
+    await assert.rejects(changes(after, upTo + 4096 * 30_000, 0), /future|ahead/);
+    await call('ACL', 'SETUSER', 'some', 'on', 'nopass', '+@all', '~app:*');
+    await call('AUTH', 'some', 'x');
+    await assert.rejects(changes(after, upTo, 0), /NOPERM/);
+    assert.deepEqual(cluster.failures, []);
+  });
+});
