@@ -61,7 +61,7 @@ export class Archiver {
     this.#options = options;
   }
 
-  /** Stores everything that was acknowledged before the call. One call at a time; after a failure, another may follow. */
+  /** Stores everything that was acknowledged before the call, after a gap as a new backup. One call at a time; after a failure, another may follow. */
   catchUp(): Promise<void> {
     return this.#whileRenewing(() => this.#catchUp());
   }

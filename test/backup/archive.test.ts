@@ -1,6 +1,7 @@
 /**
  * Archives of whole nodes in virtual time. A test notes what the cluster holds at some moments, by reading it then, and
- * later compares that with what backup and archive give for these moments.
+ * later compares that with what backup and archive give for these moments. ARCHIVE_SEEDS=50 tries more
+ * random commands; `-g 'seed 7'` with it repeats one run.
  */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
@@ -14,6 +15,9 @@ import { loadEntries } from '../../src/backup/load.ts';
 import { NewestChanges } from '../../src/backup/newest-changes.ts';
 import { openMoment } from '../../src/backup/replay.ts';
 import { presentMoment, readPages, type Source } from '../../src/backup/source.ts';
+import { msOfTimestamp } from '../../src/base/hlc.ts';
+import { decodeContent, type Head } from '../../src/partition/records/backup-entries.ts';
+import { hasEnded } from '../../src/values/collections/ends.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import { MemoryPlace } from './memory-place.ts';
 import { bank, connect, open, range, THREE } from './virtual-cluster.ts';
@@ -36,17 +40,22 @@ function program(world: World, source: Source = world.source(), place = world.pl
   };
 }
 
-async function linesOf(entries: Entries): Promise<string[]> {
+/** Without keys that had expired and were not deleted yet: the archive has them, and loading drops them. */
+async function linesOf(entries: Entries, at: number): Promise<string[]> {
   const lines = [];
-  for await (const { slot, space, key, part, body } of entries)
-    lines.push(`${slot} ${space} ${key} ${JSON.stringify(part)} ${createHash('md5').update(body).digest('hex')}`);
+  let isExpired = false;
+  for await (const { slot, space, key, part, body } of entries) {
+    if (part === '') isExpired = hasEnded((decodeContent(body) as Head).expiresAtMs, msOfTimestamp(at));
+    if (!isExpired)
+      lines.push(`${slot} ${space} ${key} ${JSON.stringify(part)} ${createHash('md5').update(body).digest('hex')}`);
+  }
   return lines;
 }
 
 /** Everything that the cluster holds now. */
 async function note({ cluster, source }: World) {
   const at = await cluster.finished(presentMoment(source()));
-  return { at, lines: await cluster.finished(linesOf(readPages(source(), ['PAGE', String(at)], 0))) };
+  return { at, lines: await cluster.finished(linesOf(readPages(source(), ['PAGE', String(at)], 0), at)) };
 }
 
 /** With so little memory that changes are sorted in files. */
@@ -57,7 +66,7 @@ async function entriesAt(place: MemoryPlace, at: number) {
 
 async function mustGiveBack(place: MemoryPlace, notes: readonly { at: number; lines: string[] }[]) {
   for (const [i, { at, lines }] of notes.entries())
-    assert.deepEqual(await linesOf(await entriesAt(place, at)), lines, `moment ${i}`);
+    assert.deepEqual(await linesOf(await entriesAt(place, at), at), lines, `moment ${i}`);
 }
 
 async function restored(place: MemoryPlace, at: number) {

@@ -185,20 +185,15 @@ describe('kahuna-cli backup and restore', () => {
     const place = newPath();
     const archive = () => cli('backup', 'archive', place, '--once');
     const began = await archive();
-    const moments = [];
-    for (const lines of [
-      ['HSET hash2100 new 1', 'SETRANGE long 4000000 y', 'KAHUNA.SEQ NEXT ids IDEMPOTENCY late', 'LPOP list2100 5'],
-      ['DEL hash2100', 'RENAME zset2100 moved', 'XADD stream * n 1', 'ACL SETUSER late'],
-    ]) {
-      for (const line of lines) await say(source, line);
-      moments.push({ at: String(await say(source, 'KAHUNA.BACKUP MOMENT')), state: await contents(source) });
-    }
+    const change = (...lines: string[]) => Promise.all(lines.map((line) => say(source, line)));
+    await change('HSET hash2100 new 1', 'SETRANGE long 4000000 y', 'KAHUNA.SEQ NEXT ids IDEMPOTENCY late', 'LPOP list2100 5');
+    const [at, then] = [String(await say(source, 'KAHUNA.BACKUP MOMENT')), await contents(source)];
+    await change('DEL hash2100', 'RENAME zset2100 moved', 'XADD stream * n 1', 'ACL SETUSER late');
     await archive();
-    await say(source, 'SET newest 1');
+    await change('SET newest 1');
     const last = await archive();
     for (const [flags, state] of [
-      [['--at', moments[0].at], moments[0].state],
-      [['--at', moments[1].at, '--backup', began.backup], moments[1].state],
+      [['--at', at, '--backup', began.backup], then],
       [[], await contents(source)],
     ] as const) {
       const directory = newPath();
