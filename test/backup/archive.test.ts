@@ -184,7 +184,7 @@ describe('the archive of a running cluster', () => {
     await call('HSET', 'c', ...fields);
     const moments = [];
     for (const round of range(4)) {
-      const wanted = state.acknowledged + 3;
+      const wanted = state.acknowledged + 12;
       await cluster.time.until(() => state.acknowledged >= wanted);
       const least = state.acknowledged;
       moments.push({ least, at: await call('KAHUNA.BACKUP', 'MOMENT'), most: state.acknowledged + 4 });
@@ -230,7 +230,9 @@ describe('the archive of a running cluster', () => {
   it('reads many versions of a key or an element, and values that were written ahead, in bounded pages', async () => {
     const world = await open();
     const { cluster, call, send, place } = world;
-    await call('HSET', 'hash', ...range(200).flatMap((i) => [i, i]));
+    // With so long a name, pages end between the versions of the key, too.
+    const hash = 'h'.repeat(5_000);
+    await call('HSET', hash, ...range(200).flatMap((i) => [i, i]));
     const plain = world.source();
     const sizes: number[] = [];
     const measured = async (...argv: [string, ...string[]]) => {
@@ -243,9 +245,7 @@ describe('the archive of a running cluster', () => {
     const notes = [];
     for (const round of range(4)) {
       const values = range(40).map((i) => `${round} ${i}`.padEnd(10_000));
-      await cluster.finished(
-        Promise.all(values.flatMap((one) => [send('SET', 'k', one), send('HSET', 'hash', 7, one)])),
-      );
+      await cluster.finished(Promise.all(values.flatMap((one) => [send('SET', 'k', one), send('HSET', hash, 7, one)])));
       if (round === 1) await call('SET', 'long', 'abcdefg'.repeat(650_000));
       if (round === 2) await call('SETRANGE', 'long', 3_000_000, 'x');
       notes.push(await note(world));
@@ -367,7 +367,7 @@ describe('the archive of a running cluster', () => {
   it('stays whole when two programs write it', async () => {
     const { world, cluster, call, place, notes } = await counted(1);
     const programs = [program(world), program(world)];
-    for (const _ of range(4)) {
+    while (notes.length < 5) {
       await call('INCR', 'k');
       notes.push(await note(world));
       await cluster.finished(Promise.all(programs.map(({ archiver }) => archiver.catchUp())));

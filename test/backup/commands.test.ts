@@ -186,7 +186,12 @@ describe('kahuna-cli backup and restore', () => {
     const archive = () => cli('backup', 'archive', place, '--once');
     const began = await archive();
     const change = (...lines: string[]) => Promise.all(lines.map((line) => say(source, line)));
-    await change('HSET hash2100 new 1', 'SETRANGE long 4000000 y', 'KAHUNA.SEQ NEXT ids IDEMPOTENCY late', 'LPOP list2100 5');
+    await change(
+      'HSET hash2100 new 1',
+      'SETRANGE long 4000000 y',
+      'KAHUNA.SEQ NEXT ids IDEMPOTENCY late',
+      'LPOP list2100 5',
+    );
     const [at, then] = [String(await say(source, 'KAHUNA.BACKUP MOMENT')), await contents(source)];
     await change('DEL hash2100', 'RENAME zset2100 moved', 'XADD stream * n 1', 'ACL SETUSER late');
     await archive();
