@@ -6,9 +6,9 @@ import { strict as assert } from 'node:assert';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 
-const PROGRAM = `
+const programOf = (limits: string): string => `
   import { watchSeeds } from ${JSON.stringify(new URL('watch.ts', import.meta.url).href)};
-  watchSeeds(50)(4711);
+  watchSeeds(${limits})(4711);
   for (;;);`;
 
 /** Time limit, in case nothing ends the process. */
@@ -17,15 +17,21 @@ const PATIENCE_MS = 60_000;
 describe('a seed that never ends', function () {
   this.timeout(600_000);
 
-  it('is reported, with the command that replays it', async () => {
-    const argv = ['--import', 'tsx', '--input-type=module', '--eval', PROGRAM];
-    const child = spawn(process.execPath, argv, { timeout: PATIENCE_MS });
-    let told = '';
-    child.stdout.on('data', (chunk: Buffer) => {
-      told += chunk.toString();
+  for (const [limits, reason] of [
+    ['50', 'nothing else ran'],
+    [`${10 * PATIENCE_MS}, 1`, 'it takes more than'],
+  ]) {
+    it(`is reported when ${reason} …, with the command that replays it`, async () => {
+      const argv = ['--import', 'tsx', '--input-type=module', '--eval', programOf(limits)];
+      const child = spawn(process.execPath, argv, { timeout: PATIENCE_MS });
+      let told = '';
+      child.stdout.on('data', (chunk: Buffer) => {
+        told += chunk.toString();
+      });
+      const [, signal] = (await once(child, 'close')) as [number | null, NodeJS.Signals | null];
+      assert.equal(signal, 'SIGKILL');
+      assert.match(told, /^seed 4711 does not end: .*\nreplay: npm run simulate -- --seed 4711 --trace\n$/);
+      assert.ok(told.includes(reason), told);
     });
-    const [, signal] = (await once(child, 'close')) as [number | null, NodeJS.Signals | null];
-    assert.equal(signal, 'SIGKILL');
-    assert.match(told, /^seed 4711 does not end: .*\nreplay: npm run simulate -- --seed 4711 --trace\n$/);
-  });
+  }
 });

@@ -1,40 +1,49 @@
 /**
  * Watches the running seeds from a thread of its own: if one turn never ends, code in the main thread cannot report it.
- * The thread reports the seed, then ends the process with SIGKILL.
+ * The same holds if a seed uses up the memory. The thread reports the seed, then ends the process with SIGKILL.
  */
 import { Worker } from 'node:worker_threads';
 
 const BEAT_MS = 1_000;
 /** Checks of a run may block the main thread for some seconds. */
 const SILENCE_MAX_MS = 180_000;
+const RESIDENT_BYTES_MAX = 6 * 1024 ** 3;
 
 /** Plain JavaScript, because a thread started from a bundle has no file of its own. */
 const LOOK = `
-const { workerData: { shared, silenceMaxMs } } = require('node:worker_threads');
+const { workerData: { shared, silenceMaxMs, residentBytesMax } } = require('node:worker_threads');
 const { writeSync } = require('node:fs');
 const numbers = new Uint32Array(shared);
 let beat = 0;
 let sinceMs = performance.now();
+const end = (reason) => {
+  const seed = numbers[1];
+  writeSync(1, \`seed \${seed} does not end: \${reason}\\nreplay: npm run simulate -- --seed \${seed} --trace\\n\`);
+  process.kill(process.pid, 'SIGKILL');
+};
 setInterval(() => {
-  if (numbers[0] !== beat) {
+  if (process.memoryUsage.rss() > residentBytesMax) {
+    end(\`it takes more than \${residentBytesMax} bytes of memory\`);
+  } else if (numbers[0] !== beat) {
     beat = numbers[0];
     sinceMs = performance.now();
   } else if (performance.now() - sinceMs > silenceMaxMs) {
-    const seed = numbers[1];
-    writeSync(1, \`seed \${seed} does not end: nothing else ran for \${silenceMaxMs} ms\\nreplay: npm run simulate -- --seed \${seed} --trace\\n\`);
-    process.kill(process.pid, 'SIGKILL');
+    end(\`nothing else ran for \${silenceMaxMs} ms\`);
   }
 }, ${BEAT_MS});`;
 
 /** Call the result for each seed that begins. The process may be ended at any time after that. */
-export function watchSeeds(silenceMaxMs = SILENCE_MAX_MS): (seed: number) => void {
+export function watchSeeds(
+  silenceMaxMs = SILENCE_MAX_MS,
+  residentBytesMax = RESIDENT_BYTES_MAX,
+): (seed: number) => void {
   const shared = new SharedArrayBuffer(8);
   const numbers = new Uint32Array(shared);
   const beat = (): void => {
     numbers[0] = (numbers[0] ?? 0) + 1;
   };
   // Without the loaders of the main thread: they would need answers from it, which may never come.
-  new Worker(LOOK, { eval: true, execArgv: [], workerData: { shared, silenceMaxMs } }).unref();
+  new Worker(LOOK, { eval: true, execArgv: [], workerData: { shared, silenceMaxMs, residentBytesMax } }).unref();
   setInterval(beat, BEAT_MS).unref();
   return (seed) => {
     numbers[1] = seed;

@@ -18,6 +18,8 @@ const BATCH_VALUE_BYTES = 1_000;
 const OPERATIONS_MAX = 40;
 /** Unknown writes stay open for ever: a key with more of them is not used any more. */
 const UNKNOWN_MAX = 5;
+/** The clients stop after writing so much. The run's history keeps every value that was written or read. */
+const WRITTEN_BYTES_MAX = 128 * 1024 * 1024;
 
 interface Register {
   readonly name: string;
@@ -36,6 +38,7 @@ export class LargeWorkload implements Workload {
   #value: Register;
   #batch: Register;
   #nextId = 0;
+  #writtenBytes = 0;
 
   constructor(stage: Stage) {
     this.#stage = stage;
@@ -56,7 +59,7 @@ export class LargeWorkload implements Workload {
   }
 
   async #run(actor: Actor): Promise<void> {
-    while (await actor.think()) {
+    while (this.#writtenBytes < WRITTEN_BYTES_MAX && (await actor.think())) {
       if (isWorn(this.#value)) this.#value = this.#fresh(1);
       if (isWorn(this.#batch)) this.#batch = this.#fresh(BATCH_KEYS);
       const register = actor.random.chance(0.7) ? this.#value : this.#batch;
@@ -70,6 +73,7 @@ export class LargeWorkload implements Workload {
     const id = isRead ? '' : `${this.#nextId++}`;
     const action: RegisterAction = isRead ? { kind: 'read' } : { kind: 'write', value: id };
     const request = requestOf(register, id);
+    for (const word of request) this.#writtenBytes += String(word).length;
     const isExec = Math.floor(Number(id) / LONGEST_EVERY) % 2 === 1;
     const { client, startMs, endMs, outcome } = await (isExec ? actor.exec([request]) : actor.call(...request));
     if (outcome.kind !== 'ok') {
