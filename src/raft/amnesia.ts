@@ -56,6 +56,7 @@ import type { Message } from './types.ts';
 export function found(s: RaftState): boolean {
   if (s.vote !== FORGOTTEN || !s.isBlank) return false;
   s.vote = 0;
+  s.beginFirstWait();
   return true;
 }
 

@@ -121,6 +121,7 @@ export class RaftState {
     this.tracker = new Tracker(config.id, config);
     this.forwarded = new ForwardedReads(config.electionTicks);
     this.resetElectionTimer();
+    this.beginFirstWait();
   }
 
   /**
@@ -175,6 +176,15 @@ export class RaftState {
     const { electionTicks, randomU32 } = this.config;
     this.electionElapsed = 0;
     this.electionTimeout = electionTicks + (randomU32() % electionTicks);
+  }
+
+  /** See RaftConfig.firstTimeout. Each of these time-outs is one that `resetElectionTimer` may draw, too. */
+  beginFirstWait(): void {
+    const { electionTicks, firstTimeout, randomU32 } = this.config;
+    if (firstTimeout === undefined) return;
+    const half = Math.floor(electionTicks / 2);
+    this.electionElapsed = 0;
+    this.electionTimeout = firstTimeout === 'early' ? electionTicks : 2 * electionTicks - 1 - (randomU32() % half);
   }
 
   draft(type: MessageType, to: NodeId): MessageDraft {

@@ -194,7 +194,15 @@ export interface RaftConfig {
    * is true, because it decides which entry comes next.
    */
   readonly isJointLeftByDriver?: boolean;
+  /**
+   * The first time-out after the start, and after `found`. early: the shortest one. late: one from the upper half of the
+   * range. If one voter of a group is early and the others are late, the first election has one candidate. Absent: drawn
+   * like all later time-outs.
+   */
+  readonly firstTimeout?: FirstTimeout | undefined;
 }
+
+export type FirstTimeout = 'early' | 'late';
 
 /** The state from the disk with which a core starts. */
 export interface RaftInitialState {

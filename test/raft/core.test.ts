@@ -53,6 +53,47 @@ function leader(): RaftCore {
   return core;
 }
 
+describe('the first time-out', () => {
+  const ELECTION_TICKS = 10;
+
+  function blank(firstTimeout: RaftConfig['firstTimeout'], random: number, vote = 0): RaftCore {
+    const config = { ...CONFIG, electionTicks: ELECTION_TICKS, firstTimeout, randomU32: () => random };
+    return new RaftCore(config, {
+      hardState: { term: 0, vote, commit: 0 },
+      snapshot: SNAPSHOT,
+      entries: [],
+      applied: 0,
+    });
+  }
+
+  function ticksUntilItStands(core: RaftCore): number {
+    let ticks = 0;
+    for (; core.role === 'follower' && ticks < 100; ticks++) core.tick();
+    return ticks;
+  }
+
+  it('is the shortest one for an early voter, and in the upper half of the usual range for a late one', () => {
+    const drawn = (firstTimeout: RaftConfig['firstTimeout']): Set<number> =>
+      new Set(Array.from({ length: 20 }, (_, random) => ticksUntilItStands(blank(firstTimeout, random))));
+    assert.deepEqual(drawn('early'), new Set([10]));
+    assert.deepEqual(drawn('late'), new Set([15, 16, 17, 18, 19]));
+  });
+
+  it('begins anew when the group is founded', () => {
+    const core = blank('early', 7, FORGOTTEN);
+    for (let i = 0; i < 5 * ELECTION_TICKS; i++) core.tick();
+    core.found();
+    settle(core);
+    assert.equal(ticksUntilItStands(core), 10);
+  });
+
+  it('is followed by time-outs that are drawn from the whole range', () => {
+    const core = blank('early', 7);
+    core.step(draftMessage(MESSAGE_TYPES.heartbeat, 2, 1, 1));
+    assert.equal(ticksUntilItStands(core), 17);
+  });
+});
+
 describe('a voter', () => {
   it('supports a leader until it has voted for another or reached a later term', () => {
     const core = follower();

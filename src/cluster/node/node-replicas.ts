@@ -20,7 +20,7 @@ import { ApplyPace } from '../../partition/replica/apply-pace.ts';
 import type { ReplicaHost } from '../../partition/replica/replica-host.ts';
 import { Replica } from '../../partition/replica/replica.ts';
 import { encodeMessage } from '../../raft/codec.ts';
-import { MESSAGE_TYPES, type Message } from '../../raft/types.ts';
+import { type FirstTimeout, MESSAGE_TYPES, type Message } from '../../raft/types.ts';
 import { METADATA_SLOT } from '../../storage/data/keys.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import type { LogCheckpoint, RaftLog, RecoveredGroup } from '../../storage/log/types.ts';
@@ -38,6 +38,8 @@ import { SplitOff } from './split-off.ts';
 const LEASE_PER_MILLE = 900;
 /** Answers to requests are kept longer than any deadline by this time, in ms. */
 const REQUEST_WINDOW_SLACK_MS = 5_000;
+/** A node with more replicas than this takes care that its start does not last longer with each of them. */
+const FEW_REPLICAS_MAX = 32;
 
 export class NodeReplicas implements ReplicaHost {
   readonly node: NodeId;
@@ -95,15 +97,25 @@ export class NodeReplicas implements ReplicaHost {
     await this.#removal.resume();
     const places = this.#places;
     this.#placeCount = places.length;
+    const areMany = places.length > FEW_REPLICAS_MAX;
+    const unstaged = new Set(areMany ? await snapshotInstaller.withoutFiles(places.map(({ id }) => id)) : []);
     for (const place of places) {
       if (this.#mayHaveSpread(place)) this.#postponed.add(place.id);
       if (this.#postponed.has(place.id) || this.#isOccupied(place)) continue;
-      const installed = await snapshotInstaller.resume(place.id, place.slots);
+      const installed = unstaged.has(place.id) ? undefined : await snapshotInstaller.resume(place.id, place.slots);
       // The installation has replaced the damaged data.
       if (installed !== undefined) quarantine.end(place.id);
-      engine.add(this.#open(place, { installed }));
+      engine.add(this.#open(place, { installed, firstTimeout: areMany ? this.#firstTimeoutOf(place) : undefined }));
     }
     this.#mayReleaseLog();
+  }
+
+  /**
+   * Among many groups that begin together and draw their time-outs, some split their votes several times in a row, and the
+   * node is not ready before the last one has a leader. So the preferred leader stands first. That also saves the transfer to it.
+   */
+  #firstTimeoutOf({ id }: Place): FirstTimeout {
+    return this.#options.topology.replicasOf(id)[0] === this.node ? 'early' : 'late';
   }
 
   /** Opens the replicas that this node has got since, by the list of members or by a split. */
@@ -187,10 +199,12 @@ export class NodeReplicas implements ReplicaHost {
       installed,
       begun,
       isLate = false,
+      firstTimeout,
     }: {
       readonly installed?: LogCheckpoint | undefined;
       readonly begun?: RecoveredGroup | undefined;
       readonly isLate?: boolean;
+      readonly firstTimeout?: FirstTimeout | undefined;
     },
   ): Replica {
     const { platform, data, raftLog, topology, electionTimeoutMs, heartbeatMs } = this.#options;
@@ -214,6 +228,7 @@ export class NodeReplicas implements ReplicaHost {
       begun,
       quarantine: installed === undefined ? quarantine : null,
       electionTicks,
+      firstTimeout,
       // Nobody has led a group that has just begun.
       usesLeases: this.#options.readConsistency === 'lease' && (begun === undefined || hasLog),
     });

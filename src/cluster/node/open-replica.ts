@@ -14,7 +14,14 @@ import {
   type PartitionState,
 } from '../../partition/records/partition-state.ts';
 import { RaftCore } from '../../raft/core.ts';
-import { ENTRY_TYPES, type ConfState, type Entry, type HardState, type RaftConfig } from '../../raft/types.ts';
+import {
+  ENTRY_TYPES,
+  type ConfState,
+  type Entry,
+  type FirstTimeout,
+  type HardState,
+  type RaftConfig,
+} from '../../raft/types.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import type { LogCheckpoint, LogEntry, RaftLog, RecoveredGroup } from '../../storage/log/types.ts';
 
@@ -51,6 +58,8 @@ export interface OpenGroupOptions {
   readonly process: ProcessControl;
   readonly random: Random;
   readonly electionTicks: number;
+  /** See RaftConfig.firstTimeout. */
+  readonly firstTimeout?: FirstTimeout | undefined;
   /**
    * True if reads may rely on a lease: a node then does not vote within an election time-out after a message of the
    * leader, nor right after its start.
@@ -205,6 +214,7 @@ function makeCore(
   const config: RaftConfig = {
     id: options.node,
     electionTicks: options.electionTicks,
+    firstTimeout: options.firstTimeout,
     heartbeatTicks: 1,
     idleHeartbeatTicks: Math.max(1, Math.floor(options.electionTicks / IDLE_HEARTBEATS_PER_ELECTION)),
     appendBytesMax: APPEND_BYTES_MAX,

@@ -278,6 +278,12 @@ export class SnapshotInstaller {
     return { index, term, state };
   }
 
+  /** The groups that have no staged files, so that `resume` has nothing to do for them. Asks the disk about all at once. */
+  async withoutFiles(groups: readonly GroupId[]): Promise<readonly GroupId[]> {
+    const areEmpty = await Promise.all(groups.map((group) => this.#stage(group).isEmpty()));
+    return groups.filter((_, i) => areEmpty[i] === true);
+  }
+
   /** At start: finishes an installation that was interrupted, and deletes incomplete snapshots. */
   async resume(
     group: GroupId,

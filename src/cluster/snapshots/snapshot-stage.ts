@@ -40,6 +40,10 @@ export class SnapshotStage {
     this.#directory = `${dataDirectory}/snapshots/${group}`;
   }
 
+  async isEmpty(): Promise<boolean> {
+    return (await this.#disk.list(this.#directory)).length === 0;
+  }
+
   async clear(): Promise<void> {
     const names = await this.#disk.list(this.#directory);
     // The mark of completeness goes first.
