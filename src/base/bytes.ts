@@ -318,7 +318,9 @@ export function putU64(target: Uint8Array, at: number, value: number): void {
 
 /** Not exact beyond 2^53 - 1: for untrusted bytes, the caller must check that limit. */
 export function getU64(source: Uint8Array, at: number): number {
-  return getU32(source, at) + getU32(source, at + 4) * TWO_32;
+  const high = getU32(source, at + 4);
+  // A product with TWO_32 is a floating-point number to V8, which then boxes each field that gets one.
+  return high === 0 ? getU32(source, at) : getU32(source, at) + high * TWO_32;
 }
 
 function isExact(value: number): boolean {

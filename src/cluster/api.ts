@@ -283,6 +283,8 @@ export interface Cluster {
   partitionOfSlot(slot: Slot): PartitionDescription;
   readonly shape: ClusterShape;
   replicaStatus(): readonly ReplicaStatus[];
+  /** The sum of `residentBytes` over the replicas here, without a look at each. */
+  readonly residentBytes: number;
   readonly scrub: { readonly report: ScrubReport };
 
   submit(work: Work): void;

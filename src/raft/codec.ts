@@ -65,11 +65,11 @@ export function encodeMessage(message: Message, writer: WireWriter): void {
 }
 
 /**
- * Decodes a message that fills `bytes` exactly. Copies the parts that it keeps, unless `isOwned`. Throws
+ * Decodes a message that fills `bytes` from `start` on. Copies the parts that it keeps, unless `isOwned`. Throws
  * RaftCodecError.
  */
-export function decodeMessage(bytes: Uint8Array, isOwned = false): Message {
-  const reader = new WireReader(bytes, isOwned);
+export function decodeMessage(bytes: Uint8Array, isOwned = false, start = 0): Message {
+  const reader = new WireReader(bytes, isOwned, start);
   const version = reader.u8();
   if (version !== VERSION) malformed(`version ${version}, known is ${VERSION}`);
   const type = reader.u8();

@@ -36,6 +36,7 @@ import { assertInvariants } from './invariants.ts';
 import { ENTRY_OVERHEAD_BYTES } from './log.ts';
 import { LEAVE_JOINT, objectionTo } from './membership.ts';
 import { NO_ENTRIES } from './messages.ts';
+import { ForwardedReads } from './read-index.ts';
 import {
   addRead,
   advanceCommit,
@@ -65,9 +66,10 @@ import type {
 } from './types.ts';
 import { RaftView } from './view.ts';
 
-const NO_MESSAGES: readonly Message[] = Object.freeze([]);
-const NO_READ_STATES: readonly ReadState[] = Object.freeze([]);
-const NO_CONTEXTS: readonly number[] = Object.freeze([]);
+// Not frozen: see NO_ENTRIES.
+const NO_MESSAGES: readonly Message[] = [];
+const NO_READ_STATES: readonly ReadState[] = [];
+const NO_CONTEXTS: readonly number[] = [];
 
 export class RaftCore extends RaftView {
   private reported: SoftState;
@@ -86,7 +88,7 @@ export class RaftCore extends RaftView {
   tick(): void {
     const s = this.state;
     s.ticks++;
-    s.forwarded.advance(s.readsDropped);
+    s.forwarded?.advance(s.readsDropped);
     if (s.role === 'leader') tickLeader(s);
     else tickElection(s);
   }
@@ -140,7 +142,7 @@ export class RaftCore extends RaftView {
   }
 
   private takeForwardedRead(m: Message): void {
-    const read = this.state.forwarded.take(m.context, m.index);
+    const read = this.state.forwarded?.take(m.context, m.index) ?? null;
     if (read !== null) this.state.readStates.push(read);
   }
 
@@ -198,6 +200,7 @@ export class RaftCore extends RaftView {
    */
   forwardReadIndex(context: number): boolean {
     const s = this.state;
+    s.forwarded ??= new ForwardedReads(s.config.electionTicks);
     if (s.role !== 'follower' || s.leader === 0 || s.forwarded.isFull) return false;
     const message = s.draft(MESSAGE_TYPES.readIndex, s.leader);
     message.context = s.forwarded.add(context, s.config.randomU32);
@@ -306,8 +309,8 @@ export class RaftCore extends RaftView {
     return (
       s.isPumpDue ||
       s.isHeartbeatDue ||
-      s.messages.length > 0 ||
-      s.messagesAfterPersist.length > 0 ||
+      s.messages !== null ||
+      s.messagesAfterPersist !== null ||
       s.ackIndex !== NO_ACK ||
       s.ackRound > 0 ||
       log.lastIndex > log.unstable.stagedIndex ||
@@ -354,16 +357,16 @@ export class RaftCore extends RaftView {
       hardState,
       entries,
       snapshot: this.takeSnapshot(),
-      messages: s.messages.length === 0 ? NO_MESSAGES : s.messages,
-      messagesAfterPersist: s.messagesAfterPersist.length === 0 ? NO_MESSAGES : s.messagesAfterPersist,
+      messages: s.messages ?? NO_MESSAGES,
+      messagesAfterPersist: s.messagesAfterPersist ?? NO_MESSAGES,
       committed: this.takeCommitted(),
       readStates: s.readStates.length === 0 ? NO_READ_STATES : s.readStates,
       readsDropped: s.readsDropped.length === 0 ? NO_CONTEXTS : s.readsDropped,
       softState: this.takeSoftState(),
       mustSync,
     };
-    if (s.messages.length > 0) s.messages = [];
-    if (s.messagesAfterPersist.length > 0) s.messagesAfterPersist = [];
+    s.messages = null;
+    s.messagesAfterPersist = null;
     if (s.readStates.length > 0) s.readStates = [];
     if (s.readsDropped.length > 0) s.readsDropped = [];
     assertInvariants(s);

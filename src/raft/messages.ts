@@ -10,7 +10,8 @@ import type { ConfState, Entry, Message, MessageType, SnapshotMetadata } from '.
 /** A message whose fields are still being set. */
 export type MessageDraft = { -readonly [Field in keyof Message]: Message[Field] };
 
-export const NO_ENTRIES: readonly Entry[] = Object.freeze([]);
+/** Not frozen: a loop that has met a frozen array allocates an iterator and its results from then on. */
+export const NO_ENTRIES: readonly Entry[] = [];
 
 /** `context` of a request for votes that the leader caused with `timeoutNow`. */
 export const VOTE_FOR_TRANSFER = 1;

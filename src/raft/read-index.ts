@@ -100,7 +100,8 @@ export class ReadQueue {
   }
 }
 
-const NO_READS: readonly PendingRead[] = Object.freeze([]);
+/** Not frozen: see NO_ENTRIES. */
+const NO_READS: readonly PendingRead[] = [];
 
 /** A forwarded read is dropped after this many election times. */
 const FORWARD_ELECTIONS_MAX = 2;

@@ -40,7 +40,7 @@ export function becomeFollower(s: RaftState, term: Term, leader: NodeId): void {
 export function setLeader(s: RaftState, leader: NodeId): void {
   if (s.leader === leader) return;
   if (leader !== 0 && leader === s.id && s.role !== 'leader') violated(`node ${s.id} follows itself`);
-  s.forwarded.drop(s.readsDropped);
+  s.forwarded?.drop(s.readsDropped);
   s.leader = leader;
 }
 

@@ -9,7 +9,7 @@ import { entryBytes, RaftLog } from './log.ts';
 import { isVoterOf, Membership } from './membership.ts';
 import { draftMessage } from './messages.ts';
 import type { MessageDraft } from './messages.ts';
-import { ForwardedReads, ReadQueue } from './read-index.ts';
+import { type ForwardedReads, ReadQueue } from './read-index.ts';
 import { Tracker } from './tracker.ts';
 import { ENTRY_TYPES } from './types.ts';
 import type {
@@ -89,7 +89,8 @@ export class RaftState {
   isNoticeDue = false;
 
   // Follower only.
-  readonly forwarded: ForwardedReads;
+  /** Null until the first read is forwarded, so that ticks have nothing to look at. */
+  forwarded: ForwardedReads | null = null;
   /** A snapshot that the driver must install; meanwhile the log does not change. */
   incoming: SnapshotMetadata | null = null;
   isIncomingHandedOut = false;
@@ -98,9 +99,10 @@ export class RaftState {
   /** Highest heartbeat round of this term to echo with the next Ready; 0 = none. */
   ackRound = 0;
 
-  // The content of the next Ready.
-  messages: Message[] = [];
-  messagesAfterPersist: Message[] = [];
+  // The content of the next Ready. Null instead of no messages: V8 allocates arrays that live from one heartbeat to the next
+  // among its old objects, where they keep their messages alive until a full collection (compat/bench/idle.ts).
+  messages: Message[] | null = null;
+  messagesAfterPersist: Message[] | null = null;
   readStates: ReadState[] = [];
   readsDropped: number[] = [];
 
@@ -119,7 +121,6 @@ export class RaftState {
     this.vote = initial.hardState.vote;
     this.amnesia = this.vote === FORGOTTEN ? amnesiaOf(config) : 0;
     this.tracker = new Tracker(config.id, config);
-    this.forwarded = new ForwardedReads(config.electionTicks);
     this.resetElectionTimer();
     this.beginFirstWait();
   }
@@ -193,7 +194,7 @@ export class RaftState {
 
   /** Sends a message that claims nothing about this node's disk. */
   send(message: Message): void {
-    this.messages.push(message);
+    this.messages = withMessage(this.messages, message);
   }
 
   /**
@@ -201,8 +202,8 @@ export class RaftState {
    * holds them.
    */
   sendDurable(message: Message, index: LogIndex): void {
-    if (this.isTermDurable && index <= this.log.unstable.durableIndex) this.messages.push(message);
-    else this.messagesAfterPersist.push(message);
+    if (this.isTermDurable && index <= this.log.unstable.durableIndex) this.send(message);
+    else this.messagesAfterPersist = withMessage(this.messagesAfterPersist, message);
   }
 
   /** Leader: appends an entry of its own term; a configuration change takes effect at once. */
@@ -241,6 +242,12 @@ export class RaftState {
   dropReads(): void {
     for (const read of this.reads.reset()) if (read.from === 0) this.readsDropped.push(read.context);
   }
+}
+
+function withMessage(messages: Message[] | null, message: Message): Message[] {
+  if (messages === null) return [message];
+  messages.push(message);
+  return messages;
 }
 
 /** Random, so that two starts have the same number with a probability of only 2^-52; never 0. */

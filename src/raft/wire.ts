@@ -98,12 +98,13 @@ const SCRATCH = new DataView(new ArrayBuffer(8));
 /** Reads forward; every read past the end throws RAFT_BYTES_TRUNCATED. */
 export class WireReader {
   private bytes: Uint8Array;
-  private position = 0;
+  private position: number;
   private readonly isOwned: boolean;
 
   /** `isOwned`: no other code uses the bytes, so parts of them may be kept. */
-  constructor(bytes: Uint8Array, isOwned = false) {
+  constructor(bytes: Uint8Array, isOwned = false, start = 0) {
     this.bytes = bytes;
+    this.position = start;
     this.isOwned = isOwned;
   }
 
@@ -126,7 +127,11 @@ export class WireReader {
 
   u53(): number {
     const at = this.advance(8);
-    const value = this.wordAt(at) * TWO_32 + this.wordAt(at + 4);
+    const high = this.wordAt(at);
+    const low = this.wordAt(at + 4);
+    // A product with TWO_32 is a floating-point number to V8, which then boxes each field that gets one, in all groups.
+    if (high === 0) return low;
+    const value = high * TWO_32 + low;
     if (value > Number.MAX_SAFE_INTEGER) malformed('a number of more than 53 bits');
     return value;
   }

@@ -188,6 +188,10 @@ export class MemoryCluster implements Cluster {
     }));
   }
 
+  get residentBytes(): number {
+    return this.replicaStatus().reduce((sum, { residentBytes }) => sum + residentBytes, 0);
+  }
+
   submit(work: Work): void {
     this.submitted++;
     if (this.bug !== null) {

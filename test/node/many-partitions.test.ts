@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import type { Disk } from '../../src/base/platform.ts';
 import type { RunningNode } from '../../src/node/compose.ts';
+import { OK } from '../../src/resp/reply.ts';
 import { joined, SmallCluster } from './small-cluster.ts';
 
 const MEMBERS = ['n1', 'n2', 'n3'];
@@ -82,5 +83,25 @@ describe('nodes with many partitions', () => {
     assert.ok(tookMs < 10 * listMs, `started after ${tookMs} ms`);
     assert.deepEqual(machine.disk.names('/data/snapshots/7'), []);
     await close(world, [node]);
+  });
+
+  it('know the memory of their keys without a look at each replica', async () => {
+    const world = createWorld();
+    const nodes = await start(world, MEMBERS);
+    await world.ready(...nodes);
+    const client = await world.client('n1');
+    for (let i = 0; i < 30; i++) assert.deepEqual(await client.call('SET', `key ${i}`, 'value'), OK);
+    const assertSums = (): void => {
+      for (const { cluster } of nodes) {
+        const sum = cluster.replicaStatus().reduce((bytes, { residentBytes }) => bytes + residentBytes, 0);
+        assert.equal(cluster.residentBytes, sum);
+      }
+    };
+    assertSums();
+    const [first] = nodes;
+    assert.ok(first !== undefined && first.cluster.residentBytes > 0);
+    await world.finished(first.cluster.leaderships.handOver(1_000));
+    assertSums();
+    await close(world, nodes);
   });
 });

@@ -60,7 +60,7 @@ export class PeerMessages {
     switch (kind) {
       case MESSAGE_KINDS.raft: {
         const group = new ByteReader(payload).u32();
-        const message = decodeMessage(payload.subarray(4), isOwned);
+        const message = decodeMessage(payload, isOwned, 4);
         if (message.from !== from) throw malformed(`node ${from} sent a message of node ${message.from}`);
         // A snapshot message would make the core install data that is not here. Snapshots come with their data, over a
         // separate connection.

@@ -220,6 +220,10 @@ export class ClusterNode implements Cluster, WholeNode {
     return [...this.engine.replicas.values()].map(statusOf);
   }
 
+  get residentBytes(): number {
+    return this.budget.usedBytes;
+  }
+
   submit(work: Work): void {
     if (work.asOf !== undefined && work.asOf !== 0) {
       this.#parts.asOfRequests.submit(work, work.asOf);

@@ -14,7 +14,7 @@
 import { type GroupId, METADATA_GROUP, type NodeId, type Term } from '../../base/ids.ts';
 import type { Clock } from '../../base/platform.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
-import { isJoint, membersOf } from '../../raft/membership.ts';
+import { isJoint } from '../../raft/membership.ts';
 import type { FollowerProgress } from '../../raft/progress.ts';
 import type { ConfChange, ConfState } from '../../raft/types.ts';
 import type { Members } from '../members/members.ts';
@@ -140,8 +140,11 @@ export class Seats {
   /** Null while the group has other members than the wanted ones, or a change is under way. */
   #settledOf({ group, core, isChangingMembers }: Replica): Settled | null {
     const wanted = this.#host.topology.replicasOf(group);
-    if (isChangingMembers || !membersOf(core.confState).every((node) => wanted.includes(node))) return null;
-    return { partition: group, isComplete: core.confState.voters.length === wanted.length };
+    // Between changes a group has no other members than these.
+    const { voters, learners } = core.confState;
+    const isWanted = (node: NodeId): boolean => wanted.includes(node);
+    if (isChangingMembers || !voters.every(isWanted) || !learners.every(isWanted)) return null;
+    return { partition: group, isComplete: voters.length === wanted.length };
   }
 
   /** True if the group is further than the list says. */

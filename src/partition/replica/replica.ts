@@ -488,6 +488,8 @@ export class Replica implements LeadingReplica, LogWindowHost {
 
   tickRaft(): void {
     this.core.tick();
+    // Hot path (bench: compat/bench/idle.ts). A tick gives work to a follower only by ending the wait for its leader.
+    if (this.core.role === 'follower' && this.core.leader !== 0) return;
     if (this.isQuarantined && !this.core.isTransferring) this.core.resign();
     this.#leadership.tick();
     // A lease is renewed in turns.

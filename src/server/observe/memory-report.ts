@@ -44,9 +44,7 @@ export interface MemoryReport {
 
 /** Notes the present use, so that a peak between two reports is seen. */
 export function seeMemory(context: ServerContext): void {
-  let usedBytes = 0;
-  for (const replica of context.cluster.replicaStatus()) usedBytes += replica.residentBytes;
-  context.memoryPeak.see(usedBytes);
+  context.memoryPeak.see(context.cluster.residentBytes);
 }
 
 export function memoryReport(context: ServerContext): MemoryReport {
