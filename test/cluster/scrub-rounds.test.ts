@@ -100,6 +100,22 @@ describe('rounds of the scrub', () => {
     );
   });
 
+  it('begin three seconds apart if a node leads more than 32 partitions', async () => {
+    const bench = new Bench(1, ...Array.from({ length: 40 }, (_, slot) => [slot, slot] as const));
+    const finishOne = (): void => {
+      const round = bench.next();
+      bench.advance(round, rangeLeft(round).end);
+    };
+    await bench.time.pass(bench.waitMs());
+    for (let i = 0; i < 32; i++) finishOne();
+    for (let i = 32; i < 40; i++) {
+      assert.equal(bench.waitMs(), 3_000);
+      await bench.time.pass(3_000);
+      finishOne();
+    }
+    assert.equal(bench.rounds.report.rounds, 40);
+  });
+
   it('partitions have their turns one after the other, and each pauses after its own round', async () => {
     const bench = new Bench(1, [0, 0], [1, 1], [2, 2]);
     bench.waitMs();

@@ -20,6 +20,12 @@ import type { ScrubHash } from './scrub-codec.ts';
  * shorter.
  */
 const FIRST_ROUND_AFTER_MS = 60_000;
+/**
+ * Beyond this number of partitions that a node leads, each first round begins ROUND_GAP_MS after the one before. Hundreds of
+ * small rounds in a row would double the work of an idle node for a minute, each day (compat/bench/idle.ts).
+ */
+const ROUNDS_TOGETHER_MAX = 32;
+const ROUND_GAP_MS = 3_000;
 /** Pause after a round in which replicas differed, in ms; less if the pause between rounds is shorter. */
 const ROUND_AFTER_DIFFERENCE_MS = 600_000;
 /** Pause before a range is compared again, in ms. */
@@ -114,7 +120,8 @@ export class ScrubRounds {
     for (const [group, round] of this.#rounds) if (!isCurrent(round)) this.#rounds.delete(group);
     for (const replica of this.#host.replicas().values()) {
       if (replica.isServing && !replica.isQuarantined && !this.#rounds.has(replica.group)) {
-        this.#begin(replica, FIRST_ROUND_AFTER_MS);
+        const gaps = Math.max(0, this.#rounds.size + 1 - ROUNDS_TOGETHER_MAX);
+        this.#begin(replica, FIRST_ROUND_AFTER_MS + gaps * ROUND_GAP_MS);
       }
     }
   }
