@@ -15,8 +15,8 @@ const options = readOptions(
   'npx tsx compat/bench/idle.ts',
   {
     partitions: { default: 1_000, doc: 'number of partitions' },
-    settle: { default: 30, doc: 'seconds before the measurement, in which leaders move to their preferred nodes' },
-    seconds: { default: 30, doc: 'length of the measurement' },
+    settle: { default: 30, doc: 'seconds before the measurement, in which V8 compiles and leaders find their places' },
+    seconds: { default: 60, doc: 'length of the measurement; the scrub begins a minute after the start' },
   },
   process.argv.slice(2),
 );
