@@ -68,4 +68,6 @@ export const MESSAGE_KINDS = {
   loads: 61,
   /** The sender's port for clients that speak TLS (peers.ts). */
   tlsPort: 62,
+  /** How far the sender is with a merge of two partitions (merge-stages.ts). */
+  mergeStage: 66,
 } as const;

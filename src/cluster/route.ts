@@ -15,7 +15,7 @@ import type { Work } from './api.ts';
 /** A request of a client of this node to one partition. */
 export class EntryJob extends Job {
   readonly work: Work;
-  /** Another one if the partition is split before the request is answered. */
+  /** Another one if the partition is split or merged before the request is answered. */
   route: Route;
   /** Monotonic ms since which it has waited for a leader; 0 while it is being processed. */
   heldSinceMs = 0;
@@ -57,7 +57,7 @@ export class Route {
   leader: NodeId = 0;
   /** Greatest term of a known leader. */
   term: Term = 0;
-  /** Count of the last request before the partition was split; 0 = it was not. */
+  /** Count of the last request before the partition was split or merged; 0 = it was not. */
   splitAfter = 0;
   /** True if the held requests will be sent at the end of this turn. */
   isDrainDue = false;

@@ -16,6 +16,8 @@ export interface ClusterShape {
   replicate(factor: number, partition: GroupId | null): Promise<void>;
   /** Splits a partition before a slot, or in the middle (null). */
   split(partition: GroupId, at: Slot | null): Promise<void>;
+  /** Makes one new partition of two neighbours, on the nodes of the first. */
+  merge(partition: GroupId, other: GroupId): Promise<void>;
   /** Has a node lead a partition from now on. Resolves when it does. */
   transfer(partition: GroupId, node: string, deadlineMs: number): Promise<void>;
   placementOf(partition: GroupId): Placement;
@@ -26,7 +28,7 @@ export interface ClusterShape {
 }
 
 export interface Placement {
-  readonly state: 'steady' | 'moving' | 'splitting';
+  readonly state: 'steady' | 'moving' | 'splitting' | 'merging';
   readonly factor: number;
   readonly isPinned: boolean;
   /** Undefined until it was measured. */

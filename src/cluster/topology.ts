@@ -1,5 +1,5 @@
 /**
- * The nodes of the cluster and the partitions with their slots: contiguous ranges, equal until a partition is split.
+ * The nodes of the cluster and the partitions with their slots: contiguous ranges, equal until partitions are split or merged.
  *
  * A cluster starts with the members in its settings. They are numbered in the order of their names, and the replicas and
  * preferred leaders of the partitions are distributed round-robin. Every node computes the same list from the same
@@ -47,7 +47,7 @@ export interface MemberList {
   readonly nextId: NodeId;
   /** In order of their numbers. */
   readonly nodes: readonly ListedNode[];
-  /** By partition, the nodes that shall have a replica; the preferred leader first. */
+  /** By partition, the nodes that shall have a replica; the preferred leader first. Empty if the number is that of no partition now. */
   readonly replicas: readonly (readonly NodeId[])[];
   /** The partitions whose groups are not as `replicas` wants them yet, each with the other nodes that may still be members. */
   readonly moves?: Readonly<Record<GroupId, readonly NodeId[]>>;
@@ -59,6 +59,19 @@ export interface MemberList {
   readonly splits?: readonly ListedSplit[];
   /** The next split, until it has happened (shape/splits.ts). */
   readonly splitting?: ListedSplit;
+  /** In order. */
+  readonly merges?: readonly ListedMerge[];
+  /** The next merge, until it has happened (shape/merges.ts). */
+  readonly merging?: (ListedMerge & { readonly attempt: number }) | undefined;
+  /** Numbers that attempts to merge have taken. */
+  readonly reservedCount?: number;
+}
+
+/** Partition `to` has the slots of the other two, which are neighbours. */
+export interface ListedMerge {
+  readonly left: GroupId;
+  readonly right: GroupId;
+  readonly to: GroupId;
 }
 
 /** The slots of partition `from` that follow `at`, with that one, belong to partition `to`. */
@@ -140,7 +153,8 @@ export function topologyOf(list: MemberList, selfName: string): Topology {
   if (self === undefined) throw new KahunaError('TOPOLOGY', `node-id ${selfName} is not one of initial-cluster`);
   const spans = spansOf(list);
   const partitions = list.replicas
-    .map((replicas, i) => {
+    .flatMap((replicas, i) => {
+      if (replicas.length === 0) return [];
       const { first, last } = mustExist(spans[i], 'a partition has slots');
       return { id: i + 1, firstSlot: first, lastSlot: last, replicas };
     })
@@ -156,22 +170,30 @@ export function topologyOf(list: MemberList, selfName: string): Topology {
 }
 
 /** The slots of the partitions with which the cluster has begun, by number. */
-function firstSpans({ replicas, splits = [] }: MemberList): readonly SlotSpan[] {
-  const count = replicas.length - splits.length;
+function firstSpans({ replicas, splits = [], reservedCount = 0 }: MemberList): readonly SlotSpan[] {
+  const count = replicas.length - splits.length - reservedCount;
   return Array.from({ length: count }, (_, i) => ({
     first: Math.floor((SLOT_COUNT * i) / count),
     last: Math.floor((SLOT_COUNT * (i + 1)) / count) - 1,
   }));
 }
 
-function spansOf(list: MemberList): readonly SlotSpan[] {
+/** The slots of the partitions by number, from 1 on; those that were merged have their last ones. */
+export function spansOf(list: MemberList): readonly (SlotSpan | undefined)[] {
   const spans = [...firstSpans(list)];
-  for (const { from, at, to } of list.splits ?? []) {
-    const { first, last } = mustExist(spans[from - 1], 'what is split has slots');
-    spans[from - 1] = { first, last: at - 1 };
-    spans[to - 1] = { first: at, last };
+  const spanOf = (group: GroupId): SlotSpan => mustExist(spans[group - 1], 'what is split or merged has slots');
+  for (const change of slotChanges(list).sort((a, b) => a.to - b.to)) {
+    if ('at' in change) {
+      const { first, last } = spanOf(change.from);
+      spans[change.from - 1] = { first, last: change.at - 1 };
+      spans[change.to - 1] = { first: change.at, last };
+    } else spans[change.to - 1] = { first: spanOf(change.left).first, last: spanOf(change.right).last };
   }
   return spans;
+}
+
+function slotChanges({ splits = [], merges = [] }: MemberList): (ListedSplit | ListedMerge)[] {
+  return [...splits, ...merges];
 }
 
 /** The topology as this node knows it now. */
@@ -232,7 +254,7 @@ export class LiveTopology implements Topology {
     return voters.includes(this.self.id) ? voters : [];
   }
 
-  /** The slots with which a partition has begun, unless it comes from a split: then its own data tells them. */
+  /** The slots with which a partition has begun, unless it comes from a split or a merge: then its own data tells them. */
   firstSpan(group: GroupId): SlotSpan | undefined {
     return this.#firstSpans[group - 1];
   }
@@ -248,10 +270,10 @@ export class LiveTopology implements Topology {
   }
 
   adopt(list: MemberList): void {
-    const hasSplit = list.replicas.length !== this.#list.replicas.length;
+    const haveSlotsChanged = slotChanges(list).length !== slotChanges(this.#list).length;
     this.#list = withAddresses(list, this.#founders);
     this.#now = topologyOf(this.#list, this.self.name);
-    if (hasSplit) this.#groups = this.#now.partitions.map(({ id }) => id);
+    if (haveSlotsChanged) this.#groups = this.#now.partitions.map(({ id }) => id);
   }
 }
 

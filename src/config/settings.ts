@@ -279,7 +279,7 @@ export const SETTINGS = {
   partitions: own('cluster', {
     kind: integer({ min: 1, max: 1024 }),
     default: 1,
-    doc: 'Partitions with which the cluster begins; the same on all nodes. KAHUNA.CLUSTER SPLIT makes more.',
+    doc: 'Partitions with which the cluster begins; the same on all nodes. KAHUNA.CLUSTER SPLIT makes more, MERGE fewer.',
   }),
   'replication-factor': own('cluster', {
     kind: integer({ min: 1, max: 9 }),
@@ -314,6 +314,11 @@ export const SETTINGS = {
     kind: integer({ min: 0, max: 100_000_000 }),
     default: 0,
     doc: 'Requests a second above which the balancer splits a partition; 0 = never. To be the same on all nodes.',
+  }),
+  'merge-size': ownLive('cluster', {
+    kind: memory({ min: 0, max: 1024 * GB }),
+    default: 0,
+    doc: 'Size on disk below which the balancer merges two neighbouring partitions with few requests, both counted together; 0 = never. To be the same on all nodes.',
   }),
   'snapshot-rate': ownLive('cluster', {
     kind: memory({ min: 0, max: 1024 * GB }),

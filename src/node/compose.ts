@@ -336,6 +336,7 @@ function createCluster(options: NodeOptions, parts: ClusterParts): ClusterNode {
       repairAfterMs: () => options.settings.values['repair-after'],
       splitBytes: () => options.settings.values['split-size'],
       splitRequests: () => options.settings.values['split-load'],
+      mergeBytes: () => options.settings.values['merge-size'],
       zone: () => options.settings.values.zone,
     },
     snapshotBytesPerSecond: () => options.settings.values['snapshot-rate'],

@@ -86,8 +86,17 @@ export class PartitionTime {
   anchor(): void {
     const now = this.#clock.monotonicMs();
     const wall = this.#clock.wallMs();
-    const continued = this.#heardMs === 0 ? Math.floor(wall - this.#lagAtStartMs) : this.#toldAt(now);
-    this.#anchorAt(Math.max(this.#loggedMs, this.#lastMs, continued), now, wall);
+    this.#anchorAt(this.#continued(now, wall), now, wall);
+  }
+
+  /** The reading with which this node would begin to lead now. */
+  get estimateMs(): number {
+    return this.#continued(this.#clock.monotonicMs(), this.#clock.wallMs());
+  }
+
+  #continued(monotonicMs: number, wallMs: number): number {
+    const continued = this.#heardMs === 0 ? Math.floor(wallMs - this.#lagAtStartMs) : this.#toldAt(monotonicMs);
+    return Math.max(this.#loggedMs, this.#lastMs, continued);
   }
 
   /**

@@ -57,9 +57,18 @@ export class Recovery {
       for (const decision of partition.openDecisions) {
         const isLate = nowMs - decision.sinceMs > DECISION_PATIENCE_MS;
         if (decision.index > commitIndex || (!isLate && !this.#isLost(decision.id))) continue;
-        this.#start(group, `decision ${transactionName(decision.id)}`, () => this.#carryOut(group, decision));
+        this.#startCarryingOut(group, decision);
       }
     }
+  }
+
+  /** Carries out all committed decisions of a partition now, because it is to be merged. */
+  carryOutAll({ group, commitIndex, openDecisions }: Pick<LedPartition, 'group' | 'commitIndex' | 'openDecisions'>): void {
+    for (const decision of openDecisions) if (decision.index <= commitIndex) this.#startCarryingOut(group, decision);
+  }
+
+  #startCarryingOut(group: GroupId, decision: OpenDecision): void {
+    this.#start(group, `decision ${transactionName(decision.id)}`, () => this.#carryOut(group, decision));
   }
 
   #start(group: GroupId, name: string, work: () => Promise<void>): void {

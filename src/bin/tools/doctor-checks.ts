@@ -17,6 +17,7 @@ const COMMON_SETTINGS = [
   'repair-after',
   'split-size',
   'split-load',
+  'merge-size',
   'version-retention',
   'version-retention-count',
   'read-consistency',

@@ -16,7 +16,7 @@ interface Waiting {
 
 export function addShapeCommands(program: Command, context: ToolContext): void {
   addNodeCommands(program.command('nodes').description('list, drain, remove and replace nodes'), context);
-  addPartitionCommands(program.command('partitions').description('list, split and move partitions'), context);
+  addPartitionCommands(program.command('partitions').description('list, split, merge and move partitions'), context);
   addBalancerCommands(program.command('balancer').description('show and steer the balancer'), context);
   addTool(program, 'explain <command...>', 'tell where a command would run, without running it')
     .passThroughOptions()
@@ -58,13 +58,20 @@ function addPartitionCommands(group: Command, context: ToolContext): void {
     const columns = ['id', 'first-slot', 'last-slot', 'state', 'leader', 'replicas', 'pinned'];
     context.showRows(rowsOf(await context.call(CLUSTER, 'PARTITIONS')), [...columns, 'bytes', 'requests-per-second']);
   });
-  addChange(group, 'split', 'make two partitions of one, for good')
+  addChange(group, 'split', 'make two partitions of one')
     .argument('<partition>', 'its id', readInteger)
     .option('--at <slot>', 'first slot of the new partition (default: the middle)', readInteger)
     .action(async (id: string, { at, wait }: Waiting & { at?: string }) => {
       const countBefore = wait === undefined ? 0 : (await readShape(context)).partitions.length;
       const isDone = ({ partitions }: Shape): boolean => partitions.length > countBefore;
       await change(context, ['SPLIT', id, ...(at === undefined ? [] : [at])], { wait, isDone });
+    });
+  addChange(group, 'merge', 'make one new partition of two neighbours')
+    .argument('<partition>', 'its id; the new one gets its nodes', readInteger)
+    .argument('<other>', 'the id of its neighbour', readInteger)
+    .action((id: string, other: string, { wait }: Waiting) => {
+      const isDone = ({ partitions }: Shape): boolean => partitions.every((row) => cell(row.get('id')) !== id);
+      return change(context, ['MERGE', id, other], { wait, isDone });
     });
   addChange(group, 'move', 'move a replica, and pin the partition')
     .argument('<partition>', 'its id', readInteger)

@@ -57,15 +57,16 @@ export class ChangeSubscriptions implements KeyChanges {
   }
 
   /**
-   * These partitions were split. Called before anybody here knows the new ones: what was read in a partition counts as lost
+   * These partitions were split or merged. Called before anybody here knows the new ones: what was read in a partition counts as lost
    * while all of it still belongs there.
    */
-  partitionsSplit(groups: readonly GroupId[]): void {
+  partitionsReshaped(groups: readonly GroupId[]): void {
     for (const group of groups) this.#lose(group);
   }
 
-  /** All partitions, with new ones. */
+  /** All partitions, with new ones, and without those that were merged. */
   groupsChanged(groups: readonly GroupId[]): void {
+    for (const group of this.#subscriptions.keys()) if (!groups.includes(group)) this.#subscriptions.delete(group);
     this.#add(groups);
     this.#subscribeLater();
   }

@@ -39,7 +39,10 @@ export interface Listeners {
   readonly founding: Founding;
   readonly formats: DataFormats;
   readonly members: Members;
-  readonly shape: { readonly loads: { received(payload: Uint8Array): void } };
+  readonly shape: {
+    readonly loads: { received(payload: Uint8Array): void };
+    readonly merges: { received(from: NodeId, payload: Uint8Array): void };
+  };
   readonly leaderships: Leaderships;
   readonly peers: Peers;
   readonly scrub: Scrub;
@@ -128,6 +131,9 @@ export class PeerMessages {
         return;
       case MESSAGE_KINDS.loads:
         this.#parts.shape.loads.received(payload);
+        return;
+      case MESSAGE_KINDS.mergeStage:
+        this.#parts.shape.merges.received(from, payload);
         return;
       case MESSAGE_KINDS.shuttingDown:
         this.#parts.leaderships.linkDown(from);

@@ -5,6 +5,7 @@
 import { ByteReader } from '../../base/bytes.ts';
 import type { GroupId, LogIndex, NodeId } from '../../base/ids.ts';
 import type { Clock, TimerHandle, Timers } from '../../base/platform.ts';
+import { MERGED_AT_INDEX } from '../../partition/records/merges.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import type { Transport } from '../../transport/transport.ts';
 import { MESSAGE_KINDS } from '../message-kinds.ts';
@@ -29,6 +30,8 @@ export interface ReplicaWaitHost {
   readonly transport: Transport;
   replicaOf(group: GroupId): Replica | undefined;
   leaderOf(group: GroupId): NodeId;
+  /** The group itself, unless it was merged into another. */
+  successorOf(group: GroupId): GroupId;
   wake(): void;
 }
 
@@ -60,7 +63,10 @@ export class ReplicaWait {
     for (;;) {
       const remaining = deadlineMs - this.#host.clock.monotonicMs();
       const roundMs = Math.max(0, Math.min(remaining, QUERY_MS));
-      best = Math.max(best, await this.#ask(group, index, { count: want.count, timeoutMs: roundMs }));
+      // Who has the beginning of a merged group has all entries of its parts.
+      const asked = this.#host.successorOf(group);
+      const at = asked === group ? index : MERGED_AT_INDEX;
+      best = Math.max(best, await this.#ask(asked, at, { count: want.count, timeoutMs: roundMs }));
       if (best >= want.count || remaining <= QUERY_MS || this.#isClosed) return best;
     }
   }

@@ -4,8 +4,11 @@
 import { timestampFromMs } from '../../base/hlc.ts';
 import { type DataCommand, defineCommand } from '../../commands/define.ts';
 import { backupLoadRow, backupPageRow } from '../../partition/evaluate/backup-rows.ts';
+import { evaluationOf } from '../../partition/evaluate/hold-rows.ts';
 import type { KeyspaceCounts } from '../../partition/evaluate/keyspace-stats.ts';
 import { KILL_NAME } from '../../partition/leader/job-answers.ts';
+import { databasesSignature } from '../../partition/records/merges.ts';
+import type { MergeFacts } from '../../partition/replica/freezing.ts';
 import { NOT_BUSY } from '../../resp/errors.ts';
 import { ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
 import { scriptRows } from './script-catalog.ts';
@@ -83,7 +86,28 @@ export const confirmRow: DataCommand = defineCommand({
   run: (): Reply => 1,
 });
 
+/** Answers with what two partitions must have in common to be merged; `mergeFactsOf` reads the answer. */
+export const mergeFactsRow: DataCommand = defineCommand({
+  name: '%MERGEFACTS',
+  group: 'kahuna',
+  since: '0.2.0',
+  summary: 'Time, flushes and swaps of one partition; internal',
+  complexity: 'O(1)',
+  flags: ['readonly', 'fast'],
+  args: [],
+  arity: -1,
+  run: (view): Reply => [view.nowMs, Buffer.from(databasesSignature(evaluationOf(view).spaces.whole))],
+});
+
+/** Throws ReplyError if the partition answered with an error. */
+export function mergeFactsOf(reply: Reply): MergeFacts {
+  if (reply instanceof ErrorReply) throw new ReplyError(reply);
+  const [nowMs, databases] = reply as readonly [number, Buffer | string];
+  return { nowMs, databases: databases.toString() };
+}
+
 export const internalRows: readonly DataCommand[] = [
+  mergeFactsRow,
   confirmRow,
   keyspaceRow,
   timestampRow,

@@ -14,7 +14,7 @@ export const FACTOR_MAX = 9;
 export type IsUp = (node: NodeId) => boolean;
 
 export function partitionsOf(list: MemberList): readonly GroupId[] {
-  return list.replicas.map((_, i) => i + 1);
+  return list.replicas.flatMap((ids, i) => (ids.length === 0 ? [] : [i + 1]));
 }
 
 /** The nodes that shall have a replica; the preferred leader first. */
@@ -121,6 +121,7 @@ export function withEnoughReplicas(list: MemberList, isUp: IsUp): MemberList {
     );
   count(list.replicas.flat(), 1);
   const replicas = list.replicas.map((before, i) => {
+    if (before.length === 0) return before;
     const factor = factorOf(list, i + 1);
     const wanted = before.filter((id) => !emptied.includes(id));
     while (wanted.length > factor) wanted.splice(wanted.indexOf(bestFirst(wanted, wanted).at(-1) ?? 0), 1);
@@ -144,7 +145,7 @@ export function withEnoughReplicas(list: MemberList, isUp: IsUp): MemberList {
 export function missingMajority(before: MemberList, list: MemberList, isUp: IsUp): string | null {
   const staying = list.nodes.flatMap(({ id, state }) => (state === 'leaving' ? [] : [id]));
   const groups = list.replicas.filter(
-    (ids, i) => !isMoving(before, i + 1) || ids.join() !== wantedOf(before, i + 1).join(),
+    (ids, i) => wantedOf(before, i + 1).length > 0 && (!isMoving(before, i + 1) || ids.join() !== wantedOf(before, i + 1).join()),
   );
   const weak = [staying, ...groups].find((nodes) => nodes.filter(isUp).length * 2 <= nodes.length);
   if (weak === undefined) return null;

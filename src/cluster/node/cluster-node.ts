@@ -40,8 +40,9 @@ import { BackupRequests } from '../requests/backup-requests.ts';
 import { fanOut } from '../requests/fan-out.ts';
 import type { Route } from '../route.ts';
 import type { Scrub } from '../scrub/scrub.ts';
+import type { MergeStage } from '../shape/merge-stages.ts';
 import type { ClusterShape } from '../shape-api.ts';
-import { type LiveTopology, partitionOfSlot, type TopologyNode, type TopologyPartition } from '../topology.ts';
+import { type ListedMerge, type LiveTopology, partitionOfSlot, type TopologyNode, type TopologyPartition } from '../topology.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
 import { NodeParts, type WholeNode } from './node-parts.ts';
 import { NodeReplicas } from './node-replicas.ts';
@@ -146,12 +147,17 @@ export class ClusterNode implements Cluster, WholeNode {
     this.#replicas.look();
     this.#parts.shape.balancer.tick();
     this.#parts.shape.splits.look();
-    const againMs = Math.min(PERIODIC_MS, this.#parts.shape.seats.look());
+    const againMs = Math.min(PERIODIC_MS, this.#parts.shape.seats.look(), this.#parts.shape.merges.look());
     this.#parts.alarm.at(Math.min(nextMs, this.#clock.monotonicMs() + againMs));
   }
 
   membersChanged(): void {
     this.#replicas.openNew();
+    this.#replicas.mergeIn.look();
+  }
+
+  mergeStageOf(merge: ListedMerge): MergeStage {
+    return this.#replicas.mergeIn.stageOf(merge);
   }
 
   // -------------------------------------------------------------------------------------------------------------

@@ -37,6 +37,7 @@ import { ReplicaWait } from '../members/replica-wait.ts';
 import { TimeLag } from '../members/time-lag.ts';
 import { internalRows } from '../metadata/internal-rows.ts';
 import { ReplicatedFunctions } from '../metadata/function-catalog.ts';
+import { successorOf } from '../metadata/merge-list.ts';
 import { type MetadataGroup, ReplicatedScripts } from '../metadata/script-catalog.ts';
 import { functionRows, memberRows, SharedText, userRows } from '../metadata/shared-text.ts';
 import { SnapshotHolds } from '../metadata/snapshot-holds.ts';
@@ -48,10 +49,12 @@ import { GroupReads } from '../requests/group-reads.ts';
 import { AsOfRequests } from '../requests/as-of-requests.ts';
 import { Router } from '../requests/router.ts';
 import { Scrub } from '../scrub/scrub.ts';
+import type { MergeStage } from '../shape/merge-stages.ts';
 import { SnapshotInstaller } from '../snapshots/snapshot-installer.ts';
 import { SnapshotSender } from '../snapshots/snapshot-sender.ts';
-import { type LiveTopology, partitionOfSlot, type Topology } from '../topology.ts';
+import { type ListedMerge, type LiveTopology, partitionOfSlot, type Topology } from '../topology.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
+import { isFrozen } from './places.ts';
 import { ShapeParts } from './shape-parts.ts';
 
 /** Least time between two runs of due work, in ms. */
@@ -64,6 +67,8 @@ export interface WholeNode {
   runDue(): void;
   /** The list of members has changed. */
   membersChanged(): void;
+  /** How far this node is with a merge. */
+  mergeStageOf(merge: ListedMerge): MergeStage;
 }
 
 export class NodeParts {
@@ -201,6 +206,7 @@ export class NodeParts {
       log,
       engine: () => this.engine,
       firstSpan: (group) => topology.firstSpan(group),
+      isFrozen: (replica) => isFrozen(replica, topology.list),
       hold: (group, floor) => this.engine.history.holds(group, floor),
     });
     this.pubsub = new ClusterPubSub({
@@ -262,6 +268,7 @@ export class NodeParts {
       submitAgain: (work) => {
         node.submit(work);
       },
+      successorOf: (group) => successorOf(topology.list, group),
       sessionIsIdle: (mark) => {
         this.transactions.mayBegin(mark);
       },
@@ -398,6 +405,7 @@ export class NodeParts {
       transport: this.transport,
       replicaOf: (group) => this.engine.replicas.get(group),
       leaderOf: (group) => this.router.route(group).leader,
+      successorOf: (group) => successorOf(topology.list, group),
       wake,
     });
     const reader = new RecordReader(data, platform, () => METADATA_SLOT);
@@ -474,7 +482,7 @@ export class NodeParts {
     this.functionText = new SharedText(functionRows, reader, { ...metadata, timers: platform.timers });
     this.functions = new ReplicatedFunctions(this.functionText);
     this.memberText = new SharedText(memberRows, reader, { ...metadata, timers: platform.timers });
-    let split: readonly GroupId[] = [];
+    let reshaped: readonly GroupId[] = [];
     this.members = new Members({
       topology,
       transport: this.transport,
@@ -488,9 +496,12 @@ export class NodeParts {
       stored: () => {
         node.membersChanged();
       },
-      changing: ({ splits = [] }) => {
-        split = splits.slice(topology.list.splits?.length ?? 0).map(({ from }) => from);
-        this.changes.subscriptions.partitionsSplit(split);
+      changing: ({ splits = [], merges = [] }) => {
+        reshaped = [
+          ...splits.slice(topology.list.splits?.length ?? 0).map(({ from }) => from),
+          ...merges.slice(topology.list.merges?.length ?? 0).flatMap(({ left, right }) => [left, right]),
+        ];
+        this.changes.subscriptions.partitionsReshaped(reshaped);
       },
       changed: () => {
         this.formats.nodesChanged(topology.others);
@@ -498,12 +509,12 @@ export class NodeParts {
         node.membersChanged();
         this.pubsub.nodesChanged();
         this.leaderships.preferenceChanged();
-        if (split.length > 0) this.#partitionsSplit(topology, split);
+        if (reshaped.length > 0) this.#partitionsReshaped(topology, reshaped);
         for (const replica of this.engine.replicas.values()) replica.membersChanged();
         this.alarm.at(0);
       },
     });
-    this.shape = new ShapeParts(options, this);
+    this.shape = new ShapeParts(options, this, (merge) => node.mergeStageOf(merge));
     this.holds = new Holds({
       clock: platform.clock,
       log,
@@ -534,8 +545,8 @@ export class NodeParts {
     }
   }
 
-  /** These partitions have given up keys. */
-  #partitionsSplit(topology: LiveTopology, groups: readonly GroupId[]): void {
+  /** These partitions have given up keys, some or all. */
+  #partitionsReshaped(topology: LiveTopology, groups: readonly GroupId[]): void {
     for (const group of groups) {
       const replica = this.engine.replicas.get(group);
       // It has not noticed yet that there was a later leader: its requests are repeated there.
@@ -543,16 +554,17 @@ export class NodeParts {
       replica.core.resign();
       replica.runDue();
     }
-    this.router.partitionsSplit(groups);
+    this.router.partitionsReshaped(groups);
     this.changes.subscriptions.groupsChanged(topology.groups);
+    this.shape.merges.listChanged();
   }
 }
 
-function wholesOf({ partitions, list: { splits = [] } }: LiveTopology): readonly WholePartition[] {
-  const split = new Set(splits.flatMap(({ from, to }) => [from, to]));
+function wholesOf({ partitions, list: { splits = [], merges = [] } }: LiveTopology): readonly WholePartition[] {
+  const reshaped = new Set([...splits.flatMap(({ from, to }) => [from, to]), ...merges.map(({ to }) => to)]);
   return partitions.map(({ id, firstSlot, lastSlot }) => ({
     transactionTag: tagOfSlot(firstSlot),
-    lastSlot: split.has(id) ? lastSlot : null,
+    lastSlot: reshaped.has(id) ? lastSlot : null,
   }));
 }
 

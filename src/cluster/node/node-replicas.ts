@@ -27,10 +27,11 @@ import type { LogCheckpoint, RaftLog, RecoveredGroup } from '../../storage/log/t
 import { entryLane } from '../lanes.ts';
 import { RaftWriter } from '../members/raft-writer.ts';
 import { MESSAGE_KINDS } from '../message-kinds.ts';
+import { MergeIn } from './merge-in.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
 import type { NodeParts } from './node-parts.ts';
 import { hasTakenPart, openGroup } from './open-replica.ts';
-import { overlap, type Place, placesHere } from './places.ts';
+import { isFrozen, overlap, type Place, placesHere } from './places.ts';
 import { ReplicaRemoval } from './replica-removal.ts';
 import { SplitOff } from './split-off.ts';
 
@@ -51,6 +52,7 @@ export class NodeReplicas implements ReplicaHost {
   readonly keyspaceStats: KeyspaceStats;
   readonly eventDemand: EventDemand;
   readonly encodingLimits: () => EncodingLimits;
+  readonly mergeIn: MergeIn;
   readonly #options: ClusterNodeOptions;
   readonly #parts: NodeParts;
   readonly #raftWriter = new RaftWriter();
@@ -79,6 +81,12 @@ export class NodeReplicas implements ReplicaHost {
     this.#parts = parts;
     this.#splitOff = new SplitOff({ raftLog: options.raftLog, data: options.data, engine: parts.engine });
     this.#removal = new ReplicaRemoval(options, parts, this);
+    this.mergeIn = new MergeIn(options, parts, {
+      open: (group, log) => {
+        this.#splitOff.begun.set(group, log);
+        this.openNew();
+      },
+    });
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -93,6 +101,7 @@ export class NodeReplicas implements ReplicaHost {
     await quarantine.load();
     await timeLag.load();
     await this.#removal.resume();
+    await this.mergeIn.resume();
     const places = this.#places;
     this.#placeCount = places.length;
     for (const place of places) {
@@ -106,7 +115,7 @@ export class NodeReplicas implements ReplicaHost {
     this.#mayReleaseLog();
   }
 
-  /** Opens the replicas that this node has got since, by the list of members or by a split. */
+  /** Opens the replicas that this node has got since, by the list of members, a split or a merge. */
   openNew(): void {
     if (this.#isClosed) return;
     const { engine, members, memberText } = this.#parts;
@@ -135,12 +144,13 @@ export class NodeReplicas implements ReplicaHost {
       this.#postponed.clear();
     }
     this.#removal.look();
+    this.mergeIn.look();
   }
 
   /** Opens and removes no more replicas. */
-  close(): Promise<void> {
+  async close(): Promise<void> {
     this.#isClosed = true;
-    return this.#removal.close();
+    await Promise.all([this.#removal.close(), this.mergeIn.close()]);
   }
 
   /**
@@ -150,6 +160,10 @@ export class NodeReplicas implements ReplicaHost {
   #mayHaveSpread({ id, hasOthers }: Place): boolean {
     const { isFirst, nodes } = this.#options.topology;
     return isFirst && nodes.length > 1 && !hasOthers && !this.raftLog.recovered.has(id);
+  }
+
+  absorbs(group: GroupId): boolean {
+    return this.mergeIn.absorbs(group);
   }
 
   abandonWithin(slots: SlotSpan): readonly GroupId[] {
@@ -166,7 +180,7 @@ export class NodeReplicas implements ReplicaHost {
 
   /** Another replica here still has slots of this group: it has not applied the entry that splits them off. */
   #isOccupied({ id, slots }: Place): boolean {
-    if (this.#removal.slots !== null && overlap(slots, this.#removal.slots)) return true;
+    if ([this.#removal.slots, this.mergeIn.slots].some((taken) => taken !== null && overlap(slots, taken))) return true;
     for (const { group, slots: other } of this.#parts.engine.replicas.values())
       if (group !== id && overlap(slots, other)) return true;
     return false;
@@ -331,8 +345,10 @@ export class NodeReplicas implements ReplicaHost {
     this.#parts.changes.leaderServes(replica.group);
   }
 
-  isListed({ group, slots }: Replica): boolean {
+  isListed(replica: Replica): boolean {
+    const { group, slots } = replica;
     if (group === METADATA_GROUP) return true;
+    if (isFrozen(replica, this.#options.topology.list)) return false;
     const partition = this.#options.topology.partitions.find(({ id }) => id === group);
     return partition?.firstSlot === slots.first && partition.lastSlot === slots.last;
   }
@@ -343,6 +359,10 @@ export class NodeReplicas implements ReplicaHost {
 
   hasSplit(_replica: Replica, { group }: Split, hasLed: boolean): void {
     if (hasLed) this.#parts.shape.splits.completed(group);
+  }
+
+  hasFrozen(): void {
+    this.mergeIn.look();
   }
 
   slotsChanged(): void {

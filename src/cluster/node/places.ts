@@ -1,14 +1,17 @@
 /**
  * The groups that have a replica on this node, as the list of members and the disk tell them. After a split the two may
  * differ for a while: the list learns of it when the entry was applied somewhere, and a node that was down applies it later.
+ * A partition that was merged has a place for as long as its log is here.
  */
 import { type GroupId, METADATA_GROUP, type NodeId } from '../../base/ids.ts';
 import { decodePartitionState } from '../../partition/records/partition-state.ts';
 import type { SlotSpan } from '../../partition/records/splits.ts';
+import type { Replica } from '../../partition/replica/replica.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import type { RecoveredGroup } from '../../storage/log/types.ts';
+import { standingOf } from '../metadata/merge-list.ts';
 import { holdersOf } from '../metadata/placement.ts';
-import type { LiveTopology } from '../topology.ts';
+import { type LiveTopology, type MemberList, spansOf } from '../topology.ts';
 
 export interface Place {
   readonly id: GroupId;
@@ -26,7 +29,7 @@ export interface PlacesHost {
   readonly logs: ReadonlyMap<GroupId, RecoveredGroup>;
 }
 
-/** Older groups first: what is split off comes after the partition that had its slots. */
+/** Older groups first: a new group comes after the partitions that had its slots. */
 export function placesHere({ node, topology, data, logs }: PlacesHost): readonly Place[] {
   const places = new Map<GroupId, Place>();
   for (const { id, firstSlot, lastSlot } of [topology.metadata, ...topology.partitions]) {
@@ -35,6 +38,10 @@ export function placesHere({ node, topology, data, logs }: PlacesHost): readonly
     places.set(id, { id, slots: { first: firstSlot, last: lastSlot }, hasOthers: holders.some((one) => one !== node) });
   }
   for (const [id, { checkpoint }] of logs) {
+    const standing = standingOf(topology.list, id);
+    if (standing === 'planned' || standing === 'abandoned') continue;
+    const last = standing === 'merged' ? spansOf(topology.list)[id - 1] : undefined;
+    if (last !== undefined) places.set(id, { id, slots: last, hasOthers: true });
     const inData = data.recovered.get(id)?.state ?? NOTHING;
     const stored = inData.length > 0 ? inData : checkpoint.state;
     const state = stored.length === 0 ? null : decodePartitionState(stored);
@@ -43,6 +50,11 @@ export function placesHere({ node, topology, data, logs }: PlacesHost): readonly
     places.set(id, { id, slots: state.slots, hasOthers: places.get(id)?.hasOthers ?? hasOthers });
   }
   return [...places.values()].sort((a, b) => a.id - b.id);
+}
+
+/** True from the entry that freezes a partition for a merge, until the list says that the attempt was abandoned. */
+export function isFrozen({ appliedState: { frozen } }: Replica, list: MemberList): boolean {
+  return frozen !== null && standingOf(list, frozen.into) !== 'abandoned';
 }
 
 const NOTHING = new Uint8Array(0);

@@ -1,5 +1,5 @@
 /**
- * Deletes the replicas that have moved to other nodes, one at a time.
+ * Deletes the replicas that have moved to other nodes, or were merged without this node, one at a time.
  *
  * The list that a node knows may be old, and the group may count on the replica again. So the replica first stops answering, and
  * then the node reads the present list. If the node is no holder there (metadata/placement.ts), no leader has counted on it since.
@@ -14,6 +14,7 @@ import { startAfter } from '../../partition/records/record-reader.ts';
 import type { SlotSpan } from '../../partition/records/splits.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { ReplyError } from '../../resp/reply.ts';
+import { standingOf } from '../metadata/merge-list.ts';
 import { holdersOf } from '../metadata/placement.ts';
 import { SnapshotStage } from '../snapshots/snapshot-stage.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
@@ -29,6 +30,8 @@ interface Removal {
 export interface RemovalEvents {
   /** Gives up the groups in these slots that have a log and wait for a split to be applied again, and returns them. */
   abandonWithin(slots: SlotSpan): readonly GroupId[];
+  /** The records of a partition that was merged stay, as those of the new group. */
+  absorbs(group: GroupId): boolean;
   /** The slots are free for other replicas. */
   openNew(): void;
 }
@@ -88,9 +91,11 @@ export class ReplicaRemoval {
   #mayGo(replica: Replica): boolean {
     const { group, node } = replica;
     const { members, snapshotInstaller, engine } = this.#parts;
-    const holders = holdersOf(this.#options.topology.list, group);
+    const { list } = this.#options.topology;
+    const holders = holdersOf(list, group);
+    const isLeftOver = standingOf(list, group) === 'merged' && !this.#events.absorbs(group);
     // The list names neither the metadata group, nor one that has just been split off.
-    if (holders.length === 0 || holders.includes(node)) return false;
+    if ((holders.length === 0 && !isLeftOver) || holders.includes(node)) return false;
     if (this.#isClosed || !members.isStored || snapshotInstaller.isReceiving(group)) return false;
     // An entry may still split off a group that stays here.
     if (replica.appliedIndex < replica.commitIndex && !replica.isQuarantined) return false;

@@ -5,12 +5,17 @@ import { type DataFormats, PROTOCOLS } from '../members/data-formats.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
 import type { Transport } from '../../transport/transport.ts';
 import type { Members } from '../members/members.ts';
-import { confirmRow } from '../metadata/internal-rows.ts';
+import type { Peers } from '../members/peers.ts';
+import { confirmRow, mergeFactsOf, mergeFactsRow } from '../metadata/internal-rows.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
+import type { DistributedTransactions } from '../requests/distributed-transactions.ts';
 import type { GroupCalls } from '../requests/group-calls.ts';
 import type { Router } from '../requests/router.ts';
 import { Balancer } from '../shape/balancer.ts';
 import { Loads } from '../shape/loads.ts';
+import { requestMerge } from '../shape/merge-request.ts';
+import { MergeStages } from '../shape/merge-stages.ts';
+import { Merges, type MergesHost } from '../shape/merges.ts';
 import { Operations } from '../shape/operations.ts';
 import { Seats } from '../shape/seats.ts';
 import { Splits } from '../shape/splits.ts';
@@ -24,16 +29,19 @@ interface OtherParts {
   readonly formats: DataFormats;
   readonly members: Members;
   readonly memberText: SharedText;
+  readonly peers: Peers;
+  readonly transactions: DistributedTransactions;
 }
 
 export class ShapeParts {
   readonly seats: Seats;
   readonly splits: Splits;
+  readonly merges: Merges;
   readonly loads: Loads;
   readonly balancer: Balancer;
   readonly operations: Operations;
 
-  constructor({ platform, topology, log, data, balance }: ClusterNodeOptions, parts: OtherParts) {
+  constructor({ platform, topology, log, data, balance }: ClusterNodeOptions, parts: OtherParts, stageOf: MergesHost['stageOf']) {
     const { transport, router, formats } = parts;
     const isUp = (node: NodeId): boolean => node === topology.self.id || transport.isUp(node);
     const host = {
@@ -56,9 +64,23 @@ export class ShapeParts {
         if (reply instanceof ErrorReply) throw new ReplyError(reply);
       },
     });
-    this.splits = new Splits({ ...host, areAllReady: () => formats.areNew && topology.others.every(isUp) });
+    const areAllReady = (): boolean => formats.areNew && topology.others.every(isUp);
+    this.splits = new Splits({ ...host, areAllReady });
+    this.merges = new Merges({
+      ...host,
+      stageOf,
+      stages: new MergeStages({ node: topology.self.id, clock: platform.clock, transport }),
+      carryOutDecisions: (replica) => {
+        parts.transactions.carryOutDecisions(replica);
+      },
+      wake: () => {
+        parts.peers.wake();
+      },
+    });
+    const factsOf = (group: GroupId) => parts.calls.call(group, mergeFactsRow, []).then(mergeFactsOf);
+    const merge = (pair: readonly [GroupId, GroupId]) => requestMerge({ ...host, areAllReady, factsOf }, pair);
     this.loads = new Loads({ ...host, ...balance, data, transport });
-    this.balancer = new Balancer({ ...host, settings: balance, loads: this.loads, splits: this.splits });
-    this.operations = new Operations({ ...host, loads: this.loads, splits: this.splits, balancer: this.balancer });
+    this.balancer = new Balancer({ ...host, settings: balance, loads: this.loads, splits: this.splits, merge });
+    this.operations = new Operations({ ...host, loads: this.loads, splits: this.splits, merge, balancer: this.balancer });
   }
 }

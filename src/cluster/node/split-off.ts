@@ -10,12 +10,11 @@
  * (raft/amnesia.ts).
  */
 import { FORGOTTEN, type GroupId } from '../../base/ids.ts';
-import { carriedAnswersKey, encodeCarriedAnswers } from '../../partition/records/carried-answers.ts';
+import { carriedAnswersRecord } from '../../partition/records/carried-answers.ts';
 import { encodePartitionState, type PartitionState } from '../../partition/records/partition-state.ts';
 import { SPLIT_OFF_AT, type Split } from '../../partition/records/splits.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
-import { sealRecord } from '../../storage/data/records.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import type { RaftLog, RecoveredGroup } from '../../storage/log/types.ts';
 
@@ -49,10 +48,8 @@ export class SplitOff {
       });
     }
     await engine.history.holds(group, first.holds.floor);
-    const key = carriedAnswersKey(group);
-    const answers = encodeCarriedAnswers(replica.window.answersUpTo(replica.applier.index + 1));
-    const timestamp = first.lastTimestamp;
-    const change = { key, sealed: sealRecord(key, timestamp, answers), timestamp, replaces: 0 };
+    const answers = replica.window.answersUpTo(replica.applier.index + 1);
+    const change = carriedAnswersRecord(group, answers, first.lastTimestamp);
     await new Promise<void>((resolve) => {
       data.apply(group, [change], { ...SPLIT_OFF_AT, state }, resolve);
     });

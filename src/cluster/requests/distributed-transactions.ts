@@ -322,6 +322,11 @@ export class DistributedTransactions implements Participants {
     });
   }
 
+  /** See Recovery.carryOutAll. */
+  carryOutDecisions(replica: Replica): void {
+    this.#recovery.carryOutAll(replica);
+  }
+
   nodeLost(node: NodeId): void {
     for (const replica of this.#host.replicas()) replica.dropParts(({ id }) => id.node === node);
     this.#settleDue();

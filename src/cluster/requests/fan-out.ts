@@ -50,7 +50,7 @@ export function changesDatabases({ call }: Pick<Work, 'call'>): boolean {
 }
 
 export interface FanOutHost {
-  /** Another array means that partitions were split. */
+  /** Another array means that partitions were split or merged. */
   readonly groups: readonly GroupId[];
   /** One route per partition, in order of their slots. */
   readonly routes: readonly Route[];
@@ -94,7 +94,7 @@ export function fanOut(work: Work, host: FanOutHost): boolean {
   const join = JOINS[name];
   if (join === undefined) return false;
   const { groups: present } = host;
-  const groups = work.partitions?.map(({ id }) => id);
+  const groups = work.partitions?.map(({ firstSlot }) => host.routeOfSlot(firstSlot).group);
   const routes = groups === undefined ? host.routes : host.routes.filter(({ group }) => groups.includes(group));
   const replies: Reply[] = [];
   let left = routes.length;
@@ -103,6 +103,7 @@ export function fanOut(work: Work, host: FanOutHost): boolean {
     host.submitTo(route, {
       call,
       transaction: null,
+      isPart: true,
       protocol: work.protocol,
       isNoTouch: work.isNoTouch,
       deadlineMs: work.deadlineMs,
@@ -111,8 +112,8 @@ export function fanOut(work: Work, host: FanOutHost): boolean {
         replies[i] = decodedReply(reply);
         left--;
         if (left > 0) return;
-        // The answer of a partition may lack the keys that it has given up.
-        if (present !== host.groups && groups === undefined) fanOut(work, host);
+        // The answer of a partition may lack the keys that it has given up, and two that were merged may give the same one.
+        if (present !== host.groups && (groups?.some((group) => !host.groups.includes(group)) ?? true)) fanOut(work, host);
         else work.complete(replies.find((one) => one instanceof ErrorReply) ?? join(replies, host.random));
       },
     });

@@ -29,7 +29,7 @@ import { decodedReply, UNREADABLE } from './decoded-reply.ts';
 export interface GroupCallsHost {
   readonly clock: Clock;
   readonly commandTimeoutMs: number;
-  /** All partitions. Another array means that one was split. */
+  /** All partitions. Another array means that they were split or merged. */
   readonly groups: readonly GroupId[];
   submitTo(group: GroupId, work: Work): void;
 }

@@ -66,6 +66,8 @@ export interface RouterHost {
   submitAcross(work: Work, count: number): void;
   /** The answer to this work was that of one partition only: submits it as a session does. */
   submitAgain(work: Work): void;
+  /** The group that answers for a partition that was merged. */
+  successorOf(group: GroupId): GroupId;
   /** No request of this session is running in one partition, and one across partitions may wait for that. */
   sessionIsIdle(mark: WriteMark): void;
   /** There is a new leader, and unanswered requests are sent to it. */
@@ -94,6 +96,8 @@ export class Router implements JobOwner {
   readonly #topology: Topology;
   readonly #routes = new Map<GroupId, Route>();
   #onlyRoute: Route | null = null;
+  /** There has been only one partition since the start, so no request concerns several. */
+  #wasAlwaysAlone = true;
   /** Count of the last request that was made while there was only one partition. */
   #aloneUpTo = 0;
   #counter = 0;
@@ -119,17 +123,21 @@ export class Router implements JobOwner {
     const { metadata, partitions } = this.#topology;
     for (const { id } of [metadata, ...partitions]) if (!this.#routes.has(id)) this.#routes.set(id, new Route(id));
     this.#onlyRoute = partitions.length === 1 ? this.route(partitions[0]?.id ?? 1) : null;
+    if (this.#onlyRoute === null) this.#wasAlwaysAlone = false;
   }
 
   /**
-   * These partitions were split. Their unanswered requests go to the part that has their keys: it knows the answers to those
-   * that were applied before.
+   * These partitions were split or merged. Their unanswered requests go to the partition that has their keys now: it knows the
+   * answers to those that were applied before.
    */
-  partitionsSplit(groups: readonly GroupId[]): void {
+  partitionsReshaped(groups: readonly GroupId[]): void {
     if (this.#onlyRoute !== null) this.#aloneUpTo = this.#counter;
     this.#addRoutes();
     const nowMs = this.#host.clock.monotonicMs();
-    for (const route of groups.map((group) => this.route(group))) {
+    const routes = groups.flatMap((group) => this.#routes.get(group) ?? []);
+    const merged = groups.filter((group) => this.#host.successorOf(group) !== group);
+    for (const group of merged) this.#routes.delete(group);
+    for (const route of routes) {
       route.splitAfter = this.#counter;
       for (const job of route.inflight.values()) {
         if (this.#placeOf(job) === route || !route.inflight.delete(job.counter)) continue;
@@ -140,17 +148,20 @@ export class Router implements JobOwner {
       route.held = [];
       for (const job of held) this.#hold(job, job.heldSinceMs);
     }
+    for (const group of merged) this.#host.leaderChanged(group);
   }
 
   /** The part of a split partition that has the keys of a request. One that has keys in both parts may have been applied here. */
   #placeOf({ work, route, counter }: EntryJob): Route {
     if (counter > route.splitAfter) return route;
     const group = this.#groupOf(work);
-    return typeof group === 'number' && group !== NO_KEYS ? this.route(group) : route;
+    return typeof group === 'number' && group !== NO_KEYS ? this.route(group) : this.route(route.group);
   }
 
+  /** For a partition that was merged: the route to the group that has got its slots. */
   route(group: GroupId): Route {
-    return mustExist(this.#routes.get(group), `group ${group} has no route`);
+    const route = this.#routes.get(group) ?? this.#routes.get(this.#host.successorOf(group));
+    return mustExist(route, `group ${group} has no route`);
   }
 
   /** A new number for a request of this node; none is used twice. */
@@ -360,11 +371,11 @@ export class Router implements JobOwner {
     const { mark } = work;
     if (index > 0) mark.wrote(job.route.group, index);
     mark.end();
-    if (this.#onlyRoute !== null) {
+    if (this.#wasAlwaysAlone) {
       work.complete(reply);
       return;
     }
-    if (job.counter <= this.#aloneUpTo && isAboutAllKeys(work)) this.#host.submitAgain(work);
+    if (job.counter <= this.#aloneUpTo && isAboutAllKeys(work) && work.isPart !== true) this.#host.submitAgain(work);
     else if (index === 0 && isElsewhere(reply) && work.isPart !== true) this.#host.submitAcross(work, job.counter);
     else work.complete(reply);
     if (mark.isNextDue) this.#host.sessionIsIdle(mark);
@@ -411,8 +422,8 @@ export class Router implements JobOwner {
 
   /** This node no longer serves a group. */
   ceasedHere(group: GroupId): void {
-    const route = this.route(group);
-    if (route.leader === this.#host.node) route.leader = 0;
+    const route = this.#routes.get(group);
+    if (route?.leader === this.#host.node) route.leader = 0;
   }
 
   nodeLost(node: NodeId): void {

@@ -1,6 +1,6 @@
 /**
  * The rules of the balancer, as a pure function from the list of members and the measurements to the next step. The first rule
- * that finds a step wins: repair, zones, splits, data, leaders.
+ * that finds a step wins: repair, zones, splits, merges, data, leaders.
  *
  * Why it comes to rest: a replica or a leadership of weight w goes to another node only if that one carries over 1.5 w less. So
  * each step lowers the sum of the squares of what the nodes carry, and the measurements must change by more than w before the
@@ -40,11 +40,14 @@ export interface Situation {
   readonly loads: ReadonlyMap<GroupId, Load>;
   /** The partition was moved a short while ago. */
   readonly isResting: (partition: GroupId) => boolean;
+  /** Two neighbours that have long been small and cold (cold-pairs.ts), the larger one first. */
+  readonly coldPair?: readonly [GroupId, GroupId] | undefined;
 }
 
 export type BalanceStep = { readonly reason: string } & (
   | ({ readonly kind: 'move' | 'transfer' } & Move)
   | { readonly kind: 'split'; readonly partition: GroupId; readonly at: Slot }
+  | { readonly kind: 'merge'; readonly partition: GroupId; readonly other: GroupId }
 );
 
 /** The step that gives a replica of a lost node to another one; null if there is none. */
@@ -70,17 +73,18 @@ export function nextRepair(situation: Situation): BalanceStep | null {
 
 /** The step that makes the cluster more even; null if there is none. */
 export function nextImprovement(situation: Situation): BalanceStep | null {
-  return spreadZones(situation) ?? splitOne(situation) ?? spreadData(situation) ?? spreadLeaders(situation);
+  return spreadZones(situation) ?? splitOne(situation) ?? mergeTwo(situation) ?? spreadData(situation) ?? spreadLeaders(situation);
 }
 
 /** The list after a move or a transfer. */
-export function withStep(list: MemberList, step: Exclude<BalanceStep, { kind: 'split' }>): MemberList {
+export function withStep(list: MemberList, step: Exclude<BalanceStep, { kind: 'split' | 'merge' }>): MemberList {
   return step.kind === 'move' ? withMove(list, step) : withLeader(list, step.partition, step.to);
 }
 
 /** In the words of KAHUNA.CLUSTER. */
 export function actionOf(list: MemberList, step: BalanceStep): string {
   if (step.kind === 'split') return `SPLIT ${step.partition} ${step.at}`;
+  if (step.kind === 'merge') return `MERGE ${step.partition} ${step.other}`;
   if (step.kind === 'transfer') return `TRANSFER ${step.partition} ${nameOf(list, step.to)}`;
   return `MOVE ${step.partition} FROM ${nameOf(list, step.from)} TO ${nameOf(list, step.to)}`;
 }
@@ -121,6 +125,12 @@ function splitOne({ list, loads, isUp }: Situation): BalanceStep | null {
     }
   }
   return null;
+}
+
+function mergeTwo({ list, coldPair, isUp }: Situation): BalanceStep | null {
+  if (coldPair === undefined || !list.nodes.every(({ id }) => isUp(id))) return null;
+  const [partition, other] = coldPair;
+  return { kind: 'merge', partition, other, reason: 'together they have less than merge-size, and few requests' };
 }
 
 function spreadData(situation: Situation): BalanceStep | null {

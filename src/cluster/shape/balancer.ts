@@ -11,6 +11,7 @@ import { activeNodes, isMoving, type IsUp, nameOf } from '../metadata/placement.
 import type { BalancePlan } from '../shape-api.ts';
 import type { LiveTopology, MemberList } from '../topology.ts';
 import { actionOf, type BalanceStep, nextImprovement, nextRepair, type Situation, withStep } from './balance-rules.ts';
+import { ColdPairs } from './cold-pairs.ts';
 import { Errand } from './errand.ts';
 import type { Load, Loads } from './loads.ts';
 import type { Splits } from './splits.ts';
@@ -28,6 +29,7 @@ export interface BalanceSettings {
   readonly repairAfterMs: () => number;
   readonly splitBytes: () => number;
   readonly splitRequests: () => number;
+  readonly mergeBytes: () => number;
   /** That of this node; empty if it has none. */
   readonly zone: () => string;
 }
@@ -40,6 +42,8 @@ export interface BalancerHost {
   readonly loads: Pick<Loads, 'of' | 'report'>;
   readonly members: Pick<Members, 'change'>;
   readonly splits: Pick<Splits, 'begin'>;
+  /** See requestMerge. */
+  readonly merge: (pair: readonly [GroupId, GroupId]) => Promise<void>;
   readonly isUp: IsUp;
   readonly areAllUpgraded: () => boolean;
   readonly leaderOf: (group: GroupId) => NodeId;
@@ -52,10 +56,12 @@ export class Balancer {
   /** Monotonic ms of the last step, by partition. */
   readonly #steppedMs = new Map<GroupId, number>();
   #roundMs: number;
+  readonly #coldPairs: ColdPairs;
   readonly #errand = new Errand();
 
   constructor(host: BalancerHost) {
     this.#host = host;
+    this.#coldPairs = new ColdPairs(host);
     this.#roundMs = host.clock.monotonicMs();
   }
 
@@ -88,6 +94,7 @@ export class Balancer {
   async #round(): Promise<void> {
     const { loads, leaderOf, topology } = this.#host;
     await loads.report();
+    this.#coldPairs.countRound();
     if (leaderOf(METADATA_GROUP) !== topology.self.id || this.#stopped !== null) return;
     const repairs = this.#steps(nextRepair, STEPS_MAX);
     if (repairs.length > 0) await this.#take(repairs);
@@ -101,6 +108,10 @@ export class Balancer {
     for (const step of steps) {
       log.info('the balancer takes a step', { action: actionOf(list, step), reason: step.reason });
       if (step.kind === 'split') return splits.begin(step.partition, step.at);
+      if (step.kind === 'merge') {
+        this.#coldPairs.beginAgain(step.partition);
+        return this.#host.merge([step.partition, step.other]);
+      }
       this.#steppedMs.set(step.partition, clock.monotonicMs());
       next = withStep(next, step);
     }
@@ -108,14 +119,14 @@ export class Balancer {
     if (next !== list) await members.change((present) => (present === list ? next : null));
   }
 
-  /** The steps that follow from each other. A split is the last one, because its parts must be measured first. */
+  /** The steps that follow from each other. A split or a merge is the last one, because its result must be measured first. */
   #steps(rule: (situation: Situation) => BalanceStep | null, countMax: number): readonly BalanceStep[] {
     const steps: BalanceStep[] = [];
     for (let { list } = this.#host.topology; steps.length < countMax; ) {
       const step = rule(this.#situation(list));
       if (step === null) break;
       steps.push(step);
-      if (step.kind === 'split') break;
+      if (step.kind === 'split' || step.kind === 'merge') break;
       list = withStep(list, step);
     }
     return steps;
@@ -130,7 +141,7 @@ export class Balancer {
     }
     const restedMs = clock.monotonicMs() - RESTING_ROUNDS * settings.intervalMs();
     const isResting = (partition: GroupId): boolean => (this.#steppedMs.get(partition) ?? restedMs) > restedMs;
-    return { list, loads, isUp, isResting, isLost: (node) => this.#isLost(node) };
+    return { list, loads, isUp, isResting, coldPair: this.#coldPairs.due, isLost: (node) => this.#isLost(node) };
   }
 
   #isLost(node: NodeId): boolean {
@@ -155,6 +166,7 @@ export class Balancer {
     const away = activeNodes(list).find((node) => !isUp(node) && !this.#isLost(node));
     if (away !== undefined) return `waiting: ${nameOf(list, away)} is away`;
     if (list.splitting !== undefined) return `waiting: partition ${list.splitting.from} is being split`;
+    if (list.merging !== undefined) return `waiting: partitions ${list.merging.left} and ${list.merging.right} are being merged`;
     for (const partition of topology.partitions) {
       if (isMoving(list, partition.id)) return `waiting: partition ${partition.id} is moving`;
       if (leaderOf(partition.id) === 0) return `waiting: partition ${partition.id} has no leader`;

@@ -1,7 +1,7 @@
 /**
  * This folder changes the shape of a cluster: its members, its partitions, and the places of their replicas. Operators (here)
  * and the balancer (balancer.ts) only change the list of members. The leaders of the partitions then make it true (seats.ts,
- * splits.ts), so no operation depends on the node that began it, and the opposite operation takes it back at any time.
+ * splits.ts, merges.ts), so no operation depends on the node that began it, and the opposite operation takes it back at any time.
  */
 import type { GroupId, NodeId, Slot } from '../../base/ids.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
@@ -41,6 +41,8 @@ export interface OperationsHost {
   readonly text: Pick<SharedText, 'refresh'>;
   readonly members: Pick<Members, 'change'>;
   readonly splits: Pick<Splits, 'begin'>;
+  /** See requestMerge. */
+  readonly merge: (pair: readonly [GroupId, GroupId]) => Promise<void>;
   readonly balancer: Pick<Balancer, 'plan'>;
   readonly isUp: IsUp;
   /** No connected node runs a build whose replicas do not move. */
@@ -123,6 +125,10 @@ export class Operations implements ClusterShape {
     return this.#host.splits.begin(partition, at);
   }
 
+  merge(partition: GroupId, other: GroupId): Promise<void> {
+    return this.#host.merge([partition, other]);
+  }
+
   /** The present leader hands over when it reads the list (members/leaderships.ts). */
   async transfer(partition: GroupId, name: string, deadlineMs: number): Promise<void> {
     const { clock, timers, leaderOf } = this.#host;
@@ -197,6 +203,7 @@ export class Operations implements ClusterShape {
 
 function stateOf(list: MemberList, partition: GroupId): Placement['state'] {
   if (list.splitting?.from === partition) return 'splitting';
+  if (list.merging?.left === partition || list.merging?.right === partition) return 'merging';
   return isMoving(list, partition) ? 'moving' : 'steady';
 }
 

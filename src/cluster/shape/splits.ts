@@ -15,12 +15,10 @@ import { PARTITIONS_MAX, withSplit } from '../metadata/member-list.ts';
 import type { LiveTopology } from '../topology.ts';
 import type { Members } from '../members/members.ts';
 import { Errand } from './errand.ts';
+import { electFirstLeader } from './first-election.ts';
 
 /** Time between two attempts to split a partition, in ms. */
 const AGAIN_MS = 1_000;
-/** Time between two attempts to elect the first leader of a new partition, in ms, and their number. */
-const ELECTION_GAP_MS = 10;
-const ELECTIONS_MAX = 100;
 
 export interface SplitsHost {
   readonly topology: LiveTopology;
@@ -59,10 +57,12 @@ export class Splits {
         throw new ReplyError(
           genericError(`partition ${group} has slots ${firstSlot} to ${lastSlot}, and cannot be split there`),
         );
-      if (list.replicas.length >= PARTITIONS_MAX)
+      if (topology.partitions.length >= PARTITIONS_MAX)
         throw new ReplyError(genericError(`a cluster has at most ${PARTITIONS_MAX} partitions`));
       if (list.splitting !== undefined)
         throw new ReplyError(tryAgain(`partition ${list.splitting.from} is being split`));
+      if (list.merging !== undefined)
+        throw new ReplyError(tryAgain(`partitions ${list.merging.left} and ${list.merging.right} are being merged`));
       return { ...list, splitting: { from: group, at: first, to: list.replicas.length + 1 } };
     });
   }
@@ -106,18 +106,7 @@ export class Splits {
   /** This node has led the partition, and now has a replica of the new group, too: the first leader is elected here. */
   completed(group: GroupId): void {
     this.#tell(group);
-    this.#elect(group, ELECTIONS_MAX);
-  }
-
-  /** The other nodes may not have the new group yet. */
-  #elect(group: GroupId, left: number): void {
-    const replica = this.#host.replicas.get(group);
-    if (replica === undefined || left === 0 || replica.core.leader !== 0) return;
-    if (replica.core.role !== 'candidate') replica.core.campaign();
-    replica.wake();
-    this.#host.timers.after(ELECTION_GAP_MS, () => {
-      this.#elect(group, left - 1);
-    });
+    electFirstLeader(this.#host, group);
   }
 
   /** Writes into the list that the split has happened that has made this group. */

@@ -48,6 +48,8 @@ export interface SnapshotInstallerOptions {
   readonly engine: () => Engine;
   /** The slots of a partition that was never split. */
   readonly firstSpan: (group: GroupId) => Replica['slots'] | undefined;
+  /** A merge counts on the records of the replica as they are (node/merge-in.ts). */
+  readonly isFrozen: (replica: Replica) => boolean;
   /**
    * Keeps all versions of a group that are needed to read it as of `floor` or later, 0 = none. Resolves when that is in
    * effect.
@@ -115,7 +117,7 @@ export class SnapshotInstaller {
     if (purpose === SNAPSHOT_PURPOSES.rebuild && !replica.isQuarantined) return null;
     // A snapshot from before a split would reach into the slots of another replica here.
     const slots = decodePartitionState(state).slots ?? this.#options.firstSpan(group) ?? replica.slots;
-    if (replica.isMuted || slots.last > replica.slots.last) return null;
+    if (replica.isMuted || this.#options.isFrozen(replica) || slots.last > replica.slots.last) return null;
     this.#receiving.add(group);
     return { stage: this.#stage(group), slots: replica.slots };
   }

@@ -14,6 +14,7 @@ import { DATABASE_COUNT, SPACE_COUNT, type Space } from '../../values/value.ts';
 import { CHANGES_BYTES_MAX, ENTRY_BYTES_MAX } from '../limits.ts';
 import type { SwapChange } from '../records/databases.ts';
 import { CHANGE_OPS, ENTRY_FORMAT, EXPIRING_COUNTER, type RequestId } from '../records/entry-format.ts';
+import type { Freeze } from '../records/merges.ts';
 import type { Holds } from '../records/partition-state.ts';
 import { RequestAborted } from './evaluation-ends.ts';
 import type { Job } from './job.ts';
@@ -235,6 +236,15 @@ export class Batch {
     buffer[at] = CHANGE_OPS.split;
     putU32(buffer, at + 1, split.length);
     buffer.set(split, at + 5);
+  }
+
+  /** Freezes the partition for a merge. */
+  freeze({ into, term }: Freeze): void {
+    const at = this.#changes.reserve(13);
+    const buffer = this.#changes.buffer;
+    buffer[at] = CHANGE_OPS.freeze;
+    putU32(buffer, at + 1, into);
+    putU64(buffer, at + 5, term);
   }
 
   /** Sets the holds that are in effect from this entry on. */

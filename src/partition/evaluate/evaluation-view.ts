@@ -40,6 +40,7 @@ import { DATABASE_COUNT, type Space, type Value } from '../../values/value.ts';
 import { earlierSpaces } from '../records/databases.ts';
 import type { KeyName } from '../records/key-locks.ts';
 import { type Holds, NO_HOLDS, type PartitionState } from '../records/partition-state.ts';
+import { hasAllSlots } from '../records/splits.ts';
 import type { Batch } from './batch.ts';
 import { CommitClock } from './commit-clock.ts';
 import type { EvaluationContext } from './evaluation-context.ts';
@@ -552,7 +553,8 @@ export class EvaluationView implements View {
 
   /** After a split, other partitions must change, too: only a step of a transaction over all of them may go on. */
   #mustBeAll(): void {
-    if (this.parts.own === null && this.#context.host.appliedState.slots !== null) throw new KeyElsewhere();
+    const { slots } = this.#context.host.appliedState;
+    if (this.parts.own === null && slots !== null && !hasAllSlots(slots)) throw new KeyElsewhere();
   }
 
   flush(space: Space | 'all'): void {

@@ -181,6 +181,7 @@ function* commit(view: EvaluationView, request: CommitRequest): InSteps<Reply> {
   const { participants } = request;
   const intent = locatedIntent(view, request.intent);
   const { parts } = view;
+  if (parts.isAnchorGone(intent)) return REFUSED;
   const known = decisionOf(view, intent.id);
   if (known !== null) return encodeOutcome({ isDone: known.timestamp !== 0, timestamp: known.timestamp });
   const part = view.nowMs > intent.decideByMs ? refuse(view, intent.id) : yield* admit(view, intent);

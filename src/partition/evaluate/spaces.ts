@@ -52,6 +52,11 @@ export class Spaces {
     for (let space = 0; space < DATABASE_COUNT; space++) this.#expiringCounts[space] = state.expiringCounts[space] ?? 0;
   }
 
+  /** The flushes and swaps so far. */
+  get whole(): Pick<PartitionState, 'flushedAt' | 'databases'> {
+    return { flushedAt: this.#flushedAt, databases: this.databases };
+  }
+
   /** The space of a database number. Other spaces are their own number. */
   spaceOf(number: number): Space {
     return this.databases.spaces[number] ?? number;

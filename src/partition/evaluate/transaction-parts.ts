@@ -34,7 +34,7 @@ import type { ResidentKey, ResidentTable } from './resident.ts';
 export class TransactionParts {
   /** The transaction for which keys are read and changed; null for all other requests. */
   own: TransactionPart | null = null;
-  /** No new part begins: the partition is to be split as soon as none is prepared. */
+  /** No new part begins: the partition is to be split or merged as soon as none is prepared. */
   isClosed = false;
   readonly locks: KeyLocks;
   readonly decisions: Map<string, OpenDecision>;
@@ -61,6 +61,12 @@ export class TransactionParts {
 
   get transactionTag(): string {
     return this.#context.host.transactionTag;
+  }
+
+  /** True if the anchor was merged into this partition, which does not know what that one has aborted. */
+  isAnchorGone({ anchor }: Intent): boolean {
+    const { group, appliedState } = this.#context.host;
+    return appliedState.slots !== null && anchor !== group;
   }
 
   /** Throws KeyElsewhere if the sender of these names does not know that the partition was split. */

@@ -28,7 +28,7 @@ import { Tenure } from './tenure.ts';
 export interface LeadingReplica extends TenureHost {
   readonly core: RaftCore;
   readonly isQuarantined: boolean;
-  /** The members of the cluster know that the partition has these slots. */
+  /** The members of the cluster know that the partition has these slots, and no merge keeps it frozen. */
   readonly isListed: boolean;
   /** The replica has begun to serve as leader, or has stopped. */
   servingChanged(isServing: boolean): void;
@@ -53,8 +53,8 @@ export class Leadership {
   /** Wall clock at the start of the last round, ms. */
   #roundWallMs = 0;
   #isTransferring = false;
-  /** The partition was split: this replica takes no more requests in this term. */
-  #hasSplit = false;
+  /** The partition was split or frozen: this replica takes no more requests in this term. */
+  #hasWrittenLast = false;
   /** True while the records of open transactions are being read, before the replica serves. */
   #isTakingUp = false;
   /** The node is being closed. */
@@ -162,7 +162,7 @@ export class Leadership {
     this.#tenure = null;
     this.#lease.end();
     this.#isTransferring = false;
-    this.#hasSplit = false;
+    this.#hasWrittenLast = false;
     if (tenure === null) return;
     const { core, log, group } = this.#replica;
     log.info('no longer leader', { group, term: core.term });
@@ -200,15 +200,21 @@ export class Leadership {
    * term, which begins when the entry is applied.
    */
   split(split: () => Split | null): boolean {
-    if (this.activeTenure()?.split(split) !== true) return false;
-    this.#hasSplit = true;
+    return this.endTerm((tenure) => tenure.split(split));
+  }
+
+  /** Takes no more requests in this term, if `writeLast` writes an entry. */
+  endTerm(writeLast: (tenure: Tenure) => boolean): boolean {
+    const tenure = this.activeTenure();
+    if (tenure === null || !writeLast(tenure)) return false;
+    this.#hasWrittenLast = true;
     this.#leave();
     return true;
   }
 
-  /** The split was applied here: if this replica has led until now, the next term begins. Returns whether it has. */
-  splitApplied(): boolean {
-    if (!this.#hasSplit) return false;
+  /** That entry was applied here: if this replica has led until now, the next term begins. Returns whether it has. */
+  lastApplied(): boolean {
+    if (!this.#hasWrittenLast) return false;
     this.#replica.core.standAgain();
     this.activeTenure();
     return true;
@@ -217,7 +223,7 @@ export class Leadership {
   /** Continues to lead if the other node did not take over in time. */
   tick(): void {
     // A node that has stepped down has also ended the transfer.
-    if (!this.#isTransferring || this.#hasSplit || this.#replica.core.isTransferring || this.#isOver) return;
+    if (!this.#isTransferring || this.#hasWrittenLast || this.#replica.core.isTransferring || this.#isOver) return;
     this.#isTransferring = false;
     this.#replica.servingChanged(true);
     this.activeTenure()?.goOn();

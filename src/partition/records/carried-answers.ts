@@ -7,9 +7,10 @@
  */
 import { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
-import { type GroupId, SLOT_COUNT } from '../../base/ids.ts';
+import { type GroupId, SLOT_COUNT, type Timestamp } from '../../base/ids.ts';
 import { encodeRecordKey } from '../../storage/data/keys.ts';
-import type { DataStore } from '../../storage/data/types.ts';
+import { sealRecord } from '../../storage/data/records.ts';
+import type { DataStore, RecordChange } from '../../storage/data/types.ts';
 import type { RecordedAnswer } from './entry-format.ts';
 
 /** Space number of a node's own records, beside those of the metadata group. */
@@ -22,6 +23,12 @@ export interface CarriedAnswers {
 
 export function carriedAnswersKey(group: GroupId): Uint8Array {
   return encodeRecordKey(SLOT_COUNT, NODE_SPACE, `answers:${group}`);
+}
+
+/** The change that stores them for a group. */
+export function carriedAnswersRecord(group: GroupId, answers: readonly RecordedAnswer[], timestamp: Timestamp): RecordChange {
+  const key = carriedAnswersKey(group);
+  return { key, sealed: sealRecord(key, timestamp, encodeCarriedAnswers(answers)), timestamp, replaces: 0 };
 }
 
 export function encodeCarriedAnswers(answers: readonly RecordedAnswer[]): Uint8Array {

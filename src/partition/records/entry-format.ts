@@ -15,6 +15,7 @@
  *         5 holds  u64 oldest moment that is held, 0 if none | u64 oldest moment that need be kept | u64 revision
  *         6 swap   u8 database number | u8 database number | u64 timestamp
  *         7 split  u32 bytes | what leaves the partition (splits.ts)
+ *         8 freeze u32 the group that is to get the slots | u64 term (merges.ts)
  *   u32 number of answers, then each: u32 node | u64 boot epoch | u64 counter | u32 bytes | encoded reply
  *
  * Everything little-endian. Keys and records are in their final stored form, so that a follower hands slices of the
@@ -27,10 +28,11 @@ import type { NodeId, Timestamp } from '../../base/ids.ts';
 import type { RecordChange } from '../../storage/data/types.ts';
 import { DATABASE_COUNT } from '../../values/value.ts';
 import type { SwapChange } from './databases.ts';
+import type { Freeze } from './merges.ts';
 import { decodeSplit, type Split } from './splits.ts';
 
 export const ENTRY_FORMAT = 1;
-export const CHANGE_OPS = { put: 1, delete: 2, flush: 3, putUnknown: 4, hold: 5, swap: 6, split: 7 } as const;
+export const CHANGE_OPS = { put: 1, delete: 2, flush: 3, putUnknown: 4, hold: 5, swap: 6, split: 7, freeze: 8 } as const;
 export const ALL_DATABASES = 255;
 /** Counters from here on count the keys of a database that have an expiry. */
 export const EXPIRING_COUNTER = 128;
@@ -77,6 +79,8 @@ export interface DecodedEntry extends EntryHeader {
   readonly holds: Holds | null;
   /** Null in nearly all entries. One with a split has nothing else. */
   readonly split: Split | null;
+  /** The same. */
+  readonly freeze: Freeze | null;
 }
 
 export function decodeEntry(data: Uint8Array): DecodedEntry {
@@ -85,8 +89,8 @@ export function decodeEntry(data: Uint8Array): DecodedEntry {
   const changes = new ChangeReader(data, bounds);
   const records: RecordChange[] = [];
   changes.read(records, Number.POSITIVE_INFINITY);
-  const { flushes, swaps, holds, split } = changes;
-  return { timeMs, lastTimestamp, countChanges, records, flushes, swaps, holds, split };
+  const { flushes, swaps, holds, split, freeze } = changes;
+  return { timeMs, lastTimestamp, countChanges, records, flushes, swaps, holds, split, freeze };
 }
 
 /** Number of records in one piece of a long entry. */
@@ -97,8 +101,8 @@ export function decodeLongEntry(data: Uint8Array): Omit<DecodedEntry, 'records'>
   readonly pieces: () => Generator<readonly RecordChange[], void, undefined>;
 } {
   const { header, bounds } = readBounds(data);
-  const { flushes, swaps, holds, split } = skim(data, bounds);
-  return { ...header, flushes, swaps, holds, split, pieces: () => piecesOf(data, bounds) };
+  const { flushes, swaps, holds, split, freeze } = skim(data, bounds);
+  return { ...header, flushes, swaps, holds, split, freeze, pieces: () => piecesOf(data, bounds) };
 }
 
 /** The flushes and swaps of an entry, without its records. */
@@ -207,6 +211,7 @@ class ChangeReader {
   readonly swaps: SwapChange[] = [];
   holds: Holds | null = null;
   split: Split | null = null;
+  freeze: Freeze | null = null;
   readonly #data: Uint8Array;
   readonly #end: number;
   #at: number;
@@ -273,6 +278,10 @@ class ChangeReader {
         if (splitEnd > end) throw malformed('a split passes its end');
         this.split = decodeSplit(data.subarray(at + 5, splitEnd));
         at = splitEnd;
+      } else if (op === CHANGE_OPS.freeze) {
+        if (at + 13 > end) throw malformed('a freeze passes its end');
+        this.freeze = { into: getU32(data, at + 1), term: getU64(data, at + 5) };
+        at += 13;
       } else {
         throw malformed(`it holds a change of unknown kind ${op ?? 'none'}`);
       }

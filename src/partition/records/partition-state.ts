@@ -3,7 +3,7 @@
  * batch. This folder contains the stored and sent formats of a partition; evaluate/, leader/ and replica/ use them, and
  * so do txn/ and cluster/ for messages and snapshots.
  *
- *   u8  format = 7; 6 if the partition was never split; 5 if no databases were ever swapped either
+ *   u8  format = 8 if the partition is frozen; else 7; 6 if it was never split or merged; 5 if no databases were ever swapped either
  *   u64 time of the last entry, ms | u64 greatest commit timestamp | u32 rolling hash
  *   u32 bytes, configuration (raft/conf-codec.ts)
  *   u8  spaces, then each: u64 live keys | u64 flushed at (records not newer than this are dead)
@@ -11,6 +11,7 @@
  *   u64 oldest timestamp that is held | u64 oldest timestamp that need be kept | u64 revision of the holds
  *   u8  stored flushes, then each: u8 space, 255 for all databases | u64 timestamp
  *   u8  databases with earlier flushes, then each: u8 space | u64 timestamp of the last of these
+ *   format 8: u32 the group that is to get the slots | u64 term (merges.ts) | u8 format of the rest, 5 to 7
  *   format 7: u16 first slot | u16 last slot | u8 1 if databases were ever swapped, else 0
  *   if they were: which space each database number means (databases.ts)
  *
@@ -30,10 +31,12 @@ import type { ConfState } from '../../raft/types.ts';
 import { DATABASE_COUNT, SPACE_COUNT, type Space } from '../../values/value.ts';
 import { afterSwap, type Databases, readDatabases, UNSWAPPED, writeDatabases } from './databases.ts';
 import { ALL_DATABASES, type DecodedEntry, EXPIRING_COUNTER, type FlushChange, type Holds } from './entry-format.ts';
+import type { Freeze } from './merges.ts';
 import type { SlotSpan } from './splits.ts';
 
 export type { Holds };
 
+const FROZEN_FORMAT = 8;
 const STATE_FORMAT = 7;
 /** Without the slots. */
 const UNSPLIT_FORMAT = 6;
@@ -62,8 +65,10 @@ export interface PartitionState {
   /** By database: the last flush that is not in `flushes`; 0 = all are. */
   readonly earlierFlushes: readonly Timestamp[];
   readonly databases: Databases;
-  /** The slots of the partition since a split; null if there was none: then the members of the cluster know them. */
+  /** The slots of the partition since a split or a merge; null if there was none: then the members of the cluster know them. */
   readonly slots: SlotSpan | null;
+  /** Set if the last entry with data has frozen the partition. Only the list of members tells whether that still holds. */
+  readonly frozen: Freeze | null;
 }
 
 export function emptyPartitionState(confState: ConfState): PartitionState {
@@ -80,6 +85,7 @@ export function emptyPartitionState(confState: ConfState): PartitionState {
     earlierFlushes: new Array<number>(DATABASE_COUNT).fill(0),
     databases: UNSWAPPED,
     slots: null,
+    frozen: null,
   };
 }
 
@@ -124,6 +130,7 @@ export function afterEntry(
     earlierFlushes,
     databases,
     slots: state.slots,
+    frozen: entry.freeze,
   };
 }
 
@@ -203,7 +210,8 @@ function hasEqualRest(a: PartitionState, b: PartitionState): boolean {
     a.flushes === b.flushes &&
     a.earlierFlushes === b.earlierFlushes &&
     a.databases === b.databases &&
-    a.slots === b.slots
+    a.slots === b.slots &&
+    a.frozen === b.frozen
   );
 }
 
@@ -218,7 +226,7 @@ export function encodePartitionState(state: PartitionState): Uint8Array {
 }
 
 function writeState(writer: ByteWriter, state: PartitionState): Uint8Array {
-  writer.u8(formatOf(state));
+  writer.u8(state.frozen === null ? formatOf(state) : FROZEN_FORMAT);
   writer.u64(state.timeMs);
   writer.u64(state.lastTimestamp);
   writer.u32(state.rollingHash);
@@ -247,6 +255,11 @@ function writeState(writer: ByteWriter, state: PartitionState): Uint8Array {
     writer.u8(space);
     writer.u64(at);
   });
+  if (state.frozen !== null) {
+    writer.u32(state.frozen.into);
+    writer.u64(state.frozen.term);
+    writer.u8(formatOf(state));
+  }
   if (state.slots !== null) {
     writer.u16(state.slots.first);
     writer.u16(state.slots.last);
@@ -263,10 +276,7 @@ function formatOf({ slots, databases }: PartitionState): number {
 
 export function decodePartitionState(bytes: Uint8Array): PartitionState {
   const reader = new ByteReader(bytes);
-  const format = reader.u8();
-  if (format < UNSWAPPED_FORMAT || format > STATE_FORMAT) {
-    throw new KahunaError('STATE_FORMAT', `partition state has format ${format}, this version knows ${STATE_FORMAT}`);
-  }
+  const outer = readFormat(reader, FROZEN_FORMAT);
   const timeMs = reader.u64();
   const lastTimestamp = reader.u64();
   const rollingHash = reader.u32();
@@ -288,6 +298,8 @@ export function decodePartitionState(bytes: Uint8Array): PartitionState {
     if (space >= DATABASE_COUNT) throw new KahunaError('STATE_FORMAT', `there is no database ${space}`);
     earlierFlushes[space] = reader.u64();
   }
+  const frozen = outer === FROZEN_FORMAT ? { into: reader.u32(), term: reader.u64() } : null;
+  const format = frozen === null ? outer : readFormat(reader, STATE_FORMAT);
   const slots = format === STATE_FORMAT ? { first: reader.u16(), last: reader.u16() } : null;
   const hasSwapped = format === STATE_FORMAT ? reader.u8() === 1 : format === UNSPLIT_FORMAT;
   const databases = hasSwapped ? readDatabases(reader) : UNSWAPPED;
@@ -305,7 +317,15 @@ export function decodePartitionState(bytes: Uint8Array): PartitionState {
     earlierFlushes,
     databases,
     slots,
+    frozen,
   };
+}
+
+function readFormat(reader: ByteReader, newest: number): number {
+  const format = reader.u8();
+  if (format < UNSWAPPED_FORMAT || format > newest)
+    throw new KahunaError('STATE_FORMAT', `partition state has format ${format}, this version knows ${newest}`);
+  return format;
 }
 
 /** A different number belongs to a format that this version does not know. */

@@ -8,7 +8,7 @@
  */
 import { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
-import type { GroupId, Slot } from '../../base/ids.ts';
+import { type GroupId, SLOT_COUNT, type Slot } from '../../base/ids.ts';
 import { DATABASE_COUNT, SPACE_COUNT } from '../../values/value.ts';
 import type { PartitionState } from './partition-state.ts';
 
@@ -20,6 +20,10 @@ export interface SlotSpan {
 
 export function hasSlot({ first, last }: SlotSpan, slot: Slot): boolean {
   return slot >= first && slot <= last;
+}
+
+export function hasAllSlots({ first, last }: SlotSpan): boolean {
+  return first === 0 && last === SLOT_COUNT - 1;
 }
 
 /** Keys in some slots. */

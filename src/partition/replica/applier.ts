@@ -38,6 +38,8 @@ export interface ApplierEvents {
   splitting(split: Split, first: PartitionState): Promise<void>;
   /** The entry was applied. */
   hasSplit(split: Split): void;
+  /** The last entry that was applied has frozen the partition (records/merges.ts). */
+  hasFrozen(): void;
   /** A record to be replaced cannot be read. Nothing was applied; the replica leaves service, or the process ends. */
   damaged(error: unknown): void;
   /** Membership after a configuration entry that is being applied. */
@@ -230,6 +232,7 @@ export class Applier {
       this.#queuedBytes = Math.max(0, this.#queuedBytes - bytes);
       this.#index = index;
       this.#term = term;
+      const hasFrozen = state.frozen !== null && state.frozen !== this.#state.frozen;
       this.#state = state;
       if (this.#isSuspended) {
         for (const resolve of this.#whenIdle.splice(0)) resolve();
@@ -237,6 +240,7 @@ export class Applier {
       }
       if (this.#stop?.index === index) this.#reachStop();
       if (split !== null) this.#events.hasSplit(split);
+      if (hasFrozen) this.#events.hasFrozen();
       this.#pace.pause();
       this.#events.applied(index);
       if (this.#queue.length > 0) this.#pumpSoon();

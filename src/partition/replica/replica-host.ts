@@ -64,7 +64,7 @@ export interface ReplicaHost {
   appliedTo(replica: Replica): void;
   /** An entry changes the holds of the partition. Resolves when that is in effect; until then nothing is applied. */
   holdsChanged(replica: Replica, holds: Holds): Promise<void>;
-  /** The members of the cluster know that the partition has the slots that it has here. */
+  /** The members of the cluster know that the partition has the slots that it has here, and no merge keeps it frozen. */
   isListed(replica: Replica): boolean;
   /**
    * An entry that is about to be applied gives slots to a new group. Resolves when that begins with `first` on this disk. Never
@@ -73,6 +73,8 @@ export interface ReplicaHost {
   splitting(replica: Replica, split: Split, first: PartitionState): Promise<void>;
   /** The entry was applied. `hasLed`: this replica was the leader that had written it. */
   hasSplit(replica: Replica, split: Split, hasLed: boolean): void;
+  /** An entry was applied that freezes a partition for a merge. */
+  hasFrozen(): void;
   /** A replica has given slots up. */
   slotsChanged(): void;
   /** A transaction was prepared or decided here, and may have to be settled. */

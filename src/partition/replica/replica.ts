@@ -45,6 +45,7 @@ import type { LeavingKeys } from '../evaluate/leaving-keys.ts';
 import type { MemoryBudget } from '../evaluate/resident.ts';
 import type { Authors } from '../leader/change-authors.ts';
 import { Leadership, type LeadingReplica } from '../leader/leadership.ts';
+import type { Tenure } from '../leader/tenure.ts';
 import { FOLLOWED_BYTES_MAX, LOG_BYTES_MAX, UNAPPLIED_BYTES_MAX } from '../limits.ts';
 import { PartitionTime } from '../partition-time.ts';
 import { CommittedChanges } from '../records/committed-changes.ts';
@@ -473,6 +474,18 @@ export class Replica implements LeadingReplica, LogWindowHost {
     return isDone;
   }
 
+  /** See Leadership.activeTenure. */
+  get activeTenure(): Tenure | null {
+    return this.#leadership.activeTenure();
+  }
+
+  /** See Leadership.endTerm. */
+  endTerm(writeLast: (tenure: Tenure) => boolean): boolean {
+    const isDone = this.#leadership.endTerm(writeLast);
+    if (isDone) this.applier.hurryTo(this.lastIndex);
+    return isDone;
+  }
+
   /** The members of the cluster have changed: this replica may have waited for that. */
   membersChanged(): void {
     this.#leadership.maybeServe();
@@ -675,9 +688,14 @@ export class Replica implements LeadingReplica, LogWindowHost {
 
   hasSplit(split: Split): void {
     // The tenure ends before its keys are elsewhere.
-    const hasLed = this.#leadership.splitApplied();
+    const hasLed = this.#leadership.lastApplied();
     this.slotsFollow();
     this.#host.hasSplit(this, split, hasLed);
+  }
+
+  hasFrozen(): void {
+    this.#leadership.lastApplied();
+    this.#host.hasFrozen();
   }
 
   /** The data has been split, or replaced: the slots follow from its state. */

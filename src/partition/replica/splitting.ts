@@ -52,7 +52,7 @@ export async function splitPartition(
  * The new group begins with the same voters, and needs a majority of them for its first election. One that leaves the partition, or
  * gets past the split by a snapshot, has no vote there.
  */
-function areVotersReady({ core, isChangingMembers }: Replica): boolean {
+export function areVotersReady({ core, isChangingMembers }: Replica): boolean {
   const voters = core.followers().filter(({ id }) => core.confState.voters.includes(id));
   return (
     !isChangingMembers && voters.every(({ isThere, hasMemory, state }) => isThere && hasMemory && state !== 'snapshot')

@@ -1,6 +1,6 @@
 /** The subcommands of KAHUNA.CLUSTER that change the shape of the cluster. */
 import { after, integer, oneOf, optional, text, token } from '../../commands/grammar.ts';
-import { genericError, SYNTAX_ERROR } from '../../resp/errors.ts';
+import { SYNTAX_ERROR } from '../../resp/errors.ts';
 import { MapReply, OK, type Reply } from '../../resp/reply.ts';
 import { mustIntegerAt, textAt, upperAt } from '../arguments.ts';
 import { sessionCommand } from '../session/session-command.ts';
@@ -71,11 +71,11 @@ const split = sessionCommand({
 const merge = sessionCommand({
   ...CHANGE,
   name: 'KAHUNA.CLUSTER|MERGE',
-  summary: 'Is refused: partitions cannot be merged',
-  complexity: 'O(1)',
+  summary: 'Makes one new partition of two whose slots are neighbours, on the nodes of the first',
+  complexity: 'O(1), plus a move of the other partition if it is on other nodes',
   arity: 4,
   args: [integer('partition'), integer('other')],
-  run: () => genericError('partitions cannot be merged; MOVE and TRANSFER bring two of them to the same nodes'),
+  run: ({ context: { cluster } }, argv) => okAfter(cluster.shape.merge(mustIntegerAt(argv, 2), mustIntegerAt(argv, 3))),
 });
 
 const transfer = sessionCommand({

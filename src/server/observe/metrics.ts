@@ -256,6 +256,12 @@ const METRICS: readonly Metric[] = [
     read: perPartition(({ state }) => (state === 'splitting' ? 1 : 0)),
   },
   {
+    name: 'kahuna_partition_merging',
+    type: 'gauge',
+    help: '1 while the partition is merged with another.',
+    read: perPartition(({ state }) => (state === 'merging' ? 1 : 0)),
+  },
+  {
     name: 'kahuna_replica_leader',
     type: 'gauge',
     help: '1 if the replica leads its partition.',

@@ -19,7 +19,7 @@ import type { GroupId, LogIndex, NodeId, Term, Timestamp } from '../../base/ids.
 import type { RecordRange } from './types.ts';
 
 /** Raised when an older version of Kahuna could misread data that a newer one wrote; docs/upgrading.md lists the numbers. */
-export const DATA_FORMAT = 5;
+export const DATA_FORMAT = 6;
 
 /** Keys with this first byte or a greater one are not records. */
 export const NODE_PREFIX = 0x80;

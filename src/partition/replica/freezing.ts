@@ -1,0 +1,94 @@
+/**
+ * Freezes two partitions for a merge, on a node that leads both.
+ *
+ * The records of open transactions belong to their partition: others name it as anchor or participant. So no new transaction begins,
+ * and the leader waits until none is prepared and each decision has been carried out. Then it writes the last entry of its term in
+ * both partitions at once. If it froze one first, the other might wait for that one's decisions for ever.
+ */
+import type { GroupId } from '../../base/ids.ts';
+import type { Timers } from '../../base/platform.ts';
+import type { Tenure } from '../leader/tenure.ts';
+import { databasesSignature } from '../records/merges.ts';
+import type { Replica } from './replica.ts';
+import { areVotersReady } from './splitting.ts';
+
+/** Time between two looks whether transactions are open, and for how many looks no new ones begin. */
+const LOOK_MS = 5;
+const LOOKS_MAX = 100;
+/** The keys of both partitions are not served for as long as their clocks differ (cluster/shape/merges.ts), in ms. */
+export const CLOCK_GAP_MAX_MS = 500;
+
+/** What two partitions must have in common. */
+export interface MergeFacts {
+  /** Partition time. */
+  readonly nowMs: number;
+  /** See databasesSignature. */
+  readonly databases: string;
+}
+
+/** Why two partitions cannot be merged, in words; null if they can. `slackMs`: the time between the two readings, at most. */
+export function obstacleTo(left: MergeFacts, right: MergeFacts, slackMs = 0): string | null {
+  const gapMs = Math.abs(left.nowMs - right.nowMs);
+  if (gapMs > CLOCK_GAP_MAX_MS + slackMs)
+    return `their clocks differ by ${gapMs} ms; set the clocks of all nodes, then stop all nodes and start them again`;
+  return left.databases === right.databases
+    ? null
+    : 'their databases were flushed or swapped at different moments; try again while nobody flushes or swaps';
+}
+
+export interface FreezingHost {
+  readonly timers: Timers;
+  /** Sends the open decisions of a partition to their participants, and has them forgotten. */
+  readonly carryOutDecisions: (replica: Replica) => void;
+}
+
+/** 'later': it is not possible now. */
+export type Freezing = 'frozen' | 'later' | { readonly obstacle: string };
+
+/** Resolves with 'frozen' when the entry is in both logs. */
+export async function freezePartitions(
+  pair: readonly [Replica, Replica],
+  into: GroupId,
+  { timers, carryOutDecisions }: FreezingHost,
+): Promise<Freezing> {
+  try {
+    for (let looks = 0; looks < LOOKS_MAX; looks++) {
+      const [left, right] = pair.map(({ activeTenure }) => activeTenure);
+      if (!left || !right || !pair.every(areVotersReady)) return 'later';
+      if (isDrained(left) && isDrained(right)) {
+        const obstacle = obstacleTo(factsOf(left), factsOf(right));
+        if (obstacle !== null) return { obstacle };
+        return pair.every((replica) => replica.endTerm((tenure) => freeze(tenure, into))) ? 'frozen' : 'later';
+      }
+      for (const replica of pair) {
+        replica.admitTransactions(false);
+        carryOutDecisions(replica);
+      }
+      await new Promise<void>((resolve) => timers.after(LOOK_MS, resolve));
+    }
+    return 'later';
+  } finally {
+    for (const replica of pair) replica.admitTransactions(true);
+  }
+}
+
+function isDrained({ locks, decisions }: Tenure): boolean {
+  return locks.preparedCount === 0 && decisions.size === 0;
+}
+
+function factsOf({ host, view }: Tenure): MergeFacts {
+  return { nowMs: host.time.now(), databases: databasesSignature(view.spaces.whole) };
+}
+
+function freeze(tenure: Tenure, into: GroupId): boolean {
+  const { batch, view, host } = tenure;
+  tenure.interrupt();
+  tenure.closeBatch();
+  if (!isDrained(tenure)) return false;
+  tenure.beginAside();
+  batch.freeze({ into, term: host.term });
+  // The new group begins behind every time and timestamp that this leader has shown.
+  batch.promise(view.clock.last, host.time.now());
+  tenure.closeBatch();
+  return true;
+}
