@@ -6,9 +6,10 @@ import type { Shrunk } from './shrink.ts';
 const NODE_LINES = 25;
 const HISTORY_LINES = 60;
 
-function replayCommand({ seed }: Report, changes: object = {}): string {
+function replayCommand({ seed, profile }: Report, changes: object = {}): string {
   const given = Object.keys(changes).length === 0 ? '' : ` --with '${JSON.stringify(changes)}'`;
-  return `npm run simulate -- --seed ${seed}${given} --trace`;
+  const merges = profile.faults.includes('merge') ? ' --merges' : '';
+  return `npm run simulate -- --seed ${seed}${merges}${given} --trace`;
 }
 
 export function describeFailure(failed: Report, shrunk?: Shrunk): string {

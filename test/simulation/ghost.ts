@@ -5,7 +5,7 @@
  * Rules: there is one leader per term; a new leader holds all entries committed in earlier terms; the entry committed
  * at an index is the same everywhere and never changes; commit and applied indices of a running node never fall; a node
  * never starts in a term below one that it led; equal applied indices have equal state hashes; the log contains the
- * answer to a request only once; no voter deletes its replica.
+ * answer to a request only once; no voter deletes its replica, unless the partition was merged.
  */
 import { crc32 } from '../../src/base/checksum.ts';
 import type { ClusterNode } from '../../src/cluster/node/cluster-node.ts';
@@ -61,7 +61,7 @@ export class Ghost {
     for (const seen of all.values()) {
       const { replica } = seen;
       if (replicas.get(replica.group) === replica) this.#lookAt(node, seen);
-      else if (all.delete(replica.group)) this.#leaves(node, replica);
+      else if (all.delete(replica.group) && !wasMerged(replica.group, cluster)) this.#leaves(node, replica);
     }
     if (all.size === replicas.size) return;
     for (const [group, replica] of replicas) {
@@ -201,6 +201,10 @@ export class Ghost {
     }
     return group;
   }
+}
+
+function wasMerged(group: number, { groups }: ClusterNode): boolean {
+  return group !== 0 && !groups.includes(group) && groups.some((other) => other > group);
 }
 
 function checksumOf({ term, data }: { readonly term: number; readonly data: Uint8Array }): number {

@@ -6,7 +6,33 @@ import type { SimMachine } from '../doubles/sim-platform.ts';
 import type { Profile } from './profile.ts';
 import type { World } from './world.ts';
 
-const MOVING = ['leave', 'move', 'drain', 'replicate', 'replace', 'balance'];
+const MOVING = ['leave', 'move', 'drain', 'replicate', 'replace', 'balance', 'merge'];
+/** Share of the fresh seeds whose clusters merge partitions. */
+const MERGING_SHARE = 0.1;
+/** Tests name seeds up to this one, and a replay of theirs must be the same run. */
+const TEST_SEED_MAX = 10_000;
+
+/** The run of a seed, with merges for some seeds. */
+export function withSomeMerges(profile: Profile): Profile {
+  const isDrawn = new SeededRandom(profile.seed).fork('has merges').chance(MERGING_SHARE);
+  return isDrawn && profile.seed > TEST_SEED_MAX ? withMerges(profile) : profile;
+}
+
+/** More than half of all strikes merge or split partitions, or hit a merge. */
+export function withMerges(profile: Profile): Profile {
+  const random = new SeededRandom(profile.seed).fork('merges');
+  // Clock steps and restarts cannot be combined (draw-profile.ts).
+  const breaking = profile.faults.includes('stepClock') ? [] : ['breakMerge'];
+  const own = ['merge', 'merge', 'merge', 'split', ...breaking];
+  // Merges wait while a node is away.
+  const others = profile.faults.filter(() => random.chance(4 / profile.faults.length));
+  return {
+    ...profile,
+    partitions: profile.partitions === 1 ? 2 : profile.partitions,
+    faults: [...others, ...own],
+    faultGapMs: 500,
+  };
+}
 
 export function movesReplicas({ faults }: Profile): boolean {
   return faults.some((name) => MOVING.includes(name));
@@ -20,6 +46,7 @@ export function balancerSettings({ profile, isHealed }: World, machine: SimMachi
     'repair-after': random.pick([1_000, 4_000]),
     'split-size': random.pick([0, 0, 4_000]),
     'split-load': random.pick([0, 20]),
+    'merge-size': profile.faults.includes('merge') ? 100_000 : 0,
     zone: random.fork(machine.name).pick(['', 'east', 'west', 'north']),
   };
 }
@@ -42,8 +69,11 @@ export function isAtRest(world: World): boolean {
     const areEnough = replicas.length >= Math.min(factor, activeCount) && replicas.length <= factor;
     return state === 'steady' && areEnough && isOn(id, replicas);
   });
+  const hasMergedOne = (machine: SimMachine): boolean =>
+    [...(world.running(machine)?.cluster.engine.replicas.keys() ?? [])].some((id) => !world.groups.includes(id));
   return (
     areSteady &&
+    !(world.profile.faults.includes('merge') && world.machines.some(hasMergedOne)) &&
     isOn(
       0,
       nodes.map(({ id }) => id),

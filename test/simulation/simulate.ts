@@ -8,6 +8,7 @@
  *   --shrink          makes the first failure smaller, for five minutes at most (--shrink-minutes)
  *   --with '{…}'      changes the profile that the seed draws: what a shrunk failure prints
  *   --profile quiet   one of the sizes that speed is measured with (quiet, dense) instead of what the seed draws
+ *   --merges          every seed merges partitions, and not only one in ten
  *   --twice           each seed twice: equal seeds must give equal runs
  *   --trace           each line as it happens
  *
@@ -21,6 +22,7 @@ import { SEEDS_FOR_EVIDENCE, missingEvidence } from './evidence.ts';
 import { describeFailure } from './failure.ts';
 import type { Profile } from './profile.ts';
 import { type Report, runSeed, type RunOptions } from './run.ts';
+import { withMerges, withSomeMerges } from './shape.ts';
 import { shrink } from './shrink.ts';
 import { SIZES } from './sizes.ts';
 import { seedOfSources } from './source-seed.ts';
@@ -50,6 +52,7 @@ const { values: options } = parseArgs({
     'shrink-minutes': { type: 'string', default: '5' },
     with: { type: 'string' },
     profile: { type: 'string' },
+    merges: { type: 'boolean', default: false },
     twice: { type: 'boolean', default: false },
     trace: { type: 'boolean', default: false },
   },
@@ -80,7 +83,8 @@ function changesOf(): (profile: Profile) => Profile {
   const size = options.profile === undefined ? {} : SIZES[options.profile];
   if (size === undefined) throw new RangeError(`--profile wants one of ${Object.keys(SIZES).join(' ')}`);
   const given = options.with === undefined ? {} : (JSON.parse(options.with) as Partial<Profile>);
-  return (profile) => ({ ...profile, ...size, ...given });
+  const drawn = options.merges ? withMerges : withSomeMerges;
+  return (profile) => ({ ...(options.profile === undefined ? drawn(profile) : profile), ...size, ...given });
 }
 
 async function runSeeds(first: number): Promise<Summary> {
@@ -208,7 +212,7 @@ if (process.send !== undefined) {
   process.send({ ...summary, marks: [...summary.marks] } satisfies Told, () => process.exit(summary.exitCode));
 } else {
   print(summary);
-  const isDrawn = options.profile === undefined && options.with === undefined;
+  const isDrawn = options.profile === undefined && options.with === undefined && !options.merges;
   const missing = isDrawn && summary.seeds >= SEEDS_FOR_EVIDENCE ? missingEvidence(summary.marks, summary.seeds) : [];
   for (const text of missing) console.log(`not enough: ${text}`);
   process.exitCode = summary.exitCode || (missing.length > 0 ? EXIT.vacuous : 0);

@@ -107,7 +107,8 @@ export class World {
   /** No partition was ever meant to have fewer replicas. */
   fewestReplicas: number;
   readonly #liveSettings = new Map<SimMachine, Settings>();
-  #partitionCount: number;
+  #partitions: readonly number[];
+  readonly #onLogged = new Map<string, (machine: SimMachine) => void>();
   #rebuilding: Promise<void> | null = null;
   #onSnapshotSent: ((from: SimMachine, to: SimMachine) => void)[] = [];
   #onStaged: ((machine: SimMachine, directory: string) => void)[] = [];
@@ -120,7 +121,7 @@ export class World {
 
   constructor(profile: Profile, options: WorldOptions) {
     this.profile = profile;
-    this.#partitionCount = profile.partitions;
+    this.#partitions = Array.from({ length: profile.partitions }, (_, i) => i + 1);
     this.fewestReplicas = Math.min(profile.replicationFactor, profile.nodeCount);
     this.options = options;
     this.random = new SeededRandom(profile.seed);
@@ -362,6 +363,11 @@ export class World {
     this.#onStaged.push(told);
   }
 
+  /** Calls back when a node logs this event next. A later call for the same event replaces this one. */
+  onceLogged(event: string, told: (machine: SimMachine) => void): void {
+    this.#onLogged.set(event, told);
+  }
+
   get isRebuilding(): boolean {
     return this.#rebuilding !== null;
   }
@@ -437,11 +443,12 @@ export class World {
     return this.running(machine)?.cluster.engine.replicas.get(group);
   }
 
-  /** All groups; splits make new ones. */
+  /** All groups; each split or merge makes one with a greater number. */
   get groups(): readonly number[] {
     for (const { cluster } of this.#running.values())
-      this.#partitionCount = Math.max(this.#partitionCount, cluster.partitions().length);
-    return Array.from({ length: this.#partitionCount + 1 }, (_, i) => i);
+      if (Math.max(...cluster.groups) > Math.max(...this.#partitions))
+        this.#partitions = cluster.groups.toSorted((a, b) => a - b);
+    return [0, ...this.#partitions];
   }
 
   pickNode(): string {
@@ -599,6 +606,8 @@ export class World {
     return tellingLogger((level, event, fields) => {
       if (!boot.isAlive) return;
       this.mark(`log: ${event}`);
+      this.#onLogged.get(event)?.(machine);
+      this.#onLogged.delete(event);
       this.links.told(machine, event, fields?.['node']);
       if (event === 'sending a snapshot') this.#snapshotSent(machine, fields?.['to']);
       const error = fields?.['error'];

@@ -1,16 +1,17 @@
 /** All faults. Seeds choose from this table; a new row adds a fault. */
 import { DISK_FAULTS } from './disks.ts';
 import type { Fault } from './fault.ts';
+import { MERGE_FAULTS } from './merges.ts';
 import { NETWORK_FAULTS } from './network.ts';
 import { POINT_FAULTS } from './points.ts';
 import { PROCESS_FAULTS } from './processes.ts';
 import { SHAPE_FAULTS } from './shape.ts';
 
 const ROWS = [...NETWORK_FAULTS, ...PROCESS_FAULTS, ...DISK_FAULTS, ...POINT_FAULTS, ...SHAPE_FAULTS] as const;
-export type FaultName = (typeof ROWS)[number]['name'];
+export type FaultName = (typeof ROWS | typeof MERGE_FAULTS)[number]['name'];
 export const FAULTS: readonly Fault<FaultName>[] = ROWS;
 
-const BY_NAME: ReadonlyMap<string, Fault<FaultName>> = new Map(FAULTS.map((fault) => [fault.name, fault]));
+const BY_NAME: ReadonlyMap<string, Fault<FaultName>> = new Map([...FAULTS, ...MERGE_FAULTS].map((fault) => [fault.name, fault]));
 
 export function faultNamed(name: string): Fault<FaultName> {
   const fault = BY_NAME.get(name);

@@ -8,7 +8,7 @@ const REMOVED = 'log: removed a replica that has moved away';
 const CHANGED = 'log: changes the members of a group';
 
 /** Gives a command at any node, and calls `then` if it was accepted. */
-function command(strike: Strike, give: (cluster: ClusterNode) => Promise<void>, then: () => void): void {
+export function command(strike: Strike, give: (cluster: ClusterNode) => Promise<void>, then: () => void): void {
   const machine = strike.any();
   const running = strike.world.running(machine);
   if (running === undefined) return;
@@ -20,7 +20,7 @@ function command(strike: Strike, give: (cluster: ClusterNode) => Promise<void>, 
 }
 
 /** The strike counts once this event has happened again. */
-function countsAfter(strike: Strike, mark: string): () => void {
+export function countsAfter(strike: Strike, mark: string): () => void {
   const before = strike.world.marks.get(mark);
   const look = (): void => {
     if (strike.world.marks.get(mark) === before) strike.later(20, 100, look);
