@@ -84,7 +84,7 @@ groups:
           description: "Bring back the nodes that are away, or add one. KAHUNA.CLUSTER BALANCE PLAN shows the repairs."
 
       - alert: KahunaReshapingStuck
-        expr: max by (job, partition) (kahuna_partition_moving + kahuna_partition_splitting) > 0
+        expr: max by (job, partition) (kahuna_partition_moving + kahuna_partition_splitting + kahuna_partition_merging) > 0
         for: 1h
         labels:
           severity: warning

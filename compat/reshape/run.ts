@@ -1,5 +1,5 @@
 /**
- * `npm run reshape`: a cluster of real processes grows from one node to five, splits and moves partitions, replaces a node that
+ * `npm run reshape`: a cluster of real processes grows from one node to five, splits, moves and merges partitions, replaces a node that
  * was killed, and shrinks to one node again, while clients of all kinds work. Fails if a program gets an error or counts wrong.
  */
 import { fill } from '../bench/load.ts';
@@ -24,6 +24,9 @@ const CHANGES: Readonly<Record<string, (cluster: GrowingCluster) => Promise<unkn
   'cluster clients connect': () => Promise.resolve(clients.push(...clusterClients.map(start))),
   'two more nodes join': (cluster) => cluster.start('n4').then(() => cluster.start('n5')),
   MOVE: (cluster) => cluster.command('MOVE 1 FROM n1 TO n4'),
+  MERGE: (cluster) => cluster.command('MERGE 2 3'),
+  'MERGE, with a move': (cluster) => cluster.command('MERGE 1 4'),
+  'SPLIT of the merged': (cluster) => cluster.command('SPLIT 5'),
   'the balancer': (cluster) => cluster.command('BALANCE RESUME'),
   'kill -9 and REPLACE': (cluster) => cluster.replace('n4'),
   DRAIN: (cluster) => cluster.command('DRAIN n2'),

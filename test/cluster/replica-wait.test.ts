@@ -23,6 +23,7 @@ class Node {
       followers: () => [...this.match].map(([id, match]) => ({ id, match })),
     };
     this.wait = new ReplicaWait({
+      successorOf: (group) => group,
       clock: time,
       timers: time,
       node,

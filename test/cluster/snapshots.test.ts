@@ -110,6 +110,7 @@ class Bench {
       bytesPerSecond: () => 0,
     });
     this.installer = new SnapshotInstaller({
+      isFrozen: () => false,
       platform,
       data,
       hold: () => Promise.resolve(),

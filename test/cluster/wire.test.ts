@@ -28,6 +28,7 @@ import {
   writeUnblockAnswer,
 } from '../../src/cluster/requests/request-codec.ts';
 import { writeFinding, writeScrubRequest, writeVerdict } from '../../src/cluster/scrub/scrub-codec.ts';
+import { MERGE_STAGES, MergeStages } from '../../src/cluster/shape/merge-stages.ts';
 import { encodeEnd, encodeHeader, writeRecords } from '../../src/cluster/snapshots/snapshot-format.ts';
 import { firstMembers } from '../../src/cluster/topology.ts';
 import { dataCommands } from '../../src/commands/index.ts';
@@ -218,10 +219,12 @@ function partExamples(): void {
     transport,
     replicaOf: () => replica as never,
     leaderOf: () => 2,
+    successorOf: (group) => group,
     wake,
   });
   void wait.wait(2, 9, { count: 1, timeoutMs: 100 });
   wait.queried(2, link.sent.at(-1)?.payload ?? assert.fail('the leader is asked'));
+  new MergeStages({ node: 1, clock: time, transport: Object.assign(transport, { flush: wake }) }).tell([2], 7, MERGE_STAGES.prepared);
   sentBy(link);
 }
 

@@ -31,6 +31,7 @@ const NOTHING: DecodedEntry = {
   swaps: [],
   holds: null,
   split: null,
+  freeze: null,
 };
 const databasesAfter = fc
   .array(fc.record({ first: fc.nat(15), second: fc.nat(15), timestamp: fc.maxSafeNat() }, { noNullPrototype: true }), {
@@ -104,6 +105,7 @@ describe('partition state', () => {
         earlierFlushes: fc.array(number, { minLength: DATABASE_COUNT, maxLength: DATABASE_COUNT }),
         databases: databasesAfter,
         slots: fc.constantFrom(null, { first: 5, last: 16_383 }),
+        frozen: fc.constantFrom(null, { into: 9, term: 4 }),
       },
       { noNullPrototype: true },
     );

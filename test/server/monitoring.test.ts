@@ -35,6 +35,15 @@ describe('monitoring', () => {
     assert.deepEqual(valuesOf(await (await watchedCluster()).metrics(), 'partition_replicas_missing'), [0, 0]);
   });
 
+  it('a merge shows until it is complete', async () => {
+    const { world, server, client, metrics } = await watchedCluster(['n1', 'n2', 'n3']);
+    client.send('KAHUNA.CLUSTER', 'MERGE', '1', '2');
+    await world.time.until(() => server.cluster.shape.placementOf(1).state === 'merging');
+    assert.deepEqual(valuesOf(await metrics(), 'partition_merging'), [1, 1]);
+    await world.time.until(() => server.cluster.partitions().length === 1);
+    assert.deepEqual(valuesOf(await metrics(), 'partition_merging'), [0]);
+  });
+
   it('moves and splits show until they are complete', async () => {
     const { world, server, client, metrics } = await watchedCluster(['n1', 'n2', 'n3']);
     for (const [name, change] of [

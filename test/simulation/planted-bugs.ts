@@ -9,6 +9,7 @@ import { FUNCTION_BUGS } from './planted/functions.ts';
 import { FEED_BUGS } from './planted/feed.ts';
 import { HISTORY_BUGS } from './planted/history.ts';
 import { MEMBER_BUGS } from './planted/members.ts';
+import { MERGE_BUGS } from './planted/merges.ts';
 import { MOVE_BUGS } from './planted/moves.ts';
 import { PARTITION_BUGS } from './planted/partition.ts';
 import { PUBSUB_BUGS } from './planted/pubsub.ts';
@@ -26,6 +27,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...FEED_BUGS,
   ...HISTORY_BUGS,
   ...MEMBER_BUGS,
+  ...MERGE_BUGS,
   ...MOVE_BUGS,
   ...PARTITION_BUGS,
   ...PUBSUB_BUGS,
