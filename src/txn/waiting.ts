@@ -61,7 +61,7 @@ export async function waitInTurn(
     if (end === 'gone') return { reply: null };
     if (end === 'error') return { reply: UNBLOCKED };
     if (end === 'timeout') return { reply: NULL_ARRAY };
-    // The key's partition was split.
+    // The key's partition was split or merged.
     if (end instanceof ErrorReply && isElsewhere(end)) continue;
     if (end instanceof ErrorReply) return { reply: end };
     const { group, key } = end;

@@ -134,6 +134,25 @@ describe('a merge', () => {
     await scene.close();
   });
 
+  it('serves clients that wait for keys of both partitions, and those that wait for a lock in their order', async () => {
+    const scene = await Scene.start({ members: THREE });
+    const { time } = scene.cluster;
+    const [popping, second, third] = await Promise.all(THREE.map((name) => scene.cluster.client(name)));
+    await scene.ask(`KAHUNA.LOCK ACQUIRE ${RIGHT}l first PX 100000`);
+    popping.send('BLPOP', `${LEFT}list`, `${RIGHT}list`, '0');
+    for (const [client, owner] of [[third, 'early'], [second, 'late']] as const) {
+      client.send('KAHUNA.LOCK', 'ACQUIRE', `${RIGHT}l`, owner, 'PX', '100000', 'WAIT', '100000');
+      await time.pass(100);
+    }
+    await scene.merge();
+    for (const words of ['MULTI', `RPUSH ${LEFT}list x`, `RPUSH ${RIGHT}list y`, 'EXEC']) await scene.ask(words);
+    await scene.ask(`KAHUNA.LOCK RELEASE ${RIGHT}l first`);
+    await time.until(() => popping.replies.length > 0 && third.replies.length > 0);
+    assert.deepEqual([popping.take(), third.take(), second.take()], [[[`${LEFT}list`, 'x']], [2], []]);
+    assert.equal(await scene.ask(`LPOP ${RIGHT}list`), 'y');
+    await scene.close();
+  });
+
   it('answers each request of a pipeline once and in order, and soon', async () => {
     const scene = await Scene.start({ members: THREE, latencyMs: 1 });
     const { time } = scene.cluster;

@@ -20,7 +20,7 @@ import { slotOfKey } from '../../base/slots.ts';
 import { keyIndices } from '../../commands/key-indices.ts';
 import type { Job, JobOwner, Unblocking } from '../../partition/evaluate/job.ts';
 import { hasPublications } from '../../partition/records/publications.ts';
-import { clusterDown, tryAgain, uncertain } from '../../resp/errors.ts';
+import { clusterDown, KEY_ELSEWHERE, tryAgain, uncertain } from '../../resp/errors.ts';
 import { isElsewhere } from '../../resp/key-elsewhere.ts';
 import { type ErrorReply, EncodedReply, type Reply, ReplyError } from '../../resp/reply.ts';
 import type { QuickRead, Work, WriteMark } from '../api.ts';
@@ -261,6 +261,11 @@ export class Router implements JobOwner {
   }
 
   #hold(job: EntryJob, sinceMs: number): void {
+    // A client that waits in several partitions must stand in the queues of the merged one once, with all its keys there.
+    if (isWaitingPart(job) && !this.#routes.has(job.route.group)) {
+      this.#finish(job, KEY_ELSEWHERE, 0);
+      return;
+    }
     job.route = this.#placeOf(job);
     job.route.hold(job, sinceMs);
     this.#wakeAt(this.#host.clock.monotonicMs() + HELD_AGAIN_MS);
@@ -506,6 +511,10 @@ export class Router implements JobOwner {
 
 /** Stands for the group of a request without keys. */
 const NO_KEYS = -1;
+
+function isWaitingPart(job: EntryJob): boolean {
+  return job.work.isPart === true && job.mayBlock && !job.mayWrite;
+}
 
 function bufferOf(bytes: Uint8Array): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);

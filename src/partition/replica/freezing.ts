@@ -84,7 +84,7 @@ function freeze(tenure: Tenure, into: GroupId): boolean {
   const { batch, view, host } = tenure;
   tenure.interrupt();
   tenure.closeBatch();
-  if (!isDrained(tenure)) return false;
+  if (tenure.isOpen || !isDrained(tenure)) return false;
   tenure.beginAside();
   batch.freeze({ into, term: host.term });
   // The new group begins behind every time and timestamp that this leader has shown.

@@ -69,6 +69,6 @@ export const MERGE_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...merging, nodeCount: 1, partitions: 8, faults: ['merge', 'breakMerge'], checkpointIntervalMs: 10_000 }),
-    firstSeed: 1,
+    firstSeed: 3,
   },
 ];
