@@ -63,7 +63,11 @@ export class Recovery {
   }
 
   /** Carries out all committed decisions of a partition now, because it is to be merged. */
-  carryOutAll({ group, commitIndex, openDecisions }: Pick<LedPartition, 'group' | 'commitIndex' | 'openDecisions'>): void {
+  carryOutAll({
+    group,
+    commitIndex,
+    openDecisions,
+  }: Pick<LedPartition, 'group' | 'commitIndex' | 'openDecisions'>): void {
     for (const decision of openDecisions) if (decision.index <= commitIndex) this.#startCarryingOut(group, decision);
   }
 

@@ -8,11 +8,25 @@ const ONE = firstMembers({ members: [{ name: 'a', host: 'h', port: 7 }], partiti
 const TWO = withSplit({ ...ONE, splitting: { from: 1, at: 100, to: 2 } });
 
 /** Partition 1 has 100 bytes, partition 2 has 200, and each gets `requests` a second. */
-function dueAfter({ merge = 1_000, split = 0, load = 0, requests = (_round: number) => 10, list = {} as Partial<MemberList> }) {
+function dueAfter({
+  merge = 1_000,
+  split = 0,
+  load = 0,
+  requests = (_round: number) => 10,
+  list = {} as Partial<MemberList>,
+}) {
   let round = 0;
   const pairs = new ColdPairs({
     topology: new LiveTopology({ ...TWO, ...list }, 'a', false),
-    loads: { of: ({ id, lastSlot }) => ({ bytes: id * 100, requestsPerSecond: requests(round), lastSlot, sizeSlot: 0, requestSlot: 0 }) },
+    loads: {
+      of: ({ id, lastSlot }) => ({
+        bytes: id * 100,
+        requestsPerSecond: requests(round),
+        lastSlot,
+        sizeSlot: 0,
+        requestSlot: 0,
+      }),
+    },
     settings: { mergeBytes: () => merge, splitBytes: () => split, splitRequests: () => load },
   });
   for (; round <= COLD_ROUNDS; round++) pairs.countRound();

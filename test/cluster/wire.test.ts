@@ -224,7 +224,11 @@ function partExamples(): void {
   });
   void wait.wait(2, 9, { count: 1, timeoutMs: 100 });
   wait.queried(2, link.sent.at(-1)?.payload ?? assert.fail('the leader is asked'));
-  new MergeStages({ node: 1, clock: time, transport: Object.assign(transport, { flush: wake }) }).tell([2], 7, MERGE_STAGES.prepared);
+  new MergeStages({ node: 1, clock: time, transport: Object.assign(transport, { flush: wake }) }).tell(
+    [2],
+    7,
+    MERGE_STAGES.prepared,
+  );
   sentBy(link);
 }
 

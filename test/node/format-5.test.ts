@@ -28,7 +28,10 @@ describe('a data directory of format 5', () => {
   it('has its keys and locks', looksRight);
 
   it('has them when its partitions are merged', async () => {
-    for (const [count, ...pair] of [[2, 2, 3], [1, 1, 4]]) {
+    for (const [count, ...pair] of [
+      [2, 2, 3],
+      [1, 1, 4],
+    ]) {
       assert.equal(await redis.call('KAHUNA.CLUSTER', 'MERGE', ...pair), 'OK');
       while ((await redis.call('KAHUNA.CLUSTER', 'PARTITIONS')).length > count);
     }

@@ -43,7 +43,10 @@ class Scene {
   until(...partitions: readonly string[]): Promise<void> {
     const isSo = ({ cluster }: RunningNode): boolean =>
       cluster.isReady &&
-      cluster.partitions().map(({ id, firstSlot, lastSlot }) => `${id}: ${firstSlot}-${lastSlot}`).join() === partitions.join();
+      cluster
+        .partitions()
+        .map(({ id, firstSlot, lastSlot }) => `${id}: ${firstSlot}-${lastSlot}`)
+        .join() === partitions.join();
     return this.cluster.time.until(() => [...this.nodes.values()].every(isSo));
   }
 
@@ -140,7 +143,10 @@ describe('a merge', () => {
     const [popping, second, third] = await Promise.all(THREE.map((name) => scene.cluster.client(name)));
     await scene.ask(`KAHUNA.LOCK ACQUIRE ${RIGHT}l first PX 100000`);
     popping.send('BLPOP', `${LEFT}list`, `${RIGHT}list`, '0');
-    for (const [client, owner] of [[third, 'early'], [second, 'late']] as const) {
+    for (const [client, owner] of [
+      [third, 'early'],
+      [second, 'late'],
+    ] as const) {
       client.send('KAHUNA.LOCK', 'ACQUIRE', `${RIGHT}l`, owner, 'PX', '100000', 'WAIT', '100000');
       await time.pass(100);
     }
@@ -179,7 +185,8 @@ describe('a merge', () => {
     await scene.ask(`MSET ${LEFT}k a ${RIGHT}k b`);
     await scene.ask('KAHUNA.CLUSTER MERGE 2 1');
     await scene.until('3: 0-16383');
-    const groupsAt = (): string[] => [...scene.nodes.values()].map(({ cluster }) => [...cluster.engine.replicas.keys()].join());
+    const groupsAt = (): string[] =>
+      [...scene.nodes.values()].map(({ cluster }) => [...cluster.engine.replicas.keys()].join());
     await scene.cluster.time.until(() => groupsAt().join(' ') === '0 0,3 0,3 0');
     assert.deepEqual(await scene.ask(`MGET ${LEFT}k ${RIGHT}k`), ['a', 'b']);
     await scene.close();
@@ -190,7 +197,14 @@ describe('a merge', () => {
       const LEASE_MS = 30_000;
       const scene = await Scene.start({ members: THREE });
       const { time } = scene.cluster;
-      await time.until(() => scene.nodes.get('n1').cluster.partitions().map(({ leader }) => leader).join() === '1,2');
+      await time.until(
+        () =>
+          scene.nodes
+            .get('n1')
+            .cluster.partitions()
+            .map(({ leader }) => leader)
+            .join() === '1,2',
+      );
       setAhead(scene.nodes.get(ahead), 400);
       const startMs = time.monotonicMs();
       for (const tag of [LEFT, RIGHT]) await scene.ask(`KAHUNA.LOCK ACQUIRE ${tag}l first PX ${LEASE_MS}`);
@@ -198,7 +212,8 @@ describe('a merge', () => {
       await scene.merge();
       assert.ok(Number(await scene.ask('KAHUNA.SET k v')) > before);
       await time.pass(startMs + LEASE_MS - 5 - time.monotonicMs());
-      for (const tag of [LEFT, RIGHT]) assert.equal(await scene.ask(`KAHUNA.LOCK ACQUIRE ${tag}l second PX 1000`), null);
+      for (const tag of [LEFT, RIGHT])
+        assert.equal(await scene.ask(`KAHUNA.LOCK ACQUIRE ${tag}l second PX 1000`), null);
       await time.pass(500);
       for (const tag of [LEFT, RIGHT]) assert.equal(await scene.ask(`KAHUNA.LOCK ACQUIRE ${tag}l second PX 1000`), 2);
       await scene.close();
@@ -236,21 +251,39 @@ describe('a merge', () => {
     assert.equal(await merge('1 1'), 'ERR a partition cannot be merged with itself');
     assert.equal(await merge('3 1'), 'ERR partitions 1 and 3 are no neighbours: slots 4096 to 8191 lie between them');
     await scene.ask('KAHUNA.CLUSTER REPLICATION 2 PARTITION 4');
-    assert.match(String(await merge('3 4')), /^ERR partitions 3 and 4 have different replication factors; set the same/);
+    assert.match(
+      String(await merge('3 4')),
+      /^ERR partitions 3 and 4 have different replication factors; set the same/,
+    );
     assert.deepEqual(await merge('1 2'), OK);
     assert.equal(await merge('2 3'), 'TRYAGAIN partitions 1 and 2 are being merged');
     assert.equal(await scene.ask('KAHUNA.CLUSTER SPLIT 3'), 'TRYAGAIN partitions 1 and 2 are being merged');
     await scene.stop('n3');
-    await scene.cluster.time.until(() => scene.nodes.get('n1').cluster.nodes().some(({ isConnected }) => !isConnected));
+    await scene.cluster.time.until(() =>
+      scene.nodes
+        .get('n1')
+        .cluster.nodes()
+        .some(({ isConnected }) => !isConnected),
+    );
     assert.equal(await merge('2 3'), 'TRYAGAIN a member is away, or runs an earlier build');
     await scene.close();
   });
 
   it('is refused if the clocks of the partitions differ much', async () => {
     const scene = await Scene.start({ members: THREE });
-    await scene.cluster.time.until(() => scene.nodes.get('n1').cluster.partitions().map(({ leader }) => leader).join() === '1,2');
+    await scene.cluster.time.until(
+      () =>
+        scene.nodes
+          .get('n1')
+          .cluster.partitions()
+          .map(({ leader }) => leader)
+          .join() === '1,2',
+    );
     setAhead(scene.nodes.get('n2'), 900);
-    assert.match(String(await scene.ask('KAHUNA.CLUSTER MERGE 1 2')), /cannot be merged: their clocks differ by \d+ ms/);
+    assert.match(
+      String(await scene.ask('KAHUNA.CLUSTER MERGE 1 2')),
+      /cannot be merged: their clocks differ by \d+ ms/,
+    );
     await scene.close();
   });
 });

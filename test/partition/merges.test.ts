@@ -3,7 +3,11 @@ import { strict as assert } from 'node:assert';
 import { afterSwap, UNSWAPPED } from '../../src/partition/records/databases.ts';
 import { ALL_DATABASES } from '../../src/partition/records/entry-format.ts';
 import { merged } from '../../src/partition/records/merges.ts';
-import { emptyPartitionState, flushedBefore, type PartitionState } from '../../src/partition/records/partition-state.ts';
+import {
+  emptyPartitionState,
+  flushedBefore,
+  type PartitionState,
+} from '../../src/partition/records/partition-state.ts';
 import { A, put, World } from './transaction-world.ts';
 
 const MEMBERS = { voters: [1, 2, 3], votersOutgoing: [], learners: [], learnersNext: [] };
@@ -11,7 +15,13 @@ const SLOTS = { first: 0, last: 16_383 };
 const EMPTY = { ...emptyPartitionState(MEMBERS), frozen: { into: 7, term: 2 } };
 
 function both(left: Partial<PartitionState>, right: Partial<PartitionState>): ReturnType<typeof merged> {
-  return merged([{ ...EMPTY, ...left }, { ...EMPTY, ...right }], { into: 7, slots: SLOTS });
+  return merged(
+    [
+      { ...EMPTY, ...left },
+      { ...EMPTY, ...right },
+    ],
+    { into: 7, slots: SLOTS },
+  );
 }
 
 describe('the first state of a merged partition', () => {
@@ -20,7 +30,14 @@ describe('the first state of a merged partition', () => {
     const right = { timeMs: 8, lastTimestamp: 70, frozen: { into: 7, term: 6 }, keyCounts: EMPTY.keyCounts.with(0, 4) };
     assert.deepEqual(both(left, right), {
       term: 6,
-      state: { ...EMPTY, timeMs: 8, lastTimestamp: 90, keyCounts: EMPTY.keyCounts.with(0, 7), slots: SLOTS, frozen: null },
+      state: {
+        ...EMPTY,
+        timeMs: 8,
+        lastTimestamp: 90,
+        keyCounts: EMPTY.keyCounts.with(0, 7),
+        slots: SLOTS,
+        frozen: null,
+      },
     });
   });
 
@@ -36,8 +53,14 @@ describe('the first state of a merged partition', () => {
 
   it('does not show a past that one part has forgotten', () => {
     const flushes = [10, 20].map((timestamp) => ({ space: ALL_DATABASES, timestamp }));
-    const { state } = both({ flushes }, { flushes: flushes.slice(1), earlierFlushes: EMPTY.earlierFlushes.map(() => 10) });
-    assert.deepEqual([5, 15, 25].map((at) => flushedBefore(state, 0, at)), [null, 10, 20]);
+    const { state } = both(
+      { flushes },
+      { flushes: flushes.slice(1), earlierFlushes: EMPTY.earlierFlushes.map(() => 10) },
+    );
+    assert.deepEqual(
+      [5, 15, 25].map((at) => flushedBefore(state, 0, at)),
+      [null, 10, 20],
+    );
   });
 
   it('holds what both parts hold, and accepts the revision that one has missed', () => {

@@ -145,7 +145,8 @@ export function withEnoughReplicas(list: MemberList, isUp: IsUp): MemberList {
 export function missingMajority(before: MemberList, list: MemberList, isUp: IsUp): string | null {
   const staying = list.nodes.flatMap(({ id, state }) => (state === 'leaving' ? [] : [id]));
   const groups = list.replicas.filter(
-    (ids, i) => wantedOf(before, i + 1).length > 0 && (!isMoving(before, i + 1) || ids.join() !== wantedOf(before, i + 1).join()),
+    (ids, i) =>
+      wantedOf(before, i + 1).length > 0 && (!isMoving(before, i + 1) || ids.join() !== wantedOf(before, i + 1).join()),
   );
   const weak = [staying, ...groups].find((nodes) => nodes.filter(isUp).length * 2 <= nodes.length);
   if (weak === undefined) return null;

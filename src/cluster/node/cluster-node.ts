@@ -42,7 +42,13 @@ import type { Route } from '../route.ts';
 import type { Scrub } from '../scrub/scrub.ts';
 import type { MergeStage } from '../shape/merge-stages.ts';
 import type { ClusterShape } from '../shape-api.ts';
-import { type ListedMerge, type LiveTopology, partitionOfSlot, type TopologyNode, type TopologyPartition } from '../topology.ts';
+import {
+  type ListedMerge,
+  type LiveTopology,
+  partitionOfSlot,
+  type TopologyNode,
+  type TopologyPartition,
+} from '../topology.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
 import { NodeParts, type WholeNode } from './node-parts.ts';
 import { NodeReplicas } from './node-replicas.ts';

@@ -41,7 +41,11 @@ export class ShapeParts {
   readonly balancer: Balancer;
   readonly operations: Operations;
 
-  constructor({ platform, topology, log, data, balance }: ClusterNodeOptions, parts: OtherParts, stageOf: MergesHost['stageOf']) {
+  constructor(
+    { platform, topology, log, data, balance }: ClusterNodeOptions,
+    parts: OtherParts,
+    stageOf: MergesHost['stageOf'],
+  ) {
     const { transport, router, formats } = parts;
     const isUp = (node: NodeId): boolean => node === topology.self.id || transport.isUp(node);
     const host = {
@@ -81,6 +85,12 @@ export class ShapeParts {
     const merge = (pair: readonly [GroupId, GroupId]) => requestMerge({ ...host, areAllReady, factsOf }, pair);
     this.loads = new Loads({ ...host, ...balance, data, transport });
     this.balancer = new Balancer({ ...host, settings: balance, loads: this.loads, splits: this.splits, merge });
-    this.operations = new Operations({ ...host, loads: this.loads, splits: this.splits, merge, balancer: this.balancer });
+    this.operations = new Operations({
+      ...host,
+      loads: this.loads,
+      splits: this.splits,
+      merge,
+      balancer: this.balancer,
+    });
   }
 }

@@ -73,7 +73,13 @@ export function nextRepair(situation: Situation): BalanceStep | null {
 
 /** The step that makes the cluster more even; null if there is none. */
 export function nextImprovement(situation: Situation): BalanceStep | null {
-  return spreadZones(situation) ?? splitOne(situation) ?? mergeTwo(situation) ?? spreadData(situation) ?? spreadLeaders(situation);
+  return (
+    spreadZones(situation) ??
+    splitOne(situation) ??
+    mergeTwo(situation) ??
+    spreadData(situation) ??
+    spreadLeaders(situation)
+  );
 }
 
 /** The list after a move or a transfer. */

@@ -166,7 +166,8 @@ export class Balancer {
     const away = activeNodes(list).find((node) => !isUp(node) && !this.#isLost(node));
     if (away !== undefined) return `waiting: ${nameOf(list, away)} is away`;
     if (list.splitting !== undefined) return `waiting: partition ${list.splitting.from} is being split`;
-    if (list.merging !== undefined) return `waiting: partitions ${list.merging.left} and ${list.merging.right} are being merged`;
+    if (list.merging !== undefined)
+      return `waiting: partitions ${list.merging.left} and ${list.merging.right} are being merged`;
     for (const partition of topology.partitions) {
       if (isMoving(list, partition.id)) return `waiting: partition ${partition.id} is moving`;
       if (leaderOf(partition.id) === 0) return `waiting: partition ${partition.id} has no leader`;

@@ -68,7 +68,8 @@ export class ColdPairs {
     if (a === undefined || b === undefined || factorOf(list, left.id) !== factorOf(list, right.id)) return null;
     if (list.pinned?.some((id) => id === left.id || id === right.id) === true) return null;
     const isSmall = a.bytes + b.bytes < Math.min(settings.mergeBytes(), halfOf(settings.splitBytes()));
-    const isIdle = a.requestsPerSecond + b.requestsPerSecond < Math.min(COLD_REQUESTS, halfOf(settings.splitRequests()));
+    const isIdle =
+      a.requestsPerSecond + b.requestsPerSecond < Math.min(COLD_REQUESTS, halfOf(settings.splitRequests()));
     if (!isSmall || !isIdle) return null;
     return a.bytes >= b.bytes ? [left.id, right.id] : [right.id, left.id];
   }

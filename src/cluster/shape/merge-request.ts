@@ -20,7 +20,10 @@ export interface MergeRequestHost {
 }
 
 /** Resolves when the merge is decided. `other` moves to the nodes of `staying`. Rejects with ReplyError. */
-export async function requestMerge(host: MergeRequestHost, [staying, other]: readonly [GroupId, GroupId]): Promise<void> {
+export async function requestMerge(
+  host: MergeRequestHost,
+  [staying, other]: readonly [GroupId, GroupId],
+): Promise<void> {
   const { clock, topology, members, areAllReady, factsOf } = host;
   if (!areAllReady()) throw new ReplyError(tryAgain('a member is away, or runs an earlier build'));
   mustBePair(topology, [staying, other]);

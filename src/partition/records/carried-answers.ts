@@ -26,7 +26,11 @@ export function carriedAnswersKey(group: GroupId): Uint8Array {
 }
 
 /** The change that stores them for a group. */
-export function carriedAnswersRecord(group: GroupId, answers: readonly RecordedAnswer[], timestamp: Timestamp): RecordChange {
+export function carriedAnswersRecord(
+  group: GroupId,
+  answers: readonly RecordedAnswer[],
+  timestamp: Timestamp,
+): RecordChange {
   const key = carriedAnswersKey(group);
   return { key, sealed: sealRecord(key, timestamp, encodeCarriedAnswers(answers)), timestamp, replaces: 0 };
 }

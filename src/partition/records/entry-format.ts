@@ -32,7 +32,16 @@ import type { Freeze } from './merges.ts';
 import { decodeSplit, type Split } from './splits.ts';
 
 export const ENTRY_FORMAT = 1;
-export const CHANGE_OPS = { put: 1, delete: 2, flush: 3, putUnknown: 4, hold: 5, swap: 6, split: 7, freeze: 8 } as const;
+export const CHANGE_OPS = {
+  put: 1,
+  delete: 2,
+  flush: 3,
+  putUnknown: 4,
+  hold: 5,
+  swap: 6,
+  split: 7,
+  freeze: 8,
+} as const;
 export const ALL_DATABASES = 255;
 /** Counters from here on count the keys of a database that have an expiry. */
 export const EXPIRING_COUNTER = 128;

@@ -11,7 +11,9 @@ const ROWS = [...NETWORK_FAULTS, ...PROCESS_FAULTS, ...DISK_FAULTS, ...POINT_FAU
 export type FaultName = (typeof ROWS | typeof MERGE_FAULTS)[number]['name'];
 export const FAULTS: readonly Fault<FaultName>[] = ROWS;
 
-const BY_NAME: ReadonlyMap<string, Fault<FaultName>> = new Map([...FAULTS, ...MERGE_FAULTS].map((fault) => [fault.name, fault]));
+const BY_NAME: ReadonlyMap<string, Fault<FaultName>> = new Map(
+  [...FAULTS, ...MERGE_FAULTS].map((fault) => [fault.name, fault]),
+);
 
 export function faultNamed(name: string): Fault<FaultName> {
   const fault = BY_NAME.get(name);

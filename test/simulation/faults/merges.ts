@@ -8,7 +8,12 @@ import { command, countsAfter } from './shape.ts';
 
 export const MERGED = 'merged two partitions';
 /** What nodes log when they have frozen the partitions, decided, and replaced their replicas. */
-const STEPS = ['freezes two partitions to merge them', 'freezes two partitions to merge them', MERGED, 'merged two replicas'];
+const STEPS = [
+  'freezes two partitions to merge them',
+  'freezes two partitions to merge them',
+  MERGED,
+  'merged two replicas',
+];
 
 const DEEDS: readonly ((strike: Strike, machine: SimMachine) => void)[] = [
   (strike, machine) => strike.kill(machine),

@@ -68,7 +68,13 @@ export const MERGE_BUGS: readonly PlantedBug[] = [
               replica.window.checkpointed(replica.checkpointCandidate());
         };
       }),
-    options: aimed({ ...merging, nodeCount: 1, partitions: 8, faults: ['merge', 'breakMerge'], checkpointIntervalMs: 10_000 }),
+    options: aimed({
+      ...merging,
+      nodeCount: 1,
+      partitions: 8,
+      faults: ['merge', 'breakMerge'],
+      checkpointIntervalMs: 10_000,
+    }),
     firstSeed: 3,
   },
 ];
