@@ -133,6 +133,8 @@ describe('sub-commands of kahuna-cli on a cluster', () => {
     await run('partitions transfer 1 --to n1');
     await run('partitions split 1 --at 100 --wait 1m');
     assert.deepEqual(await column('partitions', 'first-slot'), [0, 100]);
+    await run('partitions merge 1 2 --wait 1m');
+    assert.deepEqual(await column('partitions', 'id'), [3]);
     assert.equal((await json('balancer plan')).state, 'paused');
   });
 

@@ -110,7 +110,7 @@ class Bench {
       bytesPerSecond: () => 0,
     });
     this.installer = new SnapshotInstaller({
-      isFrozen: () => false,
+      isFrozen: () => this.isFrozen,
       platform,
       data,
       hold: () => Promise.resolve(),
@@ -121,6 +121,8 @@ class Bench {
       engine: () => ({ replicas: new Map([[GROUP, this.replica]]) }) as unknown as Engine,
     });
   }
+
+  isFrozen = false;
 
   readonly replica = {
     group: GROUP,
@@ -485,6 +487,15 @@ describe('a start that finds a staged snapshot', () => {
 });
 
 describe('receiving a snapshot', () => {
+  it('takes none for a replica that is frozen for a merge', async () => {
+    const bench = await new Bench().start();
+    bench.isFrozen = true;
+    const sender = await bench.connect();
+    sender.header();
+    await bench.settle();
+    assert.equal(sender.result, false);
+  });
+
   it('stages it whole, offers it to the core, and takes the next one after the decision', async () => {
     const bench = await new Bench().start();
     for (const round of [1, 2]) {

@@ -2,6 +2,7 @@
 import { strict as assert } from 'node:assert';
 import { tagOfSlot } from '../../src/base/slots.ts';
 import { COLD_ROUNDS } from '../../src/cluster/shape/cold-pairs.ts';
+import { MERGE_STAGES } from '../../src/cluster/shape/merge-stages.ts';
 import type { RunningNode } from '../../src/node/compose.ts';
 import { ErrorReply, OK, type Reply } from '../../src/resp/reply.ts';
 import { SmallCluster, type SmallClusterOptions, type TestClient } from './small-cluster.ts';
@@ -230,6 +231,33 @@ describe('a merge', () => {
     scene.nodes.set('n3', await scene.cluster.start('n3'));
     await scene.until('4: 0-16383');
     assert.deepEqual(await scene.ask(`MGET ${LEFT}k ${RIGHT}k`), ['a', 'b']);
+    await scene.close();
+  });
+
+  it('rebuilds the new replica on a node where a part turns out damaged after the node has prepared', async () => {
+    const scene = await Scene.start({ members: THREE, latencyMs: 1 });
+    const { cluster } = scene.nodes.get('n3');
+    await scene.ask('KAHUNA.CLUSTER MERGE 1 2');
+    await scene.cluster.time.until(() => cluster.mergeStageOf({ left: 1, right: 2, to: 3 }) === MERGE_STAGES.prepared);
+    cluster.engine.replicas.get(2).quarantine('by the test');
+    await scene.until('3: 0-16383');
+    await scene.untilLogged('n3 info this replica was rebuilt');
+    assert.ok(
+      scene.cluster.failures.splice(0).every((line) => line.startsWith('n3 the data of this replica is damaged')),
+    );
+    await scene.close();
+  });
+
+  it('is no obstacle to a first member that has lost its disk, and begins with the first partitions', async () => {
+    const scene = await Scene.start({ members: THREE });
+    await scene.ask(`MSET ${LEFT}k a ${RIGHT}k b`);
+    await scene.merge();
+    await scene.stop('n3');
+    scene.cluster.wipe('n3');
+    scene.nodes.set('n3', await scene.cluster.start('n3'));
+    const { replicas } = scene.nodes.get('n3').cluster.engine;
+    await scene.cluster.time.until(() => replicas.get(3)?.role === 'follower');
+    assert.deepEqual([[...replicas.keys()], replicas.get(3).appliedState.keyCounts[0]], [[0, 3], 2]);
     await scene.close();
   });
 

@@ -16,7 +16,7 @@ import { areVotersReady } from './splitting.ts';
 const LOOK_MS = 5;
 const LOOKS_MAX = 100;
 /** The keys of both partitions are not served for as long as their clocks differ (cluster/shape/merges.ts), in ms. */
-export const CLOCK_GAP_MAX_MS = 500;
+const CLOCK_GAP_MAX_MS = 500;
 
 /** What two partitions must have in common. */
 export interface MergeFacts {
