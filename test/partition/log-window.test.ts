@@ -31,6 +31,20 @@ describe('window of the log', () => {
     assert.equal(window.checkpointIndex, 481);
   });
 
+  it('knows the answers of an entry that was proposed in this turn, also after a long time without entries', () => {
+    const id = { node: 2, epoch: 7, counter: 5 };
+    const batch = new Batch();
+    batch.answer(id, Buffer.from('+OK\r\n'));
+    const data = batch.encode();
+    const core = { firstIndex: 10, lastIndex: 9, entry: (index: number) => ({ index, term: 2, type: 0, data }) };
+    const host = { core, reader: { carriedAnswers: () => [] }, clock: new VirtualTime(), requestWindowMs: 1_000 };
+    const window = new LogWindow(host as unknown as LogWindowHost, { index: 9, term: 2 });
+    core.lastIndex = 10;
+    const ledger = new RequestLedger();
+    window.fillLedger(ledger);
+    assert.equal(ledger.find(id)?.index, 10);
+  });
+
   describe('entries that are older than any request', () => {
     const WINDOW_MS = 1_000;
     const HEADER = Buffer.concat([Buffer.of(1), Buffer.alloc(16), Buffer.alloc(83)]);

@@ -176,7 +176,8 @@ export class LogWindow {
       start = Math.max(start, index);
       youngestMs = appendedMs + TIMELINE_STEP_MS;
     }
-    return youngestMs <= keepFromMs ? core.lastIndex + 1 : start;
+    // Entries that were proposed in this turn are not in the timeline yet.
+    return youngestMs <= keepFromMs ? Math.max(start, Math.min(core.lastIndex, this.#notedIndex) + 1) : start;
   }
 
   // -------------------------------------------------------------------------------------------------------------
