@@ -41,6 +41,11 @@ describe('the first state of a merged partition', () => {
     });
   });
 
+  it('keeps flushed records dead', () => {
+    const flushedAt = EMPTY.flushedAt.with(3, 50);
+    assert.deepEqual(both({ flushedAt }, { flushedAt }).state.flushedAt, flushedAt);
+  });
+
   it('needs two partitions that are frozen for this attempt', () => {
     assert.equal(both({}, { frozen: null }), null);
     assert.equal(both({ frozen: { into: 6, term: 2 } }, {}), null);

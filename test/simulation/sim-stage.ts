@@ -129,5 +129,7 @@ function indexOf(replica: Replica | undefined, text: string): number {
 
 function holds(core: Replica['core'], { index, text }: { readonly index: number; readonly text: string }): boolean {
   if (core.firstIndex > index) return true;
-  return core.durableIndex >= index && Buffer.from(core.entry(index)?.data ?? []).includes(text);
+  // The leader is taken off the count, also if its followers have synced the entry before it.
+  const isCounted = core.durableIndex >= index || core.role === 'leader';
+  return isCounted && Buffer.from(core.entry(index)?.data ?? []).includes(text);
 }
