@@ -24,8 +24,8 @@ export function withMerges(profile: Profile): Profile {
   // Clock steps and restarts cannot be combined (draw-profile.ts).
   const breaking = profile.faults.includes('stepClock') ? [] : ['breakMerge'];
   const own = ['merge', 'merge', 'merge', 'split', ...breaking];
-  // Merges wait while a node is away.
-  const others = profile.faults.filter(() => random.chance(4 / profile.faults.length));
+  // Merges wait while a node is away, so few other faults stay. A split would count a stray record as a key.
+  const others = profile.faults.filter((name) => random.chance(4 / profile.faults.length) && name !== 'strayRecord');
   return {
     ...profile,
     partitions: profile.partitions === 1 ? 2 : profile.partitions,

@@ -342,6 +342,8 @@ export class World {
   mayBeDamaged(machine: SimMachine): boolean {
     if (this.isHealed || this.isRebuilding || this.isInTrouble(machine)) return false;
     if (this.isGrowing && !this.isGrown) return false;
+    // A node that is restored opens a new group only when it has removed the partitions that had its slots.
+    if (this.profile.faults.includes('merge') && !this.areAllVoting) return false;
     return !this.#expectations.hasDamage && !this.hasQuarantine && !this.strays.areLeft;
   }
 

@@ -12,7 +12,9 @@
  * have lost its disk, so it begins without a vote. It cannot prepare a second time, because it first reads the present list.
  */
 import type { GroupId } from '../../base/ids.ts';
+import { ReplicaDamaged } from '../../partition/damage.ts';
 import { carriedAnswersKey, carriedAnswersRecord } from '../../partition/records/carried-answers.ts';
+import type { RecordedAnswer } from '../../partition/records/entry-format.ts';
 import { type Merged, MERGED_AT_INDEX, merged } from '../../partition/records/merges.ts';
 import { encodePartitionState } from '../../partition/records/partition-state.ts';
 import { startAfter } from '../../partition/records/record-reader.ts';
@@ -137,7 +139,8 @@ export class MergeIn {
   async #prepare(pair: Pair, group: GroupId, { term, state: first }: Merged): Promise<void> {
     const { raftLog, data } = this.#options;
     const { engine } = this.#parts;
-    const answers = pair.flatMap(({ window, appliedIndex }) => window.answersUpTo(appliedIndex));
+    const answers = answersOf(pair);
+    if (answers === null) return;
     const checkpoint = { index: MERGED_AT_INDEX, term, state: encodePartitionState(first) };
     this.#begun.set(group, null);
     await engine.history.holds(group, first.holds.floor);
@@ -212,6 +215,16 @@ export class MergeIn {
 }
 
 const DAMAGED_PART = 'a partition that was merged into it was damaged';
+
+/** The answers that may still be asked for; null if a replica has found them damaged, and has left service. */
+function answersOf(pair: Pair): readonly RecordedAnswer[] | null {
+  try {
+    return pair.flatMap(({ window, appliedIndex }) => window.answersUpTo(appliedIndex));
+  } catch (error) {
+    if (error instanceof ReplicaDamaged) return null;
+    throw error;
+  }
+}
 
 function spanOf(replicas: readonly Replica[]): SlotSpan {
   return {
