@@ -27,10 +27,11 @@ import type { LogCheckpoint, RaftLog, RecoveredGroup } from '../../storage/log/t
 import { entryLane } from '../lanes.ts';
 import { RaftWriter } from '../members/raft-writer.ts';
 import { MESSAGE_KINDS } from '../message-kinds.ts';
+import { MergeIn } from './merge-in.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
 import type { NodeParts } from './node-parts.ts';
 import { hasTakenPart, openGroup } from './open-replica.ts';
-import { overlap, type Place, placesHere } from './places.ts';
+import { isFrozen, overlap, type Place, placesHere } from './places.ts';
 import { ReplicaRemoval } from './replica-removal.ts';
 import { SplitOff } from './split-off.ts';
 
@@ -53,6 +54,7 @@ export class NodeReplicas implements ReplicaHost {
   readonly keyspaceStats: KeyspaceStats;
   readonly eventDemand: EventDemand;
   readonly encodingLimits: () => EncodingLimits;
+  readonly mergeIn: MergeIn;
   readonly #options: ClusterNodeOptions;
   readonly #parts: NodeParts;
   readonly #raftWriter = new RaftWriter();
@@ -81,6 +83,12 @@ export class NodeReplicas implements ReplicaHost {
     this.#parts = parts;
     this.#splitOff = new SplitOff({ raftLog: options.raftLog, data: options.data, engine: parts.engine });
     this.#removal = new ReplicaRemoval(options, parts, this);
+    this.mergeIn = new MergeIn(options, parts, {
+      open: (group, log) => {
+        this.#splitOff.begun.set(group, log);
+        this.openNew();
+      },
+    });
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -95,6 +103,7 @@ export class NodeReplicas implements ReplicaHost {
     await quarantine.load();
     await timeLag.load();
     await this.#removal.resume();
+    await this.mergeIn.resume();
     const places = this.#places;
     this.#placeCount = places.length;
     const areMany = places.length > FEW_REPLICAS_MAX;
@@ -118,7 +127,7 @@ export class NodeReplicas implements ReplicaHost {
     return this.#options.topology.replicasOf(id)[0] === this.node ? 'early' : 'late';
   }
 
-  /** Opens the replicas that this node has got since, by the list of members or by a split. */
+  /** Opens the replicas that this node has got since, by the list of members, a split or a merge. */
   openNew(): void {
     if (this.#isClosed) return;
     const { engine, members, memberText } = this.#parts;
@@ -150,12 +159,13 @@ export class NodeReplicas implements ReplicaHost {
       this.#postponed.clear();
     }
     this.#removal.look();
+    this.mergeIn.look();
   }
 
   /** Opens and removes no more replicas. */
-  close(): Promise<void> {
+  async close(): Promise<void> {
     this.#isClosed = true;
-    return this.#removal.close();
+    await Promise.all([this.#removal.close(), this.mergeIn.close()]);
   }
 
   /**
@@ -165,6 +175,10 @@ export class NodeReplicas implements ReplicaHost {
   #mayHaveSpread({ id, hasOthers }: Place): boolean {
     const { isFirst, nodes } = this.#options.topology;
     return isFirst && nodes.length > 1 && !hasOthers && !this.raftLog.recovered.has(id);
+  }
+
+  absorbs(group: GroupId): boolean {
+    return this.mergeIn.absorbs(group);
   }
 
   abandonWithin(slots: SlotSpan): readonly GroupId[] {
@@ -181,7 +195,7 @@ export class NodeReplicas implements ReplicaHost {
 
   /** Another replica here still has slots of this group: it has not applied the entry that splits them off. */
   #isOccupied({ id, slots }: Place): boolean {
-    if (this.#removal.slots !== null && overlap(slots, this.#removal.slots)) return true;
+    if ([this.#removal.slots, this.mergeIn.slots].some((taken) => taken !== null && overlap(slots, taken))) return true;
     for (const { group, slots: other } of this.#parts.engine.replicas.values())
       if (group !== id && overlap(slots, other)) return true;
     return false;
@@ -349,8 +363,10 @@ export class NodeReplicas implements ReplicaHost {
     this.#parts.changes.leaderServes(replica.group);
   }
 
-  isListed({ group, slots }: Replica): boolean {
+  isListed(replica: Replica): boolean {
+    const { group, slots } = replica;
     if (group === METADATA_GROUP) return true;
+    if (isFrozen(replica, this.#options.topology.list)) return false;
     const partition = this.#options.topology.partitions.find(({ id }) => id === group);
     return partition?.firstSlot === slots.first && partition.lastSlot === slots.last;
   }
@@ -361,6 +377,10 @@ export class NodeReplicas implements ReplicaHost {
 
   hasSplit(_replica: Replica, { group }: Split, hasLed: boolean): void {
     if (hasLed) this.#parts.shape.splits.completed(group);
+  }
+
+  hasFrozen(): void {
+    this.mergeIn.look();
   }
 
   slotsChanged(): void {
