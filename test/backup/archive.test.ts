@@ -157,6 +157,40 @@ describe('the archive of a running cluster', () => {
     });
   }
 
+  it('gives back the moments around a merge, also one within a segment, with a flush and a swap before it', async () => {
+    const world = await open(THREE);
+    const { cluster, node, call, send, sleep, place } = world;
+    const merge = async () => {
+      const [left, right, ...others] = node.partitions();
+      await send('KAHUNA.CLUSTER', 'MERGE', left.id, right.id);
+      while (node.partitions().length > others.length + 1 || !node.isReady) await sleep(10);
+    };
+    let page = 0;
+    const { catchUp, kinds } = program(
+      world,
+      world.source(async ([, name]) => (name === 'CHANGES' && ++page === 2 ? merge() : undefined)),
+    );
+    const notes = [];
+    const write = async (value: string) => {
+      await call('MSET', ...range(30).flatMap((i) => [`${value}:${i}`, value, `key:${i}`, value]));
+      notes.push(await note(world));
+    };
+    await catchUp();
+    await write('flushed');
+    await call('FLUSHALL');
+    await write('swapped');
+    await call('SWAPDB', 0, 1);
+    await write('before');
+    await cluster.finished(merge());
+    await write('after');
+    await catchUp();
+    assert.equal(node.partitions().length, 1);
+    await write('alone');
+    await catchUp();
+    assert.deepEqual(kinds(), ['began', 'segment', 'segment']);
+    await mustGiveBack(place, notes);
+  });
+
   it('has each transfer whole or not at all, despite a split and the loss of a leader within a segment', async () => {
     const world = await open(THREE);
     const { cluster, node, call, send, sleep, place } = world;
