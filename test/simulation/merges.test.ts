@@ -5,7 +5,8 @@ import { MERGED } from './faults/merges.ts';
 import { runSeed } from './run.ts';
 import { withMerges } from './shape.ts';
 
-const SEEDS = [1, 2, 3, 4];
+/** In the last one a split is replayed after a power cut, over a snapshot of the group that it began. */
+const SEEDS = [1, 2, 3, 60_126];
 
 describe('a simulated cluster that merges partitions', function () {
   this.timeout(600_000);

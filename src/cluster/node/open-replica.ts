@@ -13,6 +13,7 @@ import {
   emptyPartitionState,
   type PartitionState,
 } from '../../partition/records/partition-state.ts';
+import { SPLIT_OFF_AT } from '../../partition/records/splits.ts';
 import { RaftCore } from '../../raft/core.ts';
 import { ENTRY_TYPES, type ConfState, type Entry, type HardState, type RaftConfig } from '../../raft/types.ts';
 import type { DataStore } from '../../storage/data/types.ts';
@@ -109,7 +110,10 @@ function afterSplit(options: OpenGroupOptions, begun: RecoveredGroup): StoredGro
   const { index, term, state } = begun.checkpoint;
   const applied = { index, term, state: decodePartitionState(state) };
   const core = makeCore(options, { applied, ...entriesOf(begun, applied), stored: begun });
-  return { applied, checkpoint: begun.checkpoint, core, earlier: [], damage: null };
+  // Only a snapshot brings a checkpoint past that of the partition that was split, whose replay has now put back older records.
+  const damage =
+    index > SPLIT_OFF_AT.index && options.hasOthers ? 'a replay of its split has overwritten its snapshot' : null;
+  return { applied, checkpoint: begun.checkpoint, core, earlier: [], damage };
 }
 
 function afterInstallation(options: OpenGroupOptions, installed: LogCheckpoint): StoredGroup {
