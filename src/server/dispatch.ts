@@ -81,8 +81,13 @@ export class Dispatcher {
 
   /** True until the cluster has been ready once. After that, the cluster answers requests for a partition without a leader. */
   get isLoading(): boolean {
-    if ((this.#gate & SERVER_GATE.loading) !== 0 && this.#context.cluster.isReady) this.#gate &= ~SERVER_GATE.loading;
+    this.maybeEndLoading();
     return (this.#gate & SERVER_GATE.loading) !== 0;
+  }
+
+  /** The housekeeping calls this too: a node's first request may come long after its start, and meet an election. */
+  maybeEndLoading(): void {
+    if ((this.#gate & SERVER_GATE.loading) !== 0 && this.#context.cluster.isReady) this.#gate &= ~SERVER_GATE.loading;
   }
 
   dispatch(session: Session, argv: readonly Buffer[]): void {

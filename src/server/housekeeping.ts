@@ -25,8 +25,9 @@ export class Housekeeping {
   }
 
   #run(): void {
-    const { clients, platform, stats, tracking } = this.#server;
+    const { clients, dispatcher, platform, stats, tracking } = this.#server;
     const nowMs = platform.clock.monotonicMs();
+    dispatcher.maybeEndLoading();
     stats.sample(nowMs);
     clients.sweep(nowMs);
     tracking.tick();

@@ -162,7 +162,7 @@ export class MemoryCluster implements Cluster {
   /** Its shape never changes; test/node tests that with whole nodes. */
   readonly shape = {
     ...Object.fromEntries(
-      'remove drain replace activate move replicate split transfer pauseBalancer unpin'
+      'remove drain replace activate move replicate split merge transfer pauseBalancer unpin'
         .split(' ')
         .map((change) => [change, () => Promise.resolve()]),
     ),

@@ -85,7 +85,7 @@ describe('window of the log', () => {
             log.firstOnDisk = index + 1;
           },
         },
-        time: { logged: () => undefined },
+        time: { appended: () => undefined },
         clock: time,
         keepBytes,
         get wantedFrom() {

@@ -176,6 +176,15 @@ describe('the connection', () => {
     world.cluster.isReady = false;
     assert.equal(await client.call('GET', 'a'), null);
   });
+
+  it('does not answer LOADING if the cluster was ready while no request came', async () => {
+    const world = await createWorld({ isReady: false });
+    const client = await world.connect();
+    world.cluster.isReady = true;
+    await world.time.pass(1_000);
+    world.cluster.isReady = false;
+    assert.equal(await client.call('GET', 'a'), null);
+  });
 });
 
 describe('CLIENT REPLY', () => {

@@ -7,7 +7,7 @@ import { describeFailure } from './failure.ts';
 import { runSeed } from './run.ts';
 
 const FIRST_SEED = 4;
-const SEEDS = 30;
+const SEEDS = 33;
 
 describe('a simulated cluster', function () {
   this.timeout(600_000);
