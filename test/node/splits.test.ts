@@ -2,6 +2,9 @@
 import { strict as assert } from 'node:assert';
 import type { RunningNode } from '../../src/node/compose.ts';
 import { ErrorReply, OK } from '../../src/resp/reply.ts';
+import { encodeRecordKey } from '../../src/storage/data/keys.ts';
+import { sealRecord } from '../../src/storage/data/records.ts';
+import { encodeKeyRecord } from '../../src/values/codec.ts';
 import { SmallCluster } from './small-cluster.ts';
 
 const KEYS = 40;
@@ -62,6 +65,23 @@ describe('a split', () => {
     await partitionsOf(cluster, nodes, 2);
     for (const resource of resources) assert.equal(await acquire(resource, 'second'), null, resource);
     await Promise.all(nodes.map((node) => cluster.finished(node.close(0))));
+  });
+
+  it('waits while the leader stores a key that no entry has written', async () => {
+    const cluster = new SmallCluster({ members: ['n1'], values: { partitions: 1 } });
+    const node = await cluster.start('n1');
+    await cluster.ready(node);
+    const client = await cluster.client('n1');
+    const { device } = cluster.machine('n1');
+    const stray = encodeRecordKey(16_000, 0, 'stray');
+    device.add(stray, sealRecord(stray, 1, encodeKeyRecord('back again', 0)));
+    assert.deepEqual(await client.call('KAHUNA.CLUSTER', 'SPLIT', '1'), OK);
+    await cluster.time.until(() => cluster.events.some((line) => line.endsWith('a partition could not be split')));
+    assert.equal(await client.call('DBSIZE'), 0);
+    device.loseKey(stray);
+    await partitionsOf(cluster, [node], 2);
+    assert.deepEqual(cluster.failures, []);
+    await cluster.finished(node.close(0));
   });
 
   it('is refused while a node is away', async () => {

@@ -24,7 +24,7 @@ export function withMerges(profile: Profile): Profile {
   // Clock steps and restarts cannot be combined (draw-profile.ts).
   const breaking = profile.faults.includes('stepClock') ? [] : ['breakMerge'];
   const own = ['merge', 'merge', 'merge', 'split', ...breaking];
-  // Merges wait while a node is away, so few other faults stay. A split would count a stray record as a key.
+  // Merges wait while a node is away, so few other faults stay. A stray record that all replicas have got would hold up a split for good.
   const others = profile.faults.filter((name) => random.chance(4 / profile.faults.length) && name !== 'strayRecord');
   return {
     ...profile,

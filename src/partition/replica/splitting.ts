@@ -18,7 +18,7 @@ import { type DataAtIndex, whenAppliedExactly } from './scrub-point.ts';
 const LOOK_MS = 5;
 const LOOKS_MAX = 100;
 
-/** Resolves with true when the split is in the log, and with false if it is not possible now. Rejects if the data cannot be read. */
+/** Resolves with true when the split is in the log, and with false if it is not possible now. Rejects if the data cannot be read, or has other keys than it should. */
 export async function splitPartition(
   replica: Replica,
   { at, group }: { readonly at: Slot; readonly group: GroupId },
@@ -28,7 +28,7 @@ export async function splitPartition(
   const leaving = replica.countLeaving(at);
   if (leaving === null) return false;
   const { first, last } = replica.slots;
-  const before = await countedBefore(replica, leaving.after, { first: at, last });
+  const before = await countedBefore(replica, leaving.after, at);
   if (before === null) return false;
   try {
     for (let looks = 0; looks < LOOKS_MAX; looks++) {
@@ -59,17 +59,26 @@ export function areVotersReady({ core, isChangingMembers }: Replica): boolean {
   );
 }
 
-async function countedBefore(
-  replica: Replica,
-  index: number,
-  slots: { readonly first: Slot; readonly last: Slot },
-): Promise<KeyCounts | null> {
+/**
+ * The keys from slot `at` on, as of an entry. The others are counted too: with a record too many or too few at this
+ * leader, all replicas would get wrong counts, and would stop at the entry that takes one below zero.
+ */
+async function countedBefore(replica: Replica, index: number, at: Slot): Promise<KeyCounts | null> {
+  const { first, last } = replica.slots;
   const data = await new Promise<DataAtIndex | null>((resolve) => {
     whenAppliedExactly(replica, index, resolve);
   });
   if (data === null) return null;
   try {
-    return await countKeys(data.snapshot, decodePartitionState(data.state), slots);
+    const state = decodePartitionState(data.state);
+    const staying = await countKeys(data.snapshot, state, { first, last: at - 1 });
+    const leaving = await countKeys(data.snapshot, state, { first: at, last });
+    for (const [space, count] of state.keyCounts.entries()) {
+      const found = (staying.keys[space] ?? 0) + (leaving.keys[space] ?? 0);
+      if (found === count) continue;
+      throw new Error(`this leader stores ${found} keys in space ${space}, not ${count}; the scrub must mend it first`);
+    }
+    return leaving;
   } finally {
     data.snapshot.release();
   }
