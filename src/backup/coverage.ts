@@ -15,7 +15,7 @@ export interface Stock {
 export interface Plan {
   readonly at: Timestamp;
   readonly backup: Manifest;
-  /** What leads from the backup to `at`; null if `at` is the backup's own moment. */
+  /** The segments that lead from the backup to `at`; null if `at` is the backup's own moment. */
   readonly archived: { readonly folder: string; readonly segments: readonly Segment[] } | null;
 }
 

@@ -12,7 +12,7 @@ import type { Chunk } from './manifest.ts';
 import type { Place } from './place.ts';
 
 const MEMORY_BYTES = 64 * 1024 * 1024;
-/** What a change takes in memory besides its name and body. */
+/** The memory of a change besides its name and body. */
 const OVERHEAD_BYTES = 300;
 
 interface Run {

@@ -17,7 +17,7 @@ import type { Place } from './place.ts';
 import { readSegment } from './segments.ts';
 import { SpaceChanges } from './space-changes.ts';
 
-/** What a name has in the backup, and its newest change. */
+/** The entry of a name in the backup, and its newest change. */
 interface Pair {
   readonly name: Entry;
   readonly old: Entry | null;

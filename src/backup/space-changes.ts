@@ -22,7 +22,7 @@ export class SpaceChanges {
     }
   }
 
-  /** What was committed up to this timestamp is gone; 0 if there was no flush. */
+  /** Keys that were committed up to this timestamp are gone; 0 if there was no flush. */
   flushedAt(name: EntryName): Timestamp {
     return this.#flushedAt[indexOf(name)] ?? 0;
   }

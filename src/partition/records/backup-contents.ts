@@ -1,4 +1,4 @@
-/** What a backup or an archive takes of a stored record. `wallAheadMs` turns times of the partition into those of the wall clock. */
+/** The parts of a stored record that a backup or an archive takes. `wallAheadMs` turns times of the partition into those of the wall clock. */
 import { METADATA_SLOT } from '../../storage/data/keys.ts';
 import type { DecodedKey } from '../../values/codec.ts';
 import { endOf, valueOf } from '../../values/collections/ends.ts';

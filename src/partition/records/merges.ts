@@ -64,7 +64,7 @@ function sums(some: readonly number[], others: readonly number[]): readonly numb
 }
 
 /**
- * What both partitions hold. A hold is acknowledged only when all partitions have it, so none is lost. With the older revision, the
+ * The holds that both partitions have. A hold is acknowledged only when all partitions have it, so none is lost. With the older revision, the
  * new group accepts the next one (cluster/holds.ts).
  */
 function jointHolds(a: Holds, b: Holds, lastTimestamp: Timestamp): Holds {

@@ -18,7 +18,7 @@ const LOOKS_MAX = 100;
 /** The keys of both partitions are not served for as long as their clocks differ (cluster/shape/merges.ts), in ms. */
 const CLOCK_GAP_MAX_MS = 500;
 
-/** What two partitions must have in common. */
+/** Two partitions can be merged only if they agree in these. */
 export interface MergeFacts {
   /** Partition time. */
   readonly nowMs: number;
