@@ -44,6 +44,23 @@ export class GrowingCluster {
     await this.start(name);
   }
 
+  /** Kills a node with -9, and starts it again on its data. */
+  async crash(name: string): Promise<void> {
+    const node = this.#nodes.get(name);
+    await node?.kill();
+    node?.start();
+    await node?.untilReady(TIMEOUT_MS);
+    await waitFor({ what: `${name} is back`, timeoutMs: TIMEOUT_MS }, async () =>
+      (await this.#maps('NODES')).every((one) => one.get('connected') === 1),
+    );
+  }
+
+  /** In the order of their slots. */
+  async partitions(): Promise<readonly { readonly id: unknown; readonly replicas: readonly string[] }[]> {
+    const all = await this.#maps('PARTITIONS');
+    return all.map((one) => ({ id: one.get('id'), replicas: one.get('replicas') as readonly string[] }));
+  }
+
   async remove(name: string): Promise<void> {
     const node = this.#nodes.get(name);
     await this.command(`REMOVE ${name}`);

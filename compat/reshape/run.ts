@@ -1,17 +1,27 @@
 /**
  * `npm run reshape`: a cluster of real processes grows from one node to five, splits, moves and merges partitions, replaces a node that
  * was killed, and shrinks to one node again, while clients of all kinds work. Fails if a program gets an error or counts wrong.
+ * With `--random N` four nodes make N random changes instead, and one of them is killed during each.
  */
 import { fill } from '../bench/load.ts';
 import { readOptions } from '../harness/options.ts';
 import { keepEvidence } from '../harness/process.ts';
+import { freshSeed } from '../harness/random.ts';
 import { percentile, seconds, table } from '../harness/report.ts';
 import { waitFor } from '../harness/wait.ts';
 import { Findings, type Kind, KINDS } from '../rolling-restart/clients.ts';
 import { GrowingCluster } from './cluster.ts';
 import { libraryKinds } from './libraries.ts';
+import { randomChanges } from './random-changes.ts';
 
-const OPTIONS = { keys: { default: 20_000, doc: 'keys of 100 bytes that are there from the start' } } as const;
+const OPTIONS = {
+  keys: { default: 20_000, doc: 'keys of 100 bytes that are there from the start' },
+  random: {
+    default: 0,
+    doc: 'so many random splits, merges and moves, each with a kill -9, instead of the fixed changes',
+  },
+  seed: { default: -1, doc: 'for --random; -1 = a fresh one' },
+} as const;
 /** Answers that each kind of client must get after each change. */
 const ANSWERS_MIN = 30;
 
@@ -66,7 +76,9 @@ async function takeLatencies(): Promise<number[]> {
 
 await takeLatencies();
 const rows: string[][] = [];
-for (const [name, change] of Object.entries(CHANGES)) {
+const seed = options.seed < 0 ? freshSeed() : options.seed;
+if (options.random > 0) console.log(`seed ${seed}`);
+for (const [name, change] of options.random > 0 ? randomChanges(options.random, seed) : Object.entries(CHANGES)) {
   const startMs = performance.now();
   await change(cluster);
   const places = await cluster.untilAtRest();
