@@ -56,7 +56,7 @@ const ROOMS = {
   storage: {
     imports: [],
     node: ['node:buffer', 'node:crypto'],
-    npm: ['abstract-level'],
+    npm: ['abstract-level', 'sorted-btree'],
     advice: 'storage/ keeps bytes and knows neither Raft nor commands; files come from Disk in base/platform.ts.',
   },
   transport: {
@@ -82,7 +82,7 @@ const ROOMS = {
     imports: ['config', 'resp', 'values', 'commands', 'raft', 'storage', 'transport', 'partition', 'txn'],
     node: ['node:buffer', 'node:crypto'],
     npm: [],
-    floors: ['node', 'shape', 'snapshots', 'members', 'scrub', 'pubsub', 'changes', 'requests', 'metadata'],
+    floors: ['node', 'ephemeral', 'shape', 'snapshots', 'members', 'scrub', 'pubsub', 'changes', 'requests', 'metadata'],
     advice: 'cluster/ routes work to partitions. What needs a client’s connection belongs into server/.',
   },
   server: {

@@ -31,7 +31,7 @@ export function idOf({ contestant, load }: Measurement): string {
 }
 
 export function loadId(load: Load): string {
-  return `${load.operation} c${load.clients} P${load.pipeline}`;
+  return `${load.isEphemeral ? 'ephemeral ' : ''}${load.operation} c${load.clients} P${load.pipeline}`;
 }
 
 const load = (operation: Load['operation'], clients: number, pipeline: number): Load => ({
@@ -154,7 +154,17 @@ function ownGoal(operation: Load['operation'], against: Load, floor: number, aim
   return { what, of, against: at('kahuna-1', against), floor, aim };
 }
 
-export const RATIO_GOALS: readonly RatioGoal[] = [...STRING_GOALS, ...COLLECTION_GOALS];
+const EPHEMERAL_GOALS: readonly RatioGoal[] = (['kahuna-1', 'kahuna-3 leader'] as const).flatMap((contestant) =>
+  [load('SET', 1, 1), SET1].map((durable) => ({
+    what: `${contestant === 'kahuna-1' ? '1 node' : '3 nodes'} ephemeral ${loadId(durable)} / durable`,
+    of: at(contestant, { ...durable, isEphemeral: true }),
+    against: at(contestant, durable),
+    floor: 1,
+    aim: 2,
+  })),
+);
+
+export const RATIO_GOALS: readonly RatioGoal[] = [...STRING_GOALS, ...EPHEMERAL_GOALS, ...COLLECTION_GOALS];
 
 export const FAILOVER_GOAL: LimitGoal = {
   what: '3 nodes, leader killed, without service (median)',

@@ -22,6 +22,7 @@ export interface Load {
   readonly pipeline: number;
   /** Number of random keys, default: KEY_COUNT; or elements of the collection, default: COLLECTION_SIZE. */
   readonly keys?: number;
+  readonly isEphemeral?: true;
 }
 
 export interface Rate {
@@ -63,7 +64,7 @@ export class LoadGenerator {
 
   /** One measurement of about the chosen length. `servers`: the processes whose processor time counts. */
   async measure(endpoint: Endpoint, load: Load, servers: readonly ServerProcess[] = []): Promise<Rate> {
-    const id = `${endpoint.port} ${load.operation} ${load.clients} ${load.pipeline} ${load.keys ?? KEY_COUNT}`;
+    const id = `${endpoint.port} ${JSON.stringify(load)}`;
     const inFlight = load.clients * load.pipeline;
     const target = { endpoint, servers };
     let expected = this.#lastRate.get(id);
@@ -89,6 +90,7 @@ export class LoadGenerator {
       String(load.pipeline),
     ];
     args.push('-n', String(requests), '--csv');
+    if (load.isEphemeral) args.push('--dbnum', '255');
     const timed = async (): Promise<Rate> => {
       const before = cpuMicrosOf(servers);
       const rate = parseCsv(await output(this.#binary, args), requests);

@@ -27,7 +27,7 @@ export class Election {
    */
   async campaign(candidate: string, options: LeaseOptions = {}): Promise<Lock> {
     const label = mustBeText('candidate', candidate);
-    return acquireLock(this.#redis, this.#name, { ...options, waitMs: Infinity, label });
+    return acquireLock(this.#redis, this.#name, { ...options, waitMs: Infinity, label, isEphemeral: false });
   }
 
   /** Null while nobody leads. */

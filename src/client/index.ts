@@ -1,9 +1,9 @@
 /** The package entry `kahuna/client` (docs/recipes.md). It loads neither ioredis nor any part of the server. */
 import type { Redis } from 'ioredis';
-import { type AcquireOptions, type LeaseOptions, nullIfBusy } from './acquire.ts';
+import { nullIfBusy } from './acquire.ts';
 import { Election } from './election.ts';
 import { holding } from './lease.ts';
-import { acquireLock, type Lock } from './lock.ts';
+import { acquireLock, type Lock, type LockOptions } from './lock.ts';
 import { RateLimit, type RateLimitOptions } from './rate-limit.ts';
 import { Semaphore, type SemaphoreOptions } from './semaphore.ts';
 import { openSequence, type Sequence, type SequenceOptions } from './sequence.ts';
@@ -13,7 +13,7 @@ export type { AcquireOptions, LeaseOptions } from './acquire.ts';
 export type { Election, Leader } from './election.ts';
 export { KahunaError, type KahunaErrorCode } from './errors.ts';
 export type { Lease } from './lease.ts';
-export type { Fence, Lock } from './lock.ts';
+export type { Fence, Lock, LockOptions } from './lock.ts';
 export type { RateDecision, RateLimit, RateLimitOptions } from './rate-limit.ts';
 export type { Semaphore, SemaphoreOptions } from './semaphore.ts';
 export type { DrawOptions, Sequence, SequenceOptions } from './sequence.ts';
@@ -31,17 +31,17 @@ export class Kahuna {
   }
 
   /** Waits for a lock, which renews itself until it is released. Rejects with BUSY after `waitMs`. */
-  lock(name: string, options: AcquireOptions = {}): Promise<Lock> {
+  lock(name: string, options: LockOptions = {}): Promise<Lock> {
     return acquireLock(this.#redis, name, options);
   }
 
   /** Null if the lock is held. */
-  tryLock(name: string, options: LeaseOptions = {}): Promise<Lock | null> {
+  tryLock(name: string, options: Omit<LockOptions, 'waitMs'> = {}): Promise<Lock | null> {
     return this.lock(name, { ...options, waitMs: 0 }).catch(nullIfBusy);
   }
 
   /** Holds the lock while the work runs. Rejects with LOST if it was lost meanwhile. */
-  async withLock<T>(name: string, work: (lock: Lock) => T | Promise<T>, options: AcquireOptions = {}): Promise<T> {
+  async withLock<T>(name: string, work: (lock: Lock) => T | Promise<T>, options: LockOptions = {}): Promise<T> {
     return holding(await this.lock(name, options), work);
   }
 

@@ -13,6 +13,12 @@ export interface Fence {
   readonly resource: string;
   /** Greater than the token of every earlier holder. */
   readonly token: number;
+  readonly isEphemeral?: boolean | undefined;
+}
+
+export interface LockOptions extends AcquireOptions {
+  /** The lock is kept in memory only, and is another one than the durable lock of its name. */
+  readonly isEphemeral?: boolean | undefined;
 }
 
 export interface Lock extends Lease, Fence {}
@@ -21,12 +27,14 @@ export interface Lock extends Lease, Fence {}
 export async function acquireLock(
   redis: Redis,
   name: string,
-  options: AcquireOptions & { readonly label?: string },
+  options: LockOptions & { readonly label?: string },
 ): Promise<Lock> {
   const resource = prefixed(redis, name);
   const owner = options.label === undefined ? randomUUID() : `${options.label}/${randomUUID()}`;
   const ttlMs = ttlOf(options);
-  const terms = [resource, owner, 'PX', ttlMs];
+  const { isEphemeral = false } = options;
+  const inClass = isEphemeral ? ['EPHEMERAL'] : [];
+  const terms = [resource, owner, 'PX', ttlMs, ...inClass];
   let token = 0;
   const claim: Claim = {
     title: `lock ${JSON.stringify(resource)}`,
@@ -41,10 +49,10 @@ export async function acquireLock(
       return true;
     },
     renew: async () => Number(await redis.call('KAHUNA.LOCK', 'EXTEND', ...terms)) === token,
-    release: () => redis.call('KAHUNA.LOCK', 'RELEASE', resource, owner),
+    release: () => redis.call('KAHUNA.LOCK', 'RELEASE', resource, owner, ...inClass),
   };
   const ageMs = await acquire(redis, claim, options);
-  return Object.assign(new Lease(claim, ageMs), { resource, token });
+  return Object.assign(new Lease(claim, ageMs), { resource, token, isEphemeral });
 }
 
 export function labelOf(owner: string): string {

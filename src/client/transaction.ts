@@ -37,6 +37,7 @@ export async function runTransaction<T>(
   mustBeInteger('attemptsMax', attemptsMax, { min: 1 });
   mustBeInteger('timeoutMs', timeoutMs, { min: 1, max: TRANSACTION_TIMEOUT_MS_MAX });
   if (fence !== undefined) mustBeText('fence.resource', fence.resource);
+  if (fence?.isEphemeral === true) throw new TypeError('fence must be a durable lock');
   for (let attempt = 1; ; attempt++) {
     signal?.throwIfAborted();
     const outcome = await runAttempt(redis, work, { ...options, timeoutMs });

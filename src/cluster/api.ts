@@ -133,6 +133,20 @@ export interface ReplicaStatus {
   readonly wallAheadMs: number;
 }
 
+/** The ephemeral class, as this node knows it. */
+export interface EphemeralStatus {
+  /** Rises each time that the class begins anew, empty; 0 = it was never used. */
+  readonly generation: number;
+  /** Empty while the class does not run. */
+  readonly voters: readonly NodeId[];
+  /** 0 = none known. */
+  readonly leader: NodeId;
+  /** Memory of the replica on this node. */
+  readonly usedBytes: number;
+  /** This node has started, and has not got its replica back yet. */
+  readonly isRestoring: boolean;
+}
+
 /** Counters of the comparisons (cluster/scrub/scrub.ts) that this node has led since its start. */
 export interface ScrubReport {
   /** Partitions that were compared from end to end. */
@@ -292,6 +306,7 @@ export interface Cluster {
   /** The sum of `residentBytes` over the replicas here, without a look at each. */
   readonly residentBytes: number;
   readonly scrub: { readonly report: ScrubReport };
+  readonly ephemeral: EphemeralStatus;
 
   submit(work: Work): void;
   /**

@@ -161,6 +161,8 @@ export interface DataCommand extends CommandSpec {
    * arrived. For others it may use the time that it read a moment before.
    */
   readonly tellsTimeFrom: number;
+  /** For locks and sequences, which SELECT does not concern: whether a request names the ephemeral class. Else null. */
+  readonly asksEphemeral: ((argv: readonly Buffer[]) => boolean) | null;
   readonly subcommands: readonly DataCommand[];
 }
 
@@ -231,6 +233,7 @@ export function defineCommand(
   definition: CommandDefinition & {
     readonly run: (view: View, args: Args) => Reply;
     readonly perKey?: PerKey;
+    readonly asksEphemeral?: (argv: readonly Buffer[]) => boolean;
     /** Only for exceptions: commands that read keys count, those that change them do not. */
     readonly countsLookups?: boolean;
     /** Only for exceptions: commands in O(1) never run long, all others may. */
@@ -255,6 +258,7 @@ export function defineCommand(
     tellsTimeFrom: definition.tellsTimeFrom ?? (isQuickRead ? Infinity : 0),
     countsLookups: countsLookups ?? (flags.includes('readonly') && group !== 'kahuna' && group !== 'server'),
     perKey: definition.perKey ?? null,
+    asksEphemeral: definition.asksEphemeral ?? null,
     subcommands: [],
     run: isSubcommand
       ? (view, args) => {
@@ -283,6 +287,7 @@ export function defineContainer(
     mayBlock: false,
     tellsTimeFrom: Infinity,
     perKey: null,
+    asksEphemeral: null,
     subcommands,
     run: (_view, args) => fail(unknownSubcommand(definition.name, args.bytes())),
   };

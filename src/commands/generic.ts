@@ -1,5 +1,6 @@
 /** Keys of any type: deleting, renaming, copying, looking at them (db.c, object.c, Redis 7.2). */
 import {
+  CROSS_CLASS,
   DB_OUT_OF_RANGE,
   INVALID_FIRST_DB,
   INVALID_SECOND_DB,
@@ -15,7 +16,7 @@ import { type ErrorReply, OK, type Reply, Status } from '../resp/reply.ts';
 import { parseInt64, parseInt64Text } from '../values/integer.ts';
 import { typeOf } from '../values/codec.ts';
 import { absentBytes } from '../values/memory.ts';
-import { DATABASE_COUNT, type Space } from '../values/value.ts';
+import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Space } from '../values/value.ts';
 import type { Args } from './args.ts';
 import { type DataCommand, defineCommand, defineContainer } from './define.ts';
 import { copyKey } from './elements.ts';
@@ -203,6 +204,7 @@ function readCopyOptions(view: View, args: Args): { readonly database: Space; re
 function readDatabase(args: Args): number {
   const number = parseInt64(args.bytes()) ?? fail(NOT_AN_INTEGER);
   if (number > INT32_MAX || number < -INT32_MAX - 1) fail(rangeError(-INT32_MAX - 1, INT32_MAX));
+  if (number === EPHEMERAL_DATABASE) fail(CROSS_CLASS);
   if (typeof number !== 'number' || number < 0 || number >= DATABASE_COUNT) fail(DB_OUT_OF_RANGE);
   return number;
 }
@@ -287,6 +289,7 @@ const swapdb = defineCommand({
     const first = readSwapped(args, INVALID_FIRST_DB);
     const second = readSwapped(args, INVALID_SECOND_DB);
     if (![first, second].every((number) => number >= 0 && number < DATABASE_COUNT)) return fail(DB_OUT_OF_RANGE);
+    if (view.ephemeral !== undefined) return fail(CROSS_CLASS);
     if (first !== second) view.swap(first, second);
     return OK;
   },

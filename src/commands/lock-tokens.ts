@@ -14,6 +14,8 @@
  *
  * Two limits remain: FENCE accepts a late holder if its successor's lease has been over for longer than TOKEN_KEPT_MS;
  * and a name that SET uses first, that is then unused for as long, and that KAHUNA.LOCK uses next, starts again from 1.
+ *
+ * Ephemeral locks take no memory while they are free. So all of them draw from one counter, and SET grants no tokens there.
  */
 import { Lock } from '../values/lock.ts';
 import { LOCK_SPACE } from '../values/value.ts';
@@ -22,6 +24,9 @@ import type { View } from './view.ts';
 const HOUR_MS = 3_600_000;
 /** The record of a token that SET NX granted is kept for this time after the end of its lease. */
 const TOKEN_KEPT_MS = 24 * HOUR_MS;
+
+/** The record with the last token of the ephemeral class. No lock can have this name. */
+const COUNTER = '';
 
 export function findLock(view: View, name: string): Lock | undefined {
   const value = view.find(LOCK_SPACE, name)?.value;
@@ -33,10 +38,24 @@ export function isHeld(view: View, name: string, lock: Lock): boolean {
   return lock.owner !== null && lock.expiresAtMs > view.nowOf(LOCK_SPACE, name);
 }
 
+export function putLock(view: View, name: string, lock: Lock): void {
+  if (view.ephemeral === undefined) view.put(LOCK_SPACE, name, lock, 0);
+  else if (lock.owner === null) view.remove(LOCK_SPACE, name);
+  else view.put(LOCK_SPACE, name, lock, lock.expiresAtMs);
+}
+
+/** The token of a new grant; `lock` is the present record of its name. */
+export function nextToken(view: View, lock: Lock | undefined): number {
+  if (view.ephemeral === undefined) return (lock?.highestToken ?? 0) + 1;
+  const token = view.ephemeral.tokenAfter(findLock(view, COUNTER)?.token ?? 0);
+  view.put(LOCK_SPACE, COUNTER, new Lock({ token, owner: null, expiresAtMs: 0, acquiredAt: 0 }), 0);
+  return token;
+}
+
 /** The key `name` was set by NX with an expiry at `expiresAtMs` (partition time): a new token is granted. */
 export function grantByKey(view: View, name: string, expiresAtMs: number): void {
   // No lock can be asked for by this name.
-  if (name === '') return;
+  if (name === '' || view.ephemeral !== undefined) return;
   const { countsLookups } = view;
   view.countsLookups = false;
   const found = view.peek(LOCK_SPACE, name);

@@ -20,9 +20,11 @@ import {
   EMPTY_RESOURCE,
   FENCED,
   NOT_AN_INTEGER,
+  NOT_HOLDER,
   SYNTAX_ERROR,
   fail,
   invalidExpireTime,
+  wrongArity,
 } from '../resp/errors.ts';
 import { MapReply, NULL_ARRAY, OK, type Reply, ReplyError } from '../resp/reply.ts';
 import { clampToSafe, parseInt64 } from '../values/integer.ts';
@@ -31,13 +33,14 @@ import { LOCK_SPACE } from '../values/value.ts';
 import { Args, isToken } from './args.ts';
 import { defineCommand, defineContainer } from './define.ts';
 import { toWall } from './expiry-time.ts';
-import { after, integer, key, many, optional, pattern, text } from './grammar.ts';
-import { findLock, isHeld } from './lock-tokens.ts';
+import { after, integer, key, many, optional, pattern, text, token as word } from './grammar.ts';
+import { findLock, isHeld, nextToken, putLock } from './lock-tokens.ts';
 import { readScanOptions } from './scans.ts';
 import { defineHelp } from './syntax.ts';
 import type { View } from './view.ts';
 
 const QUEUE_RECHECK_MS = 50;
+const EPHEMERAL = optional(word('EPHEMERAL'));
 
 interface Claim {
   readonly owner: string;
@@ -53,7 +56,14 @@ const acquire = defineCommand({
   summary: 'Takes or renews a lock; returns its fencing token, or nil while another owner holds it.',
   complexity: 'O(1)',
   flags: ['write', 'denyoom', 'blocking'],
-  args: [key('resource'), text('owner'), after('PX', integer('ttl')), optional(after('WAIT', integer('milliseconds')))],
+  args: [
+    key('resource'),
+    text('owner'),
+    after('PX', integer('ttl')),
+    optional(after('WAIT', integer('milliseconds'))),
+    EPHEMERAL,
+  ],
+  asksEphemeral: isEphemeralClaim,
   waitMsOf: (argv) => waitMsOf(argv, readResource),
   run: (view, args): Reply => {
     const resource = readResource(args);
@@ -78,7 +88,9 @@ const macquire = defineCommand({
     text('owner'),
     after('PX', integer('ttl')),
     optional(after('WAIT', integer('milliseconds'))),
+    EPHEMERAL,
   ],
+  asksEphemeral: isEphemeralClaim,
   waitMsOf: (argv) => waitMsOf(argv, readResources),
   run: (view, args): Reply => {
     const resources = readResources(args);
@@ -100,12 +112,13 @@ const extend = defineCommand({
   summary: 'Renews a held lock; returns its fencing token, or nil if the owner does not hold it.',
   complexity: 'O(1)',
   flags: ['write', 'fast'],
-  args: [key('resource'), text('owner'), after('PX', integer('ttl'))],
+  args: [key('resource'), text('owner'), after('PX', integer('ttl')), EPHEMERAL],
+  asksEphemeral: isEphemeralAt(6),
   run: (view, args): Reply => {
     const resource = readResource(args);
     const owner = readOwner(args);
     const expiresAtMs = readExpiry(args, 'KAHUNA.LOCK|EXTEND', view.nowMs);
-    args.end();
+    readClass(args, 'KAHUNA.LOCK|EXTEND');
     const lock = findLock(view, resource);
     if (lock === undefined || !isHeldBy(view, resource, { lock, owner })) return null;
     return renew(view, resource, { lock, expiresAtMs });
@@ -119,18 +132,15 @@ const release = defineCommand({
   summary: 'Gives a held lock back; returns 1, or 0 if the owner does not hold it.',
   complexity: 'O(1)',
   flags: ['write', 'fast'],
-  args: [key('resource'), text('owner')],
+  args: [key('resource'), text('owner'), EPHEMERAL],
+  asksEphemeral: isEphemeralAt(4),
   run: (view, args): Reply => {
     const resource = readResource(args);
     const owner = readOwner(args);
+    readClass(args, 'KAHUNA.LOCK|RELEASE');
     const lock = findLock(view, resource);
     if (lock === undefined || !isHeldBy(view, resource, { lock, owner })) return 0;
-    view.put(
-      LOCK_SPACE,
-      resource,
-      new Lock({ token: lock.highestToken, owner: null, expiresAtMs: 0, acquiredAt: 0 }),
-      0,
-    );
+    putLock(view, resource, new Lock({ token: lock.highestToken, owner: null, expiresAtMs: 0, acquiredAt: 0 }));
     return 1;
   },
 });
@@ -143,9 +153,11 @@ const info = defineCommand({
   complexity: 'O(1)',
   flags: ['readonly', 'fast'],
   tellsTimeFrom: 0,
-  args: [key('resource')],
+  args: [key('resource'), EPHEMERAL],
+  asksEphemeral: isEphemeralAt(3),
   run: (view, args): Reply => {
     const resource = readResource(args);
+    readClass(args, 'KAHUNA.LOCK|INFO');
     const lock = findLock(view, resource);
     if (lock === undefined || !isHeld(view, resource, lock)) return NULL_ARRAY;
     return new MapReply([
@@ -165,8 +177,13 @@ const tokenCommand = defineCommand({
   summary: 'Returns the highest fencing token ever granted for a resource, by SET NX with an expiry too; 0 if none.',
   complexity: 'O(1)',
   flags: ['readonly', 'fast'],
-  args: [key('resource')],
-  run: (view, args): Reply => findLock(view, readResource(args))?.highestToken ?? 0,
+  args: [key('resource'), EPHEMERAL],
+  asksEphemeral: isEphemeralAt(3),
+  run: (view, args): Reply => {
+    const resource = readResource(args);
+    readClass(args, 'KAHUNA.LOCK|TOKEN');
+    return findLock(view, resource)?.highestToken ?? 0;
+  },
 });
 
 const list = defineCommand({
@@ -176,8 +193,11 @@ const list = defineCommand({
   summary: 'Iterates over the resources whose locks are held.',
   complexity: 'O(1) for every call. O(N) for a complete iteration, where N is the number of locks ever taken.',
   flags: ['readonly'],
-  args: [integer('cursor'), optional(after('MATCH', pattern())), optional(after('COUNT', integer('count')))],
+  args: [integer('cursor'), optional(after('MATCH', pattern())), optional(after('COUNT', integer('count'))), EPHEMERAL],
+  // The other options come in pairs.
+  asksEphemeral: (argv) => argv.length % 2 === 0 && isEphemeralAt(argv.length - 1)(argv),
   run: (view, args): Reply => {
+    if (view.ephemeral !== undefined) args.reset(args.argv.slice(0, -1), args.database).skip(1);
     const { cursor, count, matches, filter } = readScanOptions(args, false);
     const page = view.scan({ space: LOCK_SPACE, cursor, count, matches, filter });
     const held = page.keys.filter((resource) => {
@@ -195,12 +215,16 @@ const fence = defineCommand({
   summary: 'In a transaction: lets nothing of it happen if a newer token was granted for the resource.',
   complexity: 'O(1)',
   flags: ['readonly', 'fast'],
-  args: [key('resource'), integer('token')],
+  args: [key('resource'), integer('token'), EPHEMERAL],
+  asksEphemeral: isEphemeralAt(3),
   run: (view, args): Reply => {
     const resource = readResource(args);
     const token = parseInt64(args.bytes()) ?? fail(BAD_TOKEN);
     if (token < 1) fail(BAD_TOKEN);
+    readClass(args, 'KAHUNA.FENCE');
     const granted = findLock(view, resource)?.highestToken ?? 0;
+    // The record of a free ephemeral lock is gone, and with it the knowledge of later tokens.
+    if (view.ephemeral !== undefined && granted !== token) return view.abort(NOT_HOLDER);
     return granted > token ? view.abort(FENCED) : OK;
   },
 });
@@ -228,11 +252,32 @@ function readOwner(args: Args): string {
   return owner === '' ? fail(EMPTY_OWNER) : owner;
 }
 
-/** Parses `owner PX ttl [WAIT ms]` to the end. */
+/** Parses `[EPHEMERAL]` to the end. The request has come to the class that it names. */
+function readClass(args: Args, command: string): void {
+  args.maybeToken('EPHEMERAL');
+  if (args.remaining > 0) fail(wrongArity(command));
+}
+
+function isEphemeralAt(index: number): (argv: readonly Buffer[]) => boolean {
+  return (argv) => hasWord(argv, index, 'EPHEMERAL');
+}
+
+function isEphemeralClaim(argv: readonly Buffer[]): boolean {
+  return hasWord(argv, -1, 'EPHEMERAL') || (hasWord(argv, -2, 'WAIT') && hasWord(argv, -3, 'EPHEMERAL'));
+}
+
+function hasWord(argv: readonly Buffer[], index: number, word: string): boolean {
+  const argument = argv.at(index);
+  return argument !== undefined && isToken(argument, word);
+}
+
+/** Parses `owner PX ttl [WAIT ms] [EPHEMERAL]` to the end, the options in any order. */
 function readClaim(args: Args, command: string, nowMs: number): Claim {
   const owner = readOwner(args);
   const expiresAtMs = readExpiry(args, command, nowMs);
+  const isEphemeral = args.maybeToken('EPHEMERAL');
   const waitMs = args.maybeToken('WAIT') ? readWait(args) : 0;
+  if (!isEphemeral) args.maybeToken('EPHEMERAL');
   args.end();
   return { owner, expiresAtMs, waitMs };
 }
@@ -252,8 +297,7 @@ function readWait(args: Args): number {
 
 /** See CommandSpec.waitMsOf. `readNames` reads the arguments before the owner. */
 function waitMsOf(argv: readonly Buffer[], readNames: (args: Args) => unknown): number {
-  const lastOption = argv.at(-2);
-  if (lastOption === undefined || !isToken(lastOption, 'WAIT')) return 0;
+  if (!hasWord(argv, -2, 'WAIT') && !hasWord(argv, -3, 'WAIT')) return 0;
   const args = new Args().reset(argv, LOCK_SPACE);
   args.skip(1);
   try {
@@ -303,9 +347,9 @@ function grant(view: View, resource: string, claim: Claim): number {
   if (lock !== undefined && isHeldBy(view, resource, { lock, owner: claim.owner })) {
     return renew(view, resource, { lock, expiresAtMs: claim.expiresAtMs });
   }
-  const token = (lock?.highestToken ?? 0) + 1;
+  const token = nextToken(view, lock);
   const { owner, expiresAtMs } = claim;
-  view.put(LOCK_SPACE, resource, new Lock({ token, owner, expiresAtMs, acquiredAt: view.timestamp }), 0);
+  putLock(view, resource, new Lock({ token, owner, expiresAtMs, acquiredAt: view.timestamp }));
   return token;
 }
 
@@ -313,7 +357,7 @@ function grant(view: View, resource: string, claim: Claim): number {
 function renew(view: View, resource: string, renewal: { readonly lock: Lock; readonly expiresAtMs: number }): number {
   const { token, highestToken, owner, acquiredAt } = renewal.lock;
   const { expiresAtMs } = renewal;
-  view.put(LOCK_SPACE, resource, new Lock({ token, highestToken, owner, expiresAtMs, acquiredAt }), 0);
+  putLock(view, resource, new Lock({ token, highestToken, owner, expiresAtMs, acquiredAt }));
   return token;
 }
 

@@ -14,6 +14,7 @@ import type { Clock } from '../base/platform.ts';
 import {
   BUSY_FUNCTION,
   BUSY_SCRIPT,
+  CROSS_CLASS,
   DB_OUT_OF_RANGE,
   fail,
   KEY_COUNT_NEGATIVE,
@@ -31,9 +32,10 @@ import { PAUSED, type PausedScript, type ScriptHost } from '../scripting/host.ts
 import type { Library } from '../scripting/library.ts';
 import type { CallMode, ScriptLog, ScriptLogLevel, ScriptRun } from '../scripting/script-run.ts';
 import { parseInt64 } from '../values/integer.ts';
-import { DATABASE_COUNT, type Space } from '../values/value.ts';
+import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Space } from '../values/value.ts';
 import { Args } from './args.ts';
 import type { DataCommand } from './define.ts';
+import { isOfOtherClass, mustHaveRoom } from './ephemeral.ts';
 import type { ScriptCaller } from './script-caller.ts';
 import { CommandLookup, type NodeCommand, type ScriptEntry } from './script-lookup.ts';
 import { ScriptView } from './script-view.ts';
@@ -290,6 +292,7 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
     this.#view.protocol = mode.protocol;
     if (entry.node !== null) return entry.node.run(this.#view, argv);
     if (entry.row === null) return this.#callOwn(entry.name, argv);
+    if (isOfOtherClass(this.#view, entry.row, argv)) return CROSS_CLASS;
     this.#view.countsLookups = entry.row.countsLookups;
     if (!entry.isWrite) return this.#view.run(entry.row, this.#args.reset(argv, this.#view.spaceOf(this.#database)));
     return this.#callWrite(entry.row, argv);
@@ -320,6 +323,8 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
 
   /** A command that answers an error has changed nothing. */
   #callWrite(row: DataCommand, argv: Buffer[]): Reply {
+    // As in Redis, a script that has begun to write may finish.
+    if (!this.#hasWritten) mustHaveRoom(this.#view, row);
     this.#hasWritten = true;
     const savepoint = this.#view.savepoint();
     try {
@@ -346,6 +351,8 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
       default: {
         const database = parseInt64(argv[1] as Buffer);
         if (database === undefined) return NOT_AN_INTEGER;
+        if (this.#view.ephemeral !== undefined) return database === EPHEMERAL_DATABASE ? OK : CROSS_CLASS;
+        if (database === EPHEMERAL_DATABASE) return CROSS_CLASS;
         if (typeof database !== 'number' || database < 0 || database >= DATABASE_COUNT) return DB_OUT_OF_RANGE;
         this.#database = database;
         return OK;

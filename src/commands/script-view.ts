@@ -53,6 +53,10 @@ export class ScriptView implements View {
     return this.#view.endedUntil(space, key);
   }
 
+  get ephemeral(): View['ephemeral'] {
+    return this.#view.ephemeral;
+  }
+
   get wallMs(): number {
     return this.#view.wallMs;
   }

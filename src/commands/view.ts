@@ -67,6 +67,8 @@ export interface View {
   readonly past: PastView;
   readonly random: Random;
   readonly encodingLimits: EncodingLimits;
+  /** Set if the view shows the ephemeral keys and locks (ephemeral.ts). */
+  readonly ephemeral?: EphemeralView | undefined;
   /** Protocol of the session that will read the reply. */
   readonly protocol: Protocol;
   /** True while `find` and `peek` count as hits and misses (INFO); set for each command from its row. */
@@ -194,6 +196,13 @@ export interface View {
   readonly firstRunMs: number;
   /** Number of requests that wait for the key; of those that came before this one, if it has waited for it itself. */
   waiterCount(space: Space, key: string): number;
+}
+
+export interface EphemeralView {
+  /** The class takes more memory than it may. */
+  readonly isFull: boolean;
+  /** The next fencing token: above `last`, and above all that were granted before a loss. Throws ReplyError. */
+  tokenAfter(last: number): number;
 }
 
 /** A running script, as requests that wait for its end see it. */

@@ -127,6 +127,11 @@ export const SETTINGS = {
       'Memory for resident values. From seven eighths of it on, what is used least leaves memory, and stays on disk. 0 = the default. ' +
       'Data may be larger than memory: nothing is ever evicted from the database.',
   }),
+  'ephemeral-memory': ownLive('memory', {
+    kind: memory({ min: 0, max: GB }),
+    default: 128 * MB,
+    doc: 'Memory for ephemeral keys and locks, above which commands that need more are refused; 0 = all are refused. To be the same on all nodes.',
+  }),
   'maxmemory-clients': redisLive('memory', {
     kind: memoryOrPercent,
     default: 0,

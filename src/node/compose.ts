@@ -327,6 +327,7 @@ function createCluster(options: NodeOptions, parts: ClusterParts): ClusterNode {
       versionsMax: () => options.settings.values['version-retention-count'],
     },
     encodingLimits: () => options.settings.values,
+    ephemeralBytesMax: () => options.settings.values['ephemeral-memory'],
     scrub: {
       bytesPerSecond: () => options.settings.values['scrub-rate'],
       intervalMs: () => options.settings.values['scrub-interval'],

@@ -510,6 +510,11 @@ export const answerTooLarge = (bytesMax: number): ErrorReply =>
 /** A command failed because of a bug. Its changes were undone, and the cause is in the node's log. */
 export const INTERNAL_ERROR = error('ERR internal error; nothing was applied. The log of the node tells the cause');
 export const FENCED = error('FENCED A newer fencing token was granted; nothing was applied');
+export const NOT_HOLDER = error('FENCED The ephemeral lock is not held with this token; nothing was applied');
+export const CROSS_CLASS = error('CROSSCLASS A request cannot use both durable and ephemeral data');
+export const EPHEMERAL_FULL = error("OOM command not allowed when used memory > 'ephemeral-memory'.");
+export const EPHEMERAL_OFF = error("ERR ephemeral keys and locks are switched off: 'ephemeral-memory' is 0");
+export const notEphemeral = (what: string): ErrorReply => error(`ERR ${what} does not work with ephemeral data`);
 export const NO_SEQUENCE = error('NOSEQ No such sequence');
 export const SEQUENCE_EXISTS = error('SEQEXISTS The sequence exists with other parameters');
 export const SEQUENCE_EXHAUSTED = error('SEQEXHAUSTED The sequence is past its maximum; nothing was allocated');

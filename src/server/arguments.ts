@@ -10,8 +10,9 @@ import {
   rangeError,
 } from '../resp/errors.ts';
 import type { ErrorReply } from '../resp/reply.ts';
+import { EPHEMERAL_DATABASE } from '../values/value.ts';
 
-/** Databases of SELECT: 0 to 15. */
+/** Durable databases of SELECT: 0 to 15. */
 export const DATABASES = 16;
 
 const INT64_MAX = 9_223_372_036_854_775_807n;
@@ -55,6 +56,7 @@ function mustIntAt(argv: readonly Buffer[], index: number, error?: ErrorReply): 
 /** The database that SELECT would choose, or undefined if it would fail. */
 export function selectedDatabase(argv: readonly Buffer[]): number | undefined {
   const database = maybeInteger(textAt(argv, 1));
+  if (database === EPHEMERAL_DATABASE) return database;
   return database !== undefined && database >= 0 && database < DATABASES ? database : undefined;
 }
 

@@ -7,6 +7,7 @@
  * leave the straight path is a bit, of the session or of the server, so that the straight path tests one number.
  */
 import { assert, mustExist } from '../base/assert.ts';
+import { databaseOfCall } from '../commands/ephemeral.ts';
 import {
   execAbortBecause,
   fail,
@@ -30,6 +31,7 @@ import { callOf, refusalOf as accessRefusal } from './access/session-access.ts';
 import { ANY_SCRIPT, type CommandEntry, ENTRY, type OwnCommand } from './command-entry.ts';
 import type { CommandTable } from './command-table.ts';
 import type { ServerContext } from './context.ts';
+import { ephemeralRefusal } from './ephemeral-refusal.ts';
 import { redirection } from './redirect.ts';
 import { SESSION_ARGUMENTS_MAX, SLOWLOG_ARGUMENTS_MAX } from './limits.ts';
 import type { Monitors } from './observe/monitor.ts';
@@ -103,6 +105,10 @@ export class Dispatcher {
       session.park(argv, STALL.earlier);
       return;
     }
+    if (entry.data !== null && !session.entersClass(databaseOfCall(entry.data, argv, session.database))) {
+      session.park(argv, STALL.earlier);
+      return;
+    }
     if (gate !== 0 && !this.#passes(session, entry, argv, gate)) return;
     const moved = this.#context.cluster.isDrained ? redirection(session, entry, argv) : null;
     if (moved !== null) {
@@ -126,8 +132,9 @@ export class Dispatcher {
 
   /** True if the read needed no work of its own, because the cluster could answer it here and now. */
   #readsAtOnce(session: Session, entry: CommandEntry, argv: readonly Buffer[]): boolean {
-    const { database, protocol, isNoTouch, mark } = session;
+    const { protocol, isNoTouch, mark } = session;
     const command = mustExist(entry.data, 'a data command has a row');
+    const database = databaseOfCall(command, argv, session.database);
     const reply = this.#context.cluster.answerAtOnce({ command, argv, database, protocol, isNoTouch, mark });
     if (reply === undefined) return false;
     this.#account(session, entry, argv, session.nowMs, reply);
@@ -264,7 +271,9 @@ export class Dispatcher {
         return false;
       }
     }
-    const refusal = (gate & (GATE.moment | GATE.open | GATE.unbegun)) === 0 ? null : refusalOf(session, entry, gate);
+    const refusal =
+      ((gate & (GATE.moment | GATE.open | GATE.unbegun)) === 0 ? null : refusalOf(session, entry, gate)) ??
+      ((gate & (GATE.open | GATE.tracking)) === 0 ? null : ephemeralRefusal(session, entry, argv));
     if (refusal !== null) {
       this.#reject(session, entry, refusal);
       return false;

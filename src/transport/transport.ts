@@ -198,10 +198,10 @@ export class Transport {
   }
 
   /** Opens a separate connection to a peer. The caller attaches to it and closes it. */
-  async openSnapshotConnection(to: NodeId): Promise<Channel> {
+  async openSnapshotConnection(to: NodeId, purpose: Purpose = PURPOSES.snapshot): Promise<Channel> {
     const link = this.#links.get(to);
     if (link === undefined) throw new Error(`node ${to} is no peer of this node`);
-    const { channel } = await this.#dial(link.peer, PURPOSES.snapshot);
+    const { channel } = await this.#dial(link.peer, purpose);
     return channel;
   }
 
@@ -329,7 +329,7 @@ export class Transport {
             channel.close();
           } else if (hello.purpose === PURPOSES.inquiry) {
             channel.close();
-          } else if (hello.purpose === PURPOSES.snapshot) {
+          } else if (hello.purpose === PURPOSES.snapshot || hello.purpose === PURPOSES.ephemeralSnapshot) {
             this.#options.events.snapshotConnection(hello.node, channel);
           } else {
             this.#up(link, channel);

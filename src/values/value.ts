@@ -43,3 +43,5 @@ export const SEQUENCE_SPACE = 17;
 export const TRANSACTION_SPACE = 18;
 export const SPACE_COUNT = 19;
 export type Space = number;
+/** The number by which clients select the ephemeral keys. They lie in space 0 of a group of their own. */
+export const EPHEMERAL_DATABASE = 255;

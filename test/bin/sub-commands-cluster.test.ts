@@ -50,6 +50,15 @@ describe('sub-commands of kahuna-cli on a cluster', () => {
     );
   });
 
+  it('ephemeral locks', async () => {
+    assert.equal(await run('locks acquire e --owner ann --ttl 1h --ephemeral'), '1');
+    assert.equal(await run('locks extend e --owner ann --ttl 1h --ephemeral'), '1');
+    assert.deepEqual(await column('locks --ephemeral', 'owner'), ['ann']);
+    await run('locks info e', 4);
+    await run('locks release e --owner ann --ephemeral');
+    await run('locks info e --ephemeral', 4);
+  });
+
   it('locks', async () => {
     assert.equal(await run('locks acquire é --owner ann --ttl 1h'), '1');
     assert.equal(await run('locks acquire é b --owner bob --ttl 1h --wait 10ms', 4), '');

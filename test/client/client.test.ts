@@ -13,6 +13,19 @@ const many = <T>(length: number, run: (index: number) => Promise<T>) =>
 describe('client', () => {
   const { connect } = useServers({ nodes: 1, partitions: 3 });
 
+  it('keeps an ephemeral lock apart from the durable one, and fences no transaction with it', async () => {
+    const { kahuna } = await connect();
+    const lock = await kahuna.lock('class', { isEphemeral: true });
+    assert.equal(await kahuna.tryLock('class', { isEphemeral: true }), null);
+    assert.equal(await kahuna.withLock('class', ({ token }) => token, { waitMs: 0 }), 1);
+    await assert.rejects(
+      kahuna.transaction(() => 0, { fence: lock }),
+      /durable lock/,
+    );
+    await lock.release();
+    await kahuna.withLock('class', () => 0, { isEphemeral: true, waitMs: 0 });
+  });
+
   for (const [kind, word, take] of [
     ['lock', 'ACQUIRE', (kahuna: Kahuna, name: string, options) => kahuna.lock(name, options)],
     [

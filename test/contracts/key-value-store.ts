@@ -19,7 +19,7 @@ export interface StoreHarness {
 
 const EVERYTHING = { start: Buffer.of(0), end: Buffer.of(0xff, 0xff) };
 
-export function describeKeyValueStore(name: string, createHarness: () => StoreHarness): void {
+export function describeKeyValueStore(name: string, createHarness: () => StoreHarness, isDurable = true): void {
   describe(`${name} as a KeyValueStore`, () => {
     let harness: StoreHarness;
     let store: KeyValueStore;
@@ -197,6 +197,8 @@ export function describeKeyValueStore(name: string, createHarness: () => StoreHa
       await store.compactRange(EVERYTHING);
       assert.equal((await entries(store.iterator(EVERYTHING))).length, 34);
     });
+
+    if (!isDurable) return;
 
     it('keeps everything over close and open', async () => {
       await put(store, [Buffer.of(1), Buffer.from('a')]);

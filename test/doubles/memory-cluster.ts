@@ -7,6 +7,7 @@ import type { Slot, Timestamp } from '../../src/base/ids.ts';
 import { silentLogger } from '../../src/base/log.ts';
 import type { Timers } from '../../src/base/platform.ts';
 import type {
+  EphemeralStatus,
   HistoryReport,
   Call,
   Cluster,
@@ -69,6 +70,8 @@ export class MemoryCluster implements Cluster {
   readonly waits: { readonly mark: WriteMark; readonly count: number; readonly timeoutMs: number }[] = [];
   nodeList: NodeDescription[];
   partitionList: PartitionDescription[];
+
+  ephemeral: EphemeralStatus = { generation: 0, voters: [], leader: 0, usedBytes: 0, isRestoring: false };
 
   readonly scrub: { readonly report: ScrubReport } = {
     report: {

@@ -9,8 +9,8 @@ import { POINT_NAMES } from './points.ts';
 import { CLOCK_OFFSET_MAX_MS, type Plan, type PlannedStrike, type Profile } from './profile.ts';
 import { WORKLOADS } from './workloads/names.ts';
 
-/** Average number of workloads in a run. */
-const WORKLOADS_MEAN = 3.2;
+/** Probability of each workload in a run. A new workload leaves the others of a seed as they are. */
+const WORKLOAD_CHANCE = 3.2 / 34;
 
 export function drawProfile(seed: number): Profile {
   const draw = new Draw(new SeededRandom(seed).fork('profile'));
@@ -136,7 +136,7 @@ function drawMixed(seed: number, draw: Draw): Profile {
   const replicationFactor = draw.pick('replicas', [3, 3, 3, nodeCount >= 5 ? 5 : 3, nodeCount === 4 ? 2 : 3]);
   const electionTimeoutMs = draw.pick('election', [200, 400, 1_000]);
   const scrubIntervalMs = draw.pick('scrub', [0, 300, 1_000, 5_000]);
-  const workloads = WORKLOADS.filter((name) => draw.chance(`workload ${name}`, WORKLOADS_MEAN / WORKLOADS.length));
+  const workloads = WORKLOADS.filter((name) => draw.chance(`workload ${name}`, WORKLOAD_CHANCE));
   return {
     seed,
     nodeCount,

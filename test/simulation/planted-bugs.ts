@@ -5,6 +5,7 @@
  */
 import type { PlantedBug } from './planted/bug.ts';
 import { COLLECTION_BUGS } from './planted/collections.ts';
+import { EPHEMERAL_BUGS } from './planted/ephemeral.ts';
 import { FUNCTION_BUGS } from './planted/functions.ts';
 import { FEED_BUGS } from './planted/feed.ts';
 import { HISTORY_BUGS } from './planted/history.ts';
@@ -23,6 +24,7 @@ import { type Report, runSeed } from './run.ts';
 
 export const plantedBugs: readonly PlantedBug[] = [
   ...COLLECTION_BUGS,
+  ...EPHEMERAL_BUGS,
   ...FUNCTION_BUGS,
   ...FEED_BUGS,
   ...HISTORY_BUGS,

@@ -18,6 +18,7 @@ import { SIM_EVENTS, type SimBoot, SimMachine, WALL_START_MS } from '../doubles/
 import { SimScheduler } from '../doubles/sim-scheduler.ts';
 import { tellingLogger } from '../doubles/telling-logger.ts';
 import { CLIENT_PORT } from './client.ts';
+import { EphemeralLosses, LOST } from './ephemeral-losses.ts';
 import { type Expectation, Expectations } from './expectations.ts';
 import { Ghost } from './ghost.ts';
 import { Links } from './links.ts';
@@ -103,6 +104,7 @@ export class World {
   readonly #returned = new Set<SimMachine>();
   readonly points = new PointWaits();
   readonly turn = new Turn();
+  readonly #losses = new EphemeralLosses(this);
   readonly #expectations = new Expectations();
   /** No partition was ever meant to have fewer replicas. */
   fewestReplicas: number;
@@ -183,7 +185,10 @@ export class World {
       },
       onStep: (machine) => {
         const running = this.#running.get(machine);
-        if (running !== undefined) this.ghost.look(machine.name, running.cluster);
+        if (running === undefined) return;
+        this.ghost.look(machine.name, running.cluster);
+        if (profile.workloads.includes('ephemeral'))
+          this.#losses.look(machine, running.cluster.ephemeral, running.cluster.node);
       },
       onEnded: (machine, end) => {
         if (end.reason === 'removed' && this.removed.has(machine)) {
@@ -612,6 +617,7 @@ export class World {
       this.#onLogged.delete(event);
       this.links.told(machine, event, fields?.['node']);
       if (event === 'sending a snapshot') this.#snapshotSent(machine, fields?.['to']);
+      if (event === LOST) this.#losses.lost(Number(fields?.['generation']));
       const error = fields?.['error'];
       const cause = error instanceof Error ? ` ${error.stack ?? error.message}` : '';
       this.trace(`${machine.name} ${level} ${event} ${fields === undefined ? '' : JSON.stringify(fields)}${cause}`);

@@ -14,7 +14,11 @@ const NOT_HELD = 'this owner does not hold the lock';
 /** Commands at the end of a longer pipeline wait so long that they fill the log of slow commands. */
 const PIPELINE_COUNT = 16;
 
-interface Lease {
+interface LockFlags {
+  readonly ephemeral?: true;
+}
+
+interface Lease extends LockFlags {
   readonly owner: string;
   readonly ttl: number;
   readonly wait?: number;
@@ -22,6 +26,8 @@ interface Lease {
 
 export function addLockCommands(program: Command, context: ToolContext): void {
   const group = program.command('locks').description('list, take and release locks');
+  const call = ({ ephemeral }: LockFlags, ...words: readonly (string | number)[]): Promise<Reply> =>
+    context.call(LOCK, ...words, ...classWords(ephemeral));
   const addOwned = (usage: string, description: string): Command =>
     addTool(group, usage, description).requiredOption('--owner <name>', 'who holds the lock');
   const addLeased = (usage: string, description: string): Command =>
@@ -31,25 +37,33 @@ export function addLockCommands(program: Command, context: ToolContext): void {
     detail: 'INFO',
     columns: ['owner', 'token', 'ttl', 'waiters', 'acquired-at'],
   });
-  addTool(group, 'info <resource>', 'show who holds a lock').action(async (resource: string) => {
-    context.showFields(unlessDeclined(await context.call(LOCK, 'INFO', resource), 'the lock is free'));
+  addTool(group, 'info <resource>', 'show who holds a lock').action(async (resource: string, flags: LockFlags) => {
+    context.showFields(unlessDeclined(await call(flags, 'INFO', resource), 'the lock is free'));
   });
   addLeased('acquire <resource...>', 'take all of the locks or none, and print their fencing tokens')
     .option('--wait <duration>', 'queue for at most so long', readDuration)
-    .action(async (resources: string[], { owner, ttl, wait }: Lease) => {
+    .action(async (resources: string[], flags: Lease) => {
+      const { owner, ttl, wait } = flags;
       const verb = resources.length === 1 ? ['ACQUIRE'] : ['MACQUIRE', resources.length];
-      const reply = await context.call(LOCK, ...verb, ...resources, owner, ...given({ PX: ttl, WAIT: wait }));
+      const reply = await call(flags, ...verb, ...resources, owner, ...given({ PX: ttl, WAIT: wait }));
       context.show(unlessDeclined(reply, 'another owner holds the lock'));
     });
-  addLeased('extend <resource>', 'renew a lease').action(async (resource: string, { owner, ttl }: Lease) => {
-    context.show(unlessDeclined(await context.call(LOCK, 'EXTEND', resource, owner, 'PX', ttl), NOT_HELD));
+  addLeased('extend <resource>', 'renew a lease').action(async (resource: string, flags: Lease) => {
+    context.show(unlessDeclined(await call(flags, 'EXTEND', resource, flags.owner, 'PX', flags.ttl), NOT_HELD));
   });
-  addOwned('release <resource>', 'give a lock up').action(async (resource: string, { owner }: { owner: string }) => {
-    context.show(unlessDeclined(await context.call(LOCK, 'RELEASE', resource, owner), NOT_HELD));
+  addOwned('release <resource>', 'give a lock up').action(async (resource: string, flags: Omit<Lease, 'ttl'>) => {
+    context.show(unlessDeclined(await call(flags, 'RELEASE', resource, flags.owner), NOT_HELD));
   });
-  addTool(group, 'token <resource>', 'print the highest token ever granted').action(async (resource: string) => {
-    context.show(await context.call(LOCK, 'TOKEN', resource));
-  });
+  addTool(group, 'token <resource>', 'print the highest token ever granted').action(
+    async (resource: string, flags: LockFlags) => {
+      context.show(await call(flags, 'TOKEN', resource));
+    },
+  );
+  for (const tool of group.commands) tool.option('--ephemeral', 'use the locks that are kept in memory only');
+}
+
+function classWords(ephemeral: true | undefined): readonly string[] {
+  return ephemeral ? ['EPHEMERAL'] : [];
 }
 
 export function addSequenceCommands(program: Command, context: ToolContext): void {
@@ -88,19 +102,23 @@ function addList(
   context: ToolContext,
   { family, detail, columns }: { family: string; detail: string; columns: readonly string[] },
 ): void {
-  const describe = async (name: string): Promise<Row[]> => {
-    const reply = await context.callBytes([family, detail, name]).catch(nullIfGone);
+  const describe = async (name: string, inClass: readonly string[]): Promise<Row[]> => {
+    const reply = await context.callBytes([family, detail, name, ...inClass]).catch(nullIfGone);
     // It may have gone since it was listed.
     return reply === null ? [] : [new Map<string, Reply>([['name', name], ...fieldsOf(reply)])];
   };
   addTool(group, 'list', `list the ${group.name()} (default)`)
     .option('--match <pattern>', 'only names that match, such as job:*')
     .addOption(limitOption())
-    .action(async ({ match, limit }: { match?: string; limit: number }) => {
-      const filter = given({ MATCH: match, COUNT: PAGE_COUNT });
+    .action(async ({ match, limit, ephemeral }: LockFlags & { match?: string; limit: number }) => {
+      const inClass = classWords(ephemeral);
+      const filter = [...given({ MATCH: match, COUNT: PAGE_COUNT }), ...inClass];
       const names = await listNames(context, limit, (cursor) => context.call(family, 'LIST', cursor, ...filter));
       const rows: Row[] = [];
-      while (names.length > 0) rows.push(...(await Promise.all(names.splice(0, PIPELINE_COUNT).map(describe))).flat());
+      while (names.length > 0)
+        rows.push(
+          ...(await Promise.all(names.splice(0, PIPELINE_COUNT).map((name) => describe(name, inClass)))).flat(),
+        );
       context.showRows(rows, ['name', ...columns]);
     });
 }

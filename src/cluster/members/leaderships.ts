@@ -28,6 +28,8 @@ export interface LeadershipsHost {
   readonly partitions: readonly TopologyPartition[];
   readonly transport: Transport;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
+  /** Those of groups that live in memory. */
+  otherReplicas(): readonly Replica[];
 }
 
 export class Leaderships {
@@ -94,7 +96,7 @@ export class Leaderships {
     const handedOverIn = new Map<GroupId, Term>();
     const hasComeBack = ({ group, term }: Replica): boolean => term > (handedOverIn.get(group) ?? term);
     for (;;) {
-      const led = [...replicas.values()].filter(
+      const led = [...replicas.values(), ...this.#host.otherReplicas()].filter(
         (replica) => replica.role === 'leader' && replica.core.confState.voters.length > 1 && !hasComeBack(replica),
       );
       if (led.length === 0 || this.#nowMs >= deadline || this.#upSinceMs.size === 0) return;

@@ -3,10 +3,11 @@
  */
 import { ByteReader } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
-import type { NodeId } from '../../base/ids.ts';
+import { EPHEMERAL_GROUP, type NodeId } from '../../base/ids.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
+import type { Replica } from '../../partition/replica/replica.ts';
 import { decodeMessage } from '../../raft/codec.ts';
-import { MESSAGE_TYPES } from '../../raft/types.ts';
+import { MESSAGE_TYPES, type Message } from '../../raft/types.ts';
 import type { ClusterChanges } from '../changes/changes.ts';
 import { MESSAGE_KINDS } from '../message-kinds.ts';
 import type { ClusterPubSub } from '../pubsub/pubsub.ts';
@@ -43,6 +44,11 @@ export interface Listeners {
     readonly loads: { received(payload: Uint8Array): void };
     readonly merges: { received(from: NodeId, payload: Uint8Array): void };
   };
+  readonly ephemeral: {
+    readonly replica: Replica | undefined;
+    readonly census: { queried(from: NodeId, payload: Uint8Array): void; answered(payload: Uint8Array): void };
+    step(message: Message): void;
+  };
   readonly leaderships: Leaderships;
   readonly peers: Peers;
   readonly scrub: Scrub;
@@ -68,7 +74,8 @@ export class PeerMessages {
         // A snapshot message would make the core install data that is not here. Snapshots come with their data, over a
         // separate connection.
         if (message.type === MESSAGE_TYPES.snapshot) throw malformed(`node ${from} sent a snapshot without its data`);
-        this.#parts.engine.step(group, message);
+        if (group === EPHEMERAL_GROUP) this.#parts.ephemeral.step(message);
+        else this.#parts.engine.step(group, message);
         return;
       }
       case MESSAGE_KINDS.request:
@@ -135,6 +142,12 @@ export class PeerMessages {
       case MESSAGE_KINDS.mergeStage:
         this.#parts.shape.merges.received(from, payload);
         return;
+      case MESSAGE_KINDS.ephemeralQuery:
+        this.#parts.ephemeral.census.queried(from, payload);
+        return;
+      case MESSAGE_KINDS.ephemeralAnswer:
+        this.#parts.ephemeral.census.answered(payload);
+        return;
       case MESSAGE_KINDS.shuttingDown:
         this.#parts.leaderships.linkDown(from);
         return;
@@ -162,6 +175,9 @@ export class PeerMessages {
     for (const replica of this.#parts.engine.replicas.values())
       if (replica.isServing) this.#parts.peers.sendServing(node, replica);
     this.#parts.engine.nodeFound(node);
+    const { replica: ephemeral } = this.#parts.ephemeral;
+    if (ephemeral?.isServing === true) this.#parts.peers.sendServing(node, ephemeral);
+    ephemeral?.nodeFound(node);
     this.#parts.peers.wake();
   }
 
@@ -171,6 +187,7 @@ export class PeerMessages {
     this.#parts.router.nodeLost(node);
     this.#parts.groupReads.nodeLost(node);
     this.#parts.engine.nodeLost(node);
+    this.#parts.ephemeral.replica?.nodeLost(node);
     this.#parts.transactions.nodeLost(node);
     this.#parts.pubsub.linkDown(node);
     this.#parts.changes.linkDown(node);

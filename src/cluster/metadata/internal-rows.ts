@@ -12,7 +12,7 @@ import type { MergeFacts } from '../../partition/replica/freezing.ts';
 import { NOT_BUSY } from '../../resp/errors.ts';
 import { ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
 import { scriptRows } from './script-catalog.ts';
-import { functionRows, memberRows, userRows } from './shared-text.ts';
+import { functionRows, generationRows, memberRows, userRows } from './shared-text.ts';
 
 /** Answers with the key counts of the session's database in a partition; `keyspaceOf` reads the answer. */
 export const keyspaceRow: DataCommand = defineCommand({
@@ -119,6 +119,8 @@ export const internalRows: readonly DataCommand[] = [
   functionRows.read,
   memberRows.replace,
   memberRows.read,
+  generationRows.replace,
+  generationRows.read,
   backupPageRow,
   backupChangesRow,
   backupLoadRow,

@@ -80,6 +80,8 @@ export const userRows = textRows('users');
 export const functionRows = textRows('functions');
 /** See member-list.ts. */
 export const memberRows = textRows('members');
+/** See ephemeral/generation.ts. */
+export const generationRows = textRows('generation');
 
 function bytesOf(value: Value | null | undefined): Buffer {
   assert(value !== undefined && value !== null && isStringValue(value), 'a piece of a shared text is missing');

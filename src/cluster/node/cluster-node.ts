@@ -2,7 +2,7 @@
  * This folder builds a node's part of the cluster. `ClusterNode` is its entrance, used by node/compose.ts; the server
  * reaches it through cluster/api.ts. It connects replicas, links and requests, and contains no algorithm of its own.
  */
-import type { GroupId, NodeId, Slot, Timestamp } from '../../base/ids.ts';
+import { EPHEMERAL_GROUP, type GroupId, type NodeId, type Slot, type Timestamp } from '../../base/ids.ts';
 import type { Clock, Random } from '../../base/platform.ts';
 import type { DataCommand } from '../../commands/define.ts';
 import type { ScriptKind } from '../../commands/view.ts';
@@ -10,13 +10,15 @@ import type { Unblocking } from '../../partition/evaluate/job.ts';
 import type { KeyspaceCounts, KeyspaceStats } from '../../partition/evaluate/keyspace-stats.ts';
 import type { MemoryBudget } from '../../partition/evaluate/resident.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
-import type { Reply } from '../../resp/reply.ts';
+import { EPHEMERAL_OFF, notEphemeral, tryAgain } from '../../resp/errors.ts';
+import type { ErrorReply, Reply } from '../../resp/reply.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import type { TransactionOptions } from '../../txn/interactive.ts';
 import type { TransactionStats } from '../../txn/transaction-stats.ts';
 import type {
   ChangeFeed,
   Cluster,
+  EphemeralStatus,
   HistoryReport,
   KeyChanges,
   NodeDescription,
@@ -28,7 +30,9 @@ import type {
   Work,
   WriteMark,
 } from '../api.ts';
+import type { MemoryReplica, Opening } from '../ephemeral/ephemeral-class.ts';
 import type { Holds } from '../holds.ts';
+import { PROTOCOLS } from '../members/data-formats.ts';
 import type { Leaderships } from '../members/leaderships.ts';
 import type { ClientAddress } from '../members/peers.ts';
 import { statusOf } from '../members/replica-status.ts';
@@ -37,6 +41,7 @@ import { isHandingOver } from '../metadata/placement.ts';
 import type { ReplicatedScripts } from '../metadata/script-catalog.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
 import { BackupRequests } from '../requests/backup-requests.ts';
+import { isEphemeral } from '../requests/ephemeral-requests.ts';
 import { fanOut } from '../requests/fan-out.ts';
 import type { Route } from '../route.ts';
 import type { Scrub } from '../scrub/scrub.ts';
@@ -49,6 +54,7 @@ import {
   type TopologyNode,
   type TopologyPartition,
 } from '../topology.ts';
+import { EphemeralReplica } from './ephemeral-replica.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
 import { NodeParts, type WholeNode } from './node-parts.ts';
 import { NodeReplicas } from './node-replicas.ts';
@@ -78,6 +84,7 @@ export class ClusterNode implements Cluster, WholeNode {
   readonly random: Random;
   readonly #clock: Clock;
   readonly #topology: LiveTopology;
+  readonly #options: ClusterNodeOptions;
   readonly #parts: NodeParts;
   readonly #replicas: NodeReplicas;
 
@@ -104,6 +111,7 @@ export class ClusterNode implements Cluster, WholeNode {
     this.feed = parts.feed;
     this.changes = parts.changes.subscriptions;
     this.shape = parts.shape.operations;
+    this.#options = options;
     this.#parts = parts;
     this.#replicas = new NodeReplicas(options, parts);
   }
@@ -119,6 +127,7 @@ export class ClusterNode implements Cluster, WholeNode {
     this.users.start();
     this.#parts.functionText.start();
     this.#parts.memberText.start();
+    this.#parts.generationText.applied();
     this.runDue();
   }
 
@@ -133,7 +142,7 @@ export class ClusterNode implements Cluster, WholeNode {
     this.#parts.changes.close();
     this.#parts.transactions.close();
     this.#parts.snapshotSender.close();
-    await Promise.all([this.#parts.snapshotInstaller.close(), this.#replicas.close()]);
+    await Promise.all([this.#parts.snapshotInstaller.close(), this.#replicas.close(), this.#parts.ephemeral.close()]);
     await Promise.all([this.scrub.close(), this.engine.close()]);
     await this.#parts.quarantine.close();
     await this.#parts.timeLag.close();
@@ -153,7 +162,8 @@ export class ClusterNode implements Cluster, WholeNode {
     this.#replicas.look();
     this.#parts.shape.balancer.tick();
     this.#parts.shape.splits.look();
-    const againMs = Math.min(PERIODIC_MS, this.#parts.shape.seats.look(), this.#parts.shape.merges.look());
+    const { shape, ephemeral } = this.#parts;
+    const againMs = Math.min(PERIODIC_MS, shape.seats.look(), shape.merges.look(), ephemeral.look());
     this.#parts.alarm.at(Math.min(nextMs, this.#clock.monotonicMs() + againMs));
   }
 
@@ -164,6 +174,11 @@ export class ClusterNode implements Cluster, WholeNode {
 
   mergeStageOf(merge: ListedMerge): MergeStage {
     return this.#replicas.mergeIn.stageOf(merge);
+  }
+
+  openEphemeral(opening: Opening): MemoryReplica {
+    const send = this.#replicas.send.bind(this.#replicas);
+    return new EphemeralReplica({ options: this.#options, parts: this.#parts, send }, opening);
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -203,10 +218,14 @@ export class ClusterNode implements Cluster, WholeNode {
       isAnnounced: host !== '',
       clusterPort: isSelf ? this.#parts.transport.port : node.port,
       isSelf,
-      state: node.state === 'drained' && isHandingOver(this.#topology.list, node.id) ? 'draining' : node.state,
+      state: node.state === 'drained' && this.#isNeeded(node.id) ? 'draining' : node.state,
       zone: node.zone,
       isConnected: isSelf || this.#parts.transport.isUp(node.id),
     };
+  }
+
+  #isNeeded(node: NodeId): boolean {
+    return isHandingOver(this.#topology.list, node) || this.#parts.ephemeral.needs(node);
   }
 
   /** Tells other nodes how clients reach this one, once its port is bound and whenever that changes. */
@@ -236,7 +255,16 @@ export class ClusterNode implements Cluster, WholeNode {
     return this.budget.usedBytes;
   }
 
+  get ephemeral(): EphemeralStatus {
+    return this.#parts.ephemeral.status;
+  }
+
   submit(work: Work): void {
+    const ephemeral = isEphemeral(work);
+    if (ephemeral !== false) {
+      this.#submitEphemeral(work, ephemeral === true ? this.#ephemeralRefusal(work) : ephemeral);
+      return;
+    }
     if (work.asOf !== undefined && work.asOf !== 0) {
       this.#parts.asOfRequests.submit(work, work.asOf);
       return;
@@ -247,6 +275,24 @@ export class ClusterNode implements Cluster, WholeNode {
     }
     if (this.#topology.partitions.length > 1 && fanOut(work, this)) return;
     this.#parts.router.submit(work);
+  }
+
+  #submitEphemeral(work: Work, refusal: ErrorReply | null): void {
+    const { router } = this.#parts;
+    if (refusal !== null) work.complete(refusal);
+    else if (work.mark.isHeld) work.mark.waitBehind(work);
+    else router.submitTo(router.route(EPHEMERAL_GROUP), work);
+  }
+
+  #ephemeralRefusal({ asOf = 0 }: Work): ErrorReply | null {
+    const { router, transport, formats } = this.#parts;
+    if (asOf !== 0) return notEphemeral('KAHUNA.ASOF');
+    if (this.#options.ephemeralBytesMax() === 0) return EPHEMERAL_OFF;
+    if (router.route(EPHEMERAL_GROUP).term > 0) return null;
+    const isEarlier = (node: NodeId): boolean => transport.isUp(node) && !formats.follows(node, PROTOCOLS.ephemeral);
+    return this.#topology.others.some(isEarlier)
+      ? tryAgain('a member runs an earlier build; nothing was applied')
+      : null;
   }
 
   answerAtOnce(read: QuickRead): Reply | undefined {

@@ -38,6 +38,8 @@ export interface ClusterNodeOptions {
   readonly checkpointIntervalMs: number;
   readonly history: HistorySettings;
   readonly encodingLimits: () => EncodingLimits;
+  /** Memory for the ephemeral class; 0 = it is refused. */
+  readonly ephemeralBytesMax: () => number;
   readonly scrub: ScrubSettings;
   readonly balance: BalanceSettings;
   /** For all snapshots that this node sends; 0 = no limit. */

@@ -4,7 +4,7 @@
  */
 import { Alarm } from '../../base/alarm.ts';
 import { mustExist } from '../../base/assert.ts';
-import { type GroupId, METADATA_GROUP, SLOT_COUNT, type Term } from '../../base/ids.ts';
+import { EPHEMERAL_GROUP, type GroupId, METADATA_GROUP, SLOT_COUNT, type Term } from '../../base/ids.ts';
 import { slotOfKey, slotOfPrefix, tagOfSlot } from '../../base/slots.ts';
 import type { DataCommand } from '../../commands/define.ts';
 import type { Job } from '../../partition/evaluate/job.ts';
@@ -17,15 +17,18 @@ import type { WholePartition } from '../../partition/records/open-transactions.t
 import { RecordReader } from '../../partition/records/record-reader.ts';
 import { slotOfCursor } from '../../partition/records/scanner.ts';
 import { Engine } from '../../partition/replica/engine.ts';
+import type { Replica } from '../../partition/replica/replica.ts';
 import { METADATA_SLOT } from '../../storage/data/keys.ts';
+import { PURPOSES } from '../../transport/handshake.ts';
 import { type Peer, Transport } from '../../transport/transport.ts';
 import { type Work, WriteMark } from '../api.ts';
 import { ClusterChangeFeed } from '../changes/change-feed.ts';
 import { ClusterChanges } from '../changes/changes.ts';
+import { EphemeralClass, type MemoryReplica, type Opening } from '../ephemeral/ephemeral-class.ts';
 import { holdRows, Holds, readHolds } from '../holds.ts';
 import { AppliedBarrier } from '../members/applied-barrier.ts';
 import { ClockCheck } from '../members/clock-check.ts';
-import { DataFormats } from '../members/data-formats.ts';
+import { DataFormats, PROTOCOLS } from '../members/data-formats.ts';
 import { Founding } from '../members/founding.ts';
 import { Leaderships } from '../members/leaderships.ts';
 import { Members } from '../members/members.ts';
@@ -39,7 +42,7 @@ import { internalRows } from '../metadata/internal-rows.ts';
 import { ReplicatedFunctions } from '../metadata/function-catalog.ts';
 import { successorOf } from '../metadata/merge-list.ts';
 import { type MetadataGroup, ReplicatedScripts } from '../metadata/script-catalog.ts';
-import { functionRows, memberRows, SharedText, userRows } from '../metadata/shared-text.ts';
+import { functionRows, generationRows, memberRows, SharedText, userRows } from '../metadata/shared-text.ts';
 import { SnapshotHolds } from '../metadata/snapshot-holds.ts';
 import { ClusterPubSub } from '../pubsub/pubsub.ts';
 import { DistributedTransactions } from '../requests/distributed-transactions.ts';
@@ -69,6 +72,7 @@ export interface WholeNode {
   membersChanged(): void;
   /** How far this node is with a merge. */
   mergeStageOf(merge: ListedMerge): MergeStage;
+  openEphemeral(opening: Opening): MemoryReplica;
 }
 
 export class NodeParts {
@@ -105,14 +109,18 @@ export class NodeParts {
   readonly functions: ReplicatedFunctions;
   readonly memberText: SharedText;
   readonly members: Members;
+  readonly generationText: SharedText;
+  readonly ephemeral: EphemeralClass;
   readonly shape: ShapeParts;
   readonly holds: Holds;
   readonly snapshotHolds: SnapshotHolds;
   readonly dataCommands: readonly DataCommand[];
   readonly commands = new Map<string, DataCommand>();
+  readonly #topology: LiveTopology;
 
   constructor(options: ClusterNodeOptions, node: WholeNode) {
     const { platform, raftLog, data, log, topology } = options;
+    this.#topology = topology;
     const messages = new PeerMessages(this);
     this.alarm = new Alarm(platform, {
       gapMs: WAKE_GAP_MS,
@@ -160,7 +168,8 @@ export class NodeParts {
           messages.linkDown(from);
         },
         snapshotConnection: (from, channel) => {
-          this.snapshotInstaller.receive(from, channel);
+          if (channel.purpose === PURPOSES.ephemeralSnapshot) this.ephemeral.receiveSnapshot(from, channel);
+          else this.snapshotInstaller.receive(from, channel);
         },
         removed: () => {
           this.members.removed();
@@ -178,9 +187,9 @@ export class NodeParts {
       },
       transport: this.transport,
       replicas: this.engine.replicas,
+      otherReplicas: () => (this.ephemeral.replica === undefined ? [] : [this.ephemeral.replica]),
     });
-    const supports = (group: GroupId, term: Term): boolean =>
-      this.engine.replicas.get(group)?.core.supports(term) ?? false;
+    const supports = (group: GroupId, term: Term): boolean => this.#replicaOf(group)?.core.supports(term) ?? false;
     this.peers = new Peers({
       platform,
       transport: this.transport,
@@ -195,7 +204,7 @@ export class NodeParts {
       platform,
       data,
       log,
-      transport: () => this.transport,
+      connect: (to) => this.transport.openSnapshotConnection(to),
       bytesPerSecond: options.snapshotBytesPerSecond,
     });
     this.snapshotInstaller = new SnapshotInstaller({
@@ -230,14 +239,14 @@ export class NodeParts {
       patientUntilMs: (group, leader) =>
         Math.max(this.progress.lastProgressMs(group), this.transport.lastProgressMs(leader)) + options.commandTimeoutMs,
       submitHere: (group, job) => {
-        mustExist(this.engine.replicas.get(group), 'a group that is served here has a replica here').submit(job);
+        mustExist(this.#replicaOf(group), 'a group that is served here has a replica here').submit(job);
       },
-      readHere: (group, read) => this.engine.replicas.get(group)?.readAtOnce(read),
+      readHere: (group, read) => this.#replicaOf(group)?.readAtOnce(read),
       cancelHere: (group, job) => {
-        this.engine.replicas.get(group)?.cancel(job);
+        this.#replicaOf(group)?.cancel(job);
       },
       giveBack: (group, term) => {
-        const replica = this.engine.replicas.get(group);
+        const replica = this.#replicaOf(group);
         // The replica would notice the new leader by itself, but perhaps not in this turn.
         if (replica === undefined || replica.term > term) return;
         replica.core.resign();
@@ -247,12 +256,12 @@ export class NodeParts {
       sendCancel: (to, counter, strand) => {
         this.peers.sendCancel(to, counter, strand);
       },
-      unblockHere: (group, job, how) => this.engine.replicas.get(group)?.unblock(job, how) ?? false,
+      unblockHere: (group, job, how) => this.#replicaOf(group)?.unblock(job, how) ?? false,
       sendUnblock: (to, what, strand) => {
         this.peers.sendUnblock(to, what, strand);
       },
       released: (reply) => this.pubsub.released(reply),
-      isServingHere: (group) => this.engine.replicas.get(group)?.isServing ?? false,
+      isServingHere: (group) => this.#replicaOf(group)?.isServing ?? false,
       endOfTurn: (callback) => {
         platform.timers.endOfTurn(callback);
       },
@@ -363,11 +372,12 @@ export class NodeParts {
       engine: this.engine,
       router: this.router,
       peers: this.peers,
+      knows: (node, group) => group !== EPHEMERAL_GROUP || this.formats.follows(node, PROTOCOLS.ephemeral),
     });
     this.forwarder = new Forwarder({
       transport: this.transport,
       bootEpochOf: (node) => this.peers.bootEpochOf(node),
-      replicaOf: (group) => this.engine.replicas.get(group),
+      replicaOf: (group) => this.#replicaOf(group),
       commandOf: (name) => this.commands.get(name),
       nowMs: () => platform.clock.monotonicMs(),
       wake,
@@ -514,6 +524,8 @@ export class NodeParts {
         this.alarm.at(0);
       },
     });
+    this.generationText = new SharedText(generationRows, reader, { ...metadata, timers: platform.timers });
+    this.ephemeral = this.#createEphemeral(options, node);
     this.shape = new ShapeParts(options, this, (merge) => node.mergeStageOf(merge));
     this.holds = new Holds({
       clock: platform.clock,
@@ -543,6 +555,54 @@ export class NodeParts {
       this.commands.set(row.name, row);
       for (const sub of row.subcommands) this.commands.set(sub.name, sub);
     }
+  }
+
+  /** A replica here has begun to serve, or has stopped: requests of all nodes go to it, or wait. */
+  servingChanged(replica: Replica, isServing: boolean): void {
+    const { group, node, term } = replica;
+    this.forwarder.servingChanged(group);
+    if (!isServing) {
+      this.router.ceasedHere(group);
+      return;
+    }
+    for (const id of this.#topology.others) {
+      // Whoever hears of the leader of a partition that was split must know that.
+      this.members.tell(id);
+      this.peers.sendServing(id, replica);
+    }
+    this.peers.wake();
+    this.router.leaderServes(group, node, term);
+  }
+
+  #replicaOf(group: GroupId): Replica | undefined {
+    return group === EPHEMERAL_GROUP ? this.ephemeral.replica : this.engine.replicas.get(group);
+  }
+
+  #createEphemeral(options: ClusterNodeOptions, node: WholeNode): EphemeralClass {
+    const { platform, log, topology, identity, electionTimeoutMs } = options;
+    const route = this.router.route(EPHEMERAL_GROUP);
+    return new EphemeralClass({
+      node: identity.node,
+      clock: platform.clock,
+      timers: platform.timers,
+      log,
+      topology,
+      electionTimeoutMs,
+      transport: this.transport,
+      text: this.generationText,
+      bytesMax: options.ephemeralBytesMax,
+      isUp: (id) => id === identity.node || this.transport.isUp(id),
+      bootEpochOf: (id) => (id === identity.node ? identity.bootEpoch : this.peers.bootEpochOf(id)),
+      isAwaited: () => route.held.length > 0,
+      leader: () => route.leader,
+      open: (opening) => node.openEphemeral(opening),
+      wake: () => {
+        this.peers.wake();
+      },
+      lookSoon: () => {
+        this.alarm.at(0);
+      },
+    });
   }
 
   /** These partitions have given up keys, some or all. */

@@ -33,12 +33,9 @@ import type { NodeParts } from './node-parts.ts';
 import { hasTakenPart, openGroup } from './open-replica.ts';
 import { isFrozen, overlap, type Place, placesHere } from './places.ts';
 import { ReplicaRemoval } from './replica-removal.ts';
+import { electionTicksOf, replicaSettings } from './replica-settings.ts';
 import { SplitOff } from './split-off.ts';
 
-/** Length of a lease as a share of the shortest election time-out, in thousandths; the rest allows for clock drift. */
-const LEASE_PER_MILLE = 900;
-/** Answers to requests are kept longer than any deadline by this time, in ms. */
-const REQUEST_WINDOW_SLACK_MS = 5_000;
 /** A node with more replicas than this takes care that its start does not last longer with each of them. */
 const FEW_REPLICAS_MAX = 32;
 
@@ -224,13 +221,12 @@ export class NodeReplicas implements ReplicaHost {
       readonly firstTimeout?: FirstTimeout | undefined;
     },
   ): Replica {
-    const { platform, data, raftLog, topology, electionTimeoutMs, heartbeatMs } = this.#options;
+    const { platform, data, raftLog, topology } = this.#options;
     const isMetadata = group === METADATA_GROUP;
     const hasLog = hasTakenPart(raftLog.recovered.get(group));
     // Its records went with those of the other partition, unless that one was split here.
     const isLost = isLate && hasLog && begun === undefined;
     const quarantine = isLost ? 'a copy of another partition has replaced it' : this.#parts.quarantine.reasonOf(group);
-    const electionTicks = Math.max(2, Math.round(electionTimeoutMs / heartbeatMs));
     const stored = openGroup({
       group,
       node: this.node,
@@ -244,7 +240,7 @@ export class NodeReplicas implements ReplicaHost {
       installed,
       begun,
       quarantine: installed === undefined ? quarantine : null,
-      electionTicks,
+      electionTicks: electionTicksOf(this.#options),
       firstTimeout,
       // Nobody has led a group that has just begun.
       usesLeases: this.#options.readConsistency === 'lease' && (begun === undefined || hasLog),
@@ -260,16 +256,7 @@ export class NodeReplicas implements ReplicaHost {
         reader: new RecordReader(data, platform, slotOf),
         scanner: new Scanner(data, slots, isMetadata ? METADATA_SLOT : SLOT_COUNT - 1),
         slotOf,
-        readConsistency: this.#options.readConsistency,
-        // The other nodes count whole ticks, the first of which may be short.
-        leaseMs: ((electionTicks - 1) * heartbeatMs * LEASE_PER_MILLE) / 1_000,
-        commandTimeoutMs: this.#options.commandTimeoutMs,
-        // A single node repeats no requests: those of its clients end with it.
-        requestWindowMs:
-          this.#options.topology.nodes.length === 1 && !this.#options.mayGrow
-            ? 0
-            : this.#options.commandTimeoutMs + REQUEST_WINDOW_SLACK_MS,
-        logMemoryBytes: this.#options.logMemoryBytes,
+        ...replicaSettings(this.#options),
         logFileBytes: LOG_FILES_PER_MEMORY * this.#options.logMemoryBytes * this.#placeCount,
         applied: stored.applied,
         earlier: stored.earlier,
@@ -347,20 +334,9 @@ export class NodeReplicas implements ReplicaHost {
   }
 
   servingChanged(replica: Replica, isServing: boolean): void {
-    this.#parts.forwarder.servingChanged(replica.group);
-    if (!isServing) {
-      this.#parts.router.ceasedHere(replica.group);
-      this.#parts.changes.ceasedHere(replica.group);
-      return;
-    }
-    for (const { id } of this.#options.topology.nodes) {
-      // Whoever hears of the leader of a partition that was split must know that.
-      if (id !== this.node) this.#parts.members.tell(id);
-      this.#parts.peers.sendServing(id, replica);
-    }
-    this.#parts.peers.wake();
-    this.#parts.router.leaderServes(replica.group, this.node, replica.term);
-    this.#parts.changes.leaderServes(replica.group);
+    this.#parts.servingChanged(replica, isServing);
+    if (isServing) this.#parts.changes.leaderServes(replica.group);
+    else this.#parts.changes.ceasedHere(replica.group);
   }
 
   isListed(replica: Replica): boolean {
@@ -402,6 +378,7 @@ export class NodeReplicas implements ReplicaHost {
     this.#parts.users.applied();
     this.#parts.functionText.applied();
     this.#parts.memberText.applied();
+    this.#parts.generationText.applied();
     this.#parts.appliedBarrier.applied();
   }
 }

@@ -23,6 +23,7 @@ import type { ClusterNodeOptions } from './node-options.ts';
 
 interface OtherParts {
   readonly engine: Engine;
+  readonly ephemeral: { needs(node: NodeId): boolean };
   readonly transport: Transport;
   readonly router: Router;
   readonly calls: GroupCalls;
@@ -62,6 +63,7 @@ export class ShapeParts {
     };
     this.seats = new Seats({
       ...host,
+      holdsEphemeral: (node) => parts.ephemeral.needs(node),
       termOf: (group) => router.route(group).term,
       read: async (group) => {
         const reply = await parts.calls.call(group, confirmRow, []);

@@ -18,7 +18,7 @@ import type { GroupId, LogIndex, Term } from '../../base/ids.ts';
 import type { DataCommand } from '../../commands/define.ts';
 import type { Job, JobCall, JobTransaction, JobWatch, Unblocking } from '../../partition/evaluate/job.ts';
 import type { Protocol } from '../../resp/reply.ts';
-import { DATABASE_COUNT } from '../../values/value.ts';
+import { DATABASE_COUNT, EPHEMERAL_DATABASE } from '../../values/value.ts';
 
 const FLAG_RETRY = 1;
 const FLAG_TRANSACTION = 2;
@@ -181,7 +181,8 @@ function readCall(
 }
 
 function checkedDatabase(database: number): number {
-  if (database >= DATABASE_COUNT) throw malformed(`there is no database ${database}`);
+  if (database >= DATABASE_COUNT && database !== EPHEMERAL_DATABASE)
+    throw malformed(`there is no database ${database}`);
   return database;
 }
 

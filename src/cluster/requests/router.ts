@@ -13,7 +13,7 @@
  * and leaders may have dropped the answers. So writes from before the suspension are not repeated.
  */
 import { assert, mustExist } from '../../base/assert.ts';
-import type { GroupId, LogIndex, NodeId, Term } from '../../base/ids.ts';
+import { EPHEMERAL_GROUP, type GroupId, type LogIndex, type NodeId, type Term } from '../../base/ids.ts';
 import type { Clock } from '../../base/platform.ts';
 import { SleepWatch } from '../../base/sleep-watch.ts';
 import { slotOfKey } from '../../base/slots.ts';
@@ -23,6 +23,7 @@ import { hasPublications } from '../../partition/records/publications.ts';
 import { clusterDown, KEY_ELSEWHERE, tryAgain, uncertain } from '../../resp/errors.ts';
 import { isElsewhere } from '../../resp/key-elsewhere.ts';
 import { type ErrorReply, EncodedReply, type Reply, ReplyError } from '../../resp/reply.ts';
+import { EPHEMERAL_DATABASE } from '../../values/value.ts';
 import type { QuickRead, Work, WriteMark } from '../api.ts';
 import { EntryJob, Route } from '../route.ts';
 import { partitionOfSlot, type Topology } from '../topology.ts';
@@ -116,6 +117,7 @@ export class Router implements JobOwner {
     this.#sleep = new SleepWatch(host.clock);
     this.#host = host;
     this.#topology = topology;
+    this.#routes.set(EPHEMERAL_GROUP, new Route(EPHEMERAL_GROUP));
     this.#addRoutes();
   }
 
@@ -192,7 +194,7 @@ export class Router implements JobOwner {
 
   /** See Cluster.answerAtOnce. A read behind an unanswered request of its session must keep the order, so it waits. */
   answerAtOnce(read: QuickRead): Reply | undefined {
-    const route = this.#onlyRoute;
+    const route = read.database === EPHEMERAL_DATABASE ? this.route(EPHEMERAL_GROUP) : this.#onlyRoute;
     if (route === null || route.leader !== this.#host.node || route.held.length > 0) return undefined;
     const { mark } = read;
     return mark.underWay > 0 || mark.isHeld ? undefined : this.#host.readHere(route.group, read);
@@ -374,13 +376,15 @@ export class Router implements JobOwner {
     if (this.#blocking.size !== 0) this.#blocking.delete(work);
     if (job.isCancelled) return;
     const { mark } = work;
-    if (index > 0) mark.wrote(job.route.group, index);
+    const isDurable = job.route.group !== EPHEMERAL_GROUP;
+    if (index > 0 && isDurable) mark.wrote(job.route.group, index);
     mark.end();
     if (this.#wasAlwaysAlone) {
       work.complete(reply);
       return;
     }
-    if (job.counter <= this.#aloneUpTo && isAboutAllKeys(work) && work.isPart !== true) this.#host.submitAgain(work);
+    if (job.counter <= this.#aloneUpTo && isDurable && isAboutAllKeys(work) && work.isPart !== true)
+      this.#host.submitAgain(work);
     else if (index === 0 && isElsewhere(reply) && work.isPart !== true) this.#host.submitAcross(work, job.counter);
     else work.complete(reply);
     if (mark.isNextDue) this.#host.sessionIsIdle(mark);
@@ -488,7 +492,7 @@ export class Router implements JobOwner {
         job,
         isUncertain
           ? uncertain('the leader was lost before the outcome was known; the command may have been applied')
-          : clusterDown(`partition ${route.group} has no leader; nothing was applied`),
+          : clusterDown(`${nameOf(route)} has no leader; nothing was applied`),
         0,
       );
     }
@@ -511,6 +515,10 @@ export class Router implements JobOwner {
 
 /** Stands for the group of a request without keys. */
 const NO_KEYS = -1;
+
+function nameOf({ group }: Route): string {
+  return group === EPHEMERAL_GROUP ? 'the ephemeral class' : `partition ${group}`;
+}
 
 function isWaitingPart(job: EntryJob): boolean {
   return job.work.isPart === true && job.mayBlock && !job.mayWrite;

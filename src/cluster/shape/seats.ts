@@ -29,7 +29,7 @@ const LAG_MAX = 100;
 /** Time between two looks while a group is not as it shall be, in ms. */
 const LOOK_MS = 50;
 /** Time between two attempts to hand over the leadership of a group, in ms: during one, no node serves. */
-const TRANSFER_AGAIN_MS = 3_000;
+export const TRANSFER_AGAIN_MS = 3_000;
 
 type Follower = Pick<FollowerProgress, 'id' | 'match' | 'state' | 'isThere' | 'hasMemory'>;
 
@@ -83,11 +83,20 @@ export function nextStep(now: GroupNow, wanted: readonly NodeId[]): Step | null 
   return soundCount * 2 > left.length ? changing([...added, ...removed]) : null;
 }
 
-function changing(changes: ConfChange['changes']): Step {
+export function changing(changes: ConfChange['changes']): Step {
   return { change: { changes, joint: changes.some(({ kind }) => kind !== 'addLearner'), context: NOTHING } };
 }
 
 const NOTHING = new Uint8Array(0);
+
+/** See GroupNow.awaited. Only the removal of a node may leave a group with fewer voters. */
+export function awaitedOf(
+  { conf, wanted }: { readonly conf: ConfState; readonly wanted: readonly NodeId[] },
+  { metadata }: LiveTopology,
+  isUp: IsUp,
+): readonly NodeId[] {
+  return conf.voters.some((id) => !metadata.replicas.includes(id)) ? wanted.filter(isUp) : wanted;
+}
 
 export interface SeatsHost {
   readonly clock: Clock;
@@ -96,6 +105,8 @@ export interface SeatsHost {
   readonly text: Pick<SharedText, 'refresh'>;
   readonly members: Pick<Members, 'change'>;
   readonly isUp: IsUp;
+  /** True while the ephemeral class has a voter on this node. */
+  readonly holdsEphemeral: (node: NodeId) => boolean;
   /** The greatest term in which this node has heard of a serving leader; 0 = none. */
   readonly termOf: (group: GroupId) => Term;
   /** Reads at the leader of that term, or at a later one. Rejects with ReplyError. */
@@ -150,7 +161,7 @@ export class Seats {
   /** True if the group is further than the list says. */
   #hasNews(replica: Replica): boolean {
     const { list } = this.#host.topology;
-    if (replica.group === METADATA_GROUP) return mayDropLeaving(list) && this.#settledOf(replica) !== null;
+    if (replica.group === METADATA_GROUP) return this.#mayDropLeaving(list) && this.#settledOf(replica) !== null;
     const outgoing = list.moves?.[replica.group];
     if (outgoing === undefined) return false;
     const settled = this.#settledOf(replica);
@@ -179,10 +190,8 @@ export class Seats {
     // A replica that leaves may not have begun the group that was split off, and that one may need it for its first election.
     if (topology.list.splits?.some(({ from, to }) => from === group && termOf(to) === 0) === true) return;
     const wanted = topology.replicasOf(group);
-    // Only the removal of a node may leave a group with fewer voters.
-    const mustShrink = core.confState.voters.some((id) => !topology.metadata.replicas.includes(id));
-    const awaited = mustShrink ? wanted.filter(isUp) : wanted;
     const { confState: conf, commitIndex } = core;
+    const awaited = awaitedOf({ conf, wanted }, topology, isUp);
     const step = nextStep({ node, conf, commitIndex, followers: core.followers(), awaited }, wanted);
     if (step === null) return;
     if ('change' in step) {
@@ -194,9 +203,10 @@ export class Seats {
     this.#transferredMs.set(replica, now);
     replica.transferLeadership(step.successor);
   }
-}
 
-/** A node is leaving, and no partition needs it any more. */
-function mayDropLeaving(list: MemberList): boolean {
-  return list.nodes.some(({ id, state }) => state === 'leaving' && !isHandingOver(list, id));
+  /** A node is leaving, and no group needs it any more. */
+  #mayDropLeaving(list: MemberList): boolean {
+    const isNeeded = (id: NodeId): boolean => isHandingOver(list, id) || this.#host.holdsEphemeral(id);
+    return list.nodes.some(({ id, state }) => state === 'leaving' && !isNeeded(id));
+  }
 }

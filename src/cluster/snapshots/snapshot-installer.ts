@@ -28,8 +28,8 @@ import type { LogCheckpoint, RaftLog } from '../../storage/log/types.ts';
 import type { Channel } from '../../transport/channel.ts';
 import { KeepAlive } from '../members/keep-alive.ts';
 import { SNAPSHOT_PURPOSES, type SnapshotPurpose } from './snapshot-format.ts';
-import { SnapshotReception } from './snapshot-reception.ts';
-import { SnapshotStage, type StagedSnapshot } from './snapshot-stage.ts';
+import { type CheckedHeader, SnapshotReception } from './snapshot-reception.ts';
+import { SnapshotStage, type StageDisk, type StagedSnapshot } from './snapshot-stage.ts';
 
 /**
  * Longest time that a staged copy waits until the own log is committed as far, and the time between two checks, in ms.
@@ -40,7 +40,7 @@ const REBUILD_POLL_MS = 50;
 const DECISION_MS = 1_000;
 
 export interface SnapshotInstallerOptions {
-  readonly platform: Platform;
+  readonly platform: Omit<Platform, 'disk'> & { readonly disk: StageDisk };
   readonly data: DataStore;
   readonly raftLog: RaftLog;
   readonly dataDirectory: string;
@@ -50,6 +50,8 @@ export interface SnapshotInstallerOptions {
   readonly firstSpan: (group: GroupId) => Replica['slots'] | undefined;
   /** A merge counts on the records of the replica as they are (node/merge-in.ts). */
   readonly isFrozen: (replica: Replica) => boolean;
+  /** True if the snapshot is of another group with the same number (ephemeral/generation.ts). */
+  readonly isForeign?: (message: Message) => boolean;
   /**
    * Keeps all versions of a group that are needed to read it as of `floor` or later, 0 = none. Resolves when that is in
    * effect.
@@ -108,12 +110,12 @@ export class SnapshotInstaller {
    * The stage for the group's snapshot, which the caller alone may use until `release`; null if no snapshot is wanted
    * now.
    */
-  claim({ group, purpose, state }: Pick<StagedSnapshot['header'], 'group' | 'purpose' | 'state'>): {
+  claim({ group, purpose, state, message }: CheckedHeader): {
     readonly stage: SnapshotStage;
     readonly slots: Replica['slots'];
   } | null {
     const replica = this.#options.engine().replicas.get(group);
-    if (replica === undefined || this.isReceiving(group)) return null;
+    if (replica === undefined || this.isReceiving(group) || this.#options.isForeign?.(message) === true) return null;
     if (purpose === SNAPSHOT_PURPOSES.rebuild && !replica.isQuarantined) return null;
     // A snapshot from before a split would reach into the slots of another replica here.
     const slots = decodePartitionState(state).slots ?? this.#options.firstSpan(group) ?? replica.slots;

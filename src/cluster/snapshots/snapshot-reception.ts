@@ -146,7 +146,7 @@ export class SnapshotReception {
   }
 }
 
-interface CheckedHeader {
+export interface CheckedHeader {
   readonly purpose: SnapshotPurpose;
   readonly group: GroupId;
   readonly message: Message;

@@ -22,7 +22,6 @@ import { recordKeyLength } from '../../storage/data/keys.ts';
 import type { DataSnapshot, DataStore, RecordRange } from '../../storage/data/types.ts';
 import { checkRawRecord } from '../../storage/data/versions.ts';
 import type { Channel } from '../../transport/channel.ts';
-import type { Transport } from '../../transport/transport.ts';
 import { KeepAlive } from '../members/keep-alive.ts';
 import { MESSAGE_KINDS } from '../message-kinds.ts';
 import {
@@ -46,7 +45,8 @@ export interface SnapshotSenderOptions {
   readonly platform: Platform;
   readonly data: DataStore;
   readonly log: Logger;
-  readonly transport: () => Transport;
+  /** Opens a connection for one snapshot. */
+  readonly connect: (to: NodeId) => Promise<Channel>;
   /** For all streams together; 0 = no limit. */
   readonly bytesPerSecond: () => number;
 }
@@ -123,7 +123,7 @@ export class SnapshotSender {
         state: encodePartitionState(state),
         answers: encodeCarriedAnswers(replica.window.answersUpTo(index)),
       });
-      const channel = await this.#options.transport().openSnapshotConnection(message.to);
+      const channel = await this.#options.connect(message.to);
       if (this.#wasClosed()) {
         channel.close();
         throw new Error('the node is being closed');

@@ -31,11 +31,13 @@ import {
 const WHOLE = 'whole';
 const CHECKSUM_BYTES = 4;
 
+export type StageDisk = Omit<Disk, 'openForWriting' | 'lock'>;
+
 export class SnapshotStage {
-  readonly #disk: Disk;
+  readonly #disk: StageDisk;
   readonly #directory: string;
 
-  constructor(disk: Disk, dataDirectory: string, group: GroupId) {
+  constructor(disk: StageDisk, dataDirectory: string, group: GroupId) {
     this.#disk = disk;
     this.#directory = `${dataDirectory}/snapshots/${group}`;
   }

@@ -2,7 +2,7 @@ import type { GroupId, LogIndex, Slot, Term } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Clock, Random } from '../../base/platform.ts';
 import type { EncodingLimits } from '../../commands/encoding-limits.ts';
-import type { PastView, ScanPage, ScanRequest } from '../../commands/view.ts';
+import type { EphemeralView, PastView, ScanPage, ScanRequest } from '../../commands/view.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import type { LargeCollection } from '../../values/collections/large.ts';
 import type { Space } from '../../values/value.ts';
@@ -27,6 +27,8 @@ export interface EvaluationHost {
   readonly keyspaceStats: KeyspaceStats;
   readonly eventDemand: EventDemand;
   readonly encodingLimits: () => EncodingLimits;
+  /** Set for the group of the ephemeral class. */
+  readonly ephemeral?: EphemeralView | undefined;
   readonly data: Pick<DataStore, 'hasHistory' | 'trimsVersions'>;
   readonly log: Logger;
   readonly transactionTag: string;

@@ -31,12 +31,13 @@ import type {
   View,
   WantedElements,
 } from '../../commands/view.ts';
+import { CROSS_CLASS, fail } from '../../resp/errors.ts';
 import type { ErrorReply, Protocol, Reply } from '../../resp/reply.ts';
 import { isCollection } from '../../values/codec.ts';
 import { endOf, hasEnded } from '../../values/collections/ends.ts';
 import { fitted, type LargeCollection } from '../../values/collections/large.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
-import { DATABASE_COUNT, type Space, type Value } from '../../values/value.ts';
+import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Space, type Value } from '../../values/value.ts';
 import { earlierSpaces } from '../records/databases.ts';
 import type { KeyName } from '../records/key-locks.ts';
 import { type Holds, NO_HOLDS, type PartitionState } from '../records/partition-state.ts';
@@ -86,6 +87,7 @@ export class EvaluationView implements View {
   eventClasses = 0;
 
   readonly random: Random;
+  readonly ephemeral: View['ephemeral'];
   readonly residents: ResidentTable;
   readonly spaces: Spaces;
   readonly clock: CommitClock;
@@ -103,6 +105,7 @@ export class EvaluationView implements View {
     this.#context = context;
     this.#batch = context.batch;
     this.random = context.host.random;
+    this.ephemeral = context.host.ephemeral;
     const residents = new ResidentTable(budget, context.locks, this.random.fork('resident keys').u32());
     const spaces = new Spaces(context.batch, residents);
     const clock = new CommitClock(context.host, context.batch);
@@ -575,11 +578,12 @@ export class EvaluationView implements View {
   // Databases
 
   spaceOf(database: number): Space {
-    return this.spaces.spaceOf(database);
+    if (this.ephemeral === undefined) return this.spaces.spaceOf(database);
+    return database === EPHEMERAL_DATABASE ? 0 : fail(CROSS_CLASS);
   }
 
   databaseOf(space: Space): number {
-    return this.spaces.numberOf(space);
+    return this.ephemeral === undefined ? this.spaces.numberOf(space) : EPHEMERAL_DATABASE;
   }
 
   swap(first: number, second: number): void {

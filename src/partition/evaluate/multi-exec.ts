@@ -4,6 +4,7 @@
 import type { InSteps } from '../../base/in-steps.ts';
 import { AnswerSize } from '../../commands/answer-size.ts';
 import type { Args } from '../../commands/args.ts';
+import { mustHaveRoom } from '../../commands/ephemeral.ts';
 import { takeSteps, Unfinished } from '../../commands/steps.ts';
 import type { Savepoint, View } from '../../commands/view.ts';
 import { NULL_ARRAY, type Reply, ReplyError, bulkBytes } from '../../resp/reply.ts';
@@ -19,6 +20,7 @@ function* transactionSteps(view: View, args: Args, { watched, calls }: JobTransa
   for (const { database, key, version } of watched) {
     if (!view.isUnchanged(view.spaceOf(database), key.toString('latin1'), version)) return NULL_ARRAY;
   }
+  for (const { command } of calls) mustHaveRoom(view, command);
   const replies: Reply[] = [];
   const size = new AnswerSize(view);
   for (const call of calls) {

@@ -3,6 +3,7 @@ import type { GroupId, LogIndex, NodeId, Slot, Term } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Clock, Random } from '../../base/platform.ts';
 import type { Announcement } from '../../commands/publication.ts';
+import type { EphemeralView } from '../../commands/view.ts';
 import type { RaftCore } from '../../raft/core.ts';
 import type { Message } from '../../raft/types.ts';
 import type { DataStore } from '../../storage/data/types.ts';
@@ -104,4 +105,6 @@ export interface ReplicaOptions {
   readonly earlier: readonly Uint8Array[];
   /** Why the data cannot be used from the start on; null if it is intact. */
   readonly damage: string | null;
+  /** Set for the group of the ephemeral class. */
+  readonly ephemeral?: EphemeralView;
 }

@@ -88,6 +88,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
   readonly keyspaceStats: KeyspaceStats;
   readonly eventDemand: EventDemand;
   readonly encodingLimits: () => EncodingLimits;
+  readonly ephemeral: ReplicaOptions['ephemeral'];
   readonly clock: Clock;
   readonly time: PartitionTime;
   readonly wallTime: WallTime;
@@ -135,6 +136,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
       host.publish(announcements);
     });
     this.encodingLimits = host.encodingLimits;
+    this.ephemeral = options.ephemeral;
     this.clock = host.clock;
     this.time = new PartitionTime(host.clock, host.timeLagMs);
     this.wallTime = new WallTime(host.clock, this.time);

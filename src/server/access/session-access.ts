@@ -1,6 +1,7 @@
 /** Checks the commands of a connection against the rights of its user, and passes these on with its scripts. */
 import { mustExist } from '../../base/assert.ts';
 import type { Call } from '../../cluster/api.ts';
+import { databaseOfCall } from '../../commands/ephemeral.ts';
 import { encodeSender } from '../../commands/functions.ts';
 import { noPermission, rulesChanged, UNBLOCKED } from '../../resp/errors.ts';
 import { ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
@@ -80,8 +81,9 @@ function userAfter(session: Session, entry: CommandEntry, argv: readonly Buffer[
  * The call as a leader runs it: a script of a user with limited rights comes with these, and a function with the revision of
  * the libraries.
  */
-export function callOf({ context }: Pick<Session, 'context'>, { user, entry, argv }: Request, database: number): Call {
+export function callOf({ context }: Pick<Session, 'context'>, { user, entry, argv }: Request, selected: number): Call {
   const command = mustExist(entry.data, 'a leader runs data commands');
+  const database = databaseOfCall(command, argv, selected);
   const isFunction = (entry.bits & ENTRY.functionCall) !== 0;
   if (!isFunction && (user.rights === null || command.group !== 'scripting')) return { command, argv, database };
   const forUsers = mustExist(entry.forUsers, `${entry.fullName} can be limited to the rights of its user`);

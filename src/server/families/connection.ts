@@ -180,7 +180,8 @@ const select = sessionCommand({
   name: 'SELECT',
   group: 'connection',
   since: '1.0.0',
-  summary: 'Chooses the database of this connection.',
+  summary:
+    'Chooses the database of this connection: 0 to 15, or 255 for ephemeral keys, which are kept in memory only.',
   complexity: 'O(1)',
   flags: ['loading', 'stale', 'fast'],
   arity: 2,

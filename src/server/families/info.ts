@@ -76,7 +76,7 @@ async function countKeys(
 
 /** A script sees the keys of all partitions only if there is one. */
 function countKeysSeen({ context, view }: AskingScript): readonly KeyspaceCounts[] {
-  if (context.cluster.partitions().length > 1) return [];
+  if (context.cluster.partitions().length > 1 || view.ephemeral !== undefined) return [];
   return databases.map((database) => {
     const space = view.spaceOf(database);
     const { count, averageTtlMs } = view.expiring(space);

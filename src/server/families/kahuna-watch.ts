@@ -6,9 +6,17 @@ import type { FeedPage, FeedRequest, KeyChange } from '../../cluster/api.ts';
 import { isToken } from '../../commands/args.ts';
 import { after, integer, key, oneOf, optional, text, token } from '../../commands/grammar.ts';
 import { timeoutMsOf } from '../../commands/waiting-time.ts';
-import { BAD_MOMENT, badHistoryCount, fail, MOMENT_CHOSEN, SYNTAX_ERROR, UNBLOCKED } from '../../resp/errors.ts';
+import {
+  BAD_MOMENT,
+  badHistoryCount,
+  fail,
+  MOMENT_CHOSEN,
+  notEphemeral,
+  SYNTAX_ERROR,
+  UNBLOCKED,
+} from '../../resp/errors.ts';
 import { type Reply, ReplyError } from '../../resp/reply.ts';
-import { VALUE_TYPES } from '../../values/value.ts';
+import { EPHEMERAL_DATABASE, VALUE_TYPES } from '../../values/value.ts';
 import { refusalOf } from '../access/session-access.ts';
 import { maybeInteger, mustIntegerAt, mustTimeoutAt, textAt, upperAt } from '../arguments.ts';
 import { sessionCommand } from '../session/session-command.ts';
@@ -66,6 +74,7 @@ interface Wanted {
 }
 
 function readArguments(session: Session, argv: readonly Buffer[]): Wanted {
+  if (session.database === EPHEMERAL_DATABASE) fail(notEphemeral('KAHUNA.WATCH'));
   const from = textAt(argv, 1);
   const revision = maybeInteger(from) ?? 0;
   if (from !== '$' && revision < 1) fail(BAD_MOMENT);

@@ -169,6 +169,7 @@ function probe(server: ServerParts, path: string): Answer | null {
       return plain(200, 'ok');
     case '/readyz':
       if (server.port() === 0) return plain(503, 'clients are not accepted');
+      if (server.cluster.ephemeral.isRestoring) return plain(503, 'the ephemeral keys and locks are not restored yet');
       return server.cluster.isReady ? plain(200, 'ready') : plain(503, 'a partition on this node has no leader yet');
     default:
       return null;

@@ -330,6 +330,7 @@ function kahuna(context: ServerContext): InfoFields {
   const replicas = view.replicaStatus();
   const scrub = view.scrub.report;
   const history = view.historyReport;
+  const { ephemeral } = view;
   return [
     ['kahuna_version', context.version],
     ['cluster_id', view.clusterId],
@@ -348,6 +349,10 @@ function kahuna(context: ServerContext): InfoFields {
     ['history_kept', history.isKept ? 1 : 0],
     ['history_floor', history.floor],
     ['history_held_floor', history.heldFloor],
+    ['ephemeral_generation', ephemeral.generation],
+    ['ephemeral_voters', ephemeral.voters.join(' ')],
+    ['ephemeral_leader', ephemeral.leader],
+    ['ephemeral_bytes', ephemeral.usedBytes],
     ['scrub_rounds', scrub.rounds],
     ['scrub_ranges', scrub.ranges],
     ['scrub_records', scrub.records],

@@ -59,6 +59,18 @@ const METRICS: readonly Metric[] = [
     read: ({ cluster }) => (cluster.isReady ? 1 : 0),
   },
   {
+    name: 'kahuna_ephemeral_generation',
+    type: 'gauge',
+    help: 'Rises when the ephemeral keys and locks begin anew, empty; 0 if they were never used.',
+    read: ({ cluster }) => cluster.ephemeral.generation,
+  },
+  {
+    name: 'kahuna_ephemeral_bytes',
+    type: 'gauge',
+    help: 'Memory of the ephemeral keys and locks on this node, as ephemeral-memory counts it.',
+    read: ({ cluster }) => cluster.ephemeral.usedBytes,
+  },
+  {
     name: 'kahuna_info',
     type: 'gauge',
     help: 'Always 1; the labels tell versions and names.',

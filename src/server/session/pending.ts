@@ -10,6 +10,7 @@ import type { Timestamp } from '../../base/ids.ts';
 import type { Call, PartitionDescription, WatchedKey, Work, WriteMark } from '../../cluster/api.ts';
 import { decodedReply } from '../../cluster/requests/decoded-reply.ts';
 import type { DataCommand } from '../../commands/define.ts';
+import { databaseOfCall } from '../../commands/ephemeral.ts';
 import { EncodedReply, NULL_ARRAY } from '../../resp/reply.ts';
 import type { Protocol, Reply } from '../../resp/reply.ts';
 import type { CommandEntry } from '../command-entry.ts';
@@ -121,7 +122,7 @@ export class CommandWork extends ClusterSlot implements Call {
   ) {
     super(session, entry, argv, waitMs);
     this.command = command;
-    this.database = session.database;
+    this.database = databaseOfCall(command, argv, session.database);
   }
 
   get call(): Call {

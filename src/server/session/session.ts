@@ -18,6 +18,7 @@ import type { Connection, ConnectionHandler, TimerHandle } from '../../base/plat
 import type { Call, Work } from '../../cluster/api.ts';
 import { compactReply, encodeReply } from '../../resp/encode.ts';
 import { EncodedReply, type Protocol, type Reply, bulkBytes } from '../../resp/reply.ts';
+import { EPHEMERAL_DATABASE } from '../../values/value.ts';
 import { ProtocolError, RequestReader } from '../../resp/requests.ts';
 import type { Allowance } from '../access/allowance.ts';
 import { type CommandEntry, ENTRY } from '../command-entry.ts';
@@ -104,6 +105,8 @@ export class Session extends SessionState implements ConnectionHandler {
   #turnBytes = 0;
   /** To be called once more behind the reply to the blocking read. */
   readonly #behindBlocked: (() => void)[] = [];
+  /** The class of its last data command. */
+  #wasEphemeral = false;
   #isFeeding = false;
   #isReadPaused = false;
   #parked: readonly Buffer[] | null = null;
@@ -202,6 +205,14 @@ export class Session extends SessionState implements ConnectionHandler {
   isTooEarly(bits: number): boolean {
     if (this.#replies.isEmpty) return false;
     return (bits & ENTRY.afterEarlier) !== 0 || this.#pendingCount > this.publishing;
+  }
+
+  /** False if a command for this database must wait: earlier ones are of the other class, and it could overtake them. */
+  entersClass(database: number): boolean {
+    const isEphemeral = database === EPHEMERAL_DATABASE;
+    if (isEphemeral !== this.#wasEphemeral && !this.#replies.isEmpty) return false;
+    this.#wasEphemeral = isEphemeral;
+    return true;
   }
 
   /** The blocking command that the session waits for, if any. */

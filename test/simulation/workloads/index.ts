@@ -5,6 +5,7 @@ import type { Stage } from './stage.ts';
 import { AppendWorkload, SnapshotWorkload } from './append.ts';
 import { CacheWorkload } from './cache.ts';
 import { CatalogWorkload } from './catalog.ts';
+import { EphemeralWorkload } from './ephemeral.ts';
 import { FeedWorkload } from './feed.ts';
 import { FenceWorkload } from './fence.ts';
 import { FlushWorkload } from './flush.ts';
@@ -71,6 +72,7 @@ const CREATE: Readonly<Record<WorkloadName, new (stage: Stage) => Workload>> = {
   functions: FunctionsWorkload,
   cache: CacheWorkload,
   feed: FeedWorkload,
+  ephemeral: EphemeralWorkload,
 };
 
 export function createWorkload(name: WorkloadName, stage: Stage): Workload {

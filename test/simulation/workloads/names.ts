@@ -34,5 +34,6 @@ export const WORKLOADS = [
   'functions',
   'cache',
   'feed',
+  'ephemeral',
 ] as const;
 export type WorkloadName = (typeof WORKLOADS)[number];

@@ -1,0 +1,254 @@
+/**
+ * This folder runs the ephemeral class: keys and locks in a Raft group that keeps log and data in memory. `EphemeralClass`
+ * is its entrance, for node/. It opens and drops this node's replica as the record of the generation says (generation.ts).
+ *
+ * The group is an ordinary replica, so requests, waits and repetitions take the same way as those of a partition. A node
+ * that restarts comes back like one that has lost its disk (raft/amnesia.ts). A cluster that never uses the class has no
+ * such group, and sends no message about it.
+ */
+import type { NodeId } from '../../base/ids.ts';
+import type { EphemeralView } from '../../commands/view.ts';
+import type { Replica } from '../../partition/replica/replica.ts';
+import type { Message } from '../../raft/types.ts';
+import { fail, tryAgain } from '../../resp/errors.ts';
+import type { Channel } from '../../transport/channel.ts';
+import type { EphemeralStatus } from '../api.ts';
+import type { SharedText } from '../metadata/shared-text.ts';
+import { Errand } from '../shape/errand.ts';
+import { awaitedOf, TRANSFER_AGAIN_MS } from '../shape/seats.ts';
+import { Census, type CensusHost } from './census.ts';
+import { decodeGeneration, firstTermOf, type Generation, holdersOf, isTermOf, TOKEN_BLOCK } from './generation.ts';
+import { Succession, type SuccessionHost, wantedVoters } from './succession.ts';
+import { areSame, nextVoterStep } from './voter-steps.ts';
+
+/** Time between two looks while something is to be done, in ms. */
+const LOOK_MS = 50;
+/** A node that has started calls itself not ready for at most this long because of the class, in ms. */
+const RESTORING_MS_MAX = 60_000;
+
+/** This node's replica in one generation, with its stores. */
+export interface MemoryReplica {
+  /** Null while it is being opened. */
+  readonly replica: Replica | null;
+  /** True unless it waits for a leader to restore it. */
+  readonly hasMemory: boolean;
+  readonly usedBytes: number;
+  receiveSnapshot(from: NodeId, channel: Channel): void;
+  /** It takes part in nothing from this call on. */
+  close(): Promise<void>;
+}
+
+export interface Opening {
+  readonly generation: Generation;
+  readonly isFounder: boolean;
+  readonly view: EphemeralView;
+  /** Its data must not be used any more. */
+  readonly damaged: () => void;
+}
+
+export interface EphemeralHost extends SuccessionHost, CensusHost {
+  readonly text: SharedText;
+  readonly bytesMax: () => number;
+  open(opening: Opening): MemoryReplica;
+  /** The serving leader that this node knows; 0 = none. */
+  leader(): NodeId;
+  /** Asks for `look` soon. */
+  lookSoon(): void;
+}
+
+export class EphemeralClass implements EphemeralView {
+  readonly census: Census;
+  readonly #host: EphemeralHost;
+  readonly #succession: Succession;
+  readonly #startedMs: number;
+  #generation = decodeGeneration('');
+  #here: MemoryReplica | null = null;
+  /** The last generation in which this process has had a replica. */
+  #openedNumber = 0;
+  readonly #closing = new Set<Promise<void>>();
+  readonly #examining = new Errand();
+  readonly #leading = new Errand();
+  readonly #reserving = new Errand();
+  #transferredMs = Number.NEGATIVE_INFINITY;
+  #isClosed = false;
+
+  constructor(host: EphemeralHost) {
+    this.#host = host;
+    this.#startedMs = host.clock.monotonicMs();
+    this.census = new Census(host, () => ({
+      hasMemory: this.#here?.hasMemory ?? false,
+      // A replica without a vote does not stand for election, so it never forgets its last leader.
+      hasLeader: this.replica !== undefined && this.replica.role !== 'learner' && this.replica.core.leader !== 0,
+    }));
+    this.#succession = new Succession(host, this.census);
+    host.text.onChange = () => {
+      this.#generation = decodeGeneration(host.text.text);
+      this.#place();
+      host.lookSoon();
+    };
+  }
+
+  get replica(): Replica | undefined {
+    return this.#here?.replica ?? undefined;
+  }
+
+  get status(): EphemeralStatus {
+    const { node, clock, text } = this.#host;
+    const { number, isEnded, voters } = this.#generation;
+    const isEmpty = !isEnded && (!text.isCurrent || (voters.includes(node) && this.#here?.hasMemory !== true));
+    return {
+      generation: number,
+      voters: isEnded ? [] : voters,
+      leader: isEnded ? 0 : this.#host.leader(),
+      usedBytes: this.#here?.usedBytes ?? 0,
+      isRestoring: isEmpty && clock.monotonicMs() - this.#startedMs < RESTORING_MS_MAX,
+    };
+  }
+
+  /** True if the class may lose a vote with this node. One that is away is not awaited: it may never come back. */
+  needs(node: NodeId): boolean {
+    return !this.#generation.isEnded && holdersOf(this.#generation).includes(node) && this.#host.isUp(node);
+  }
+
+  step(message: Message): void {
+    if (isTermOf(this.#generation, message.term)) this.replica?.step(message);
+  }
+
+  receiveSnapshot(from: NodeId, channel: Channel): void {
+    if (this.#here === null) channel.close();
+    else this.#here.receiveSnapshot(from, channel);
+  }
+
+  /** Does the work that is due. Returns the time until the next look that is needed, in ms, or Infinity. */
+  look(): number {
+    const host = this.#host;
+    this.#place();
+    const { replica } = this;
+    if (replica?.isServing === true) return this.#lead(replica) ? LOOK_MS : Number.POSITIVE_INFINITY;
+    if (replica !== undefined) this.#maybeStand(replica);
+    const { isEnded } = this.#generation;
+    if (!isEnded && !host.text.isCurrent) this.#examining.run(() => host.text.refresh());
+    else if ((isEnded || host.leader() === 0) && (host.isAwaited() || this.needs(host.node)))
+      this.#examining.run(() => this.#succession.examine());
+    else return Number.POSITIVE_INFINITY;
+    // Without a request, nobody is in a hurry.
+    return host.isAwaited() || this.#isFirstCandidate ? LOOK_MS : Number.POSITIVE_INFINITY;
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#succession.close();
+    this.census.close();
+    this.#drop();
+    await Promise.all(this.#closing);
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // EphemeralView
+
+  get isFull(): boolean {
+    return (this.#here?.usedBytes ?? 0) > this.#host.bytesMax();
+  }
+
+  tokenAfter(last: number): number {
+    const { tokensAfter, tokensUpTo } = this.#generation;
+    const token = Math.max(last, tokensAfter) + 1;
+    if (token > tokensUpTo - TOKEN_BLOCK / 2) this.#reserving.run(() => this.#reserveTokens());
+    return token > tokensUpTo ? fail(tryAgain('no fencing token is reserved yet; nothing was applied')) : token;
+  }
+
+  async #reserveTokens(): Promise<void> {
+    await this.#store({ ...this.#generation, tokensUpTo: this.#generation.tokensUpTo + TOKEN_BLOCK });
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // The replica here
+
+  #place(): void {
+    const { node, text, topology } = this.#host;
+    const generation = this.#generation;
+    const belongs = !generation.isEnded && [...holdersOf(generation), ...wantedVoters(topology)].includes(node);
+    if (!belongs || generation.number !== this.#openedNumber) this.#drop();
+    if (!belongs || this.#here !== null || this.#isClosed) return;
+    const bootEpoch = this.#host.bootEpochOf(node);
+    const isFounder =
+      generation.number !== this.#openedNumber &&
+      generation.founders.some(([id, epoch]) => id === node && epoch === bootEpoch);
+    // Before its restart, this node may have said that it knows of the generation's end.
+    if (!isFounder && !text.isCurrent) return;
+    this.#openedNumber = generation.number;
+    const here = this.#host.open({
+      generation,
+      isFounder,
+      view: this,
+      damaged: () => {
+        if (this.#here === here) this.#drop();
+      },
+    });
+    this.#here = here;
+  }
+
+  #drop(): void {
+    const here = this.#here;
+    this.#here = null;
+    if (here === null) return;
+    const closing = here.close().finally(() => this.#closing.delete(closing));
+    this.#closing.add(closing);
+  }
+
+  get #isFirstCandidate(): boolean {
+    const generation = this.#generation;
+    const isNew = this.replica === undefined || this.replica.term === firstTermOf(generation);
+    return isNew && this.#here?.hasMemory === true && generation.founders[0]?.[0] === this.#host.node;
+  }
+
+  /** The first election need not wait for a time-out. The other founders may open their replicas later than this one. */
+  #maybeStand(replica: Replica): void {
+    if (!this.#isFirstCandidate) return;
+    replica.core.campaign();
+    replica.wake();
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // The leader
+
+  /** False if the voters are as wanted. */
+  #lead(replica: Replica): boolean {
+    const { voters, learners } = replica.core.confState;
+    const generation = this.#generation;
+    const isStored = generation.nextVoters === undefined && areSame(voters, generation.voters);
+    if (isStored && learners.length === 0 && areSame(voters, wantedVoters(this.#host.topology))) return false;
+    if (!isStored || this.#stepOf(replica) !== null) this.#leading.run(() => this.#takeStep(replica));
+    return true;
+  }
+
+  #stepOf(replica: Replica): ReturnType<typeof nextVoterStep> {
+    if (!replica.isServing || replica.isChangingMembers) return null;
+    const { node, topology } = this.#host;
+    const { confState: conf, commitIndex } = replica.core;
+    const wanted = wantedVoters(topology);
+    const awaited = awaitedOf({ conf, wanted }, topology, (id) => this.#host.isUp(id));
+    const now = { node, conf, commitIndex, followers: replica.core.followers(), awaited };
+    return nextVoterStep(this.#generation, now, wanted);
+  }
+
+  async #takeStep(replica: Replica): Promise<void> {
+    const { term } = replica;
+    // An earlier leader may have stored changes that this node has not read yet.
+    await this.#host.text.refresh();
+    const step = replica === this.replica && replica.term === term ? this.#stepOf(replica) : null;
+    if (step === null) return;
+    if ('store' in step) await this.#store(step.store);
+    else if ('change' in step) replica.changeMembers(step.change);
+    else if (this.#host.clock.monotonicMs() - this.#transferredMs >= TRANSFER_AGAIN_MS) {
+      this.#transferredMs = this.#host.clock.monotonicMs();
+      replica.transferLeadership(step.successor);
+    }
+  }
+
+  /** Does nothing if the record has changed since this node has read it. */
+  async #store(generation: Generation): Promise<void> {
+    const { text } = this.#host;
+    await text.replace(text.revision, JSON.stringify(generation));
+  }
+}

@@ -1,0 +1,112 @@
+/**
+ * Ends a generation of the ephemeral class that has lost its memory, and begins the next one (generation.ts). Any node may
+ * do both, and none keeps state between them.
+ */
+import type { NodeId } from '../../base/ids.ts';
+import type { Logger } from '../../base/log.ts';
+import type { Clock, Timers } from '../../base/platform.ts';
+import type { SharedText } from '../metadata/shared-text.ts';
+import type { LiveTopology } from '../topology.ts';
+import type { Census } from './census.ts';
+import {
+  blockEveryMajority,
+  decodeGeneration,
+  following,
+  type Generation,
+  holdersOf,
+  isMajority,
+  verdictOn,
+} from './generation.ts';
+
+/** A voter that is away, and is needed for a majority with memory, is awaited for this many election time-outs. */
+const AWAITED_ELECTIONS = 5;
+/** Time between two questions meanwhile, in ms. */
+const ASK_AGAIN_MS = 200;
+
+export interface SuccessionHost {
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly log: Logger;
+  readonly topology: LiveTopology;
+  readonly text: Pick<SharedText, 'revision' | 'text' | 'refresh' | 'replace'>;
+  readonly electionTimeoutMs: number;
+  isUp(node: NodeId): boolean;
+  /** Of this node, or of a connected one; 0 if it is unknown. */
+  bootEpochOf(node: NodeId): number;
+  /** True if a request of this node waits for a leader of the class. */
+  isAwaited(): boolean;
+}
+
+/** The class lives where the first partition does, so it follows moves, drains and repairs. */
+export function wantedVoters({ partitions }: LiveTopology): readonly NodeId[] {
+  return partitions[0]?.replicas ?? [];
+}
+
+export class Succession {
+  readonly #host: SuccessionHost;
+  readonly #census: Census;
+  #isClosed = false;
+
+  constructor(host: SuccessionHost, census: Census) {
+    this.#host = host;
+    this.#census = census;
+  }
+
+  /** For a node that knows no leader. Rejects with ReplyError if the metadata group has none either. */
+  async examine(): Promise<void> {
+    const { text } = this.#host;
+    await text.refresh();
+    if (!decodeGeneration(text.text).isEnded) await this.#maybeEnd(decodeGeneration(text.text), text.revision);
+    const present = decodeGeneration(text.text);
+    if (present.isEnded && this.#host.isAwaited()) await this.#maybeBegin(present, text.revision);
+  }
+
+  /**
+   * The answers of one round come from different moments, between which one node may be restored and another restart. Two
+   * equal rounds show that the same processes lacked their memory at once.
+   */
+  async #maybeEnd(generation: Generation, revision: number): Promise<void> {
+    const { clock, timers, text, log, electionTimeoutMs } = this.#host;
+    const first = await this.#look(generation);
+    if (first.verdict === 'alive') return;
+    const untilMs = clock.monotonicMs() + (first.verdict === 'stuck' ? AWAITED_ELECTIONS * electionTimeoutMs : 0);
+    do {
+      if (first.verdict === 'stuck') await new Promise<void>((resolve) => timers.after(ASK_AGAIN_MS, resolve));
+      if (this.#isClosed) return;
+      const again = await this.#look(generation);
+      if (again.verdict !== first.verdict || again.empty !== first.empty) return;
+    } while (clock.monotonicMs() < untilMs);
+    if (!(await text.replace(revision, JSON.stringify({ ...generation, isEnded: true })))) return;
+    log.warn('the ephemeral keys and locks are lost: no majority of their replicas has kept its memory', {
+      generation: generation.number,
+    });
+  }
+
+  async #look(generation: Generation): Promise<{ readonly verdict: string; readonly empty: string }> {
+    const testimonies = await this.#census.ask(holdersOf(generation));
+    const empty = testimonies.filter(({ hasMemory }) => !hasMemory).map(({ bootEpoch }) => bootEpoch);
+    return { verdict: verdictOn(generation, testimonies, this.#removedOf(generation)), empty: empty.join() };
+  }
+
+  async #maybeBegin(ended: Generation, revision: number): Promise<void> {
+    const host = this.#host;
+    const informed = (await this.#census.ask(holdersOf(ended))).map(({ node }) => node);
+    if (this.#isClosed || !blockEveryMajority([...informed, ...this.#removedOf(ended)], ended)) return;
+    const voters = wantedVoters(host.topology);
+    const isThere = (node: NodeId): boolean => host.isUp(node) && host.bootEpochOf(node) !== 0;
+    if (!isMajority(voters, isThere)) return;
+    const founders = voters.filter(isThere).map((node) => [node, host.bootEpochOf(node)] as const);
+    const next = following(ended, { voters, founders, begunAtMs: host.clock.wallMs() });
+    if (await host.text.replace(revision, JSON.stringify(next)))
+      host.log.info('the ephemeral class begins, empty', { generation: next.number, voters });
+  }
+
+  #removedOf(generation: Generation): readonly NodeId[] {
+    const { nodes, nextId } = this.#host.topology.list;
+    return holdersOf(generation).filter((holder) => holder < nextId && !nodes.some(({ id }) => id === holder));
+  }
+
+  close(): void {
+    this.#isClosed = true;
+  }
+}

@@ -1,0 +1,27 @@
+/** The options of a replica that follow from the settings of its node. */
+import type { ReplicaOptions } from '../../partition/replica/replica-host.ts';
+import type { ClusterNodeOptions } from './node-options.ts';
+
+/** Length of a lease as a share of the shortest election time-out, in thousandths; the rest allows for clock drift. */
+const LEASE_PER_MILLE = 900;
+/** Answers to requests are kept longer than any deadline by this time, in ms. */
+const REQUEST_WINDOW_SLACK_MS = 5_000;
+
+export function electionTicksOf({ electionTimeoutMs, heartbeatMs }: ClusterNodeOptions): number {
+  return Math.max(2, Math.round(electionTimeoutMs / heartbeatMs));
+}
+
+export function replicaSettings(
+  options: ClusterNodeOptions,
+): Pick<ReplicaOptions, 'readConsistency' | 'leaseMs' | 'commandTimeoutMs' | 'requestWindowMs' | 'logMemoryBytes'> {
+  const { readConsistency, heartbeatMs, commandTimeoutMs, logMemoryBytes, topology, mayGrow } = options;
+  return {
+    readConsistency,
+    // The other nodes count whole ticks, the first of which may be short.
+    leaseMs: ((electionTicksOf(options) - 1) * heartbeatMs * LEASE_PER_MILLE) / 1_000,
+    commandTimeoutMs,
+    // A single node repeats no requests: those of its clients end with it.
+    requestWindowMs: topology.nodes.length === 1 && !mayGrow ? 0 : commandTimeoutMs + REQUEST_WINDOW_SLACK_MS,
+    logMemoryBytes,
+  };
+}

@@ -1,0 +1,152 @@
+/**
+ * This folder has the stores of the ephemeral class, which write nothing to disk: the ordered store here, a log that keeps
+ * nothing, and files in memory.
+ *
+ * Keys and values are strings with one character a byte: they sort as bytes do, and take less memory and time than buffers.
+ * A snapshot is a clone of the tree, which shares its nodes until they change.
+ */
+// The package's main class is a default export of CommonJS, which loaders import in different ways.
+import { BTreeEx } from 'sorted-btree/extended/index.js';
+import type { Timers } from '../../base/platform.ts';
+import {
+  type KeyValueStore,
+  READ_BYTES_MAX,
+  type StoreBatch,
+  type StoreEntry,
+  type StoreIterator,
+  type StoreIteratorOptions,
+  type StoreRange,
+  type StoreSnapshot,
+} from '../data/key-value-store.ts';
+
+type Tree = BTreeEx<string, string>;
+
+/** Memory of an entry besides its bytes: the headers of two strings, and its share of the tree. */
+const ENTRY_BYTES = 64;
+
+class TreeSnapshot implements StoreSnapshot {
+  readonly tree: Tree;
+
+  constructor(tree: Tree) {
+    this.tree = tree.clone();
+  }
+
+  close(): void {
+    this.tree.clear();
+  }
+}
+
+export class BTreeStore implements KeyValueStore {
+  readonly #timers: Pick<Timers, 'endOfTurn'>;
+  readonly #tree: Tree = new BTreeEx<string, string>(undefined, (a, b) => (a < b ? -1 : a === b ? 0 : 1));
+  #usedBytes = 0;
+
+  constructor(timers: Pick<Timers, 'endOfTurn'>) {
+    this.#timers = timers;
+  }
+
+  /** Memory of the present entries; that of open snapshots does not count. */
+  get usedBytes(): number {
+    return this.#usedBytes;
+  }
+
+  getSync(key: Uint8Array, snapshot?: StoreSnapshot): Uint8Array | undefined {
+    const value = this.#treeOf(snapshot).get(textOf(key));
+    return value === undefined ? undefined : bytesOf(value);
+  }
+
+  batch(): StoreBatch {
+    const changes = new Map<string, string | undefined>();
+    return {
+      put: (key, value) => {
+        changes.set(textOf(key), textOf(value));
+      },
+      delete: (key) => {
+        changes.set(textOf(key), undefined);
+      },
+      write: (done) => {
+        this.#timers.endOfTurn(() => {
+          for (const [key, value] of changes) this.#change(key, value);
+          done(null);
+        });
+      },
+    };
+  }
+
+  snapshot(): StoreSnapshot {
+    return new TreeSnapshot(this.#tree);
+  }
+
+  iterator({ start, end, snapshot, keysOnly = false, isReverse = false }: StoreIteratorOptions): StoreIterator {
+    const tree = this.#treeOf(snapshot).clone();
+    const [low, high] = [textOf(start), textOf(end)];
+    const pairs = isReverse ? tree.entriesReversed(high, undefined, true) : tree.entries(low);
+    return {
+      nextv: async (countMax) => {
+        // Without a pause, a reader of a long range would keep the event loop to itself.
+        await new Promise<void>((resolve) => this.#timers.endOfTurn(resolve));
+        const entries: StoreEntry[] = [];
+        for (let bytes = 0; entries.length < countMax && bytes <= READ_BYTES_MAX; ) {
+          const next = pairs.next();
+          if (next.done === true || next.value[0] < low || next.value[0] >= high) break;
+          const [key, value] = [next.value[0], keysOnly ? '' : next.value[1]];
+          entries.push([bytesOf(key), bytesOf(value)]);
+          bytes += key.length + value.length;
+        }
+        return entries;
+      },
+      close: () => Promise.resolve(),
+    };
+  }
+
+  clear(range: StoreRange): Promise<void> {
+    this.#usedBytes -= this.#sizeOf(range);
+    this.#tree.deleteRange(textOf(range.start), textOf(range.end), false);
+    return Promise.resolve();
+  }
+
+  compactRange(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  approximateSize(range: StoreRange): Promise<number> {
+    return Promise.resolve(this.#sizeOf(range));
+  }
+
+  close(): Promise<void> {
+    this.#tree.clear();
+    this.#usedBytes = 0;
+    return Promise.resolve();
+  }
+
+  #treeOf(snapshot: StoreSnapshot | undefined): Tree {
+    return snapshot instanceof TreeSnapshot ? snapshot.tree : this.#tree;
+  }
+
+  /** Undefined deletes the key. */
+  #change(key: string, value: string | undefined): void {
+    this.#usedBytes += entryBytes(key, value) - entryBytes(key, this.#tree.get(key));
+    if (value === undefined) this.#tree.delete(key);
+    else this.#tree.set(key, value);
+  }
+
+  #sizeOf({ start, end }: StoreRange): number {
+    let bytes = 0;
+    this.#tree.forRange(textOf(start), textOf(end), false, (key, value) => {
+      bytes += entryBytes(key, value);
+    });
+    return bytes;
+  }
+}
+
+function entryBytes(key: string, value: string | undefined): number {
+  return value === undefined ? 0 : ENTRY_BYTES + key.length + value.length;
+}
+
+function textOf(bytes: Uint8Array): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('latin1');
+}
+
+function bytesOf(text: string): Uint8Array {
+  return Buffer.from(text, 'latin1');
+}
