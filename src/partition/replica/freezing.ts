@@ -9,12 +9,10 @@ import type { GroupId } from '../../base/ids.ts';
 import type { Timers } from '../../base/platform.ts';
 import type { Tenure } from '../leader/tenure.ts';
 import { databasesSignature } from '../records/merges.ts';
+import { whileDraining } from './draining.ts';
 import type { Replica } from './replica.ts';
 import { areVotersReady } from './splitting.ts';
 
-/** Time between two looks whether transactions are open, and for how many looks no new ones begin. */
-const LOOK_MS = 5;
-const LOOKS_MAX = 100;
 /** The keys of both partitions are not served for as long as their clocks differ (cluster/shape/merges.ts), in ms. */
 const CLOCK_GAP_MAX_MS = 500;
 
@@ -51,25 +49,18 @@ export async function freezePartitions(
   into: GroupId,
   { timers, carryOutDecisions }: FreezingHost,
 ): Promise<Freezing> {
-  try {
-    for (let looks = 0; looks < LOOKS_MAX; looks++) {
-      const [left, right] = pair.map(({ activeTenure }) => activeTenure);
-      if (!left || !right || !pair.every(areVotersReady)) return 'later';
-      if (isDrained(left) && isDrained(right)) {
-        const obstacle = obstacleTo(factsOf(left), factsOf(right));
-        if (obstacle !== null) return { obstacle };
-        return pair.every((replica) => replica.endTerm((tenure) => freeze(tenure, into))) ? 'frozen' : 'later';
-      }
-      for (const replica of pair) {
-        replica.admitTransactions(false);
-        carryOutDecisions(replica);
-      }
-      await new Promise<void>((resolve) => timers.after(LOOK_MS, resolve));
+  const outcome = await whileDraining(pair, timers, (): Freezing | null => {
+    const [left, right] = pair.map(({ activeTenure }) => activeTenure);
+    if (!left || !right || !pair.every(areVotersReady)) return 'later';
+    if (!isDrained(left) || !isDrained(right)) {
+      for (const replica of pair) carryOutDecisions(replica);
+      return null;
     }
-    return 'later';
-  } finally {
-    for (const replica of pair) replica.admitTransactions(true);
-  }
+    const obstacle = obstacleTo(factsOf(left), factsOf(right));
+    if (obstacle !== null) return { obstacle };
+    return pair.every((replica) => replica.endTerm((tenure) => freeze(tenure, into))) ? 'frozen' : 'later';
+  });
+  return outcome ?? 'later';
 }
 
 function isDrained({ locks, decisions }: Tenure): boolean {

@@ -11,12 +11,9 @@ import type { Timers } from '../../base/platform.ts';
 import { countKeys } from '../records/key-count.ts';
 import { decodePartitionState } from '../records/partition-state.ts';
 import type { KeyCounts } from '../records/splits.ts';
+import { whileDraining } from './draining.ts';
 import type { Replica } from './replica.ts';
 import { type DataAtIndex, whenAppliedExactly } from './scrub-point.ts';
-
-/** Time between two looks whether transactions are prepared, and for how many looks no new ones begin. */
-const LOOK_MS = 5;
-const LOOKS_MAX = 100;
 
 /** Resolves with true when the split is in the log, and with false if it is not possible now. Rejects if the data cannot be read, or has other keys than it should. */
 export async function splitPartition(
@@ -30,22 +27,15 @@ export async function splitPartition(
   const { first, last } = replica.slots;
   const before = await countedBefore(replica, leaving.after, at);
   if (before === null) return false;
-  try {
-    for (let looks = 0; looks < LOOKS_MAX; looks++) {
-      if (!replica.counts(leaving) || !areVotersReady(replica)) return false;
-      const isDone = replica.split(() => {
-        const counts = leaving.since(before);
-        return counts === null ? null : { first, at, last, group, counts };
-      });
-      if (isDone) return true;
-      if (leaving.since(before) === null) return false;
-      replica.admitTransactions(false);
-      await new Promise<void>((resolve) => timers.after(LOOK_MS, resolve));
-    }
-    return false;
-  } finally {
-    replica.admitTransactions(true);
-  }
+  const isSplit = await whileDraining([replica], timers, () => {
+    if (!replica.counts(leaving) || !areVotersReady(replica)) return false;
+    const isDone = replica.split(() => {
+      const counts = leaving.since(before);
+      return counts === null ? null : { first, at, last, group, counts };
+    });
+    return isDone || leaving.since(before) === null ? isDone : null;
+  });
+  return isSplit ?? false;
 }
 
 /**

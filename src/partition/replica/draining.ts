@@ -1,0 +1,26 @@
+/** Before a split or a merge, a leader lets no new transaction begin, and waits a short time for the open ones. */
+import type { Timers } from '../../base/platform.ts';
+import type { Replica } from './replica.ts';
+
+/** Time between two looks whether transactions are open, and for how many looks no new ones begin. */
+const LOOK_MS = 5;
+const LOOKS_MAX = 100;
+
+/** Repeats `attempt` while it returns null, because transactions are open. Resolves with its result, or with null if they stay open. */
+export async function whileDraining<T>(
+  replicas: readonly Replica[],
+  timers: Timers,
+  attempt: () => T | null,
+): Promise<T | null> {
+  try {
+    for (let looks = 0; looks < LOOKS_MAX; looks++) {
+      const result = attempt();
+      if (result !== null) return result;
+      for (const replica of replicas) replica.admitTransactions(false);
+      await new Promise<void>((resolve) => timers.after(LOOK_MS, resolve));
+    }
+    return null;
+  } finally {
+    for (const replica of replicas) replica.admitTransactions(true);
+  }
+}
