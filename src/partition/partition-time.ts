@@ -11,7 +11,7 @@
  * That leader may itself be behind earlier ones if it had not heard from them for a while; its promises refer to its
  * own time, so older readings, including this node's, are dropped. Only a node that has neither led nor heard from a
  * leader since its start anchors at its wall clock, minus the lag that a single node has stored
- * (cluster/members/time-lag.ts). A group that is split off continues the time of the partition that it came from.
+ * (cluster/members/time-lag.ts). A group that a split or a merge begins continues the time of the partitions before it.
  *
  * After that the wall clock only tells how long a second is, not what time it is: setting it, or suspending the
  * machine, has no effect. Where the two clocks differ, the reading may run slower by a thousandth until they agree. It
@@ -91,10 +91,15 @@ export class PartitionTime {
     if (this.#heardMs !== 0 && term > this.#heardTerm) this.heard(timeMs, term);
   }
 
-  /** Takes over what this node knows of another group's time. Any leader of this group that is heard replaces it. */
-  continueFrom(other: PartitionTime): void {
-    this.#heardMs = other.#heardMs;
-    this.#heardMonotonicMs = other.#heardMonotonicMs;
+  /**
+   * Takes over what this node knows of the time of the partitions that this group comes from. The one that is behind goes on, so that no
+   * lease ends early. Any leader of this group that is heard replaces it.
+   */
+  continueFrom(others: readonly PartitionTime[]): void {
+    const [behind] = others.toSorted((a, b) => a.estimateMs - b.estimateMs);
+    if (behind === undefined) return;
+    this.#heardMs = behind.#heardMs;
+    this.#heardMonotonicMs = behind.#heardMonotonicMs;
   }
 
   /** Called when this node becomes leader in this term. */

@@ -1,75 +1,14 @@
 /** Partitions that are merged while clients go on. Whole nodes in virtual time; the simulation adds random faults. */
 import { strict as assert } from 'node:assert';
-import { tagOfSlot } from '../../src/base/slots.ts';
+import { ByteWriter } from '../../src/base/bytes.ts';
+import { DataFormats } from '../../src/cluster/members/data-formats.ts';
+import { MergeIn } from '../../src/cluster/node/merge-in.ts';
 import { COLD_ROUNDS } from '../../src/cluster/shape/cold-pairs.ts';
 import { MERGE_STAGES } from '../../src/cluster/shape/merge-stages.ts';
 import type { RunningNode } from '../../src/node/compose.ts';
-import { ErrorReply, OK, type Reply } from '../../src/resp/reply.ts';
-import { SmallCluster, type SmallClusterOptions, type TestClient } from './small-cluster.ts';
-
-const THREE = ['n1', 'n2', 'n3'];
-/** Hash tags in the first and in the last partition. */
-const LEFT = `{${tagOfSlot(1)}}`;
-const RIGHT = `{${tagOfSlot(16_000)}}`;
-
-class Scene {
-  readonly cluster: SmallCluster;
-  readonly nodes = new Map<string, RunningNode>();
-  client: TestClient;
-
-  constructor(options: SmallClusterOptions) {
-    this.cluster = new SmallCluster({ ...options, values: { partitions: 2, ...options.values } });
-  }
-
-  static async start(options: SmallClusterOptions = {}): Promise<Scene> {
-    const scene = new Scene(options);
-    await scene.startAll();
-    return scene;
-  }
-
-  async startAll(): Promise<void> {
-    const { cluster, nodes } = this;
-    for (const name of cluster.members) nodes.set(name, await cluster.start(name));
-    await cluster.ready(...nodes.values());
-    this.client = await cluster.client('n1');
-  }
-
-  /** An error comes as its text. */
-  async ask(words: string): Promise<Reply> {
-    const reply = await this.client.call(...words.split(' '));
-    return reply instanceof ErrorReply ? reply.text : reply;
-  }
-
-  /** Waits until all nodes know leaders of exactly these partitions. */
-  until(...partitions: readonly string[]): Promise<void> {
-    const isSo = ({ cluster }: RunningNode): boolean =>
-      cluster.isReady &&
-      cluster
-        .partitions()
-        .map(({ id, firstSlot, lastSlot }) => `${id}: ${firstSlot}-${lastSlot}`)
-        .join() === partitions.join();
-    return this.cluster.time.until(() => [...this.nodes.values()].every(isSo));
-  }
-
-  async merge(): Promise<void> {
-    assert.deepEqual(await this.ask('KAHUNA.CLUSTER MERGE 1 2'), OK);
-    await this.until('3: 0-16383');
-  }
-
-  untilLogged(event: string): Promise<void> {
-    return this.cluster.time.until(() => this.cluster.events.some((line) => line.endsWith(event)));
-  }
-
-  async stop(name: string): Promise<void> {
-    await this.cluster.finished(this.nodes.get(name).close(0));
-    this.nodes.delete(name);
-  }
-
-  async close(): Promise<void> {
-    for (const name of [...this.nodes.keys()]) await this.stop(name);
-    assert.deepEqual(this.cluster.failures, []);
-  }
-}
+import { OK, type Reply } from '../../src/resp/reply.ts';
+import { method } from '../simulation/planted/patch.ts';
+import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
 
 describe('a merge', () => {
   for (const members of [['n1'], THREE]) {
@@ -248,6 +187,21 @@ describe('a merge', () => {
     await scene.close();
   });
 
+  it('keeps the records at a node that has prepared, however late that node replaces its replicas', async () => {
+    const scene = await Scene.start({ members: THREE, latencyMs: 1 });
+    const { cluster } = scene.nodes.get('n3');
+    await scene.ask(`MSET ${LEFT}k a ${RIGHT}k b`);
+    await scene.ask('KAHUNA.CLUSTER MERGE 1 2');
+    await scene.cluster.time.until(() => cluster.mergeStageOf({ left: 1, right: 2, to: 3 }) === MERGE_STAGES.prepared);
+    const goOn = method(MergeIn.prototype, 'look', () => () => undefined);
+    await scene.cluster.time.pass(5_000).finally(goOn);
+    assert.deepEqual([...cluster.engine.replicas.keys()], [0, 1, 2]);
+    await scene.ask('KAHUNA.CLUSTER TRANSFER 3 n3');
+    assert.deepEqual(await scene.ask(`MGET ${LEFT}k ${RIGHT}k`), ['a', 'b']);
+    assert.ok(cluster.engine.replicas.get(3).isServing);
+    await scene.close();
+  });
+
   it('is no obstacle to a first member that has lost its disk, and begins with the first partitions', async () => {
     const scene = await Scene.start({ members: THREE });
     await scene.ask(`MSET ${LEFT}k a ${RIGHT}k b`);
@@ -294,6 +248,26 @@ describe('a merge', () => {
         .some(({ isConnected }) => !isConnected),
     );
     assert.equal(await merge('2 3'), 'TRYAGAIN a member is away, or runs an earlier build');
+    await scene.close();
+  });
+
+  it('is refused while a member cannot read merged partitions, and allowed after its upgrade', async () => {
+    const earlier = new ByteWriter(4);
+    earlier.u32(5);
+    const upgrade = method(DataFormats.prototype, 'received', (received) => {
+      return function (this: DataFormats, from, payload) {
+        received.call(this, from, from === 3 ? earlier.finishCopy() : payload);
+      };
+    });
+    const scene = await Scene.start({ members: THREE }).finally(upgrade);
+    const { cluster } = scene.nodes.get('n1');
+    const areConnected = (): boolean => cluster.nodes().every(({ isConnected }) => isConnected);
+    assert.ok(areConnected());
+    assert.equal(await scene.ask('KAHUNA.CLUSTER MERGE 1 2'), 'TRYAGAIN a member is away, or runs an earlier build');
+    await scene.stop('n3');
+    scene.nodes.set('n3', await scene.cluster.start('n3'));
+    await scene.cluster.time.until(areConnected);
+    await scene.merge();
     await scene.close();
   });
 

@@ -41,6 +41,8 @@ export interface SmallClusterOptions {
   readonly values?: Partial<SettingValues>;
   /** One way between two members, in ms; default 0. 64 KiB are under way at once. */
   readonly latencyMs?: number;
+  /** Time that each sync of a file or a directory takes, in ms; default 0. */
+  readonly syncMs?: number;
 }
 
 /** The parts of a machine that outlive the process of a node. */
@@ -48,10 +50,21 @@ export class Machine {
   readonly name: string;
   readonly disk: MemoryDisk;
   readonly device: MemoryDevice;
+  /** Completes an operation that syncs; null if that takes no time. */
+  readonly synced: ((complete: () => void) => void) | null;
 
-  constructor(name: string, seed: number) {
+  constructor(name: string, seed: number, synced: Machine['synced'] = null) {
+    this.synced = synced;
     this.name = name;
-    this.disk = new MemoryDisk({ random: new SeededRandom(seed) });
+    this.disk = new MemoryDisk({
+      random: new SeededRandom(seed),
+      schedule: (complete, { kind }) => {
+        if (synced === null) queueMicrotask(complete);
+        else if (kind === 'writeFileAtomically') synced(() => synced(complete));
+        else if (kind === 'writeAndSync' || kind === 'syncFile' || kind === 'syncDirectory') synced(complete);
+        else queueMicrotask(complete);
+      },
+    });
     this.device = new MemoryDevice({
       random: new SeededRandom(seed + 1),
       schedule: (callback) => queueMicrotask(callback),
@@ -86,7 +99,9 @@ export class SmallCluster {
   machine(name: string): Machine {
     const present = this.#machines.get(name);
     if (present !== undefined) return present;
-    const machine = new Machine(name, this.#machines.size * 10 + (this.#options.seed ?? 1));
+    const { seed = 1, syncMs = 0 } = this.#options;
+    const synced = syncMs === 0 ? null : (complete: () => void) => void this.time.after(syncMs, complete);
+    const machine = new Machine(name, this.#machines.size * 10 + seed, synced);
     this.#machines.set(name, machine);
     return machine;
   }
@@ -186,7 +201,8 @@ function stackIn(fields: LogFields | undefined): string {
 }
 
 /** Files of the ordered store are the device's; all others are the disk's. */
-export function joined({ disk, device }: Machine): Disk {
+export function joined({ disk, device, synced }: Machine): Disk {
+  const timed = (sync: Promise<void>): Promise<void> => (synced === null ? sync : sync.then(() => new Promise(synced)));
   const isStore = (path: string): boolean => `${path}/`.startsWith(`${DIRECTORY}/data/`);
   return {
     makeDirectory: (path) => disk.makeDirectory(path),
@@ -195,8 +211,8 @@ export function joined({ disk, device }: Machine): Disk {
     writeFileAtomically: (path, content) => disk.writeFileAtomically(path, content),
     remove: (path) => disk.remove(path),
     openForWriting: (path, sizeBytes) => disk.openForWriting(path, sizeBytes),
-    syncFile: (path) => (isStore(path) ? device.disk.syncFile(path) : disk.syncFile(path)),
-    syncDirectory: (path) => (isStore(path) ? device.disk.syncDirectory(path) : disk.syncDirectory(path)),
+    syncFile: (path) => (isStore(path) ? timed(device.disk.syncFile(path)) : disk.syncFile(path)),
+    syncDirectory: (path) => (isStore(path) ? timed(device.disk.syncDirectory(path)) : disk.syncDirectory(path)),
     lock: (path) => disk.lock(path),
   };
 }

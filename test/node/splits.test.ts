@@ -1,10 +1,12 @@
 /** Partitions that are split while clients go on. */
 import { strict as assert } from 'node:assert';
 import type { RunningNode } from '../../src/node/compose.ts';
+import { carriedAnswersKey } from '../../src/partition/records/carried-answers.ts';
 import { ErrorReply, OK } from '../../src/resp/reply.ts';
 import { encodeRecordKey } from '../../src/storage/data/keys.ts';
 import { sealRecord } from '../../src/storage/data/records.ts';
 import { encodeKeyRecord } from '../../src/values/codec.ts';
+import { RIGHT, Scene, THREE } from './scene.ts';
 import { SmallCluster } from './small-cluster.ts';
 
 const KEYS = 40;
@@ -83,6 +85,40 @@ describe('a split', () => {
     assert.deepEqual(cluster.failures, []);
     await cluster.finished(node.close(0));
   });
+
+  it('hands on all answers at a follower that applies the last writes and the split in one batch', async () => {
+    const scene = await Scene.start({ members: THREE, values: { partitions: 1 } });
+    await scene.ask('KAHUNA.CLUSTER TRANSFER 1 n1');
+    const goOn = scene.cluster.machine('n3').device.stall();
+    for (let i = 0; i < KEYS; i++) await scene.ask(`INCR ${RIGHT}n`);
+    await scene.ask('KAHUNA.CLUSTER SPLIT 1');
+    const replicaAt = (name: string) => scene.nodes.get(name).cluster.engine.replicas.get(2);
+    await scene.cluster.time.until(() => replicaAt('n2') !== undefined);
+    goOn();
+    await scene.cluster.time.until(() => replicaAt('n3') !== undefined);
+    for (const name of THREE) assert.equal(replicaAt(name).reader.carriedAnswers(2).length, KEYS, name);
+    await scene.close();
+  });
+
+  for (const damaged of ['n1', 'n3']) {
+    it(`rebuilds both parts at ${damaged} if the answers that it must hand on are damaged there`, async () => {
+      const scene = await Scene.start({ members: THREE, values: { partitions: 1 } });
+      await scene.ask(`SET ${RIGHT}k v`);
+      await scene.ask('KAHUNA.CLUSTER SPLIT 1');
+      await scene.until('1: 0-8191', '2: 8192-16383');
+      await scene.ask('KAHUNA.CLUSTER TRANSFER 2 n1');
+      scene.cluster.machine(damaged).device.flipBit(carriedAnswersKey(2), 100);
+      await scene.ask('KAHUNA.CLUSTER SPLIT 2');
+      await scene.until('1: 0-8191', '2: 8192-12287', '3: 12288-16383');
+      await scene.untilLogged(`${damaged} info this replica was rebuilt`);
+      const { replicas } = scene.nodes.get(damaged).cluster.engine;
+      await scene.cluster.time.until(() => replicas.get(3)?.appliedState.keyCounts[0] === 1);
+      assert.equal(await scene.ask(`GET ${RIGHT}k`), 'v');
+      const failures = scene.cluster.failures.splice(0);
+      assert.ok(failures.every((line) => line.startsWith(`${damaged} the data of this replica is damaged`)));
+      await scene.close();
+    });
+  }
 
   it('is refused while a node is away', async () => {
     const cluster = new SmallCluster({ members: ['n1', 'n2', 'n3'], values: { partitions: 1 } });

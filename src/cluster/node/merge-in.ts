@@ -12,9 +12,7 @@
  * have lost its disk, so it begins without a vote. It cannot prepare a second time, because it first reads the present list.
  */
 import type { GroupId } from '../../base/ids.ts';
-import { ReplicaDamaged } from '../../partition/damage.ts';
 import { carriedAnswersKey, carriedAnswersRecord } from '../../partition/records/carried-answers.ts';
-import type { RecordedAnswer } from '../../partition/records/entry-format.ts';
 import { type Merged, MERGED_AT_INDEX, merged } from '../../partition/records/merges.ts';
 import { encodePartitionState } from '../../partition/records/partition-state.ts';
 import { startAfter } from '../../partition/records/record-reader.ts';
@@ -25,12 +23,13 @@ import { mergeOf, standingOf } from '../metadata/merge-list.ts';
 import { MERGE_STAGES, type MergeStage } from '../shape/merge-stages.ts';
 import { SnapshotStage } from '../snapshots/snapshot-stage.ts';
 import type { ListedMerge } from '../topology.ts';
+import { answersToHandOn, type Beginning } from './beginning.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
 import type { NodeParts } from './node-parts.ts';
 
 export interface MergeInEvents {
-  /** Opens the replica of a new group, which begins with this log. */
-  open(group: GroupId, log: RecoveredGroup): void;
+  /** Opens the replica of a new group. */
+  open(group: GroupId, beginning: Beginning): void;
 }
 
 type Pair = readonly [Replica, Replica];
@@ -139,13 +138,13 @@ export class MergeIn {
   async #prepare(pair: Pair, group: GroupId, { term, state: first }: Merged): Promise<void> {
     const { raftLog, data } = this.#options;
     const { engine } = this.#parts;
-    const answers = answersOf(pair);
-    if (answers === null) return;
+    const [some, others] = pair.map((replica) => answersToHandOn(replica, replica.appliedIndex));
+    if (!some || !others) return;
     const checkpoint = { index: MERGED_AT_INDEX, term, state: encodePartitionState(first) };
     this.#begun.set(group, null);
     await engine.history.holds(group, first.holds.floor);
     await new Promise<void>((resolve) => {
-      data.apply(group, [carriedAnswersRecord(group, answers, first.lastTimestamp)], checkpoint, resolve);
+      data.apply(group, [carriedAnswersRecord(group, [...some, ...others], first.lastTimestamp)], checkpoint, resolve);
     });
     const applied = [...engine.replicas.values()].map((replica) => ({ replica, index: replica.appliedIndex }));
     await engine.checkpointAll();
@@ -169,11 +168,8 @@ export class MergeIn {
     for (const group of [left, right]) this.#options.raftLog.stageRemoval(group);
     this.#begun.delete(to);
     this.slots = null;
-    this.#events.open(to, log);
-    const replica = engine.replicas.get(to);
-    // The clock that is behind goes on, so that no lease ends early.
-    replica?.time.heard(Math.min(...pair.map(({ time }) => time.estimateMs)), log.checkpoint.term);
-    if (reason !== null) replica?.quarantine(reason);
+    this.#events.open(to, { log, timesBefore: pair.map(({ time }) => time) });
+    if (reason !== null) engine.replicas.get(to)?.quarantine(reason);
     shape.merges.opened(to);
     await this.#drop([left, right]);
   }
@@ -215,16 +211,6 @@ export class MergeIn {
 }
 
 const DAMAGED_PART = 'a partition that was merged into it was damaged';
-
-/** The answers that may still be asked for; null if a replica has found them damaged, and has left service. */
-function answersOf(pair: Pair): readonly RecordedAnswer[] | null {
-  try {
-    return pair.flatMap(({ window, appliedIndex }) => window.answersUpTo(appliedIndex));
-  } catch (error) {
-    if (error instanceof ReplicaDamaged) return null;
-    throw error;
-  }
-}
 
 function spanOf(replicas: readonly Replica[]): SlotSpan {
   return {

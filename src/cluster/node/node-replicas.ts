@@ -10,10 +10,9 @@ import { KeyElsewhere } from '../../partition/evaluate/evaluation-ends.ts';
 import type { KeyspaceStats } from '../../partition/evaluate/keyspace-stats.ts';
 import type { MemoryBudget } from '../../partition/evaluate/resident.ts';
 import { LOG_FILES_PER_MEMORY } from '../../partition/limits.ts';
-import type { PartitionState } from '../../partition/records/partition-state.ts';
 import { RecordReader } from '../../partition/records/record-reader.ts';
 import { Scanner } from '../../partition/records/scanner.ts';
-import { hasSlot, type SlotSpan, type Split } from '../../partition/records/splits.ts';
+import { hasSlot, type SlotSpan, type Split, type SplitEntry } from '../../partition/records/splits.ts';
 import type { Announcement } from '../../commands/publication.ts';
 import type { EventDemand } from '../../partition/evaluate/event-demand.ts';
 import { ApplyPace } from '../../partition/replica/apply-pace.ts';
@@ -27,6 +26,7 @@ import type { LogCheckpoint, RaftLog, RecoveredGroup } from '../../storage/log/t
 import { entryLane } from '../lanes.ts';
 import { RaftWriter } from '../members/raft-writer.ts';
 import { MESSAGE_KINDS } from '../message-kinds.ts';
+import type { Beginning } from './beginning.ts';
 import { MergeIn } from './merge-in.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
 import type { NodeParts } from './node-parts.ts';
@@ -59,6 +59,8 @@ export class NodeReplicas implements ReplicaHost {
   readonly #parts: NodeParts;
   readonly #raftWriter = new RaftWriter();
   readonly #splitOff: SplitOff;
+  /** Groups that have begun, or begun again, and are not open yet. */
+  readonly #begun = new Map<GroupId, Beginning>();
   /** Number of the groups that have a replica here. */
   #placeCount = 1;
   readonly #removal: ReplicaRemoval;
@@ -81,11 +83,16 @@ export class NodeReplicas implements ReplicaHost {
     this.encodingLimits = options.encodingLimits;
     this.#options = options;
     this.#parts = parts;
-    this.#splitOff = new SplitOff({ raftLog: options.raftLog, data: options.data, engine: parts.engine });
+    this.#splitOff = new SplitOff({
+      raftLog: options.raftLog,
+      data: options.data,
+      engine: parts.engine,
+      begun: this.#begun,
+    });
     this.#removal = new ReplicaRemoval(options, parts, this);
     this.mergeIn = new MergeIn(options, parts, {
-      open: (group, log) => {
-        this.#splitOff.begun.set(group, log);
+      open: (group, beginning) => {
+        this.#begun.set(group, beginning);
         this.openNew();
       },
     });
@@ -131,16 +138,15 @@ export class NodeReplicas implements ReplicaHost {
   openNew(): void {
     if (this.#isClosed) return;
     const { engine, members, memberText } = this.#parts;
-    const { begun } = this.#splitOff;
+    const begun = this.#begun;
     for (const place of this.#places) {
       if (engine.replicas.has(place.id) || this.#isOccupied(place)) continue;
       if (!begun.has(place.id) && !members.isStored) continue;
       if (this.#postponed.has(place.id) && !memberText.isCurrent) continue;
       const isFirst = this.#postponed.delete(place.id) && !place.hasOthers;
-      const log = begun.get(place.id);
-      const replica = this.#open(place, { begun: log, isLate: !isFirst });
-      const timeBefore = log && this.#splitOff.timesBefore.get(log);
-      if (timeBefore !== undefined) replica.time.continueFrom(timeBefore);
+      const beginning = begun.get(place.id);
+      const replica = this.#open(place, { begun: beginning?.log, isLate: !isFirst });
+      replica.time.continueFrom(beginning?.timesBefore ?? []);
       if (isFirst) replica.core.campaign();
       begun.delete(place.id);
       engine.add(replica);
@@ -182,14 +188,14 @@ export class NodeReplicas implements ReplicaHost {
   }
 
   abandonWithin(slots: SlotSpan): readonly GroupId[] {
-    const { begun } = this.#splitOff;
     const within = this.#places.filter((place) => overlap(place.slots, slots)).map(({ id }) => id);
-    return within.filter((id) => begun.delete(id) || this.raftLog.recovered.has(id));
+    return within.filter((id) => this.#begun.delete(id) || this.raftLog.recovered.has(id));
   }
 
   get #places(): readonly Place[] {
     const { node, data, raftLog } = this;
-    const logs = new Map([...raftLog.recovered, ...this.#splitOff.begun]);
+    const logs = new Map(raftLog.recovered);
+    for (const [group, { log }] of this.#begun) logs.set(group, log);
     return placesHere({ node, data, logs, topology: this.#options.topology });
   }
 
@@ -371,8 +377,8 @@ export class NodeReplicas implements ReplicaHost {
     return partition?.firstSlot === slots.first && partition.lastSlot === slots.last;
   }
 
-  splitting(replica: Replica, split: Split, first: PartitionState): Promise<void> {
-    return this.#splitOff.begin(replica, split, first);
+  splitting(replica: Replica, entry: SplitEntry): Promise<boolean> {
+    return this.#splitOff.begin(replica, entry);
   }
 
   hasSplit(_replica: Replica, { group }: Split, hasLed: boolean): void {

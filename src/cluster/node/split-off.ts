@@ -10,54 +10,56 @@
  * (raft/amnesia.ts).
  */
 import { FORGOTTEN, type GroupId } from '../../base/ids.ts';
-import type { PartitionTime } from '../../partition/partition-time.ts';
 import { carriedAnswersRecord } from '../../partition/records/carried-answers.ts';
-import { encodePartitionState, type PartitionState } from '../../partition/records/partition-state.ts';
-import { SPLIT_OFF_AT, type Split } from '../../partition/records/splits.ts';
+import { encodePartitionState } from '../../partition/records/partition-state.ts';
+import { SPLIT_OFF_AT, type SplitEntry } from '../../partition/records/splits.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import type { RaftLog, RecoveredGroup } from '../../storage/log/types.ts';
+import { answersToHandOn, type Beginning } from './beginning.ts';
 
 export interface SplitOffHost {
   readonly raftLog: RaftLog;
   readonly data: DataStore;
   readonly engine: Engine;
+  /** Groups that have begun, or begun again, and are not open yet. */
+  readonly begun: Map<GroupId, Beginning>;
 }
 
 export class SplitOff {
   readonly #host: SplitOffHost;
-  /** Groups that have begun, or begun again, and are not open yet; and the logs with which they begin. */
-  readonly begun = new Map<GroupId, RecoveredGroup>();
-  /** By the log with which a group has begun: the time of the partition that it came from, by which its leases count. */
-  readonly timesBefore = new WeakMap<RecoveredGroup, PartitionTime>();
 
   constructor(host: SplitOffHost) {
     this.#host = host;
   }
 
-  /** Resolves when the new group is on the disk. */
-  async begin(replica: Replica, { group }: Split, first: PartitionState): Promise<void> {
-    const { raftLog, data, engine } = this.#host;
-    if (engine.replicas.has(group) || this.begun.has(group)) return;
+  /**
+   * Resolves with true when the new group is on the disk. With false if the replica has found its answers damaged, and has left
+   * service: then nothing was written, and both parts come as copies.
+   */
+  async begin(replica: Replica, { split: { group }, first, index }: SplitEntry): Promise<boolean> {
+    const { raftLog, data, engine, begun } = this.#host;
+    if (engine.replicas.has(group) || begun.has(group)) return true;
+    const answers = answersToHandOn(replica, index);
+    if (answers === null) return false;
     const state = encodePartitionState(first);
     const present = raftLog.recovered.get(group);
-    const begun = present ?? newLog(state, replica.core.isAmnesiac);
+    const log = present ?? newLog(state, replica.core.isAmnesiac);
     if (present === undefined) {
-      raftLog.stageReset(group, begun.checkpoint);
-      raftLog.stageHardState(group, begun.hardState);
+      raftLog.stageReset(group, log.checkpoint);
+      raftLog.stageHardState(group, log.hardState);
       await new Promise<void>((resolve) => {
         engine.flushed(resolve);
       });
     }
     await engine.history.holds(group, first.holds.floor);
-    const answers = replica.window.answersUpTo(replica.applier.index + 1);
     const change = carriedAnswersRecord(group, answers, first.lastTimestamp);
     await new Promise<void>((resolve) => {
       data.apply(group, [change], { ...SPLIT_OFF_AT, state }, resolve);
     });
-    this.timesBefore.set(begun, replica.time);
-    this.begun.set(group, begun);
+    begun.set(group, { log, timesBefore: [replica.time] });
+    return true;
   }
 }
 

@@ -8,7 +8,7 @@
  */
 import { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
-import { type GroupId, SLOT_COUNT, type Slot } from '../../base/ids.ts';
+import { type GroupId, type LogIndex, SLOT_COUNT, type Slot } from '../../base/ids.ts';
 import { DATABASE_COUNT, SPACE_COUNT } from '../../values/value.ts';
 import type { PartitionState } from './partition-state.ts';
 
@@ -39,6 +39,15 @@ export interface Split extends SlotSpan {
   readonly at: Slot;
   readonly group: GroupId;
   readonly counts: KeyCounts;
+}
+
+/** The entry that splits a partition, as it is about to be applied. */
+export interface SplitEntry {
+  /** Earlier entries may be applied in the same batch, so the applied index does not tell this. */
+  readonly index: LogIndex;
+  readonly split: Split;
+  /** The first state of the new group. */
+  readonly first: PartitionState;
 }
 
 /** The log of the new group continues from here. */

@@ -20,7 +20,7 @@ import { isDamage } from '../damage.ts';
 import { APPLY_BATCH_BYTES_MAX, APPLY_EARLY_BYTES, LONG_ENTRY_BYTES } from '../limits.ts';
 import { decodeEntry, decodeLongEntry } from '../records/entry-format.ts';
 import { afterEntry, type Holds, type PartitionState, PartitionStateEncoder } from '../records/partition-state.ts';
-import { afterSplit, type Split, splitOff } from '../records/splits.ts';
+import { afterSplit, type Split, type SplitEntry, splitOff } from '../records/splits.ts';
 import type { ApplyPace } from './apply-pace.ts';
 
 export interface ApplierEvents {
@@ -32,10 +32,10 @@ export interface ApplierEvents {
    */
   holdsChanged(holds: Holds): Promise<void>;
   /**
-   * An entry to be applied gives slots to a new group, which begins with `first`. It is applied after this has resolved: then
-   * the new group is on the disk. Never rejects.
+   * An entry to be applied gives slots to a new group. It is applied after this has resolved with true: then the new group is on
+   * the disk. False: the replica has turned out damaged, and has left service. Never rejects.
    */
-  splitting(split: Split, first: PartitionState): Promise<void>;
+  splitting(entry: SplitEntry): Promise<boolean>;
   /** The entry was applied. */
   hasSplit(split: Split): void;
   /** The last entry that was applied has frozen the partition (records/merges.ts). */
@@ -252,14 +252,24 @@ export class Applier {
         else this.#data.applyLong(this.#group, long, after, applied);
       } catch (error) {
         if (!isDamage(error)) throw error;
-        this.#isApplying = false;
         this.#events.damaged(error);
-        for (const resolve of this.#whenIdle.splice(0)) resolve();
+        this.#giveUpBatch();
       }
     };
     if (holds !== null) void this.#events.holdsChanged(holds).then(apply);
-    else if (split !== null) void this.#events.splitting(split, splitOff(whole, split)).then(apply);
-    else apply();
+    else if (split === null) apply();
+    else {
+      void this.#events.splitting({ index, split, first: splitOff(whole, split) }).then((hasBegun) => {
+        if (hasBegun) apply();
+        else this.#giveUpBatch();
+      });
+    }
+  }
+
+  /** Nothing of the batch was applied, because the replica has left service. */
+  #giveUpBatch(): void {
+    this.#isApplying = false;
+    for (const resolve of this.#whenIdle.splice(0)) resolve();
   }
 
   #reachStop(): void {

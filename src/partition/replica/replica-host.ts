@@ -13,7 +13,7 @@ import type { MemoryBudget } from '../evaluate/resident.ts';
 import type { Holds, PartitionState } from '../records/partition-state.ts';
 import type { RecordReader } from '../records/record-reader.ts';
 import type { Scanner } from '../records/scanner.ts';
-import type { Split } from '../records/splits.ts';
+import type { Split, SplitEntry } from '../records/splits.ts';
 import type { ApplyPace } from './apply-pace.ts';
 import type { Replica } from './replica.ts';
 
@@ -67,10 +67,9 @@ export interface ReplicaHost {
   /** The members of the cluster know that the partition has the slots that it has here, and no merge keeps it frozen. */
   isListed(replica: Replica): boolean;
   /**
-   * An entry that is about to be applied gives slots to a new group. Resolves when that begins with `first` on this disk. Never
-   * rejects.
+   * An entry that is about to be applied gives slots to a new group. See ApplierEvents.splitting.
    */
-  splitting(replica: Replica, split: Split, first: PartitionState): Promise<void>;
+  splitting(replica: Replica, entry: SplitEntry): Promise<boolean>;
   /** The entry was applied. `hasLed`: this replica was the leader that had written it. */
   hasSplit(replica: Replica, split: Split, hasLed: boolean): void;
   /** An entry was applied that freezes a partition for a merge. */

@@ -53,7 +53,7 @@ import type { TransactionPart } from '../records/key-locks.ts';
 import type { OpenDecision } from '../records/open-transactions.ts';
 import { encodePartitionState, type Holds, type PartitionState } from '../records/partition-state.ts';
 import { partitionRange } from '../records/ranges.ts';
-import type { SlotSpan, Split } from '../records/splits.ts';
+import type { SlotSpan, Split, SplitEntry } from '../records/splits.ts';
 import type { RecordReader } from '../records/record-reader.ts';
 import type { RequestLedger } from '../records/request-ledger.ts';
 import type { Scanner } from '../records/scanner.ts';
@@ -684,8 +684,8 @@ export class Replica implements LeadingReplica, LogWindowHost {
     return this.#host.holdsChanged(this, holds);
   }
 
-  splitting(split: Split, first: PartitionState): Promise<void> {
-    return this.#host.splitting(this, split, first);
+  splitting(entry: SplitEntry): Promise<boolean> {
+    return this.#host.splitting(this, entry);
   }
 
   hasSplit(split: Split): void {
