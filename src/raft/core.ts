@@ -265,6 +265,14 @@ export class RaftCore extends RaftView {
     standAgain(this.state);
   }
 
+  /** Leader: sends the commit index at once, behind the entries, so that it also counts at members that have not acknowledged them. */
+  tellCommitNow(): void {
+    const s = this.state;
+    if (s.role !== 'leader') return;
+    for (const peer of s.tracker.peers) if (peer.state === 'replicate') peer.isResendDue = true;
+    s.isPumpDue = true;
+  }
+
   /** Gives up leadership at once, in the same term. Does nothing on other nodes. */
   resign(): void {
     const s = this.state;

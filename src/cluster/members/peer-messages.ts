@@ -18,6 +18,7 @@ import type { Router } from '../requests/router.ts';
 import type { Scrub } from '../scrub/scrub.ts';
 import type { AppliedBarrier } from './applied-barrier.ts';
 import type { DataFormats } from './data-formats.ts';
+import type { EarlyPreVote } from './early-pre-vote.ts';
 import type { Founding } from './founding.ts';
 import type { Members } from './members.ts';
 import type { Leaderships } from './leaderships.ts';
@@ -29,6 +30,7 @@ import type { ReplicaWait } from './replica-wait.ts';
 /** The parts that handle them. */
 export interface Listeners {
   readonly engine: Engine;
+  readonly earlyPreVote: EarlyPreVote;
   readonly router: Router;
   readonly forwarder: Forwarder;
   readonly groupReads: GroupReads;
@@ -68,6 +70,8 @@ export class PeerMessages {
         // A snapshot message would make the core install data that is not here. Snapshots come with their data, over a
         // separate connection.
         if (message.type === MESSAGE_TYPES.snapshot) throw malformed(`node ${from} sent a snapshot without its data`);
+        if (message.type === MESSAGE_TYPES.preVote && !this.#parts.engine.replicas.has(group))
+          this.#parts.earlyPreVote.keep(group, message);
         this.#parts.engine.step(group, message);
         return;
       }

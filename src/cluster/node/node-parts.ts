@@ -26,6 +26,7 @@ import { holdRows, Holds, readHolds } from '../holds.ts';
 import { AppliedBarrier } from '../members/applied-barrier.ts';
 import { ClockCheck } from '../members/clock-check.ts';
 import { DataFormats } from '../members/data-formats.ts';
+import { EarlyPreVote } from '../members/early-pre-vote.ts';
 import { Founding } from '../members/founding.ts';
 import { Leaderships } from '../members/leaderships.ts';
 import { Members } from '../members/members.ts';
@@ -74,6 +75,7 @@ export interface WholeNode {
 export class NodeParts {
   readonly keyspaceStats = new KeyspaceStats();
   readonly eventDemand = new EventDemand();
+  readonly earlyPreVote = new EarlyPreVote();
   readonly alarm: Alarm;
   readonly engine: Engine;
   readonly transport: Transport;

@@ -152,6 +152,7 @@ export class NodeReplicas implements ReplicaHost {
       engine.add(replica);
       // Its log is applied again, as those of the others were at the start.
       if (!this.data.isSameBoot) engine.rebuilt(replica);
+      if (beginning !== undefined) this.#parts.earlyPreVote.opened(replica);
       engine.wake(replica);
     }
     this.#mayReleaseLog();

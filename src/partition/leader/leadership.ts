@@ -55,6 +55,8 @@ export class Leadership {
   #isTransferring = false;
   /** The partition was split or frozen: this replica takes no more requests in this term. */
   #hasWrittenLast = false;
+  /** The index of that entry, until the followers were told that it has committed; else 0. */
+  #untoldIndex: LogIndex = 0;
   /** True while the records of open transactions are being read, before the replica serves. */
   #isTakingUp = false;
   /** The node is being closed. */
@@ -163,6 +165,7 @@ export class Leadership {
     this.#lease.end();
     this.#isTransferring = false;
     this.#hasWrittenLast = false;
+    this.#untoldIndex = 0;
     if (tenure === null) return;
     const { core, log, group } = this.#replica;
     log.info('no longer leader', { group, term: core.term });
@@ -208,8 +211,16 @@ export class Leadership {
     const tenure = this.activeTenure();
     if (tenure === null || !writeLast(tenure)) return false;
     this.#hasWrittenLast = true;
+    this.#untoldIndex = this.#replica.core.lastIndex;
     this.#leave();
     return true;
+  }
+
+  /** Requests wait until the followers have applied that entry, and no later one of this term tells them that it has committed. */
+  maybeTellCommit(): void {
+    if (this.#untoldIndex === 0 || this.#replica.core.commitIndex < this.#untoldIndex) return;
+    this.#untoldIndex = 0;
+    this.#replica.core.tellCommitNow();
   }
 
   /** That entry was applied here: if this replica has led until now, the next term begins. Returns whether it has. */

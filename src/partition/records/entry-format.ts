@@ -42,6 +42,8 @@ export const CHANGE_OPS = {
   split: 7,
   freeze: 8,
 } as const;
+/** Offset of the number of count changes. */
+const COUNT_CHANGES_AT = 17;
 export const ALL_DATABASES = 255;
 /** Counters from here on count the keys of a database that have an expiry. */
 export const EXPIRING_COUNTER = 128;
@@ -173,6 +175,13 @@ function readBounds(data: Uint8Array): {
 
 export function decodeHeader(data: Uint8Array): EntryHeader {
   return readHeader(new ByteReader(data));
+}
+
+/** True if the entry splits or freezes its partition. Hot path: asked for each committed entry. */
+export function isLastOfTerm(data: Uint8Array): boolean {
+  const lengthAt = COUNT_CHANGES_AT + 1 + (data[COUNT_CHANGES_AT] ?? 0) * 5;
+  const op = data[lengthAt + 4];
+  return (op === CHANGE_OPS.split || op === CHANGE_OPS.freeze) && getU32(data, lengthAt) > 0;
 }
 
 /** The answers in an entry; their bytes share memory with it. */

@@ -49,6 +49,7 @@ import type { Tenure } from '../leader/tenure.ts';
 import { FOLLOWED_BYTES_MAX, LOG_BYTES_MAX, UNAPPLIED_BYTES_MAX } from '../limits.ts';
 import { PartitionTime } from '../partition-time.ts';
 import { CommittedChanges } from '../records/committed-changes.ts';
+import { isLastOfTerm } from '../records/entry-format.ts';
 import type { TransactionPart } from '../records/key-locks.ts';
 import type { OpenDecision } from '../records/open-transactions.ts';
 import { encodePartitionState, type Holds, type PartitionState } from '../records/partition-state.ts';
@@ -469,9 +470,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
 
   /** See Leadership.split. */
   split(split: () => Split | null): boolean {
-    const isDone = this.#leadership.split(split);
-    if (isDone) this.applier.hurryTo(this.lastIndex);
-    return isDone;
+    return this.#leadership.split(split);
   }
 
   /** See Leadership.activeTenure. */
@@ -481,9 +480,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
 
   /** See Leadership.endTerm. */
   endTerm(writeLast: (tenure: Tenure) => boolean): boolean {
-    const isDone = this.#leadership.endTerm(writeLast);
-    if (isDone) this.applier.hurryTo(this.lastIndex);
-    return isDone;
+    return this.#leadership.endTerm(writeLast);
   }
 
   /** The members of the cluster have changed: this replica may have waited for that. */
@@ -584,6 +581,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
     // An open batch knows its index, so no other entry may come before it. It may look empty while it has changes that are
     // not encoded yet.
     if (isBatchClosed) this.#proposeOwn();
+    this.#leadership.maybeTellCommit();
     if (!this.core.hasReady()) return null;
     const ready = this.core.ready();
     this.unpersistedReadies++;
@@ -644,8 +642,9 @@ export class Replica implements LeadingReplica, LogWindowHost {
   #take(ready: Ready): void {
     const { tenure } = this.#leadership;
     for (const entry of ready.committed) {
-      // A new leader serves once its first entry is applied, and a group that was split off begins with the entry before.
-      if (entry.data.length === 0) this.applier.hurryTo(entry.index);
+      // A new leader serves once its first entry is applied, and a new group begins with the last one of a term.
+      if (entry.data.length === 0 || (entry.type === ENTRY_TYPES.normal && isLastOfTerm(entry.data)))
+        this.applier.hurryTo(entry.index);
       this.applier.enqueue(entry);
       if (this.onCommit !== null) this.onCommit(entry, tenure?.authors.take(entry.index) ?? null);
       this.#announcements.committed(entry);
