@@ -27,6 +27,8 @@ export interface FollowerProgress {
   readonly isThere: boolean;
   /** Answered since the last quorum check: within one to two election times. */
   readonly isRecentlyActive: boolean;
+  /** The member has said that it has no room for more entries. */
+  readonly isFull: boolean;
   /** False while the member, having started without a memory, would not count as a voter (amnesia.ts). */
   readonly hasMemory: boolean;
 }

@@ -105,6 +105,7 @@ class Bench {
     this.snapshotSender = new SnapshotSender({
       platform,
       data,
+      dataDirectory: '/d',
       log,
       transport: () => this.#receiver,
       bytesPerSecond: () => 0,
@@ -364,7 +365,7 @@ describe('sending a snapshot', () => {
       slots: SLOTS,
       isQuarantined: false,
       applier: { index: 50, term: 6, state: emptyPartitionState(CONF) },
-      window: { answersUpTo: () => [] },
+      window: { answersUpTo: () => [], keptElsewhere: new Map() },
       core: { term: 7, reportSnapshot: (to: number, isDelivered: boolean) => reports.push(`${to} ${isDelivered}`) },
       wake: () => undefined,
     } as unknown as Replica;
@@ -395,6 +396,7 @@ describe('sending a snapshot', () => {
       group: GROUP,
       node: 2,
       isQuarantined: true,
+      window: { keptElsewhere: new Map() },
       core: { term: 7, reportSnapshot: (to: number, isDelivered: boolean) => reports.push(`${to} ${isDelivered}`) },
       wake: () => undefined,
     } as unknown as Replica;
@@ -421,7 +423,7 @@ describe('a node that closes', () => {
       isQuarantined: false,
       core: { term: 7, reportSnapshot: () => assert.fail('the core is at its end') },
       applier: { index: 50, term: 6, state },
-      window: { answersUpTo: () => [] },
+      window: { answersUpTo: () => [], keptElsewhere: new Map() },
     } as unknown as Replica;
     bench.snapshotSender.send(replica, draftMessage(MESSAGE_TYPES.snapshot, 2, 1, 7));
     bench.snapshotSender.close();

@@ -3,7 +3,9 @@
  */
 import assert from 'node:assert/strict';
 import type { RunningNode } from '../../src/node/compose.ts';
+import { LOG_BYTES_MAX } from '../../src/partition/limits.ts';
 import { Status } from '../../src/resp/reply.ts';
+import { Scene } from './scene.ts';
 import { SmallCluster } from './small-cluster.ts';
 
 const MEMBERS = ['n1', 'n2', 'n3'];
@@ -38,5 +40,122 @@ describe('a node that comes back', () => {
     const snapshots = world.events.filter((event) => event.endsWith('sending a snapshot'));
     assert.equal(snapshots.length, 1, snapshots.join());
     assert.deepEqual(world.failures, []);
+  });
+});
+
+describe('a node that gets a snapshot while clients write more than the log keeps', () => {
+  const LOG_BYTES = 64 * 1024;
+  const SNAPSHOT_BYTES = 3_000_000;
+  /** The snapshot takes 30 s. */
+  const RATE = 100_000;
+  const WRITE_GAP_MS = 100;
+  const FILES = `/data/snapshots/${PARTITION}`;
+  const SENDS = 'n1 info sends the entries that follow a snapshot';
+
+  let scene: Scene;
+  let writeCount: number;
+  let most: { logBytes: number; fileBytes: number };
+
+  const replicaAt = (name: string) => scene.nodes.get(name)?.cluster.engine.replicas.get(PARTITION);
+  const countOf = (event: string): number => scene.cluster.events.filter((line) => line.endsWith(event)).length;
+  const hasCaughtUp = (): boolean => (replicaAt('n3')?.appliedIndex ?? 0) + 5 >= replicaAt('n1').appliedIndex;
+
+  beforeEach(async () => {
+    const values = { partitions: 1, 'log-memory-size': LOG_BYTES, 'snapshot-rate': RATE };
+    scene = await Scene.start({
+      members: MEMBERS,
+      latencyMs: 20,
+      values: { ...values, 'command-timeout': 1_000, 'checkpoint-interval': 1_000 },
+    });
+    await scene.cluster.time.pass(5_000);
+    await scene.stop('n3');
+    for (let i = 0; i < 30; i++) await scene.ask(`SET k${i} ${'x'.repeat(SNAPSHOT_BYTES / 30)}`);
+    await scene.cluster.time.pass(10_000);
+    scene.nodes.set('n3', await scene.cluster.start('n3'));
+    writeCount = 0;
+    most = { logBytes: 0, fileBytes: 0 };
+  });
+
+  /** Writes so many bytes a second, and notes the most that the leader has kept. */
+  async function writeUntil(bytesPerSecond: number, isDone: () => boolean): Promise<void> {
+    const { disk } = scene.cluster.machine('n1');
+    const value = 'x'.repeat((bytesPerSecond * WRITE_GAP_MS) / 1_000);
+    for (let left = 900; !isDone(); left--) {
+      assert.ok(left > 0, 'it takes too long');
+      scene.client.send('SET', `w${writeCount++}`, value);
+      await scene.cluster.time.pass(WRITE_GAP_MS);
+      const fileBytes = disk.names(FILES).reduce((sum, name) => sum + disk.content(`${FILES}/${name}`).length, 0);
+      most.fileBytes = Math.max(most.fileBytes, fileBytes);
+      most.logBytes = Math.max(most.logBytes, replicaAt('n1').logBytes);
+    }
+  }
+
+  async function endsWithAllKeys(): Promise<void> {
+    const { time } = scene.cluster;
+    await time.until(() => replicaAt('n3').appliedState.keyCounts[0] === 30 + writeCount, 200_000);
+    await time.until(() => scene.cluster.machine('n1').disk.names(FILES).length === 0);
+    assert.equal(replicaAt('n3').appliedState.rollingHash, replicaAt('n1').appliedState.rollingHash);
+    assert.ok(scene.client.take().every((reply) => reply instanceof Status));
+    await scene.close();
+  }
+
+  it('needs one snapshot: the leader keeps the entries on its disk, not in memory', async () => {
+    await writeUntil(0.9 * RATE, hasCaughtUp);
+    assert.deepEqual([countOf('sending a snapshot'), countOf(SENDS)], [1, 1]);
+    // Entries younger than six seconds stay in any case, until a checkpoint.
+    assert.ok(most.logBytes < 9 * RATE && most.fileBytes > 25 * RATE, JSON.stringify(most));
+    await endsWithAllKeys();
+  });
+
+  it('gets the rest of the entries if it starts again in between', async () => {
+    await writeUntil(0.9 * RATE, () => countOf(SENDS) > 0);
+    await scene.stop('n3');
+    await scene.cluster.time.pass(2_000);
+    scene.nodes.set('n3', await scene.cluster.start('n3'));
+    await writeUntil(0.9 * RATE, hasCaughtUp);
+    assert.equal(countOf('sending a snapshot'), 1);
+    await endsWithAllKeys();
+  });
+
+  it('gets another snapshot if a file of the entries is damaged', async () => {
+    const { disk } = scene.cluster.machine('n1');
+    await writeUntil(0.9 * RATE, () => disk.names(FILES).length > 30);
+    disk.flip(`${FILES}/${disk.names(FILES)[0]}`, 1_000);
+    await scene.untilLogged('cannot keep the entries that follow a snapshot');
+    await endsWithAllKeys();
+  });
+
+  it('gets another snapshot if the files would pass their bound', async () => {
+    await writeUntil(6 * RATE, () => countOf('cannot keep the entries that follow a snapshot') > 0);
+    assert.ok(most.fileBytes <= 16 * LOG_BYTES + 2 * SNAPSHOT_BYTES, JSON.stringify(most));
+    await endsWithAllKeys();
+  });
+
+  it('does not keep the files at the leader if it is gone for good', async () => {
+    await writeUntil(0.9 * RATE, () => countOf(SENDS) > 0);
+    await scene.stop('n3');
+    await scene.cluster.time.until(() => scene.cluster.machine('n1').disk.names(FILES).length === 0);
+    await scene.close();
+  });
+});
+
+describe('a replica that waits for a copy of its damaged data', () => {
+  it('takes no more entries when its log is full, and gets them afterwards', async () => {
+    const scene = await Scene.start({ members: MEMBERS, values: { partitions: 1, 'snapshot-rate': 1_000 } });
+    const { time } = scene.cluster;
+    await scene.ask('KAHUNA.CLUSTER TRANSFER 1 n1');
+    await scene.ask(`SET long ${'x'.repeat(10_000)}`);
+    await time.pass(100);
+    const replica = scene.nodes.get('n3').cluster.engine.replicas.get(PARTITION);
+    replica.quarantine('by the test');
+    Object.defineProperty(replica.window, 'excessBytes', { configurable: true, value: LOG_BYTES_MAX + 1 });
+    await time.pass(1_000);
+    const { lastIndex } = replica;
+    await scene.ask('SET k v');
+    await time.pass(1_000);
+    assert.deepEqual([replica.isQuarantined, replica.lastIndex], [true, lastIndex]);
+    await time.until(() => replica.appliedState.keyCounts[0] === 2);
+    assert.ok(scene.cluster.failures.splice(0).every((line) => line.startsWith('n3 the data of this replica')));
+    await scene.close();
   });
 });

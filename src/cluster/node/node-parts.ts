@@ -196,6 +196,7 @@ export class NodeParts {
     this.snapshotSender = new SnapshotSender({
       platform,
       data,
+      dataDirectory: options.dataDirectory,
       log,
       transport: () => this.transport,
       bytesPerSecond: options.snapshotBytesPerSecond,

@@ -10,6 +10,9 @@
 import { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
 import type { GroupId, Timestamp } from '../../base/ids.ts';
+import { encodeMessage } from '../../raft/codec.ts';
+import type { Message } from '../../raft/types.ts';
+import { WireWriter } from '../../raft/wire.ts';
 import type { RawRecord } from '../../storage/data/types.ts';
 
 const FORMAT = 2;
@@ -106,4 +109,10 @@ export function decodeEnd(bytes: Uint8Array): SnapshotEnd {
   const partCount = reader.u64();
   reader.expectEnd();
   return { recordCount, partCount };
+}
+
+export function encodedMessage(message: Message): Uint8Array {
+  const writer = new WireWriter();
+  encodeMessage(message, writer);
+  return writer.take();
 }

@@ -4,7 +4,7 @@
  *
  * It reads the partition's range at an explicit LevelDB snapshot, and writes no faster than the connection takes it and
  * `snapshot-rate` allows.
- * The receiver answers once: installed or not.
+ * The receiver answers once: installed or not. Then it gets the entries that were written meanwhile (backlog.ts).
  */
 import type { NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
@@ -14,10 +14,8 @@ import { encodeCarriedAnswers } from '../../partition/records/carried-answers.ts
 import { encodePartitionState } from '../../partition/records/partition-state.ts';
 import { partitionRange } from '../../partition/records/ranges.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
-import { encodeMessage } from '../../raft/codec.ts';
 import { draftMessage } from '../../raft/messages.ts';
 import { MESSAGE_TYPES, type Message } from '../../raft/types.ts';
-import { WireWriter } from '../../raft/wire.ts';
 import { recordKeyLength } from '../../storage/data/keys.ts';
 import type { DataSnapshot, DataStore, RecordRange } from '../../storage/data/types.ts';
 import { checkRawRecord } from '../../storage/data/versions.ts';
@@ -25,7 +23,9 @@ import type { Channel } from '../../transport/channel.ts';
 import type { Transport } from '../../transport/transport.ts';
 import { KeepAlive } from '../members/keep-alive.ts';
 import { MESSAGE_KINDS } from '../message-kinds.ts';
+import { Backlog } from './backlog.ts';
 import {
+  encodedMessage,
   encodeEnd,
   encodeHeader,
   SNAPSHOT_PURPOSES,
@@ -33,6 +33,7 @@ import {
   type SnapshotPurpose,
   writeRecords,
 } from './snapshot-format.ts';
+import { SnapshotStage } from './snapshot-stage.ts';
 import { Throttle } from './throttle.ts';
 
 const RECORDS_PER_MESSAGE = 2_000;
@@ -45,6 +46,7 @@ const STREAMS_MAX = 16;
 export interface SnapshotSenderOptions {
   readonly platform: Platform;
   readonly data: DataStore;
+  readonly dataDirectory: string;
   readonly log: Logger;
   readonly transport: () => Transport;
   /** For all streams together; 0 = no limit. */
@@ -55,6 +57,8 @@ export class SnapshotSender {
   readonly #options: SnapshotSenderOptions;
   /** Streams that have not ended, by group and receiver. */
   readonly #sending = new Set<string>();
+  /** By the same names. */
+  readonly #backlogs = new Map<string, Backlog>();
   readonly #channels = new Set<Channel>();
   readonly #throttle: Throttle;
   #isClosed = false;
@@ -82,6 +86,8 @@ export class SnapshotSender {
       replica.core.reportSnapshot(message.to, isInstalled);
       replica.wake();
     };
+    // The follower has fallen behind the log again, and the backlog has what it lacks.
+    if (purpose === SNAPSHOT_PURPOSES.catchUp && this.#backlogs.get(name)?.isSending === true) return;
     if (this.#sending.has(name) || this.#sending.size >= STREAMS_MAX) {
       // Without a report, the core would wait for ever for the end of a stream that never began.
       report(false);
@@ -92,7 +98,11 @@ export class SnapshotSender {
       this.#sending.delete(name);
       report(isInstalled);
     };
-    this.#deliver(replica, message, purpose).then(
+    const delivered =
+      purpose === SNAPSHOT_PURPOSES.catchUp
+        ? this.#catchUp(replica, message, name)
+        : this.#deliver(replica, message, null);
+    delivered.then(
       (isInstalled) => {
         sent(isInstalled);
       },
@@ -106,8 +116,33 @@ export class SnapshotSender {
     );
   }
 
-  /** Resolves with the receiver's answer: whether the snapshot was installed. */
-  async #deliver(replica: Replica, message: Message, purpose: SnapshotPurpose): Promise<boolean> {
+  /** Sends the snapshot and its backlog. Resolves with whether the snapshot was installed. */
+  async #catchUp(replica: Replica, message: Message, name: string): Promise<boolean> {
+    const { platform, log, transport, dataDirectory } = this.#options;
+    const stage = new SnapshotStage(platform.disk, dataDirectory, replica.group);
+    const backlog = new Backlog(
+      { platform, log, transport: transport(), stage, replica },
+      message,
+      replica.appliedIndex,
+    );
+    this.#backlogs.set(name, backlog);
+    try {
+      const isInstalled = await this.#deliver(replica, message, backlog);
+      if (isInstalled) await backlog.send();
+      return isInstalled;
+    } finally {
+      this.#backlogs.delete(name);
+      // A node that closes leaves its directory alone; the next start deletes the files.
+      if (!this.#isClosed) await backlog.close();
+    }
+  }
+
+  /**
+   * Resolves with the receiver's answer: whether the snapshot was installed. A copy for damaged data has no backlog, because its
+   * receiver goes on storing entries.
+   */
+  async #deliver(replica: Replica, message: Message, backlog: Backlog | null): Promise<boolean> {
+    const purpose = backlog === null ? SNAPSHOT_PURPOSES.rebuild : SNAPSHOT_PURPOSES.catchUp;
     if (replica.isQuarantined) throw new Error('the data of this replica is damaged');
     // Taken in the same turn as the header: the records must be those of the index that the header names.
     const snapshot = this.#options.data.snapshot();
@@ -135,7 +170,10 @@ export class SnapshotSender {
         await stream.send(MESSAGE_KINDS.snapshotHeader, (writer) => {
           writer.bytes(header);
         });
-        const end = await sendRecords(stream, { snapshot, range }, this.#throttle);
+        const end = await sendRecords(stream, { snapshot, range }, (bytes) => {
+          if (backlog !== null) backlog.snapshotBytes += bytes;
+          return this.#throttle.pass(bytes);
+        });
         if (!stream.isAnswered) {
           await stream.send(MESSAGE_KINDS.snapshotEnd, (writer) => {
             writer.bytes(encodeEnd(end));
@@ -160,6 +198,7 @@ export class SnapshotSender {
   /** Ends all streams. */
   close(): void {
     this.#isClosed = true;
+    for (const backlog of this.#backlogs.values()) backlog.stop();
     for (const channel of this.#channels) channel.close();
   }
 }
@@ -168,7 +207,7 @@ export class SnapshotSender {
 async function sendRecords(
   stream: SnapshotStream,
   { snapshot, range }: { readonly snapshot: DataSnapshot; readonly range: RecordRange },
-  throttle: Throttle,
+  mayLeave: (bytes: number) => Promise<void>,
 ): Promise<SnapshotEnd> {
   const iterator = snapshot.iterate(range, { withVersions: true });
   let recordCount = 0;
@@ -180,7 +219,7 @@ async function sendRecords(
       for (const record of records) checkRawRecord(record, recordKeyLength(record.key));
       recordCount += records.length;
       partCount++;
-      await throttle.pass(records.reduce((sum, { key, sealed }) => sum + key.length + sealed.length, 0));
+      await mayLeave(records.reduce((sum, { key, sealed }) => sum + key.length + sealed.length, 0));
       await stream.send(MESSAGE_KINDS.snapshotRecords, (writer) => {
         writeRecords(writer, records);
       });
@@ -250,10 +289,4 @@ class SnapshotStream {
     }
     if (this.#error !== null && this.#result === null) throw this.#error;
   }
-}
-
-function encodedMessage(message: Message): Uint8Array {
-  const writer = new WireWriter();
-  encodeMessage(message, writer);
-  return writer.take();
 }

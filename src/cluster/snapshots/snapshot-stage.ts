@@ -63,6 +63,16 @@ export class SnapshotStage {
     await this.#disk.writeFileAtomically(`${this.#directory}/part-${number}`, withChecksum(payload));
   }
 
+  /** For the files of a leader (backlog.ts), which are deleted with the others. */
+  async addFile(name: string, payload: Uint8Array): Promise<void> {
+    await this.#disk.makeDirectory(this.#directory);
+    await this.#disk.writeFileAtomically(`${this.#directory}/${name}`, withChecksum(payload));
+  }
+
+  removeFile(name: string): Promise<void> {
+    return this.#disk.remove(`${this.#directory}/${name}`);
+  }
+
   async complete(header: Uint8Array, end: SnapshotEnd): Promise<void> {
     const encodedEnd = encodeEnd(end);
     const writer = new ByteWriter(header.length + 64);
@@ -79,19 +89,20 @@ export class SnapshotStage {
   async open(): Promise<StagedSnapshot | undefined> {
     const names = await this.#disk.list(this.#directory);
     if (!names.includes(WHOLE)) return undefined;
-    const reader = new ByteReader(await this.#intact(WHOLE));
+    const reader = new ByteReader(await this.readFile(WHOLE));
     const end = decodeEnd(reader.bytes(reader.u32()));
     const header = decodeHeader(reader.rest());
     for (let part = 0; part < end.partCount; part++) {
       if (!names.includes(`part-${part}`)) throw this.#damaged(`part-${part}`, 'is missing');
-      await this.#intact(`part-${part}`);
+      await this.readFile(`part-${part}`);
     }
     const read = async (part: number): Promise<readonly RawRecord[]> =>
-      decodeRecords(await this.#intact(`part-${part}`));
+      decodeRecords(await this.readFile(`part-${part}`));
     return { header, end, read };
   }
 
-  async #intact(name: string): Promise<Uint8Array> {
+  /** Rejects with 'SNAPSHOT_DAMAGED' if the file was changed. */
+  async readFile(name: string): Promise<Uint8Array> {
     const content = await this.#disk.readFile(`${this.#directory}/${name}`);
     const payload = content.subarray(CHECKSUM_BYTES);
     if (content.length < CHECKSUM_BYTES || getU32(content, 0) !== crc32(payload)) {

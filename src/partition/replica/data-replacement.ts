@@ -11,6 +11,7 @@
 import { assert, mustExist } from '../../base/assert.ts';
 import type { LogIndex, Term } from '../../base/ids.ts';
 import type { LogCheckpoint } from '../../storage/log/types.ts';
+import { LOG_BYTES_MAX } from '../limits.ts';
 import type { PartitionState } from '../records/partition-state.ts';
 import type { Replica } from './replica.ts';
 
@@ -40,6 +41,11 @@ export class DataReplacement {
 
   get isQuarantined(): boolean {
     return this.#damage !== null;
+  }
+
+  /** Until the copy is there, no entry can be applied and dropped. What the replica refuses meanwhile comes afterwards, or by a snapshot. */
+  get isLogFull(): boolean {
+    return this.isQuarantined && this.#replica.window.excessBytes > LOG_BYTES_MAX;
   }
 
   quarantine(reason: string): void {

@@ -8,15 +8,16 @@
  *
  * A follower that is receiving a snapshot needs the entries that are written meanwhile. If they were dropped, it would
  * need another snapshot, again and again while clients write. So entries that a connected follower lacks are kept
- * longer, within limits.
+ * longer, within limits. The leader keeps the rest in files (cluster/snapshots/backlog.ts).
  *
  * The age of entries is kept as a timeline on the monotonic clock: the index that was appended, once every
  * TIMELINE_STEP_MS. An entry is never younger than its request. After a restart, all entries count as new.
  */
 import { mustExist } from '../../base/assert.ts';
-import type { GroupId, LogIndex, Term } from '../../base/ids.ts';
+import type { GroupId, LogIndex, NodeId, Term } from '../../base/ids.ts';
 import type { Clock } from '../../base/platform.ts';
 import type { RaftCore } from '../../raft/core.ts';
+import type { FollowerProgress } from '../../raft/progress.ts';
 import { ENTRY_TYPES, type Entry } from '../../raft/types.ts';
 import type { LogCheckpoint, RaftLog } from '../../storage/log/types.ts';
 import { LOG_BYTES_MAX, UNCOUNTED_ENTRY_BYTES } from '../limits.ts';
@@ -54,7 +55,14 @@ export interface LogWindowHost {
   readonly keepFileBytes: number;
 }
 
+/** Memory that an entry takes in the log. */
+export function memoryOf(entry: Entry): number {
+  return entry.data.length + ENTRY_MEMORY_BYTES;
+}
+
 export class LogWindow {
+  /** By follower: the index up to which it gets its entries from a snapshot and from files, not from this log. */
+  readonly keptElsewhere = new Map<NodeId, LogIndex>();
   readonly #host: LogWindowHost;
   #checkpoint: { readonly index: LogIndex; readonly term: Term };
   /**
@@ -249,6 +257,12 @@ export class LogWindow {
     return true;
   }
 
+  /** First entry that a follower needs from this log. */
+  firstWantedBy({ id, wantedFrom }: FollowerProgress): LogIndex {
+    const kept = this.keptElsewhere.get(id);
+    return kept === undefined ? wantedFrom : kept + 1;
+  }
+
   /** Last entry that no connected follower lacks; Infinity if keeping the missing entries would exceed the limit. */
   get #lastUnwanted(): LogIndex {
     const bytesMax = Math.min(CATCH_UP_MEMORIES * this.#host.keepBytes, CATCH_UP_BYTES_MAX);
@@ -261,7 +275,7 @@ export class LogWindow {
     // Drops half of the memory at once, so that compaction is rare.
     let excess = this.memoryBytes - keepBytes / 2;
     let next = core.firstIndex;
-    for (; next <= upTo && excess > 0; next++) excess -= this.#entry(next).data.length + ENTRY_MEMORY_BYTES;
+    for (; next <= upTo && excess > 0; next++) excess -= memoryOf(this.#entry(next));
     return next === core.firstIndex ? 0 : next - 1;
   }
 

@@ -275,7 +275,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
 
   get wantedFrom(): LogIndex {
     let from = Number.POSITIVE_INFINITY;
-    for (const follower of this.core.followers()) if (follower.isThere) from = Math.min(from, follower.wantedFrom);
+    for (const one of this.core.followers()) if (one.isThere) from = Math.min(from, this.window.firstWantedBy(one));
     return from;
   }
 
@@ -531,7 +531,8 @@ export class Replica implements LeadingReplica, LogWindowHost {
     // The counted entries are committed: LevelDB will take them without further messages, and then there is room again.
     if (message.type === MESSAGE_TYPES.heartbeat) {
       const { applier, window, core } = this;
-      core.full(applier.pendingBytes - window.longBytes(applier.index, core.commitIndex) > FOLLOWED_BYTES_MAX);
+      const isBehind = applier.pendingBytes - window.longBytes(applier.index, core.commitIndex) > FOLLOWED_BYTES_MAX;
+      core.full(isBehind || this.replacement.isLogFull);
     }
     this.core.step(message);
     this.#wakeIfDue();

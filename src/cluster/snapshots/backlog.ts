@@ -1,0 +1,245 @@
+/**
+ * The entries that a leader writes while a follower gets a snapshot.
+ *
+ * Problem: the follower needs them afterwards, but the log in memory is bounded. If they were dropped, it would need another snapshot,
+ * again and again while clients write.
+ *
+ * Idea: when the log is longer than it shall be, the leader copies these entries to files, and the log may drop them. After the
+ * installation it sends them as ordinary appends. They are committed, so they are true in any term. Raft's core sends nothing to a
+ * follower that it takes to be receiving a snapshot, and goes on by itself when the follower has reached its log. The backlog ends only
+ * when the follower is near the end of that log, because the log's beginning moves on.
+ *
+ * Bound: LOG_MEMORIES times `log-memory-size`, plus twice the snapshot. So one snapshot of any size is enough while clients write less
+ * than it sends, and its installation is no slower. Beyond the bound the follower gets another snapshot.
+ *
+ * Rejected: slowing the writers. They would have to fit into the log's memory for the whole copy, which takes minutes.
+ *
+ * Each file holds one encoded append. They lie among the group's staged files, which a start deletes.
+ */
+import type { LogIndex, NodeId, Term } from '../../base/ids.ts';
+import type { Logger } from '../../base/log.ts';
+import type { Platform, TimerHandle } from '../../base/platform.ts';
+import { BATCH_BYTES_MAX, LOG_BYTES_MAX } from '../../partition/limits.ts';
+import { memoryOf } from '../../partition/replica/log-window.ts';
+import type { Replica } from '../../partition/replica/replica.ts';
+import { decodeMessage } from '../../raft/codec.ts';
+import { draftMessage } from '../../raft/messages.ts';
+import type { FollowerProgress } from '../../raft/progress.ts';
+import { type Entry, MESSAGE_TYPES, type Message } from '../../raft/types.ts';
+import type { Transport } from '../../transport/transport.ts';
+import { entryLane } from '../lanes.ts';
+import { MESSAGE_KINDS } from '../message-kinds.ts';
+import { encodedMessage } from './snapshot-format.ts';
+import type { SnapshotStage } from './snapshot-stage.ts';
+import { Throttle } from './throttle.ts';
+
+const LOG_MEMORIES = 16;
+/** Time between two looks for entries to keep, in ms. The log holds each entry for some seconds. */
+const KEEP_LOOK_MS = 100;
+/** Time between two looks whether the follower has acknowledged more, in ms. */
+const SEND_LOOK_MS = 10;
+const UNACKNOWLEDGED_FILES_MAX = 4;
+/** Times without progress after which the entries are sent again, and after which the backlog ends, in ms. */
+const AGAIN_MS = 1_000;
+const PATIENCE_MS = 10_000;
+
+export interface BacklogHost {
+  readonly platform: Pick<Platform, 'clock' | 'timers'>;
+  readonly log: Logger;
+  readonly transport: Pick<Transport, 'begin' | 'end' | 'flush' | 'isBusy'>;
+  readonly stage: SnapshotStage;
+  readonly replica: Replica;
+}
+
+interface KeptFile {
+  readonly name: string;
+  readonly last: LogIndex;
+  readonly bytes: number;
+}
+
+export class Backlog {
+  /** Size of the snapshot, as far as it was sent. */
+  snapshotBytes = 0;
+  /** The follower has installed the snapshot, and gets the entries. */
+  isSending = false;
+  readonly #host: BacklogHost;
+  readonly #to: NodeId;
+  readonly #term: Term;
+  /** In order, without gaps. */
+  readonly #files: KeptFile[] = [];
+  /** The follower has the entries up to here, or gets them from the snapshot and the files. */
+  #keptIndex: LogIndex;
+  #timer: TimerHandle | null = null;
+  #writing: Promise<void> | null = null;
+  #isOver = false;
+
+  /** `index`: the last entry in the snapshot that `message` announces. */
+  constructor(host: BacklogHost, { to, term }: Message, index: LogIndex) {
+    this.#host = host;
+    this.#to = to;
+    this.#term = term;
+    this.#keptIndex = index;
+    this.#keepLater();
+  }
+
+  /** Undefined once this node does not lead it in the term of the snapshot, or the backlog has ended. */
+  get #follower(): FollowerProgress | undefined {
+    const { core } = this.#host.replica;
+    return this.#isOver || core.term !== this.#term ? undefined : core.followers().find(({ id }) => id === this.#to);
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // Keeping
+
+  #keepLater(): void {
+    this.#timer = this.#host.platform.timers.after(KEEP_LOOK_MS, () => {
+      this.#writing = this.#keep()
+        .catch((error: unknown) => {
+          this.#giveUp(error);
+        })
+        .finally(() => {
+          this.#writing = null;
+          if (!this.#isOver) this.#keepLater();
+        });
+    });
+  }
+
+  async #keep(): Promise<void> {
+    const { replica, stage } = this.#host;
+    for (let entries = this.#dueEntries(); entries.length > 0; entries = this.#dueEntries()) {
+      const before = this.#keptIndex;
+      const last = before + entries.length;
+      const content = encodedMessage(this.#appendOf({ index: before, term: replica.core.termAt(before) }, entries));
+      const bytesMax = LOG_MEMORIES * replica.keepBytes + 2 * this.snapshotBytes;
+      if (this.#files.reduce((sum, { bytes }) => sum + bytes, content.length) > bytesMax)
+        throw new Error(`clients have written more than ${bytesMax} bytes; raise snapshot-rate or log-memory-size`);
+      const file = { name: `backlog-${this.#to}-${last}`, last, bytes: content.length };
+      await stage.addFile(file.name, content);
+      this.#files.push(file);
+      this.#keptUpTo(last);
+    }
+  }
+
+  /** The entries of the next file; none while the log can hold them, or they are too few. */
+  #dueEntries(): readonly Entry[] {
+    const { core, window, keepBytes, appliedIndex } = this.#host.replica;
+    const follower = this.#follower;
+    if (follower === undefined) return [];
+    this.#keptUpTo(follower.match);
+    if (!window.isLong) return [];
+    const entries: Entry[] = [];
+    let bytes = 0;
+    for (let index = this.#keptIndex + 1; index <= appliedIndex && bytes < BATCH_BYTES_MAX; index++) {
+      const entry = core.entry(index);
+      if (entry === undefined) throw new Error('clients write faster than the entries can be kept');
+      entries.push(entry);
+      bytes += memoryOf(entry);
+    }
+    return bytes >= Math.min(BATCH_BYTES_MAX, keepBytes / 2) ? entries : [];
+  }
+
+  #keptUpTo(index: LogIndex): void {
+    this.#keptIndex = Math.max(this.#keptIndex, index);
+    if (!this.#isOver) this.#host.replica.window.keptElsewhere.set(this.#to, this.#keptIndex);
+  }
+
+  #appendOf(before: { readonly index: LogIndex; readonly term: Term }, entries: readonly Entry[]): Message {
+    const message = draftMessage(MESSAGE_TYPES.append, this.#host.replica.node, this.#to, this.#term);
+    return { ...message, index: before.index, logTerm: before.term, entries, commit: before.index + entries.length };
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // Sending
+
+  /** The follower has installed the snapshot. Resolves when it needs no files any more, or cannot be helped by them. */
+  async send(): Promise<void> {
+    this.isSending = true;
+    try {
+      await this.#send();
+    } catch (error) {
+      this.#giveUp(error);
+    }
+    this.isSending = false;
+  }
+
+  async #send(): Promise<void> {
+    const { platform, replica, transport, stage, log } = this.#host;
+    const { clock, timers } = platform;
+    // The follower holds young entries in memory. This is more than a leader takes from its clients, and bounds that memory.
+    const throttle = new Throttle(
+      platform,
+      () => ((replica.keepBytes + 2 * LOG_BYTES_MAX) * 1_000) / replica.requestWindowMs,
+    );
+    if (this.#files.length > 0)
+      log.info('sends the entries that follow a snapshot', { group: replica.group, to: this.#to });
+    let match = 0;
+    let sentIndex = 0;
+    let progressMs = clock.monotonicMs();
+    let sentMs = progressMs;
+    for (let follower = this.#follower; follower !== undefined; follower = this.#follower) {
+      // It has lost its disk.
+      if (follower.match < match) return;
+      const nowMs = clock.monotonicMs();
+      const isHeldUp =
+        (follower.isFull && follower.isRecentlyActive) || transport.isBusy(this.#to, entryLane(replica.group));
+      if (follower.match > match || isHeldUp) progressMs = nowMs;
+      if (nowMs - progressMs > PATIENCE_MS) return;
+      if (nowMs - Math.max(progressMs, sentMs) > AGAIN_MS) sentIndex = 0;
+      ({ match } = follower);
+      sentIndex = Math.max(sentIndex, match);
+      const [first] = this.#files;
+      if (first === undefined && this.#writing === null && this.#dueEntries().length === 0) return;
+      const next = this.#files.slice(0, UNACKNOWLEDGED_FILES_MAX).find(({ last }) => last > sentIndex);
+      if (first !== undefined && first.last <= match) {
+        this.#files.shift();
+        await stage.removeFile(first.name);
+      } else if (next !== undefined && follower.state === 'snapshot' && !follower.isFull) {
+        await throttle.pass(next.bytes);
+        this.#sendAfter(match, decodeMessage(await stage.readFile(next.name)));
+        sentIndex = next.last;
+        sentMs = clock.monotonicMs();
+      } else await new Promise<void>((resolve) => timers.after(SEND_LOOK_MS, resolve));
+    }
+  }
+
+  /** Leaves out the entries up to `match`: a follower ignores an append that begins before its commit index. */
+  #sendAfter(match: LogIndex, { index, logTerm, entries }: Message): void {
+    const { transport, replica } = this.#host;
+    if (this.#follower === undefined) return;
+    const writer = transport.begin(this.#to, MESSAGE_KINDS.raft, true, entryLane(replica.group));
+    if (writer === null) return;
+    const before = entries.findLast((entry) => entry.index <= match) ?? { index, term: logTerm };
+    writer.u32(replica.group);
+    writer.bytes(encodedMessage(this.#appendOf(before, entries.slice(before.index - index))));
+    transport.end(this.#to);
+    transport.flush();
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // The end
+
+  #giveUp(error: unknown): void {
+    const { log, replica } = this.#host;
+    const fields = {
+      group: replica.group,
+      to: this.#to,
+      error: error instanceof Error ? error.message : String(error),
+    };
+    if (!this.#isOver) log.warn('cannot keep the entries that follow a snapshot', fields);
+    this.stop();
+  }
+
+  /** Keeps and sends no more entries. */
+  stop(): void {
+    this.#isOver = true;
+    this.#timer?.cancel();
+    this.#host.replica.window.keptElsewhere.delete(this.#to);
+  }
+
+  /** Stops, and deletes the files. */
+  async close(): Promise<void> {
+    this.stop();
+    await this.#writing;
+    for (const { name } of this.#files.splice(0)) await this.#host.stage.removeFile(name);
+  }
+}
