@@ -1,6 +1,7 @@
 /** Which neighbours the balancer may merge. Each case gives the same measurements in many rounds. */
 import { strict as assert } from 'node:assert';
 import { withSplit } from '../../src/cluster/metadata/member-list.ts';
+import { NUMBERS_MAX } from '../../src/cluster/metadata/merge-list.ts';
 import { COLD_ROUNDS, ColdPairs } from '../../src/cluster/shape/cold-pairs.ts';
 import { firstMembers, LiveTopology, type MemberList } from '../../src/cluster/topology.ts';
 
@@ -14,18 +15,16 @@ function dueAfter({
   load = 0,
   requests = (_round: number) => 10,
   list = {} as Partial<MemberList>,
+  looked = (): void => undefined,
 }) {
   let round = 0;
   const pairs = new ColdPairs({
     topology: new LiveTopology({ ...TWO, ...list }, 'a', false),
     loads: {
-      of: ({ id, lastSlot }) => ({
-        bytes: id * 100,
-        requestsPerSecond: requests(round),
-        lastSlot,
-        sizeSlot: 0,
-        requestSlot: 0,
-      }),
+      of: ({ id, lastSlot }) => {
+        looked();
+        return { bytes: id * 100, requestsPerSecond: requests(round), lastSlot, sizeSlot: 0, requestSlot: 0 };
+      },
     },
     settings: { mergeBytes: () => merge, splitBytes: () => split, splitRequests: () => load },
   });
@@ -38,6 +37,14 @@ describe('two neighbours', () => {
     assert.deepEqual(dueAfter({}), [2, 1]);
     for (const merge of [0, 300]) assert.equal(dueAfter({ merge }), undefined);
     assert.equal(dueAfter({ requests: (round) => (round === 10 ? 50 : 10) }), undefined);
+  });
+
+  it('are not looked at without merge-size, or when no number is left for a merge', () => {
+    const looked = (): void => assert.fail('their loads were read');
+    assert.equal(dueAfter({ merge: 0, looked }), undefined);
+    const used = Array.from({ length: NUMBERS_MAX - 2 }, () => []);
+    const list = { replicas: [...TWO.replicas, ...used], reservedCount: used.length };
+    assert.equal(dueAfter({ list, looked }), undefined);
   });
 
   it('are not due if they have half of what makes the balancer split', () => {

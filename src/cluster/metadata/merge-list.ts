@@ -1,10 +1,21 @@
 /**
  * Merges in the list of members (shape/merges.ts). Each attempt reserves the number of its new group, and no number is used again. A
  * number without replicas is that of a partition that was merged, or of an attempt.
+ *
+ * The list keeps each number, split and merge: a node that was away tells by them what its replicas have become. So merges end at
+ * NUMBERS_MAX. Splits go on, and without merges PARTITIONS_MAX bounds them.
  */
 import type { GroupId } from '../../base/ids.ts';
 import type { ListedMerge, MemberList } from '../topology.ts';
 import { isMoving, wantedOf, withReplicas } from './placement.ts';
+
+/** A list with so many numbers has about 400 KB, and each change writes it whole. */
+export const NUMBERS_MAX = 10_000;
+
+/** False if no further attempt to merge may take a number. */
+export function hasNumbersToMerge({ replicas }: MemberList): boolean {
+  return replicas.length < NUMBERS_MAX;
+}
 
 /**
  * planned: the present attempt to merge is to begin this group. abandoned: an earlier attempt was to. merged: another group has its
@@ -36,10 +47,11 @@ export function withMerging(list: MemberList, pair: Omit<ListedMerge, 'to'>, sta
   return withAttempt(withReplicas(list, list.replicas.with(moving - 1, wantedOf(list, staying))), pair, 1);
 }
 
-/** The list in which the present attempt is abandoned for another one. */
+/** The list in which the present attempt is abandoned: for another one, if a number is left. */
 export function withNextAttempt(list: MemberList): MemberList {
   const { merging } = list;
-  return merging === undefined ? list : withAttempt(list, merging, merging.attempt + 1);
+  if (merging === undefined || !hasNumbersToMerge(list)) return withoutMerging(list);
+  return withAttempt(list, merging, merging.attempt + 1);
 }
 
 function withAttempt(list: MemberList, { left, right }: Omit<ListedMerge, 'to'>, attempt: number): MemberList {

@@ -5,6 +5,7 @@
  * balancer split one. And they must be so in COLD_ROUNDS rounds in a row, which a split, a merge or a burst of requests begins anew.
  */
 import type { GroupId } from '../../base/ids.ts';
+import { hasNumbersToMerge } from '../metadata/merge-list.ts';
 import { factorOf } from '../metadata/placement.ts';
 import type { LiveTopology, TopologyPartition } from '../topology.ts';
 import type { Loads } from './loads.ts';
@@ -44,7 +45,11 @@ export class ColdPairs {
 
   /** The partitions were measured. */
   countRound(): void {
-    const { partitions } = this.#host.topology;
+    const { partitions, list } = this.#host.topology;
+    if (this.#host.settings.mergeBytes() === 0 || !hasNumbersToMerge(list)) {
+      this.#pairs.clear();
+      return;
+    }
     const pairs = new Map<string, ColdPair>();
     partitions.forEach((left, i) => {
       const right = partitions[i + 1];

@@ -5,7 +5,7 @@ import { type MergeFacts, obstacleTo } from '../../partition/replica/freezing.ts
 import { genericError, tryAgain } from '../../resp/errors.ts';
 import { ReplyError } from '../../resp/reply.ts';
 import type { Members } from '../members/members.ts';
-import { withMerging } from '../metadata/merge-list.ts';
+import { hasNumbersToMerge, NUMBERS_MAX, withMerging } from '../metadata/merge-list.ts';
 import { factorOf, isMoving } from '../metadata/placement.ts';
 import type { ListedMerge, LiveTopology } from '../topology.ts';
 
@@ -45,6 +45,7 @@ function mustBePair({ partitions, list }: LiveTopology, ids: readonly [GroupId, 
     refuse(`${named} are no neighbours: slots ${left.lastSlot + 1} to ${right.firstSlot - 1} lie between them`);
   if (factorOf(list, left.id) !== factorOf(list, right.id))
     refuse(`${named} have different replication factors; set the same with KAHUNA.CLUSTER REPLICATION`);
+  if (!hasNumbersToMerge(list)) refuse(`no merge is possible after ${NUMBERS_MAX} numbers of partitions were used`);
   const { merging, splitting } = list;
   if (merging !== undefined) postpone(`partitions ${merging.left} and ${merging.right} are being merged`);
   if (splitting !== undefined) postpone(`partition ${splitting.from} is being split`);
