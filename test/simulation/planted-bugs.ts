@@ -15,10 +15,12 @@ import { PARTITION_BUGS } from './planted/partition.ts';
 import { PUBSUB_BUGS } from './planted/pubsub.ts';
 import { RAFT_BUGS } from './planted/raft.ts';
 import { SCRUB_BUGS } from './planted/scrub.ts';
+import { SNAPSHOT_BUGS } from './planted/snapshots.ts';
 import { SPLIT_BUGS } from './planted/splits.ts';
 import { STORAGE_BUGS } from './planted/storage.ts';
 import { TRACKING_BUGS } from './planted/tracking.ts';
 import { TRANSACTION_BUGS } from './planted/transactions.ts';
+import { TRANSFER_BUGS } from './planted/transfers.ts';
 import { type Report, runSeed } from './run.ts';
 
 export const plantedBugs: readonly PlantedBug[] = [
@@ -33,10 +35,12 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...PUBSUB_BUGS,
   ...RAFT_BUGS,
   ...SCRUB_BUGS,
+  ...SNAPSHOT_BUGS,
   ...SPLIT_BUGS,
   ...STORAGE_BUGS,
   ...TRACKING_BUGS,
   ...TRANSACTION_BUGS,
+  ...TRANSFER_BUGS,
 ];
 
 /** Runs seeds with the bug until one breaks a rule; undefined if none does. */

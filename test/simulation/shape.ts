@@ -34,6 +34,29 @@ export function withMerges(profile: Profile): Profile {
   };
 }
 
+/** The run of a seed that aims at snapshots, with slow ones for half of the fresh seeds. */
+export function withSomeSlowSnapshots(profile: Profile): Profile {
+  const isDrawn = new SeededRandom(profile.seed).fork('has slow snapshots').chance(0.5);
+  const isAimed = profile.faults.includes('absent') && profile.faults.includes('killInstalling');
+  return isDrawn && isAimed && profile.seed > TEST_SEED_MAX ? withSlowSnapshots(profile) : profile;
+}
+
+/** Nodes need snapshots, and clients write more than the log keeps while those are installed. */
+export function withSlowSnapshots(profile: Profile): Profile {
+  const random = new SeededRandom(profile.seed).fork('slow snapshots');
+  const others = profile.faults.filter((name) => random.chance(3 / profile.faults.length) && name !== 'stepClock');
+  return {
+    ...profile,
+    nodeCount: Math.max(3, profile.nodeCount),
+    commandTimeoutMs: 500,
+    logMemoryBytes: 8_000,
+    checkpointIntervalMs: 200,
+    faultTimeMs: 30_000,
+    faultGapMs: 4_000,
+    faults: [...others, 'absent', 'slowInstall', 'slowInstall'],
+  };
+}
+
 export function movesReplicas({ faults }: Profile): boolean {
   return faults.some((name) => MOVING.includes(name));
 }

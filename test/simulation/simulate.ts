@@ -22,7 +22,7 @@ import { SEEDS_FOR_EVIDENCE, missingEvidence } from './evidence.ts';
 import { describeFailure } from './failure.ts';
 import type { Profile } from './profile.ts';
 import { type Report, runSeed, type RunOptions } from './run.ts';
-import { withMerges, withSomeMerges } from './shape.ts';
+import { withMerges, withSomeMerges, withSomeSlowSnapshots } from './shape.ts';
 import { shrink } from './shrink.ts';
 import { SIZES } from './sizes.ts';
 import { seedOfSources } from './source-seed.ts';
@@ -83,7 +83,7 @@ function changesOf(): (profile: Profile) => Profile {
   const size = options.profile === undefined ? {} : SIZES[options.profile];
   if (size === undefined) throw new RangeError(`--profile wants one of ${Object.keys(SIZES).join(' ')}`);
   const given = options.with === undefined ? {} : (JSON.parse(options.with) as Partial<Profile>);
-  const drawn = options.merges ? withMerges : withSomeMerges;
+  const drawn = options.merges ? withMerges : (profile: Profile) => withSomeMerges(withSomeSlowSnapshots(profile));
   return (profile) => ({ ...(options.profile === undefined ? drawn(profile) : profile), ...size, ...given });
 }
 

@@ -6,13 +6,14 @@ import { NETWORK_FAULTS } from './network.ts';
 import { POINT_FAULTS } from './points.ts';
 import { PROCESS_FAULTS } from './processes.ts';
 import { SHAPE_FAULTS } from './shape.ts';
+import { SNAPSHOT_FAULTS } from './snapshots.ts';
 
 const ROWS = [...NETWORK_FAULTS, ...PROCESS_FAULTS, ...DISK_FAULTS, ...POINT_FAULTS, ...SHAPE_FAULTS] as const;
-export type FaultName = (typeof ROWS | typeof MERGE_FAULTS)[number]['name'];
+export type FaultName = (typeof ROWS | typeof MERGE_FAULTS | typeof SNAPSHOT_FAULTS)[number]['name'];
 export const FAULTS: readonly Fault<FaultName>[] = ROWS;
 
 const BY_NAME: ReadonlyMap<string, Fault<FaultName>> = new Map(
-  [...FAULTS, ...MERGE_FAULTS].map((fault) => [fault.name, fault]),
+  [...FAULTS, ...MERGE_FAULTS, ...SNAPSHOT_FAULTS].map((fault) => [fault.name, fault]),
 );
 
 export function faultNamed(name: string): Fault<FaultName> {

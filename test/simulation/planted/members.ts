@@ -2,6 +2,8 @@
 import { SharedText } from '../../../src/cluster/metadata/shared-text.ts';
 import { decodeMembers, encodeMembers, withoutLeaving } from '../../../src/cluster/metadata/member-list.ts';
 import { LiveTopology } from '../../../src/cluster/topology.ts';
+import { Replica } from '../../../src/partition/replica/replica.ts';
+import { RaftCore } from '../../../src/raft/core.ts';
 import { aimed, counting, type PlantedBug } from './bug.ts';
 import { method } from './patch.ts';
 
@@ -29,6 +31,29 @@ export const MEMBER_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...counting, faults: ['leave'], faultTimeMs: 8_000, faultGapMs: 1_000, replicationFactor: 1 }),
+    firstSeed: 1,
+  },
+  {
+    name: 'a leader overlooks a node that has joined since its election',
+    plant: () =>
+      method(RaftCore.prototype, 'followers', (followers) => {
+        return function (this: RaftCore) {
+          return followers.call(this).filter(({ id }) => !this.confState.learners.includes(id));
+        };
+      }),
+    options: aimed({ ...growing, faultTimeMs: 2_000, thinkMs: 200 }),
+    firstSeed: 1,
+  },
+  {
+    name: 'a machine that was replaced keeps its vote',
+    plant: () =>
+      method(Replica.prototype, 'changeMembers', (changeMembers) => {
+        return function (this: Replica, change) {
+          const changes = change.changes.filter(({ kind }) => kind !== 'remove');
+          if (changes.length > 0) changeMembers.call(this, { ...change, changes });
+        };
+      }),
+    options: aimed({ ...counting, faults: ['replace'], faultTimeMs: 4_000, faultGapMs: 1_000, thinkMs: 200 }),
     firstSeed: 1,
   },
 ];

@@ -1,0 +1,35 @@
+/** Bugs in how a leader hands its office over. */
+import { Leadership } from '../../../src/partition/leader/leadership.ts';
+import { Replica } from '../../../src/partition/replica/replica.ts';
+import { aimed, counting, type PlantedBug } from './bug.ts';
+import { method } from './patch.ts';
+
+export const TRANSFER_BUGS: readonly PlantedBug[] = [
+  {
+    name: 'a leader whose successor has not come does not serve again',
+    plant: () => method(Leadership.prototype, 'tick', () => () => undefined),
+    options: aimed({ ...counting, faults: ['transfer', 'transfer', 'kill'], faultTimeMs: 4_000, faultGapMs: 300 }),
+    firstSeed: 4,
+  },
+  {
+    name: 'a leader that hands over forgets the requests that it has not answered',
+    plant: () =>
+      method(Replica.prototype, 'transferLeadership', (transferLeadership) => {
+        return function (this: Replica, to) {
+          const tenure = this.activeTenure;
+          if (tenure === null || !transferLeadership.call(this, to)) return false;
+          const end = tenure.end.bind(tenure);
+          tenure.end = () => end().slice(0, 0);
+          return true;
+        };
+      }),
+    options: aimed({
+      ...counting,
+      workloads: ['queue', 'lock'],
+      faults: ['transfer'],
+      faultTimeMs: 4_000,
+      faultGapMs: 300,
+    }),
+    firstSeed: 1,
+  },
+];
