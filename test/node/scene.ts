@@ -2,6 +2,7 @@
 import { strict as assert } from 'node:assert';
 import { tagOfSlot } from '../../src/base/slots.ts';
 import type { RunningNode } from '../../src/node/compose.ts';
+import type { Replica } from '../../src/partition/replica/replica.ts';
 import { ErrorReply, OK, type Reply } from '../../src/resp/reply.ts';
 import { SmallCluster, type SmallClusterOptions, type TestClient } from './small-cluster.ts';
 
@@ -33,9 +34,47 @@ export class Scene {
   }
 
   /** An error comes as its text. */
-  async ask(words: string): Promise<Reply> {
-    const reply = await this.client.call(...words.split(' '));
+  async ask(words: string, client = this.client): Promise<Reply> {
+    const reply = await client.call(...words.split(' '));
     return reply instanceof ErrorReply ? reply.text : reply;
+  }
+
+  replicaAt(name: string, group: number): Replica | undefined {
+    return this.nodes.get(name)?.cluster.engine.replicas.get(group);
+  }
+
+  /** The nodes that take themselves for serving leaders of a group. */
+  leadersOf(group: number): readonly string[] {
+    return [...this.nodes.keys()].filter((name) => this.replicaAt(name, group)?.isServing === true);
+  }
+
+  /** Makes a node the leader of groups, without changing the list of members. */
+  async lead(name: string, ...groups: readonly number[]): Promise<void> {
+    const { node } = this.nodes.get(name).cluster;
+    await this.cluster.time.until(() => {
+      const others = groups.filter((group) => this.leadersOf(group).join() !== name);
+      for (const group of others) this.replicaAt(this.leadersOf(group)[0], group)?.transferLeadership(node);
+      return others.length === 0;
+    });
+  }
+
+  /** Cuts a node off from the others, but not from its clients. */
+  isolate(name: string): void {
+    for (const other of this.cluster.members) {
+      this.cluster.network.cut(name, other);
+      this.cluster.network.cut(other, name);
+    }
+  }
+
+  async heal(): Promise<void> {
+    this.cluster.network.healAll();
+    const knowsAll = ({ cluster }: RunningNode): boolean =>
+      cluster.isReady && cluster.nodes().every(({ name, isConnected }) => isConnected || !this.nodes.has(name));
+    await this.cluster.time.until(() => [...this.nodes.values()].every(knowsAll));
+  }
+
+  async start(name: string): Promise<void> {
+    this.nodes.set(name, await this.cluster.start(name));
   }
 
   /** Waits until all nodes know leaders of exactly these partitions. */

@@ -194,7 +194,8 @@ export class ChangeLog implements ChangeListener {
     const { groups } = host;
     const losses = this.#losses;
     const closed = await Promise.all(groups.map((group) => host.close(group, 0)));
-    const wanted = Math.max(...closed);
+    // Before the first write, too: clients cannot go on from 0.
+    const wanted = Math.max(1, ...closed);
     const again = closed.map(async (at, i) => (at >= wanted ? at : host.close(groups[i] ?? 0, wanted)));
     const upTo = Math.min(...(await Promise.all(again)));
     const have = await Promise.all(groups.map((group) => host.fence(group)));
