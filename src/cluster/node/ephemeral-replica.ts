@@ -128,19 +128,16 @@ export class EphemeralReplica implements MemoryReplica {
         progressed: () => undefined,
       },
     });
+    const staging = { platform: { ...platform, disk: this.#files }, dataDirectory: '', data, log };
     const sender = new SnapshotSender({
-      platform,
-      data,
-      log,
-      connect: (to) => parts.transport.openSnapshotConnection(to, PURPOSES.ephemeralSnapshot),
+      ...staging,
+      transport: () => parts.transport,
+      connectionPurpose: PURPOSES.ephemeralSnapshot,
       bytesPerSecond: options.snapshotBytesPerSecond,
     });
     const installer = new SnapshotInstaller({
-      platform: { ...platform, disk: this.#files },
-      data,
+      ...staging,
       raftLog: NO_LOG,
-      dataDirectory: '',
-      log,
       engine: () => engine,
       firstSpan: () => ALL_SLOTS,
       isFrozen: () => false,
@@ -247,7 +244,7 @@ export class EphemeralReplica implements MemoryReplica {
       isListed: () => true,
       // The class has no holds, splits, merges or transactions with other groups.
       holdsChanged: () => Promise.resolve(),
-      splitting: () => Promise.resolve(),
+      splitting: () => Promise.resolve(false),
       hasSplit: ignore,
       hasFrozen: ignore,
       slotsChanged: ignore,

@@ -29,6 +29,7 @@ import { holdRows, Holds, readHolds } from '../holds.ts';
 import { AppliedBarrier } from '../members/applied-barrier.ts';
 import { ClockCheck } from '../members/clock-check.ts';
 import { DataFormats, PROTOCOLS } from '../members/data-formats.ts';
+import { EarlyPreVote } from '../members/early-pre-vote.ts';
 import { Founding } from '../members/founding.ts';
 import { Leaderships } from '../members/leaderships.ts';
 import { Members } from '../members/members.ts';
@@ -78,6 +79,7 @@ export interface WholeNode {
 export class NodeParts {
   readonly keyspaceStats = new KeyspaceStats();
   readonly eventDemand = new EventDemand();
+  readonly earlyPreVote = new EarlyPreVote();
   readonly alarm: Alarm;
   readonly engine: Engine;
   readonly transport: Transport;
@@ -203,8 +205,9 @@ export class NodeParts {
     this.snapshotSender = new SnapshotSender({
       platform,
       data,
+      dataDirectory: options.dataDirectory,
       log,
-      connect: (to) => this.transport.openSnapshotConnection(to),
+      transport: () => this.transport,
       bytesPerSecond: options.snapshotBytesPerSecond,
     });
     this.snapshotInstaller = new SnapshotInstaller({

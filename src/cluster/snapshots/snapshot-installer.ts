@@ -10,7 +10,6 @@ import { assert } from '../../base/assert.ts';
 import { KahunaError } from '../../base/errors.ts';
 import type { GroupId, NodeId, Timestamp } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
-import type { Platform } from '../../base/platform.ts';
 import {
   carriedAnswersKey,
   decodeCarriedAnswers,
@@ -29,7 +28,7 @@ import type { Channel } from '../../transport/channel.ts';
 import { KeepAlive } from '../members/keep-alive.ts';
 import { SNAPSHOT_PURPOSES, type SnapshotPurpose } from './snapshot-format.ts';
 import { type CheckedHeader, SnapshotReception } from './snapshot-reception.ts';
-import { SnapshotStage, type StageDisk, type StagedSnapshot } from './snapshot-stage.ts';
+import { SnapshotStage, type StagedSnapshot, type StagePlatform } from './snapshot-stage.ts';
 
 /**
  * Longest time that a staged copy waits until the own log is committed as far, and the time between two checks, in ms.
@@ -40,7 +39,7 @@ const REBUILD_POLL_MS = 50;
 const DECISION_MS = 1_000;
 
 export interface SnapshotInstallerOptions {
-  readonly platform: Omit<Platform, 'disk'> & { readonly disk: StageDisk };
+  readonly platform: StagePlatform;
   readonly data: DataStore;
   readonly raftLog: RaftLog;
   readonly dataDirectory: string;

@@ -49,11 +49,12 @@ import type { Tenure } from '../leader/tenure.ts';
 import { FOLLOWED_BYTES_MAX, LOG_BYTES_MAX, UNAPPLIED_BYTES_MAX } from '../limits.ts';
 import { PartitionTime } from '../partition-time.ts';
 import { CommittedChanges } from '../records/committed-changes.ts';
+import { isLastOfTerm } from '../records/entry-format.ts';
 import type { TransactionPart } from '../records/key-locks.ts';
 import type { OpenDecision } from '../records/open-transactions.ts';
 import { encodePartitionState, type Holds, type PartitionState } from '../records/partition-state.ts';
 import { partitionRange } from '../records/ranges.ts';
-import type { SlotSpan, Split } from '../records/splits.ts';
+import type { SlotSpan, Split, SplitEntry } from '../records/splits.ts';
 import type { RecordReader } from '../records/record-reader.ts';
 import type { RequestLedger } from '../records/request-ledger.ts';
 import type { Scanner } from '../records/scanner.ts';
@@ -276,7 +277,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
 
   get wantedFrom(): LogIndex {
     let from = Number.POSITIVE_INFINITY;
-    for (const follower of this.core.followers()) if (follower.isThere) from = Math.min(from, follower.wantedFrom);
+    for (const one of this.core.followers()) if (one.isThere) from = Math.min(from, this.window.firstWantedBy(one));
     return from;
   }
 
@@ -471,9 +472,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
 
   /** See Leadership.split. */
   split(split: () => Split | null): boolean {
-    const isDone = this.#leadership.split(split);
-    if (isDone) this.applier.hurryTo(this.lastIndex);
-    return isDone;
+    return this.#leadership.split(split);
   }
 
   /** See Leadership.activeTenure. */
@@ -483,9 +482,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
 
   /** See Leadership.endTerm. */
   endTerm(writeLast: (tenure: Tenure) => boolean): boolean {
-    const isDone = this.#leadership.endTerm(writeLast);
-    if (isDone) this.applier.hurryTo(this.lastIndex);
-    return isDone;
+    return this.#leadership.endTerm(writeLast);
   }
 
   /** The members of the cluster have changed: this replica may have waited for that. */
@@ -536,7 +533,8 @@ export class Replica implements LeadingReplica, LogWindowHost {
     // The counted entries are committed: LevelDB will take them without further messages, and then there is room again.
     if (message.type === MESSAGE_TYPES.heartbeat) {
       const { applier, window, core } = this;
-      core.full(applier.pendingBytes - window.longBytes(applier.index, core.commitIndex) > FOLLOWED_BYTES_MAX);
+      const isBehind = applier.pendingBytes - window.longBytes(applier.index, core.commitIndex) > FOLLOWED_BYTES_MAX;
+      core.full(isBehind || this.replacement.isLogFull);
     }
     this.core.step(message);
     this.#wakeIfDue();
@@ -586,6 +584,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
     // An open batch knows its index, so no other entry may come before it. It may look empty while it has changes that are
     // not encoded yet.
     if (isBatchClosed) this.#proposeOwn();
+    this.#leadership.maybeTellCommit();
     if (!this.core.hasReady()) return null;
     const ready = this.core.ready();
     this.unpersistedReadies++;
@@ -646,8 +645,9 @@ export class Replica implements LeadingReplica, LogWindowHost {
   #take(ready: Ready): void {
     const { tenure } = this.#leadership;
     for (const entry of ready.committed) {
-      // A new leader serves once its first entry is applied, and a group that was split off begins with the entry before.
-      if (entry.data.length === 0) this.applier.hurryTo(entry.index);
+      // A new leader serves once its first entry is applied, and a new group begins with the last one of a term.
+      if (entry.data.length === 0 || (entry.type === ENTRY_TYPES.normal && isLastOfTerm(entry.data)))
+        this.applier.hurryTo(entry.index);
       this.applier.enqueue(entry);
       if (this.onCommit !== null) this.onCommit(entry, tenure?.authors.take(entry.index) ?? null);
       this.#announcements.committed(entry);
@@ -686,8 +686,8 @@ export class Replica implements LeadingReplica, LogWindowHost {
     return this.#host.holdsChanged(this, holds);
   }
 
-  splitting(split: Split, first: PartitionState): Promise<void> {
-    return this.#host.splitting(this, split, first);
+  splitting(entry: SplitEntry): Promise<boolean> {
+    return this.#host.splitting(this, entry);
   }
 
   hasSplit(split: Split): void {
