@@ -45,6 +45,73 @@ describe('window of the log', () => {
     assert.equal(ledger.find(id)?.index, 10);
   });
 
+  describe('young entries in a log that is far too long', () => {
+    const MB = 1024 * 1024;
+    const idOf = (counter: number) => ({ node: 2, epoch: 7, counter });
+
+    /** Ten entries of 1 MB with an answer each, all applied and under the checkpoint. */
+    function opened(wantedFrom = Number.POSITIVE_INFINITY) {
+      const time = new VirtualTime();
+      const entries = Array.from({ length: 10 }, (_, i) => {
+        const batch = new Batch();
+        batch.split(Buffer.alloc(MB));
+        batch.answer(idOf(i + 1), Buffer.from(`:${i + 1}\r\n`));
+        return { index: i + 1, term: 1, type: 0, data: batch.encode() };
+      });
+      const core = {
+        firstIndex: 1,
+        lastIndex: 10,
+        get logBytes() {
+          return (11 - core.firstIndex) * MB;
+        },
+        entry: (index: number) => (index < core.firstIndex ? undefined : entries[index - 1]),
+        termAt: (index: number) => (index < core.firstIndex - 1 ? 0 : 1),
+        compact: (index: number) => (core.firstIndex = index + 1),
+      };
+      const disk = { firstIndex: 1 };
+      const host = {
+        core,
+        raftLog: { heldBytes: () => 0, stageCompaction: (_: number, { index }) => (disk.firstIndex = index + 1) },
+        reader: { carriedAnswers: () => [] },
+        time: { appended: () => undefined },
+        clock: time,
+        keepBytes: 3 * MB,
+        keepFileBytes: 100 * MB,
+        requestWindowMs: 1_000,
+        appliedIndex: 10,
+        wantedFrom,
+      };
+      return { time, core, disk, window: new LogWindow(host as unknown as LogWindowHost, { index: 10, term: 1 }) };
+    }
+
+    it('leave memory, but their answers stay for new leaders and snapshots', () => {
+      const { window, core } = opened();
+      window.compact();
+      assert.equal(core.firstIndex, 10);
+      const ledger = new RequestLedger();
+      window.fillLedger(ledger);
+      for (let i = 1; i <= 10; i++) assert.equal(String(Buffer.from(ledger.find(idOf(i)).reply)), `:${i}\r\n`);
+      assert.equal(window.answersUpTo(10).length, 10);
+    });
+
+    it('stay on the disk, and count against the limit of the log, until no request can be repeated', async () => {
+      const { window, time, disk } = opened();
+      window.compact();
+      await time.pass(1_000);
+      assert.deepEqual([window.compact(), disk.firstIndex, window.awaitsCompaction], [false, 1, true]);
+      assert.ok(window.youngExcessBytes > 6 * MB);
+      await time.pass(1);
+      assert.deepEqual([window.compact(), disk.firstIndex, window.awaitsCompaction], [true, 10, false]);
+      assert.ok(window.youngExcessBytes < 0);
+    });
+
+    it('stay in memory if a connected follower lacks them', () => {
+      const { window, core } = opened(3);
+      window.compact();
+      assert.equal(core.firstIndex, 3);
+    });
+  });
+
   describe('entries that are older than any request', () => {
     const WINDOW_MS = 1_000;
     const HEADER = Buffer.concat([Buffer.of(1), Buffer.alloc(16), Buffer.alloc(83)]);

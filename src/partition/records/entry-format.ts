@@ -214,6 +214,17 @@ export function answersOf(data: Uint8Array): { readonly offset: number; readonly
   return { offset: reader.position, count };
 }
 
+/** A copy of an entry's data that has its answers, but no changes. */
+export function withAnswersOnly(data: Uint8Array): Uint8Array {
+  const answers = data.subarray(answersOf(data).offset - 4);
+  // No count changes, and no bytes of changes.
+  const answersAt = COUNT_CHANGES_AT + 1 + 4;
+  const copy = new Uint8Array(answersAt + answers.length);
+  copy.set(data.subarray(0, COUNT_CHANGES_AT));
+  copy.set(answers, answersAt);
+  return copy;
+}
+
 function readHeader(reader: ByteReader): EntryHeader {
   const format = reader.u8();
   if (format !== ENTRY_FORMAT) throw malformed(`its format is ${format}, this version knows ${ENTRY_FORMAT}`);

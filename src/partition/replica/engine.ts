@@ -288,7 +288,7 @@ export class Engine {
       if (replica.isQuarantined) continue;
       if (replica.applier.index === replica.window.checkpointIndex) {
         if (replica.window.compact()) this.wake(replica);
-        if (replica.window.isLong) nextMs = Math.min(nextMs, now + COMPACT_AGAIN_MS);
+        if (replica.window.awaitsCompaction) nextMs = Math.min(nextMs, now + COMPACT_AGAIN_MS);
       } else {
         nextMs = Math.min(nextMs, dueMs);
         if (now >= dueMs || replica.window.uncheckpointedBytes > CHECKPOINT_LOG_BYTES) isDue = true;

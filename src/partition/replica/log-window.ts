@@ -10,6 +10,8 @@
  * need another snapshot, again and again while clients write. So entries that a connected follower lacks are kept
  * longer, within limits. The leader keeps the rest in files (cluster/snapshots/backlog.ts).
  *
+ * Young entries, too, leave a log that is far longer than it shall be. Their answers stay (shed-entries.ts).
+ *
  * The age of entries is kept as a timeline on the monotonic clock: the index that was appended, once every
  * TIMELINE_STEP_MS. An entry is never younger than its request. After a restart, all entries count as new.
  */
@@ -25,6 +27,7 @@ import type { PartitionTime } from '../partition-time.ts';
 import { answersOf, decodeAnswers, decodeHeader, type RecordedAnswer } from '../records/entry-format.ts';
 import type { RecordReader } from '../records/record-reader.ts';
 import type { RequestLedger } from '../records/request-ledger.ts';
+import { ShedEntries } from './shed-entries.ts';
 
 /**
  * Memory of an entry besides its data: the entry object, and the view of its bytes. (Measured: 250 bytes at a leader,
@@ -34,6 +37,8 @@ const ENTRY_MEMORY_BYTES = 256;
 /** Additional memory for entries that connected followers lack: a multiple of `keepBytes`, and a maximum in bytes. */
 const CATCH_UP_MEMORIES = 3;
 const CATCH_UP_BYTES_MAX = LOG_BYTES_MAX / 2;
+/** Young entries leave memory when the log is longer than it shall be by `keepBytes`, and by this many bytes at least. */
+const SHED_EXCESS_BYTES_MIN = 4 * 1024 * 1024;
 /** Resolution of the timeline. The request window exceeds the longest deadline by more than this. */
 const TIMELINE_STEP_MS = 250;
 
@@ -82,6 +87,7 @@ export class LogWindow {
   #carriedSinceMs: number;
   /** Data of entries from before the start that are not in the core's log. */
   #earlier: readonly Uint8Array[];
+  #shed = new ShedEntries();
 
   constructor(
     host: LogWindowHost,
@@ -135,7 +141,7 @@ export class LogWindow {
 
   fillLedger(ledger: RequestLedger): void {
     for (const answer of this.#carriedAnswers()) ledger.add(answer, 0);
-    for (const data of this.#earlierEntries()) ledger.addAll(data, answersOf(data), 0);
+    for (const data of this.#outsideEntries()) ledger.addAll(data, answersOf(data), 0);
     for (const { data, index } of this.#answering(this.#host.core.lastIndex))
       ledger.addAll(data, answersOf(data), index);
   }
@@ -143,7 +149,7 @@ export class LogWindow {
   /** Answers in entries up to `index`, and those that came with the last snapshot. */
   answersUpTo(index: LogIndex): readonly RecordedAnswer[] {
     const answers = [...this.#carriedAnswers()];
-    for (const data of this.#earlierEntries()) answers.push(...decodeAnswers(data));
+    for (const data of this.#outsideEntries()) answers.push(...decodeAnswers(data));
     for (const { data } of this.#answering(index)) answers.push(...decodeAnswers(data));
     return answers;
   }
@@ -166,6 +172,11 @@ export class LogWindow {
 
   get #areCarriedOld(): boolean {
     return this.#host.clock.monotonicMs() - this.#carriedSinceMs > this.#host.requestWindowMs;
+  }
+
+  /** Data with the answers of entries before the log in memory. */
+  #outsideEntries(): readonly Uint8Array[] {
+    return [...this.#earlierEntries(), ...this.#shed.answering];
   }
 
   #earlierEntries(): readonly Uint8Array[] {
@@ -220,6 +231,21 @@ export class LogWindow {
     return this.excessBytes > 0;
   }
 
+  /** True while `compact` will find work later, without a new entry. */
+  get awaitsCompaction(): boolean {
+    return this.isLong || !this.#shed.isEmpty;
+  }
+
+  /** As `excessBytes`, with the young entries that are on the disk only: a start reads all of them into memory. */
+  get youngExcessBytes(): number {
+    return this.excessBytes + this.#shed.bytes;
+  }
+
+  /** The same without long entries. */
+  get shortExcessBytes(): number {
+    return this.excessBytes - this.longBytes(0, this.#host.core.lastIndex) + this.#shed.shortBytes;
+  }
+
   /** Size of the entries after the last checkpoint. */
   get uncheckpointedBytes(): number {
     return this.#appendedBytes - this.#checkpointedBytes;
@@ -240,16 +266,43 @@ export class LogWindow {
   compact(): boolean {
     // On the disk they must stay, too: the node may start again.
     if (this.#earlierEntries().length > 0) return false;
+    const { clock, requestWindowMs } = this.#host;
+    const aged = this.#shed.forgetBefore(clock.monotonicMs() - requestWindowMs);
+    const hasDroppedShed = aged !== null && this.#dropFromDisk(aged);
+    // All entries in memory are younger than shed ones.
+    const hasDroppedOld = this.#shed.isEmpty && this.#dropOld();
+    this.#maybeShed();
+    return hasDroppedShed || hasDroppedOld;
+  }
+
+  #dropOld(): boolean {
     const { core, raftLog, group, keepFileBytes } = this.#host;
     const keepsFiles = raftLog.heldBytes(group) > keepFileBytes;
     if (!this.isLong && !keepsFiles) return false;
     const upTo = Math.min(this.#checkpoint.index, this.#host.appliedIndex, this.#start() - 1);
     const last = this.isLong ? this.#endOfExcess(Math.min(upTo, this.#lastUnwanted)) : 0;
     const dropped = { index: keepsFiles ? upTo : last, term: core.termAt(keepsFiles ? upTo : last) };
-    if (last > 0) {
-      core.compact(last);
-      this.#timeline = this.#timeline.filter(({ index }, i) => index > last || i === this.#timeline.length - 1);
-    }
+    if (last > 0) this.#dropFromMemory(last);
+    return this.#dropFromDisk(dropped);
+  }
+
+  #maybeShed(): void {
+    const { core, clock, keepBytes, appliedIndex } = this.#host;
+    if (this.excessBytes <= Math.max(keepBytes, SHED_EXCESS_BYTES_MIN)) return;
+    const last = this.#endOfExcess(Math.min(this.#checkpoint.index, appliedIndex, this.#host.wantedFrom - 1));
+    if (last === 0) return;
+    const entries = Array.from({ length: last + 1 - core.firstIndex }, (_, i) => this.#entry(core.firstIndex + i));
+    this.#shed.add(entries, clock.monotonicMs());
+    this.#dropFromMemory(last);
+  }
+
+  #dropFromMemory(last: LogIndex): void {
+    this.#host.core.compact(last);
+    this.#timeline = this.#timeline.filter(({ index }, i) => index > last || i === this.#timeline.length - 1);
+  }
+
+  #dropFromDisk(dropped: { readonly index: LogIndex; readonly term: Term }): boolean {
+    const { raftLog, group } = this.#host;
     // Without a term, the entry was dropped before the start.
     if (dropped.index <= this.#droppedIndex || dropped.term === 0) return false;
     this.#droppedIndex = dropped.index;
@@ -297,5 +350,6 @@ export class LogWindow {
     this.#notedIndex = 0;
     this.#carriedSinceMs = this.#host.clock.monotonicMs();
     this.#earlier = [];
+    this.#shed = new ShedEntries();
   }
 }
