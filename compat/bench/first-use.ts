@@ -1,12 +1,15 @@
 /** What the first user of a new node waits for. */
+import { spawn } from 'node:child_process';
 import { setTimeout } from 'node:timers/promises';
 
 import { RespClient } from '../harness/client.ts';
 import { type KahunaNode, startKahuna } from '../harness/kahuna.ts';
 import { median } from '../harness/report.ts';
-import { atMost, durationMs, type Trial, withServers } from './trial.ts';
+import { KEY_COUNT, VALUE_SIZE } from './load.ts';
+import { atMost, durationMs, longestWait, type Trial, withServers } from './trial.ts';
 
 const STARTS = 5;
+const LOCKS = 2_000;
 /** Time from the start until the first command is typed, in ms. */
 const TYPING_MS = 1_000;
 const GOALS = [
@@ -24,6 +27,31 @@ export const FIRST_USE_TRIAL: Trial = {
       while (starts.length < STARTS) starts.push(await useAnew(node));
       const note = `median of ${STARTS} starts`;
       return GOALS.map((goal, i) => ({ goal, value: median(starts.map((times) => times[i] ?? 0)), note }));
+    }),
+};
+
+export const LOADED_LOCK_TRIAL: Trial = {
+  name: 'first use, locks beside 50 clients',
+  measure: (binary) =>
+    withServers(startKahuna({ nodes: 1 }), async (_, endpoint) => {
+      const client = await RespClient.connect(endpoint);
+      const args = ['-h', endpoint.host, '-p', endpoint.port, '-t', 'set', '-r', KEY_COUNT, '-d', VALUE_SIZE, '-l', '-q'];
+      const load = spawn(binary, args.map(String), { stdio: 'ignore' });
+      const waits: number[] = [];
+      try {
+        await setTimeout(TYPING_MS);
+        for (let i = 0; i < LOCKS; i++)
+          waits.push(await durationMs(() => client.must('KAHUNA.LOCK', 'ACQUIRE', `lock:${i}`, 'me', 'PX', 1000)));
+      } finally {
+        load.kill();
+        client.close();
+      }
+      const [first = 0] = waits;
+      waits.sort((a, b) => a - b);
+      return [
+        { goal: atMost('first lock beside 50 clients that SET', 10, 'ms'), value: first, note: 'a new node' },
+        longestWait(`${LOCKS} locks beside them, longest wait`, 10, waits),
+      ];
     }),
 };
 

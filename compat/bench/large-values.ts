@@ -1,4 +1,8 @@
 /** What large strings cost on three nodes: processor time, memory, and the waits of other clients. */
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import { setTimeout } from 'node:timers/promises';
+
 import type { Endpoint } from '../harness/deployment.ts';
 import { type KahunaCluster, startKahuna } from '../harness/kahuna.ts';
 import { output } from './load.ts';
@@ -14,6 +18,8 @@ import {
 } from './trial.ts';
 
 const MB = 1024 * 1024;
+const SAMPLE_MS = 20;
+const SLOW_CLIENT_MS = 3_000;
 
 interface LargeLoad {
   readonly test: 'set' | 'get';
@@ -52,12 +58,47 @@ async function processorTime(binary: string, cluster: KahunaCluster): Promise<re
 async function largestValue(binary: string, cluster: KahunaCluster): Promise<readonly Figure[]> {
   const { endpoint } = await cluster.untilLeader('key');
   const load = { megabytes: 512, requests: 1, clients: 1 };
+  const copies = watchCopies(cluster, load.megabytes * MB);
   const waits = await waitsDuring(endpoint, () => send(binary, endpoint, { ...load, test: 'set' }));
   await send(binary, endpoint, { ...load, test: 'get' });
+  await readSlowly(endpoint, load.megabytes * MB);
   return [
+    copies.end(),
     peakMemory('512 MB set and read back, peak memory', 1536, cluster),
     longestWait('beside a SET of 512 MB, longest wait', 100, waits),
   ];
+}
+
+/** Samples how much each node's memory has grown, without mapped files, in sizes of the value. */
+function watchCopies({ processes }: KahunaCluster, valueBytes: number): { end(): Figure } {
+  const before = processes.map((process) => process.memory().own);
+  let most = before;
+  const timer = setInterval(() => {
+    most = processes.map((process, i) => Math.max(most[i] ?? 0, process.memory().own));
+  }, SAMPLE_MS).unref();
+  return {
+    end: () => {
+      clearInterval(timer);
+      const copies = most.map((bytes, i) => (bytes - (before[i] ?? 0)) / valueBytes);
+      const note = `nodes: ${copies.map((count) => count.toFixed(2)).join(', ')}`;
+      return { goal: atMost('512 MB set, read and read slowly, copies', 2, '×'), value: Math.max(...copies), note };
+    },
+  };
+}
+
+/** A client that pauses before it reads the value that redis-benchmark has set. */
+async function readSlowly({ host, port }: Endpoint, valueBytes: number): Promise<void> {
+  const socket = connect({ host, port });
+  socket.write('GET key:000000000000\r\n');
+  await once(socket, 'readable');
+  await setTimeout(SLOW_CLIENT_MS);
+  let bytes = 0;
+  for await (const chunk of socket as AsyncIterable<Buffer>) {
+    if (bytes === 0 && !chunk.toString('latin1', 0, 20).startsWith(`$${valueBytes}`)) break;
+    bytes += chunk.length;
+    if (bytes > valueBytes) return;
+  }
+  throw new Error('the slow client did not get the value');
 }
 
 async function manyClients(binary: string, cluster: KahunaCluster): Promise<readonly Figure[]> {

@@ -15,7 +15,7 @@ import { median, seconds, table } from '../harness/report.ts';
 import { findToolOrSay } from '../harness/tools.ts';
 import { COLLECTION_SIZE, fillCollections } from './collections.ts';
 import { measureEtcd } from './etcd.ts';
-import { FIRST_USE_TRIAL } from './first-use.ts';
+import { FIRST_USE_TRIAL, LOADED_LOCK_TRIAL } from './first-use.ts';
 import {
   ALL_LOADS,
   ALONE_GOALS,
@@ -49,7 +49,7 @@ import {
 } from './scenarios.ts';
 import { startDurableRedis } from './trial.ts';
 
-const TRIALS = [FIRST_USE_TRIAL, ...LARGE_VALUE_TRIALS, LARGE_COLLECTION_TRIAL];
+const TRIALS = [FIRST_USE_TRIAL, LOADED_LOCK_TRIAL, ...LARGE_VALUE_TRIALS, LARGE_COLLECTION_TRIAL];
 
 const OPTIONS = {
   quick: { default: false, doc: 'one short round, only what the goals need, no etcd, fewer keys: for a first look' },

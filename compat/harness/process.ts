@@ -135,12 +135,12 @@ export class ServerProcess {
     this.signal('SIGCONT');
   }
 
-  /** Resident memory in bytes now, and the highest so far. */
-  memory(): { readonly resident: number; readonly peak: number } {
+  /** Resident memory in bytes now, the part of it that is no mapped file, and the highest so far. */
+  memory(): { readonly resident: number; readonly own: number; readonly peak: number } {
     const status = readFileSync(`/proc/${this.pid}/status`, 'utf8');
     const kilobytes = (field: string): number =>
       Number(new RegExp(`^${field}:\\s+(\\d+) kB`, 'm').exec(status)?.[1] ?? 0);
-    return { resident: kilobytes('VmRSS') * 1024, peak: kilobytes('VmHWM') * 1024 };
+    return { resident: kilobytes('VmRSS') * 1024, own: kilobytes('RssAnon') * 1024, peak: kilobytes('VmHWM') * 1024 };
   }
 
   /** Processor time that it has taken since its start, in microseconds. */
