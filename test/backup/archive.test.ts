@@ -19,8 +19,9 @@ import { msOfTimestamp } from '../../src/base/hlc.ts';
 import { decodeContent, type Head } from '../../src/partition/records/backup-entries.ts';
 import { hasEnded } from '../../src/values/collections/ends.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
+import { comparePagesAroundLateDecisions } from './late-decisions.ts';
 import { MemoryPlace } from './memory-place.ts';
-import { bank, connect, open, range, THREE } from './virtual-cluster.ts';
+import { bank, open, range, THREE } from './virtual-cluster.ts';
 
 type World = Awaited<ReturnType<typeof open>>;
 
@@ -238,27 +239,7 @@ describe('the archive of a running cluster', () => {
   });
 
   it('waits for a transaction whose decision has not arrived', async () => {
-    const { cluster, node, call } = await open({ ...THREE, values: { partitions: 3, 'version-retention': 600_000 } });
-    const { time, network } = cluster;
-    await time.until(() => node.partitions().every(({ id, leader }) => id === leader));
-    const after = await call('KAHUNA.BACKUP', 'MOMENT');
-    const reader = await connect(cluster, 'n2');
-    const writer = await connect(cluster, 'n3');
-    // n1 leads the partition of b, and stops hearing from the coordinator at each step in turn.
-    for (const delayMs of range(10)) {
-      const written = writer('MSET', 'a', delayMs, 'b', delayMs);
-      await time.pass(delayMs);
-      network.cut('n3', 'n1');
-      await time.pass(20);
-      const upTo = await cluster.finished(reader('KAHUNA.SET', '{b}mark', 1));
-      await time.pass(100);
-      const page = reader('KAHUNA.BACKUP', 'CHANGES', after, upTo, 0);
-      await time.pass(50);
-      network.healAll();
-      await cluster.finished(Promise.all([written, page]));
-      await time.pass(500);
-      assert.deepEqual(await page, await cluster.finished(reader('KAHUNA.BACKUP', 'CHANGES', after, upTo, 0)));
-    }
+    await comparePagesAroundLateDecisions((before, at) => ['KAHUNA.BACKUP', 'CHANGES', before, at, 0]);
   });
 
   it('reads many versions of a key or an element, and values that were written ahead, in bounded pages', async () => {

@@ -2,8 +2,9 @@
 import assert from 'node:assert/strict';
 import { CHAIN_LENGTH_MAX, listBackups, mustFindChain, readBackup } from '../../src/backup/catalog.ts';
 import { loadEntries } from '../../src/backup/load.ts';
+import { comparePagesAroundLateDecisions } from './late-decisions.ts';
 import type { MemoryPlace } from './memory-place.ts';
-import { bank, connect, open, range, THREE } from './virtual-cluster.ts';
+import { bank, open, range, THREE } from './virtual-cluster.ts';
 
 async function restored(place: MemoryPlace, id: string, wallAheadMs = 0) {
   const target = await open({ values: { partitions: 2 } }, wallAheadMs);
@@ -52,26 +53,7 @@ describe('a backup of a running cluster', () => {
   });
 
   it('waits for a transaction whose decision has not arrived, so that a page never changes', async () => {
-    const { cluster, node } = await open({ ...THREE, values: { partitions: 3, 'version-retention': 600_000 } });
-    const { time, network } = cluster;
-    await time.until(() => node.partitions().every(({ id, leader }) => id === leader));
-    const reader = await connect(cluster, 'n2');
-    const writer = await connect(cluster, 'n3');
-    // n1 leads the partition of b, and stops hearing from the coordinator at each step in turn.
-    for (const delayMs of range(10)) {
-      const written = writer('MSET', 'a', delayMs, 'b', delayMs);
-      await time.pass(delayMs);
-      network.cut('n3', 'n1');
-      await time.pass(20);
-      const request = ['KAHUNA.BACKUP', 'PAGE', await cluster.finished(reader('KAHUNA.SET', '{b}mark', 1)), 0];
-      await time.pass(100);
-      const page = reader(...request);
-      await time.pass(50);
-      network.healAll();
-      await cluster.finished(Promise.all([written, page]));
-      await time.pass(500);
-      assert.deepEqual(await page, await cluster.finished(reader(...request)));
-    }
+    await comparePagesAroundLateDecisions((_before, at) => ['KAHUNA.BACKUP', 'PAGE', at, 0]);
   });
 
   it('has the databases, users and scripts of its moment, whatever is swapped and flushed around it', async () => {
