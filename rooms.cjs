@@ -118,10 +118,10 @@ const ROOMS = {
     advice: 'migrate/ moves data from and to Redis as a client of a running Kahuna; only bin/ may import it.',
   },
   backup: {
-    imports: ['config', 'resp', 'values', 'partition', 'cluster', 'node'],
+    imports: ['config', 'resp', 'values', 'partition', 'cluster', 'server', 'node'],
     node: null,
     npm: ['aws4fetch', 'fast-xml-parser', 'ioredis', 'cli-table3'],
-    advice: 'backup/ stores and restores backups for kahuna-cli; only bin/ may import it.',
+    advice: 'backup/ stores and restores backups; only bin/ may import it. The server has server/backups/runner.ts.',
   },
   client: {
     imports: [],

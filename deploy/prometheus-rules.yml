@@ -150,6 +150,14 @@ groups:
           summary: "1 % of the commands at {{ $labels.instance }} take more than 250 ms"
           description: "Read the slow log in the console of that node."
 
+      - alert: KahunaBackupFailed
+        expr: increase(kahuna_backup_failures_total[1h]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "A backup, or its verification, has failed at {{ $labels.instance }}"
+          description: "KAHUNA.BACKUP STATUS and the log of that node give the reason."
+
       - alert: KahunaConnectionsRefused
         expr: rate(kahuna_connections_refused_total[2m]) > 0
         for: 5m

@@ -44,6 +44,7 @@ const CASES: readonly Case[] = [
   { change: [/scrub_undecided/, RISING], firing: ['ReplicasDisagree'] },
   { change: [/scrub_condemned/, RISING], firing: ['ReplicaRebuilt'] },
   { change: [/timestamps_refused/, RISING], firing: ['ClocksApart'] },
+  { change: [/backup_failures/, RISING], firing: ['BackupFailed'] },
   { change: [/connections_refused/, RISING], firing: ['ConnectionsRefused'] },
   { change: [/authentication_failures/, RISING], firing: ['LoginsFail'] },
 ];

@@ -4,23 +4,17 @@ import Table from 'cli-table3';
 import type { RedisOptions } from 'ioredis';
 import { unreachable } from '../base/assert.ts';
 import { type ArchiveEvent, Archiver } from './archiver.ts';
-import {
-  type Archive,
-  describeHole,
-  isBaseOf,
-  listArchives,
-  pruneArchives,
-  type Span,
-  verifyArchive,
-} from './archives.ts';
-import { completeBackups, deleteBackup, listBackups, manifestsOf, mustFindChain, verifyBackup } from './catalog.ts';
+import { type Archive, describeHole, listArchives, pruneArchives, type Span } from './archives.ts';
+import { completeBackups, deleteBackup, listBackups, manifestsOf } from './catalog.ts';
 import { withSource } from './connection.ts';
 import { coveredSpans, describeSpan, planRestore, type Stock } from './coverage.ts';
 import { createBackup } from './create.ts';
-import { type Manifest, timeOf } from './manifest.ts';
-import { openPlace, type PlaceOptions } from './open-place.ts';
+import { type Facts, factsOf, listingOf, verifyPlace } from './facts.ts';
+import { timeOf } from './manifest.ts';
+import { openPlace } from './open-place.ts';
 import type { Place } from './place.ts';
 import type { RestoreOptions } from './restore.ts';
+import type { PlaceOptions } from './s3-options.ts';
 
 export interface Invocation {
   readonly place: string;
@@ -54,12 +48,6 @@ export interface RestoreFlags extends Omit<RestoreOptions, 'directory'> {
   readonly at?: Span;
 }
 
-interface Facts extends Pick<Manifest, 'id' | 'timestamp' | 'base'> {
-  readonly time: string;
-  readonly keys: number;
-  readonly bytes: number;
-}
-
 export async function create(call: Invocation, { server, signal }: Session, flags: CreateFlags): Promise<void> {
   const place = await placeOf(call);
   const options = { isIncremental: flags.incremental === true, bytesPerSecond: flags.rate, at: flags.at?.from };
@@ -89,30 +77,25 @@ export async function list(call: Invocation): Promise<void> {
   const head = ['id', 'state', 'kind', 'keys', 'size'];
   const table = new Table({ head, style: { head: [], border: [], compact: true } });
   const listed = await listBackups(place);
-  const rows = listed.map(({ id, state, manifest }) => {
+  for (const { id, state, manifest } of listed) {
     const facts = manifest === null ? null : factsOf(manifest);
     table.push([id, state, ...(facts === null ? ['', '', ''] : [kindOf(facts), facts.keys, sizeOf(facts)])]);
-    return { id, state, ...facts };
-  });
+  }
   const archives = await listArchives(place);
   const backups = manifestsOf(listed);
-  const lines = [rows.length === 0 ? `${place.name} has no backups.` : table.toString()];
+  const lines = [listed.length === 0 ? `${place.name} has no backups.` : table.toString()];
   for (const one of archives) lines.push(summaryOf(one), ...one.holes.map((hole) => describeHole(one, hole)));
   if (archives.length > 0) lines.push(coverageOf({ backups, archives }));
-  call.print(lines.join('\n'), [...rows, ...archives.map((one) => archiveFactsOf(one, backups))]);
+  call.print(lines.join('\n'), listingOf(listed, archives));
 }
 
 export async function verify(call: Invocation, id: string | undefined): Promise<void> {
   const place = await placeOf(call);
-  const chain = await mustFindChain(place, id);
-  await verifyBackup(place, chain);
-  const archives = id === undefined ? await listArchives(place) : [];
-  for (const one of archives) await verifyArchive(place, one);
-  const facts = factsOf(chain[0]);
+  const { facts, archives } = await verifyPlace(place, id);
   const lines = [`${facts.id} is intact: ${facts.keys} keys as of ${facts.time}.`];
   for (const one of archives) lines.push(`${summaryOf(one)} All are intact.`);
   if (archives.length > 0) lines.push(coverageOf({ backups: await completeBackups(place), archives }));
-  call.print(lines.join('\n'), { ...facts, archives: archives.map(({ folder }) => folder) });
+  call.print(lines.join('\n'), facts);
 }
 
 export async function prune(call: Invocation, before: Span): Promise<void> {
@@ -148,25 +131,6 @@ export async function restore(call: Invocation, path: string, flags: RestoreFlag
 
 function placeOf({ place, options }: Invocation): Promise<Place> {
   return openPlace(place, options, process.env);
-}
-
-function factsOf({ id, timestamp, base, keyCount, chunks }: Manifest): Facts {
-  const bytes = chunks.reduce((sum, { size }) => sum + size, 0);
-  return { id, time: timeOf(timestamp), timestamp, base, keys: keyCount, bytes };
-}
-
-function archiveFactsOf(archive: Archive, backups: readonly Manifest[]): unknown {
-  const { folder: id, segments, end, holes } = archive;
-  const bases = backups.filter((backup) => isBaseOf(archive, backup));
-  return {
-    id,
-    state: holes.length === 0 ? 'archive' : 'damaged',
-    time: timeOf(end),
-    timestamp: end,
-    segments: segments.length,
-    covered: coveredSpans({ backups: bases, archives: [archive] }),
-    missing: holes,
-  };
 }
 
 function coverageOf(stock: Stock): string {

@@ -1,43 +1,11 @@
-/** Finds the place that a command line names. Endpoint and credentials come from options and variables, nowhere else. */
+/** Finds the place that a command line or a setting names. */
 import { DirectoryPlace } from './directory-place.ts';
 import type { Place } from './place.ts';
-
-export interface PlaceOptions {
-  readonly s3Endpoint?: string;
-  readonly s3Region?: string;
-}
-
-type Environment = Readonly<Record<string, string | undefined>>;
+import { type Environment, type PlaceOptions, s3OptionsOf } from './s3-options.ts';
 
 export async function openPlace(name: string, options: PlaceOptions, environment: Environment): Promise<Place> {
-  if (name !== '' && !name.includes('://')) return new DirectoryPlace(name);
-  const [, bucket, path = ''] = /^s3:\/\/(\w[\w.-]*)(\/.*)?$/.exec(name) ?? [];
-  const steps = path.split('/').filter((step) => step !== '');
-  if (bucket === undefined || steps.some((step) => step === '.' || step === '..'))
-    throw new Error('a place is a directory, or s3://BUCKET/PREFIX');
-  const endpoint = endpointOf(options.s3Endpoint ?? environment['AWS_ENDPOINT_URL'] ?? '');
+  const s3 = s3OptionsOf(name, options, environment);
+  if (s3 === null) return new DirectoryPlace(name);
   const { S3Place } = await import('./s3-place.ts');
-  return new S3Place({
-    endpoint,
-    bucket,
-    prefix: steps.map((step) => `${step}/`).join(''),
-    region: options.s3Region ?? environment['AWS_REGION'] ?? 'us-east-1',
-    accessKeyId: credential(environment, 'AWS_ACCESS_KEY_ID'),
-    secretAccessKey: credential(environment, 'AWS_SECRET_ACCESS_KEY'),
-    ...(environment['AWS_SESSION_TOKEN'] ? { sessionToken: credential(environment, 'AWS_SESSION_TOKEN') } : {}),
-  });
-}
-
-function endpointOf(text: string): URL {
-  const url = URL.canParse(text) ? new URL(text) : null;
-  if (url === null || !/^https?:$/.test(url.protocol) || url.username + url.password + url.search !== '')
-    throw new Error('an S3 place needs --s3-endpoint or AWS_ENDPOINT_URL, in the form https://HOST[:PORT]');
-  return url;
-}
-
-/** Checked here, because the error about a bad header would show the value. */
-function credential(environment: Environment, name: string): string {
-  const value = environment[name] ?? '';
-  if (!/^[ -~]+$/.test(value)) throw new Error(`an S3 place needs the variable ${name}, in printable ASCII`);
-  return value;
+  return new S3Place(s3);
 }

@@ -1,6 +1,7 @@
 #!/usr/bin/env node
 /** The server program: handles arguments, exit codes and signals. */
 import { readFileSync } from 'node:fs';
+import { createThreadRunner } from '../backup/thread-runner.ts';
 import { KahunaError } from '../base/errors.ts';
 import { FATAL_EXIT_CODES } from '../base/platform.ts';
 import { helpText } from '../config/describe.ts';
@@ -86,6 +87,9 @@ async function serve(request: StartRequest & { readonly kind: 'start' }): Promis
     tls: new PlatformTls(logger),
     settings,
     auditOutput: orRefuse(() => openAuditFile(values, logger)),
+    backupRunner: orRefuse(() =>
+      createThreadRunner(new URL('backup-thread.js', import.meta.url), values['backup-place']),
+    ),
     log: internals,
     scriptLog: logger,
     version: readVersion(),

@@ -4,6 +4,7 @@
  *
  * Settings that exist in Redis keep their name, unit and meaning. Times of Kahuna's own settings are in milliseconds.
  */
+import { backupPlaces } from './backup-places.ts';
 import { INERT_SETTINGS } from './inert-settings.ts';
 import {
   addressList,
@@ -405,6 +406,17 @@ export const SETTINGS = {
     kind: duration({ min: SECOND, max: 365 * DAY }),
     default: DAY,
     doc: 'Pause after a partition was compared from end to end, before it is compared again.',
+  }),
+
+  'backup-place': own('storage', {
+    kind: backupPlaces,
+    default: new Map<string, string>(),
+    doc: 'The only places in which KAHUNA.BACKUP stores backups, and their names ([backup.md](backup.md#from-any-client)); empty = none.',
+  }),
+  'backup-rate': ownLive('storage', {
+    kind: memory({ min: 0, max: 1024 * GB }),
+    default: 32 * MB,
+    doc: 'Bytes a second that KAHUNA.BACKUP CREATE reads unless it has a RATE; 0 = no limit.',
   }),
 
   // Scripts

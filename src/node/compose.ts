@@ -29,6 +29,7 @@ import { MemoryBudget } from '../partition/evaluate/resident.ts';
 import { createScriptHost, type ScriptHost, type ScriptHostOptions } from '../scripting/host.ts';
 import { isLoopback } from '../server/addresses.ts';
 import type { AuditOutput } from '../server/audit/audit-log.ts';
+import type { BackupRunner } from '../server/backups/runner.ts';
 import { REDIS_VERSION, type ShutdownRequest } from '../server/context.ts';
 import type { ProcessFacts } from '../server/observe/facts.ts';
 import { ScriptCallers } from '../server/access/script-callers.ts';
@@ -54,6 +55,8 @@ export interface NodeOptions {
   readonly settings: Settings;
   /** Absent or null = there is no audit log. */
   readonly auditOutput?: AuditOutput | null;
+  /** Absent = the node stores no backups. */
+  readonly backupRunner?: BackupRunner;
   readonly log: Logger;
   /** Receives the output of redis.log; absent = `log`. */
   readonly scriptLog?: Logger;
@@ -156,6 +159,7 @@ export async function startNode(options: NodeOptions): Promise<RunningNode> {
     platform,
     tls,
     auditOutput: options.auditOutput ?? null,
+    backupRunner: options.backupRunner ?? null,
     settings,
     cluster,
     dataCommands: cluster.dataCommands,

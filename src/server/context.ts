@@ -14,6 +14,7 @@ import type { UsersFile } from './access/users-file.ts';
 import type { Users } from './access/users.ts';
 import type { AclLog } from './acl-log.ts';
 import type { AuditLog } from './audit/audit-log.ts';
+import type { BackupJobs } from './backups/jobs.ts';
 import type { ClientMemory } from './client-memory.ts';
 import type { LiveSettings } from './live-settings.ts';
 import type { ProcessFacts } from './observe/facts.ts';
@@ -67,6 +68,7 @@ export interface ServerContext {
   readonly aclLog: AclLog;
   /** Null without `audit-log`. */
   readonly audit: AuditLog | null;
+  readonly backupJobs: BackupJobs;
   readonly allowances: Allowances;
   readonly scriptDigests: ScriptDigests;
   readonly subscribers: SubscriberRegistry;

@@ -17,6 +17,8 @@ import { UsersFile } from './access/users-file.ts';
 import { Users } from './access/users.ts';
 import { AclLog } from './acl-log.ts';
 import { AuditLog, type AuditOutput } from './audit/audit-log.ts';
+import { BackupJobs } from './backups/jobs.ts';
+import type { BackupRunner } from './backups/runner.ts';
 import { ClientMemory } from './client-memory.ts';
 import { Clients } from './clients.ts';
 import { CommandTable } from './command-table.ts';
@@ -63,6 +65,8 @@ export interface ServerOptions {
   readonly pausedScripts?: ReadonlySet<RunningScript>;
   /** Absent or null = there is no audit log. */
   readonly auditOutput?: AuditOutput | null;
+  /** Absent or null = the node stores no backups. */
+  readonly backupRunner?: BackupRunner | null;
   readonly log: Logger;
   /** Kahuna's own version. */
   readonly version: string;
@@ -116,18 +120,20 @@ export function createServer(options: ServerOptions): Server {
       }
       housekeeping.start();
     },
-    finish: (timeoutMs) => {
+    finish: async (timeoutMs) => {
       // Connections that the operating system has accepted already reach the listener in this turn.
       platform.timers.endOfTurn(() => void listener.close());
-      return new Farewell(context).letAllGo(timeoutMs);
+      await Promise.all([context.backupJobs.close(), new Farewell(context).letAllGo(timeoutMs)]);
     },
     close: async () => {
       housekeeping.stop();
+      const stopping = context.backupJobs.close();
       context.usersFile.close();
       context.pause.end();
       const accepting = listener.close();
       await context.clients.closeAll();
       await accepting;
+      await stopping;
       await admin.close();
       context.audit?.flush();
     },
@@ -206,6 +212,13 @@ function buildParts(options: ServerOptions, listening: Pick<ServerParts, 'port' 
     }),
     aclLog: new AclLog(() => settings.values['acllog-max-len']),
     audit: auditOutput === null ? null : new AuditLog(auditOutput, platform.timers),
+    backupJobs: new BackupJobs({
+      runner: options.backupRunner ?? null,
+      cluster: options.cluster,
+      platform,
+      commandTimeoutMs: () => live.commandTimeoutMs,
+      log: options.log,
+    }),
     allowances,
     scriptDigests: new ScriptDigests(),
     subscribers,

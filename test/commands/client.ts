@@ -88,7 +88,7 @@ function findRow(argv: readonly Buffer[]): DataCommand {
   return row;
 }
 
-function showReply(reply: Reply): string {
+export function showReply(reply: Reply): string {
   if (reply === null) return 'nil';
   if (typeof reply === 'string') return showBulk(reply);
   if (typeof reply === 'number') {

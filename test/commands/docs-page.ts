@@ -21,6 +21,7 @@ const HEADINGS: Readonly<Record<string, string>> = {
   server: 'Databases and memory',
   locks: 'Locks and sequences',
   past: 'The past',
+  backups: 'Backups',
   interactive: 'Transactions',
   cluster: 'The cluster',
 };
@@ -37,8 +38,8 @@ const KAHUNA_SECTIONS: Readonly<Record<string, readonly string[]>> = {
     'KAHUNA.ASOF',
     'KAHUNA.HOLD',
     'KAHUNA.TIME',
-    'KAHUNA.BACKUP',
   ],
+  backups: ['KAHUNA.BACKUP'],
   interactive: ['KAHUNA.TX'],
 };
 
@@ -70,6 +71,7 @@ const NOTES: Readonly<Record<string, readonly string[]>> = {
     '[history.md](history.md) tells how they belong together. A timestamp is what KAHUNA.TIME answers, a revision is the ' +
       'timestamp at which a change was committed.',
   ],
+  backups: ['[backup.md](backup.md#from-any-client) describes places, rights and replies.'],
   interactive: ['[transactions.md](transactions.md) tells what they promise.'],
   locks: [
     'Names of locks and of sequences have namespaces of their own: they never collide with keys, databases do not part ' +

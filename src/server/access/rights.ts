@@ -58,8 +58,17 @@ export class Rights {
 
   /** Some selector allows the request with any keys, and to read all keys. */
   canReadAllKeys(entry: CommandEntry, argv: readonly Buffer[]): boolean {
+    return this.#canUseAllKeys(USE.read, entry, argv);
+  }
+
+  /** The same for writing. */
+  canWriteAllKeys(entry: CommandEntry, argv: readonly Buffer[]): boolean {
+    return this.#canUseAllKeys(USE.write, entry, argv);
+  }
+
+  #canUseAllKeys(use: number, entry: CommandEntry, argv: readonly Buffer[]): boolean {
     return this.#selectors.some(
-      (selector) => selector.readsAllKeys && selector.denial(entry, argv, namedIn(entry, argv)) === null,
+      (selector) => selector.usesAllKeys(use) && selector.denial(entry, argv, namedIn(entry, argv)) === null,
     );
   }
 }
@@ -150,10 +159,8 @@ class SelectorRights {
     this.#channels = selector.channels.map((glob) => compileGlob(glob));
   }
 
-  get readsAllKeys(): boolean {
-    return (
-      this.#selector.isAllKeys || this.#selector.keys.some(({ glob, uses }) => glob === '*' && (uses & USE.read) !== 0)
-    );
+  usesAllKeys(use: number): boolean {
+    return this.#selector.isAllKeys || this.#selector.keys.some(({ glob, uses }) => glob === '*' && (uses & use) !== 0);
   }
 
   denial(entry: CommandEntry, argv: readonly Buffer[], named: Named): Denial | null {

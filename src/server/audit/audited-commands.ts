@@ -5,7 +5,8 @@ import { findSetting, rowOf } from '../../config/live.ts';
 /** Without Redis's flag `admin`, but they concern all clients. */
 const SWEEPING = /^(FLUSHALL|FLUSHDB|SWAPDB|SCRIPT\|(FLUSH|KILL)|FUNCTION\|(LOAD|DELETE|FLUSH|RESTORE|KILL))$/;
 /** With the flag, but monitoring tools send them every few seconds. */
-const POLLED = /^(CONFIG\|GET|CLIENT\|LIST|SLOWLOG\|(GET|LEN)|LATENCY\|(LATEST|HISTORY|HISTOGRAM))$/;
+const POLLED =
+  /^(CONFIG\|GET|CLIENT\|LIST|SLOWLOG\|(GET|LEN)|LATENCY\|(LATEST|HISTORY|HISTOGRAM)|KAHUNA\.BACKUP\|STATUS)$/;
 /** The rules of ACL SETUSER that are certainly no password, not even one whose `>` was forgotten. */
 const PLAIN_RULE =
   /^\(?([-+~%&][^><#!]*|on|off|no(pass|commands)|all(keys|channels|commands)|reset(pass|keys|channels)?|clearselectors)\)?$/i;

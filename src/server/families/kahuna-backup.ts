@@ -1,4 +1,4 @@
-/** KAHUNA.BACKUP: hands out one moment of the whole cluster, and what has changed since. The client stores it, so none can make a node write anywhere. */
+/** KAHUNA.BACKUP: hands out one moment of the whole cluster, and what has changed since. kahuna-backup-places.ts has the sub-commands that store it. */
 import { mustExist } from '../../base/assert.ts';
 import type { Timestamp } from '../../base/ids.ts';
 import { integer, text } from '../../commands/grammar.ts';
@@ -11,6 +11,7 @@ import { sessionCommand } from '../session/session-command.ts';
 import { sessionContainer } from '../session/session-container.ts';
 import type { Session } from '../session/session.ts';
 import { helpCommand } from './help.ts';
+import { backupPlaceCommands } from './kahuna-backup-places.ts';
 
 const FAMILY = { group: 'kahuna', since: '0.1.0' } as const;
 
@@ -78,7 +79,8 @@ function momentAt(argv: readonly Buffer[], index: number): Timestamp {
 }
 
 export const kahunaBackupCommands = [
-  sessionContainer({ ...FAMILY, name: 'KAHUNA.BACKUP', summary: 'Commands with which kahuna-cli reads a backup' }, [
+  sessionContainer({ ...FAMILY, name: 'KAHUNA.BACKUP', summary: 'Commands that make and manage backups' }, [
+    ...backupPlaceCommands,
     changes,
     helpCommand('KAHUNA.BACKUP', FAMILY),
     moment,

@@ -149,6 +149,7 @@ function memory(context: ServerContext): InfoFields {
 
 /** Every acknowledged write is in the synced log of a majority: nothing is ever unsaved. No copy is ever made either: as in Redis, the start counts. */
 function persistence(context: ServerParts): InfoFields {
+  const { backupJobs } = context;
   const { clock } = context.platform;
   const startedMs = clock.wallMs() - (clock.monotonicMs() - context.startedMs);
   return [
@@ -184,6 +185,12 @@ function persistence(context: ServerParts): InfoFields {
     ['module_fork_last_cow_size', 0],
     ['aof_current_size', memoryReport(context).logBytes],
     ['aof_pending_rewrite', 0],
+    ['backup_in_progress', backupJobs.running?.action === 'create' ? 1 : 0],
+    [
+      'backup_last_status',
+      backupJobs.wasLastCreateGood === null ? 'none' : backupJobs.wasLastCreateGood ? 'ok' : 'err',
+    ],
+    ['backup_last_success_time', Math.floor(Math.max(0, ...backupJobs.createdWallMs.values()) / 1000)],
   ];
 }
 

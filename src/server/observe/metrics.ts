@@ -311,6 +311,28 @@ const METRICS: readonly Metric[] = [
     read: perReplica((replica) => replica.wallAheadMs / 1000),
   },
   {
+    name: 'kahuna_backup_running',
+    type: 'gauge',
+    help: '1 while KAHUNA.BACKUP CREATE, VERIFY or DELETE runs on this node.',
+    read: ({ backupJobs }) => (backupJobs.running === null ? 0 : 1),
+  },
+  {
+    name: 'kahuna_backup_failures_total',
+    type: 'counter',
+    help: 'KAHUNA.BACKUP CREATE and VERIFY that failed or were stopped.',
+    read: ({ backupJobs }) => backupJobs.failureCount,
+  },
+  {
+    name: 'kahuna_backup_last_success_seconds',
+    type: 'gauge',
+    help: 'Start of the last good KAHUNA.BACKUP CREATE of this process, in seconds since 1970; 0 = there was none.',
+    read: ({ backupJobs, settings }) =>
+      [...settings.values['backup-place'].keys()].map((place) => ({
+        labels: { place },
+        value: (backupJobs.createdWallMs.get(place) ?? 0) / 1000,
+      })),
+  },
+  {
     name: 'kahuna_history_kept',
     type: 'gauge',
     help: '1 if older versions of values are kept on this node.',

@@ -1,0 +1,141 @@
+/**
+ * The work of KAHUNA.BACKUP CREATE, VERIFY, DELETE and LIST on this node. A job belongs to the node, not to the connection that
+ * began it: a client library that gives up waiting must not end the nightly backup.
+ */
+import { messageOf } from '../../base/errors.ts';
+import type { Logger } from '../../base/log.ts';
+import type { Platform, TimerHandle } from '../../base/platform.ts';
+import { backupFailed, backupRunning, fail, NO_BACKUP_RUNNER } from '../../resp/errors.ts';
+import { ClusterReader, type ReadCluster } from './cluster-reader.ts';
+import type { BackupRunner, BackupTask, RunningTask } from './runner.ts';
+
+/** A node that shuts down waits this long for the release of a hold. */
+const RELEASE_MS_MAX = 2_000;
+const SHUTTING_DOWN = 'the node shuts down';
+
+export interface BackupJobsOptions {
+  readonly runner: BackupRunner | null;
+  readonly cluster: ReadCluster;
+  readonly platform: Pick<Platform, 'clock' | 'timers'>;
+  readonly commandTimeoutMs: () => number;
+  readonly log: Logger;
+}
+
+export interface JobReport {
+  readonly action: BackupTask['action'];
+  /** Its name in `backup-place`. */
+  readonly place: string;
+  readonly startedWallMs: number;
+  /** So far, if it runs. */
+  readonly tookMs: number;
+  /** From the cluster, before compression. */
+  readonly readBytes: number;
+  /** Null while it runs, and after a success. */
+  readonly error: string | null;
+}
+
+interface Job {
+  readonly report: () => JobReport;
+  readonly task: RunningTask;
+  readonly ended: Promise<void>;
+  /** Why it was stopped. */
+  stopReason: string | null;
+}
+
+/** LIST has a lane of its own, so that it works during a long backup. */
+type Lane = 'work' | 'list';
+
+export class BackupJobs {
+  /** The last job that has ended, other than a LIST. */
+  last: JobReport | null = null;
+  /** Null before the first CREATE has ended. */
+  wasLastCreateGood: boolean | null = null;
+  /** Of CREATE and VERIFY. Those that were stopped count too. */
+  failureCount = 0;
+  /** By place: when the last good CREATE began. The backup has all that was acknowledged before. */
+  readonly createdWallMs = new Map<string, number>();
+  readonly #options: BackupJobsOptions;
+  readonly #jobs = new Map<Lane, Job>();
+  #isClosed = false;
+
+  constructor(options: BackupJobsOptions) {
+    this.#options = options;
+  }
+
+  get running(): JobReport | null {
+    return this.#jobs.get('work')?.report() ?? null;
+  }
+
+  /** Resolves with the task's result, when the next job may begin. Rejects with ReplyError. */
+  async run(place: string, wanted: BackupTask): Promise<unknown> {
+    const { runner, cluster, platform, commandTimeoutMs } = this.#options;
+    const { action } = wanted;
+    const lane = action === 'list' ? 'list' : 'work';
+    const other = this.#jobs.get(lane)?.report();
+    if (runner === null) return fail(NO_BACKUP_RUNNER);
+    if (this.#isClosed) return fail(backupFailed(SHUTTING_DOWN));
+    if (other !== undefined) return fail(backupRunning(other.action.toUpperCase(), other.place));
+
+    const { clock } = platform;
+    const [startedMs, startedWallMs] = [clock.monotonicMs(), Math.floor(clock.wallMs())];
+    const reader = new ClusterReader(cluster, () => clock.monotonicMs() + commandTimeoutMs());
+    const task = runner(wanted, (argv) => reader.ask(argv));
+    const report = (error: string | null = null): JobReport => {
+      const tookMs = Math.round(clock.monotonicMs() - startedMs);
+      return { action, place, startedWallMs, tookMs, readBytes: reader.readBytes, error };
+    };
+    const failure = task.result.then(
+      () => null,
+      (error: unknown) => job.stopReason ?? messageOf(error),
+    );
+    const ended = failure.then(async (error) => {
+      await reader.close();
+      this.#jobs.delete(lane);
+      if (lane === 'work') this.#record(report(error));
+    });
+    const job: Job = { report, task, ended, stopReason: null };
+    this.#jobs.set(lane, job);
+    await ended;
+    const error = await failure;
+    return error === null ? task.result : fail(backupFailed(error));
+  }
+
+  /** Resolves when the job has ended; false if none was running. */
+  async cancel(): Promise<boolean> {
+    const job = this.#jobs.get('work');
+    if (job !== undefined) await stop(job, 'it was cancelled');
+    return job !== undefined;
+  }
+
+  /** Stops all jobs, and refuses new ones. */
+  async close(): Promise<void> {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    if (this.#jobs.size === 0) return;
+    let timer: TimerHandle | undefined;
+    await Promise.race([
+      Promise.all([...this.#jobs.values()].map((job) => stop(job, SHUTTING_DOWN))),
+      new Promise<void>((resolve) => {
+        timer = this.#options.platform.timers.after(RELEASE_MS_MAX, resolve);
+      }),
+    ]);
+    timer?.cancel();
+  }
+
+  #record(report: JobReport): void {
+    const { action, place, tookMs, error } = report;
+    const { log } = this.#options;
+    this.last = report;
+    if (action === 'create') this.wasLastCreateGood = error === null;
+    if (action === 'create' && error === null) this.createdWallMs.set(place, report.startedWallMs);
+    if (action !== 'delete' && error !== null) this.failureCount++;
+    if (error === null) log.info('a backup command has ended', { action, place, tookMs });
+    else log.warn('a backup command has failed', { action, place, tookMs, error });
+  }
+}
+
+function stop(job: Job, reason: string): Promise<void> {
+  job.stopReason ??= reason;
+  job.task.stop();
+  return job.ended;
+}

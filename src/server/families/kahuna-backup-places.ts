@@ -1,0 +1,164 @@
+/**
+ * The sub-commands of KAHUNA.BACKUP with which the node itself stores backups. A client only chooses among the names in
+ * `backup-place`, which CONFIG SET cannot change. So none can make a node write to another path, or connect to another host.
+ */
+import { mustExist } from '../../base/assert.ts';
+import { after, optional, text, token } from '../../commands/grammar.ts';
+import { InvalidValue } from '../../config/kinds.ts';
+import { SETTINGS } from '../../config/settings.ts';
+import {
+  BAD_BACKUP_ID,
+  BAD_BACKUP_RATE,
+  fail,
+  NO_BACKUP_PLACES,
+  noPermission,
+  SYNTAX_ERROR,
+  unknownBackupPlace,
+} from '../../resp/errors.ts';
+import { MapReply, type Reply } from '../../resp/reply.ts';
+import { textAt, upperAt } from '../arguments.ts';
+import type { JobReport } from '../backups/jobs.ts';
+import type { BackupTask } from '../backups/runner.ts';
+import type { ServerParts } from '../server-parts.ts';
+import { sessionCommand } from '../session/session-command.ts';
+import type { Session } from '../session/session.ts';
+
+const ROW = {
+  group: 'kahuna',
+  since: '0.1.0',
+  flags: ['admin', 'noscript', 'no_multi'],
+  isAfterEarlier: true,
+} as const;
+
+const create = sessionCommand({
+  ...ROW,
+  name: 'KAHUNA.BACKUP|CREATE',
+  summary: 'Stores one moment of the whole cluster in a place of backup-place, and answers when that is done',
+  complexity: 'O(N) where N is the size of all data',
+  arity: -3,
+  args: [text('place'), optional(token('INCREMENTAL')), optional(after('RATE', text('bytes-per-second')))],
+  run: (session, argv, server): Promise<Reply> => {
+    const entry = mustExist(server.table.findByFullName('kahuna.backup|create'), 'a command that runs is in the table');
+    if (session.user.rights?.canReadAllKeys(entry, argv) === false)
+      fail(noPermission('A backup needs the right to read all keys'));
+    let isIncremental = false;
+    let bytesPerSecond = server.settings.values['backup-rate'];
+    for (let i = 3; i < argv.length; i++) {
+      const option = upperAt(argv, i);
+      if (option === 'INCREMENTAL') isIncremental = true;
+      else if (option === 'RATE' && i + 1 < argv.length) bytesPerSecond = rateOf(textAt(argv, ++i));
+      else fail(SYNTAX_ERROR);
+    }
+    return runAt(server, argv, (location) => ({ action: 'create', location, isIncremental, bytesPerSecond }));
+  },
+});
+
+const list = sessionCommand({
+  ...ROW,
+  name: 'KAHUNA.BACKUP|LIST',
+  summary: 'Lists the backups and archives in a place',
+  complexity: 'O(N) where N is the number of backups and segments',
+  arity: 3,
+  args: [text('place')],
+  run: (_session, argv, server): Promise<Reply> => runAt(server, argv, (location) => ({ action: 'list', location })),
+});
+
+const verify = sessionCommand({
+  ...ROW,
+  name: 'KAHUNA.BACKUP|VERIFY',
+  summary: 'Checks every byte of a backup and its bases; without an id, of the newest backup and the archive',
+  complexity: 'O(N) where N is the size of the files',
+  arity: -3,
+  args: [text('place'), optional(text('id'))],
+  run: (_session, argv, server): Promise<Reply> => {
+    if (argv.length > 4) fail(SYNTAX_ERROR);
+    const id = argv.length === 4 ? idOf(argv) : undefined;
+    return runAt(server, argv, (location) => ({ action: 'verify', location, id }));
+  },
+});
+
+const remove = sessionCommand({
+  ...ROW,
+  name: 'KAHUNA.BACKUP|DELETE',
+  summary: 'Deletes a backup that is not the base of another',
+  complexity: 'O(N) where N is the number of backups and of its files',
+  arity: 4,
+  args: [text('place'), text('id')],
+  run: (session, argv, server): Promise<Reply> => {
+    mustWriteAllKeys(session, argv, server);
+    const id = idOf(argv);
+    return runAt(server, argv, (location) => ({ action: 'delete', location, id }));
+  },
+});
+
+const status = sessionCommand({
+  ...ROW,
+  name: 'KAHUNA.BACKUP|STATUS',
+  summary: 'Shows the CREATE, VERIFY or DELETE that runs on this node, and the last one that has ended',
+  complexity: 'O(1)',
+  arity: 2,
+  args: [],
+  run: (_session, _argv, { backupJobs }): Reply =>
+    replyOf({ running: factsOf(backupJobs.running), last: factsOf(backupJobs.last) }),
+});
+
+const cancel = sessionCommand({
+  ...ROW,
+  name: 'KAHUNA.BACKUP|CANCEL',
+  summary: 'Stops the CREATE, VERIFY or DELETE that runs on this node; returns 1, or 0 if none does',
+  complexity: 'O(1)',
+  arity: 2,
+  args: [],
+  run: async (_session, _argv, { backupJobs }): Promise<Reply> => ((await backupJobs.cancel()) ? 1 : 0),
+});
+
+async function runAt(
+  { settings, backupJobs }: ServerParts,
+  argv: readonly Buffer[],
+  taskAt: (location: string) => BackupTask,
+): Promise<Reply> {
+  const places = settings.values['backup-place'];
+  if (places.size === 0) fail(NO_BACKUP_PLACES);
+  const place = textAt(argv, 2);
+  const location = places.get(place) ?? fail(unknownBackupPlace([...places.keys()]));
+  return replyOf(await backupJobs.run(place, taskAt(location)));
+}
+
+/** A user who may only read has `+kahuna.backup` to make backups. That must not let him destroy them. */
+function mustWriteAllKeys(session: Session, argv: readonly Buffer[], { table }: ServerParts): void {
+  const entry = mustExist(table.findByFullName('kahuna.backup|delete'), 'a command that runs is in the table');
+  if (session.user.rights?.canWriteAllKeys(entry, argv) === false)
+    fail(noPermission('Deleting a backup needs the right to write all keys'));
+}
+
+function rateOf(word: string): number {
+  try {
+    return SETTINGS['backup-rate'].kind.read(word, 0);
+  } catch (error) {
+    if (error instanceof InvalidValue) return fail(BAD_BACKUP_RATE);
+    throw error;
+  }
+}
+
+/** The catalog compares an id with those that it has listed. This check keeps long or binary text out of errors and logs. */
+function idOf(argv: readonly Buffer[]): string {
+  const id = textAt(argv, 3);
+  return /^\w[\w.-]{0,63}$/.test(id) ? id : fail(BAD_BACKUP_ID);
+}
+
+function factsOf(job: JobReport | null): unknown {
+  if (job === null) return null;
+  const { action, place, startedWallMs, tookMs, readBytes, error } = job;
+  return { action, place, started: startedWallMs, milliseconds: tookMs, 'bytes-read': readBytes, error };
+}
+
+/** Objects become maps, so that a reply has the fields of `kahuna-cli backup … --json`. */
+function replyOf(facts: unknown): Reply {
+  if (typeof facts === 'number') return facts;
+  if (typeof facts === 'string') return Buffer.from(facts);
+  if (Array.isArray(facts)) return facts.map(replyOf);
+  if (typeof facts !== 'object' || facts === null) return null;
+  return new MapReply(Object.entries(facts).map(([name, value]) => [name, replyOf(value)]));
+}
+
+export const backupPlaceCommands = [cancel, create, list, remove, status, verify] as const;
