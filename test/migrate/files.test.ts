@@ -7,9 +7,12 @@ import { Redis } from 'ioredis';
 import { type KahunaCluster, startKahuna } from '../../compat/harness/kahuna.ts';
 import { removeFolder, temporaryFolder } from '../../compat/harness/process.ts';
 import { waitFor } from '../../compat/harness/wait.ts';
+import { contentsOf } from './redis-contents.ts';
 import { logOf, runTool, type Trap, withTrap } from './tool.ts';
 
 const RDB = fileURLToPath(new URL('redis-7.2.rdb', import.meta.url));
+/** A folder for each version of Redis. compat/migrate/record.ts lets that version write it. */
+const WRITTEN_BY = fileURLToPath(new URL('written-by', import.meta.url));
 const PAST = 1_000_000_000_000;
 const FUTURE = 5_000_000_000_000;
 
@@ -64,6 +67,22 @@ describe('importing and exporting files', () => {
     assert.equal((await client.xpending('stream', 'group'))[0], 1);
     assert.equal(await client.fcall('seven', 0), 7);
   });
+
+  for (const version of readdirSync(WRITTEN_BY)) {
+    for (const [name, contents] of [
+      ['dump.rdb', 'dump.json'],
+      ['preamble', 'log.json'],
+      ['commands', 'log.json'],
+    ] as const) {
+      it(`imports all types and encodings as Redis ${version} wrote them (${name})`, async () => {
+        await tool('import', join(WRITTEN_BY, version, name));
+        const expected = JSON.parse(readFileSync(join(WRITTEN_BY, version, contents), 'utf8'));
+        const reader = new Redis(port, '127.0.0.1', { protocol: 2 });
+        assert.deepEqual(await contentsOf(reader).finally(() => reader.disconnect()), expected);
+        if (!version.startsWith('6.')) assert.equal(await client.fcall('seven', 0), 7);
+      });
+    }
+  }
 
   it('changes nothing if the end of a file is wrong', async () => {
     const many = logOf('INCR n').repeat(3000);
