@@ -6,7 +6,7 @@ import type { Timestamp } from '../base/ids.ts';
 import type { Interval } from '../partition/records/backup-change-cursor.ts';
 import { decodeChange } from '../partition/records/backup-changes.ts';
 import { type Manifest, timeOf } from './manifest.ts';
-import type { Place } from './place.ts';
+import { hasFiles, type Place } from './place.ts';
 import { fileNamesOf, isArchiveFolder, readSegment, type Segment, segmentFileOf } from './segments.ts';
 
 /** Moments; both ends belong to it. */
@@ -33,7 +33,10 @@ export interface Hole extends Interval {
 /** Oldest first. Reads the names of files only. */
 export async function listArchives(place: Place): Promise<readonly Archive[]> {
   const archives: Archive[] = [];
-  for (const folder of await archiveFolders(place)) archives.push(await openArchive(place, folder));
+  for (const folder of await archiveFolders(place)) {
+    const archive = await openArchive(place, folder);
+    if (archive.end > 0 || (await hasFiles(place, folder))) archives.push(archive);
+  }
   return archives;
 }
 

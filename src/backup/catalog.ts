@@ -3,7 +3,7 @@ import { decodeContent } from '../partition/records/backup-entries.ts';
 import { type Entries, readChunks } from './chunks.ts';
 import { changed } from './differences.ts';
 import { isId, MANIFEST_FILE, type Manifest, readManifest } from './manifest.ts';
-import { BackupDamaged, type Place } from './place.ts';
+import { BackupDamaged, hasFiles, type Place } from './place.ts';
 import { Tally } from './tally.ts';
 
 /** A reader has one chunk of each backup of a chain in memory. */
@@ -25,7 +25,8 @@ export async function listBackups(place: Place): Promise<readonly Listed[]> {
   for (const id of await idsIn(place)) {
     try {
       const manifest = await readManifest(place, id);
-      listed.push({ id, state: manifest === null ? 'incomplete' : 'complete', manifest });
+      if (manifest !== null) listed.push({ id, state: 'complete', manifest });
+      else if (await hasFiles(place, id)) listed.push({ id, state: 'incomplete', manifest });
     } catch (error) {
       if (!(error instanceof BackupDamaged)) throw error;
       listed.push({ id, state: 'damaged', manifest: null });
@@ -104,5 +105,6 @@ async function idsIn(place: Place): Promise<readonly string[]> {
 }
 
 async function mustHave(place: Place, id: string): Promise<void> {
-  if (!(await idsIn(place)).includes(id)) throw new Error(`${place.name} has no backup ${JSON.stringify(id)}`);
+  if (!(await idsIn(place)).includes(id) || !(await hasFiles(place, id)))
+    throw new Error(`${place.name} has no backup ${JSON.stringify(id)}`);
 }

@@ -9,8 +9,12 @@ export interface Place {
   read(folder: string, file: string, bytesMax: number): Promise<Buffer | null>;
   /** The file is durable when this resolves, and never visible in part. */
   write(folder: string, file: string, bytes: Buffer): Promise<void>;
-  /** A folder goes with its last file. */
+  /** A folder goes with its last file, but some stores go on listing it. */
   remove(folder: string, file: string): Promise<void>;
+}
+
+export async function hasFiles(place: Place, folder: string): Promise<boolean> {
+  return (await place.files(folder)).length > 0;
 }
 
 /** The files were read, and are wrong. Other errors say nothing about the backup. */
