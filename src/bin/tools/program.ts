@@ -6,6 +6,7 @@ import type { ToolContext } from './context.ts';
 import { addDoctorCommand } from './doctor.ts';
 import { addLockCommands, addSequenceCommands } from './locks-and-sequences.ts';
 import { addMigrateCommands } from './migrate.ts';
+import { addNodeBackupCommands } from './node-backups.ts';
 import { addHoldCommands, addVersionCommands } from './past.ts';
 import { addShapeCommands } from './shape.ts';
 import { addSlowlogCommand } from './slowlog.ts';
@@ -29,6 +30,7 @@ export function createProgram(context: ToolContext): Command {
   addTransactionCommand(program, context);
   addMigrateCommands(program, context.server);
   addBackupCommands(program, () => ({ server: context.server(), signal: context.host.signal() }));
+  addNodeBackupCommands(program, context);
   addCompletionCommand(program, context);
   return program;
 }

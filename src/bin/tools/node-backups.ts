@@ -1,0 +1,44 @@
+/** `node-backups`: the backups that a node stores itself, in the places of its setting `backup-place`. */
+import type { Command } from 'commander';
+import { fieldsOf } from '../cli-docs.ts';
+import { addTool, given } from './arguments.ts';
+import { type ToolContext, unlessDeclined } from './context.ts';
+import { fieldTable, mapOf, rowOf, rowsOf } from './tables.ts';
+
+const BACKUP = 'KAHUNA.BACKUP';
+
+export function addNodeBackupCommands(program: Command, context: ToolContext): void {
+  const group = program.command('node-backups').description('let the node store backups in a place of backup-place');
+  addTool(group, 'create <place>', 'store one moment of the whole cluster')
+    .option('--incremental', 'store only what differs from the newest backup in the place')
+    .option('--rate <size>', 'bytes to read in a second; 0 = no limit (default: backup-rate)')
+    .action(async (place: string, { incremental, rate }: { incremental?: true; rate?: string }) => {
+      const options = given({ INCREMENTAL: incremental, RATE: rate });
+      context.showFields(await context.call(BACKUP, 'CREATE', place, ...options));
+    });
+  addTool(group, 'list <place>', 'show the backups and archives in a place').action(async (place: string) => {
+    context.showRows(rowsOf(await context.call(BACKUP, 'LIST', place)), ['id', 'state', 'base', 'keys', 'bytes']);
+  });
+  addTool(group, 'verify <place> [id]', 'check all checksums of a backup; default: the newest one').action(
+    async (place: string, id: string | undefined) => {
+      context.showFields(await context.call(BACKUP, 'VERIFY', place, ...(id === undefined ? [] : [id])));
+    },
+  );
+  addTool(group, 'delete <place> <id>', 'delete a backup that is not the base of another').action(
+    async (place: string, id: string) => {
+      context.showFields(await context.call(BACKUP, 'DELETE', place, id));
+    },
+  );
+  addTool(group, 'status', 'show the command that runs, and the last one').action(async () => {
+    const jobs = [...fieldsOf(await context.call(BACKUP, 'STATUS'))].map(
+      ([name, job]) => [name, job === null ? null : fieldsOf(job)] as const,
+    );
+    const facts = rowOf(Object.fromEntries(jobs.map(([name, job]) => [name, job === null ? null : mapOf(job)])));
+    context.show(mapOf(facts), () =>
+      jobs.map(([name, job]) => (job === null ? `${name}: none\n` : `${name}:\n${fieldTable(job)}`)).join('\n'),
+    );
+  });
+  addTool(group, 'cancel', 'stop the command that runs').action(async () => {
+    context.show(unlessDeclined(await context.call(BACKUP, 'CANCEL'), 'no backup command runs on this node'));
+  });
+}
