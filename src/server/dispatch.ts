@@ -33,6 +33,7 @@ import type { ServerContext } from './context.ts';
 import { redirection } from './redirect.ts';
 import { SESSION_ARGUMENTS_MAX, SLOWLOG_ARGUMENTS_MAX } from './limits.ts';
 import type { Monitors } from './observe/monitor.ts';
+import { isBackupWork } from './observe/waiting-commands.ts';
 import { ensureScript, isScriptKnown, mayWrite, scriptRefusal } from './script-bodies.ts';
 import { CallWork, type ClusterSlot, CommandWork, Slot } from './session/pending.ts';
 import { ANSWERED_LATER, NO_REPLY } from './session/session-reply.ts';
@@ -412,7 +413,7 @@ export class Dispatcher {
 
   #recordSlow(session: SessionState, entry: CommandEntry, argv: readonly Buffer[], usec: number): void {
     // The wait of a blocking command does not count as slowness.
-    if ((entry.spec.waitMsOf?.(argv) ?? 0) > 0) return;
+    if ((entry.spec.waitMsOf?.(argv) ?? 0) > 0 || isBackupWork(entry)) return;
     const { live, platform, slowLog, latency } = this.#context;
     const wallSeconds = Math.floor(platform.clock.wallMs() / 1000);
     const isLogged = live.slowLogUsec >= 0 && usec >= live.slowLogUsec;

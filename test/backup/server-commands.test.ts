@@ -156,6 +156,24 @@ describe('backups that a node stores', () => {
     await admin.config('SET', 'backup-rate', '0');
   });
 
+  it('have sub-commands in kahuna-cli', async () => {
+    const program = [
+      join(kahunaServer(), '../kahuna-cli.js'),
+      '-p',
+      String(cluster.endpoints[0]!.port),
+      'node-backups',
+    ];
+    const cli = async (line: string) =>
+      (await promisify(execFile)(process.execPath, [...program, ...line.split(' ')])).stdout;
+    await backup('CREATE new');
+    const { id, base } = JSON.parse(await cli('create new --incremental --rate 1gb --json'));
+    assert.match(await cli('list new'), new RegExp(`${id} +complete +${base}`));
+    assert.equal(JSON.parse(await cli(`verify new ${base} --json`)).id, base);
+    await cli(`delete new ${id}`);
+    assert.equal(JSON.parse(await cli('status --json')).last.action, 'delete');
+    await assert.rejects(cli('cancel'), { code: 4 });
+  });
+
   it('need the right to read all keys, and to write them for DELETE; the audit log has both', async () => {
     const user = async (username: string, ...rules: string[]): Promise<Redis> => {
       await admin.call('ACL', 'SETUSER', username, 'on', '>password', ...rules);
@@ -171,6 +189,19 @@ describe('backups that a node stores', () => {
     assert.ok(audit.includes('"user":"reader","command":"kahuna.backup|create","arguments":["new"]'));
     assert.ok(audit.includes(`"user":"cleaner","command":"kahuna.backup|delete","arguments":["new","${id}"]`));
     assert.ok(!audit.includes('kahuna.backup|status'));
+  });
+
+  it('push no command out of the slow log, nor do the pages that kahuna-cli reads', async () => {
+    await admin.config('SET', 'slowlog-log-slower-than', '0');
+    await admin.slowlog('RESET');
+    await backup('LIST new');
+    const { timestamp, id } = fields((await admin.call('KAHUNA.HOLD', 'ACQUIRE', 'me', 0, 'PX', 600_000)) as any[]);
+    await backup(`PAGE ${timestamp} 0`);
+    await admin.call('KAHUNA.HOLD', 'RELEASE', id);
+    const slow = String(await admin.slowlog('GET', 100));
+    assert.match(slow, /KAHUNA.HOLD/);
+    assert.doesNotMatch(slow, /KAHUNA.BACKUP/);
+    assert.match(await metrics(), /command_blocking\{command="kahuna.backup\|page"\} 1/);
   });
 
   it('name the refusal of a store, and no secret', async () => {
