@@ -161,7 +161,8 @@ describe('backups that a node stores', () => {
       join(kahunaServer(), '../kahuna-cli.js'),
       '-p',
       String(cluster.endpoints[0]!.port),
-      'node-backups',
+      'backup',
+      'on-node',
     ];
     const cli = async (line: string) =>
       (await promisify(execFile)(process.execPath, [...program, ...line.split(' ')])).stdout;

@@ -16,7 +16,8 @@ const DURATION_MS_MAX = 14 * 86_400_000;
 
 const actions = () => import('../../backup/actions.ts');
 
-export function addBackupCommands(program: Command, session: () => Session): void {
+/** Returns the group `backup`. */
+export function addBackupCommands(program: Command, session: () => Session): Command {
   const backup = program
     .command('backup')
     .description('make, list, verify and delete backups, and archive the changes between them');
@@ -86,6 +87,7 @@ export function addBackupCommands(program: Command, session: () => Session): voi
   restore.action(async (place: string, directory: string, flags: RestoreFlags) => {
     await (await actions()).restore(invocation(restore, place), directory, flags);
   });
+  return backup;
 }
 
 function withPlace(command: Command): Command {

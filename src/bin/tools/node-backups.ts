@@ -1,4 +1,4 @@
-/** `node-backups`: the backups that a node stores itself, in the places of its setting `backup-place`. */
+/** `backup on-node`: the backups that a node stores itself, in the places of its setting `backup-place`. */
 import type { Command } from 'commander';
 import { fieldsOf } from '../cli-docs.ts';
 import { addTool, given } from './arguments.ts';
@@ -7,8 +7,8 @@ import { fieldTable, mapOf, rowOf, rowsOf } from './tables.ts';
 
 const BACKUP = 'KAHUNA.BACKUP';
 
-export function addNodeBackupCommands(program: Command, context: ToolContext): void {
-  const group = program.command('node-backups').description('let the node store backups in a place of backup-place');
+export function addNodeBackupCommands(backup: Command, context: ToolContext): void {
+  const group = backup.command('on-node').description('let the node store backups in a place of backup-place');
   addTool(group, 'create <place>', 'store one moment of the whole cluster')
     .option('--incremental', 'store only what differs from the newest backup in the place')
     .option('--rate <size>', 'bytes to read in a second; 0 = no limit (default: backup-rate)')

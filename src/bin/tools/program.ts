@@ -29,8 +29,8 @@ export function createProgram(context: ToolContext): Command {
   addWatchCommand(program, context);
   addTransactionCommand(program, context);
   addMigrateCommands(program, context.server);
-  addBackupCommands(program, () => ({ server: context.server(), signal: context.host.signal() }));
-  addNodeBackupCommands(program, context);
+  const backup = addBackupCommands(program, () => ({ server: context.server(), signal: context.host.signal() }));
+  addNodeBackupCommands(backup, context);
   addCompletionCommand(program, context);
   return program;
 }

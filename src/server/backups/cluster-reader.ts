@@ -42,7 +42,7 @@ export class ClusterReader {
     await Promise.allSettled([...this.#holds].map((id) => this.#cluster.holds.release(id, this.#deadlineMs())));
   }
 
-  async #answer([command, subcommand, ...args]: readonly string[]): Promise<ClusterAnswer> {
+  async #answer([command = '', subcommand = '', ...args]: readonly string[]): Promise<ClusterAnswer> {
     const { backups, holds } = this.#cluster;
     const deadlineMs = this.#deadlineMs();
     const [first = '', second = ''] = args;
