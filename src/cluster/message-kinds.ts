@@ -70,4 +70,8 @@ export const MESSAGE_KINDS = {
   tlsPort: 62,
   /** How far the sender is with a merge of two partitions (merge-stages.ts). */
   mergeStage: 66,
+  /** A group sleeps, some do not any more, and the sender's sign of life for all that do (sleepers.ts). */
+  asleep: 78,
+  awake: 79,
+  pulse: 80,
 } as const;

@@ -61,10 +61,9 @@ export class PartitionTime {
     this.#lagAtStartMs = lagMs;
   }
 
-  /** A message of the leader of this term carried its reading. */
-  heard(leaderTimeMs: number, term: Term): void {
+  /** A message of the leader of this term carried its reading. `arrivedMs` is monotonic; absent = now. */
+  heard(leaderTimeMs: number, term: Term, arrivedMs?: number): void {
     if (leaderTimeMs <= 0 || term < this.#heardTerm) return;
-    const now = this.#clock.monotonicMs();
     if (term > this.#heardTerm) {
       this.#heardTerm = term;
       this.#heardMs = 0;
@@ -74,7 +73,7 @@ export class PartitionTime {
     // between, and then its time is behind. A lower reading belongs to an older message that others have overtaken.
     if (leaderTimeMs < this.#heardMs) return;
     this.#heardMs = leaderTimeMs;
-    this.#heardMonotonicMs = now;
+    this.#heardMonotonicMs = arrivedMs ?? this.#clock.monotonicMs();
   }
 
   /** An entry with this time is in the log. */

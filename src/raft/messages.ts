@@ -5,7 +5,7 @@
  */
 import type { NodeId, Term } from '../base/ids.ts';
 import { ENTRY_TYPES, MESSAGE_TYPES } from './types.ts';
-import type { ConfState, Entry, Message, MessageType, SnapshotMetadata } from './types.ts';
+import type { ConfChange, ConfState, Entry, Message, MessageType, SnapshotMetadata } from './types.ts';
 
 /** A message whose fields are still being set. */
 export type MessageDraft = { -readonly [Field in keyof Message]: Message[Field] };
@@ -61,7 +61,8 @@ export function isFromLeader(type: MessageType): boolean {
   );
 }
 
-function isResponse(type: MessageType): boolean {
+/** True for the answers that a leader gets to its appends and heartbeats. */
+export function isResponse(type: MessageType): boolean {
   return type === MESSAGE_TYPES.appendResponse || type === MESSAGE_TYPES.heartbeatResponse;
 }
 
@@ -87,6 +88,13 @@ export function formatEntry(entry: Entry): string {
 
 export function formatSnapshot(snapshot: SnapshotMetadata): string {
   return `snapshot ${snapshot.index}@${snapshot.term} ${formatConfState(snapshot.confState)}`;
+}
+
+/** The nodes of a change by their new roles, as fields of a log line. */
+export function fieldsOfChange({ changes }: ConfChange): Readonly<Record<string, readonly NodeId[]>> {
+  const named = (kind: ConfChange['changes'][number]['kind']): readonly NodeId[] =>
+    changes.filter((one) => one.kind === kind).map(({ node }) => node);
+  return { learners: named('addLearner'), voters: named('addVoter'), removed: named('remove') };
 }
 
 /** `voters 1,2,3 outgoing 1,2 learners 4 next 2`, without empty parts. */

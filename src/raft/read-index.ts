@@ -123,6 +123,10 @@ export class ForwardedReads {
     this.ticksMax = electionTicks * FORWARD_ELECTIONS_MAX;
   }
 
+  get isEmpty(): boolean {
+    return this.pending.size === 0;
+  }
+
   get isFull(): boolean {
     return this.pending.size >= FORWARDED_READS_MAX;
   }

@@ -13,8 +13,8 @@ import type { Transport } from '../../transport/transport.ts';
 import { MESSAGE_KINDS } from '../message-kinds.ts';
 
 /** The first protocol of nodes that can do something which needs all nodes. Those of earlier builds follow protocol 0. */
-export const PROTOCOLS = { leaving: 1, moves: 2 } as const;
-const PROTOCOL = PROTOCOLS.moves;
+export const PROTOCOLS = { leaving: 1, moves: 2, sleep: 3 } as const;
+const PROTOCOL = PROTOCOLS.sleep;
 
 export class DataFormats {
   readonly #transport: Pick<Transport, 'begin' | 'end'>;

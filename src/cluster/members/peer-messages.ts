@@ -25,6 +25,7 @@ import type { WorkProgress } from './work-progress.ts';
 import type { Peers } from './peers.ts';
 import type { Quarantine } from './quarantine.ts';
 import type { ReplicaWait } from './replica-wait.ts';
+import type { Sleepers } from './sleepers.ts';
 
 /** The parts that handle them. */
 export interface Listeners {
@@ -44,6 +45,7 @@ export interface Listeners {
     readonly merges: { received(from: NodeId, payload: Uint8Array): void };
   };
   readonly leaderships: Leaderships;
+  readonly sleepers: Sleepers;
   readonly peers: Peers;
   readonly scrub: Scrub;
   readonly progress: WorkProgress;
@@ -117,6 +119,15 @@ export class PeerMessages {
       case MESSAGE_KINDS.progress:
         this.#parts.progress.receive(payload);
         return;
+      case MESSAGE_KINDS.asleep:
+        this.#parts.sleepers.asleepTold(from, payload);
+        return;
+      case MESSAGE_KINDS.awake:
+        this.#parts.sleepers.awakeTold(from, payload);
+        return;
+      case MESSAGE_KINDS.pulse:
+        this.#parts.sleepers.pulseTold(from, payload);
+        return;
       case MESSAGE_KINDS.blank:
         this.#parts.founding.received(from, payload);
         return;
@@ -166,6 +177,7 @@ export class PeerMessages {
   }
 
   linkDown(node: NodeId): void {
+    this.#parts.sleepers.linkDown(node);
     this.#parts.leaderships.linkDown(node);
     this.#parts.forwarder.nodeLost(node);
     this.#parts.router.nodeLost(node);

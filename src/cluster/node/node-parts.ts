@@ -34,6 +34,7 @@ import { PeerMessages } from '../members/peer-messages.ts';
 import { Peers } from '../members/peers.ts';
 import { Quarantine } from '../members/quarantine.ts';
 import { ReplicaWait } from '../members/replica-wait.ts';
+import { Sleepers } from '../members/sleepers.ts';
 import { TimeLag } from '../members/time-lag.ts';
 import { internalRows } from '../metadata/internal-rows.ts';
 import { ReplicatedFunctions } from '../metadata/function-catalog.ts';
@@ -55,6 +56,7 @@ import { SnapshotSender } from '../snapshots/snapshot-sender.ts';
 import { type ListedMerge, type LiveTopology, partitionOfSlot, type Topology } from '../topology.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
 import { isFrozen } from './places.ts';
+import { electionTicksOf, idleHeartbeatTicksOf } from './raft-ticks.ts';
 import { ShapeParts } from './shape-parts.ts';
 
 /** Least time between two runs of due work, in ms. */
@@ -97,6 +99,7 @@ export class NodeParts {
   readonly scrub: Scrub;
   readonly founding: Founding;
   readonly formats: DataFormats;
+  readonly sleepers: Sleepers;
   readonly clockCheck: ClockCheck;
   readonly timeLag: TimeLag;
   readonly scripts: ReplicatedScripts;
@@ -134,6 +137,9 @@ export class NodeParts {
         },
         progressed: (group) => {
           this.progress.noteProgress(group);
+        },
+        beforeTick: () => {
+          this.sleepers.tick();
         },
       },
     });
@@ -466,6 +472,15 @@ export class NodeParts {
       nameOf: (node) => topology.nodes.find(({ id }) => id === node)?.name ?? String(node),
     });
     this.formats = new DataFormats(this.transport, topology.others);
+    const electionTicks = electionTicksOf(options);
+    this.sleepers = new Sleepers({
+      platform,
+      engine: this.engine,
+      transport: this.transport,
+      formats: this.formats,
+      electionTicks,
+      idleHeartbeatTicks: idleHeartbeatTicksOf(electionTicks),
+    });
     const metadata: Pick<MetadataGroup, 'call' | 'appliedEverywhere'> = {
       call: async (command, args) => {
         const mark = new WriteMark();

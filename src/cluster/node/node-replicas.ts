@@ -32,6 +32,7 @@ import type { ClusterNodeOptions } from './node-options.ts';
 import type { NodeParts } from './node-parts.ts';
 import { hasTakenPart, openGroup } from './open-replica.ts';
 import { isFrozen, overlap, type Place, placesHere } from './places.ts';
+import { electionTicksOf } from './raft-ticks.ts';
 import { ReplicaRemoval } from './replica-removal.ts';
 import { SplitOff } from './split-off.ts';
 
@@ -224,13 +225,13 @@ export class NodeReplicas implements ReplicaHost {
       readonly firstTimeout?: FirstTimeout | undefined;
     },
   ): Replica {
-    const { platform, data, raftLog, topology, electionTimeoutMs, heartbeatMs } = this.#options;
+    const { platform, data, raftLog, topology, heartbeatMs } = this.#options;
     const isMetadata = group === METADATA_GROUP;
     const hasLog = hasTakenPart(raftLog.recovered.get(group));
     // Its records went with those of the other partition, unless that one was split here.
     const isLost = isLate && hasLog && begun === undefined;
     const quarantine = isLost ? 'a copy of another partition has replaced it' : this.#parts.quarantine.reasonOf(group);
-    const electionTicks = Math.max(2, Math.round(electionTimeoutMs / heartbeatMs));
+    const electionTicks = electionTicksOf(this.#options);
     const stored = openGroup({
       group,
       node: this.node,

@@ -25,6 +25,7 @@ import {
 } from '../../raft/types.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import type { LogCheckpoint, LogEntry, RaftLog, RecoveredGroup } from '../../storage/log/types.ts';
+import { idleHeartbeatTicksOf } from './raft-ticks.ts';
 
 export interface Applied {
   readonly index: LogIndex;
@@ -77,8 +78,6 @@ export interface OpenGroupOptions {
 const APPEND_BYTES_MAX = 1024 * 1024;
 const INFLIGHT_MESSAGES_MAX = 64;
 const INFLIGHT_BYTES_MAX = 16 * 1024 * 1024;
-/** Number of heartbeats per election time-out in a group without activity, so that two may come late. */
-const IDLE_HEARTBEATS_PER_ELECTION = 3;
 
 export function openGroup(options: OpenGroupOptions): StoredGroup {
   const { group, raftLog, data, installed, begun } = options;
@@ -220,7 +219,7 @@ function makeCore(
     electionTicks: options.electionTicks,
     firstTimeout: options.firstTimeout,
     heartbeatTicks: 1,
-    idleHeartbeatTicks: Math.max(1, Math.floor(options.electionTicks / IDLE_HEARTBEATS_PER_ELECTION)),
+    idleHeartbeatTicks: idleHeartbeatTicksOf(options.electionTicks),
     appendBytesMax: APPEND_BYTES_MAX,
     inflightMessagesMax: INFLIGHT_MESSAGES_MAX,
     inflightBytesMax: INFLIGHT_BYTES_MAX,

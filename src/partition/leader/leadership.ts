@@ -237,11 +237,11 @@ export class Leadership {
   }
 
   /** Starts a round that confirms leadership, if reads wait for one or a lease must be renewed. */
-  startRound({ answers }: Tenure): void {
+  startRound({ answers }: Tenure, keepsLease = true): void {
     const { clock, core } = this.#replica;
     const now = clock.monotonicMs();
     const isLease = this.#options.readConsistency === 'lease' && !this.#replica.isSoleMember;
-    const renew = isLease && this.#lease.untilMs - now < this.#options.leaseMs / 2;
+    const renew = isLease && keepsLease && this.#lease.untilMs - now < this.#options.leaseMs / 2;
     const context = answers.reads.startRound(now, renew);
     if (context === 0) return;
     this.#roundWallMs = clock.wallMs();

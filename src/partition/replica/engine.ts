@@ -34,6 +34,8 @@ export interface EngineEvents {
   flushMessages(): void;
   /** A part of a long flush has reached the disk, and the group has entries in it. */
   progressed(group: GroupId): void;
+  /** The replicas that do not sleep are about to get a tick. */
+  beforeTick(): void;
 }
 
 export interface EngineOptions {
@@ -69,6 +71,8 @@ export class Engine {
   readonly replicas = new Map<GroupId, Replica>();
   readonly history: HistoryKeeper;
   readonly #options: EngineOptions;
+  readonly #ticking = new Set<Replica>();
+  /** Replicas that have asked for a turn. */
   readonly #awake = new Set<Replica>();
   /** Replicas that had a turn while the log was busy: their open batch may wait for the next flush. */
   readonly #held = new Set<Replica>();
@@ -104,12 +108,28 @@ export class Engine {
   add(replica: Replica): void {
     assert(!this.replicas.has(replica.group), `group ${replica.group} is on this node once`);
     this.replicas.set(replica.group, replica);
+    this.#ticking.add(replica);
   }
 
   /** The replica gets no more turns. Resolves when it does not use the data. */
   remove(replica: Replica): Promise<void> {
     this.replicas.delete(replica.group);
+    this.#ticking.delete(replica);
     return replica.close();
+  }
+
+  /** The replicas that do not sleep. */
+  get ticking(): ReadonlySet<Replica> {
+    return this.#ticking;
+  }
+
+  /** The replica was roused, or has fallen asleep. */
+  setTicking(replica: Replica, isTicking: boolean): void {
+    if (!isTicking) this.#ticking.delete(replica);
+    else if (this.#has(replica)) {
+      this.#ticking.add(replica);
+      this.wake(replica);
+    }
   }
 
   #has(replica: Replica): boolean {
@@ -258,7 +278,8 @@ export class Engine {
     this.#ticker = this.#options.platform.timers.after(this.#options.tickMs, () => {
       if (this.#isClosed) return;
       this.#tickLater();
-      for (const replica of this.replicas.values()) replica.tickRaft();
+      this.#options.events.beforeTick();
+      for (const replica of this.#ticking) replica.tickRaft();
       this.#noteParts();
     });
   }

@@ -25,6 +25,7 @@ import type { Announcement } from '../../commands/publication.ts';
 import { tagOfSlot } from '../../base/slots.ts';
 import type { RaftCore } from '../../raft/core.ts';
 import { isJoint } from '../../raft/membership.ts';
+import { fieldsOfChange, isResponse } from '../../raft/messages.ts';
 import {
   type ConfChange,
   type ConfState,
@@ -65,6 +66,7 @@ import { LogWindow, type LogWindowHost } from './log-window.ts';
 import { MissedChanges } from './missed-changes.ts';
 import type { ReplicaHost, ReplicaOptions } from './replica-host.ts';
 import { RequestSample } from './request-sample.ts';
+import { Sleep } from './sleep.ts';
 
 /** Data of the entry with which a leader begins its term. */
 const NO_DATA = new Uint8Array(0);
@@ -102,6 +104,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
   /** Results of `turn` that were not passed to `persisted`. */
   unpersistedReadies = 0;
   readonly requests = new RequestSample();
+  readonly sleep = new Sleep();
   /** The replica ignores all messages, because it is about to leave this node. */
   isMuted = false;
   /** Proposed as soon as no batch is open. */
@@ -245,6 +248,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
   }
 
   propose(entry: Uint8Array): LogIndex {
+    this.sleep.used();
     return this.core.propose(entry);
   }
 
@@ -287,6 +291,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
   }
 
   servingChanged(isServing: boolean): void {
+    this.sleep.used();
     this.#host.servingChanged(this, isServing);
   }
 
@@ -361,6 +366,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
   // Requests
 
   submit(job: Job): void {
+    this.sleep.used();
     this.requests.note(job.call ?? job.transaction?.calls[0]);
     const tenure = this.#leadership.activeTenure();
     if (tenure === null) job.owner.retry(job);
@@ -369,6 +375,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
 
   /** See Tenure.answerAtOnce. */
   answerAtOnce(call: JobCall, supporter: NodeId): Reply | undefined {
+    this.sleep.used();
     const reply = this.#leadership.activeTenure()?.answerAtOnce(call, supporter);
     if (reply !== undefined) this.requests.note(call);
     return reply;
@@ -376,6 +383,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
 
   /** See Tenure.readAtOnce. */
   readAtOnce(call: DirectCall): Reply | undefined {
+    this.sleep.used();
     const reply = this.#leadership.activeTenure()?.readAtOnce(call);
     if (reply !== undefined) this.requests.note(call);
     return reply;
@@ -501,6 +509,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
 
   tickRaft(): void {
     this.core.tick();
+    this.sleep.ticked();
     // Hot path (bench: compat/bench/idle.ts). A tick gives work to a follower only by ending the wait for its leader.
     if (this.core.role === 'follower' && this.core.leader !== 0) return;
     if (this.isQuarantined && !this.core.isTransferring) this.core.resign();
@@ -528,8 +537,9 @@ export class Replica implements LeadingReplica, LogWindowHost {
   }
 
   step(message: Message): void {
+    this.sleep.end();
     if (this.isMuted) return;
-    if (isAnswerToLeader(message)) this.wallTime.heard(message.from, message.senderTimeMs);
+    if (isResponse(message.type)) this.wallTime.heard(message.from, message.senderTimeMs);
     else if (message.term >= this.core.term) this.time.heard(message.senderTimeMs, message.term);
     // The counted entries are committed: LevelDB will take them without further messages, and then there is room again.
     if (message.type === MESSAGE_TYPES.heartbeat) {
@@ -542,9 +552,10 @@ export class Replica implements LeadingReplica, LogWindowHost {
 
   /**
    * The connection to a node ended. If it was the leader, starts an election at once (quorum reads only: a lease relies
-   * on silence).
+   * on silence). A replica that still sleeps has nothing to do with that node.
    */
   nodeLost(node: NodeId): void {
+    if (this.sleep.isAsleep) return;
     this.core.reportUnreachable(node);
     if (this.#options.readConsistency === 'quorum' && this.core.leader === node && this.core.role !== 'leader') {
       this.core.forgetLeader();
@@ -579,12 +590,13 @@ export class Replica implements LeadingReplica, LogWindowHost {
         tenure.closeBatch();
         isBatchClosed = !tenure.isOpen;
       }
-      this.#leadership.startRound(tenure);
+      this.#leadership.startRound(tenure, !this.sleep.isAsleep);
     }
     // An open batch knows its index, so no other entry may come before it. It may look empty while it has changes that are
     // not encoded yet.
     if (isBatchClosed) this.#proposeOwn();
     if (!this.core.hasReady()) return null;
+    this.sleep.end();
     const ready = this.core.ready();
     this.unpersistedReadies++;
     this.#leadership.noteRole(ready.softState);
@@ -602,7 +614,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
     const change = this.#memberChange;
     this.#memberChange = null;
     if (change === null || core.proposeConfChange(change) === 0) return;
-    this.#host.log.info('changes the members of a group', { group: this.group, ...wordsOf(change) });
+    this.#host.log.info('changes the members of a group', { group: this.group, ...fieldsOfChange(change) });
   }
 
   /** Everything that `ready` staged is durable. */
@@ -634,7 +646,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
       }
       if (message.type === MESSAGE_TYPES.append || message.type === MESSAGE_TYPES.heartbeat) {
         message.senderTimeMs = this.#leadership.tenure === null ? 0 : this.time.now();
-      } else if (isAnswerToLeader(message)) {
+      } else if (isResponse(message.type)) {
         message.senderTimeMs = Math.max(0, this.clock.wallMs());
       }
       this.#host.send(this.group, message);
@@ -663,6 +675,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
 
   /** Stops evaluating. Resolves when nothing uses the data. */
   close(): Promise<void> {
+    this.sleep.end();
     this.#leadership.close();
     this.reader.close();
     return this.applier.suspend();
@@ -715,14 +728,4 @@ export class Replica implements LeadingReplica, LogWindowHost {
   confStateAfter(entry: Entry): ConfState {
     return this.core.snapshotMetadata(entry.index).confState;
   }
-}
-
-function wordsOf({ changes }: ConfChange): Readonly<Record<string, readonly NodeId[]>> {
-  const named = (kind: ConfChange['changes'][number]['kind']): readonly NodeId[] =>
-    changes.filter((one) => one.kind === kind).map(({ node }) => node);
-  return { learners: named('addLearner'), voters: named('addVoter'), removed: named('remove') };
-}
-
-function isAnswerToLeader({ type }: Message): boolean {
-  return type === MESSAGE_TYPES.appendResponse || type === MESSAGE_TYPES.heartbeatResponse;
 }

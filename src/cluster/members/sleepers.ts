@@ -1,0 +1,270 @@
+/**
+ * Lets idle groups sleep (like CockroachDB's quiescence and TiKV's hibernation).
+ *
+ * Problem: ticks and heartbeats cost each group the same, whether it has work or not.
+ *
+ * Idea: a leader that has had no request for an election time-out, and whose members all hold the whole log, tells them that the
+ * group is asleep. Its replicas get no ticks from then on. Instead, two nodes that share sleeping groups send each other one *pulse*
+ * for all of them, as often as an idle group sends heartbeats. A replica is roused by a request, a message, any other work of
+ * its core, the end of a link, or an election time-out without a pulse. Its core then counts the last pulse as a heartbeat
+ * (raft/sleep.ts), so a dead leader is replaced as soon as if the group had been awake.
+ *
+ * Invariants:
+ * - A replica that is roused, or refuses to sleep, tells the nodes that believe it asleep, and theirs are roused too. These messages
+ *   are lost only with the link, whose end rouses all. So nobody goes on sleeping on a leader that has resigned or was restarted.
+ * - Pulses only delay elections. They confirm no read and renew no lease: the lease of a sleeping leader runs out.
+ * - A group with a member of an earlier build, or one that does not answer, stays awake.
+ *
+ * Heartbeats also carry clocks, so pulses do: the wall clock (partition/wall-time.ts), and the monotonic clock, by which a follower
+ * continues the leader's partition time. Partition time may run a thousandth slower than that, so each pulse has the readings of
+ * some groups, in turn.
+ *
+ * Rejected: the keep-alive of links as the sign of life. It is too rare for an election time-out, and has no clocks.
+ */
+import type { ByteWriter } from '../../base/bytes.ts';
+import type { GroupId, NodeId } from '../../base/ids.ts';
+import type { Clock, Timers } from '../../base/platform.ts';
+import type { Engine } from '../../partition/replica/engine.ts';
+import type { Replica } from '../../partition/replica/replica.ts';
+import type { Transport } from '../../transport/transport.ts';
+import { MESSAGE_KINDS } from '../message-kinds.ts';
+import { type DataFormats, PROTOCOLS } from './data-formats.ts';
+import { type GroupTime, readAsleep, readAwake, readPulse, writeAsleep, writeAwake, writePulse } from './sleep-codec.ts';
+
+/** Readings of partition time in one pulse. With the default settings, 1,000 groups take 10 s. */
+const TIMES_PER_PULSE = 32;
+
+export interface SleepersHost {
+  readonly platform: { readonly clock: Clock; readonly timers: Timers };
+  readonly engine: Pick<Engine, 'replicas' | 'ticking' | 'setTicking'>;
+  readonly transport: Pick<Transport, 'begin' | 'end' | 'flush' | 'isUp'>;
+  readonly formats: Pick<DataFormats, 'follows'>;
+  readonly electionTicks: number;
+  /** Ticks between two pulses. */
+  readonly idleHeartbeatTicks: number;
+}
+
+/** Another node, for as long as the present link lasts. */
+class Partner {
+  readonly node: NodeId;
+  /** Sleeping replicas that lead it; those whose time it has not got for longest come first. */
+  readonly led = new Set<Replica>();
+  /** Sleeping replicas that follow it, and by how much their partition time is ahead of its monotonic clock, in ms. */
+  readonly following = new Map<Replica, number>();
+  /** Groups of which it must still be told that they are awake here. */
+  roused: GroupId[] = [];
+  /** The tick before its last sign of life. */
+  heardTick = 0;
+  /** Its monotonic clock in that message, and this node's when the message arrived, in ms. */
+  sentMs = 0;
+  arrivedMs = 0;
+  /** By how much its wall clock was ahead of this node's at its last pulse, in ms; null if that is not known. */
+  wallAheadMs: number | null = null;
+
+  constructor(node: NodeId) {
+    this.node = node;
+  }
+
+  get sharesSleepers(): boolean {
+    return this.led.size + this.following.size > 0;
+  }
+}
+
+export class Sleepers {
+  readonly #host: SleepersHost;
+  readonly #partners = new Map<NodeId, Partner>();
+  #ticks = 0;
+  #isFlushScheduled = false;
+
+  constructor(host: SleepersHost) {
+    this.#host = host;
+  }
+
+  /** Called before the replicas that are awake get this tick. */
+  tick(): void {
+    const { engine, transport, electionTicks, idleHeartbeatTicks } = this.#host;
+    // The shortest time-out of a follower ends with this tick.
+    for (const partner of this.#partners.values())
+      if (this.#ticks - partner.heardTick >= electionTicks - 1) this.#rouseAll(partner);
+    this.#ticks++;
+    for (const replica of engine.ticking) if (replica.sleep.quietTicks >= electionTicks) this.#maybeLull(replica);
+    if (this.#ticks % idleHeartbeatTicks === 0) for (const partner of this.#partners.values()) this.#sendPulse(partner);
+    transport.flush();
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // Falling asleep
+
+  #maybeLull(replica: Replica): void {
+    const { transport, formats, platform } = this.#host;
+    const { core, group, term, lastIndex: index } = replica;
+    if (!isIdleLeader(replica)) return;
+    const nodes = core.followers().map(({ id }) => id);
+    if (!nodes.every((node) => transport.isUp(node) && formats.follows(node, PROTOCOLS.sleep))) return;
+    if (!core.sleepAsLeader()) return;
+    const partners = nodes.map((node) => this.#partner(node));
+    const monotonicMs = Math.floor(platform.clock.monotonicMs());
+    const asleep = { group, term, index, timeMs: replica.time.now(), monotonicMs };
+    for (const partner of partners) {
+      // It has just answered a heartbeat, and begins with pulses when it has this message.
+      if (!partner.sharesSleepers) {
+        partner.heardTick = this.#ticks;
+        partner.wallAheadMs = null;
+      }
+      partner.led.add(replica);
+      this.#send(partner, MESSAGE_KINDS.asleep, (writer) => {
+        writeAsleep(writer, asleep);
+      });
+    }
+    this.#lull(replica, partners);
+  }
+
+  asleepTold(from: NodeId, payload: Uint8Array): void {
+    const { group, term, index, timeMs, monotonicMs } = readAsleep(payload);
+    const partner = this.#heard(from, monotonicMs);
+    const replica = this.#host.engine.replicas.get(group);
+    replica?.sleep.end();
+    if (replica === undefined || replica.isMuted || !replica.core.maySleepAsFollower({ leader: from, term, index })) {
+      this.#tellAwake(partner, group);
+      return;
+    }
+    partner.following.set(replica, timeMs - monotonicMs);
+    this.#lull(replica, [partner]);
+  }
+
+  #lull(replica: Replica, partners: readonly Partner[]): void {
+    this.#host.engine.setTicking(replica, false);
+    replica.sleep.begin(() => {
+      this.#roused(replica, partners);
+    });
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // Pulses
+
+  #sendPulse(partner: Partner): void {
+    if (!partner.sharesSleepers) return;
+    const { clock } = this.#host.platform;
+    const times = takeTimes(partner.led);
+    const pulse = { wallMs: Math.max(0, clock.wallMs()), monotonicMs: Math.floor(clock.monotonicMs()), times };
+    this.#send(partner, MESSAGE_KINDS.pulse, (writer) => {
+      writePulse(writer, pulse);
+    });
+  }
+
+  pulseTold(from: NodeId, payload: Uint8Array): void {
+    const { wallMs, monotonicMs, times } = readPulse(payload);
+    const partner = this.#heard(from, monotonicMs);
+    partner.wallAheadMs = wallMs === 0 ? null : wallMs - this.#host.platform.clock.wallMs();
+    for (const { group, timeMs } of times) {
+      const replica = this.#host.engine.replicas.get(group);
+      if (replica === undefined || !partner.following.has(replica)) continue;
+      partner.following.set(replica, timeMs - monotonicMs);
+      replica.time.heard(timeMs, replica.term, partner.arrivedMs);
+    }
+  }
+
+  #heard(node: NodeId, sentMs: number): Partner {
+    const partner = this.#partner(node);
+    partner.heardTick = this.#ticks;
+    partner.sentMs = sentMs;
+    partner.arrivedMs = this.#host.platform.clock.monotonicMs();
+    return partner;
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // Rousing
+
+  awakeTold(from: NodeId, payload: Uint8Array): void {
+    const { led, following } = this.#partner(from);
+    for (const group of readAwake(payload)) {
+      const replica = this.#host.engine.replicas.get(group);
+      if (replica !== undefined && (led.has(replica) || following.has(replica))) replica.sleep.end();
+    }
+  }
+
+  /** The next link may lead to another process, which knows nothing of what sleeps here. */
+  linkDown(node: NodeId): void {
+    const partner = this.#partners.get(node);
+    if (partner === undefined) return;
+    this.#rouseAll(partner);
+    this.#partners.delete(node);
+  }
+
+  #rouseAll({ led, following }: Partner): void {
+    for (const replica of led) replica.sleep.end();
+    for (const replica of following.keys()) replica.sleep.end();
+  }
+
+  /** Gives the replica what heartbeats and their answers would have told it. */
+  #roused(replica: Replica, partners: readonly Partner[]): void {
+    const { engine, platform } = this.#host;
+    replica.core.rouse((node) => this.#ticks - this.#partner(node).heardTick);
+    for (const partner of partners) {
+      const { node, led, following, sentMs, arrivedMs, wallAheadMs } = partner;
+      const timeAheadMs = following.get(replica);
+      if (timeAheadMs !== undefined) replica.time.heard(sentMs + timeAheadMs, replica.term, arrivedMs);
+      else if (wallAheadMs !== null) replica.wallTime.heard(node, platform.clock.wallMs() + wallAheadMs);
+      led.delete(replica);
+      following.delete(replica);
+      this.#tellAwake(partner, replica.group);
+    }
+    engine.setTicking(replica, true);
+  }
+
+  /** At the end of the turn, because a request may rouse a replica while another message is being written. */
+  #tellAwake(partner: Partner, group: GroupId): void {
+    partner.roused.push(group);
+    if (this.#isFlushScheduled) return;
+    this.#isFlushScheduled = true;
+    this.#host.platform.timers.endOfTurn(() => {
+      this.#isFlushScheduled = false;
+      for (const one of this.#partners.values()) this.#sendAwake(one);
+      this.#host.transport.flush();
+    });
+  }
+
+  #sendAwake(partner: Partner): void {
+    const { roused } = partner;
+    if (roused.length === 0) return;
+    partner.roused = [];
+    this.#send(partner, MESSAGE_KINDS.awake, (writer) => {
+      writeAwake(writer, roused);
+    });
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+
+  #partner(node: NodeId): Partner {
+    const partner = this.#partners.get(node) ?? new Partner(node);
+    this.#partners.set(node, partner);
+    return partner;
+  }
+
+  /** A congested link drops pulses, as it does heartbeats. */
+  #send({ node }: Partner, kind: number, write: (writer: ByteWriter) => void): void {
+    const { transport } = this.#host;
+    const writer = transport.begin(node, kind, kind === MESSAGE_KINDS.pulse);
+    if (writer === null) return;
+    write(writer);
+    transport.end(node);
+  }
+}
+
+function isIdleLeader(replica: Replica): boolean {
+  return replica.isActive && replica.core.isIdle && !replica.isChangingMembers && !replica.core.hasReady();
+}
+
+/** Reads the time of the first replicas, and moves them to the end. Rouses those whose core has got work without a turn. */
+function takeTimes(led: Set<Replica>): readonly GroupTime[] {
+  const times: GroupTime[] = [];
+  let left = Math.min(led.size, TIMES_PER_PULSE);
+  for (const replica of led) {
+    if (left-- === 0) break;
+    led.delete(replica);
+    led.add(replica);
+    if (isIdleLeader(replica)) times.push({ group: replica.group, timeMs: replica.time.now() });
+    else replica.sleep.end();
+  }
+  return times;
+}

@@ -1,0 +1,12 @@
+/** Raft's times in ticks, from the settings. A tick lasts one `heartbeat-interval`. */
+
+/** Number of heartbeats per election time-out in a group without activity, so that two may come late. */
+const IDLE_HEARTBEATS_PER_ELECTION = 3;
+
+export function electionTicksOf(times: { readonly electionTimeoutMs: number; readonly heartbeatMs: number }): number {
+  return Math.max(2, Math.round(times.electionTimeoutMs / times.heartbeatMs));
+}
+
+export function idleHeartbeatTicksOf(electionTicks: number): number {
+  return Math.max(1, Math.floor(electionTicks / IDLE_HEARTBEATS_PER_ELECTION));
+}
