@@ -4,17 +4,63 @@
  */
 import { strict as assert } from 'node:assert';
 import { Sweeper } from '../../src/partition/leader/sweeper.ts';
+import { SweptKeys } from '../../src/partition/leader/swept-keys.ts';
 import { slotRange } from '../../src/storage/data/keys.ts';
+import { VirtualTime } from '../doubles/virtual-time.ts';
 import { apply, key, Node, put, SLOT } from '../storage/data/support.ts';
+import { TestLeader } from './leader.ts';
+
+const MINUTE_MS = 60_000;
+
+/** The number of minutes in which the sweeper reads something. */
+async function minutesOfWalking(leader: TestLeader, minutes: number): Promise<number> {
+  const { swept } = leader.tenure;
+  const walked = new Set<number>();
+  let minute = 0;
+  swept.sweep = (records) => {
+    walked.add(minute);
+    return SweptKeys.prototype.sweep.call(swept, records);
+  };
+  for (; minute < minutes; minute++) {
+    for (const ms of [MINUTE_MS, 250, 250, 250]) {
+      leader.pass(ms);
+      await leader.settle();
+    }
+  }
+  return walked.size;
+}
 
 describe('sweeper', () => {
+  it('walks an unchanged partition in which nothing expires once an hour, and again after a change', async () => {
+    const leader = await TestLeader.create();
+    await leader.ask('SET', 'k', 'v');
+    assert.equal(await minutesOfWalking(leader, 59), 1);
+    assert.equal(await minutesOfWalking(leader, 5), 1);
+    await leader.ask('SET', 'k', 'w');
+    assert.equal(await minutesOfWalking(leader, 5), 1);
+  });
+
+  it('walks each minute while a key expires', async () => {
+    const leader = await TestLeader.create();
+    await leader.ask('SET', 'k', 'v', 'EX', '1000');
+    assert.equal(await minutesOfWalking(leader, 5), 5);
+  });
+
+  it('walks each minute while a field expires that the walk passes over', async () => {
+    const leader = await TestLeader.create();
+    await leader.ask('HSET', 'h', ...Array.from({ length: 2_000 }, (_, i) => [`f${1_000 + i}`, 'v']).flat());
+    await leader.ask('HEXPIRE', 'h', '1000', 'FIELDS', '1', 'f2999');
+    leader.evictAll();
+    assert.equal(await minutesOfWalking(leader, 5), 5);
+  });
+
   it('leaves no iterator open when it meets an unreadable record', async () => {
     const node = new Node(1);
     const data = await node.open();
     await apply(data, 1, [put('a', '1', 10)], 1);
     node.device.makeUnreadable(key('a'));
     const target = { isOver: false, isBusy: false, sweep: () => 0, wakeAt: () => undefined };
-    const sweeper = new Sweeper(data, slotRange(SLOT, SLOT), { target, nowMs: 0 });
+    const sweeper = new Sweeper({ data, range: slotRange(SLOT, SLOT), group: 1, clock: new VirtualTime() }, target);
     const error = await new Promise((failed) => {
       sweeper.tick(1_000, failed);
     });

@@ -9,6 +9,8 @@
  *
  * The elements of a collection that was deleted under this leader come first. The walk of the next leader finds the
  * rest.
+ *
+ * After a walk that has met nothing that can die with time, an unchanged partition is left alone for an hour.
  */
 import type { LogIndex, Slot } from '../../base/ids.ts';
 import { elementRange } from '../../storage/data/keys.ts';
@@ -21,6 +23,7 @@ import {
   startAfter,
   startAfterCollection,
 } from '../records/record-reader.ts';
+import type { TenureHost } from './tenure-host.ts';
 
 /** Records read in one step. */
 const RECORDS_PER_STEP = 500;
@@ -29,6 +32,11 @@ const BYTES_PER_STEP = 1024 * 1024;
 const STEP_PAUSE_MS = 250;
 /** Pause between two walks, in ms. */
 const WALK_PAUSE_MS = 60_000;
+/** The same if the last walk has found only records that last, and no entry was applied since it began. */
+const UNCHANGED_PAUSE_MS = 3_600_000;
+/** The first steps of so many groups come together, and those of all within so many pauses: a start has more urgent work. */
+const FIRST_STEPS_TOGETHER = 32;
+const FIRST_STEP_PAUSES_MAX = 32;
 /** Share of a step's records that must be dead for the next step to follow at once. */
 const DENSE = 0.25;
 /** Deleted collections that are remembered; the walk finds the others. */
@@ -43,6 +51,8 @@ export interface Swept {
   readonly count: number;
   /** The last record is an element of a collection in which others may have ended. */
   readonly mayHoldEnded: boolean;
+  /** None of the records is dead, or can die without a log entry. */
+  readonly areLasting: boolean;
 }
 
 export interface SweepTarget {
@@ -67,12 +77,21 @@ export class Sweeper {
   /** In the order in which they were deleted. */
   readonly #dead: DeadCollection[] = [];
 
-  constructor(data: DataStore, range: RecordRange, from: { readonly target: SweepTarget; readonly nowMs: number }) {
+  /** The applied index at the beginning of the present or last walk; null once that has met a record that does not last. */
+  #lastingAt: LogIndex | null = null;
+  /** Monotonic ms at which the last walk ended; null during a walk, and before the first. */
+  #walkedMs: number | null = null;
+
+  constructor(
+    { data, range, group, clock }: Pick<TenureHost, 'data' | 'range' | 'group' | 'clock'>,
+    target: SweepTarget,
+  ) {
     this.#data = data;
     this.#range = range;
-    this.#target = from.target;
+    this.#target = target;
     this.#position = range.start;
-    this.#nextMs = from.nowMs + STEP_PAUSE_MS;
+    const pauses = 1 + (Math.floor(group / FIRST_STEPS_TOGETHER) % FIRST_STEP_PAUSES_MAX);
+    this.#nextMs = clock.monotonicMs() + pauses * STEP_PAUSE_MS;
   }
 
   /** Monotonic ms of the next step; Infinity during a step, whose end asks for the next. */
@@ -82,6 +101,7 @@ export class Sweeper {
 
   /** A space was flushed: the next walk begins soon. */
   hurry(nowMs: number): void {
+    this.#lastingAt = null;
     this.#nextMs = Math.min(this.#nextMs, nowMs + STEP_PAUSE_MS);
     this.#target.wakeAt(this.nextMs);
   }
@@ -98,6 +118,10 @@ export class Sweeper {
   /** Starts a step if it is time. `failed` is told when the store cannot be read. */
   tick(nowMs: number, failed: (error: unknown) => void): void {
     if (this.#isRunning || nowMs < this.#nextMs || this.#target.isBusy) return;
+    if (this.#isUnchanged(nowMs)) {
+      this.#nextMs = nowMs + WALK_PAUSE_MS;
+      return;
+    }
     this.#isRunning = true;
     this.#step(nowMs).then(
       () => {
@@ -110,9 +134,18 @@ export class Sweeper {
     );
   }
 
+  #isUnchanged(nowMs: number): boolean {
+    if (this.#walkedMs === null || this.#dead.length > 0) return false;
+    return this.#lastingAt === this.#target.appliedIndex && nowMs - this.#walkedMs < UNCHANGED_PAUSE_MS;
+  }
+
   async #step(nowMs: number): Promise<void> {
     const [dead] = this.#dead;
     const isDeadNext = dead !== undefined && dead.index <= this.#target.appliedIndex;
+    if (!isDeadNext && this.#position === this.#range.start) {
+      this.#lastingAt = this.#target.appliedIndex;
+      this.#walkedMs = null;
+    }
     const snapshot = this.#data.snapshot();
     try {
       const range = isDeadNext ? dead.range : { start: this.#position, end: this.#range.end };
@@ -129,11 +162,13 @@ export class Sweeper {
       }
       if (last === undefined) {
         this.#position = this.#range.start;
+        this.#walkedMs = nowMs;
         this.#nextMs = nowMs + WALK_PAUSE_MS;
         return;
       }
       this.#position = startAfter(last.key);
       const swept = this.#target.sweep(records.map(keyRecordOf));
+      if (!swept.areLasting) this.#lastingAt = null;
       this.#nextMs = swept.count > records.length * DENSE ? nowMs : nowMs + STEP_PAUSE_MS;
       // The other elements live as long as the collection does.
       if (swept.count === 0 && !swept.mayHoldEnded && isElement(last.key))

@@ -20,6 +20,8 @@ import type { TenureTime } from './tenure-time.ts';
 interface Owner extends KeyName {
   /** Elements that are not in memory may have ended. */
   readonly mayHoldEnded: boolean;
+  /** Some of its elements expire. */
+  readonly hasEnds?: boolean;
 }
 
 interface FoundCollection {
@@ -64,13 +66,19 @@ export class SweptKeys implements SweepTarget {
     const { view } = this.#tenure;
     this.#tenure.beginAside();
     let swept = 0;
+    let areLasting = true;
     let collection: FoundCollection = { id: '', owner: null };
     for (const record of records) {
       const { space, key } = record;
+      if (record.dueAtMs !== 0) areLasting = false;
       if (isElement(record.recordKey)) {
-        if (this.#tenure.ahead.keeps(key)) continue;
+        if (this.#tenure.ahead.keeps(key)) {
+          areLasting = false;
+          continue;
+        }
         if (key !== collection.id) collection = { id: key, owner: this.#ownerOf(record) };
         if (collection.owner !== null) {
+          if (collection.owner.hasEnds === true) areLasting = false;
           if (hasEnded(record.dueAtMs, view.nowMs) && this.#endStored(collection.owner, record)) swept++;
           continue;
         }
@@ -80,6 +88,7 @@ export class SweptKeys implements SweepTarget {
         continue;
       }
       if (record.timestamp <= view.spaces.flushedAt(space)) {
+        areLasting = false;
         const resident = view.residents.get(space, key);
         if (resident !== undefined && (resident.value !== undefined || resident.changedIndex > this.#host.appliedIndex))
           continue;
@@ -93,7 +102,11 @@ export class SweptKeys implements SweepTarget {
       }
     }
     if (view.hasChanged) this.#tenure.keepChanges();
-    return { count: swept, mayHoldEnded: collection.owner?.mayHoldEnded === true };
+    return {
+      count: swept,
+      mayHoldEnded: collection.owner?.mayHoldEnded === true,
+      areLasting: areLasting && swept === 0,
+    };
   }
 
   /**
@@ -118,7 +131,12 @@ export class SweptKeys implements SweepTarget {
       return { space, key, mayHoldEnded: false };
     if (value.id !== id) return null;
     // If all are in memory, the expiry heap knows them.
-    return { space, key, mayHoldEnded: !value.isWhole && hasEnded(value.nextEndMs, nowMs) };
+    return {
+      space,
+      key,
+      mayHoldEnded: !value.isWhole && hasEnded(value.nextEndMs, nowMs),
+      hasEnds: value.nextEndMs !== 0,
+    };
   }
 
   /** Deletes an element that has ended; false if that is impossible now, or if the element was changed since. */

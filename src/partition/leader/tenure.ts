@@ -137,7 +137,7 @@ export class Tenure implements EvaluationContext {
       ahead: this.ahead,
     });
     this.swept = new SweptKeys(host, this, { time, loads: this.#loads });
-    this.sweeper = new Sweeper(host.data, host.range, { target: this.swept, nowMs: host.clock.monotonicMs() });
+    this.sweeper = new Sweeper(host, this.swept);
     time.wakeAt(this.sweeper.nextMs);
     this.view.parts.takeUp(open, host.time.now());
   }

@@ -294,7 +294,16 @@ export class Engine {
 
   #runDue(): void {
     let nextMs = Number.POSITIVE_INFINITY;
-    for (const replica of this.replicas.values()) nextMs = Math.min(nextMs, replica.runDue());
+    const nowMs = this.#options.platform.clock.monotonicMs();
+    for (const replica of this.replicas.values()) {
+      const { sleep } = replica;
+      // All leaders give back memory when the node has too little.
+      if (!sleep.isAsleep || sleep.dueMs <= nowMs || replica.budget.isExceeded) {
+        sleep.dueMs = Number.POSITIVE_INFINITY;
+        sleep.dueAt(replica.runDue());
+      }
+      nextMs = Math.min(nextMs, sleep.dueMs);
+    }
     nextMs = Math.min(nextMs, this.#maybeCheckpoint(), this.#maybeCollect());
     this.#alarm.at(nextMs);
   }

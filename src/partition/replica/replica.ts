@@ -261,6 +261,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
   }
 
   wakeAt(atMs: number): void {
+    this.sleep.dueAt(atMs);
     this.#host.wakeAt(atMs);
   }
 

@@ -5,6 +5,8 @@
  * Hot path: `used` runs for each request, `end` for each message and each Ready.
  */
 export class Sleep {
+  /** Monotonic ms of the replica's next due work. The engine passes over a sleeping replica until then. */
+  dueMs = 0;
   /** Ticks since the last request or proposal, or since the last sleep. */
   #quietTicks = 0;
   /** Null while the replica is awake. */
@@ -16,6 +18,10 @@ export class Sleep {
 
   get quietTicks(): number {
     return this.#quietTicks;
+  }
+
+  dueAt(atMs: number): void {
+    if (atMs < this.dueMs) this.dueMs = atMs;
   }
 
   ticked(): void {
