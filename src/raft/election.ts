@@ -18,6 +18,9 @@ import type { RaftState } from './state.ts';
 import { MESSAGE_TYPES } from './types.ts';
 import type { Message, MessageType } from './types.ts';
 
+/** Ticks between two requests of an early voter at its start. */
+const HURRIED_TICKS = 2;
+
 /** Starts an election with a request for prevotes, if this node may stand and hears no leader. */
 export function campaign(s: RaftState): void {
   if (s.role === 'leader' || !s.isPromotable || s.holdsStill) return;
@@ -157,7 +160,15 @@ export function handleTimeoutNow(s: RaftState, m: Message): void {
 /** A tick of a node that is not the leader. */
 export function tickElection(s: RaftState): void {
   s.electionElapsed++;
-  if (s.electionElapsed >= s.electionTimeout && s.isPromotable) campaign(s);
+  if ((s.electionElapsed >= s.electionTimeout || isHurried(s)) && s.isPromotable) campaign(s);
+}
+
+/** The other voters may not be connected or founded yet, so one request is not enough. A prevote disturbs no leader. */
+function isHurried(s: RaftState): boolean {
+  const { hurry } = s;
+  if (hurry === null) return false;
+  if (s.leader !== 0 || s.term !== hurry.term || s.ticks > hurry.untilTick) s.hurry = null;
+  return s.hurry !== null && s.electionElapsed >= HURRIED_TICKS;
 }
 
 /**

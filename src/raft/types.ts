@@ -195,7 +195,8 @@ export interface RaftConfig {
    */
   readonly isJointLeftByDriver?: boolean;
   /**
-   * The first time-out after the start, and after `found`. early: the shortest one. late: one from the upper half of the
+   * The first time-out after the start, and after `found`. early: the voter asks for prevotes every other tick, for one election
+   * time or until it hears of a leader, but not within `voteDelayTicks`. late: one from the upper half of the
    * range. If one voter of a group is early and the others are late, the first election has one candidate. Absent: drawn
    * like all later time-outs.
    */

@@ -28,7 +28,7 @@ async function assertPreferredLeadSoon(world: SmallCluster, nodes: readonly Runn
   const beganMs = world.time.monotonicMs();
   await world.ready(...nodes);
   const tookMs = world.time.monotonicMs() - beganMs;
-  assert.ok(tookMs < 2 * ELECTION_TIMEOUT_MS, `ready after ${tookMs} ms`);
+  assert.ok(tookMs < ELECTION_TIMEOUT_MS, `ready after ${tookMs} ms`);
   for (const { cluster } of nodes) {
     for (const { id, leader, replicas } of cluster.partitions()) assert.equal(leader, replicas[0], `partition ${id}`);
   }

@@ -72,10 +72,10 @@ describe('the first time-out', () => {
     return ticks;
   }
 
-  it('is the shortest one for an early voter, and in the upper half of the usual range for a late one', () => {
+  it('is two ticks for an early voter, and in the upper half of the usual range for a late one', () => {
     const drawn = (firstTimeout: RaftConfig['firstTimeout']): Set<number> =>
       new Set(Array.from({ length: 20 }, (_, random) => ticksUntilItStands(blank(firstTimeout, random))));
-    assert.deepEqual(drawn('early'), new Set([10]));
+    assert.deepEqual(drawn('early'), new Set([2]));
     assert.deepEqual(drawn('late'), new Set([15, 16, 17, 18, 19]));
   });
 
@@ -84,7 +84,23 @@ describe('the first time-out', () => {
     for (let i = 0; i < 5 * ELECTION_TICKS; i++) core.tick();
     core.found();
     settle(core);
-    assert.equal(ticksUntilItStands(core), 10);
+    assert.equal(ticksUntilItStands(core), 2);
+  });
+
+  it('is repeated for one election time by an early voter that gets no answer', () => {
+    const core = blank('early', 7);
+    const asked: number[] = [];
+    for (let tick = 1; tick <= 2 * ELECTION_TICKS; tick++) {
+      core.tick();
+      if (core.hasReady() && core.ready().messages.length > 0) asked.push(tick);
+    }
+    assert.deepEqual(asked, [2, 4, 6, 8, 10, 19]);
+  });
+
+  it('does not end while the promise of an earlier start may hold', () => {
+    const config = { ...CONFIG, electionTicks: ELECTION_TICKS, voteDelayTicks: ELECTION_TICKS };
+    const initial = { hardState: { term: 1, vote: 2, commit: 0 }, snapshot: SNAPSHOT, entries: [], applied: 0 };
+    assert.equal(ticksUntilItStands(new RaftCore({ ...config, firstTimeout: 'early' }, initial)), ELECTION_TICKS);
   });
 
   it('is followed by time-outs that are drawn from the whole range', () => {

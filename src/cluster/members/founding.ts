@@ -68,19 +68,21 @@ export class Founding {
     const blank = new Set<GroupId>();
     for (let left = reader.u32(); left > 0; left--) blank.add(reader.u32());
     reader.expectEnd();
+    let foundedCount = 0;
     for (const replica of this.#host.replicas()) {
       if (!replica.core.isAmnesiac || !replica.core.confState.voters.includes(from)) continue;
-      if (blank.has(replica.group)) this.#noteBlank(replica, from);
-      else this.#noteLoss(replica, from);
+      if (!blank.has(replica.group)) this.#noteLoss(replica, from);
+      else if (this.#noteBlank(replica, from)) foundedCount++;
     }
+    if (foundedCount > 0) this.#host.log.info('first start: all members are new', { groups: foundedCount });
   }
 
-  #noteBlank(replica: FoundingReplica, from: NodeId): void {
+  /** True if the group is founded by that. */
+  #noteBlank(replica: FoundingReplica, from: NodeId): boolean {
     const blank = this.#blank.get(replica.group) ?? new Set<NodeId>();
     this.#blank.set(replica.group, blank);
     blank.add(from);
-    if (this.#missing(replica).length > 0 || !replica.found()) return;
-    this.#host.log.info('first start: all members are new', { group: replica.group });
+    return this.#missing(replica).length === 0 && replica.found();
   }
 
   #noteLoss(replica: FoundingReplica, from: NodeId): void {

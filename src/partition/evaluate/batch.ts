@@ -31,6 +31,8 @@ const SHORT_ANSWER_BYTES = 24;
  */
 const ENTRIES_BYTES = 64 * 1024;
 const SHORT_ENTRY_BYTES_MAX = 4 * 1024;
+/** Scratch memory begins small, because a node may lead hundreds of partitions that are never written to. */
+const SCRATCH_BYTES_FIRST = 1024;
 /** A larger scratch memory is released after the batch. */
 const SCRATCH_BYTES_KEPT = 8 * 1024 * 1024;
 /** Changes of this size or more are not copied: the entry takes over the scratch memory. */
@@ -46,7 +48,7 @@ class Scratch {
 
   /** The first `start` bytes are kept free. */
   constructor(start = 0) {
-    this.buffer = Buffer.allocUnsafeSlow(64 * 1024);
+    this.buffer = Buffer.allocUnsafeSlow(SCRATCH_BYTES_FIRST);
     this.#start = start;
     this.length = start;
   }
