@@ -16,6 +16,7 @@ import { Members } from '../../src/cluster/members/members.ts';
 import { Peers } from '../../src/cluster/members/peers.ts';
 import { RaftWriter } from '../../src/cluster/members/raft-writer.ts';
 import { ReplicaWait } from '../../src/cluster/members/replica-wait.ts';
+import { writeAsleep, writeAwake, writePulse } from '../../src/cluster/members/sleep-codec.ts';
 import { MESSAGE_KINDS } from '../../src/cluster/message-kinds.ts';
 import { internalRows } from '../../src/cluster/metadata/internal-rows.ts';
 import { encodeMembers } from '../../src/cluster/metadata/member-list.ts';
@@ -244,6 +245,18 @@ function joinExamples(): void {
   example('list of members', Buffer.from(encodeMembers(list), 'latin1'));
 }
 
+function sleepExamples(): void {
+  example('asleep', (writer) => {
+    writeAsleep(writer, { group: 2, term: 3, index: 9, timeMs: 1_500, monotonicMs: 700 });
+  });
+  example('awake', (writer) => {
+    writeAwake(writer, [2, 5]);
+  });
+  example('pulse', (writer) => {
+    writePulse(writer, { wallMs: 1_600, monotonicMs: 800, times: [{ group: 2, timeMs: 1_500 }] });
+  });
+}
+
 /** The commands that nodes of the last release send to each other's leaders. */
 const RELEASED_COMMANDS = [
   '%KEYSPACE %TIMESTAMP %KILL %SCRIPT-LOAD %SCRIPT-FIND %SCRIPT-FLUSH %USERS-REPLACE %USERS-READ %FUNCTIONS-REPLACE',
@@ -264,6 +277,7 @@ describe('messages between nodes', () => {
       linkExamples,
       joinExamples,
       partExamples,
+      sleepExamples,
     ];
     for (const add of all) add();
   });

@@ -117,6 +117,25 @@ export const VERBS: Readonly<Record<string, Verb>> = {
     arguments: 'id: the follower forgets its leader',
     run: (group, words) => group.node(number(words, 0)).core.forgetLeader(),
   },
+  sleep: {
+    arguments: 'id [leader=1 term=1 index=1]: whether a leader may sleep, or a follower whose leader says this',
+    run: (group, words) => {
+      const { core } = group.node(number(words, 0));
+      const told = {
+        leader: option(words, 'leader', 0),
+        term: option(words, 'term', 0),
+        index: option(words, 'index', 0),
+      };
+      sayRefusal(group, told.leader === 0 ? core.sleepAsLeader() : core.maySleepAsFollower(told));
+    },
+  },
+  rouse: {
+    arguments: 'id node:ticks …: ends a sleep, in which these nodes have been silent for so long',
+    run: (group, words) => {
+      const silences = words.plain.slice(1).map((word) => word.split(':').map(Number));
+      group.node(number(words, 0)).core.rouse((node) => silences.find(([id]) => id === node)?.[1] ?? 0);
+    },
+  },
   propose: {
     arguments: 'id word …: one entry a word',
     run: (group, words) => {

@@ -9,7 +9,8 @@ const HISTORY_LINES = 60;
 function replayCommand({ seed, profile }: Report, changes: object = {}): string {
   const given = Object.keys(changes).length === 0 ? '' : ` --with '${JSON.stringify(changes)}'`;
   const merges = profile.faults.includes('merge') ? ' --merges' : '';
-  return `npm run simulate -- --seed ${seed}${merges}${given} --trace`;
+  const idle = profile.idlePhaseMs === undefined ? '' : ' --idle';
+  return `npm run simulate -- --seed ${seed}${merges}${idle}${given} --trace`;
 }
 
 export function describeFailure(failed: Report, shrunk?: Shrunk): string {

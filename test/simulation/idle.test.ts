@@ -10,11 +10,9 @@ const NODES = 3;
 const SECONDS = 60;
 /** Timers per second and node: a tick of Raft, and the checks of links, clients and cluster maintenance. */
 const OWN_TIMERS = 10 + 2 + 1 + 2;
-/**
- * Heartbeats and their answers, per second and group. Each takes a network chunk and a turn; many are sent together.
- */
-const HEARTBEATS = 3 * 2 * (NODES - 1);
-const EVENTS_PER_HEARTBEAT = 2;
+/** Pulses per second, whatever the number of groups. Each takes a network chunk and a turn. */
+const PULSES = (10 / 3) * NODES * (NODES - 1);
+const EVENTS_PER_PULSE = 2;
 /** Events at the start and the end, and rare ones. */
 const OTHERS = 2_500;
 
@@ -29,8 +27,7 @@ async function idleEvents(partitions: number): Promise<number> {
 describe('an idle cluster', () => {
   it('does little work, and hardly more with more partitions', async () => {
     for (const partitions of [1, 20]) {
-      const groups = partitions + 1;
-      const bound = SECONDS * (NODES * OWN_TIMERS + groups * HEARTBEATS * EVENTS_PER_HEARTBEAT) + OTHERS;
+      const bound = SECONDS * (NODES * OWN_TIMERS + PULSES * EVENTS_PER_PULSE) + OTHERS;
       const events = await idleEvents(partitions);
       assert.ok(events < bound, `${events} events with ${partitions} partitions, ${bound} have a reason`);
     }

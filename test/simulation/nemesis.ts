@@ -5,6 +5,7 @@
 import { Strike } from './faults/fault.ts';
 import { faultNamed } from './faults/index.ts';
 import type { Plan } from './profile.ts';
+import { hasSleepingPartition, STRUCK_ASLEEP } from './sleep.ts';
 import type { World } from './world.ts';
 
 /** Schedules every strike of the plan that comes before the end of the faults. */
@@ -14,6 +15,7 @@ export function startNemesis(world: World, plan: Plan): void {
     world.scheduler.after(planned.atMs, () => {
       if (world.isHealed) return;
       world.trace(`strike: ${planned.fault}`);
+      if (hasSleepingPartition(world)) world.mark(STRUCK_ASLEEP);
       fault.strike(new Strike(world, planned, () => world.isHealed));
     });
   }

@@ -15,6 +15,7 @@ import { PARTITION_BUGS } from './planted/partition.ts';
 import { PUBSUB_BUGS } from './planted/pubsub.ts';
 import { RAFT_BUGS } from './planted/raft.ts';
 import { SCRUB_BUGS } from './planted/scrub.ts';
+import { SLEEP_BUGS } from './planted/sleep.ts';
 import { SPLIT_BUGS } from './planted/splits.ts';
 import { STORAGE_BUGS } from './planted/storage.ts';
 import { TRACKING_BUGS } from './planted/tracking.ts';
@@ -33,6 +34,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...PUBSUB_BUGS,
   ...RAFT_BUGS,
   ...SCRUB_BUGS,
+  ...SLEEP_BUGS,
   ...SPLIT_BUGS,
   ...STORAGE_BUGS,
   ...TRACKING_BUGS,

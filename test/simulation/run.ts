@@ -10,6 +10,7 @@ import { watchPoints } from './points.ts';
 import type { Plan, Profile } from './profile.ts';
 import { areStoresClean, movesReplicas } from './shape.ts';
 import { createSimStage } from './sim-stage.ts';
+import { watchSleepers } from './sleep.ts';
 import type { Workload } from './workload.ts';
 import { createWorkload } from './workloads/index.ts';
 import { World, type WorldOptions } from './world.ts';
@@ -110,7 +111,7 @@ export async function runSeed(seed: number, options: RunOptions = {}): Promise<R
  * One Lua engine for all nodes of a run. The next run needs a new one: where a script pauses depends on how many instructions the engine has
  * done.
  */
-function newScriptHost(): Promise<ScriptHost> {
+export function newScriptHost(): Promise<ScriptHost> {
   const clock = { monotonicMs: () => 0, wallMs: () => 0 };
   // Scripts here are short, and shall pause.
   return createScriptHost({ clock, redisVersion: '7.2.5', instructionsPerCheck: 5 });
@@ -133,6 +134,7 @@ class Run {
     if (!(await this.#allLed('the cluster starts'))) return;
     const clients = Promise.all(this.#workloads.flatMap((workload) => workload.start()));
     startNemesis(world, planOf(profile));
+    watchSleepers(world);
     this.#growLater();
     await scheduler.run(profile.faultTimeMs, () => this.#isBroken);
     if (!(await this.#heal())) return;

@@ -6,6 +6,7 @@ import { SimClient } from './client.ts';
 import { surelyUntil } from './profile.ts';
 import { plain, type Stage } from './workloads/stage.ts';
 import { movesReplicas } from './shape.ts';
+import { idleLeftMs } from './sleep.ts';
 import type { World } from './world.ts';
 
 /** Errors that workloads expect as answers. */
@@ -31,6 +32,9 @@ export function createSimStage(world: World, home: string | null = null): Stage 
     },
     get isStopping() {
       return world.isStopping;
+    },
+    get idleLeftMs() {
+      return idleLeftMs(world);
     },
     sleep: (ms) => scheduler.sleep(ms),
     after: (ms, callback) => {

@@ -9,6 +9,7 @@
  *   --with '{…}'      changes the profile that the seed draws: what a shrunk failure prints
  *   --profile quiet   one of the sizes that speed is measured with (quiet, dense) instead of what the seed draws
  *   --merges          every seed merges partitions, and not only one in ten
+ *   --idle            every seed has phases in which groups fall asleep, and not only one in seven
  *   --twice           each seed twice: equal seeds must give equal runs
  *   --trace           each line as it happens
  *
@@ -25,6 +26,7 @@ import { type Report, runSeed, type RunOptions } from './run.ts';
 import { withMerges, withSomeMerges } from './shape.ts';
 import { shrink } from './shrink.ts';
 import { SIZES } from './sizes.ts';
+import { withIdlePhases, withSomeIdlePhases } from './sleep.ts';
 import { seedOfSources } from './source-seed.ts';
 import { watchSeeds } from './watch.ts';
 
@@ -53,6 +55,7 @@ const { values: options } = parseArgs({
     with: { type: 'string' },
     profile: { type: 'string' },
     merges: { type: 'boolean', default: false },
+    idle: { type: 'boolean', default: false },
     twice: { type: 'boolean', default: false },
     trace: { type: 'boolean', default: false },
   },
@@ -83,7 +86,9 @@ function changesOf(): (profile: Profile) => Profile {
   const size = options.profile === undefined ? {} : SIZES[options.profile];
   if (size === undefined) throw new RangeError(`--profile wants one of ${Object.keys(SIZES).join(' ')}`);
   const given = options.with === undefined ? {} : (JSON.parse(options.with) as Partial<Profile>);
-  const drawn = options.merges ? withMerges : withSomeMerges;
+  const merging = options.merges ? withMerges : withSomeMerges;
+  const idling = options.idle ? withIdlePhases : withSomeIdlePhases;
+  const drawn = (profile: Profile): Profile => idling(merging(profile));
   return (profile) => ({ ...(options.profile === undefined ? drawn(profile) : profile), ...size, ...given });
 }
 
@@ -212,7 +217,7 @@ if (process.send !== undefined) {
   process.send({ ...summary, marks: [...summary.marks] } satisfies Told, () => process.exit(summary.exitCode));
 } else {
   print(summary);
-  const isDrawn = options.profile === undefined && options.with === undefined && !options.merges;
+  const isDrawn = options.profile === undefined && options.with === undefined && !options.merges && !options.idle;
   const missing = isDrawn && summary.seeds >= SEEDS_FOR_EVIDENCE ? missingEvidence(summary.marks, summary.seeds) : [];
   for (const text of missing) console.log(`not enough: ${text}`);
   process.exitCode = summary.exitCode || (missing.length > 0 ? EXIT.vacuous : 0);

@@ -143,6 +143,8 @@ export class Actor {
   async think(): Promise<boolean> {
     const { load } = this.stage;
     await this.stage.sleep(-Math.log(1 - this.random.float()) * load.thinkMs);
+    const { idleLeftMs = 0 } = this.stage;
+    if (idleLeftMs > 0) await this.stage.sleep(idleLeftMs);
     return !this.stage.isStopping;
   }
 }

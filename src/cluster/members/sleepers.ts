@@ -29,7 +29,15 @@ import type { Replica } from '../../partition/replica/replica.ts';
 import type { Transport } from '../../transport/transport.ts';
 import { MESSAGE_KINDS } from '../message-kinds.ts';
 import { type DataFormats, PROTOCOLS } from './data-formats.ts';
-import { type GroupTime, readAsleep, readAwake, readPulse, writeAsleep, writeAwake, writePulse } from './sleep-codec.ts';
+import {
+  type GroupTime,
+  readAsleep,
+  readAwake,
+  readPulse,
+  writeAsleep,
+  writeAwake,
+  writePulse,
+} from './sleep-codec.ts';
 
 /** Readings of partition time in one pulse. With the default settings, 1,000 groups take 10 s. */
 const TIMES_PER_PULSE = 32;

@@ -76,6 +76,8 @@ export interface Stage {
   readonly nowMs: number;
   /** Clients must not start anything new. */
   readonly isStopping: boolean;
+  /** Time for which all clients pause from now on, ms; absent = none. */
+  readonly idleLeftMs?: number;
   sleep(ms: number): Promise<void>;
   after(ms: number, callback: () => void): void;
   /** A new client, for a node that the stage chooses. */

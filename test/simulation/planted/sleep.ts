@@ -1,0 +1,27 @@
+/** Bugs in how idle groups sleep. */
+import { Sleepers } from '../../../src/cluster/members/sleepers.ts';
+import { aimed, counting, type PlantedBug } from './bug.ts';
+import { method } from './patch.ts';
+
+export const SLEEP_BUGS: readonly PlantedBug[] = [
+  {
+    name: 'groups go on sleeping on a leader that is gone, as long as they are not told',
+    plant: () =>
+      method(Sleepers.prototype, 'tick', (tick) => {
+        return function (this: Sleepers) {
+          // A pulse without clocks and groups.
+          for (const node of [1, 2, 3]) this.pulseTold(node, new Uint8Array(20));
+          tick.call(this);
+        };
+      }),
+    options: aimed({
+      ...counting,
+      faults: ['isolateLeader'],
+      faultGapMs: 2_000,
+      electionTimeoutMs: 200,
+      heartbeatMs: 20,
+      idlePhaseMs: 3_000,
+    }),
+    firstSeed: 1,
+  },
+];
