@@ -87,6 +87,8 @@ export class Engine {
   /** Number of parts that the log had written at the last tick. */
   #writtenParts = 0;
   #lastCheckpointMs = 0;
+  /** Earliest time at which the logs of sleeping replicas are looked at again. */
+  #compactSleepersAtMs = 0;
   #checkpointing: Promise<void> | null = null;
   #isCollecting = false;
   /** Time of the next collection of old versions; Infinity if no version can have become old. */
@@ -314,9 +316,16 @@ export class Engine {
     const dueMs = this.#lastCheckpointMs + this.#options.checkpointIntervalMs;
     let nextMs = Number.POSITIVE_INFINITY;
     let isDue = false;
+    // One busy partition asks for due work fifty times a second.
+    const areSleepersDue = now >= this.#compactSleepersAtMs;
+    if (areSleepersDue) this.#compactSleepersAtMs = now + COMPACT_AGAIN_MS;
     for (const replica of this.replicas.values()) {
       if (replica.isQuarantined) continue;
       if (replica.applier.index === replica.window.checkpointIndex) {
+        if (replica.sleep.isAsleep && !areSleepersDue) {
+          nextMs = Math.min(nextMs, this.#compactSleepersAtMs);
+          continue;
+        }
         if (replica.window.compact()) this.wake(replica);
         if (replica.window.isLong) nextMs = Math.min(nextMs, now + COMPACT_AGAIN_MS);
       } else {
