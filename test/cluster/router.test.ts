@@ -51,9 +51,9 @@ class World {
   readonly router: Router;
   patientUntilMs = Number.NEGATIVE_INFINITY;
 
-  constructor() {
+  constructor(partitions = 1) {
     const members = ['a', 'b', 'c'].map((name) => ({ name, host: name, port: 1 }));
-    const topology = buildTopology({ members, selfName: 'a', partitions: 1, replicationFactor: 3 });
+    const topology = buildTopology({ members, selfName: 'a', partitions, replicationFactor: 3 });
     this.router = new Router(topology, {
       clock: { monotonicMs: () => this.nowMs, wallMs: () => this.nowMs + this.suspendedMs },
       node: SELF,
@@ -169,6 +169,23 @@ describe('router', () => {
     mark.waitBehind(world.submit('GET'));
     world.router.complete(world.here[1] ?? assert.fail(), 1, 0);
     assert.equal(read(), undefined, 'it would overtake a request that waits');
+  });
+
+  it('answers a read of one key at once where there are several partitions, if this node leads that of the key', () => {
+    const world = new World(2);
+    world.isServingHere = true;
+    world.router.leaderServes(1, SELF, 1);
+    world.router.leaderServes(2, 2, 1);
+    const read = (name: string, ...keys: readonly string[]): Reply | undefined => {
+      const argv = [name, ...keys].map((word) => Buffer.from(word));
+      const { mark } = world;
+      return world.router.answerAtOnce({ command: row(name), argv, database: 0, protocol: 2, isNoTouch: false, mark });
+    };
+    // Their slots are 3300 and 15495.
+    assert.equal(read('GET', 'b'), 'read b');
+    assert.equal(read('GET', 'a'), undefined, 'another node leads');
+    assert.equal(read('MGET', 'b', 'a'), undefined, 'it concerns both');
+    assert.equal(read('DBSIZE'), undefined, 'it concerns all');
   });
 
   it('sends requests that this node has not finished as leader to the next one, before any later ones', () => {

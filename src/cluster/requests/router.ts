@@ -192,10 +192,17 @@ export class Router implements JobOwner {
 
   /** See Cluster.answerAtOnce. A read behind an unanswered request of its session must keep the order, so it waits. */
   answerAtOnce(read: QuickRead): Reply | undefined {
-    const route = this.#onlyRoute;
+    if (read.mark.underWay > 0 || read.mark.isHeld) return undefined;
+    const route = this.#onlyRoute ?? this.#routeOfOnlyKey(read);
     if (route === null || route.leader !== this.#host.node || route.held.length > 0) return undefined;
-    const { mark } = read;
-    return mark.underWay > 0 || mark.isHeld ? undefined : this.#host.readHere(route.group, read);
+    return this.#host.readHere(route.group, read);
+  }
+
+  /** Null unless the command takes exactly one key. */
+  #routeOfOnlyKey({ command: { keys, keysOf }, argv }: QuickRead): Route | null {
+    const key = keysOf === null && keys.first !== 0 && keys.first === keys.last ? argv[keys.first] : undefined;
+    if (key === undefined) return null;
+    return this.route(partitionOfSlot(this.#topology.partitions, slotOfKey(key.toString('latin1'))).id);
   }
 
   submitTo(route: Route, work: Work): void {
