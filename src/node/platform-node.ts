@@ -70,8 +70,9 @@ class SystemRandom implements Random {
     return randomBytes(count);
   }
 
+  /** No run is repeated, so all share one pool: a node forks once for each of its groups. */
   fork(): Random {
-    return new SystemRandom();
+    return this;
   }
 }
 
