@@ -2,6 +2,14 @@
  * Payloads from other nodes: Raft's messages, requests and answers, snapshots, the handshake's parts.
  */
 import { ByteWriter } from '../../../src/base/bytes.ts';
+import {
+  readAsleep,
+  readAwake,
+  readPulse,
+  writeAsleep,
+  writeAwake,
+  writePulse,
+} from '../../../src/cluster/members/sleep-codec.ts';
 import { KahunaError } from '../../../src/base/errors.ts';
 import {
   readNumbered,
@@ -332,6 +340,28 @@ export const peerTargets = [
     about: 'a leader says that a replica differs from most',
     seeds: () => [written((writer) => writeVerdict(writer, scrubbed))],
     again: (input) => written((writer) => writeVerdict(writer, readVerdict(input))),
+  }),
+  codecTarget({
+    name: 'asleep',
+    about: 'a leader says that its group sleeps',
+    seeds: () => [
+      written((writer) => writeAsleep(writer, { group: 2, term: 3, index: 9, timeMs: 15, monotonicMs: 7 })),
+    ],
+    again: (input) => written((writer) => writeAsleep(writer, readAsleep(input))),
+  }),
+  codecTarget({
+    name: 'awake',
+    about: 'groups that sleep no more',
+    seeds: () => [written((writer) => writeAwake(writer, [2, 5]))],
+    again: (input) => written((writer) => writeAwake(writer, readAwake(input))),
+  }),
+  codecTarget({
+    name: 'pulse',
+    about: 'the sign of life of a node, for its sleeping groups',
+    seeds: () => [
+      written((writer) => writePulse(writer, { wallMs: 16, monotonicMs: 8, times: [{ group: 2, timeMs: 15 }] })),
+    ],
+    again: (input) => written((writer) => writePulse(writer, readPulse(input))),
   }),
   codecTarget({
     name: 'snapshot-header',
