@@ -73,4 +73,8 @@ export const MESSAGE_KINDS = {
   /** Asks what a voter of the ephemeral class remembers, and the answer (census.ts). */
   ephemeralQuery: 67,
   ephemeralAnswer: 68,
+  /** A group sleeps, some do not any more, and the sender's sign of life for all that do (sleepers.ts). */
+  asleep: 78,
+  awake: 79,
+  pulse: 80,
 } as const;

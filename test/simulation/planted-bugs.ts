@@ -16,6 +16,7 @@ import { PARTITION_BUGS } from './planted/partition.ts';
 import { PUBSUB_BUGS } from './planted/pubsub.ts';
 import { RAFT_BUGS } from './planted/raft.ts';
 import { SCRUB_BUGS } from './planted/scrub.ts';
+import { SLEEP_BUGS } from './planted/sleep.ts';
 import { SNAPSHOT_BUGS } from './planted/snapshots.ts';
 import { SPLIT_BUGS } from './planted/splits.ts';
 import { STORAGE_BUGS } from './planted/storage.ts';
@@ -37,6 +38,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...PUBSUB_BUGS,
   ...RAFT_BUGS,
   ...SCRUB_BUGS,
+  ...SLEEP_BUGS,
   ...SNAPSHOT_BUGS,
   ...SPLIT_BUGS,
   ...STORAGE_BUGS,

@@ -29,7 +29,8 @@ import { SnapshotSender } from '../snapshots/snapshot-sender.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
 import type { NodeParts } from './node-parts.ts';
 import { openGroup } from './open-replica.ts';
-import { electionTicksOf, replicaSettings } from './replica-settings.ts';
+import { electionTicksOf } from './raft-ticks.ts';
+import { replicaSettings } from './replica-settings.ts';
 
 /** Time between two checkpoints while entries arrive, in ms. They cost nothing here, and free the memory of the log. */
 const CHECKPOINT_MS = 500;
@@ -126,6 +127,7 @@ export class EphemeralReplica implements MemoryReplica {
           parts.transport.flush();
         },
         progressed: () => undefined,
+        beforeTick: () => undefined,
       },
     });
     const staging = { platform: { ...platform, disk: this.#files }, dataDirectory: '', data, log };

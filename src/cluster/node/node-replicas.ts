@@ -32,8 +32,9 @@ import type { ClusterNodeOptions } from './node-options.ts';
 import type { NodeParts } from './node-parts.ts';
 import { hasTakenPart, openGroup } from './open-replica.ts';
 import { isFrozen, overlap, type Place, placesHere } from './places.ts';
+import { electionTicksOf } from './raft-ticks.ts';
 import { ReplicaRemoval } from './replica-removal.ts';
-import { electionTicksOf, replicaSettings } from './replica-settings.ts';
+import { replicaSettings } from './replica-settings.ts';
 import { SplitOff } from './split-off.ts';
 
 /** A node with more replicas than this takes care that its start does not last longer with each of them. */

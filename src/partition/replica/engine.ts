@@ -34,6 +34,8 @@ export interface EngineEvents {
   flushMessages(): void;
   /** A part of a long flush has reached the disk, and the group has entries in it. */
   progressed(group: GroupId): void;
+  /** The replicas that do not sleep are about to get a tick. */
+  beforeTick(): void;
 }
 
 export interface EngineOptions {
@@ -69,6 +71,8 @@ export class Engine {
   readonly replicas = new Map<GroupId, Replica>();
   readonly history: HistoryKeeper;
   readonly #options: EngineOptions;
+  readonly #ticking = new Set<Replica>();
+  /** Replicas that have asked for a turn. */
   readonly #awake = new Set<Replica>();
   /** Replicas that had a turn while the log was busy: their open batch may wait for the next flush. */
   readonly #held = new Set<Replica>();
@@ -83,6 +87,8 @@ export class Engine {
   /** Number of parts that the log had written at the last tick. */
   #writtenParts = 0;
   #lastCheckpointMs = 0;
+  /** Earliest time at which the logs of sleeping replicas are looked at again. */
+  #compactSleepersAtMs = 0;
   #checkpointing: Promise<void> | null = null;
   #isCollecting = false;
   /** Time of the next collection of old versions; Infinity if no version can have become old. */
@@ -104,12 +110,28 @@ export class Engine {
   add(replica: Replica): void {
     assert(!this.replicas.has(replica.group), `group ${replica.group} is on this node once`);
     this.replicas.set(replica.group, replica);
+    this.#ticking.add(replica);
   }
 
   /** The replica gets no more turns. Resolves when it does not use the data. */
   remove(replica: Replica): Promise<void> {
     this.replicas.delete(replica.group);
+    this.#ticking.delete(replica);
     return replica.close();
+  }
+
+  /** The replicas that do not sleep. */
+  get ticking(): ReadonlySet<Replica> {
+    return this.#ticking;
+  }
+
+  /** The replica was roused, or has fallen asleep. */
+  setTicking(replica: Replica, isTicking: boolean): void {
+    if (!isTicking) this.#ticking.delete(replica);
+    else if (this.#has(replica)) {
+      this.#ticking.add(replica);
+      this.wake(replica);
+    }
   }
 
   #has(replica: Replica): boolean {
@@ -258,7 +280,8 @@ export class Engine {
     this.#ticker = this.#options.platform.timers.after(this.#options.tickMs, () => {
       if (this.#isClosed) return;
       this.#tickLater();
-      for (const replica of this.replicas.values()) replica.tickRaft();
+      this.#options.events.beforeTick();
+      for (const replica of this.#ticking) replica.tickRaft();
       this.#noteParts();
     });
   }
@@ -273,7 +296,16 @@ export class Engine {
 
   #runDue(): void {
     let nextMs = Number.POSITIVE_INFINITY;
-    for (const replica of this.replicas.values()) nextMs = Math.min(nextMs, replica.runDue());
+    const nowMs = this.#options.platform.clock.monotonicMs();
+    for (const replica of this.replicas.values()) {
+      const { sleep } = replica;
+      // All leaders give back memory when the node has too little.
+      if (!sleep.isAsleep || sleep.dueMs <= nowMs || replica.budget.isExceeded) {
+        sleep.dueMs = Number.POSITIVE_INFINITY;
+        sleep.dueAt(replica.runDue());
+      }
+      nextMs = Math.min(nextMs, sleep.dueMs);
+    }
     nextMs = Math.min(nextMs, this.#maybeCheckpoint(), this.#maybeCollect());
     this.#alarm.at(nextMs);
   }
@@ -284,9 +316,16 @@ export class Engine {
     const dueMs = this.#lastCheckpointMs + this.#options.checkpointIntervalMs;
     let nextMs = Number.POSITIVE_INFINITY;
     let isDue = false;
+    // One busy partition asks for due work fifty times a second.
+    const areSleepersDue = now >= this.#compactSleepersAtMs;
+    if (areSleepersDue) this.#compactSleepersAtMs = now + COMPACT_AGAIN_MS;
     for (const replica of this.replicas.values()) {
       if (replica.isQuarantined) continue;
       if (replica.applier.index === replica.window.checkpointIndex) {
+        if (replica.sleep.isAsleep && !areSleepersDue) {
+          nextMs = Math.min(nextMs, this.#compactSleepersAtMs);
+          continue;
+        }
         if (replica.window.compact()) this.wake(replica);
         if (replica.window.awaitsCompaction) nextMs = Math.min(nextMs, now + COMPACT_AGAIN_MS);
       } else {
