@@ -35,7 +35,20 @@ export const LOADED_LOCK_TRIAL: Trial = {
   measure: (binary) =>
     withServers(startKahuna({ nodes: 1 }), async (_, endpoint) => {
       const client = await RespClient.connect(endpoint);
-      const args = ['-h', endpoint.host, '-p', endpoint.port, '-t', 'set', '-r', KEY_COUNT, '-d', VALUE_SIZE, '-l', '-q'];
+      const args = [
+        '-h',
+        endpoint.host,
+        '-p',
+        endpoint.port,
+        '-t',
+        'set',
+        '-r',
+        KEY_COUNT,
+        '-d',
+        VALUE_SIZE,
+        '-l',
+        '-q',
+      ];
       const load = spawn(binary, args.map(String), { stdio: 'ignore' });
       const waits: number[] = [];
       try {

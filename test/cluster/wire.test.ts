@@ -8,6 +8,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { ByteWriter } from '../../src/base/bytes.ts';
 import { writeContent, writeFence, writeReport, writeWanted } from '../../src/cluster/changes/changes-codec.ts';
 import { holdRows } from '../../src/cluster/holds.ts';
+import { Census } from '../../src/cluster/ephemeral/census.ts';
 import { AppliedBarrier } from '../../src/cluster/members/applied-barrier.ts';
 import { DataFormats } from '../../src/cluster/members/data-formats.ts';
 import { Founding } from '../../src/cluster/members/founding.ts';
@@ -230,6 +231,13 @@ function partExamples(): void {
     7,
     MERGE_STAGES.prepared,
   );
+  const text = { revision: 7, text: 'record', told: wake };
+  const census = new Census(
+    { node: 1, timers: time, transport, text, electionTimeoutMs: 100, bootEpochOf: () => 7, wake },
+    () => ({ hasMemory: true, hasLeader: false }),
+  );
+  void census.ask([2]);
+  census.queried(2, link.sent.at(-1)?.payload ?? assert.fail('the voter is asked'));
   sentBy(link);
 }
 

@@ -160,7 +160,9 @@ export class SnapshotSender {
         state: encodePartitionState(state),
         answers: encodeCarriedAnswers(replica.window.answersUpTo(index)),
       });
-      const channel = await this.#options.transport().openSnapshotConnection(message.to, this.#options.connectionPurpose);
+      const channel = await this.#options
+        .transport()
+        .openSnapshotConnection(message.to, this.#options.connectionPurpose);
       if (this.#wasClosed()) {
         channel.close();
         throw new Error('the node is being closed');

@@ -125,6 +125,8 @@ export const PROCESS_FAULTS = [
       const asked = world.running(strike.any());
       const boot = world.machines.find((other) => world.running(other) === asked)?.boot;
       if (asked === undefined || world.isRebuilding || world.isInTrouble(machine) || !world.isGrown) return;
+      // Damage that is found later would hit a group with too few voters to repair it.
+      if (world.suspects.length > 0) return;
       world.removed.add(machine);
       boot?.enter(() => {
         asked.cluster.shape.remove(machine.name).then(strike.did, () => undefined);
