@@ -172,8 +172,9 @@ describe('a node that passes requests on', () => {
       await scene.start('n3');
       await scene.heal();
       const client = await scene.cluster.client('n3');
+      // The requests are lost, so the leader looks for their repetitions in its log.
+      scene.cluster.network.cut('n3', 'n1');
       for (let i = 1; i <= 10; i++) client.send('INCRBY', `n${start}`, String(start));
-      scene.cluster.network.cut('n1', 'n3');
       await scene.cluster.time.pass(10);
       scene.cluster.network.reset('n1', 'n3');
       scene.cluster.network.healAll();
