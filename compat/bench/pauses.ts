@@ -14,6 +14,8 @@ import { pause, waitFor } from '../harness/wait.ts';
 
 const KEYS = [1, 16_000].map((slot) => `{${tagOfSlot(slot)}}n`);
 const CHANGE_TIMEOUT_MS = 30_000;
+/** After an election that was not planned, a leadership may stay elsewhere for 30 s. */
+const PREFERRED_WITHIN_MS = 3_000;
 /** Before the first change: leaderships go only to nodes that have been connected for three seconds. */
 const WARM_UP_MS = 4_000;
 
@@ -37,7 +39,12 @@ class Writers {
   #isStopped = false;
 
   constructor(clients: readonly RespClient[]) {
-    this.#running = clients.map((client, i) => this.#write(client, KEYS[i % KEYS.length] ?? ''));
+    this.#running = clients.map((client, i) =>
+      this.#write(client, KEYS[i % KEYS.length] ?? '').catch((error: unknown) => {
+        this.errors.push(String(error));
+        this.#openSinceMs.delete(client);
+      }),
+    );
   }
 
   async #write(client: RespClient, key: string): Promise<void> {
@@ -70,14 +77,15 @@ class Writers {
   }
 }
 
-/** The numbers of the partitions, if there are so many, and each is steady and led by its preferred node. */
-async function settled(operator: RespClient, count: number): Promise<readonly string[] | null> {
+/** The numbers of the partitions, if there are so many, and each is steady and has a leader: the preferred one, if that is asked for. */
+async function settled(operator: RespClient, count: number, isPreferred: boolean): Promise<readonly string[] | null> {
   const partitions = itemsOf(await operator.must('KAHUNA.CLUSTER', 'PARTITIONS')).map((partition) => {
     const items = itemsOf(partition);
     const field = (name: string) => items[items.findIndex((item, i) => i % 2 === 0 && textOf(item) === name) + 1];
     const [id, state, leader, replicas] = ['id', 'state', 'leader', 'replicas'].map(field);
     if (!id || !state || !leader || !replicas || textOf(state) !== 'steady') return null;
-    return textOf(leader) === itemsOf(replicas).map(textOf)[0] ? textOf(id) : null;
+    const leaders = itemsOf(replicas).slice(0, isPreferred ? 1 : undefined);
+    return leaders.map(textOf).includes(textOf(leader)) ? textOf(id) : null;
   });
   return partitions.length === count && partitions.every((id) => id !== null) ? partitions : null;
 }
@@ -94,8 +102,12 @@ try {
     RespClient.connect(cluster.endpoints[node] ?? { host: '', port: 0 });
   const operator = await connect(0);
   const clients = await Promise.all([0, 0, 1, 1, 2, 2].map(connect));
-  const until = (count: number): Promise<readonly string[]> =>
-    waitFor({ what: `${count} partitions`, timeoutMs: CHANGE_TIMEOUT_MS }, () => settled(operator, count));
+  const until = (count: number): Promise<readonly string[]> => {
+    const patientUntilMs = performance.now() + PREFERRED_WITHIN_MS;
+    return waitFor({ what: `${count} partitions`, timeoutMs: CHANGE_TIMEOUT_MS }, () =>
+      settled(operator, count, performance.now() < patientUntilMs),
+    );
+  };
   const writers = new Writers(clients);
   const beganMs = performance.now();
   await pause(WARM_UP_MS);

@@ -120,6 +120,31 @@ describe('a merge', () => {
     await scene.close();
   });
 
+  it('hands on the answers that may still be asked for, and no others, however often it follows a split', async () => {
+    const scene = await Scene.start({ members: THREE, values: { partitions: 1 } });
+    const { time } = scene.cluster;
+    const writtenMs: number[] = [];
+    for (let id = 1; id < 24; id += 2) {
+      await scene.ask(`INCR ${RIGHT}n`);
+      writtenMs.push(time.monotonicMs());
+      await scene.ask(`KAHUNA.CLUSTER SPLIT ${id}`);
+      await scene.until(`${id}: 0-8191`, `${id + 1}: 8192-16383`);
+      await scene.ask(`KAHUNA.CLUSTER MERGE ${id} ${id + 1}`);
+      await scene.until(`${id + 2}: 0-16383`);
+      const { reader, requestWindowMs } = scene.replicaAt('n3', id + 2);
+      const counts = reader.carriedAnswers(id + 2).map(({ reply }) => Number(Buffer.from(reply).toString().slice(1)));
+      writtenMs.forEach((atMs, i) => {
+        const ageMs = time.monotonicMs() - atMs;
+        const found = counts.filter((count) => count === i + 1).length;
+        // Both parts of a split hand on what was written just before it.
+        assert.ok(found >= (ageMs < requestWindowMs ? 1 : 0), `${i} is missing after ${ageMs} ms`);
+        assert.ok(found <= (ageMs < requestWindowMs + 2_000 ? 2 : 0), `${i} is there ${found} times after ${ageMs} ms`);
+      });
+      await time.pass(2_000);
+    }
+    await scene.close();
+  });
+
   it('first brings the second partition to the nodes of the first', async () => {
     const scene = await Scene.start({ members: [...THREE, 'n4'], values: { 'replication-factor': 2 } });
     await scene.ask(`MSET ${LEFT}k a ${RIGHT}k b`);

@@ -2,6 +2,7 @@
 import type { LogIndex } from '../../base/ids.ts';
 import { ReplicaDamaged } from '../../partition/damage.ts';
 import type { PartitionTime } from '../../partition/partition-time.ts';
+import type { AnswerGeneration } from '../../partition/records/carried-answers.ts';
 import type { RecordedAnswer } from '../../partition/records/entry-format.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import type { RecoveredGroup } from '../../storage/log/types.ts';
@@ -11,10 +12,40 @@ export interface Beginning {
   readonly log: RecoveredGroup;
   /** The times of the partitions that it comes from, by which its leases count. */
   readonly timesBefore: readonly PartitionTime[];
+  /** Those of the answers that were stored for it; empty if they are not known. */
+  readonly generations: readonly AnswerGeneration[];
 }
 
-/** The answers up to an entry that may still be asked for; null if the replica has found them damaged, and has left service. */
-export function answersToHandOn({ window }: Replica, index: LogIndex): readonly RecordedAnswer[] | null {
+export interface HandedAnswers {
+  readonly answers: readonly RecordedAnswer[];
+  readonly generations: readonly AnswerGeneration[];
+}
+
+/**
+ * The answers of partitions, each up to an entry, that may still be asked for. Null if a replica has found them damaged, and has left
+ * service.
+ *
+ * A partition may itself have got answers from a split or a merge. These keep their age, and count once if two partitions have them.
+ * Otherwise changes in quick succession would never drop an answer, and each merge after a split would double them.
+ */
+export function answersToHandOn(parts: readonly (readonly [Replica, LogIndex])[]): HandedAnswers | null {
+  const kept = new Map<AnswerGeneration, readonly RecordedAnswer[]>();
+  for (const [{ window, clock, requestWindowMs }, index] of parts) {
+    const answers = intactAnswers(window, index);
+    if (answers === null) return null;
+    const nowMs = clock.monotonicMs();
+    let at = 0;
+    // Asked after the answers: if the carried ones have become old in between, too many are kept, and not too few.
+    for (const generation of window.carriedGenerations) {
+      if (nowMs - generation.sinceMs <= requestWindowMs) kept.set(generation, answers.slice(at, at + generation.count));
+      at += generation.count;
+    }
+    if (answers.length > at) kept.set({ count: answers.length - at, sinceMs: nowMs }, answers.slice(at));
+  }
+  return { answers: [...kept.values()].flat(), generations: [...kept.keys()] };
+}
+
+function intactAnswers(window: Replica['window'], index: LogIndex): readonly RecordedAnswer[] | null {
   try {
     return window.answersUpTo(index);
   } catch (error) {

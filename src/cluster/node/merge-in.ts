@@ -44,6 +44,8 @@ export class MergeIn {
   readonly #begun = new Map<GroupId, RecoveredGroup | null>();
   /** The attempt for which LevelDB was synced ahead, so that little is left to sync while requests wait. */
   #syncedFor: GroupId = 0;
+  /** The last attempt for which answers were stored since the start. */
+  #handed: (Pick<Beginning, 'generations'> & { readonly group: GroupId }) | null = null;
   #working: Promise<void> | null = null;
   #isClosed = false;
 
@@ -138,13 +140,14 @@ export class MergeIn {
   async #prepare(pair: Pair, group: GroupId, { term, state: first }: Merged): Promise<void> {
     const { raftLog, data } = this.#options;
     const { engine } = this.#parts;
-    const [some, others] = pair.map((replica) => answersToHandOn(replica, replica.appliedIndex));
-    if (!some || !others) return;
+    const handed = answersToHandOn(pair.map((replica) => [replica, replica.appliedIndex]));
+    if (handed === null) return;
+    this.#handed = { group, generations: handed.generations };
     const checkpoint = { index: MERGED_AT_INDEX, term, state: encodePartitionState(first) };
     this.#begun.set(group, null);
     await engine.history.holds(group, first.holds.floor);
     await new Promise<void>((resolve) => {
-      data.apply(group, [carriedAnswersRecord(group, [...some, ...others], first.lastTimestamp)], checkpoint, resolve);
+      data.apply(group, [carriedAnswersRecord(group, handed.answers, first.lastTimestamp)], checkpoint, resolve);
     });
     const applied = [...engine.replicas.values()].map((replica) => ({ replica, index: replica.appliedIndex }));
     await engine.checkpointAll();
@@ -168,7 +171,8 @@ export class MergeIn {
     for (const group of [left, right]) this.#options.raftLog.stageRemoval(group);
     this.#begun.delete(to);
     this.slots = null;
-    this.#events.open(to, { log, timesBefore: pair.map(({ time }) => time) });
+    const generations = this.#handed?.group === to ? this.#handed.generations : [];
+    this.#events.open(to, { log, timesBefore: pair.map(({ time }) => time), generations });
     if (reason !== null) engine.replicas.get(to)?.quarantine(reason);
     shape.merges.opened(to);
     await this.#drop([left, right]);

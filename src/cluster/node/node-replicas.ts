@@ -147,6 +147,7 @@ export class NodeReplicas implements ReplicaHost {
       const beginning = begun.get(place.id);
       const replica = this.#open(place, { begun: beginning?.log, isLate: !isFirst });
       replica.time.continueFrom(beginning?.timesBefore ?? []);
+      replica.window.carried(beginning?.generations);
       if (isFirst) replica.core.campaign();
       begun.delete(place.id);
       engine.add(replica);

@@ -41,8 +41,8 @@ export class SplitOff {
   async begin(replica: Replica, { split: { group }, first, index }: SplitEntry): Promise<boolean> {
     const { raftLog, data, engine, begun } = this.#host;
     if (engine.replicas.has(group) || begun.has(group)) return true;
-    const answers = answersToHandOn(replica, index);
-    if (answers === null) return false;
+    const handed = answersToHandOn([[replica, index]]);
+    if (handed === null) return false;
     const state = encodePartitionState(first);
     const present = raftLog.recovered.get(group);
     const log = present ?? newLog(state, replica.core.isAmnesiac);
@@ -54,11 +54,11 @@ export class SplitOff {
       });
     }
     await engine.history.holds(group, first.holds.floor);
-    const change = carriedAnswersRecord(group, answers, first.lastTimestamp);
+    const change = carriedAnswersRecord(group, handed.answers, first.lastTimestamp);
     await new Promise<void>((resolve) => {
       data.apply(group, [change], { ...SPLIT_OFF_AT, state }, resolve);
     });
-    begun.set(group, { log, timesBefore: [replica.time] });
+    begun.set(group, { log, timesBefore: [replica.time], generations: handed.generations });
     return true;
   }
 }

@@ -21,6 +21,13 @@ export interface CarriedAnswers {
   readonly answers: readonly RecordedAnswer[];
 }
 
+/** A run of carried answers that a split or a merge has first handed on at one moment. Kept in memory only, and known by its identity. */
+export interface AnswerGeneration {
+  readonly count: number;
+  /** Monotonic ms. */
+  readonly sinceMs: number;
+}
+
 export function carriedAnswersKey(group: GroupId): Uint8Array {
   return encodeRecordKey(SLOT_COUNT, NODE_SPACE, `answers:${group}`);
 }

@@ -22,6 +22,7 @@ import { ENTRY_TYPES, type Entry } from '../../raft/types.ts';
 import type { LogCheckpoint, RaftLog } from '../../storage/log/types.ts';
 import { LOG_BYTES_MAX, UNCOUNTED_ENTRY_BYTES } from '../limits.ts';
 import type { PartitionTime } from '../partition-time.ts';
+import type { AnswerGeneration } from '../records/carried-answers.ts';
 import { answersOf, decodeAnswers, decodeHeader, type RecordedAnswer } from '../records/entry-format.ts';
 import type { RecordReader } from '../records/record-reader.ts';
 import type { RequestLedger } from '../records/request-ledger.ts';
@@ -80,6 +81,7 @@ export class LogWindow {
    * Monotonic ms of the start or of the last snapshot. The answers that came with the snapshot are at least that old.
    */
   #carriedSinceMs: number;
+  #generations: readonly AnswerGeneration[] = [];
   /** Data of entries from before the start that are not in the core's log. */
   #earlier: readonly Uint8Array[];
 
@@ -162,6 +164,11 @@ export class LogWindow {
    */
   #carriedAnswers(): readonly RecordedAnswer[] {
     return this.#areCarriedOld ? [] : this.#host.reader.carriedAnswers(this.#host.group);
+  }
+
+  /** The generations with which `answersUpTo` begins, in order; empty if they are not known. */
+  get carriedGenerations(): readonly AnswerGeneration[] {
+    return this.#areCarriedOld ? [] : this.#generations;
   }
 
   get #areCarriedOld(): boolean {
@@ -279,8 +286,9 @@ export class LogWindow {
     return next === core.firstIndex ? 0 : next - 1;
   }
 
-  /** A copy of the data was installed, with its answers. */
-  carried(): void {
+  /** Answers have come: with a copy of the data, or in these generations from a split or a merge. */
+  carried(generations: readonly AnswerGeneration[] = []): void {
+    this.#generations = generations;
     this.#carriedSinceMs = this.#host.clock.monotonicMs();
   }
 
@@ -295,7 +303,7 @@ export class LogWindow {
   installed(): void {
     this.#timeline = [];
     this.#notedIndex = 0;
-    this.#carriedSinceMs = this.#host.clock.monotonicMs();
+    this.carried();
     this.#earlier = [];
   }
 }
