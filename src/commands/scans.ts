@@ -19,6 +19,24 @@ const CURSOR_MAX = 18_446_744_073_709_551_615n;
 /** A type that no key has: a scan for it walks on and finds nothing, as in Redis. */
 const NO_TYPE = 0;
 
+const ABOUT_ALL_KEYS: ReadonlySet<string> = new Set([
+  'KEYS',
+  'SCAN',
+  'RANDOMKEY',
+  'DBSIZE',
+  'FLUSHDB',
+  'FLUSHALL',
+  'SWAPDB',
+  'KAHUNA.SCAN',
+  'KAHUNA.LOCK|LIST',
+  'KAHUNA.SEQ|LIST',
+]);
+
+/** True for a command that reads or changes keys without naming them: a transaction with it concerns all partitions. */
+export function concernsAllKeys({ name }: { readonly name: string }): boolean {
+  return ABOUT_ALL_KEYS.has(name);
+}
+
 export interface ScanOptions {
   readonly cursor: bigint;
   readonly count: number;
@@ -71,7 +89,7 @@ function matchesAll(_key: string): boolean {
 }
 
 /** The pattern `*` by itself matches the empty key too, unlike any other star. */
-function globOf(glob: string): (key: string) => boolean {
+export function globOf(glob: string): (key: string) => boolean {
   return glob === ANY_KEY ? matchesAll : compileGlob(glob);
 }
 

@@ -203,7 +203,7 @@ const scan = defineCommand({
     if (prefix === null) fail(SYNTAX_ERROR);
     const start: string = prefix;
     const matches = (name: string): boolean => name.startsWith(start);
-    const filter = `PREFIX ${start}`;
+    const filter = `${start.replace(/[*?[\\]/g, '\\$&')}*`;
     const request = { space: args.database, cursor, count: count ?? HISTORY_COUNT_DEFAULT, matches, filter };
     const page = at === null ? view.scan(request) : view.past.scanAt(request, at);
     return [String(page.next), page.keys];

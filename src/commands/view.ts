@@ -120,8 +120,8 @@ export interface View {
   setElementState(space: Space, key: string, state: string): LargeCollection;
 
   /**
-   * Scripts call it before a command that reads or changes all keys. It ends the evaluation if the view covers one partition of several:
-   * such a command must then be a request of its own.
+   * Scripts and EXEC call it before a command that reads or changes all keys. It ends the evaluation if the view does not cover
+   * all partitions.
    */
   beforeAllKeys(): void;
   /** Some live key of the space, each about as likely as any other; undefined if there is none. */
@@ -253,7 +253,7 @@ export interface ScanRequest {
   readonly count: number;
   /** Is asked for each key before it is loaded; one character a byte. */
   readonly matches: (key: string) => boolean;
-  /** Names what `matches` lets through: a page that was read for one request is no answer to another. */
+  /** The glob pattern that lets through the same keys as `matches`. */
   readonly filter: string;
   /** If set, only keys of this stored type (see VALUE_TYPES). */
   readonly type?: number;

@@ -473,11 +473,21 @@ export const WAITAOF_LOCAL = error('ERR WAITAOF cannot be used when numlocal is 
 // ---------------------------------------------------------------------------------------------------------------
 // Errors of Kahuna itself
 
-/** For commands about all keys of a database, in a request with keys of several partitions. */
+/** For commands about all keys of a database, where the partitions cannot be halted for them. */
 export const notAcrossPartitions = (): ErrorReply =>
   error(
     'ERR KEYS, SCAN, RANDOMKEY, DBSIZE, SWAPDB and FLUSH commands cannot be part of a KAHUNA.TX, nor of a transaction or script over ' +
-      'several partitions. Call them by themselves',
+      'several partitions while a node runs an earlier build. Call them by themselves',
+  );
+export const allKeysTooLarge = (bytesMax: number): ErrorReply =>
+  error(
+    `ERR a transaction or script about all keys of several partitions may read ${bytesMax} bytes of keys and values; ` +
+      'nothing was applied. Go through the keys with SCAN, in several requests',
+  );
+export const allKeysTooLong = (ms: number): ErrorReply =>
+  error(
+    `ERR a transaction or script about all keys of several partitions may take ${ms} ms; nothing was applied. ` +
+      'Go through the keys with SCAN, in several requests, or raise command-timeout',
   );
 /** For a transaction across partitions. */
 export const clockAhead = (aheadMs: number): ErrorReply =>

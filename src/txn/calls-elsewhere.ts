@@ -19,6 +19,7 @@ import { Args } from '../commands/args.ts';
 import type { CommandGroup, DataCommand, PerKey } from '../commands/define.ts';
 import { dataCommandsByName } from '../commands/index.ts';
 import { keyIndices, keySpace, withOneKey } from '../commands/key-indices.ts';
+import { isKeyEvent } from '../commands/publication.ts';
 import { takeSteps, Unfinished } from '../commands/steps.ts';
 import { NotResident, type View } from '../commands/view.ts';
 import type { JobCall } from '../partition/evaluate/job.ts';
@@ -29,7 +30,8 @@ import { keysByGroup } from './keys-by-group.ts';
 import { CALLS_AT_ONCE_MAX, CALLS_BEFORE_ELEMENTS_MAX } from './limits.ts';
 import type { Called, CalledReply } from './step-replies.ts';
 import type { Elsewhere, Question, Written } from './elsewhere.ts';
-import { ElementsNotFetched, type TransactionView, writeOf } from './transaction-view.ts';
+import { ElementsNotFetched, type TransactionView } from './transaction-view.ts';
+import { writeOf } from './written.ts';
 
 /** The evaluation needs the answers to these questions, in this order. */
 class NotAnswered extends NotResident {
@@ -82,6 +84,8 @@ const FROM_FIRST: ReadonlySet<string> = new Set([
   'BZPOPMIN',
   'BZPOPMAX',
 ]);
+/** `COPY source destination REPLACE`. */
+const COPY_WORDS_WITHOUT_DB_MAX = 4;
 const MOVES: ReadonlySet<string> = new Set(['SMOVE', 'LMOVE', 'BLMOVE', 'RPOPLPUSH', 'BRPOPLPUSH']);
 
 export class CallsElsewhere implements Elsewhere {
@@ -173,6 +177,8 @@ export class CallsElsewhere implements Elsewhere {
   /** The keys of the command if it needs elements that lie elsewhere; otherwise none. */
   #elementKeys(command: DataCommand, { argv, database }: SentCall): readonly KeyName[] {
     if (!GROUPS.has(command.group) || HEAD_IS_ENOUGH.has(command.name) || command.hiddenKeys.length > 0) return [];
+    // The key in the other database is not among those that are sent along, and a swap may have changed its number.
+    if (command.name === 'MOVE' || (command.name === 'COPY' && argv.length > COPY_WORDS_WITHOUT_DB_MAX)) return [];
     const space = keySpace(command, database);
     const names: KeyName[] = [];
     for (const i of keyIndices(command, argv)) {
@@ -202,7 +208,9 @@ export class CallsElsewhere implements Elsewhere {
     this.#used++;
     if (answer.at === 0) this.#questionCount++;
     for (const change of answer.changes) this.#view.changed(change, change.written);
-    for (const event of answer.events) this.#view.outbox.add(event);
+    for (const event of answer.events) {
+      this.#view.outbox.add(isKeyEvent(event) ? { ...event, database: this.#view.databaseOf(event.database) } : event);
+    }
     if (answer.reply instanceof ErrorReply) throw new ReplyError(answer.reply);
     return answer.reply;
   }
@@ -231,7 +239,7 @@ export class CallsElsewhere implements Elsewhere {
     const calls = [copied(first)];
     for (let next = at + 1; at !== -1 && next < this.#calls.length && calls.length < CALLS_AT_ONCE_MAX; next++) {
       const { command, argv, database } = mustExist(this.#calls[next], 'a command is left');
-      const sent = { name: command.name, argv, database };
+      const sent = { name: command.name, argv, database: this.#view.spaceOf(database) };
       const own = this.#elementKeys(command, sent);
       const isAlong =
         own.length > 0 && this.#isOfOnePartition([...names, ...own]) && own.every((name) => this.#view.has(name));

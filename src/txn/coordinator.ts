@@ -30,18 +30,22 @@
  * A failure before step 4 leaves nothing behind: the attempt is aborted and repeated under another id, until the
  * request's deadline. The client has seen nothing of it, so repeating is safe. If the outcome of step 4 is unknown, the
  * client is told so. If this node fails, the participants settle prepared parts through the anchor (recovery.ts).
+ *
+ * A request that turns out to concern all keys begins again, in another way (all-keys/attempt.ts).
  */
 import { TAKES } from '../commands/key-uses.ts';
 import type { WaitForKeys } from '../partition/evaluate/evaluation-ends.ts';
 import type { KeyName } from '../partition/records/key-locks.ts';
 import { wholeKey } from '../partition/records/open-transactions.ts';
-import { INTERNAL_ERROR, tooManyCalls, tryAgain } from '../resp/errors.ts';
+import { INTERNAL_ERROR, tryAgain } from '../resp/errors.ts';
 import { isElsewhere } from '../resp/key-elsewhere.ts';
 import { ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';
 import { TRANSACTION_SPACE } from '../values/value.ts';
+import { AllKeysAttempt } from './all-keys/attempt.ts';
+import { AllKeysNeeded } from './all-keys/ends.ts';
 import { type Attempt, KeySet } from './attempt.ts';
 import { CallsElsewhere } from './calls-elsewhere.ts';
-import { callsOf, declaredKeys, evaluate, evaluateAtOnce, type Evaluation } from './evaluate.ts';
+import { callsOf, declaredKeys, evaluate, evaluateAtOnce, type Evaluation, tooManyRounds } from './evaluate.ts';
 import {
   CONFLICT_PAUSE_MAX_MS,
   CONFLICT_PAUSE_STEP_MS,
@@ -106,12 +110,19 @@ export class Coordinator {
     if (takesFromFirst(request)) return this.#takeFromFirst(request, keys, sinceMs);
     const first: FirstAttempt = { sinceMs, ms: 0, remembered: '' };
     const lockFreeUntilMs = clock.monotonicMs() + LOCK_FREE_READS_MS;
-    return this.#again(request, (one) => {
+    const byKeys = (one: Try): Promise<Result> => {
       const { count } = one;
       const isRead =
         isReadOnly(request) && count < READ_ROUNDS_MAX && (count === 0 || clock.monotonicMs() < lockFreeUntilMs);
       return isRead ? this.#read(request, keys, { ...one, first }) : this.#write(request, keys, { ...one, first });
-    });
+    };
+    try {
+      return await this.#again(request, byKeys);
+    } catch (thrown) {
+      if (!(thrown instanceof AllKeysNeeded)) throw thrown;
+    }
+    const tools = { participants: this.#participants, steps: this.#steps };
+    return this.#again(request, ({ count }) => new AllKeysAttempt(tools, request, sinceMs).run(count > 0));
   }
 
   /** Each key is taken from where it lies, so that no list is sent. */
@@ -231,7 +242,7 @@ export class Coordinator {
     for (let rounds = 0; ; rounds++) {
       const evaluation = await this.#evaluate(request, attempt);
       const isIncomplete = 'missing' in evaluation || 'questions' in evaluation;
-      if (isIncomplete && rounds >= FETCH_ROUNDS_MAX) return { reply: tooMany(evaluation) };
+      if (isIncomplete && rounds >= FETCH_ROUNDS_MAX) return { reply: tooManyRounds(evaluation) };
       if ('questions' in evaluation) {
         const copied = (): Promise<boolean> => this.#confirmMoment(attempt);
         if (!(await this.#steps.questions.ask(attempt, evaluation.questions, copied))) return CONFLICT;
@@ -288,7 +299,7 @@ export class Coordinator {
       for (let rounds = 0; 'missing' in evaluation || 'questions' in evaluation; rounds++) {
         if (rounds > FETCH_ROUNDS_MAX) {
           this.#steps.release(attempt);
-          return { reply: tooMany(evaluation) };
+          return { reply: tooManyRounds(evaluation) };
         }
         if ('questions' in evaluation) {
           this.#steps.prolong(attempt);
@@ -348,6 +359,7 @@ export class Coordinator {
     const { clock, commandTimeoutMs } = this.#participants;
     const deadlineMs = Math.min(lastMs, clock.monotonicMs() + commandTimeoutMs);
     const view = new TransactionView(this.#participants, keys.names[0] ?? ANY_KEY);
+    view.mayAskForAll = this.#participants.mayHalt;
     view.elsewhere = new CallsElsewhere(view, (key) => this.#participants.groupOf(key));
     return this.#steps.begin(view, { sessionMark: mark, sinceMs, deadlineMs, isConfirmed });
   }
@@ -376,11 +388,6 @@ export class Coordinator {
     keyspaceStats.hits += view.hits;
     keyspaceStats.misses += view.misses;
   }
-}
-
-function tooMany(evaluation: Evaluation): ErrorReply {
-  if ('questions' in evaluation) return tooManyCalls(FETCH_ROUNDS_MAX);
-  return tryAgain('it needs too many keys that it does not name; nothing was applied');
 }
 
 /** A key lies elsewhere, because its partition was split meanwhile. */

@@ -10,8 +10,10 @@ import { RequestAborted, WaitForKeys } from '../partition/evaluate/evaluation-en
 import type { JobCall, JobTransaction } from '../partition/evaluate/job.ts';
 import { runTransaction } from '../partition/evaluate/multi-exec.ts';
 import type { KeyName } from '../partition/records/key-locks.ts';
-import { INTERNAL_ERROR } from '../resp/errors.ts';
-import { type Reply, ReplyError } from '../resp/reply.ts';
+import { INTERNAL_ERROR, tooManyCalls, tryAgain } from '../resp/errors.ts';
+import { type ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';
+import { AllKeysNeeded, NotListed } from './all-keys/ends.ts';
+import { FETCH_ROUNDS_MAX } from './limits.ts';
 import { nextTurn } from './next-turn.ts';
 import type { Participants } from './participants.ts';
 import type { Question } from './elsewhere.ts';
@@ -36,7 +38,8 @@ export type Evaluation =
 /**
  * Evaluates on top of the view's earlier changes; a failed evaluation changes nothing. `begin` of the view must have
  * been called. Long work continues in later turns of the event loop; nothing else may change the view meanwhile.
- * `isWanted` is asked before each of these turns: once it is false, the work stops.
+ * `isWanted` is asked before each of these turns: once it is false, the work stops. Throws the exceptions of
+ * all-keys/ends.ts.
  */
 export async function evaluate(
   request: Evaluated,
@@ -110,11 +113,18 @@ function run({ call, transaction }: Evaluated, view: TransactionView, args: Args
 
 function endOf(thrown: unknown, { call }: Evaluated, log: Logger): Evaluation {
   if (thrown instanceof NotFetched) return { missing: thrown.names };
+  if (thrown instanceof AllKeysNeeded || thrown instanceof NotListed) throw thrown;
   if (thrown instanceof WaitForKeys) return { waitsFor: thrown };
   if (thrown instanceof ReplyError) return { reply: thrown.reply };
   if (thrown instanceof RequestAborted) return { reply: thrown.reply, isAborted: true };
   log.error('evaluation failed', { command: call?.command.name ?? 'EXEC', error: thrown });
   return { reply: INTERNAL_ERROR };
+}
+
+/** The error of a request whose evaluation still lacks something after FETCH_ROUNDS_MAX rounds. */
+export function tooManyRounds(evaluation: Evaluation | NotListed): ErrorReply {
+  if ('questions' in evaluation) return tooManyCalls(FETCH_ROUNDS_MAX);
+  return tryAgain('it needs too many keys that it does not name; nothing was applied');
 }
 
 export function callsOf({ call, transaction }: Evaluated): readonly JobCall[] {

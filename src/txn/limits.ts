@@ -12,8 +12,13 @@ export const LOCK_FREE_READS_MS = 100;
  * entry there.
  */
 export const WRITTEN_BYTES_MAX = 64 * 1024 * 1024;
-/** Total size of the objects that an interactive transaction reads, in bytes: they stay in memory until its end. */
+/**
+ * Total size of what an interactive transaction reads, or one that concerns all keys, in bytes: it stays in memory until the
+ * end.
+ */
 export const READ_BYTES_MAX = 256 * 1024 * 1024;
+/** Command timeouts for which a transaction may halt all partitions. Other requests wait no longer (LOCK_PATIENCE_TIMEOUTS). */
+export const HALT_TIMEOUTS_MAX = 4;
 /** Keys that an interactive transaction may read or write. */
 export const TRANSACTION_KEYS_MAX = 10_000;
 /**

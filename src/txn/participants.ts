@@ -54,6 +54,8 @@ export interface Participants {
   readonly groups: readonly GroupId[];
   /** The same, for changes of whole databases. */
   readonly wholes: readonly WholePartition[];
+  /** False while a node runs a build that cannot halt its partitions (all-keys/attempt.ts). */
+  readonly mayHalt: boolean;
   newMark(): Mark;
   after(ms: number, callback: () => void): TimerHandle;
   /** The request waits for keys: `end` is called, perhaps at once, if its client is gone or CLIENT UNBLOCK ends the wait. */

@@ -16,7 +16,7 @@ import { FETCHED_ELEMENT_BYTES_MAX } from './limits.ts';
 import type { Participants } from './participants.ts';
 import { type Called, calledOf } from './step-replies.ts';
 import type { Question } from './elsewhere.ts';
-import { writeOf } from './transaction-view.ts';
+import { writeOf } from './written.ts';
 
 export class Questions {
   readonly #participants: Participants;

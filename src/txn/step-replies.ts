@@ -4,6 +4,7 @@
  */
 import { KahunaError } from '../base/errors.ts';
 import type { Announcement } from '../commands/publication.ts';
+import { decodeHalted, type HaltedAnswer } from '../partition/records/halt-codec.ts';
 import { hasPublications, splitPublications } from '../partition/records/publications.ts';
 import {
   type CopyAnswer,
@@ -59,6 +60,17 @@ export function copiedOf(reply: Reply): CopyAnswer | null {
   const copied = decoded(reply, (bytes) => decodeCopied(bytes) ?? CHANGED);
   if (copied === CHANGED) return null;
   if (copied !== null) return copied;
+  throw new ReplyError(tryAgain(`${UNREADABLE}; nothing was applied`));
+}
+
+/**
+ * The answer of a halted partition that was asked for `keyCount` keys; null if it is not halted. Throws ReplyError if it cannot
+ * be read.
+ */
+export function haltedOf(reply: Reply, keyCount: number): HaltedAnswer | null {
+  const halted = decoded(reply, (bytes) => decodeHalted(bytes) ?? CHANGED);
+  if (halted === CHANGED) return null;
+  if (halted !== null && halted.fetched.objects.length <= keyCount) return halted;
   throw new ReplyError(tryAgain(`${UNREADABLE}; nothing was applied`));
 }
 

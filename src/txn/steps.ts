@@ -45,7 +45,8 @@ import { withDraft } from './drafted-writes.ts';
 import { packedWrites } from './packed-writes.ts';
 import { Questions } from './questions.ts';
 import { fetchedOf, outcomeOf } from './step-replies.ts';
-import { elementsSize, type TransactionView } from './transaction-view.ts';
+import type { TransactionView } from './transaction-view.ts';
+import { elementsSize } from './written.ts';
 
 /** A change of more bytes decides in which partition the transaction is decided. */
 const LONG_WRITE_BYTES = 64 * 1024;

@@ -42,18 +42,20 @@ import { changeOf, type Fetched, type FetchedObject, type KeyWrite } from '../pa
 import { collectionElsewhere, notAcrossPartitions } from '../resp/errors.ts';
 import { type ErrorReply, type Protocol, type Reply, ReplyError } from '../resp/reply.ts';
 import { isCollection } from '../values/codec.ts';
-import { COLLECTION_ID_BYTES, fitted, LargeCollection, packAll, unpack } from '../values/collections/large.ts';
+import { fitted, LargeCollection, packAll, unpack } from '../values/collections/large.ts';
 import type { CollectionType } from '../values/collections/types.ts';
 import { Lock } from '../values/lock.ts';
 import { residentBytes } from '../values/memory.ts';
 import { DATABASE_COUNT, type Space, type Value } from '../values/value.ts';
 import { type WholeObject, wholeSize } from '../values/whole.ts';
+import { AllKeysNeeded } from './all-keys/ends.ts';
 import type { Elsewhere, Written } from './elsewhere.ts';
 import { KeyMap } from './key-map.ts';
 import { FETCHED_ELEMENT_BYTES_MAX } from './limits.ts';
 import { NO_PAST } from './no-past.ts';
+import { headOf, isHead, writeOf, writtenSize } from './written.ts';
 
-const NO_ID = '\x80'.repeat(COLLECTION_ID_BYTES);
+const FLUSHED: FetchedObject = { version: 0, object: null };
 
 /** The evaluation needs a key that was not fetched. */
 export class NotFetched extends NotResident {
@@ -117,6 +119,8 @@ export class TransactionView implements View {
   script: RunningScript | null = null;
   /** The evaluation is of a single command that changes whole databases; `whole` receives the change. */
   mayChangeWhole = false;
+  /** A command about all keys ends the evaluation with AllKeysNeeded, and is not refused. */
+  mayAskForAll = false;
   /** Null: all commands are evaluated here. */
   elsewhere: Elsewhere | null = null;
   /** A collection was fetched without its elements. */
@@ -564,14 +568,14 @@ export class TransactionView implements View {
   }
 
   beforeAllKeys(): void {
-    // The scans that would follow are refused one by one.
+    if (this.mayAskForAll) throw new AllKeysNeeded();
   }
 
-  randomKey(): never {
+  randomKey(_space: Space): string | undefined {
     return refuse();
   }
 
-  keyCount(): never {
+  keyCount(_space: Space): number {
     return refuse();
   }
 
@@ -625,7 +629,7 @@ export class TransactionView implements View {
   notify(name: KeyEventName, space: Space, key: string): void {
     const eventClass = KEY_EVENTS[name];
     if ((this.#eventDemand.classes & eventClass) === 0 || space >= DATABASE_COUNT) return;
-    this.outbox.addEvent({ eventClass, name, database: space, key });
+    this.outbox.addEvent({ eventClass, name, database: this.databaseOf(space), key });
   }
 
   abort(reply: ErrorReply): never {
@@ -642,6 +646,24 @@ export class TransactionView implements View {
 
   waiterCount(): number {
     return 0;
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // For all-keys/view.ts
+
+  /** True if the transaction has deleted all stored keys of the space. */
+  protected isFlushed(_space: Space): boolean {
+    return false;
+  }
+
+  protected writtenAt(space: Space, key: string): Written | null {
+    return this.#states.get(space, key)?.written ?? null;
+  }
+
+  protected changedKeys(space: Space | 'all'): readonly Readonly<KeyState>[] {
+    const isWithin = (state: KeyState): boolean =>
+      space === 'all' ? state.space < DATABASE_COUNT : state.space === space;
+    return this.#changes.filter(({ state, before }) => before === null && isWithin(state)).map(({ state }) => state);
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -663,6 +685,7 @@ export class TransactionView implements View {
   }
 
   #readFetched(state: KeyState | undefined, space: Space, key: string): FetchedObject {
+    if (this.isFlushed(space)) return FLUSHED;
     if (state === undefined || state.fetched === null) throw new NotFetched({ space, key });
     if (!state.isRead) {
       state.isRead = true;
@@ -717,34 +740,6 @@ export class TransactionView implements View {
     state.written = { object, forgetsPast: forgetsPast || before?.forgetsPast === true, elements };
     this.#writtenBytes += writtenSize(state.written);
   }
-}
-
-export function writeOf({ space, key }: KeyName, { object, forgetsPast, elements }: Written): KeyWrite {
-  const past = forgetsPast ? { forgetsPast } : {};
-  if (elements === null || object === null) return { space, key, object, ...past };
-  return { space, key, object: { ...object, value: headOf(object.value) }, elements, ...past };
-}
-
-function isHead(object: WholeObject | null): boolean {
-  return object !== null && object.value instanceof LargeCollection && !object.value.isWhole;
-}
-
-/** The collection without its elements. One that was whole gets an id that no partition has given. */
-export function headOf(value: Value): Value {
-  if (!(value instanceof LargeCollection)) return value;
-  const { type, id, seed, count, bytes, state, ending } = value;
-  return new LargeCollection(type, { id: id === '' ? NO_ID : id, seed, count, bytes, state, ending });
-}
-
-function writtenSize({ object, elements }: Pick<Written, 'object' | 'elements'>): number {
-  if (elements === null) return object === null ? 0 : wholeSize(object);
-  return elementsSize(elements);
-}
-
-export function elementsSize(elements: Iterable<readonly [string, string | undefined]>): number {
-  let bytes = 0;
-  for (const [name, payload = ''] of elements) bytes += name.length + payload.length;
-  return bytes;
 }
 
 function checkOf({ space, key, fetched, checkedVersion }: KeyState): KeyName & { readonly version: Timestamp } {

@@ -170,7 +170,7 @@ describe('fan-out', () => {
     assert.equal(groupOf(['SCAN', 'no cursor']), 1);
   });
 
-  it('has flushes done at one moment, and refuses what concerns all partitions inside a transaction', () => {
+  it('has flushes done at one moment, and so a transaction with a command about all keys', () => {
     for (const name of ['FLUSHALL', 'FLUSHDB']) {
       const { asked, replies } = bench([name]);
       assert.deepEqual([asked, replies], [[], ['flushed']]);
@@ -189,10 +189,11 @@ describe('fan-out', () => {
         routeOfSlot: () => assert.fail(),
         submitTo: () => assert.fail(),
         changeWhole: () => assert.fail(),
+        submitOverAll: () => replies.push('over all'),
         random: new SeededRandom(1),
       }),
     );
-    assert.ok(replies[0] instanceof ErrorReply);
+    assert.deepEqual(replies, ['over all']);
   });
 
   it('leaves everything else alone', () => {

@@ -1,6 +1,5 @@
 /** Plain commands and scripts on a whole node with several partitions, as a client sees them. */
 import { strict as assert } from 'node:assert';
-import { notAcrossPartitions } from '../../src/resp/errors.ts';
 import { ErrorReply, NULL_ARRAY, type Reply } from '../../src/resp/reply.ts';
 import { SmallCluster, type TestClient } from './small-cluster.ts';
 
@@ -23,25 +22,7 @@ function textOf(reply: Reply): string {
 }
 
 describe('a node with several partitions', () => {
-  for (const command of [`'DBSIZE'`, `'KEYS', '*'`, `'SCAN', '0'`, `'RANDOMKEY'`, `'FLUSHALL'`, `'FLUSHDB'`]) {
-    it(`refuses commands about all keys within a script: ${command}`, async () => {
-      // The command must cover all partitions, not only one of them.
-      const client = await open();
-      for (const keys of [[], ['a'], KEYS]) {
-        const reply = textOf(await client.call('EVAL', `return redis.call(${command})`, String(keys.length), ...keys));
-        assert.ok(reply.startsWith(notAcrossPartitions().text), reply);
-        const caught = `local r = redis.pcall(${command}) return type(r) == 'table' and r.err ~= nil`;
-        assert.equal(await client.call('EVAL', caught, String(keys.length), ...keys), 1);
-      }
-      assert.equal(await client.call('DBSIZE'), KEYS.length);
-      assert.deepEqual(
-        await client.call('MGET', ...KEYS),
-        KEYS.map(() => 'x'),
-      );
-    });
-  }
-
-  it('answers the same commands outside of a script', async () => {
+  it('answers commands about all keys', async () => {
     const client = await open();
     assert.equal(await client.call('DBSIZE'), KEYS.length);
     assert.deepEqual([...((await client.call('KEYS', '*')) as string[])].sort(), KEYS);

@@ -162,7 +162,7 @@ describe('the view of a transaction', () => {
     await fc.assert(fc.asyncProperty(fc.array(step, { maxLength: 25 }), agree), { numRuns: 60, seed });
   });
 
-  it('refuses commands about all keys, and names the alternative', async () => {
+  it('refuses commands about all keys while partitions cannot be halted, and names the alternative', async () => {
     for (const argv of [['KEYS', '*'], ['SCAN', '0'], ['RANDOMKEY'], ['DBSIZE'], ['FLUSHDB'], ['FLUSHALL']]) {
       const world = await Partitions.create();
       const refusal = shown(notAcrossPartitions());

@@ -13,8 +13,8 @@ import type { Transport } from '../../transport/transport.ts';
 import { MESSAGE_KINDS } from '../message-kinds.ts';
 
 /** The first protocol of nodes that can do something which needs all nodes. Those of earlier builds follow protocol 0. */
-export const PROTOCOLS = { leaving: 1, moves: 2 } as const;
-const PROTOCOL = PROTOCOLS.moves;
+export const PROTOCOLS = { leaving: 1, moves: 2, halts: 3 } as const;
+const PROTOCOL = PROTOCOLS.halts;
 
 export class DataFormats {
   readonly #transport: Pick<Transport, 'begin' | 'end'>;
@@ -35,6 +35,11 @@ export class DataFormats {
   /** False if the node runs an earlier build, or has not said anything since it was connected. */
   follows(node: NodeId, protocol: number): boolean {
     return (this.#protocols.get(node) ?? 0) >= protocol;
+  }
+
+  /** True if the node has said that it follows an earlier protocol. That is remembered until it is connected again. */
+  isBehind(node: NodeId, protocol: number): boolean {
+    return (this.#protocols.get(node) ?? protocol) < protocol;
   }
 
   /** These are the other nodes now. */

@@ -289,6 +289,10 @@ export class ClusterNode implements Cluster, WholeNode {
     this.#parts.transactions.changeWhole(work);
   }
 
+  submitOverAll(work: Work): void {
+    this.#parts.transactions.submitOverAll(work);
+  }
+
   keyspaceCounts(
     database: number,
     deadlineMs: number,

@@ -25,7 +25,7 @@ import { ClusterChanges } from '../changes/changes.ts';
 import { holdRows, Holds, readHolds } from '../holds.ts';
 import { AppliedBarrier } from '../members/applied-barrier.ts';
 import { ClockCheck } from '../members/clock-check.ts';
-import { DataFormats } from '../members/data-formats.ts';
+import { DataFormats, PROTOCOLS } from '../members/data-formats.ts';
 import { Founding } from '../members/founding.ts';
 import { Leaderships } from '../members/leaderships.ts';
 import { Members } from '../members/members.ts';
@@ -334,6 +334,7 @@ export class NodeParts {
       get wholes() {
         return wholesOf(topology);
       },
+      mayHalt: () => !topology.others.some((other) => this.formats.isBehind(other, PROTOCOLS.halts)),
       groupOf: (key) => partitionOfSlot(topology.partitions, slotOfKey(key)).id,
       replicas: () => this.engine.replicas.values(),
       isConnected: (node, bootEpoch) => this.transport.isUp(node) && this.peers.bootEpochOf(node) === bootEpoch,

@@ -19,7 +19,7 @@ import type { KeyspaceStats } from '../../partition/evaluate/keyspace-stats.ts';
 import type { TransactionId } from '../../partition/records/key-locks.ts';
 import type { WholePartition } from '../../partition/records/open-transactions.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
-import { uncertain } from '../../resp/errors.ts';
+import { notAcrossPartitions, uncertain } from '../../resp/errors.ts';
 import { EncodedReply, type Reply } from '../../resp/reply.ts';
 import { Coordinator } from '../../txn/coordinator.ts';
 import { InteractiveTransaction, type TransactionOptions } from '../../txn/interactive.ts';
@@ -57,6 +57,7 @@ export interface DistributedTransactionsHost {
   /** See Participants. */
   readonly groups: readonly GroupId[];
   readonly wholes: readonly WholePartition[];
+  mayHalt(): boolean;
   groupOf(key: string): GroupId;
   /** The partition in which a cursor of SCAN continues. */
   groupOfCursor(cursor: bigint): GroupId;
@@ -129,6 +130,12 @@ export class DistributedTransactions implements Participants {
     this.#enqueue({ work, run: () => this.#coordinator.changeWhole(work), count });
   }
 
+  /** EXEC with a command about all keys. */
+  submitOverAll(work: Work): void {
+    if (this.mayHalt) this.submit(work, Number.POSITIVE_INFINITY);
+    else work.complete(notAcrossPartitions());
+  }
+
   #enqueue(queued: QueuedWork): void {
     const { mark } = queued.work;
     mark.enqueue(queued);
@@ -199,6 +206,10 @@ export class DistributedTransactions implements Participants {
 
   get wholes(): readonly WholePartition[] {
     return this.#host.wholes;
+  }
+
+  get mayHalt(): boolean {
+    return this.#host.mayHalt();
   }
 
   newMark(): WriteMark {

@@ -2,12 +2,12 @@
  * Commands without keys that concern every partition: sends them to all partitions and joins the answers.
  *
  * With one partition they are ordinary requests and exact. With several, each partition answers as of its own time, as
- * docs/commands.md says. Changes of whole databases are distributed transactions.
+ * docs/commands.md says. Changes of whole databases are distributed transactions, and so is EXEC with any of these commands.
  */
 import type { GroupId, Slot } from '../../base/ids.ts';
 import type { Random } from '../../base/platform.ts';
+import { concernsAllKeys } from '../../commands/scans.ts';
 import { cursorAtSlot, slotOfCursor } from '../../partition/records/scanner.ts';
-import { notAcrossPartitions } from '../../resp/errors.ts';
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import type { Call, PartitionDescription, Work } from '../api.ts';
 import type { Route } from '../route.ts';
@@ -59,6 +59,8 @@ export interface FanOutHost {
   submitTo(route: Route, work: Work): void;
   /** Flushes or swaps databases atomically in all partitions. */
   changeWhole(work: Work): void;
+  /** Runs EXEC with a command about all keys. */
+  submitOverAll(work: Work): void;
 }
 
 /** For a command without keys: a slot of the partition that answers it; null if all do. */
@@ -74,7 +76,7 @@ export function slotWithoutKeys(call: Pick<Call, 'command' | 'argv'>): Slot | nu
  */
 export function fanOut(work: Work, host: FanOutHost): boolean {
   const { call } = work;
-  if (call === null) return refuseInTransaction(work);
+  if (call === null) return fanOutTransaction(work, host);
   const { name } = call.command;
   if (name === 'SCAN') {
     const partitions = work.partitions ?? null;
@@ -167,11 +169,9 @@ function scanWithin(
   });
 }
 
-function refuseInTransaction(work: Work): boolean {
-  const names = work.transaction?.calls.map((call) => call.command.name) ?? [];
-  const concerns = (name: string): boolean => name in JOINS || name in CURSOR_POSITIONS || WHOLE_CHANGES.has(name);
-  if (!names.some(concerns)) return false;
-  work.complete(notAcrossPartitions());
+function fanOutTransaction(work: Work, host: FanOutHost): boolean {
+  if (work.transaction?.calls.some(({ command }) => concernsAllKeys(command)) !== true) return false;
+  host.submitOverAll(work);
   return true;
 }
 

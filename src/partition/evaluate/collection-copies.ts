@@ -35,7 +35,10 @@ export const copyRow = row('%TXCOPY', 'readonly', decodeCopy, (view, request) =>
 /** Null if the key has changed, or if there are too many copies. */
 function begin(view: EvaluationView, { id, term, check }: CopyRequest): TransactionPart | null {
   const { parts } = view;
-  parts.passStopper();
+  const { halter } = parts.locks;
+  // The copy may be for the transaction that has halted the partition: it has an id of its own.
+  if (halter === null) parts.passStopper();
+  else view.nowMs = halter.haltedAtMs;
   const [{ space, key, version } = check] = located(view, [check]);
   if ((term !== 0 && term !== parts.term) || !view.isUnchanged(space, key, version)) return null;
   const shared = copiesIn(parts.locks).find((one) => one.key === key && one.space === space && one.version === version);

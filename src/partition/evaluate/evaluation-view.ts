@@ -60,6 +60,8 @@ export interface ExpiredKey extends KeyName {
 }
 
 export class EvaluationView implements View {
+  /** That of the clock, except in a halted partition (whole/halt-rows.ts). */
+  nowMs = 0;
   protocol: Protocol = 2;
   waits = 0;
   remembered = '';
@@ -129,6 +131,7 @@ export class EvaluationView implements View {
 
   begin(nowMs: number, protocol: Protocol): void {
     this.clock.begin(nowMs);
+    this.nowMs = nowMs;
     this.changes.begin();
     this.stored.begin();
     this.parts.own = null;
@@ -224,16 +227,12 @@ export class EvaluationView implements View {
     return this.#context.host.encodingLimits();
   }
 
-  get nowMs(): number {
-    return this.clock.nowMs;
-  }
-
   nowOf(): number {
-    return this.clock.nowMs;
+    return this.nowMs;
   }
 
   get wallMs(): number {
-    return this.clock.nowMs + this.#context.time.wallAheadMs;
+    return this.nowMs + this.#context.time.wallAheadMs;
   }
 
   wallAheadOf(): number {
@@ -348,6 +347,11 @@ export class EvaluationView implements View {
     if (resident?.value === undefined) return this.absentSince(space, key) <= version;
     const isOver = resident.expiresAtMs !== 0 && resident.expiresAtMs <= this.nowMs;
     return !isOver && this.changedAt(resident) === version;
+  }
+
+  /** Brings the key into memory, if it exists. */
+  load(space: Space, key: string): void {
+    this.#resident(space, key);
   }
 
   /** The resident key if it exists and has not expired; otherwise undefined, or its tombstone. */

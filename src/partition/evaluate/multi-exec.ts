@@ -4,6 +4,7 @@
 import type { InSteps } from '../../base/in-steps.ts';
 import { AnswerSize } from '../../commands/answer-size.ts';
 import type { Args } from '../../commands/args.ts';
+import { concernsAllKeys } from '../../commands/scans.ts';
 import { takeSteps, Unfinished } from '../../commands/steps.ts';
 import type { Savepoint, View } from '../../commands/view.ts';
 import { NULL_ARRAY, type Reply, ReplyError, bulkBytes } from '../../resp/reply.ts';
@@ -36,6 +37,7 @@ function* transactionSteps(view: View, args: Args, { watched, calls }: JobTransa
 }
 
 function runCall(view: View, args: Args, call: JobCall): Reply | Unfinished {
+  if (concernsAllKeys(call.command)) view.beforeAllKeys();
   args.reset(call.argv, view.spaceOf(call.database));
   view.countsLookups = call.command.countsLookups;
   try {

@@ -55,6 +55,7 @@ import {
   type CommitRequest,
   type FetchedObject,
   type Intent,
+  type KeyCheck,
   type LockRequest,
   writeFetched,
 } from '../records/transaction-codec.ts';
@@ -65,6 +66,7 @@ import { draftRow } from './collection-drafts.ts';
 import { apply, everyFew, everyOf, located, mustBeWritable, row } from './transaction-steps.ts';
 import type { TransactionParts } from './transaction-parts.ts';
 import { awaitRow, findRow } from './turns.ts';
+import { haltRows } from './whole/halt-rows.ts';
 
 const REFUSED = encodeOutcome({ isDone: false, timestamp: 0 });
 
@@ -260,6 +262,7 @@ export const participantRows: readonly DataCommand[] = [
   forgetRow,
   awaitRow,
   findRow,
+  ...haltRows,
 ];
 
 // ---------------------------------------------------------------------------------------------------------------
@@ -312,15 +315,28 @@ function* admit(view: EvaluationView, intent: Intent): InSteps<TransactionPart |
   const part = locks.part(intent.id);
   const { checks, writes, term } = intent;
   parts.own = part ?? null;
+  const isHalting = part !== undefined && part === locks.halter;
+  const isUnchanged = (check: KeyCheck): boolean =>
+    isWhole(check) ? isHalting : view.isUnchanged(check.space, check.key, check.version);
   const isRight =
     (term === 0 || term === parts.term) &&
     (part !== undefined || parts.obstacleOfNew() === null) &&
     (yield* everyOf(checks, (name) => locks.isFree(part ?? null, name, 'read'))) &&
     (yield* everyOf(writes, (name) => locks.isFree(part ?? null, name, 'write'))) &&
-    (yield* everyOf(checks, ({ space, key, version }) => view.isUnchanged(space, key, version)));
+    (yield* everyOf(checks, isUnchanged));
   if (!isRight) return refuse(view, intent.id);
+  if (isHalting) yield* loadAll(view, writes);
   // It may have lost its locks meanwhile, but nobody else has taken them.
   return locks.part(intent.id) ?? locks.open(intent.id, view.nowMs);
+}
+
+/** Keys that cannot be loaded together must fail the transaction before its decision: afterwards the whole partition would wait. */
+function* loadAll(view: EvaluationView, names: readonly KeyName[]): InSteps<void> {
+  const isStepDue = everyFew();
+  for (const name of names) {
+    if (isStepDue()) yield;
+    if (!isWhole(name)) view.load(name.space, name.key);
+  }
 }
 
 function refuse({ parts }: EvaluationView, id: TransactionId): null {

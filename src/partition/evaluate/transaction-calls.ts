@@ -44,7 +44,8 @@ function* steps(view: EvaluationView, request: CallRequest): InSteps<Reply> {
   const { term, checks, writes, calls } = request;
   const { parts } = view;
   parts.own = parts.locks.part(request.id) ?? null;
-  parts.passStopper();
+  if (parts.own !== null && parts.own === parts.locks.halter) view.nowMs = parts.own.haltedAtMs;
+  else parts.passStopper();
   const keys = located(view, checks);
   const isCurrent =
     (term === 0 || term === parts.term) &&

@@ -8,7 +8,7 @@
  *
  * Hot path (bench: compat/bench, GET and SET), where there are no locks.
  */
-import type { Term, Timestamp } from '../../base/ids.ts';
+import type { Slot, Term, Timestamp } from '../../base/ids.ts';
 import type { Space } from '../../values/value.ts';
 import { HURRIED_LEASE_MS } from '../limits.ts';
 import {
@@ -63,6 +63,10 @@ export class TransactionParts {
     return this.#context.host.transactionTag;
   }
 
+  get lastSlot(): Slot {
+    return this.#context.host.slots.last;
+  }
+
   /** True if the anchor was merged into this partition, which does not know what that one has aborted. */
   isAnchorGone({ anchor }: Intent): boolean {
     const { group, appliedState } = this.#context.host;
@@ -105,7 +109,7 @@ export class TransactionParts {
     if (lock !== null && lock !== undefined) this.pass(lock, true);
   }
 
-  /** Waits while a transaction has locked the whole partition. */
+  /** Waits while a transaction has stopped the whole partition. */
   passStopper(): void {
     if (this.locks.stopper !== null) throw new KeyLocked(ALL_PARTS);
   }

@@ -18,6 +18,7 @@ import type { KeyName } from '../records/key-locks.ts';
 import { type WholeChange, wholeChangeOf } from '../records/open-transactions.ts';
 import type { ElementChanges, KeyWrite } from '../records/transaction-codec.ts';
 import { EvaluationView } from './evaluation-view.ts';
+import { applyFlushes } from './whole/flushes.ts';
 
 /**
  * A payload that cannot be read is answered with an error, because another version of this program may have sent it.
@@ -85,9 +86,13 @@ export function located<T extends KeyName>(view: EvaluationView, names: readonly
 
 /** Clients' transactions write to the space of transaction records only to change databases as a whole. */
 export function mustBeWritable(writes: readonly KeyWrite[]): void {
+  let isPastFlushes = false;
   for (const { space, key, object, elements, isDrafted = false } of writes) {
-    if (space === TRANSACTION_SPACE && (object !== null || wholeChangeOf(key) === null))
+    const change = space === TRANSACTION_SPACE ? wholeChangeOf(key) : null;
+    if (space === TRANSACTION_SPACE && (object !== null || change === null))
       throw new ReplyError(stepMalformed('it writes what is no key'));
+    if (change?.kind !== 'flush') isPastFlushes = true;
+    else if (isPastFlushes) throw new ReplyError(stepMalformed('a flush follows another change'));
     if (object?.value instanceof LargeCollection !== (elements !== undefined || isDrafted))
       throw new ReplyError(stepMalformed('it writes a collection without its elements'));
   }
@@ -95,10 +100,10 @@ export function mustBeWritable(writes: readonly KeyWrite[]): void {
 
 export function* apply(view: EvaluationView, writes: readonly KeyWrite[]): InSteps<void> {
   const isStepDue = everyFew();
-  for (const { space, key, object, elements, isDrafted, forgetsPast = false } of writes) {
+  for (const { space, key, object, elements, isDrafted, forgetsPast = false } of applyFlushes(view, writes)) {
     if (isStepDue()) yield;
     if (space === TRANSACTION_SPACE)
-      applyWhole(view, mustExist(wholeChangeOf(key), 'what is written there was looked at'));
+      applySwap(view, mustExist(wholeChangeOf(key), 'what is written there was looked at'));
     else if (elements !== undefined)
       yield* applyElements(view, { space, key }, mustExist(object, 'the head comes along'), elements);
     else if (object !== null && isDrafted === true)
@@ -162,7 +167,7 @@ function* applyElements(
   view.store(space, key, collection, expiresAtMs);
 }
 
-function applyWhole(view: EvaluationView, change: WholeChange): void {
-  if (change.kind === 'swap') view.swap(change.first, change.second);
-  else view.flush(change.what === 'all' ? 'all' : view.spaceOf(change.what));
+function applySwap(view: EvaluationView, change: WholeChange): void {
+  assert(change.kind === 'swap', 'flushes stand first');
+  view.swap(change.first, change.second);
 }

@@ -84,13 +84,13 @@ export class Expiries {
 
   /** Deletes the keys whose time has come, and the elements. */
   deleteDue(): void {
-    const { view, host } = this.#tenure;
+    const { view, host, locks } = this.#tenure;
     this.#tenure.beginAside();
     for (let count = 0; count < EXPIRED_PER_CYCLE_MAX; ) {
       const resident = this.#heap.takeDue(view.nowMs);
       if (resident === undefined) break;
       const before = elementCount(resident);
-      if (resident.lock?.admits(null, true) === false) this.#heap.hold(resident);
+      if (locks.stopper !== null || resident.lock?.admits(null, true) === false) this.#heap.hold(resident);
       // Any number of elements may have ended at once: while the log is full, they wait.
       else if (host.isBackedUp && before > 0) this.#heap.add(resident, view.nowMs + BACKED_UP_PAUSE_MS);
       else view.peek(resident.space, resident.key);

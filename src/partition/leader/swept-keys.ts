@@ -49,7 +49,8 @@ export class SweptKeys implements SweepTarget {
   }
 
   get isBusy(): boolean {
-    return this.#host.isBackedUp || !this.#host.isActive || this.#tenure.isOpen;
+    const { isOpen, locks } = this.#tenure;
+    return this.#host.isBackedUp || !this.#host.isActive || isOpen || locks.stopper !== null;
   }
 
   wakeAt(atMs: number): void {

@@ -388,7 +388,7 @@ export class Tenure implements EvaluationContext {
   keepChanges(job: Job | null = null): void {
     const view = this.view;
     if (this.host.isReported) this.#noteAuthor(job);
-    this.batch.timeMs = view.nowMs;
+    this.batch.timeMs = view.clock.nowMs;
     if (view.expired.length !== 0) this.host.keyspaceStats.expiredKeys += distinctKeys(view.expired);
     for (const resident of view.changes.touched) {
       this.scans.touched(resident);

@@ -9,14 +9,15 @@
  *
  * A part may also lock the whole partition (for a flush). No other part can hold locks then, and once this one is
  * prepared, all other requests wait. It waits only a short time for the locks of unprepared parts
- * (`TransactionParts.hurryOthers`).
+ * (`TransactionParts.hurryOthers`). If it reads all keys, it *halts* the partition first: others wait from then on
+ * (evaluate/whole/halt-rows.ts).
  *
  * A part may also hold the *turn* of a key: a client that waits for keys of several partitions was called, because this
  * key has something for it (evaluate/turns.ts). Until the part is closed, nobody else takes anything from the key; it can
  * be read, and more can be added.
  *
- * Correctness does not depend on unprepared locks, because preparing a part compares versions. So they are simply
- * dropped when this leader or the coordinator's node is lost, and when their lease ends.
+ * Correctness does not depend on unprepared locks, because preparing a part compares versions, or checks the halt. So they
+ * are simply dropped when this leader or the coordinator's node is lost, and when their lease ends.
  */
 import { assert } from '../../base/assert.ts';
 import type { NodeId, Timestamp } from '../../base/ids.ts';
@@ -82,6 +83,8 @@ export class TransactionPart {
   isConducted = false;
   /** Partition time in ms at which the request began, with its earlier attempts; 0 if that is not known. */
   sinceMs = 0;
+  /** Partition time in ms at which it has halted the partition; 0 if it has not. */
+  haltedAtMs = 0;
   /** Partition time in ms at which it is dropped unless it is prepared. */
   untilMs: number;
 
@@ -203,7 +206,13 @@ export class KeyLocks {
 
   /** The part for which everything else waits; null if there is none. */
   get stopper(): TransactionPart | null {
-    return this.#whole?.isPrepared === true ? this.#whole : null;
+    return this.#whole?.isPrepared === true ? this.#whole : this.halter;
+  }
+
+  /** The part that has halted the partition, until it is prepared; null if there is none. */
+  get halter(): TransactionPart | null {
+    const whole = this.#whole;
+    return whole !== null && whole.haltedAtMs !== 0 && !whole.isPrepared ? whole : null;
   }
 
   /** The part has locked the whole partition. */

@@ -64,8 +64,19 @@ export interface WholePartition {
  * The key that a transaction writes in a partition to change databases as a whole. It locks the whole partition, and names
  * its last slot: after a split, the other part must be changed, too.
  */
-export function wholeKey({ transactionTag, lastSlot }: WholePartition, change: WholeChange): string {
-  const what = change.kind === 'flush' ? change.what : `${change.first}x${change.second}`;
+export function wholeKey(partition: WholePartition, change: WholeChange): string {
+  return keyOfWhole(partition, change.kind === 'flush' ? change.what : `${change.first}x${change.second}`);
+}
+
+/**
+ * The same for a transaction that halts the partition, which checks this key at the commit. Each has a key of its own: in the
+ * queue of a shared one they would pass the lock to each other, past all other transactions.
+ */
+export function haltKey(partition: WholePartition, id: TransactionId): string {
+  return keyOfWhole(partition, `h${transactionName(id)}`);
+}
+
+function keyOfWhole({ transactionTag, lastSlot }: WholePartition, what: string | number): string {
   return `{${transactionTag}}*${what}${lastSlot === null ? '' : `/${lastSlot}`}`;
 }
 

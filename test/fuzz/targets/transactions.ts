@@ -5,6 +5,14 @@ import assert from 'node:assert/strict';
 import { ByteReader, ByteWriter } from '../../../src/base/bytes.ts';
 import { participantRows } from '../../../src/partition/evaluate/participant.ts';
 import {
+  decodeFetch,
+  decodeHalted,
+  decodeList,
+  encodeFetch,
+  encodeHalted,
+  encodeList,
+} from '../../../src/partition/records/halt-codec.ts';
+import {
   type AwaitRequest,
   decodeAwait,
   decodeChecks,
@@ -74,6 +82,10 @@ const waiting: AwaitRequest = {
   keys: intent.checks,
 };
 const commit = { timestampMin: 0, participants: [2, 3], settled: [other], intent: blind };
+
+const everything = { space: 18, key: '{1}*h2.9.4', mode: 'write' as const, version: 0 };
+const fetching = { id, keys: lock.keys, neededCount: 1, bytes: 100 };
+const listing = { id, space: 0, cursor: 0n, count: 10, filter: 'k*' };
 
 function wholeBytes(one: WholeObject): Uint8Array {
   const writer = new ByteWriter(64);
@@ -182,6 +194,32 @@ const messages: readonly FuzzTarget[] = [
     seeds: () => [encodeDecision({ timestamp: 77, participants: [2, 3] })],
     again: (input) => encodeDecision(decodeDecision(input)),
   }),
+  codecTarget({
+    name: 'transaction-fetch',
+    about: 'a coordinator reads keys of a halted partition',
+    seeds: () => [encodeFetch(fetching)],
+    again: (input) => encodeFetch(decodeFetch(input)),
+  }),
+  codecTarget({
+    name: 'transaction-list',
+    about: 'a coordinator lists keys of a halted partition',
+    seeds: () => [encodeList(listing), encodeList({ ...listing, type: 1 })],
+    again: (input) => encodeList(decodeList(input)),
+  }),
+  codecTarget({
+    name: 'transaction-halted',
+    about: 'what a halted partition answers',
+    seeds: () => [
+      encodeHalted(null),
+      encodeHalted({
+        lastSlot: 99,
+        spaces: Array.from({ length: 18 }, (_, storedAs) => ({ storedAs, keyCount: 1 })),
+        fetched: { isGranted: true, term: 3, closed: 2, settled: 1, nowMs: 4, wallMs: 1, objects: [] },
+        page: { keys: ['k'], next: 5n },
+      }),
+    ],
+    again: (input) => encodeHalted(decodeHalted(input)),
+  }),
 ];
 
 // ---------------------------------------------------------------------------------------------------------------
@@ -240,6 +278,18 @@ const leader: FuzzTarget = {
       step('%TXLOCK', encodeLock({ ...lock, waits: true })),
       step('%TXRESOLVE', encodeResolve(other, 6_963_200_000_000_000)),
       step('%TXRELEASE', encodeIds([id, other])),
+    ]),
+    Buffer.concat([
+      step('%TXLOCK', encodeLock({ ...lock, keys: [everything] })),
+      step('%TXHALT', encodeIds([id])),
+      step('%TXFETCH', encodeFetch(fetching)),
+      step('%TXLIST', encodeList(listing)),
+      step('%TXSTILL', encodeIds([id])),
+      step(
+        '%TXPREPARE',
+        encodeIntent({ ...intent, checks: [everything], writes: [...flush.writes, ...intent.writes] }),
+      ),
+      step('%TXRESOLVE', encodeResolve(id, 6_963_200_000_000_000)),
     ]),
     ...[flush, nonsense].map((written) =>
       Buffer.concat([

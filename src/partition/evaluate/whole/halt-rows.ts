@@ -1,0 +1,105 @@
+/**
+ * The steps of a transaction that reads or changes all keys (txn/all-keys/attempt.ts has the protocol). It has locked the
+ * whole partition, and then *halts* it.
+ *
+ * Invariants:
+ * - While the partition is halted, no other request is evaluated, and no key or element is deleted because it has expired.
+ * - The steps of the transaction are evaluated at the time of the halt. So a key that one step has listed is there for the
+ *   next, as in a script of Redis. A step may delete keys that had expired by then; each answer has the counts after that.
+ * - A halt lives in the leader's memory, like any lock of an unprepared part. If it was lost, no step succeeds, and the
+ *   part is not prepared. Once it is prepared, its record stops the partition, also under later leaders.
+ */
+import type { InSteps } from '../../../base/in-steps.ts';
+import { AnswerSize } from '../../../commands/answer-size.ts';
+import type { DataCommand } from '../../../commands/define.ts';
+import { globOf } from '../../../commands/scans.ts';
+import { takeSteps } from '../../../commands/steps.ts';
+import type { ScanPage } from '../../../commands/view.ts';
+import type { Reply } from '../../../resp/reply.ts';
+import { LargeCollection } from '../../../values/collections/large.ts';
+import { TRANSACTION_SPACE } from '../../../values/value.ts';
+import { wholeSize } from '../../../values/whole.ts';
+import { decodeFetch, decodeId, decodeList, encodeHalted, type FetchRequest } from '../../records/halt-codec.ts';
+import type { TransactionId } from '../../records/key-locks.ts';
+import type { FetchedObject } from '../../records/transaction-codec.ts';
+import type { EvaluationView } from '../evaluation-view.ts';
+import { everyFew, located, row } from '../transaction-steps.ts';
+
+const LOST = encodeHalted(null);
+const NO_PAGE: ScanPage = { keys: [], next: 0n };
+
+/** Halts the partition for a transaction that has locked all of it. */
+export const haltRow = row('%TXHALT', 'readonly', decodeId, (view, id) => {
+  const { locks } = view.parts;
+  const part = locks.part(id);
+  if (part !== undefined && locks.holdsWhole(part) && part.haltedAtMs === 0) part.haltedAtMs = view.nowMs;
+  return enter(view, id) ? answer(view, {}) : LOST;
+});
+
+/** Answers with the objects of keys, which need no locks of their own. */
+export const fetchRow = row('%TXFETCH', 'readonly', decodeFetch, (view, request) =>
+  enter(view, request.id) ? takeSteps(view, fetch(view, request)) : LOST,
+);
+
+/** Answers with a page of keys, as SCAN does. */
+export const listRow = row('%TXLIST', 'readonly', decodeList, (view, { id, space, ...request }) => {
+  if (!enter(view, id)) return LOST;
+  return answer(view, { page: view.scan({ ...request, space: view.spaceOf(space), matches: globOf(request.filter) }) });
+});
+
+/** Answers once it is certain that the partition is still halted, and that all which the transaction has seen has committed. */
+export const stillRow = row('%TXSTILL', 'readonly', decodeId, (view, id) => {
+  if (!enter(view, id)) return LOST;
+  view.isUnconfirmed = false;
+  view.observeEvaluated();
+  return answer(view, {});
+});
+
+export const haltRows: readonly DataCommand[] = [haltRow, fetchRow, listRow, stillRow];
+
+/** Evaluates for the transaction, at the time of its halt. False if the partition is not halted for it. */
+function enter(view: EvaluationView, id: TransactionId): boolean {
+  const { parts } = view;
+  view.isUnconfirmed = true;
+  const part = parts.locks.part(id);
+  if (part === undefined || part !== parts.locks.halter) return false;
+  parts.own = part;
+  view.nowMs = part.haltedAtMs;
+  return true;
+}
+
+function* fetch(view: EvaluationView, { keys, neededCount, bytes: bytesMax }: FetchRequest): InSteps<Reply> {
+  const size = new AnswerSize(view);
+  const objects: FetchedObject[] = [];
+  const isStepDue = everyFew();
+  let bytes = 0;
+  for (const { space, key } of located(view, keys)) {
+    if (objects.length >= neededCount && bytes >= bytesMax) break;
+    if (isStepDue()) yield;
+    const found = view.find(space, key);
+    if (found === undefined) {
+      objects.push({ version: view.absentSince(space, key), object: null });
+      continue;
+    }
+    const object = { value: found.value, expiresAtMs: found.expiresAtMs };
+    objects.push({ version: found.version, object, namedAt: view.spaces.namedAt(space) });
+    // It goes without its elements.
+    if (found.value instanceof LargeCollection) continue;
+    bytes += wholeSize(object);
+    size.add(wholeSize(object));
+  }
+  return answer(view, { objects });
+}
+
+function answer(
+  view: EvaluationView,
+  { objects = [], page = NO_PAGE }: { readonly objects?: readonly FetchedObject[]; readonly page?: ScanPage },
+): Buffer {
+  const { parts, settledTimestamp: settled, nowMs, wallMs } = view;
+  const spaces = Array.from({ length: TRANSACTION_SPACE }, (_, number) => {
+    const storedAs = view.spaceOf(number);
+    return { storedAs, keyCount: view.spaces.keyCount(storedAs) };
+  });
+  const fetched = { isGranted: true, term: parts.term, closed: parts.closedTimestamp, settled, nowMs, wallMs, objects };
+  return encodeHalted({ lastSlot: parts.lastSlot, spaces, fetched, page });
+}

@@ -1,0 +1,148 @@
+/**
+ * Messages between a coordinator and a partition that is halted for its transaction (evaluate/whole/halt-rows.ts).
+ * `ids`, `keys` and `objects` are messages of transaction-codec.ts, each with its length in front.
+ *
+ *   fetch    ids, one | keys | varint keys that are needed | u64 bytes
+ *   list     ids, one | u8 space | u64 cursor | varint keys to look at | varint bytes, pattern | u8 type + 1, 0 for any
+ *   answer   u8 (0 = the partition is not halted for the transaction, and nothing follows) | u16 last slot |
+ *            for each space but that of transactions: u8 where it is stored | u64 keys | then objects |
+ *            u64 next cursor | varint n, each: varint bytes, key
+ *
+ * Little-endian; append-only.
+ */
+import { ByteReader } from '../../base/bytes.ts';
+import { KahunaError } from '../../base/errors.ts';
+import type { Slot } from '../../base/ids.ts';
+import type { ScanPage, ScanRequest } from '../../commands/view.ts';
+import { type Space, TRANSACTION_SPACE } from '../../values/value.ts';
+import type { KeyName, TransactionId } from './key-locks.ts';
+import { beginMessage, endMessage } from './message-writer.ts';
+import {
+  decodeFetched,
+  decodeIds,
+  decodeKeys,
+  encodeFetched,
+  encodeIds,
+  encodeKeys,
+  type Fetched,
+} from './transaction-codec.ts';
+
+export interface FetchRequest {
+  readonly id: TransactionId;
+  readonly keys: readonly KeyName[];
+  /** The answer has the objects of so many keys, and of those that follow until it has `bytes`. */
+  readonly neededCount: number;
+  readonly bytes: number;
+}
+
+export interface ListRequest extends Omit<ScanRequest, 'matches'> {
+  readonly id: TransactionId;
+}
+
+export interface SpaceCensus {
+  /** The space under which its records lie: another one after SWAPDB. */
+  readonly storedAs: Space;
+  readonly keyCount: number;
+}
+
+export interface HaltedAnswer {
+  readonly lastSlot: Slot;
+  /** By number. */
+  readonly spaces: readonly SpaceCensus[];
+  /** Its time is that of the halt. */
+  readonly fetched: Fetched;
+  readonly page: ScanPage;
+}
+
+export function encodeFetch({ id, keys, neededCount, bytes }: FetchRequest): Buffer {
+  const parts = [encodeIds([id]), encodeKeys(keys)];
+  const writer = beginMessage();
+  for (const part of parts) writer.lengthPrefixed(part);
+  writer.varint(neededCount);
+  writer.u64(bytes);
+  return endMessage(writer);
+}
+
+export function decodeFetch(message: Uint8Array): FetchRequest {
+  const reader = new ByteReader(message);
+  const id = decodeId(reader.lengthPrefixed());
+  const keys = decodeKeys(reader.lengthPrefixed());
+  const neededCount = reader.varint();
+  const bytes = reader.u64();
+  reader.expectEnd();
+  return { id, keys, neededCount, bytes };
+}
+
+export function encodeList({ id, space, cursor, count, filter, type = -1 }: ListRequest): Buffer {
+  const ids = encodeIds([id]);
+  const writer = beginMessage();
+  writer.lengthPrefixed(ids);
+  writer.u8(space);
+  writer.u64(Number(cursor));
+  writer.varint(count);
+  writer.latin1(filter);
+  writer.u8(type + 1);
+  return endMessage(writer);
+}
+
+export function decodeList(message: Uint8Array): ListRequest {
+  const reader = new ByteReader(message);
+  const id = decodeId(reader.lengthPrefixed());
+  const space = reader.u8();
+  const cursor = BigInt(reader.u64());
+  const count = reader.varint();
+  const filter = reader.latin1();
+  const type = reader.u8() - 1;
+  reader.expectEnd();
+  if (space >= TRANSACTION_SPACE || count === 0) throw malformed(`it asks for ${count} keys of space ${space}`);
+  return { id, space, cursor, count, filter, ...(type === -1 ? {} : { type }) };
+}
+
+/** The message `ids` with exactly one. */
+export function decodeId(message: Uint8Array): TransactionId {
+  const [id, other] = decodeIds(message);
+  if (id === undefined || other !== undefined) throw malformed('it must name one transaction');
+  return id;
+}
+
+/** Null: the partition is not halted for the transaction. */
+export function encodeHalted(answer: HaltedAnswer | null): Buffer {
+  if (answer === null) return Buffer.of(0);
+  const { lastSlot, spaces, fetched, page } = answer;
+  const objects = encodeFetched(fetched);
+  const writer = beginMessage();
+  writer.u8(1);
+  writer.u16(lastSlot);
+  for (const { storedAs, keyCount } of spaces) {
+    writer.u8(storedAs);
+    writer.u64(keyCount);
+  }
+  writer.lengthPrefixed(objects);
+  writer.u64(Number(page.next));
+  writer.varint(page.keys.length);
+  for (const key of page.keys) writer.latin1(key);
+  return endMessage(writer);
+}
+
+export function decodeHalted(message: Uint8Array): HaltedAnswer | null {
+  const reader = new ByteReader(message);
+  const outcome = reader.u8();
+  if (outcome > 1) throw malformed(`${outcome} is no outcome`);
+  const answer = outcome === 0 ? null : readAnswer(reader);
+  reader.expectEnd();
+  return answer;
+}
+
+function readAnswer(reader: ByteReader): HaltedAnswer {
+  const lastSlot = reader.u16();
+  const spaces = Array.from({ length: TRANSACTION_SPACE }, () => ({ storedAs: reader.u8(), keyCount: reader.u64() }));
+  const fetched = decodeFetched(reader.lengthPrefixed());
+  const next = BigInt(reader.u64());
+  const keys: string[] = [];
+  for (let left = reader.varint(); left > 0; left--) keys.push(reader.latin1());
+  return { lastSlot, spaces, fetched, page: { keys, next } };
+}
+
+function malformed(why: string): KahunaError {
+  return new KahunaError('REQUEST_MALFORMED', `a message of a transaction cannot be read: ${why}`);
+}

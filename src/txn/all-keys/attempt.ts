@@ -1,0 +1,172 @@
+/**
+ * One attempt of an EXEC or a script that reads or changes all keys: KEYS, SCAN, RANDOMKEY, DBSIZE, flushes and SWAPDB.
+ *
+ * Problem: its answer depends on keys that it cannot name, so locks on keys do not keep out phantoms. Checking afterwards
+ * that nothing has changed would never succeed under steady writes.
+ *
+ * Idea: do as Redis does, and let nothing else happen meanwhile.
+ *   1. Lock each partition as a whole, as a flush does, and in the order of all other locks. That keeps out other
+ *      transactions over partitions. Other requests go on.
+ *   2. Halt all partitions, in parallel (partition/evaluate/whole/halt-rows.ts). Now all other requests wait.
+ *   3. Evaluate (view.ts). What is missing is listed or fetched, and the evaluation starts again.
+ *   4. Without changes: ask each partition whether it is still halted, and release it. With changes: two-phase commit in all
+ *      partitions, each of which checks the halt in place of the versions of keys.
+ *
+ * Why this is strictly serializable: a halt that was lost never comes back, so each partition was unchanged from step 2 to
+ * its check, and from its preparation to the decision. All reads show the moment after the last halt, and nothing takes
+ * effect between that moment and the decision.
+ *
+ * Bounds: READ_BYTES_MAX for listed and fetched keys, HALT_TIMEOUTS_MAX for the time. Only one such attempt gets past step 1 at a
+ * time, in the whole cluster.
+ */
+import type { KeyName } from '../../partition/records/key-locks.ts';
+import { haltKey, type WholeChange, wholeKey, type WholePartition } from '../../partition/records/open-transactions.ts';
+import type { KeyWrite } from '../../partition/records/transaction-codec.ts';
+import { allKeysTooLong } from '../../resp/errors.ts';
+import { ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
+import { TRANSACTION_SPACE } from '../../values/value.ts';
+import type { Attempt } from '../attempt.ts';
+import { CallsElsewhere } from '../calls-elsewhere.ts';
+import { declaredKeys, evaluate, type Evaluation, tooManyRounds } from '../evaluate.ts';
+import { FETCH_ROUNDS_MAX, HALT_TIMEOUTS_MAX } from '../limits.ts';
+import type { Participants, Request } from '../participants.ts';
+import { CONFLICT, type Steps } from '../steps.ts';
+import { NotListed } from './ends.ts';
+import { HaltedPartitions, HaltLost } from './halted-partitions.ts';
+import { AllKeysView } from './view.ts';
+
+export class AllKeysAttempt {
+  readonly #participants: Participants;
+  readonly #steps: Steps;
+  readonly #request: Request;
+  readonly #view: AllKeysView;
+  readonly #attempt: Attempt;
+  readonly #wholes: readonly WholePartition[];
+  /** The locks of the partitions. */
+  readonly #locks: readonly KeyName[];
+  readonly #partitions: HaltedPartitions;
+  /** Monotonic ms at which it gives up the halt. */
+  #untilMs = Number.POSITIVE_INFINITY;
+
+  /** `sinceMs`: when the request began. */
+  constructor(
+    { participants, steps }: { readonly participants: Participants; readonly steps: Steps },
+    request: Request,
+    sinceMs: number,
+  ) {
+    this.#participants = participants;
+    this.#steps = steps;
+    this.#request = request;
+    const view = new AllKeysView(participants, { space: 0, key: '' });
+    view.elsewhere = new CallsElsewhere(view, (key) => participants.groupOf(key));
+    this.#view = view;
+    const deadlineMs = Math.min(request.deadlineMs, participants.clock.monotonicMs() + participants.commandTimeoutMs);
+    const attempt = steps.begin(view, { sessionMark: request.mark, sinceMs, deadlineMs, isConfirmed: false });
+    this.#attempt = attempt;
+    this.#wholes = participants.wholes;
+    this.#locks = this.#wholes.map((partition) => ({ space: TRANSACTION_SPACE, key: haltKey(partition, attempt.id) }));
+    this.#partitions = new HaltedPartitions(participants, {
+      attempt,
+      view,
+      groups: this.#locks.map(({ key }) => participants.groupOf(key)),
+      goesOn: () => {
+        this.#goOn();
+      },
+    });
+  }
+
+  /** `isOrdered`: waits for the locks. Throws ReplyError; nothing was applied then. */
+  async run(isOrdered: boolean): Promise<{ readonly reply: Reply } | typeof CONFLICT> {
+    const [steps, attempt] = [this.#steps, this.#attempt];
+    try {
+      const isLocked = await (isOrdered
+        ? steps.lockInOrder(attempt, this.#locks)
+        : steps.lockAtOnce(attempt, this.#locks));
+      if (!isLocked) throw new HaltLost();
+      this.#untilMs = this.#participants.clock.monotonicMs() + this.#haltMsMax;
+      await this.#partitions.halt();
+      return await this.#finish(await this.#evaluateFully());
+    } catch (thrown) {
+      steps.release(attempt);
+      if (thrown instanceof HaltLost) return CONFLICT;
+      throw thrown;
+    } finally {
+      steps.questions.free(attempt);
+    }
+  }
+
+  async #evaluateFully(): Promise<Reply> {
+    let declared = declaredKeys(this.#request);
+    for (let rounds = 0; ; rounds++) {
+      const evaluation = await this.#evaluate();
+      if ('reply' in evaluation) return evaluation.reply;
+      if (rounds >= FETCH_ROUNDS_MAX) throw new ReplyError(tooManyRounds(evaluation));
+      if (evaluation instanceof NotListed) evaluation.take(await this.#partitions.list(evaluation.request));
+      else if ('missing' in evaluation) {
+        await this.#partitions.fetch([...evaluation.missing, ...declared]);
+        declared = [];
+      } else if ('waitsFor' in evaluation) return null;
+      else if (!(await this.#steps.questions.ask(this.#attempt, evaluation.questions))) throw new HaltLost();
+    }
+  }
+
+  async #evaluate(): Promise<Evaluation | NotListed> {
+    this.#goOn();
+    this.#view.begin(this.#request.protocol);
+    const isWanted = (): boolean => {
+      this.#steps.prolong(this.#attempt);
+      return !this.#isLate;
+    };
+    try {
+      const evaluation = await evaluate(this.#request, this.#view, this.#participants, isWanted);
+      this.#goOn();
+      return evaluation;
+    } catch (thrown) {
+      if (thrown instanceof NotListed) return thrown;
+      throw thrown;
+    }
+  }
+
+  async #finish(reply: Reply): Promise<{ readonly reply: Reply } | typeof CONFLICT> {
+    const view = this.#view;
+    const writes = [
+      ...this.#everywhere(view.databases.flushes),
+      ...view.writes(),
+      ...this.#everywhere(view.databases.swaps),
+    ];
+    if (writes.length === 0) {
+      await this.#partitions.confirm();
+      this.#steps.release(this.#attempt);
+    } else {
+      const reads = this.#locks.map((name) => ({ ...name, version: 0 }));
+      const timestamp = await this.#steps.commit(this.#attempt, { reads, writes });
+      if (timestamp === CONFLICT) return CONFLICT;
+      if (timestamp instanceof ErrorReply) return { reply: timestamp };
+    }
+    const { keyspaceStats } = this.#participants;
+    keyspaceStats.hits += view.hits;
+    keyspaceStats.misses += view.misses;
+    this.#participants.publish(view.outbox.publications);
+    return { reply };
+  }
+
+  #everywhere(changes: readonly WholeChange[]): readonly KeyWrite[] {
+    return changes.flatMap((change) =>
+      this.#wholes.map((partition) => ({ space: TRANSACTION_SPACE, key: wholeKey(partition, change), object: null })),
+    );
+  }
+
+  /** Keeps the locks for longer. Throws ReplyError if the time is over. */
+  #goOn(): void {
+    if (this.#isLate) throw new ReplyError(allKeysTooLong(this.#haltMsMax));
+    this.#steps.prolong(this.#attempt);
+  }
+
+  get #isLate(): boolean {
+    return this.#participants.clock.monotonicMs() > this.#untilMs;
+  }
+
+  get #haltMsMax(): number {
+    return HALT_TIMEOUTS_MAX * this.#participants.commandTimeoutMs;
+  }
+}

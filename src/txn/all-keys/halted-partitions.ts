@@ -1,0 +1,187 @@
+/**
+ * Sends the steps of one attempt to the partitions that it halts (partition/evaluate/whole/halt-rows.ts), and gives their
+ * answers to its view. All methods throw HaltLost, or ReplyError if a partition does not answer or a limit is passed.
+ */
+import { mustExist } from '../../base/assert.ts';
+import { type GroupId, SLOT_COUNT, type Slot } from '../../base/ids.ts';
+import type { DataCommand } from '../../commands/define.ts';
+import type { ScanPage, ScanRequest } from '../../commands/view.ts';
+import { fetchRow, haltRow, listRow, stillRow } from '../../partition/evaluate/whole/halt-rows.ts';
+import { encodeFetch, encodeList } from '../../partition/records/halt-codec.ts';
+import type { KeyName } from '../../partition/records/key-locks.ts';
+import { cursorAtSlot, slotOfCursor } from '../../partition/records/scanner.ts';
+import { encodeIds } from '../../partition/records/transaction-codec.ts';
+import { allKeysTooLarge } from '../../resp/errors.ts';
+import { ErrorReply, ReplyError } from '../../resp/reply.ts';
+import type { Attempt } from '../attempt.ts';
+import { keysByGroup } from '../keys-by-group.ts';
+import { READ_BYTES_MAX } from '../limits.ts';
+import type { Participants } from '../participants.ts';
+import { haltedOf } from '../step-replies.ts';
+import type { AllKeysView } from './view.ts';
+
+/** Keys that a partition looks at for one answer. */
+const LISTED_PER_STEP = 20_000;
+/** Memory of a key that was listed or fetched, besides its name and value. */
+const LISTED_KEY_BYTES = 100;
+const FETCHED_KEY_BYTES = 300;
+/** Listed keys that are fetched along with the first one that is needed. Each further time they are four times as many. */
+const AHEAD_KEYS_MIN = 32;
+const AHEAD_GROWTH = 4;
+const AHEAD_KEYS_MAX = 100_000;
+/** Bytes of their values in one answer. */
+const AHEAD_BYTES_MAX = 16 * 1024 * 1024;
+
+/** A partition is not halted for the attempt any more: it has another leader, or other slots. */
+export class HaltLost extends Error {
+  override readonly name = 'HaltLost';
+}
+
+export interface HaltedOptions {
+  readonly attempt: Attempt;
+  readonly view: AllKeysView;
+  /** In order of their slots. The attempt has locked them. */
+  readonly groups: readonly GroupId[];
+  /** Called before each step; may throw. */
+  readonly goesOn: () => void;
+}
+
+export class HaltedPartitions {
+  readonly #participants: Participants;
+  readonly #options: HaltedOptions;
+  /** By partition. */
+  readonly #lastSlots: Slot[] = [];
+  #bytes = 0;
+  #aheadCount = AHEAD_KEYS_MIN;
+
+  constructor(participants: Participants, options: HaltedOptions) {
+    this.#participants = participants;
+    this.#options = options;
+  }
+
+  async halt(): Promise<void> {
+    const { attempt, groups } = this.#options;
+    await all(
+      groups.map(async (group, index) => {
+        await this.#ask(index, haltRow, encodeIds([attempt.id]));
+        attempt.part(group).heardMs = this.#participants.clock.monotonicMs();
+      }),
+    );
+  }
+
+  /** Resolves if each partition has been halted all the time. */
+  async confirm(): Promise<void> {
+    const { attempt, groups } = this.#options;
+    await all(groups.map((_, index) => this.#ask(index, stillRow, encodeIds([attempt.id]))));
+  }
+
+  /** Fetches the keys. A script that needs a listed key usually goes on with the next ones, so these come along. */
+  async fetch(needed: readonly KeyName[]): Promise<void> {
+    const { attempt, groups } = this.#options;
+    const groupOf = (key: string): GroupId => this.#participants.groupOf(key);
+    const neededIn = keysByGroup(needed, groupOf);
+    const aheadIn = keysByGroup(this.#ahead(needed), groupOf);
+    const asked = [...new Set([...neededIn.keys(), ...aheadIn.keys()])];
+    const bytes = Math.min(AHEAD_BYTES_MAX, Math.floor((READ_BYTES_MAX - this.#bytes) / 2 / asked.length));
+    await all(
+      asked.map(async (group) => {
+        const own = neededIn.get(group) ?? [];
+        const keys = [...own, ...(aheadIn.get(group) ?? [])];
+        if (!groups.includes(group)) throw new HaltLost();
+        const payload = encodeFetch({ id: attempt.id, keys, neededCount: own.length, bytes });
+        await this.#ask(groups.indexOf(group), fetchRow, payload, keys);
+      }),
+    );
+  }
+
+  #ahead([first]: readonly KeyName[]): readonly KeyName[] {
+    const { view } = this.#options;
+    const countMax = Math.min(this.#aheadCount, (READ_BYTES_MAX - this.#bytes) / 4 / FETCHED_KEY_BYTES);
+    const names: KeyName[] = [];
+    for (const name of first === undefined ? [] : view.listings.following(first)) {
+      if (names.length >= countMax) break;
+      if (!view.has(name)) names.push(name);
+    }
+    if (names.length > 0) this.#aheadCount = Math.min(AHEAD_KEYS_MAX, this.#aheadCount * AHEAD_GROWTH);
+    return names;
+  }
+
+  /** The stored keys from the cursor on, through as many partitions as `count` reaches. */
+  async list(request: ScanRequest): Promise<ScanPage> {
+    const pages = await all(
+      this.#sharesOf(request).map(({ index, ...share }) => this.#listIn(index, { ...request, ...share })),
+    );
+    // A partition may end its page early, if it has many other records.
+    const unfinished = pages.findIndex(({ isComplete }) => !isComplete);
+    const used = unfinished === -1 ? pages : pages.slice(0, unfinished + 1);
+    return { keys: used.flatMap(({ keys }) => keys), next: used.at(-1)?.next ?? 0n };
+  }
+
+  #sharesOf({ space, cursor, count }: ScanRequest): readonly { index: number; cursor: bigint; count: number }[] {
+    const shares = [];
+    let left = count;
+    for (const [index, lastSlot] of this.#lastSlots.entries()) {
+      if (left <= 0) break;
+      if (lastSlot < slotOfCursor(cursor)) continue;
+      const keyCount = this.#options.view.listings.censuses[index]?.[space]?.keyCount ?? 0;
+      shares.push({ index, cursor, count: keyCount === 0 ? 0 : left });
+      left -= keyCount;
+    }
+    return shares;
+  }
+
+  /** A `count` of 0 says that the partition has no keys. It begins with its first slot if the cursor lies before that. */
+  async #listIn(index: number, request: ScanRequest): Promise<ScanPage & { readonly isComplete: boolean }> {
+    const lastSlot = mustExist(this.#lastSlots[index], 'a halted partition has told its slots');
+    const pages: (readonly string[])[] = [];
+    let { cursor, count: left } = request;
+    while (left > 0) {
+      const count = Math.min(left, LISTED_PER_STEP);
+      const page = await this.#ask(
+        index,
+        listRow,
+        encodeList({ ...request, id: this.#options.attempt.id, cursor, count }),
+      );
+      this.#count(page.keys.reduce((sum, key) => sum + key.length + LISTED_KEY_BYTES, 0));
+      this.#options.view.listings.note(request.space, page.keys);
+      pages.push(page.keys);
+      cursor = page.next;
+      left -= count;
+      if (cursor === 0n || slotOfCursor(cursor) > lastSlot) break;
+      if (left <= 0) return { keys: pages.flat(), next: cursor, isComplete: false };
+    }
+    return {
+      keys: pages.flat(),
+      next: lastSlot === SLOT_COUNT - 1 ? 0n : cursorAtSlot(lastSlot + 1),
+      isComplete: true,
+    };
+  }
+
+  /** `keys`: those whose objects were asked for. */
+  async #ask(index: number, row: DataCommand, payload: Buffer, keys: readonly KeyName[] = []): Promise<ScanPage> {
+    const { attempt, view, groups, goesOn } = this.#options;
+    goesOn();
+    const group = mustExist(groups[index], 'the partition is one of the attempt');
+    const { deadlineMs, mark } = attempt;
+    const reply = await this.#participants.step(group, row, payload, { deadlineMs, mark });
+    if (reply instanceof ErrorReply) throw new ReplyError(reply);
+    const answer = haltedOf(reply, keys.length);
+    const names = keys.slice(0, answer?.fetched.objects.length);
+    if (answer === null || !attempt.take(group, names, answer.fetched)) throw new HaltLost();
+    this.#lastSlots[index] = answer.lastSlot;
+    view.listings.censuses[index] = answer.spaces;
+    this.#count(names.reduce((sum, { key }) => sum + key.length + FETCHED_KEY_BYTES, view.bytesOf(names)));
+    return answer.page;
+  }
+
+  #count(bytes: number): void {
+    this.#bytes += bytes;
+    if (this.#bytes > READ_BYTES_MAX) throw new ReplyError(allKeysTooLarge(READ_BYTES_MAX));
+  }
+}
+
+/** Waits for all, also if one fails: no step may be sent once the attempt has ended. */
+async function all<T>(promises: readonly Promise<T>[]): Promise<readonly T[]> {
+  await Promise.allSettled(promises);
+  return Promise.all(promises);
+}

@@ -1,0 +1,86 @@
+/** What an attempt has learned of the keys of the halted partitions. It stays true for all evaluations of the attempt. */
+import type { ScanPage, ScanRequest } from '../../commands/view.ts';
+import type { SpaceCensus } from '../../partition/records/halt-codec.ts';
+import type { KeyName } from '../../partition/records/key-locks.ts';
+import type { Space } from '../../values/value.ts';
+import { KeyMap } from '../key-map.ts';
+import { NotListed } from './ends.ts';
+import { type OwnChanges, type Position, Walk } from './walk.ts';
+
+const NOTHING: ScanPage = { keys: [], next: 0n };
+
+export class Listings {
+  /** By partition, in order of their slots, and then by space. */
+  readonly censuses: (readonly SpaceCensus[])[] = [];
+  /** By space: the keys that were listed, each once. */
+  readonly #listed: string[][] = [];
+  /** The index of each among them. */
+  readonly #indices = new KeyMap<number>();
+  /** The answers to KEYS, by the name of the request. */
+  readonly #complete = new Map<string, readonly string[]>();
+  /** Where the cursors of SCAN go on, by the name of the request. */
+  readonly #positions = new Map<string, Position>();
+
+  keyCount(space: Space): number {
+    return this.censuses.reduce((sum, spaces) => sum + (spaces[space]?.keyCount ?? 0), 0);
+  }
+
+  /** True if a partition has listed the key: it exists. */
+  has(space: Space, key: string): boolean {
+    return this.#indices.get(space, key) !== undefined;
+  }
+
+  /** The other keys of its space that were listed, from the one after it; none if the key was not listed itself. */
+  *following({ space, key }: KeyName): Generator<KeyName, void> {
+    const index = this.#indices.get(space, key);
+    if (index === undefined) return;
+    const listed = this.#listed[space] ?? [];
+    for (let i = 1; i < listed.length; i++) yield { space, key: listed[(index + i) % listed.length] ?? key };
+  }
+
+  /** All stored keys that match. Throws NotListed. */
+  all(request: ScanRequest): readonly string[] {
+    const name = nameOf(request, false);
+    const keys = this.#complete.get(name);
+    if (keys !== undefined) return keys;
+    throw new NotListed(request, (page) => {
+      this.#complete.set(name, page.keys);
+    });
+  }
+
+  /** A page of SCAN. `isFlushed`: the transaction has deleted all stored keys. Throws NotListed. */
+  page(request: ScanRequest, own: OwnChanges, isFlushed: boolean): ScanPage {
+    const position = this.#positionOf(request, isFlushed);
+    const { walk } = position;
+    if (!walk.has(position)) {
+      throw new NotListed({ ...request, ...walk.nextStretch(request.count) }, (page) => {
+        walk.add(page);
+      });
+    }
+    const { keys, next, position: behind } = walk.page(position, request.count, own);
+    if (next !== 0n) this.#positions.set(nameOf({ ...request, cursor: next }, isFlushed), behind);
+    return { keys, next };
+  }
+
+  #positionOf(request: ScanRequest, isFlushed: boolean): Position {
+    const name = nameOf(request, isFlushed);
+    const known = this.#positions.get(name);
+    if (known !== undefined) return known;
+    const { cursor, space } = request;
+    const walk = new Walk(cursor, this.censuses[0]?.[space]?.storedAs ?? space);
+    if (isFlushed) walk.add(NOTHING);
+    this.#positions.set(name, walk.start);
+    return walk.start;
+  }
+
+  /** A partition has listed these keys. */
+  note(space: Space, keys: readonly string[]): void {
+    const listed = this.#listed[space] ?? [];
+    this.#listed[space] = listed;
+    for (const key of keys) if (!this.has(space, key)) this.#indices.set(space, key, listed.push(key) - 1);
+  }
+}
+
+function nameOf({ space, cursor, type = -1, filter }: ScanRequest, isFlushed: boolean): string {
+  return `${space} ${cursor} ${type} ${Number(isFlushed)} ${filter}`;
+}

@@ -1,0 +1,173 @@
+/**
+ * The pages of one SCAN iteration within a transaction.
+ *
+ * The partitions send the keys in *stretches*, each four times as long as the one before, because the evaluation starts
+ * again after each. A walk cuts them into pages of the size that was asked for: scripts pass pages to `unpack`, which takes
+ * only some thousand. Keys that the transaction has set are put in their places, and those that it has deleted are left out.
+ *
+ * A *place* is a text that sorts as the records of keys do: by slot, then by name. Cursors are those of scanner.ts, so a
+ * client can go on with them outside of the transaction.
+ *
+ * Invariant: no page reaches past the end of its stretch. So an evaluation that is repeated gets the same pages, however
+ * many stretches have come since.
+ */
+import { mustExist } from '../../base/assert.ts';
+import { SLOT_COUNT, type Slot } from '../../base/ids.ts';
+import { slotOfKey } from '../../base/slots.ts';
+import type { ScanPage } from '../../commands/view.ts';
+import { recordKeyOf } from '../../partition/records/record-reader.ts';
+import { cursorAfter, FROM_SLOT_START, placeOfCursor, slotOfCursor } from '../../partition/records/scanner.ts';
+import type { Space } from '../../values/value.ts';
+
+const STRETCH_GROWTH = 4;
+/** Stretches grow to this number of keys. */
+const STRETCH_KEYS_MAX = 100_000;
+/** Characters of a place before the name. */
+const SLOT_LENGTH = 2;
+
+/** The beginning of a page: behind a place, in a stretch. */
+export interface Position {
+  readonly walk: Walk;
+  readonly after: string;
+  readonly stretch: number;
+}
+
+/** What the transaction has done to the keys of the walk. */
+export interface OwnChanges {
+  /** The keys that this evaluation has set, in order; another array means another evaluation. */
+  readonly setKeys: readonly string[];
+  matches(key: string): boolean;
+  /** True if the key belongs in a page; undefined if the transaction has not changed it. */
+  isShown(key: string): boolean | undefined;
+}
+
+export class Walk {
+  readonly start: Position;
+  readonly #storedAs: Space;
+  readonly #firstCursor: bigint;
+  /** Places of the keys that the partitions have listed, in order. */
+  readonly #stored: string[] = [];
+  /** The ends of the stretches. */
+  readonly #ends: { readonly place: string; readonly cursor: bigint }[] = [];
+  /** Places of the matching keys among the first `#takenCount` of `#setKeys`, in order. */
+  #own: string[] = [];
+  #setKeys: readonly string[] = [];
+  #takenCount = 0;
+
+  /** `storedAs`: the space in the records of the keys. */
+  constructor(cursor: bigint, storedAs: Space) {
+    this.#storedAs = storedAs;
+    this.#firstCursor = cursor;
+    this.start = { walk: this, after: startOf(Math.min(SLOT_COUNT, slotOfCursor(cursor))), stretch: 0 };
+  }
+
+  has({ stretch }: Position): boolean {
+    return stretch < this.#ends.length;
+  }
+
+  /** The stretch that follows, for pages of `count` keys. */
+  nextStretch(count: number): { readonly cursor: bigint; readonly count: number } {
+    const grown = Math.min(STRETCH_KEYS_MAX, count * STRETCH_GROWTH ** this.#ends.length);
+    return { cursor: this.#ends.at(-1)?.cursor ?? this.#firstCursor, count: Math.max(count, grown) };
+  }
+
+  add({ keys, next }: ScanPage): void {
+    for (const place of keys.map(placeOf).sort()) this.#stored.push(place);
+    // If it ends within a slot, only the partition knows where.
+    const slotStart = startOf(next === 0n ? SLOT_COUNT : slotOfCursor(next));
+    const last = this.#stored.at(-1) ?? slotStart;
+    this.#ends.push({ place: last > slotStart ? last : slotStart, cursor: next });
+  }
+
+  /** Up to `count` keys, and the position that the cursor of the page stands for. */
+  page({ after, stretch }: Position, count: number, own: OwnChanges): ScanPage & { readonly position: Position } {
+    const end = mustExist(this.#ends[stretch], 'the stretch was fetched');
+    this.#take(own);
+    const keys: string[] = [];
+    let last = after;
+    for (const place of merged(this.#stored, this.#own, after)) {
+      if (place > end.place) break;
+      const key = place.slice(SLOT_LENGTH);
+      if (!(own.isShown(key) ?? this.#isStored(place))) continue;
+      if (keys.length >= count && this.#mayEndAt(last, stretch)) {
+        return { keys, next: this.#cursorAfter(last), position: { walk: this, after: last, stretch } };
+      }
+      keys.push(key);
+      last = place;
+    }
+    return { keys, next: end.cursor, position: { walk: this, after: end.place, stretch: stretch + 1 } };
+  }
+
+  #take(own: OwnChanges): void {
+    if (own.setKeys !== this.#setKeys) {
+      this.#setKeys = own.setKeys;
+      this.#own = [];
+      this.#takenCount = 0;
+    }
+    const keys = own.setKeys.slice(this.#takenCount).filter((key) => own.matches(key));
+    this.#takenCount = own.setKeys.length;
+    for (const place of keys.map(placeOf).sort()) {
+      const at = firstAfter(this.#own, place);
+      if (this.#own[at - 1] !== place) this.#own.splice(at, 0, place);
+    }
+  }
+
+  #isStored(place: string): boolean {
+    return this.#stored[firstAfter(this.#stored, place) - 1] === place;
+  }
+
+  /**
+   * No page may lead back behind the first cursor. If that lies within a slot, keys that the transaction has set may stand
+   * before it; and so may those of the first stretch, if the partition has not found its key.
+   */
+  #mayEndAt(place: string, stretch: number): boolean {
+    const { slot, hash } = placeOfCursor(this.#firstCursor);
+    if (hash <= FROM_SLOT_START || place > startOf(slot + 1)) return true;
+    const [firstStored] = this.#stored;
+    return stretch > 0 && firstStored !== undefined && place >= firstStored;
+  }
+
+  #cursorAfter(place: string): bigint {
+    const key = place.slice(SLOT_LENGTH);
+    const slot = slotOfKey(key);
+    return cursorAfter(slot, recordKeyOf(slot, this.#storedAs, key));
+  }
+}
+
+/** The place before all keys of a slot. */
+function startOf(slot: Slot): string {
+  return twoBytes(2 * slot);
+}
+
+function placeOf(key: string): string {
+  return twoBytes(2 * slotOfKey(key) + 1) + key;
+}
+
+function twoBytes(number: number): string {
+  return String.fromCharCode(number >> 8, number & 0xff);
+}
+
+/** The places of both lists that lie behind `after`, in order, each once. */
+function* merged(some: readonly string[], others: readonly string[], after: string): Generator<string, void> {
+  let i = firstAfter(some, after);
+  let j = firstAfter(others, after);
+  for (;;) {
+    const [one, other] = [some[i], others[j]];
+    const place = one === undefined || (other !== undefined && other < one) ? other : one;
+    if (place === undefined) return;
+    if (place === one) i++;
+    if (place === other) j++;
+    yield place;
+  }
+}
+
+/** Index of the first of the sorted places that is greater. */
+function firstAfter(places: readonly string[], place: string): number {
+  let [low, high] = [0, places.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if ((places[middle] ?? '') <= place) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}

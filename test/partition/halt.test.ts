@@ -1,0 +1,180 @@
+/** A partition that is halted for a transaction about all keys, step by step, on one real leader. */
+import { strict as assert } from 'node:assert';
+import {
+  decodeFetch,
+  decodeHalted,
+  decodeList,
+  encodeFetch,
+  encodeHalted,
+  encodeList,
+  type HaltedAnswer,
+} from '../../src/partition/records/halt-codec.ts';
+import { haltKey, type WholeChange, wholeKey } from '../../src/partition/records/open-transactions.ts';
+import { encodeIds, type KeyCheck, type KeyWrite } from '../../src/partition/records/transaction-codec.ts';
+import { TRANSACTION_SPACE } from '../../src/values/value.ts';
+import { A, B, put, valuesOf, WAITING, World } from './transaction-world.ts';
+
+const LEASE_MS = 3_000;
+
+function checkOf({ leader: { transactionTag } }: World): KeyCheck {
+  return { space: TRANSACTION_SPACE, key: haltKey({ transactionTag, lastSlot: null }, A), version: 0 };
+}
+
+function writeOf({ leader: { transactionTag } }: World, change: WholeChange): KeyWrite {
+  return { space: TRANSACTION_SPACE, key: wholeKey({ transactionTag, lastSlot: null }, change), object: null };
+}
+
+async function step(world: World, row: string, payload = encodeIds([A])): Promise<HaltedAnswer | null> {
+  const reply = await world.send(row, payload)();
+  return decodeHalted(typeof reply === 'string' ? Buffer.from(reply, 'latin1') : (reply as Uint8Array));
+}
+
+async function lockAll(world: World): Promise<void> {
+  await world.lock(A, [checkOf(world).key], { space: TRANSACTION_SPACE, leaseMs: LEASE_MS })();
+}
+
+async function halt(world: World): Promise<void> {
+  await lockAll(world);
+  assert.notEqual(await step(world, '%TXHALT'), null);
+}
+
+function fetch(world: World, keys: readonly string[], { neededCount = keys.length, bytes = 0 } = {}) {
+  return step(
+    world,
+    '%TXFETCH',
+    encodeFetch({ id: A, keys: keys.map((key) => ({ space: 0, key })), neededCount, bytes }),
+  );
+}
+
+describe('a halt', () => {
+  it('holds up other requests from its beginning to its release, but its lock alone does not', async () => {
+    const world = await World.create();
+    assert.equal(await step(world, '%TXHALT'), null, 'without the lock');
+    await lockAll(world);
+    assert.equal(await world.ask('SET', 'k', 'v'), 'OK');
+    assert.equal((await step(world, '%TXHALT'))?.spaces[0]?.keyCount, 1);
+    const others = [world.plain('SET', 'new', 'v'), world.exec(['GET', 'k'])];
+    for (const other of others) assert.equal(await other(), WAITING);
+    assert.equal(await step(world, '%TXSTILL', encodeIds([B])), null, 'for another transaction');
+    await world.release(A);
+    assert.deepEqual([await others[0]?.(), await others[1]?.()], ['OK', 'v']);
+  });
+
+  it('stops the time for its transaction, and the deletion of keys that expire', async () => {
+    const world = await World.create();
+    await world.ask('SET', 'k', 'v', 'PX', '100');
+    await world.ask('SET', 'evicted', 'v', 'PX', '100');
+    await halt(world);
+    world.leader.evictAll();
+    await fetch(world, ['k']);
+    for (let i = 0; i < 10; i++) {
+      world.leader.pass(LEASE_MS / 20);
+      await world.leader.settle();
+    }
+    const listed = await step(world, '%TXLIST', encodeList({ id: A, space: 0, cursor: 0n, count: 9, filter: '*' }));
+    assert.deepEqual(listed?.page.keys.toSorted(), ['evicted', 'k']);
+    const answer = (await fetch(world, ['k', 'evicted'])) ?? assert.fail();
+    assert.deepEqual([valuesOf(answer.fetched), answer.spaces[0]?.keyCount], [['v', 'v'], 2]);
+    await world.release(A);
+    world.leader.pass(100);
+    assert.equal(await world.ask('DBSIZE'), '0');
+  });
+
+  it('hands out the keys that are needed, and more only while there is room', async () => {
+    const world = await World.create();
+    await world.ask('MSET', ...['a', 'b', 'c', 'd'].flatMap((key) => [key, key.repeat(1_000)]));
+    await halt(world);
+    const count = async (neededCount: number, bytes: number): Promise<number | undefined> =>
+      (await fetch(world, ['a', 'b', 'c', 'd'], { neededCount, bytes }))?.fetched.objects.length;
+    assert.deepEqual([await count(2, 0), await count(1, 2_500), await count(0, 9_000)], [2, 3, 4]);
+  });
+
+  for (const [how, lose] of [
+    ['its lease has ended', (world: World): void => world.leader.pass(LEASE_MS + 100)],
+    ['the leader has changed', (world: World): unknown => world.leader.takeOver()],
+  ] as const) {
+    it(`lets others go on when ${how}, and nothing of its transaction`, async () => {
+      const world = await World.create();
+      await halt(world);
+      await lose(world);
+      assert.equal(await world.ask('SET', 'phantom', 'v'), 'OK');
+      assert.deepEqual([await step(world, '%TXSTILL'), await fetch(world, ['k'])], [null, null]);
+      const intent = { checks: [checkOf(world)], writes: [put('k', 'v')] };
+      assert.deepEqual(
+        [(await world.prepare(A, intent)).isDone, (await world.commit(A, intent)).isDone],
+        [false, false],
+      );
+    });
+  }
+
+  it('outlives its leader once it is prepared, also if the transaction writes nothing here', async () => {
+    const world = await World.create();
+    await halt(world);
+    assert.ok((await world.prepare(A, { checks: [checkOf(world)] })).isDone);
+    await world.leader.takeOver();
+    const other = world.plain('SET', 'phantom', 'v');
+    assert.equal(await other(), WAITING);
+    await world.resolve(A, world.laterTimestamp);
+    assert.equal(await other(), 'OK');
+  });
+
+  it('gives its flushes the commit timestamp and its other changes the next, whatever was written meanwhile', async () => {
+    const world = await World.create();
+    await world.ask('SET', 'old', 'v');
+    await halt(world);
+    const flushes = [0, 1].map((what) => writeOf(world, { kind: 'flush', what }));
+    const writes = [...flushes, put('k', 'v'), writeOf(world, { kind: 'swap', first: 2, second: 3 })];
+    const { timestamp } = await world.prepare(A, { checks: [checkOf(world)], writes });
+    world.leader.pass(10);
+    await world.status(B);
+    await world.resolve(A, timestamp + 1);
+    const { flushedAt, databases } = world.leader.applier.state;
+    assert.deepEqual([flushedAt[0], flushedAt[1], databases.namedAt[2]], [timestamp + 1, timestamp + 1, timestamp + 2]);
+    await world.leader.takeOver();
+    assert.equal(await world.ask('KEYS', '*'), 'k');
+  });
+
+  it('refuses a flush behind another change', async () => {
+    const world = await World.create();
+    await halt(world);
+    const writes = [put('k', 'v'), writeOf(world, { kind: 'flush', what: 0 })];
+    await assert.rejects(world.commit(A, { checks: [checkOf(world)], writes }), /a flush follows another change/);
+  });
+});
+
+describe('the messages of a halt', () => {
+  const fetched = { isGranted: true, term: 1, closed: 2, settled: 3, nowMs: 4, wallMs: 5, objects: [] };
+  const spaces = Array.from({ length: TRANSACTION_SPACE }, (_, storedAs) => ({ storedAs, keyCount: 7 }));
+  const ids = '15010500000001000000000000000100000000000000';
+  const census = spaces.map(({ storedAs }) => `${storedAs.toString(16).padStart(2, '0')}0700000000000000`).join('');
+  const objects = '2a010100000000000000030000000000000004000000000000000500000000000000000200000000000000';
+  const cases = [
+    [
+      encodeFetch,
+      decodeFetch,
+      { id: A, keys: [{ space: 1, key: 'k' }], neededCount: 1, bytes: 9 },
+      `${ids}040101016b010900000000000000`,
+    ],
+    [
+      encodeList,
+      decodeList,
+      { id: A, space: 1, cursor: 2n ** 52n, count: 3, filter: 'k*', type: 0 },
+      `${ids}01000000000000100003026b2a01`,
+    ],
+    [
+      encodeHalted,
+      decodeHalted,
+      { lastSlot: 9, spaces, fetched, page: { keys: ['k'], next: 6n } },
+      `010900${census}${objects}060000000000000001016b`,
+    ],
+  ] as const;
+
+  for (const [encode, decode, message, hex] of cases) {
+    it(`keep their bytes, and are refused if they are cut: ${encode.name}`, () => {
+      const bytes = encode(message as never);
+      assert.equal(bytes.toString('hex'), hex);
+      assert.deepEqual(decode(bytes), message);
+      for (let length = 0; length < bytes.length; length++) assert.throws(() => decode(bytes.subarray(0, length)));
+    });
+  }
+});
