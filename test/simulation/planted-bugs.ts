@@ -3,6 +3,7 @@
  * violation within SEEDS_MAX seeds; otherwise the simulation does not detect it any more. They change the real code for
  * one run at a time, and restore it.
  */
+import { ALL_KEYS_BUGS } from './planted/all-keys.ts';
 import type { PlantedBug } from './planted/bug.ts';
 import { COLLECTION_BUGS } from './planted/collections.ts';
 import { FUNCTION_BUGS } from './planted/functions.ts';
@@ -22,6 +23,7 @@ import { TRANSACTION_BUGS } from './planted/transactions.ts';
 import { type Report, runSeed } from './run.ts';
 
 export const plantedBugs: readonly PlantedBug[] = [
+  ...ALL_KEYS_BUGS,
   ...COLLECTION_BUGS,
   ...FUNCTION_BUGS,
   ...FEED_BUGS,

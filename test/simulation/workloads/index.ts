@@ -5,6 +5,7 @@ import type { Stage } from './stage.ts';
 import { AppendWorkload, SnapshotWorkload } from './append.ts';
 import { CacheWorkload } from './cache.ts';
 import { CatalogWorkload } from './catalog.ts';
+import { CensusWorkload } from './census.ts';
 import { FeedWorkload } from './feed.ts';
 import { FenceWorkload } from './fence.ts';
 import { FlushWorkload } from './flush.ts';
@@ -57,6 +58,7 @@ const CREATE: Readonly<Record<WorkloadName, new (stage: Stage) => Workload>> = {
   pair: PairWorkload,
   snapshot: SnapshotWorkload,
   swap: SwapWorkload,
+  census: CensusWorkload,
   long: LongWorkload,
   large: LargeWorkload,
   hash: HashWorkload,

@@ -20,6 +20,7 @@ export const WORKLOADS = [
   'pair',
   'snapshot',
   'swap',
+  'census',
   'long',
   'large',
   'hash',

@@ -1,0 +1,32 @@
+/** Bugs in transactions that read or change all keys. */
+import { isWhole, KeyLocks } from '../../../src/partition/records/key-locks.ts';
+import { Steps } from '../../../src/txn/steps.ts';
+import { aimed, type PlantedBug } from './bug.ts';
+import { getter, method } from './patch.ts';
+
+const counting = { workloads: ['census'] as const, partitions: 4, clientCount: 6, thinkMs: 10, faultTimeMs: 6_000 };
+
+export const ALL_KEYS_BUGS: readonly PlantedBug[] = [
+  {
+    name: 'other requests go on in a partition that is halted',
+    plant: () =>
+      getter(KeyLocks.prototype, 'stopper', (stopper) => {
+        return function (this: object) {
+          return (this as KeyLocks).halter === null ? stopper.call(this) : null;
+        };
+      }),
+    options: aimed({ ...counting, faults: ['transfer'] }),
+    firstSeed: 1,
+  },
+  {
+    name: 'a transaction about all keys commits without a check of its halt',
+    plant: () =>
+      method(Steps.prototype, 'commit', (commit) => {
+        return function (this: Steps, attempt, { reads, writes }) {
+          return commit.call(this, attempt, { reads: reads.filter((read) => !isWhole(read)), writes });
+        };
+      }),
+    options: aimed({ ...counting, faults: ['transfer'], faultGapMs: 200, latencyMs: { min: 1, max: 10 } }),
+    firstSeed: 1,
+  },
+];
