@@ -180,19 +180,13 @@ for (const partitions of [1, 4]) {
       await run('SWAPDB 0 1');
       await run('GET a');
       const replies = await run('EXEC');
-      if (partitions === 1) {
-        assert.deepEqual(replies, ['OK', null]);
-        assert.equal(shown(await client.call(...script)), 'zero');
-        assert.deepEqual([await run('MGET a b'), await run('DBSIZE', other)], [['zero', '1'], 0]);
-        // KEYS is read aside: the part of the evaluation before it is undone, and evaluated again.
-        const again = "redis.call('SWAPDB', 0, 1) return redis.call('KEYS', '*')";
-        assert.deepEqual(shown(await client.call('EVAL', again, '0')), []);
-        assert.deepEqual([await run('DBSIZE'), await run('DBSIZE', other)], [0, 2]);
-      } else {
-        assert.match(String(replies), /^ERR KEYS, SCAN/);
-        assert.match(String(shown(await client.call(...script))), /^ERR /);
-        assert.equal(await run('GET a'), 'zero');
-      }
+      assert.deepEqual(replies, ['OK', null]);
+      assert.equal(shown(await client.call(...script)), 'zero');
+      assert.deepEqual([await run('MGET a b'), await run('DBSIZE', other)], [['zero', '1'], 0]);
+      // KEYS is read aside: the part of the evaluation before it is undone, and evaluated again.
+      const again = "redis.call('SWAPDB', 0, 1) return redis.call('KEYS', '*')";
+      assert.deepEqual(shown(await client.call('EVAL', again, '0')), []);
+      assert.deepEqual([await run('DBSIZE'), await run('DBSIZE', other)], [0, 2]);
     });
   });
 }
