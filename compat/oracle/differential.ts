@@ -1,5 +1,4 @@
 /** Runs one stream on two servers and finds the first reply that differs. */
-import { notAcrossPartitions } from '../../src/resp/errors.ts';
 import { RespClient } from '../harness/client.ts';
 import type { Deployment } from '../harness/deployment.ts';
 import { type Frame, printable } from '../harness/resp.ts';
@@ -229,7 +228,6 @@ class StreamRun {
     const problem = compareFrames(oracle, target, this.#comparison(client, args, oracle));
     if (problem !== null) {
       if (this.#mayHaveChangedUnseen && isFailedExec(oracle, target)) throw new Incomparable();
-      if (isExec(args) && isRefusedAcross(target)) throw new Incomparable();
       throw new Difference(
         `${formatArgs(args)}\n    redis:  ${printable(oracle.raw)}\n    ${this.#target.name}: ${printable(target.raw)}\n    (${problem})`,
       );
@@ -315,11 +313,6 @@ const GROWING_SCRIPTS = SCRIPTS.filter((script) => script.includes(`'FAIL'`));
 
 function isFailedExec(oracle: Frame, target: Frame): boolean {
   return oracle.value.type === 'array' && target.value.type === 'null';
-}
-
-/** The queue held a command about all keys, and there are several partitions. */
-function isRefusedAcross({ value }: Frame): boolean {
-  return value.type === 'error' && value.text === notAcrossPartitions().text;
 }
 
 function isScript(args: readonly string[]): boolean {

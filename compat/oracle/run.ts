@@ -19,7 +19,7 @@ import { findToolOrSay } from '../harness/tools.ts';
 import { Difference, type Pair, runStream } from './differential.ts';
 import { runFrames } from './frames.ts';
 import { expiringFieldCommands } from './generators/hashes.ts';
-import { ALL_KEYS_COMMANDS, concernsAllKeys, LIBRARY_SCRIPTS, SCRIPTS } from './generators/scripts.ts';
+import { LIBRARY_SCRIPTS, SCRIPTS } from './generators/scripts.ts';
 import { dataStreams, sessionStreams, type StreamOptions } from './generators/streams.ts';
 import { REGRESSIONS } from './regressions.ts';
 import { formatStream, type Stream } from './steps.ts';
@@ -211,11 +211,7 @@ async function streamOptionsFor(
   }
   client.close();
   const only = new Set(options.only.toUpperCase().split(',').filter(Boolean));
-  if (target.name !== SEVERAL_PARTITIONS) return { except, only, scripts, hasUsers, lengthMax: options.length };
-  // The target refuses them in transactions. They are still drawn sometimes, but not in purposely generated
-  // transactions.
-  const fitting = scripts.filter((script) => !concernsAllKeys(script));
-  return { except, only, scripts: fitting, hasUsers, lengthMax: options.length, exceptInExec: ALL_KEYS_COMMANDS };
+  return { except, only, scripts, hasUsers, lengthMax: options.length };
 }
 
 async function showsRulesAsWe({ endpoints: [endpoint] }: Deployment): Promise<boolean> {

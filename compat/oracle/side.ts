@@ -30,7 +30,7 @@ export interface SideOptions {
   readonly firstNode: number;
   /** A connection to every node for every client. */
   readonly rotates: boolean;
-  /** True if scripts cannot count keys. */
+  /** True if a script that counts keys would halt all partitions, and their expiry. */
   readonly hasSeveralPartitions: boolean;
 }
 

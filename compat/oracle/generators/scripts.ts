@@ -77,6 +77,14 @@ export const SCRIPTS: readonly string[] = [
   `for i = 1, 5 do redis.call('incr', KEYS[1] or 'c') end return redis.call('get', KEYS[1] or 'c')`,
   `redis.call('mset', 'a', '1', 'b', '2') redis.call('del', 'a') return {redis.call('exists', 'a'), redis.call('exists', 'b')}`,
   `local n = redis.call('dbsize') redis.call('flushdb') return n`,
+  `redis.call('flushdb') redis.call('set', KEYS[1], ARGV[1]) return {redis.call('keys', '*'), redis.call('randomkey')}`,
+  // Sorted, because the events are compared in their order.
+  `local keys, n = redis.call('keys', '*'), 0 table.sort(keys, function(a, b) return redis.sha1hex(a) < redis.sha1hex(b) end) ` +
+    `for _, key in ipairs(keys) do n = n + redis.call('del', key) end return {n, redis.call('dbsize')}`,
+  `redis.call('set', KEYS[1], 'x') local at, seen = '0', {} repeat local page = redis.call('scan', at, 'count', 2) at = page[1] ` +
+    `for _, key in ipairs(page[2]) do seen[key] = true end until at == '0' ` +
+    `local n = 0 for _ in pairs(seen) do n = n + 1 end return {n, seen[KEYS[1]]}`,
+  `redis.call('set', KEYS[1], 'x') redis.call('swapdb', 0, 1) return {redis.call('exists', KEYS[1]), redis.call('dbsize')}`,
   `redis.call('select', 1) redis.call('set', 'c', 'in one') return redis.call('get', 'c')`,
   `redis.call('rename', KEYS[1], 'd') return redis.call('get', 'd')`,
   // Failures: a write before the failure stays, as in Redis.
@@ -193,20 +201,6 @@ export const LIBRARY_SCRIPTS: Readonly<Record<'cjson' | 'bit' | 'cmsgpack' | 'st
 
 /** Scripts whose replies hold a TTL. */
 export const TIMED_SCRIPTS: ReadonlySet<string> = new Set(SCRIPTS.filter((script) => script.includes(`'ttl'`)));
-
-/** Commands about all keys of a database: with several partitions they must be requests of their own. */
-export const ALL_KEYS_COMMANDS: ReadonlySet<string> = new Set([
-  'KEYS',
-  'SCAN',
-  'RANDOMKEY',
-  'DBSIZE',
-  'FLUSHDB',
-  'FLUSHALL',
-]);
-
-export function concernsAllKeys(script: string): boolean {
-  return [...ALL_KEYS_COMMANDS].some((name) => script.includes(`'${name.toLowerCase()}'`));
-}
 
 export function sha1(script: string): string {
   return createHash('sha1').update(Buffer.from(script, 'latin1')).digest('hex');

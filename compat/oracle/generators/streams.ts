@@ -24,8 +24,6 @@ export interface StreamOptions {
   readonly except: ReadonlySet<string>;
   /** If not empty, only these. */
   readonly only: ReadonlySet<string>;
-  /** Names that are excluded from purposely generated transactions. */
-  readonly exceptInExec?: ReadonlySet<string>;
   readonly scripts: readonly string[];
   /** Both servers show the rules of users in the same form. */
   readonly hasUsers: boolean;
@@ -69,7 +67,7 @@ export function sessionStreams(streamOptions: StreamOptions): fc.Arbitrary<Strea
   const anything = [...own, ...chosen(commandsAbout(own), streamOptions)];
   const step = weighted([
     [10, single(anything).map((drawn) => [drawn])],
-    [3, transaction(anything.filter(({ name }) => streamOptions.exceptInExec?.has(name) !== true))],
+    [3, transaction(anything)],
     [2, watched(data)],
     [0.5, fullScan().map((drawn) => [drawn])],
   ]);
