@@ -359,7 +359,7 @@ export class Coordinator {
     const { clock, commandTimeoutMs } = this.#participants;
     const deadlineMs = Math.min(lastMs, clock.monotonicMs() + commandTimeoutMs);
     const view = new TransactionView(this.#participants, keys.names[0] ?? ANY_KEY);
-    view.mayAskForAll = this.#participants.mayHalt;
+    view.partitions = this.#participants;
     view.elsewhere = new CallsElsewhere(view, (key) => this.#participants.groupOf(key));
     return this.#steps.begin(view, { sessionMark: mark, sinceMs, deadlineMs, isConfirmed });
   }

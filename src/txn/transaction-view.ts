@@ -119,8 +119,8 @@ export class TransactionView implements View {
   script: RunningScript | null = null;
   /** The evaluation is of a single command that changes whole databases; `whole` receives the change. */
   mayChangeWhole = false;
-  /** A command about all keys ends the evaluation with AllKeysNeeded, and is not refused. */
-  mayAskForAll = false;
+  /** If these may be halted, a command about all keys ends the evaluation with AllKeysNeeded, and is not refused. */
+  partitions: Pick<Participants, 'mayHalt'> | null = null;
   /** Null: all commands are evaluated here. */
   elsewhere: Elsewhere | null = null;
   /** A collection was fetched without its elements. */
@@ -568,7 +568,7 @@ export class TransactionView implements View {
   }
 
   beforeAllKeys(): void {
-    if (this.mayAskForAll) throw new AllKeysNeeded();
+    if (this.partitions?.mayHalt === true) throw new AllKeysNeeded();
   }
 
   randomKey(_space: Space): string | undefined {

@@ -33,6 +33,7 @@ it('a node follows a protocol only when it has said so over its present link', (
   assert.equal(formats.follows(2, PROTOCOLS.leaving), false);
   formats.protocolTold(2, message(PROTOCOLS.leaving));
   assert.equal(formats.follows(2, PROTOCOLS.leaving), true);
+  assert.deepEqual([formats.isBehind(2, PROTOCOLS.leaving), formats.isBehind(2, PROTOCOLS.halts)], [false, true]);
   formats.linkUp(2);
   assert.equal(formats.follows(2, PROTOCOLS.leaving), false);
 });

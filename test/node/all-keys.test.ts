@@ -302,6 +302,15 @@ describe('commands about all keys, within a transaction over several partitions'
     assert.match(JSON.stringify(listener.replies), /__keyevent@0__:set.*__keyevent@3__:sadd/);
   });
 
+  it('move a large collection into a database that the transaction has emptied', async () => {
+    const { client } = await open();
+    await client.call('SADD', 'big', ...names('a member that is rather long ', 150));
+    await exec(client, ['SELECT', '1'], ['SET', 'big', 'x']);
+    const calls = [['FLUSHDB'], ['SELECT', '0'], ['MOVE', 'big', '1'], ['SELECT', '1']];
+    assert.deepEqual(await exec(client, ...calls), [OK, OK, 1, OK]);
+    assert.equal(await client.call('SCARD', 'big'), 150);
+  });
+
   it('use collections that are sent in pages', async () => {
     const { client } = await open();
     await client.call('SADD', 'a', ...names('m'.repeat(300), 5_000));
