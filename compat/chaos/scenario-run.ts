@@ -213,10 +213,11 @@ async function runOn(cluster: KahunaCluster, setup: Prepared): Promise<RunResult
   const crossings = new Crossings(cluster, timeline);
   const stalls = new StallWatch(timeline);
   const following = Promise.all([logs.follow(), crossings.follow(), stalls.follow()]);
-  // Flushes and swaps lock all partitions: clients of both would leave others few turns. Large values do not fit on a small
+  // These lock all partitions: clients of more than one would leave others few turns. Large values do not fit on a small
   // disk.
+  const locking = ['swap', 'flush', 'census'];
   const draw = random.fork('workloads');
-  const left = [draw.float() < 0.5 ? 'swap' : 'flush', disk === null ? '' : 'large'];
+  const left = [...locking.toSpliced(Math.floor(draw.float() * locking.length), 1), disk === null ? '' : 'large'];
   for (const name of WORKLOADS) if (draw.float() < LEFT_OUT_CHANCE) left.push(name);
   const shared = WORKLOADS.filter((name) => !left.includes(name)).map((name) => createWorkload(name, stage));
   const workloads: readonly Workload[] = [...shared, new WatcherWorkload(stage), new SpreadBankWorkload(stage)];

@@ -136,7 +136,13 @@ function drawMixed(seed: number, draw: Draw): Profile {
   const replicationFactor = draw.pick('replicas', [3, 3, 3, nodeCount >= 5 ? 5 : 3, nodeCount === 4 ? 2 : 3]);
   const electionTimeoutMs = draw.pick('election', [200, 400, 1_000]);
   const scrubIntervalMs = draw.pick('scrub', [0, 300, 1_000, 5_000]);
-  const workloads = WORKLOADS.filter((name) => draw.chance(`workload ${name}`, WORKLOADS_MEAN / WORKLOADS.length));
+  const faults = drawFaults(draw, nodeCount >= 3 && replicationFactor >= 3).filter(
+    (name) => (name !== 'strayRecord' || scrubIntervalMs > 0) && (name !== 'leave' || nodeCount >= 3),
+  );
+  // Without faults, other workloads require prompt answers, and a census halts all partitions.
+  const workloads = WORKLOADS.filter((name) => name !== 'census' || faults.length > 0).filter((name) =>
+    draw.chance(`workload ${name}`, WORKLOADS_MEAN / WORKLOADS.length),
+  );
   return {
     seed,
     nodeCount,
@@ -160,9 +166,7 @@ function drawMixed(seed: number, draw: Draw): Profile {
     storeMs: { min: 0, max: draw.pick('store', [0.2, 2, 40]) },
     drift: draw.pick('drift', [0, 0.001, 0.03]),
     wallOffsetMs: draw.pick('wall clocks', [0, 5, CLOCK_OFFSET_MAX_MS / 2]),
-    faults: drawFaults(draw, nodeCount >= 3 && replicationFactor >= 3).filter(
-      (name) => (name !== 'strayRecord' || scrubIntervalMs > 0) && (name !== 'leave' || nodeCount >= 3),
-    ),
+    faults,
     points: [],
     faultGapMs: draw.pick('gap', [500, 1_500, 4_000]),
     faultTimeMs: draw.pick('fault time', [8_000, 12_000, 20_000]),

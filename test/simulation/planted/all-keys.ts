@@ -26,7 +26,13 @@ export const ALL_KEYS_BUGS: readonly PlantedBug[] = [
           return commit.call(this, attempt, { reads: reads.filter((read) => !isWhole(read)), writes });
         };
       }),
-    options: aimed({ ...counting, faults: ['transfer'], faultGapMs: 200, latencyMs: { min: 1, max: 10 } }),
+    options: aimed({
+      ...counting,
+      faults: ['transfer'],
+      partitions: 2,
+      faultGapMs: 100,
+      latencyMs: { min: 1, max: 5 },
+    }),
     firstSeed: 1,
   },
 ];
