@@ -12,12 +12,12 @@ import {
 import { haltKey, type WholeChange, wholeKey } from '../../src/partition/records/open-transactions.ts';
 import { encodeIds, type KeyCheck, type KeyWrite } from '../../src/partition/records/transaction-codec.ts';
 import { TRANSACTION_SPACE } from '../../src/values/value.ts';
-import { A, B, put, valuesOf, WAITING, World } from './transaction-world.ts';
+import { A, B, C, put, valuesOf, WAITING, World } from './transaction-world.ts';
 
 const LEASE_MS = 3_000;
 
-function checkOf({ leader: { transactionTag } }: World): KeyCheck {
-  return { space: TRANSACTION_SPACE, key: haltKey({ transactionTag, lastSlot: null }, A), version: 0 };
+function checkOf({ leader: { transactionTag } }: World, id = A): KeyCheck {
+  return { space: TRANSACTION_SPACE, key: haltKey({ transactionTag, lastSlot: null }, id), version: 0 };
 }
 
 function writeOf({ leader: { transactionTag } }: World, change: WholeChange): KeyWrite {
@@ -58,6 +58,15 @@ describe('a halt', () => {
     assert.equal(await step(world, '%TXSTILL', encodeIds([B])), null, 'for another transaction');
     await world.release(A);
     assert.deepEqual([await others[0]?.(), await others[1]?.()], ['OK', 'v']);
+  });
+
+  it('does not pass to the next one before a transaction that has waited for longer', async () => {
+    const world = await World.create();
+    await halt(world);
+    const earlier = world.lock(B, ['k'], { waits: true });
+    const next = world.lock(C, [checkOf(world, C).key], { space: TRANSACTION_SPACE, waits: true });
+    await world.release(A);
+    assert.deepEqual([valuesOf(await earlier()), await next()], [[null], WAITING]);
   });
 
   it('stops the time for its transaction, and the deletion of keys that expire', async () => {
