@@ -3,6 +3,7 @@
  * violation within SEEDS_MAX seeds; otherwise the simulation does not detect it any more. They change the real code for
  * one run at a time, and restore it.
  */
+import { ALL_KEYS_BUGS } from './planted/all-keys.ts';
 import type { PlantedBug } from './planted/bug.ts';
 import { COLLECTION_BUGS } from './planted/collections.ts';
 import { EPHEMERAL_BUGS } from './planted/ephemeral.ts';
@@ -26,6 +27,7 @@ import { TRANSFER_BUGS } from './planted/transfers.ts';
 import { type Report, runSeed } from './run.ts';
 
 export const plantedBugs: readonly PlantedBug[] = [
+  ...ALL_KEYS_BUGS,
   ...COLLECTION_BUGS,
   ...EPHEMERAL_BUGS,
   ...FUNCTION_BUGS,

@@ -13,7 +13,7 @@ import type { Transport } from '../../transport/transport.ts';
 import { MESSAGE_KINDS } from '../message-kinds.ts';
 
 /** The first protocol of nodes that can do something which needs all nodes. Those of earlier builds follow protocol 0. */
-export const PROTOCOLS = { leaving: 1, moves: 2, sleep: 3, ephemeral: 3 } as const;
+export const PROTOCOLS = { leaving: 1, moves: 2, sleep: 3, halts: 3, ephemeral: 3 } as const;
 const PROTOCOL = Math.max(...Object.values(PROTOCOLS));
 
 export class DataFormats {
@@ -35,6 +35,11 @@ export class DataFormats {
   /** False if the node runs an earlier build, or has not said anything since it was connected. */
   follows(node: NodeId, protocol: number): boolean {
     return (this.#protocols.get(node) ?? 0) >= protocol;
+  }
+
+  /** True if the node has said that it follows an earlier protocol. That is remembered until it is connected again. */
+  isBehind(node: NodeId, protocol: number): boolean {
+    return (this.#protocols.get(node) ?? protocol) < protocol;
   }
 
   /** These are the other nodes now. */

@@ -352,6 +352,7 @@ export class NodeParts {
       get wholes() {
         return wholesOf(topology);
       },
+      mayHalt: () => !topology.others.some((other) => this.formats.isBehind(other, PROTOCOLS.halts)),
       groupOf: (key) => partitionOfSlot(topology.partitions, slotOfKey(key)).id,
       replicas: () => this.engine.replicas.values(),
       isConnected: (node, bootEpoch) => this.transport.isUp(node) && this.peers.bootEpochOf(node) === bootEpoch,
