@@ -143,7 +143,7 @@ export interface EphemeralStatus {
   readonly leader: NodeId;
   /** Memory of the replica on this node. */
   readonly usedBytes: number;
-  /** This node has started, and has not got its replica back yet. */
+  /** This node has started, and waits for its copy. False after a minute if there is no leader that could send one. */
   readonly isRestoring: boolean;
 }
 

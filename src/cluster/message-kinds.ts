@@ -70,7 +70,7 @@ export const MESSAGE_KINDS = {
   tlsPort: 62,
   /** How far the sender is with a merge of two partitions (merge-stages.ts). */
   mergeStage: 66,
-  /** Asks what a voter of the ephemeral class remembers, and the answer (census.ts). */
+  /** Asks what a voter of the ephemeral class remembers, and the answer (roll-call.ts). */
   ephemeralQuery: 67,
   ephemeralAnswer: 68,
   /** A group sleeps, some do not any more, and the sender's sign of life for all that do (sleepers.ts). */

@@ -195,18 +195,19 @@ function readCopyOptions(view: View, args: Args): { readonly database: Space; re
   let replaces = false;
   while (args.remaining > 0) {
     if (args.maybeToken('REPLACE')) replaces = true;
-    else if (args.remaining >= 2 && args.maybeToken('DB')) database = view.spaceOf(readDatabase(args));
+    else if (args.remaining >= 2 && args.maybeToken('DB')) database = readSpace(view, args);
     else fail(SYNTAX_ERROR);
   }
   return { database, replaces };
 }
 
-function readDatabase(args: Args): number {
+/** Reads the number of a database. */
+function readSpace(view: View, args: Args): Space {
   const number = parseInt64(args.bytes()) ?? fail(NOT_AN_INTEGER);
   if (number > INT32_MAX || number < -INT32_MAX - 1) fail(rangeError(-INT32_MAX - 1, INT32_MAX));
-  if (number === EPHEMERAL_DATABASE) fail(CROSS_CLASS);
+  if (number === EPHEMERAL_DATABASE) return view.ephemeral === undefined ? fail(CROSS_CLASS) : view.spaceOf(number);
   if (typeof number !== 'number' || number < 0 || number >= DATABASE_COUNT) fail(DB_OUT_OF_RANGE);
-  return number;
+  return view.spaceOf(number);
 }
 
 const moveCommand = defineCommand({
@@ -219,7 +220,7 @@ const moveCommand = defineCommand({
   args: [key(), integer('db')],
   run: (view, args): Reply => {
     const name = args.key();
-    const database = view.spaceOf(readDatabase(args));
+    const database = readSpace(view, args);
     if (database === args.database) fail(SAME_OBJECT);
     const object = view.find(args.database, name);
     if (object === undefined || view.find(database, name) !== undefined) return 0;
@@ -288,8 +289,8 @@ const swapdb = defineCommand({
   run: (view, args): Reply => {
     const first = readSwapped(args, INVALID_FIRST_DB);
     const second = readSwapped(args, INVALID_SECOND_DB);
+    if (view.ephemeral !== undefined || [first, second].includes(EPHEMERAL_DATABASE)) return fail(CROSS_CLASS);
     if (![first, second].every((number) => number >= 0 && number < DATABASE_COUNT)) return fail(DB_OUT_OF_RANGE);
-    if (view.ephemeral !== undefined) return fail(CROSS_CLASS);
     if (first !== second) view.swap(first, second);
     return OK;
   },

@@ -118,7 +118,7 @@ const extend = defineCommand({
     const resource = readResource(args);
     const owner = readOwner(args);
     const expiresAtMs = readExpiry(args, 'KAHUNA.LOCK|EXTEND', view.nowMs);
-    readClass(args, 'KAHUNA.LOCK|EXTEND');
+    endArguments(args, 'KAHUNA.LOCK|EXTEND');
     const lock = findLock(view, resource);
     if (lock === undefined || !isHeldBy(view, resource, { lock, owner })) return null;
     return renew(view, resource, { lock, expiresAtMs });
@@ -137,7 +137,7 @@ const release = defineCommand({
   run: (view, args): Reply => {
     const resource = readResource(args);
     const owner = readOwner(args);
-    readClass(args, 'KAHUNA.LOCK|RELEASE');
+    endArguments(args, 'KAHUNA.LOCK|RELEASE');
     const lock = findLock(view, resource);
     if (lock === undefined || !isHeldBy(view, resource, { lock, owner })) return 0;
     putLock(view, resource, new Lock({ token: lock.highestToken, owner: null, expiresAtMs: 0, acquiredAt: 0 }));
@@ -157,7 +157,7 @@ const info = defineCommand({
   asksEphemeral: isEphemeralAt(3),
   run: (view, args): Reply => {
     const resource = readResource(args);
-    readClass(args, 'KAHUNA.LOCK|INFO');
+    endArguments(args, 'KAHUNA.LOCK|INFO');
     const lock = findLock(view, resource);
     if (lock === undefined || !isHeld(view, resource, lock)) return NULL_ARRAY;
     return new MapReply([
@@ -181,7 +181,7 @@ const tokenCommand = defineCommand({
   asksEphemeral: isEphemeralAt(3),
   run: (view, args): Reply => {
     const resource = readResource(args);
-    readClass(args, 'KAHUNA.LOCK|TOKEN');
+    endArguments(args, 'KAHUNA.LOCK|TOKEN');
     return findLock(view, resource)?.highestToken ?? 0;
   },
 });
@@ -218,10 +218,11 @@ const fence = defineCommand({
   args: [key('resource'), integer('token'), EPHEMERAL],
   asksEphemeral: isEphemeralAt(3),
   run: (view, args): Reply => {
+    // A misspelt option must not let the transaction pass without its fence.
+    if (args.remaining > (view.ephemeral === undefined ? 2 : 3)) return view.abort(wrongArity('KAHUNA.FENCE'));
     const resource = readResource(args);
     const token = parseInt64(args.bytes()) ?? fail(BAD_TOKEN);
     if (token < 1) fail(BAD_TOKEN);
-    readClass(args, 'KAHUNA.FENCE');
     const granted = findLock(view, resource)?.highestToken ?? 0;
     // The record of a free ephemeral lock is gone, and with it the knowledge of later tokens.
     if (view.ephemeral !== undefined && granted !== token) return view.abort(NOT_HOLDER);
@@ -253,7 +254,7 @@ function readOwner(args: Args): string {
 }
 
 /** Parses `[EPHEMERAL]` to the end. The request has come to the class that it names. */
-function readClass(args: Args, command: string): void {
+function endArguments(args: Args, command: string): void {
   args.maybeToken('EPHEMERAL');
   if (args.remaining > 0) fail(wrongArity(command));
 }

@@ -29,8 +29,7 @@ import { readScanOptions } from './scans.ts';
 import { defineHelp } from './syntax.ts';
 import type { View } from './view.ts';
 
-/** Sequences are always durable. */
-const never = (): boolean => false;
+const alwaysDurable = (): boolean => false;
 
 const create = defineCommand({
   name: 'KAHUNA.SEQ|CREATE',
@@ -39,7 +38,7 @@ const create = defineCommand({
   summary: 'Creates a sequence; with the parameters of the existing one it changes nothing.',
   complexity: 'O(1)',
   flags: ['write', 'denyoom', 'fast'],
-  asksEphemeral: never,
+  asksEphemeral: alwaysDurable,
   args: [
     key('name'),
     optional(after('START', integer('start'))),
@@ -81,7 +80,7 @@ const next = defineCommand({
   summary: 'Returns the next value of a sequence, the same one again for the same idempotency id.',
   complexity: 'O(1)',
   flags: ['write', 'denyoom', 'fast'],
-  asksEphemeral: never,
+  asksEphemeral: alwaysDurable,
   args: [key('name'), optional(after('IDEMPOTENCY', text('id')))],
   run: (view, args): Reply => {
     const name = readName(args);
@@ -96,7 +95,7 @@ const reserve = defineCommand({
   summary: 'Takes consecutive values of a sequence, all or none; returns the first and the last.',
   complexity: 'O(1)',
   flags: ['write', 'denyoom', 'fast'],
-  asksEphemeral: never,
+  asksEphemeral: alwaysDurable,
   args: [key('name'), integer('count'), optional(after('IDEMPOTENCY', text('id')))],
   run: (view, args): Reply => {
     const name = readName(args);
@@ -134,7 +133,7 @@ const get = defineCommand({
   summary: 'Returns the parameters and the state of a sequence.',
   complexity: 'O(1)',
   flags: ['readonly', 'fast'],
-  asksEphemeral: never,
+  asksEphemeral: alwaysDurable,
   args: [key('name')],
   run: (view, args): Reply => {
     const sequence = findSequence(view, readName(args)) ?? fail(NO_SEQUENCE);
@@ -157,7 +156,7 @@ const deleteCommand = defineCommand({
   summary: 'Deletes a sequence; one created later under its name starts afresh.',
   complexity: 'O(1)',
   flags: ['write', 'fast'],
-  asksEphemeral: never,
+  asksEphemeral: alwaysDurable,
   keyUses: [REMOVES],
   args: [key('name')],
   run: (view, args): Reply => (view.remove(SEQUENCE_SPACE, readName(args)) ? 1 : 0),
@@ -170,7 +169,7 @@ const list = defineCommand({
   summary: 'Iterates over the names of sequences.',
   complexity: 'O(1) for every call. O(N) for a complete iteration, where N is the number of sequences.',
   flags: ['readonly'],
-  asksEphemeral: never,
+  asksEphemeral: alwaysDurable,
   args: [integer('cursor'), optional(after('MATCH', pattern())), optional(after('COUNT', integer('count')))],
   run: (view, args): Reply => {
     const { cursor, count, matches, filter } = readScanOptions(args, false);

@@ -131,7 +131,7 @@ export const SETTINGS = {
   'ephemeral-memory': ownLive('memory', {
     kind: memory({ min: 0, max: GB }),
     default: 128 * MB,
-    doc: 'Memory for ephemeral keys and locks, above which commands that need more are refused; 0 = all are refused. To be the same on all nodes.',
+    doc: 'Memory for ephemeral keys and locks, above which commands that need more are refused; with 0 the class does not begin. To be the same on all nodes.',
   }),
   'maxmemory-clients': redisLive('memory', {
     kind: memoryOrPercent,

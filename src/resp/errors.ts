@@ -524,6 +524,7 @@ export const NOT_HOLDER = error('FENCED The ephemeral lock is not held with this
 export const CROSS_CLASS = error('CROSSCLASS A request cannot use both durable and ephemeral data');
 export const EPHEMERAL_FULL = error("OOM command not allowed when used memory > 'ephemeral-memory'.");
 export const EPHEMERAL_OFF = error("ERR ephemeral keys and locks are switched off: 'ephemeral-memory' is 0");
+export const EPHEMERAL_TOO_EARLY = error('TRYAGAIN a member runs an earlier build; nothing was applied');
 export const notEphemeral = (what: string): ErrorReply => error(`ERR ${what} does not work with ephemeral data`);
 export const NO_SEQUENCE = error('NOSEQ No such sequence');
 export const SEQUENCE_EXISTS = error('SEQEXISTS The sequence exists with other parameters');

@@ -28,6 +28,7 @@ import {
 import { EncodedReply, ErrorReply, QUEUED, ReplyError } from '../resp/reply.ts';
 import type { Reply } from '../resp/reply.ts';
 import { callOf, refusalOf as accessRefusal } from './access/session-access.ts';
+import { selectedDatabase } from './arguments.ts';
 import { ANY_SCRIPT, type CommandEntry, ENTRY, type OwnCommand } from './command-entry.ts';
 import type { CommandTable } from './command-table.ts';
 import type { ServerContext } from './context.ts';
@@ -106,7 +107,7 @@ export class Dispatcher {
       session.park(argv, STALL.earlier);
       return;
     }
-    if (entry.data !== null && !session.entersClass(databaseOfCall(entry.data, argv, session.database))) {
+    if (entry.data !== null && !session.tryEnterClass(databaseOfCall(entry.data, argv, session.database))) {
       session.park(argv, STALL.earlier);
       return;
     }
@@ -271,6 +272,15 @@ export class Dispatcher {
         session.park(argv, STALL.earlier);
         return false;
       }
+    }
+    // The commands behind it are queued before it takes effect.
+    if (
+      isInMulti &&
+      entry.fullName === 'select' &&
+      !session.tryEnterClass(selectedDatabase(argv) ?? session.database)
+    ) {
+      session.park(argv, STALL.earlier);
+      return false;
     }
     const refusal =
       ((gate & (GATE.moment | GATE.open | GATE.unbegun)) === 0 ? null : refusalOf(session, entry, gate)) ??

@@ -49,14 +49,18 @@ describe('a generation of the ephemeral class', () => {
     for (const letters of ['eee', 'eem', 'ee-', 'er-']) assert.equal(verdict(letters), 'lost');
   });
 
-  it('is stuck when only a voter that is away could complete a majority with memory', () => {
-    for (const letters of ['me-', 'mr-']) assert.equal(verdict(letters), 'stuck');
+  it('waits when only a voter that is away could complete a majority with memory', () => {
+    for (const letters of ['me-', 'mr-']) assert.equal(verdict(letters), 'waiting');
+  });
+
+  it('lives while half of an even number of voters is away, and none has restarted', () => {
+    assert.equal(verdict('m-', { ...FIRST, voters: [1, 2] }), 'alive');
   });
 
   it('counts both sets of voters while they are being changed', () => {
     const changing = { ...FIRST, nextVoters: [3, 4, 5] };
     assert.equal(verdict('ee---', changing), 'alive');
-    assert.equal(verdict('eemmm', changing), 'stuck');
+    assert.equal(verdict('eemmm', changing), 'waiting');
     assert.equal(verdict('-eee-', changing), 'lost');
     assert.equal(blockEveryMajority([1, 2], changing), false);
     assert.equal(blockEveryMajority([2, 3, 4], changing), true);

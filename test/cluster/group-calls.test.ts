@@ -13,11 +13,12 @@ import { EncodedReply, ErrorReply, type Reply } from '../../src/resp/reply.ts';
 const NOW_MS = 1_000;
 const GROUPS = [1, 2, 3];
 
-function callsTo(answer: (group: GroupId, work: Work) => Reply): GroupCalls {
+function callsTo(answer: (group: GroupId, work: Work) => Reply, isEphemeralServed = false): GroupCalls {
   return new GroupCalls({
     clock: { monotonicMs: () => NOW_MS, wallMs: () => 0 },
     commandTimeoutMs: 5_000,
     groups: GROUPS,
+    isEphemeralServed: () => isEphemeralServed,
     submitTo: (group, work) => {
       work.complete(answer(group, work));
     },
@@ -28,6 +29,17 @@ function callsTo(answer: (group: GroupId, work: Work) => Reply): GroupCalls {
 function encoded(reply: Reply): EncodedReply {
   return new EncodedReply(encodeReply(reply, 3));
 }
+
+describe('SCRIPT KILL', () => {
+  it('goes to the ephemeral class too, but only while that is served', async () => {
+    for (const isServed of [false, true]) {
+      const databases: number[] = [];
+      const note = (_: GroupId, { call }: Work): Reply => databases.push(call.database);
+      await callsTo(note, isServed).killScripts('SCRIPT', NOW_MS + 1);
+      assert.deepEqual(databases, isServed ? [0, 0, 0, 255] : [0, 0, 0]);
+    }
+  });
+});
 
 describe('a call of a partition', () => {
   it('is answered with the same value from here and from another node', async () => {

@@ -8,7 +8,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { ByteWriter } from '../../src/base/bytes.ts';
 import { writeContent, writeFence, writeReport, writeWanted } from '../../src/cluster/changes/changes-codec.ts';
 import { holdRows } from '../../src/cluster/holds.ts';
-import { Census } from '../../src/cluster/ephemeral/census.ts';
+import { RollCall } from '../../src/cluster/ephemeral/roll-call.ts';
 import { AppliedBarrier } from '../../src/cluster/members/applied-barrier.ts';
 import { DataFormats } from '../../src/cluster/members/data-formats.ts';
 import { Founding } from '../../src/cluster/members/founding.ts';
@@ -202,6 +202,7 @@ function partExamples(): void {
     node: 1,
     nodes: [],
     bootEpoch: 7,
+    knows: () => true,
     supports: () => false,
   });
   peers.announce({ host: 'host', port: 6379, hostname: 'name' });
@@ -232,12 +233,12 @@ function partExamples(): void {
     MERGE_STAGES.prepared,
   );
   const text = { revision: 7, text: 'record', told: wake };
-  const census = new Census(
+  const rollCall = new RollCall(
     { node: 1, timers: time, transport, text, electionTimeoutMs: 100, bootEpochOf: () => 7, wake },
     () => ({ hasMemory: true, hasLeader: false }),
   );
-  void census.ask([2]);
-  census.queried(2, link.sent.at(-1)?.payload ?? assert.fail('the voter is asked'));
+  void rollCall.ask([2]);
+  rollCall.queried(2, link.sent.at(-1)?.payload ?? assert.fail('the voter is asked'));
   sentBy(link);
 }
 

@@ -121,6 +121,29 @@ describe('the ephemeral class', () => {
       assert.deepEqual(plain(listener.raw.replies[0]).slice(2), ['__keyevent@255__:expired', 'short']);
     });
 
+    it('are read and stored in steps if they are large collections', async () => {
+      await begin(3);
+      const client = await connect('n2', '255');
+      await client.raw.call('SADD', 's', ...Array.from({ length: 5_000 }, (_, i) => `m${i}`));
+      Object.assign(world.time, { isPauseDue: () => true });
+      assert.equal((await client('SORT_RO s ALPHA')).length, 5_000);
+      assert.equal(await client('SUNIONSTORE copy s s'), 5_000);
+      assert.equal(await client('COPY copy other DB 255'), 1);
+    });
+
+    it('count once for a cluster client that adds up all masters', async () => {
+      await begin(3, { partitions: 3, 'cluster-clients': 'all' });
+      await (await connect('n1', '255'))('MSET a 1 b 2');
+      const found = [];
+      for (const name of nodes.keys()) {
+        const client = await connect(name, '255');
+        found.push(
+          [await client('DBSIZE'), (await client('KEYS *')).length, (await client('SCAN 0'))[1].length].join(),
+        );
+      }
+      assert.deepEqual(found.sort(), ['0,0,0', '0,0,0', '2,2,2']);
+    });
+
     it('take part in MULTI and WATCH, which notices a loss', async () => {
       await begin(3, { 'replication-factor': 1 });
       const client = await connect('n2', '255');
@@ -179,6 +202,9 @@ describe('the ephemeral class', () => {
       assert.deepEqual(await fenced(1), ['OK']);
       await client('KAHUNA.LOCK RELEASE l me EPHEMERAL');
       assert.match(await fenced(1), /^FENCED/);
+      for (const line of ['SELECT 0', 'MULTI', 'KAHUNA.FENCE l 1 EPHEMERL', 'SET guarded 1']) await client(line);
+      assert.match(await client('EXEC'), /wrong number of arguments/);
+      assert.deepEqual([await client('EXISTS guarded'), await client('SELECT 255')], [0, 'OK']);
       await world.time.pass(5_000);
       const { usedBytes } = statusOf('n1');
       for (let i = 0; i < 200; i++) {
@@ -226,7 +252,7 @@ describe('the ephemeral class', () => {
       assert.equal(await client('EXEC'), CROSS);
       await client('SELECT 255');
       for (const line of ['MOVE k 1', 'COPY k c DB 0', 'SWAPDB 0 1']) assert.equal(await client(line), CROSS);
-      for (const line of ['MOVE k 255', 'COPY k c DB 255']) assert.equal(await durable(line), CROSS);
+      for (const line of ['MOVE k 255', 'COPY k c DB 255', 'SWAPDB 0 255']) assert.equal(await durable(line), CROSS);
       const call = (words: string) => `EVAL return(redis.pcall(unpack(ARGV))) 0 ${words}`;
       for (const words of ['SELECT 0', 'KAHUNA.SEQ CREATE s', 'KAHUNA.LOCK ACQUIRE l me PX 1000'])
         assert.equal(await client(call(words)), CROSS);
@@ -234,6 +260,20 @@ describe('the ephemeral class', () => {
         assert.equal(await durable(call(words)), CROSS);
       assert.deepEqual([await durable('GET k'), await client('GET k')], ['durable', 'ephemeral']);
       assert.deepEqual([await durable('KAHUNA.LOCK TOKEN l'), await durable('KAHUNA.LOCK TOKEN l EPHEMERAL')], [0, 0]);
+    });
+
+    it('keeps the order of a pipeline whose transaction selects the other class', async () => {
+      await begin(3);
+      const [holder, other] = [await connect('n1'), await connect('n2', '255')];
+      await other('SET lock 1');
+      const release = holdDisks();
+      for (const line of ['SET guarded 1', 'MULTI', 'SELECT 255', 'DEL lock', 'EXEC'])
+        holder.raw.send(...line.split(' '));
+      await world.time.pass(200);
+      assert.equal(await other('EXISTS lock'), 1);
+      release();
+      await world.time.until(() => holder.raw.replies.length === 5);
+      assert.equal(await other('EXISTS lock'), 0);
     });
 
     it('keeps the order of a pipeline: a lock is released after the durable write before it', async () => {
@@ -339,6 +379,16 @@ describe('the ephemeral class', () => {
       });
     }
 
+    it('is not ready before a slow copy has arrived', async () => {
+      await begin(3, { 'snapshot-rate': 10_000 });
+      await (await connect('n1', '255'))(`SET k ${'x'.repeat(1_000_000)}`);
+      await world.time.pass(1_000);
+      await stop('n3');
+      await start('n3');
+      await world.time.pass(70_000);
+      assert.deepEqual([statusOf('n3').isRestoring, statusOf('n3').usedBytes < 10_000], [true, true]);
+    });
+
     it('waits a while for a voter that is cut off, and goes on empty if it stays away', async () => {
       await begin(3);
       await (await connect('n1', '255'))('SET k 1');
@@ -378,6 +428,21 @@ describe('the ephemeral class', () => {
       await start('n2', { 'cluster-host': 'n2', join: [{ host: 'n3', port: CLUSTER_PORT }] });
       await restored('n2');
       assert.equal(await (await connect('n2', '255'))('GET k'), '1');
+    });
+
+    it('names its leader to no node of an earlier build, which would end itself', async () => {
+      await begin(3);
+      await stop('n3');
+      await (await connect('n1', '255'))('SET k 1');
+      const mend = method(DataFormats.prototype, 'follows', () => (node) => node !== 3);
+      try {
+        await start('n3');
+        await world.ready(nodes.get('n3'));
+        await world.time.pass(5_000);
+        assert.equal(statusOf('n3').leader, 0);
+      } finally {
+        mend();
+      }
     });
 
     it('is refused while a member runs an earlier build', async () => {

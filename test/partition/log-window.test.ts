@@ -81,7 +81,13 @@ describe('window of the log', () => {
         appliedIndex: 10,
         wantedFrom,
       };
-      return { time, core, disk, window: new LogWindow(host as unknown as LogWindowHost, { index: 10, term: 1 }) };
+      return {
+        time,
+        core,
+        disk,
+        host,
+        window: new LogWindow(host as unknown as LogWindowHost, { index: 10, term: 1 }),
+      };
     }
 
     it('leave memory, but their answers stay for new leaders and snapshots', () => {
@@ -99,10 +105,20 @@ describe('window of the log', () => {
       window.compact();
       await time.pass(1_000);
       assert.deepEqual([window.compact(), disk.firstIndex, window.awaitsCompaction], [false, 1, true]);
-      assert.ok(window.youngExcessBytes > 6 * MB);
+      assert.ok(window.excessWithShedBytes > 6 * MB);
       await time.pass(1);
       assert.deepEqual([window.compact(), disk.firstIndex, window.awaitsCompaction], [true, 10, false]);
-      assert.ok(window.youngExcessBytes < 0);
+      assert.ok(window.excessWithShedBytes < 0);
+    });
+
+    it('are as old as in memory, so that a follower that stays behind is not served for ever', async () => {
+      const { window, time, core, disk, host } = opened(3);
+      await time.pass(900);
+      window.compact();
+      host.keepBytes = MB;
+      await time.pass(400);
+      window.compact();
+      assert.deepEqual([core.firstIndex, disk.firstIndex], [11, 11]);
     });
 
     it('stay in memory if a connected follower lacks them', () => {

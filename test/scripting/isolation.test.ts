@@ -139,6 +139,7 @@ describe('scripts leave nothing behind', function () {
     arity: 1,
     flags: [] as const,
     subcommands: [],
+    asksEphemeral: null,
     run: (): never => {
       throw new Boom('boom');
     },

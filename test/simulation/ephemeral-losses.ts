@@ -7,7 +7,7 @@ import type { SimMachine } from '../doubles/sim-platform.ts';
 
 import type { World } from './world.ts';
 
-export const LOST = 'the ephemeral keys and locks are lost: no majority of their replicas has kept its memory';
+export const LOST = 'the ephemeral keys and locks are lost: too many of their replicas have restarted or are away';
 
 export class EphemeralLosses {
   readonly #world: World;

@@ -16,18 +16,18 @@ import type { EphemeralStatus } from '../api.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
 import { Errand } from '../shape/errand.ts';
 import { awaitedOf, TRANSFER_AGAIN_MS } from '../shape/seats.ts';
-import { Census, type CensusHost } from './census.ts';
+import { RollCall, type RollCallHost } from './roll-call.ts';
 import { decodeGeneration, firstTermOf, type Generation, holdersOf, isTermOf, TOKEN_BLOCK } from './generation.ts';
 import { Succession, type SuccessionHost, wantedVoters } from './succession.ts';
 import { areSame, nextVoterStep } from './voter-steps.ts';
 
 /** Time between two looks while something is to be done, in ms. */
 const LOOK_MS = 50;
-/** A node that has started calls itself not ready for at most this long because of the class, in ms. */
+/** While the class has no leader, a node that has started waits for its copy at most this long before it is ready, in ms. */
 const RESTORING_MS_MAX = 60_000;
 
 /** This node's replica in one generation, with its stores. */
-export interface MemoryReplica {
+export interface OpenedReplica {
   /** Null while it is being opened. */
   readonly replica: Replica | null;
   /** True unless it waits for a leader to restore it. */
@@ -46,10 +46,10 @@ export interface Opening {
   readonly damaged: () => void;
 }
 
-export interface EphemeralHost extends SuccessionHost, CensusHost {
+export interface EphemeralHost extends SuccessionHost, RollCallHost {
   readonly text: SharedText;
   readonly bytesMax: () => number;
-  open(opening: Opening): MemoryReplica;
+  open(opening: Opening): OpenedReplica;
   /** The serving leader that this node knows; 0 = none. */
   leader(): NodeId;
   /** Asks for `look` soon. */
@@ -57,12 +57,12 @@ export interface EphemeralHost extends SuccessionHost, CensusHost {
 }
 
 export class EphemeralClass implements EphemeralView {
-  readonly census: Census;
+  readonly rollCall: RollCall;
   readonly #host: EphemeralHost;
   readonly #succession: Succession;
   readonly #startedMs: number;
   #generation = decodeGeneration('');
-  #here: MemoryReplica | null = null;
+  #here: OpenedReplica | null = null;
   /** The last generation in which this process has had a replica. */
   #openedNumber = 0;
   readonly #closing = new Set<Promise<void>>();
@@ -75,12 +75,12 @@ export class EphemeralClass implements EphemeralView {
   constructor(host: EphemeralHost) {
     this.#host = host;
     this.#startedMs = host.clock.monotonicMs();
-    this.census = new Census(host, () => ({
+    this.rollCall = new RollCall(host, () => ({
       hasMemory: this.#here?.hasMemory ?? false,
       // A replica without a vote does not stand for election, so it never forgets its last leader.
       hasLeader: this.replica !== undefined && this.replica.role !== 'learner' && this.replica.core.leader !== 0,
     }));
-    this.#succession = new Succession(host, this.census);
+    this.#succession = new Succession(host, this.rollCall);
     host.text.onChange = () => {
       this.#generation = decodeGeneration(host.text.text);
       this.#place();
@@ -96,12 +96,13 @@ export class EphemeralClass implements EphemeralView {
     const { node, clock, text } = this.#host;
     const { number, isEnded, voters } = this.#generation;
     const isEmpty = !isEnded && (!text.isCurrent || (voters.includes(node) && this.#here?.hasMemory !== true));
+    const leader = isEnded ? 0 : this.#host.leader();
     return {
       generation: number,
       voters: isEnded ? [] : voters,
-      leader: isEnded ? 0 : this.#host.leader(),
+      leader,
       usedBytes: this.#here?.usedBytes ?? 0,
-      isRestoring: isEmpty && clock.monotonicMs() - this.#startedMs < RESTORING_MS_MAX,
+      isRestoring: isEmpty && (leader !== 0 || clock.monotonicMs() - this.#startedMs < RESTORING_MS_MAX),
     };
   }
 
@@ -138,7 +139,7 @@ export class EphemeralClass implements EphemeralView {
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#succession.close();
-    this.census.close();
+    this.rollCall.close();
     this.#drop();
     await Promise.all(this.#closing);
   }

@@ -89,7 +89,7 @@ export function following(
 export interface Testimony {
   readonly node: NodeId;
   readonly bootEpoch: number;
-  /** False: it has restarted, and no leader has restored it. */
+  /** It remembers the log and its votes. False: it has restarted, and no leader has restored it. */
   readonly hasMemory: boolean;
   readonly hasLeader: boolean;
 }
@@ -100,20 +100,20 @@ export function blockEveryMajority(nodes: readonly NodeId[], generation: Generat
 }
 
 /**
- * lost: the voters that may still have their memory are no majority. stuck: those that answer are none, but one that is away
- * could make them one. `removed`: voters that have left the cluster.
+ * lost: the voters that may still have their memory are no majority. waiting: some have lost it, and the others are a majority only
+ * with a voter that is away; the generation is given up unless that one returns soon. `removed`: voters that have left the cluster.
  */
 export function verdictOn(
   generation: Generation,
   testimonies: readonly Testimony[],
   removed: readonly NodeId[],
-): 'alive' | 'stuck' | 'lost' {
+): 'alive' | 'waiting' | 'lost' {
   if (testimonies.some(({ hasLeader }) => hasLeader)) return 'alive';
   const sound = testimonies.filter(({ hasMemory }) => hasMemory).map(({ node }) => node);
   const empty = [...removed, ...testimonies.filter(({ hasMemory }) => !hasMemory).map(({ node }) => node)];
   if (blockEveryMajority(empty, generation)) return 'lost';
   const canElect = voterSetsOf(generation).every((set) => isMajority(set, (id) => sound.includes(id)));
-  return !canElect && blockEveryMajority([...sound, ...empty], generation) ? 'stuck' : 'alive';
+  return empty.length > 0 && !canElect && blockEveryMajority([...sound, ...empty], generation) ? 'waiting' : 'alive';
 }
 
 export function isMajority(voters: readonly NodeId[], counts: (node: NodeId) => boolean): boolean {

@@ -7,7 +7,7 @@ import type { Logger } from '../../base/log.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
 import type { LiveTopology } from '../topology.ts';
-import type { Census } from './census.ts';
+import type { RollCall } from './roll-call.ts';
 import {
   blockEveryMajority,
   decodeGeneration,
@@ -30,6 +30,7 @@ export interface SuccessionHost {
   readonly topology: LiveTopology;
   readonly text: Pick<SharedText, 'revision' | 'text' | 'refresh' | 'replace'>;
   readonly electionTimeoutMs: number;
+  readonly usesLeases: boolean;
   isUp(node: NodeId): boolean;
   /** Of this node, or of a connected one; 0 if it is unknown. */
   bootEpochOf(node: NodeId): number;
@@ -44,12 +45,12 @@ export function wantedVoters({ partitions }: LiveTopology): readonly NodeId[] {
 
 export class Succession {
   readonly #host: SuccessionHost;
-  readonly #census: Census;
+  readonly #rollCall: RollCall;
   #isClosed = false;
 
-  constructor(host: SuccessionHost, census: Census) {
+  constructor(host: SuccessionHost, rollCall: RollCall) {
     this.#host = host;
-    this.#census = census;
+    this.#rollCall = rollCall;
   }
 
   /** For a node that knows no leader. Rejects with ReplyError if the metadata group has none either. */
@@ -66,39 +67,53 @@ export class Succession {
    * equal rounds show that the same processes lacked their memory at once.
    */
   async #maybeEnd(generation: Generation, revision: number): Promise<void> {
-    const { clock, timers, text, log, electionTimeoutMs } = this.#host;
+    const { clock, text, log, electionTimeoutMs } = this.#host;
     const first = await this.#look(generation);
-    if (first.verdict === 'alive') return;
-    const untilMs = clock.monotonicMs() + (first.verdict === 'stuck' ? AWAITED_ELECTIONS * electionTimeoutMs : 0);
+    // Giving up is of use only if the next generation can begin.
+    if (first.verdict === 'alive' || (first.verdict === 'waiting' && this.#founders() === null)) return;
+    const untilMs = clock.monotonicMs() + (first.verdict === 'waiting' ? AWAITED_ELECTIONS * electionTimeoutMs : 0);
     do {
-      if (first.verdict === 'stuck') await new Promise<void>((resolve) => timers.after(ASK_AGAIN_MS, resolve));
+      if (first.verdict === 'waiting') await this.#pause(ASK_AGAIN_MS);
       if (this.#isClosed) return;
       const again = await this.#look(generation);
       if (again.verdict !== first.verdict || again.empty !== first.empty) return;
     } while (clock.monotonicMs() < untilMs);
     if (!(await text.replace(revision, JSON.stringify({ ...generation, isEnded: true })))) return;
-    log.warn('the ephemeral keys and locks are lost: no majority of their replicas has kept its memory', {
+    log.warn('the ephemeral keys and locks are lost: too many of their replicas have restarted or are away', {
       generation: generation.number,
     });
   }
 
   async #look(generation: Generation): Promise<{ readonly verdict: string; readonly empty: string }> {
-    const testimonies = await this.#census.ask(holdersOf(generation));
+    const testimonies = await this.#rollCall.ask(holdersOf(generation));
     const empty = testimonies.filter(({ hasMemory }) => !hasMemory).map(({ bootEpoch }) => bootEpoch);
     return { verdict: verdictOn(generation, testimonies, this.#removedOf(generation)), empty: empty.join() };
   }
 
   async #maybeBegin(ended: Generation, revision: number): Promise<void> {
     const host = this.#host;
-    const informed = (await this.#census.ask(holdersOf(ended))).map(({ node }) => node);
-    if (this.#isClosed || !blockEveryMajority([...informed, ...this.#removedOf(ended)], ended)) return;
+    const informed = (await this.#rollCall.ask(holdersOf(ended))).map(({ node }) => node);
+    if (!blockEveryMajority([...informed, ...this.#removedOf(ended)], ended)) return;
+    // A leader that is cut off answers reads until its lease ends.
+    if (host.usesLeases && informed.length < holdersOf(ended).length) await this.#pause(host.electionTimeoutMs);
+    const founders = this.#founders();
+    if (this.#isClosed || founders === null) return;
     const voters = wantedVoters(host.topology);
-    const isThere = (node: NodeId): boolean => host.isUp(node) && host.bootEpochOf(node) !== 0;
-    if (!isMajority(voters, isThere)) return;
-    const founders = voters.filter(isThere).map((node) => [node, host.bootEpochOf(node)] as const);
     const next = following(ended, { voters, founders, begunAtMs: host.clock.wallMs() });
     if (await host.text.replace(revision, JSON.stringify(next)))
       host.log.info('the ephemeral class begins, empty', { generation: next.number, voters });
+  }
+
+  /** The wanted voters that are connected; null if they are no majority. */
+  #founders(): Generation['founders'] | null {
+    const host = this.#host;
+    const voters = wantedVoters(host.topology);
+    const isThere = (node: NodeId): boolean => host.isUp(node) && host.bootEpochOf(node) !== 0;
+    return isMajority(voters, isThere) ? voters.filter(isThere).map((node) => [node, host.bootEpochOf(node)]) : null;
+  }
+
+  #pause(ms: number): Promise<void> {
+    return new Promise((resolve) => this.#host.timers.after(ms, resolve));
   }
 
   #removedOf(generation: Generation): readonly NodeId[] {

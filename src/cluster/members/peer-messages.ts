@@ -49,7 +49,7 @@ export interface Listeners {
   };
   readonly ephemeral: {
     readonly replica: Replica | undefined;
-    readonly census: { queried(from: NodeId, payload: Uint8Array): void; answered(payload: Uint8Array): void };
+    readonly rollCall: { queried(from: NodeId, payload: Uint8Array): void; answered(payload: Uint8Array): void };
     step(message: Message): void;
   };
   readonly leaderships: Leaderships;
@@ -112,7 +112,7 @@ export class PeerMessages {
         const reader = new ByteReader(payload);
         const group = reader.u32();
         this.#parts.router.leaderServes(group, from, reader.u64());
-        this.#parts.changes.leaderServes(group);
+        if (group !== EPHEMERAL_GROUP) this.#parts.changes.leaderServes(group);
         return;
       }
       case MESSAGE_KINDS.waitQuery:
@@ -150,6 +150,7 @@ export class PeerMessages {
         return;
       case MESSAGE_KINDS.protocol:
         this.#parts.formats.protocolTold(from, payload);
+        this.#tellEphemeralLeader(from);
         return;
       case MESSAGE_KINDS.members:
         this.#parts.members.told(from, payload);
@@ -161,10 +162,10 @@ export class PeerMessages {
         this.#parts.shape.merges.received(from, payload);
         return;
       case MESSAGE_KINDS.ephemeralQuery:
-        this.#parts.ephemeral.census.queried(from, payload);
+        this.#parts.ephemeral.rollCall.queried(from, payload);
         return;
       case MESSAGE_KINDS.ephemeralAnswer:
-        this.#parts.ephemeral.census.answered(payload);
+        this.#parts.ephemeral.rollCall.answered(payload);
         return;
       case MESSAGE_KINDS.shuttingDown:
         this.#parts.leaderships.linkDown(from);
@@ -183,6 +184,14 @@ export class PeerMessages {
     }
   }
 
+  /** Not with the other leaders at the start of a link: a node of an earlier build must not hear of this one. */
+  #tellEphemeralLeader(node: NodeId): void {
+    const { ephemeral, peers } = this.#parts;
+    if (ephemeral.replica?.isServing !== true) return;
+    peers.sendServing(node, ephemeral.replica);
+    peers.wake();
+  }
+
   linkUp(node: NodeId): void {
     this.#parts.leaderships.linkUp(node);
     this.#parts.peers.sendAddress(node);
@@ -193,9 +202,7 @@ export class PeerMessages {
     for (const replica of this.#parts.engine.replicas.values())
       if (replica.isServing) this.#parts.peers.sendServing(node, replica);
     this.#parts.engine.nodeFound(node);
-    const { replica: ephemeral } = this.#parts.ephemeral;
-    if (ephemeral?.isServing === true) this.#parts.peers.sendServing(node, ephemeral);
-    ephemeral?.nodeFound(node);
+    this.#parts.ephemeral.replica?.nodeFound(node);
     this.#parts.peers.wake();
   }
 

@@ -37,6 +37,8 @@ export interface PeersHost {
   readonly bootEpoch: number;
   /** True if this node's replica of the group supports the leader of a term (raft/read-index.ts). */
   supports(group: GroupId, term: Term): boolean;
+  /** False if the node runs a build that has no route to the group, and must not hear of it. */
+  knows(node: NodeId, group: GroupId): boolean;
 }
 
 export class Peers {
@@ -105,7 +107,7 @@ export class Peers {
   sendServing(to: NodeId, replica: Replica): void {
     const { transport } = this.#host;
     // The replica may have lost its leadership in this turn, and the present term may be another leader's.
-    if (replica.core.role !== 'leader') return;
+    if (replica.core.role !== 'leader' || !this.#host.knows(to, replica.group)) return;
     const writer = transport.begin(to, MESSAGE_KINDS.serving, false);
     if (writer === null) return;
     writer.u32(replica.group);

@@ -10,7 +10,7 @@ import type { Unblocking } from '../../partition/evaluate/job.ts';
 import type { KeyspaceCounts, KeyspaceStats } from '../../partition/evaluate/keyspace-stats.ts';
 import type { MemoryBudget } from '../../partition/evaluate/resident.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
-import { EPHEMERAL_OFF, notEphemeral, tryAgain } from '../../resp/errors.ts';
+import { CROSS_CLASS, EPHEMERAL_OFF, EPHEMERAL_TOO_EARLY, notEphemeral } from '../../resp/errors.ts';
 import type { ErrorReply, Reply } from '../../resp/reply.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import type { TransactionOptions } from '../../txn/interactive.ts';
@@ -30,7 +30,7 @@ import type {
   Work,
   WriteMark,
 } from '../api.ts';
-import type { MemoryReplica, Opening } from '../ephemeral/ephemeral-class.ts';
+import type { OpenedReplica, Opening } from '../ephemeral/ephemeral-class.ts';
 import type { Holds } from '../holds.ts';
 import { PROTOCOLS } from '../members/data-formats.ts';
 import type { Leaderships } from '../members/leaderships.ts';
@@ -41,8 +41,8 @@ import { isHandingOver } from '../metadata/placement.ts';
 import type { ReplicatedScripts } from '../metadata/script-catalog.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
 import { BackupRequests } from '../requests/backup-requests.ts';
-import { isEphemeral } from '../requests/ephemeral-requests.ts';
-import { fanOut } from '../requests/fan-out.ts';
+import { classOf } from '../requests/ephemeral-requests.ts';
+import { answerOfNoKeys, fanOut } from '../requests/fan-out.ts';
 import type { Route } from '../route.ts';
 import type { Scrub } from '../scrub/scrub.ts';
 import type { MergeStage } from '../shape/merge-stages.ts';
@@ -176,7 +176,7 @@ export class ClusterNode implements Cluster, WholeNode {
     return this.#replicas.mergeIn.stageOf(merge);
   }
 
-  openEphemeral(opening: Opening): MemoryReplica {
+  openEphemeral(opening: Opening): OpenedReplica {
     const send = this.#replicas.send.bind(this.#replicas);
     return new EphemeralReplica({ options: this.#options, parts: this.#parts, send }, opening);
   }
@@ -260,9 +260,10 @@ export class ClusterNode implements Cluster, WholeNode {
   }
 
   submit(work: Work): void {
-    const ephemeral = isEphemeral(work);
-    if (ephemeral !== false) {
-      this.#submitEphemeral(work, ephemeral === true ? this.#ephemeralRefusal(work) : ephemeral);
+    const dataClass = classOf(work);
+    if (dataClass !== 'durable') {
+      if (dataClass === 'both') work.complete(CROSS_CLASS);
+      else this.#submitEphemeral(work);
       return;
     }
     if (work.asOf !== undefined && work.asOf !== 0) {
@@ -277,22 +278,28 @@ export class ClusterNode implements Cluster, WholeNode {
     this.#parts.router.submit(work);
   }
 
-  #submitEphemeral(work: Work, refusal: ErrorReply | null): void {
+  #submitEphemeral(work: Work): void {
     const { router } = this.#parts;
-    if (refusal !== null) work.complete(refusal);
+    const answer = this.#ephemeralRefusal(work) ?? this.#answerForOtherMaster(work);
+    if (answer !== undefined) work.complete(answer);
     else if (work.mark.isHeld) work.mark.waitBehind(work);
     else router.submitTo(router.route(EPHEMERAL_GROUP), work);
   }
 
-  #ephemeralRefusal({ asOf = 0 }: Work): ErrorReply | null {
+  #ephemeralRefusal({ asOf = 0 }: Work): ErrorReply | undefined {
     const { router, transport, formats } = this.#parts;
     if (asOf !== 0) return notEphemeral('KAHUNA.ASOF');
+    if (router.route(EPHEMERAL_GROUP).leader !== 0 || this.ephemeral.voters.length > 0) return undefined;
     if (this.#options.ephemeralBytesMax() === 0) return EPHEMERAL_OFF;
-    if (router.route(EPHEMERAL_GROUP).term > 0) return null;
     const isEarlier = (node: NodeId): boolean => transport.isUp(node) && !formats.follows(node, PROTOCOLS.ephemeral);
-    return this.#topology.others.some(isEarlier)
-      ? tryAgain('a member runs an earlier build; nothing was applied')
-      : null;
+    return this.#topology.others.some(isEarlier) ? EPHEMERAL_TOO_EARLY : undefined;
+  }
+
+  /** Cluster clients add up the keys of all masters. The ephemeral ones count at the master of the first partition. */
+  #answerForOtherMaster(work: Work): Reply | undefined {
+    const answer = work.call === null ? undefined : answerOfNoKeys(work.call, this.random);
+    if (answer === undefined || this.#topology.partitions.length === 1) return undefined;
+    return work.partitions?.some(({ firstSlot }) => firstSlot === 0) === false ? answer : undefined;
   }
 
   answerAtOnce(read: QuickRead): Reply | undefined {

@@ -22,7 +22,7 @@ import { MemoryFiles } from '../../storage/memory/memory-files.ts';
 import { NO_LOG } from '../../storage/memory/no-log.ts';
 import type { Channel } from '../../transport/channel.ts';
 import { PURPOSES } from '../../transport/handshake.ts';
-import type { MemoryReplica, Opening } from '../ephemeral/ephemeral-class.ts';
+import type { OpenedReplica, Opening } from '../ephemeral/ephemeral-class.ts';
 import { firstTermOf, isTermOf } from '../ephemeral/generation.ts';
 import { SnapshotInstaller } from '../snapshots/snapshot-installer.ts';
 import { SnapshotSender } from '../snapshots/snapshot-sender.ts';
@@ -50,7 +50,7 @@ interface Running {
   readonly installer: SnapshotInstaller;
 }
 
-export class EphemeralReplica implements MemoryReplica {
+export class EphemeralReplica implements OpenedReplica {
   readonly #shared: SharedParts;
   readonly #opening: Opening;
   readonly #log: Logger;

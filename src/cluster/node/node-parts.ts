@@ -4,7 +4,7 @@
  */
 import { Alarm } from '../../base/alarm.ts';
 import { mustExist } from '../../base/assert.ts';
-import { EPHEMERAL_GROUP, type GroupId, METADATA_GROUP, SLOT_COUNT, type Term } from '../../base/ids.ts';
+import { EPHEMERAL_GROUP, type GroupId, METADATA_GROUP, type NodeId, SLOT_COUNT, type Term } from '../../base/ids.ts';
 import { slotOfKey, slotOfPrefix, tagOfSlot } from '../../base/slots.ts';
 import type { DataCommand } from '../../commands/define.ts';
 import type { Job } from '../../partition/evaluate/job.ts';
@@ -24,7 +24,7 @@ import { type Peer, Transport } from '../../transport/transport.ts';
 import { type Work, WriteMark } from '../api.ts';
 import { ClusterChangeFeed } from '../changes/change-feed.ts';
 import { ClusterChanges } from '../changes/changes.ts';
-import { EphemeralClass, type MemoryReplica, type Opening } from '../ephemeral/ephemeral-class.ts';
+import { EphemeralClass, type OpenedReplica, type Opening } from '../ephemeral/ephemeral-class.ts';
 import { holdRows, Holds, readHolds } from '../holds.ts';
 import { AppliedBarrier } from '../members/applied-barrier.ts';
 import { ClockCheck } from '../members/clock-check.ts';
@@ -75,7 +75,7 @@ export interface WholeNode {
   membersChanged(): void;
   /** How far this node is with a merge. */
   mergeStageOf(merge: ListedMerge): MergeStage;
-  openEphemeral(opening: Opening): MemoryReplica;
+  openEphemeral(opening: Opening): OpenedReplica;
 }
 
 export class NodeParts {
@@ -198,6 +198,8 @@ export class NodeParts {
       otherReplicas: () => (this.ephemeral.replica === undefined ? [] : [this.ephemeral.replica]),
     });
     const supports = (group: GroupId, term: Term): boolean => this.#replicaOf(group)?.core.supports(term) ?? false;
+    const knows = (node: NodeId, group: GroupId): boolean =>
+      group !== EPHEMERAL_GROUP || this.formats.follows(node, PROTOCOLS.ephemeral);
     this.peers = new Peers({
       platform,
       transport: this.transport,
@@ -207,6 +209,7 @@ export class NodeParts {
       },
       bootEpoch: options.identity.bootEpoch,
       supports,
+      knows,
     });
     this.snapshotSender = new SnapshotSender({
       platform,
@@ -308,6 +311,7 @@ export class NodeParts {
       get groups() {
         return topology.groups;
       },
+      isEphemeralServed: () => this.router.route(EPHEMERAL_GROUP).leader !== 0,
       submitTo: (group, work) => {
         this.router.submitTo(this.router.route(group), work);
       },
@@ -382,7 +386,7 @@ export class NodeParts {
       engine: this.engine,
       router: this.router,
       peers: this.peers,
-      knows: (node, group) => group !== EPHEMERAL_GROUP || this.formats.follows(node, PROTOCOLS.ephemeral),
+      knows,
     });
     this.forwarder = new Forwarder({
       transport: this.transport,
@@ -607,6 +611,7 @@ export class NodeParts {
       log,
       topology,
       electionTimeoutMs,
+      usesLeases: options.readConsistency === 'lease',
       transport: this.transport,
       text: this.generationText,
       bytesMax: options.ephemeralBytesMax,

@@ -1,18 +1,16 @@
 /** Tells the requests of the ephemeral class from the others: their calls name its database (commands/ephemeral.ts). */
-import { CROSS_CLASS } from '../../resp/errors.ts';
-import type { ErrorReply } from '../../resp/reply.ts';
 import { EPHEMERAL_DATABASE } from '../../values/value.ts';
 import type { Work } from '../api.ts';
 
-/** Hot path: asked for each request. Returns an error for a transaction that has both classes. */
-export function isEphemeral({ call, transaction }: Pick<Work, 'call' | 'transaction'>): boolean | ErrorReply {
-  if (call !== null) return isOfClass(call);
-  if (transaction === null) return false;
+/** Hot path: asked for each request. */
+export function classOf({ call, transaction }: Pick<Work, 'call' | 'transaction'>): 'durable' | 'ephemeral' | 'both' {
+  if (call !== null) return isEphemeral(call) ? 'ephemeral' : 'durable';
+  if (transaction === null) return 'durable';
   const { calls, watched } = transaction;
-  if (!calls.some(isOfClass) && !watched.some(isOfClass)) return false;
-  return (calls.every(isOfClass) && watched.every(isOfClass)) || CROSS_CLASS;
+  if (!calls.some(isEphemeral) && !watched.some(isEphemeral)) return 'durable';
+  return calls.every(isEphemeral) && watched.every(isEphemeral) ? 'ephemeral' : 'both';
 }
 
-function isOfClass({ database }: { readonly database: number }): boolean {
+function isEphemeral({ database }: { readonly database: number }): boolean {
   return database === EPHEMERAL_DATABASE;
 }

@@ -63,6 +63,11 @@ export interface FanOutHost {
   submitOverAll(work: Work): void;
 }
 
+/** The answer to a command about all keys that covers no partition; undefined for other commands. */
+export function answerOfNoKeys({ command: { name } }: Call, random: Random): Reply | undefined {
+  return name === 'SCAN' ? ['0', []] : JOINS[name]?.([], random);
+}
+
 /** For a command without keys: a slot of the partition that answers it; null if all do. */
 export function slotWithoutKeys(call: Pick<Call, 'command' | 'argv'>): Slot | null {
   const { name } = call.command;

@@ -2,7 +2,7 @@
  * Internal commands of this node to one partition or to all; each partition answers as of its own time.
  */
 import { KahunaError } from '../../base/errors.ts';
-import type { GroupId, Timestamp } from '../../base/ids.ts';
+import { EPHEMERAL_GROUP, type GroupId, type Timestamp } from '../../base/ids.ts';
 import type { Clock } from '../../base/platform.ts';
 import type { DataCommand } from '../../commands/define.ts';
 import type { ScriptKind } from '../../commands/view.ts';
@@ -22,6 +22,7 @@ import {
 } from '../../partition/records/past-changes-codec.ts';
 import { NOT_BUSY } from '../../resp/errors.ts';
 import { ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
+import { EPHEMERAL_DATABASE } from '../../values/value.ts';
 import { type Work, WriteMark } from '../api.ts';
 import { joinKeyspaces, keyspaceOf, keyspaceRow, killRow, timestampRow } from '../metadata/internal-rows.ts';
 import { decodedReply, UNREADABLE } from './decoded-reply.ts';
@@ -31,6 +32,7 @@ export interface GroupCallsHost {
   readonly commandTimeoutMs: number;
   /** All partitions. Another array means that they were split or merged. */
   readonly groups: readonly GroupId[];
+  isEphemeralServed(): boolean;
   submitTo(group: GroupId, work: Work): void;
 }
 
@@ -79,12 +81,14 @@ export class GroupCalls {
     return options.groups === undefined && all !== this.#host.groups ? this.#each(command, args, options) : replies;
   }
 
-  /** SCRIPT KILL or FUNCTION KILL at every partition: OK if it ends a script anywhere, otherwise the reason why not. */
+  /** SCRIPT KILL or FUNCTION KILL at every leader: OK if it ends a script anywhere, otherwise the reason why not. */
   async killScripts(kind: ScriptKind, deadlineMs: number): Promise<Reply> {
-    const replies = await Promise.all(
-      this.#host.groups.map((group) => this.call(group, killRow, [Buffer.from(kind)], { deadlineMs })),
-    );
-    return mostTelling(replies);
+    const args = [Buffer.from(kind)];
+    const replies = this.#host.groups.map((group) => this.call(group, killRow, args, { deadlineMs }));
+    // A request would begin the class if it does not run.
+    if (this.#host.isEphemeralServed())
+      replies.push(this.call(EPHEMERAL_GROUP, killRow, args, { deadlineMs, database: EPHEMERAL_DATABASE }));
+    return mostTelling(await Promise.all(replies));
   }
 
   async keyspaceCounts(options: CallOptions): Promise<KeyspaceCounts> {

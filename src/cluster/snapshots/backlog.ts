@@ -34,6 +34,8 @@ import type { SnapshotStage } from './snapshot-stage.ts';
 import { Throttle } from './throttle.ts';
 
 const LOG_MEMORIES = 16;
+/** The same for the ephemeral class, whose files are in memory. */
+const LOG_MEMORIES_IN_MEMORY = 2;
 /** Time between two looks for entries to keep, in ms. The log holds each entry for some seconds. */
 const KEEP_LOOK_MS = 100;
 /** Time between two looks whether the follower has acknowledged more, in ms. */
@@ -110,7 +112,8 @@ export class Backlog {
       const before = this.#keptIndex;
       const last = before + entries.length;
       const content = encodedMessage(this.#appendOf({ index: before, term: replica.core.termAt(before) }, entries));
-      const bytesMax = LOG_MEMORIES * replica.keepBytes + 2 * this.snapshotBytes;
+      const memories = replica.ephemeral === undefined ? LOG_MEMORIES : LOG_MEMORIES_IN_MEMORY;
+      const bytesMax = memories * replica.keepBytes + 2 * this.snapshotBytes;
       if (this.#files.reduce((sum, { bytes }) => sum + bytes, content.length) > bytesMax)
         throw new Error(`clients have written more than ${bytesMax} bytes; raise snapshot-rate or log-memory-size`);
       const file = { name: `backlog-${this.#to}-${last}`, last, bytes: content.length };

@@ -26,6 +26,7 @@ export class FrozenView implements View {
   readonly timestamp: number;
   readonly revision: number;
   readonly random: Random;
+  readonly ephemeral: View['ephemeral'];
   readonly encodingLimits: EncodingLimits;
   readonly protocol: Protocol;
   countsLookups = false;
@@ -57,6 +58,7 @@ export class FrozenView implements View {
     this.protocol = protocol;
     this.firstRunMs = view.firstRunMs;
     this.#wallAheadMs = view.wallAheadOf();
+    this.ephemeral = view.ephemeral;
     this.space = view.spaceOf(call.database);
     const space = keySpace(call.command, this.space);
     const keys = keyIndices(call.command, call.argv).map((i) => (call.argv[i] as Buffer).toString('latin1'));

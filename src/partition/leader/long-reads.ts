@@ -83,13 +83,13 @@ export class LongReads {
 
 /** Large collections that the call reads and that are in memory, all or in part. */
 export function largeOf(
-  { view: { residents, spaces } }: Tenure,
+  { view }: Tenure,
   { command, argv, database }: JobCall,
 ): readonly { readonly resident: ResidentKey; readonly isWhole: boolean }[] {
-  const space = keySpace(command, spaces.spaceOf(database));
+  const space = keySpace(command, view.spaceOf(database));
   return keyIndices(command, argv).flatMap((at, i) => {
     if (keyUse(command, argv, i).includes('OW')) return [];
-    const resident = residents.get(space, argv[at]?.toString('latin1') ?? '');
+    const resident = view.residents.get(space, argv[at]?.toString('latin1') ?? '');
     const value = resident?.value;
     return resident !== undefined && value instanceof LargeCollection ? [{ resident, isWhole: value.isWhole }] : [];
   });

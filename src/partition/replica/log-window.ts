@@ -143,7 +143,7 @@ export class LogWindow {
 
   fillLedger(ledger: RequestLedger): void {
     for (const answer of this.#carriedAnswers()) ledger.add(answer, 0);
-    for (const data of this.#outsideEntries()) ledger.addAll(data, answersOf(data), 0);
+    for (const data of this.#answersBeforeLog()) ledger.addAll(data, answersOf(data), 0);
     for (const { data, index } of this.#answering(this.#host.core.lastIndex))
       ledger.addAll(data, answersOf(data), index);
   }
@@ -151,7 +151,7 @@ export class LogWindow {
   /** Answers in entries up to `index`, and those that came with the last snapshot. */
   answersUpTo(index: LogIndex): readonly RecordedAnswer[] {
     const answers = [...this.#carriedAnswers()];
-    for (const data of this.#outsideEntries()) answers.push(...decodeAnswers(data));
+    for (const data of this.#answersBeforeLog()) answers.push(...decodeAnswers(data));
     for (const { data } of this.#answering(index)) answers.push(...decodeAnswers(data));
     return answers;
   }
@@ -182,8 +182,8 @@ export class LogWindow {
   }
 
   /** Data with the answers of entries before the log in memory. */
-  #outsideEntries(): readonly Uint8Array[] {
-    return [...this.#earlierEntries(), ...this.#shed.answering];
+  #answersBeforeLog(): readonly Uint8Array[] {
+    return [...this.#earlierEntries(), ...this.#shed.answersOnly];
   }
 
   #earlierEntries(): readonly Uint8Array[] {
@@ -244,12 +244,12 @@ export class LogWindow {
   }
 
   /** As `excessBytes`, with the young entries that are on the disk only: a start reads all of them into memory. */
-  get youngExcessBytes(): number {
+  get excessWithShedBytes(): number {
     return this.excessBytes + this.#shed.bytes;
   }
 
   /** The same without long entries. */
-  get shortExcessBytes(): number {
+  get excessOfShortBytes(): number {
     return this.excessBytes - this.longBytes(0, this.#host.core.lastIndex) + this.#shed.shortBytes;
   }
 
@@ -276,7 +276,7 @@ export class LogWindow {
     const { clock, requestWindowMs } = this.#host;
     const aged = this.#shed.forgetBefore(clock.monotonicMs() - requestWindowMs);
     const hasDroppedShed = aged !== null && this.#dropFromDisk(aged);
-    // All entries in memory are younger than shed ones.
+    // The log on disk is cut from its front. While shed entries are young, so are all in memory.
     const hasDroppedOld = this.#shed.isEmpty && this.#dropOld();
     this.#maybeShed();
     return hasDroppedShed || hasDroppedOld;
@@ -299,8 +299,15 @@ export class LogWindow {
     const last = this.#endOfExcess(Math.min(this.#checkpoint.index, appliedIndex, this.#host.wantedFrom - 1));
     if (last === 0) return;
     const entries = Array.from({ length: last + 1 - core.firstIndex }, (_, i) => this.#entry(core.firstIndex + i));
-    this.#shed.add(entries, clock.monotonicMs());
+    this.#shed.add(entries, Math.min(clock.monotonicMs(), this.#appendedBy(last)));
     this.#dropFromMemory(last);
+  }
+
+  /** A monotonic time in ms after which no entry up to this index was appended; Infinity if the timeline does not tell. */
+  #appendedBy(last: LogIndex): number {
+    const step = this.#timeline.findLast(({ index }) => index <= last);
+    if (step !== undefined) return step.appendedMs + TIMELINE_STEP_MS;
+    return this.#timeline[0]?.appendedMs ?? Number.POSITIVE_INFINITY;
   }
 
   #dropFromMemory(last: LogIndex): void {

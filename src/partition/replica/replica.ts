@@ -203,7 +203,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
   }
 
   get isBackedUp(): boolean {
-    return this.applier.pendingBytes > UNAPPLIED_BYTES_MAX || this.window.youngExcessBytes > LOG_BYTES_MAX;
+    return this.applier.pendingBytes > UNAPPLIED_BYTES_MAX || this.window.excessWithShedBytes > LOG_BYTES_MAX;
   }
 
   get readsNewFormat(): boolean {
@@ -218,7 +218,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
     const { applier, window, core } = this;
     return (
       applier.pendingBytes - window.longBytes(applier.index, core.commitIndex) > UNAPPLIED_BYTES_MAX ||
-      window.shortExcessBytes > LOG_BYTES_MAX
+      window.excessOfShortBytes > LOG_BYTES_MAX
     );
   }
 

@@ -12,9 +12,9 @@ import { answersOf, withAnswersOnly } from '../records/entry-format.ts';
 /** Entries that were dropped together. */
 interface Run {
   readonly last: { readonly index: LogIndex; readonly term: Term };
-  /** Monotonic ms at which they were dropped. */
-  readonly shedMs: number;
-  readonly answering: readonly Uint8Array[];
+  /** None was appended after this monotonic time, in ms. */
+  readonly appendedMs: number;
+  readonly answersOnly: readonly Uint8Array[];
   readonly bytes: number;
   readonly shortBytes: number;
 }
@@ -39,27 +39,27 @@ export class ShedEntries {
   }
 
   /** The data of entries with the same answers, and without changes. */
-  get answering(): readonly Uint8Array[] {
-    return this.#runs.flatMap(({ answering }) => answering);
+  get answersOnly(): readonly Uint8Array[] {
+    return this.#runs.flatMap(({ answersOnly }) => answersOnly);
   }
 
-  add(entries: readonly Entry[], shedMs: number): void {
+  add(entries: readonly Entry[], appendedMs: number): void {
     const last = entries.at(-1);
     if (last === undefined) return;
-    const answering = entries
+    const answersOnly = entries
       .filter(({ type, data }) => type === ENTRY_TYPES.normal && data.length > 0 && answersOf(data).count > 0)
       .map(({ data }) => withAnswersOnly(data));
     const bytes = sizeOf(entries);
     const shortBytes = sizeOf(entries.filter(({ data }) => data.length < UNCOUNTED_ENTRY_BYTES));
-    this.#runs.push({ last: { index: last.index, term: last.term }, shedMs, answering, bytes, shortBytes });
+    this.#runs.push({ last: { index: last.index, term: last.term }, appendedMs, answersOnly, bytes, shortBytes });
     this.#bytes += bytes;
     this.#shortBytes += shortBytes;
   }
 
-  /** Forgets the entries that were dropped before this monotonic time. Returns the last of them; null if there is none. */
+  /** Forgets the entries that were appended before this monotonic time. Returns the last of them; null if there is none. */
   forgetBefore(ms: number): Run['last'] | null {
     let last: Run['last'] | null = null;
-    for (let [run] = this.#runs; run !== undefined && run.shedMs < ms; [run] = this.#runs) {
+    for (let [run] = this.#runs; run !== undefined && run.appendedMs < ms; [run] = this.#runs) {
       this.#runs.shift();
       this.#bytes -= run.bytes;
       this.#shortBytes -= run.shortBytes;

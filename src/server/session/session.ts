@@ -208,7 +208,7 @@ export class Session extends SessionState implements ConnectionHandler {
   }
 
   /** False if a command for this database must wait: earlier ones are of the other class, and it could overtake them. */
-  entersClass(database: number): boolean {
+  tryEnterClass(database: number): boolean {
     const isEphemeral = database === EPHEMERAL_DATABASE;
     if (isEphemeral !== this.#wasEphemeral && !this.#replies.isEmpty) return false;
     this.#wasEphemeral = isEphemeral;

@@ -1,5 +1,5 @@
 /** Bugs in the ephemeral class. */
-import { Census } from '../../../src/cluster/ephemeral/census.ts';
+import { RollCall } from '../../../src/cluster/ephemeral/roll-call.ts';
 import { EphemeralClass } from '../../../src/cluster/ephemeral/ephemeral-class.ts';
 import { ClusterNode } from '../../../src/cluster/node/cluster-node.ts';
 import { aimed, type PlantedBug } from './bug.ts';
@@ -17,8 +17,8 @@ export const EPHEMERAL_BUGS: readonly PlantedBug[] = [
   {
     name: 'the ephemeral class is given up whenever its leader dies',
     plant: () =>
-      method(Census.prototype, 'ask', (ask) => {
-        return async function (this: Census, nodes) {
+      method(RollCall.prototype, 'ask', (ask) => {
+        return async function (this: RollCall, nodes) {
           return (await ask.call(this, nodes)).map((one) => ({ ...one, hasMemory: false, hasLeader: false }));
         };
       }),

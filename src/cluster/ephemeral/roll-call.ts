@@ -13,7 +13,7 @@ import { MESSAGE_KINDS } from '../message-kinds.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
 import type { Testimony } from './generation.ts';
 
-export interface CensusHost {
+export interface RollCallHost {
   readonly node: NodeId;
   readonly timers: Timers;
   readonly transport: Pick<Transport, 'begin' | 'end'>;
@@ -28,13 +28,13 @@ export interface CensusHost {
 
 type Memory = Pick<Testimony, 'hasMemory' | 'hasLeader'>;
 
-export class Census {
-  readonly #host: CensusHost;
+export class RollCall {
+  readonly #host: RollCallHost;
   readonly #own: () => Memory;
   readonly #open = new Map<number, (memory: Memory | null) => void>();
   #lastNumber = 0;
 
-  constructor(host: CensusHost, own: () => Memory) {
+  constructor(host: RollCallHost, own: () => Memory) {
     this.#host = host;
     this.#own = own;
   }
