@@ -11,7 +11,7 @@ import type { KeyspaceCounts, KeyspaceStats } from '../../partition/evaluate/key
 import type { MemoryBudget } from '../../partition/evaluate/resident.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
 import { CROSS_CLASS, EPHEMERAL_OFF, EPHEMERAL_TOO_EARLY, notEphemeral } from '../../resp/errors.ts';
-import type { ErrorReply, Reply } from '../../resp/reply.ts';
+import type { Reply } from '../../resp/reply.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import type { TransactionOptions } from '../../txn/interactive.ts';
 import type { TransactionStats } from '../../txn/transaction-stats.ts';
@@ -286,7 +286,7 @@ export class ClusterNode implements Cluster, WholeNode {
     else router.submitTo(router.route(EPHEMERAL_GROUP), work);
   }
 
-  #ephemeralRefusal({ asOf = 0 }: Work): ErrorReply | undefined {
+  #ephemeralRefusal({ asOf = 0 }: Work): Reply | undefined {
     const { router, transport, formats } = this.#parts;
     if (asOf !== 0) return notEphemeral('KAHUNA.ASOF');
     if (router.route(EPHEMERAL_GROUP).leader !== 0 || this.ephemeral.voters.length > 0) return undefined;
