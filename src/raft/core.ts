@@ -243,8 +243,8 @@ export class RaftCore extends RaftView {
   }
 
   /**
-   * While a node is barred it does not stand for election. A leader that is barred continues until it transfers
-   * leadership or resigns.
+   * While a node is barred it stands for election only if no other has won for several time-outs. A leader that is barred
+   * continues until it transfers leadership or resigns.
    */
   bar(isBarred: boolean): void {
     this.state.isBarred = isBarred;

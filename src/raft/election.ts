@@ -20,10 +20,16 @@ import type { Message, MessageType } from './types.ts';
 
 /** Ticks between two requests of an early voter at its start. */
 const HURRIED_TICKS = 2;
+/** A barred node stands after this many time-outs without a leader: its log may be the only one that can win. */
+const BARRED_TIMEOUTS = 4;
 
 /** Starts an election with a request for prevotes, if this node may stand and hears no leader. */
 export function campaign(s: RaftState): void {
   if (s.role === 'leader' || !s.isPromotable || s.holdsStill) return;
+  askForPreVotes(s);
+}
+
+function askForPreVotes(s: RaftState): void {
   becomePreCandidate(s);
   requestVotes(s, MESSAGE_TYPES.preVote, 0);
   decide(s);
@@ -161,6 +167,7 @@ export function handleTimeoutNow(s: RaftState, m: Message): void {
 export function tickElection(s: RaftState): void {
   s.electionElapsed++;
   if ((s.electionElapsed >= s.electionTimeout || isHurried(s)) && s.isPromotable) campaign(s);
+  else if (s.isBarred && s.electionElapsed >= BARRED_TIMEOUTS * s.electionTimeout && s.isEligible) askForPreVotes(s);
 }
 
 /** The other voters may not be connected or founded yet, so one request is not enough. A prevote disturbs no leader. */

@@ -133,7 +133,12 @@ export class RaftState {
    * that removes this node may be behind it, and then only this node can win. It does not count its own vote then.
    */
   get isPromotable(): boolean {
-    if (this.incoming !== null || this.isBarred || this.isAmnesiac) return false;
+    return !this.isBarred && this.isEligible;
+  }
+
+  /** The same, whether this node is barred or not. */
+  get isEligible(): boolean {
+    if (this.incoming !== null || this.isAmnesiac) return false;
     return this.isVoter || isVoterOf(this.membership.at(this.log.commit), this.id);
   }
 

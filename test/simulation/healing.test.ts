@@ -140,6 +140,21 @@ describe('healing', function () {
     assert.deepEqual(world.violations, []);
   });
 
+  it('a damaged replica with the longest log hands it on, if the only other one that runs cannot be elected', async () => {
+    const cluster = await Cluster.start();
+    const { world, leader, follower: behind } = cluster;
+    const third = world.machines.find((machine) => machine !== leader && machine !== behind);
+    world.kill(behind);
+    await cluster.call('SET', 'last', 'acknowledged');
+    world.kill(third);
+    leader.boot?.enter(() => cluster.replica(leader).quarantine('a test'));
+    await cluster.until('nobody leads', () => cluster.replica(leader).role !== 'leader');
+    world.start(behind);
+    await cluster.until('the intact one leads', () => world.leaderOf(GROUP)?.machine === behind);
+    await cluster.until('rebuilt', () => !cluster.replica(leader).isQuarantined);
+    assert.equal(String(await cluster.call('GET', 'last')), 'acknowledged');
+  });
+
   it('the quarantine outlives the process, and entries committed meanwhile are applied after the rebuild', async () => {
     const cluster = await Cluster.start();
     const { world, follower } = cluster;

@@ -6,7 +6,7 @@
  *
  * Idea: only the data is suspect. The Raft log has its own checksums, and votes and acknowledgements concern only the
  * log. So the replica continues to vote and to store entries, and the group is no weaker. It stops everything that
- * reads the data: it does not lead, serve, send snapshots or make checkpoints. It asks its leader for a copy, stages
+ * reads the data: it does not serve, send snapshots or make checkpoints. It asks its leader for a copy, stages
  * the copy like any snapshot (snapshot-stage.ts), waits until its own log is committed up to the copy's index, replaces
  * the data, and applies its log from there on. If the missing entries are gone from the leader's log, the copy replaces
  * the log too, as a snapshot does. A copy that is older than the log's checkpoint is refused, because the log would not
@@ -15,7 +15,7 @@
  * A file `quarantine/<group>` contains the reason and exists during the whole procedure. It is durable before the first
  * copy is requested. At a start, it means that the data must not be used; the replica then opens with its log alone.
  *
- * If all replicas are damaged, the partition has no leader, and the log of each node gives the reason. That is better
+ * If all replicas are damaged, no leader serves, and the log of each node gives the reason. That is better
  * than wrong data.
  *
  *   rebuild request: u32 group

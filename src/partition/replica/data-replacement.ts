@@ -3,7 +3,7 @@
  * describes the whole procedure), or because the missing entries are gone from the leader's log.
  *
  * Damage concerns only the data, not the log: until a copy has arrived, the replica votes and stores entries, but does
- * not apply them, nor lead.
+ * not apply them, nor serve. It leads only to hand its log to a successor, if no other replica can win an election.
  *
  * Invariant: the log continues where the data ends. A copy is as of an entry that is committed here; a snapshot
  * replaces the log as well.
@@ -21,6 +21,9 @@ export class DataReplacement {
   #damage: string | null = null;
   /** Index up to which the core has handed out committed entries. */
   #handedIndex: LogIndex;
+  /** The terms in which the damage was found, and in which this replica has last tried to hand its leadership over. */
+  #damagedTerm: Term = 0;
+  #transferTerm: Term = 0;
 
   constructor(replica: Replica, appliedIndex: LogIndex) {
     this.#replica = replica;
@@ -51,6 +54,7 @@ export class DataReplacement {
   quarantine(reason: string): void {
     if (this.#damage !== null) return;
     this.#damage = reason;
+    this.#damagedTerm = this.#replica.core.term;
     this.#replica.core.bar(true);
     // The batch that is being written came from the log, which is intact.
     void this.#replica.applier.suspend();
@@ -68,7 +72,11 @@ export class DataReplacement {
     const { voters } = core.confState;
     const successors = core.followers().filter(({ id, isRecentlyActive }) => isRecentlyActive && voters.includes(id));
     const best = successors.sort((a, b) => b.match - a.match)[0];
-    if (best === undefined || !core.transferLeadership(best.id)) core.resign();
+    // It was elected for its log, and waits until a follower has taken that. Without answers the core steps down.
+    if (core.term > this.#damagedTerm && (best?.match ?? 0) === 0) return;
+    const hasFailed = this.#transferTerm === core.term;
+    this.#transferTerm = core.term;
+    if (hasFailed || best === undefined || !core.transferLeadership(best.id)) core.resign();
   }
 
   #endQuarantine(): void {

@@ -512,7 +512,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
     this.sleep.ticked();
     // Hot path (bench: compat/bench/idle.ts). A tick gives work to a follower only by ending the wait for its leader.
     if (this.core.role === 'follower' && this.core.leader !== 0) return;
-    if (this.isQuarantined && !this.core.isTransferring) this.core.resign();
+    if (this.isQuarantined) this.replacement.leaveOffice();
     this.#leadership.tick();
     // A lease is renewed in turns.
     if (this.#leadership.tenure !== null && this.#options.readConsistency === 'lease') this.#host.wake(this);
