@@ -1,4 +1,5 @@
 /** Socket.IO: a chat on several servers, each of which speaks to another node, with both of its adapters for Redis. */
+import { once } from 'node:events';
 import { createServer } from 'node:http';
 
 import { createAdapter, createShardedAdapter } from '@socket.io/redis-adapter';
@@ -21,15 +22,17 @@ async function until(what, check) {
 /** Two servers, each with a socket that hears `heard`. */
 async function openServers(ports, adapterOf, heard) {
   const clients = [];
-  const open = (port) => {
+  const open = async (port) => {
     const client = noErrors(new Redis({ host: '127.0.0.1', port }), `node ${port}`);
     clients.push(client);
+    // ioredis fails its own check for readiness if a subscription is made between its connect and that check.
+    await once(client, 'ready');
     return client;
   };
   const servers = [];
   for (const [index, port] of [0, 1].map((at) => [at, ports[at % ports.length]])) {
     const http = createServer();
-    const server = new Server(http, { adapter: adapterOf(open(port), open(port)) });
+    const server = new Server(http, { adapter: adapterOf(await open(port), await open(port)) });
     server.on('connection', (socket) => {
       socket.on('say', (room, text) => server.to(room).emit('said', text));
       socket.join(['all', `room${index}`]);
