@@ -12,6 +12,9 @@ import type { World } from './world.ts';
 /** Errors that workloads expect as answers. */
 const EXPECTED = /^(NOSEQ|HISTORYGONE|BUSYGROUP|NOGROUP) /;
 
+/** The trace keeps many thousand lines, and values may have megabytes. */
+const TRACED_LENGTH_MAX = 2_000;
+
 /** `home`: the node to which all clients connect, if they should not choose one. */
 export function createSimStage(world: World, home: string | null = null): Stage {
   const { profile, scheduler, machines } = world;
@@ -80,7 +83,7 @@ export function createSimStage(world: World, home: string | null = null): Stage 
       const said = outcome.kind === 'ok' ? JSON.stringify(plain(outcome.reply)) : outcome.error;
       world.noteClient(said.length);
       const { kind } = outcome;
-      world.traceLater(() => `${client} ${request.join(' ')} (since ${startMs.toFixed(2)}) -> ${kind} ${said}`);
+      traceOperation(world, { client, startMs, kind, words: request.map(shortened), said: shortened(said) });
       const error =
         outcome.kind !== 'ok' ? outcome.error : outcome.reply instanceof ErrorReply ? outcome.reply.text : '';
       if (error === '') return;
@@ -94,6 +97,26 @@ export function createSimStage(world: World, home: string | null = null): Stage 
       world.violation(text);
     },
   };
+}
+
+/** A function of its own, so that the kept line holds nothing else of the operation. */
+function traceOperation(
+  world: World,
+  {
+    client,
+    startMs,
+    kind,
+    words,
+    said,
+  }: { client: string; startMs: number; kind: string; words: string[]; said: string },
+): void {
+  world.traceLater(() => `${client} ${words.join(' ')} (since ${startMs.toFixed(2)}) -> ${kind} ${said}`);
+}
+
+/** A copy of the beginning: a slice would keep the whole string in memory. */
+function shortened(word: string | number): string {
+  const text = String(word);
+  return text.length <= TRACED_LENGTH_MAX ? text : `${Buffer.from(text.slice(0, TRACED_LENGTH_MAX)).toString()}…`;
 }
 
 /**
