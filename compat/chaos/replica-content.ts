@@ -1,16 +1,18 @@
 /**
  * Checks that all replicas hold the same data. Nodes answer from their leaders, so a client cannot find that out. This
  * code reads the databases themselves after their nodes have ended: every newest record of every node, byte by byte.
- * Older versions and a node's own records are left out, since each replica deletes them at its own pace.
+ * It leaves out older versions, which each replica deletes at its own pace, and a node's own records, such as the answers
+ * that came with a snapshot.
  */
 import { join } from 'node:path';
 
 import { Level } from 'level';
 
-import { allRecords, decodeRecordKey, recordKeyLength } from '../../src/storage/data/keys.ts';
+import { partitionRange } from '../../src/partition/records/ranges.ts';
+import { decodeRecordKey, METADATA_SLOT, recordKeyLength } from '../../src/storage/data/keys.ts';
 import { RespClient } from '../harness/client.ts';
 import type { Endpoint } from '../harness/deployment.ts';
-import type { KahunaCluster, KahunaNode } from '../harness/kahuna.ts';
+import type { KahunaCluster } from '../harness/kahuna.ts';
 import { pause, waitFor } from '../harness/wait.ts';
 import { type ReplicaStatus, replicasOf } from './status.ts';
 
@@ -41,10 +43,10 @@ export async function compareReplicas(cluster: KahunaCluster): Promise<ContentVe
   await Promise.all(cluster.nodes.map((node) => node.kill()));
   const [first, ...others] = cluster.nodes;
   if (first === undefined) throw new Error('a cluster without nodes');
-  const expected = await recordsOf(first);
+  const expected = await recordsIn(first.dataFolder);
   const differences: string[] = [];
   for (const node of others)
-    differences.push(...differencesOf(`${first.name} and ${node.name}`, expected, await recordsOf(node)));
+    differences.push(...differencesOf(`${first.name} and ${node.name}`, expected, await recordsIn(node.dataFolder)));
   return { differences, recordCount: expected.size };
 }
 
@@ -72,12 +74,13 @@ function told({ group, term, last, commit, applied }: ReplicaStatus): string {
   return `${group}: ${term} ${last}${commit < last || applied < last ? ` under way ${commit} ${applied}` : ''}`;
 }
 
-async function recordsOf(node: KahunaNode): Promise<Map<string, string>> {
-  const database = new Level<Uint8Array, Uint8Array>(join(node.dataFolder, 'data'), {
+/** The newest records that replicas have in common, from the data folder of a node that has ended. In hex. */
+export async function recordsIn(dataFolder: string): Promise<Map<string, string>> {
+  const database = new Level<Uint8Array, Uint8Array>(join(dataFolder, 'data'), {
     keyEncoding: 'view',
     valueEncoding: 'view',
   });
-  const { start, end } = allRecords();
+  const { start, end } = partitionRange({ first: 0, last: METADATA_SLOT });
   const records = new Map<string, string>();
   try {
     for await (const [key, sealed] of database.iterator({ gte: start, lt: end })) {

@@ -2,14 +2,20 @@
  * The evaluation of a chaos run: the errors that are excused, and the chart.
  */
 import { strict as assert } from 'node:assert';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+
+import { Level } from 'level';
 
 import { htmlReport } from '../../compat/chaos/html-report.ts';
 import { ChaosStage } from '../../compat/chaos/stage.ts';
 import type { RunResult } from '../../compat/chaos/scenario-run.ts';
 import { SCENARIOS } from '../../compat/chaos/scenarios.ts';
 import { chart, summaryLine } from '../../compat/chaos/text-report.ts';
-import { differencesOf } from '../../compat/chaos/replica-content.ts';
-import { encodeRecordKey } from '../../src/storage/data/keys.ts';
+import { differencesOf, recordsIn } from '../../compat/chaos/replica-content.ts';
+import { carriedAnswersKey } from '../../src/partition/records/carried-answers.ts';
+import { encodeRecordKey, METADATA_SLOT } from '../../src/storage/data/keys.ts';
 import { faultNamed } from '../../compat/chaos/faults/index.ts';
 import { type FaultRecord, Timeline, type Told, type Trouble, unexcused } from '../../compat/chaos/timeline.ts';
 
@@ -89,6 +95,22 @@ describe('the records of two replicas', () => {
 
   it('are the same if every record is', () => {
     assert.deepEqual(differencesOf('n1 and n2', new Map([[hex('a'), '01']]), new Map([[hex('a'), '01']])), []);
+  });
+
+  it('include the metadata, but not the answers that a node got with a snapshot', async () => {
+    const folder = await mkdtemp(join(tmpdir(), 'kahuna-replica-'));
+    try {
+      const common = [encodeRecordKey(7, 0, 'a'), encodeRecordKey(METADATA_SLOT, 0, 'b')];
+      const database = new Level(join(folder, 'data'), { keyEncoding: 'view' });
+      for (const key of [...common, carriedAnswersKey(5)]) await database.put(key, 'x');
+      await database.close();
+      assert.deepEqual(
+        [...(await recordsIn(folder)).keys()],
+        common.map((key) => Buffer.from(key).toString('hex')),
+      );
+    } finally {
+      await rm(folder, { recursive: true });
+    }
   });
 
   it('differ by a value, and by a record that one of them lacks', () => {
