@@ -100,6 +100,16 @@ describe('the ephemeral class', () => {
       release();
     });
 
+    it('are written without waiting for a heartbeat', async () => {
+      await begin(3);
+      const client = await connect('n1', '255');
+      await client('SET first 1');
+      const startMs = world.time.monotonicMs();
+      for (let i = 1; i <= 20; i++) assert.equal(await client('INCR n'), i);
+      const tookMs = world.time.monotonicMs() - startMs;
+      assert.ok(tookMs < 50, `20 writes took ${tookMs} ms`);
+    });
+
     it('are acknowledged only when a majority has them', async () => {
       await begin(3);
       await (await connect('n1', '255'))('SET k 1');

@@ -239,7 +239,7 @@ export class Engine {
   }
 
   #maybeFlush(): void {
-    const { raftLog } = this.#options;
+    const { raftLog, events } = this.#options;
     if (raftLog.isFlushing) return;
     const waiting = this.#waiting;
     this.#waiting = [];
@@ -249,6 +249,8 @@ export class Engine {
       const staged = this.#staged;
       this.#staged = [];
       for (const { replica, ready } of staged) replica.persisted(ready);
+      // No turn may follow that would send the answers of followers.
+      if (staged.length > 0) events.flushMessages();
       return;
     }
     this.#flushing = this.#staged;
