@@ -1,9 +1,10 @@
 /**
  * Faults of clocks. They need libfaketime; see `fake-clocks.ts`.
  */
+import type { KahunaNode } from '../../harness/kahuna.ts';
 import { seconds } from '../../harness/report.ts';
 import { pause, waitFor } from '../../harness/wait.ts';
-import { wallOffsetMs } from '../fake-clocks.ts';
+import { type FakeClocks, wallOffsetMs } from '../fake-clocks.ts';
 import type { FaultContext, FaultPlan, FaultRow } from './fault.ts';
 
 const HOUR_MS = 3_600_000;
@@ -32,21 +33,31 @@ function step({ clocks, random }: FaultContext, nodes: FaultPlan['nodes']): Faul
     nodes: [],
     keepsQuorum: true,
     async act() {
-      for (const { node, offsetMs } of steps) clocks.step(node, offsetMs);
-      const seen: string[] = [];
-      for (const { node, offsetMs } of steps) {
-        const seenMs = await waitFor(
-          { what: `${node.name} to see its clock`, timeoutMs: SEEN_TIMEOUT_MS },
-          async () => {
-            const ms = await wallOffsetMs(node);
-            return Math.abs(ms - offsetMs) < 300 ? ms : null;
-          },
-        );
-        seen.push(`${node.name} is off by ${Math.round(seenMs)} ms`);
-      }
+      const seen = await setClocks(clocks, steps);
       await pause(wrongMs);
-      for (const { node } of steps) clocks.step(node, 0);
+      // Setting a clock back is a step, too: it must not fall into the next fault.
+      await setClocks(
+        clocks,
+        nodes.map((node) => ({ node, offsetMs: 0 })),
+      );
       return seen.join(', ');
     },
   };
+}
+
+/** Resolves when each node sees its clock, with the offsets in words. */
+async function setClocks(
+  clocks: FakeClocks,
+  steps: readonly { readonly node: KahunaNode; readonly offsetMs: number }[],
+): Promise<readonly string[]> {
+  for (const { node, offsetMs } of steps) clocks.step(node, offsetMs);
+  const seen: string[] = [];
+  for (const { node, offsetMs } of steps) {
+    const seenMs = await waitFor({ what: `${node.name} to see its clock`, timeoutMs: SEEN_TIMEOUT_MS }, async () => {
+      const ms = await wallOffsetMs(node);
+      return Math.abs(ms - offsetMs) < 300 ? ms : null;
+    });
+    seen.push(`${node.name} is off by ${Math.round(seenMs)} ms`);
+  }
+  return seen;
 }
