@@ -96,6 +96,8 @@ export class MemoryBudget {
 class SpaceTable {
   readonly keys: KeyTable;
   usedBytes = 0;
+  /** True if the space has no key besides these. */
+  isWhole = false;
 
   constructor(hashSeed: number) {
     this.keys = new KeyTable(hashSeed);
@@ -164,9 +166,20 @@ export class ResidentTable {
     // The versions of transaction records are never compared.
     if (resident.value === undefined && resident.space !== TRANSACTION_SPACE) this.forgetUpTo(resident.version);
     const space = this.#spaceOf(resident.space);
+    if (resident.value !== undefined) space.isWhole = false;
     space.keys.remove(resident);
     this.#account(space, -resident.memoryBytes);
     resident.memoryBytes = 0;
+  }
+
+  /**
+   * True if all keys of the space are here: from a moment at which it had none until the first one leaves memory.
+   * `keyCount`: the number of its keys now.
+   */
+  isWhole(space: Space, keyCount: number): boolean {
+    const table = this.#spaceOf(space);
+    if (keyCount === 0) table.isWhole = true;
+    return table.isWhole;
   }
 
   countOf(space: Space): number {

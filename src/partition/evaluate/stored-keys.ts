@@ -6,7 +6,7 @@
  */
 import type { Timestamp } from '../../base/ids.ts';
 import type { Space, Value } from '../../values/value.ts';
-import type { RecordReader } from '../records/record-reader.ts';
+import type { LoadedKey, RecordReader } from '../records/record-reader.ts';
 import type { CommitClock } from './commit-clock.ts';
 import type { EvaluationContext } from './evaluation-context.ts';
 import { KeyNotResident } from './evaluation-ends.ts';
@@ -59,13 +59,21 @@ export class StoredKeys {
 
   /** Loads the key if it exists. Throws KeyNotResident if it is too long to be read at once. */
   load(space: Space, key: string): ResidentKey | undefined {
-    const loaded = this.#reader.readKey(space, key);
+    const loaded = this.#read(space, key);
     if (loaded === undefined || loaded.timestamp <= this.#spaces.flushedAt(space)) {
       this.knownAbsent(space, key);
       return undefined;
     }
     if (loaded.value === null) throw new KeyNotResident(space, key);
     return this.admit(space, key, loaded.value, loaded);
+  }
+
+  /** Asking LevelDB for an absent key takes longer than the rest of a pipelined SET, so it is avoided if possible. */
+  #read(space: Space, key: string): LoadedKey | undefined {
+    if (!this.#residents.isWhole(space, this.#spaces.keyCount(space))) return this.#reader.readKey(space, key);
+    // Throws if another partition has the key.
+    this.#context.host.slotOf(key);
+    return undefined;
   }
 
   /** Makes a key resident with the state that LevelDB holds. */
@@ -87,7 +95,7 @@ export class StoredKeys {
 
   /** The newest state of the key, without making it resident. */
   newest(space: Space, key: string): NewestKey {
-    const loaded = this.#reader.readKey(space, key);
+    const loaded = this.#read(space, key);
     const flushedAt = this.#spaces.flushedAt(space);
     // A flush has killed the record: the sweep will delete it, and no tombstone is needed.
     const absent = { version: Math.max(this.#residents.forgottenVersion, flushedAt), value: undefined, expiresAtMs: 0 };
