@@ -1,5 +1,5 @@
 /**
- * Lets the redis-server on the PATH (6.2 or later) write the files in test/migrate/written-by/VERSION/: `dump.rdb` and `dump.json`
+ * Lets the redis-server on the PATH (6.0 or later) write the files in test/migrate/written-by/VERSION/: `dump.rdb` and `dump.json`
  * with all types in all encodings; after more changes `preamble` and `commands`, its two kinds of append-only files, and `log.json`.
  * The JSON files have what a client read of that Redis.
  */
@@ -57,9 +57,24 @@ const CHANGES = [
   ...["EVAL redis.call('incr',KEYS[1]) 1 scripted", 'SORT set:32 STORE sorted', 'MOVE bits 3', 'SWAPDB 3 15'],
 ];
 
+/** For Redis 6.0: the commands that came with 6.2, and what it gets in their place. */
+const BEFORE_6_2: readonly (readonly [RegExp, string])[] = [
+  [/^SET (\S+) 1 PXAT (\d+)$/, 'SET $1 1;PEXPIREAT $1 $2'],
+  [/ KEEPTTL GET$/, ' KEEPTTL'],
+  [/^XGROUP CREATECONSUMER .*/, 'PING'],
+  [/^COPY .*/, 'SELECT 15;HSET copy f v;SELECT 0'],
+  [/^GETEX (\S+) PERSIST$/, 'PERSIST $1'],
+  [/^LMOVE (\S+ \S+) .*/, 'RPOPLPUSH $1'],
+  [/^GETDEL /, 'DEL '],
+];
+
 const binary = findToolOrSay('redis-server', 'files for the tests of import') ?? process.exit(3);
 const [, version = ''] = /v=(\S+)/.exec(execFileSync(binary, ['--version'], { encoding: 'utf8' })) ?? [];
 const isRedis6 = version.startsWith('6.');
+const known = (lines: readonly string[]): readonly string[] =>
+  version.startsWith('6.0.')
+    ? lines.flatMap((line) => BEFORE_6_2.reduce((text, [from, to]) => text.replace(from, to), line).split(';'))
+    : lines;
 
 for (const kind of ['preamble', 'commands']) {
   const server = await startRedis({ binary, durable: false, args: isRedis6 ? [] : ['--enable-debug-command', 'yes'] });
@@ -70,7 +85,7 @@ for (const kind of ['preamble', 'commands']) {
     writeFileSync(target(name), `${JSON.stringify(await contentsOf(redis), null, 2)}\n`);
   mkdirSync(target(''), { recursive: true });
 
-  await send(redis, KEYS);
+  await send(redis, known(KEYS));
   await redis.set(Buffer.from([0, 255, 13, 10]), Buffer.from([200, 0]));
   await send(redis, ['CONFIG SET hll-sparse-max-bytes 0', 'PFADD hll:dense a b c']);
   if (!isRedis6) {
@@ -89,7 +104,7 @@ for (const kind of ['preamble', 'commands']) {
     { what: 'the rewrite', timeoutMs: 60_000 },
     async () => !/aof_rewrite_(in_progress|scheduled):1/.test(await redis.info()),
   );
-  await send(redis, [...CHANGES, 'CONFIG SET appendonly no']);
+  await send(redis, [...known(CHANGES), 'CONFIG SET appendonly no']);
   rmSync(target(kind), { recursive: true, force: true });
   cpSync(join(directory, isRedis6 ? 'appendonly.aof' : 'appendonlydir'), target(kind), { recursive: true });
   await writeContents('log.json');

@@ -8,7 +8,7 @@ import { startKahuna } from '../harness/kahuna.ts';
 import { readOptions } from '../harness/options.ts';
 import { removeFolder, temporaryFolder } from '../harness/process.ts';
 import { startRedis } from '../harness/redis.ts';
-import { stepLine } from '../harness/report.ts';
+import { seconds, stepLine } from '../harness/report.ts';
 import { findToolOrSay } from '../harness/tools.ts';
 import { pause, waitFor, within } from '../harness/wait.ts';
 import { assertEqual, change, fill, send } from './keys.ts';
@@ -110,6 +110,7 @@ const STEPS: Readonly<Record<string, () => Promise<string>>> = {
   },
 
   async live() {
+    const startMs = performance.now();
     let round = 0;
     await follow(redisPort, async () => {
       for (let afterCopy = 0; afterCopy < 30; afterCopy += printed.includes('Copied') ? 1 : 0) {
@@ -118,8 +119,9 @@ const STEPS: Readonly<Record<string, () => Promise<string>>> = {
       }
       await untilPrinted('Equal');
     });
+    const tookMs = performance.now() - startMs;
     await assertEqual(kahuna, redis);
-    return `${options.keys} keys, with ${round} rounds of changes meanwhile`;
+    return `${options.keys} keys in ${seconds(tookMs)}, with ${round} rounds of changes meanwhile`;
   },
 
   async lag() {

@@ -1,4 +1,4 @@
-/** What a client reads of a server, with commands that Redis 6.2 has too. */
+/** What a client reads of a server, with commands that Redis 6.0 has too. */
 import { createHash } from 'node:crypto';
 import type { Redis } from 'ioredis';
 
