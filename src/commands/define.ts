@@ -163,6 +163,8 @@ export interface DataCommand extends CommandSpec {
   readonly tellsTimeFrom: number;
   /** For locks and sequences, which SELECT does not concern: whether a request names the ephemeral class. Else null. */
   readonly asksEphemeral: ((argv: readonly Buffer[]) => boolean) | null;
+  /** Finds words that the arity permits, but that count as a wrong number of arguments, so that they fail a whole MULTI. */
+  readonly hasExtraWords: ((argv: readonly Buffer[]) => boolean) | null;
   readonly subcommands: readonly DataCommand[];
 }
 
@@ -234,6 +236,7 @@ export function defineCommand(
     readonly run: (view: View, args: Args) => Reply;
     readonly perKey?: PerKey;
     readonly asksEphemeral?: (argv: readonly Buffer[]) => boolean;
+    readonly hasExtraWords?: (argv: readonly Buffer[]) => boolean;
     /** Only for exceptions: commands that read keys count, those that change them do not. */
     readonly countsLookups?: boolean;
     /** Only for exceptions: commands in O(1) never run long, all others may. */
@@ -259,6 +262,7 @@ export function defineCommand(
     countsLookups: countsLookups ?? (flags.includes('readonly') && group !== 'kahuna' && group !== 'server'),
     perKey: definition.perKey ?? null,
     asksEphemeral: definition.asksEphemeral ?? null,
+    hasExtraWords: definition.hasExtraWords ?? null,
     subcommands: [],
     run: isSubcommand
       ? (view, args) => {
@@ -288,6 +292,7 @@ export function defineContainer(
     tellsTimeFrom: Infinity,
     perKey: null,
     asksEphemeral: null,
+    hasExtraWords: null,
     subcommands,
     run: (_view, args) => fail(unknownSubcommand(definition.name, args.bytes())),
   };

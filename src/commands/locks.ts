@@ -24,7 +24,6 @@ import {
   SYNTAX_ERROR,
   fail,
   invalidExpireTime,
-  wrongArity,
 } from '../resp/errors.ts';
 import { MapReply, NULL_ARRAY, OK, type Reply, ReplyError } from '../resp/reply.ts';
 import { clampToSafe, parseInt64 } from '../values/integer.ts';
@@ -113,12 +112,11 @@ const extend = defineCommand({
   complexity: 'O(1)',
   flags: ['write', 'fast'],
   args: [key('resource'), text('owner'), after('PX', integer('ttl')), EPHEMERAL],
-  asksEphemeral: isEphemeralAt(6),
+  ...mayEndInEphemeral(6),
   run: (view, args): Reply => {
     const resource = readResource(args);
     const owner = readOwner(args);
     const expiresAtMs = readExpiry(args, 'KAHUNA.LOCK|EXTEND', view.nowMs);
-    endArguments(args, 'KAHUNA.LOCK|EXTEND');
     const lock = findLock(view, resource);
     if (lock === undefined || !isHeldBy(view, resource, { lock, owner })) return null;
     return renew(view, resource, { lock, expiresAtMs });
@@ -133,11 +131,10 @@ const release = defineCommand({
   complexity: 'O(1)',
   flags: ['write', 'fast'],
   args: [key('resource'), text('owner'), EPHEMERAL],
-  asksEphemeral: isEphemeralAt(4),
+  ...mayEndInEphemeral(4),
   run: (view, args): Reply => {
     const resource = readResource(args);
     const owner = readOwner(args);
-    endArguments(args, 'KAHUNA.LOCK|RELEASE');
     const lock = findLock(view, resource);
     if (lock === undefined || !isHeldBy(view, resource, { lock, owner })) return 0;
     putLock(view, resource, new Lock({ token: lock.highestToken, owner: null, expiresAtMs: 0, acquiredAt: 0 }));
@@ -154,10 +151,9 @@ const info = defineCommand({
   flags: ['readonly', 'fast'],
   tellsTimeFrom: 0,
   args: [key('resource'), EPHEMERAL],
-  asksEphemeral: isEphemeralAt(3),
+  ...mayEndInEphemeral(3),
   run: (view, args): Reply => {
     const resource = readResource(args);
-    endArguments(args, 'KAHUNA.LOCK|INFO');
     const lock = findLock(view, resource);
     if (lock === undefined || !isHeld(view, resource, lock)) return NULL_ARRAY;
     return new MapReply([
@@ -178,10 +174,9 @@ const tokenCommand = defineCommand({
   complexity: 'O(1)',
   flags: ['readonly', 'fast'],
   args: [key('resource'), EPHEMERAL],
-  asksEphemeral: isEphemeralAt(3),
+  ...mayEndInEphemeral(3),
   run: (view, args): Reply => {
     const resource = readResource(args);
-    endArguments(args, 'KAHUNA.LOCK|TOKEN');
     return findLock(view, resource)?.highestToken ?? 0;
   },
 });
@@ -195,7 +190,7 @@ const list = defineCommand({
   flags: ['readonly'],
   args: [integer('cursor'), optional(after('MATCH', pattern())), optional(after('COUNT', integer('count'))), EPHEMERAL],
   // The other options come in pairs.
-  asksEphemeral: (argv) => argv.length % 2 === 0 && isEphemeralAt(argv.length - 1)(argv),
+  asksEphemeral: (argv) => argv.length % 2 === 0 && hasWord(argv, -1, 'EPHEMERAL'),
   run: (view, args): Reply => {
     if (view.ephemeral !== undefined) args.reset(args.argv.slice(0, -1), args.database).skip(1);
     const { cursor, count, matches, filter } = readScanOptions(args, false);
@@ -216,10 +211,8 @@ const fence = defineCommand({
   complexity: 'O(1)',
   flags: ['readonly', 'fast'],
   args: [key('resource'), integer('token'), EPHEMERAL],
-  asksEphemeral: isEphemeralAt(3),
+  ...mayEndInEphemeral(3),
   run: (view, args): Reply => {
-    // A misspelt option must not let the transaction pass without its fence.
-    if (args.remaining > (view.ephemeral === undefined ? 2 : 3)) return view.abort(wrongArity('KAHUNA.FENCE'));
     const resource = readResource(args);
     const token = parseInt64(args.bytes()) ?? fail(BAD_TOKEN);
     if (token < 1) fail(BAD_TOKEN);
@@ -253,14 +246,10 @@ function readOwner(args: Args): string {
   return owner === '' ? fail(EMPTY_OWNER) : owner;
 }
 
-/** Parses `[EPHEMERAL]` to the end. The request has come to the class that it names. */
-function endArguments(args: Args, command: string): void {
-  args.maybeToken('EPHEMERAL');
-  if (args.remaining > 0) fail(wrongArity(command));
-}
-
-function isEphemeralAt(index: number): (argv: readonly Buffer[]) => boolean {
-  return (argv) => hasWord(argv, index, 'EPHEMERAL');
+/** For a command of `count` words, after which only EPHEMERAL may follow. A misspelt option must not let a MULTI pass. */
+function mayEndInEphemeral(count: number): Record<'asksEphemeral' | 'hasExtraWords', (argv: readonly Buffer[]) => boolean> {
+  const asksEphemeral = (argv: readonly Buffer[]): boolean => hasWord(argv, count, 'EPHEMERAL');
+  return { asksEphemeral, hasExtraWords: (argv) => argv.length > (asksEphemeral(argv) ? count + 1 : count) };
 }
 
 function isEphemeralClaim(argv: readonly Buffer[]): boolean {

@@ -367,7 +367,7 @@ function refusalOf(
   { readOnly }: CallMode,
   caller: ScriptCaller | null,
 ): ErrorReply | null {
-  if (!acceptsCount(entry.arity, argv.length)) return SCRIPT_WRONG_ARITY;
+  if (!acceptsCount(entry.arity, argv.length) || entry.row?.hasExtraWords?.(argv) === true) return SCRIPT_WRONG_ARITY;
   if (entry.isForbidden) return SCRIPT_NOT_ALLOWED;
   const denied = caller === null ? null : caller.refusal(entry.name, argv);
   if (denied !== null) return denied;

@@ -97,7 +97,7 @@ export class Dispatcher {
   dispatch(session: Session, argv: readonly Buffer[]): void {
     const entry = this.#find(session, argv);
     if (entry === null) return;
-    if (!entry.acceptsArgumentCount(argv.length)) {
+    if (!entry.acceptsArgumentCount(argv.length) || entry.data?.hasExtraWords?.(argv) === true) {
       this.#reject(session, entry, wrongArity(entry.fullName));
       return;
     }

@@ -53,6 +53,7 @@ export class Client {
     const argv = words.map((word) => (typeof word === 'string' ? Buffer.from(word, 'latin1') : word));
     const row = findRow(argv);
     if (row.arity >= 0 ? argv.length !== row.arity : argv.length < -row.arity) return wrongArity(row.name);
+    if (row.hasExtraWords?.(argv) === true) return wrongArity(row.name);
     rowsRun.add(row.name);
     const savepoint = this.view.savepoint();
     const changes = this.view.changeCount;

@@ -212,8 +212,15 @@ describe('the ephemeral class', () => {
       assert.deepEqual(await fenced(1), ['OK']);
       await client('KAHUNA.LOCK RELEASE l me EPHEMERAL');
       assert.match(await fenced(1), /^FENCED/);
-      for (const line of ['SELECT 0', 'MULTI', 'KAHUNA.FENCE l 1 EPHEMERL', 'SET guarded 1']) await client(line);
-      assert.match(await client('EXEC'), /wrong number of arguments/);
+      await client('SELECT 0');
+      for (const wrong of ['FENCE l 1 EPHEMERL', 'LOCK RELEASE l me more', 'LOCK INFO l EPHEMERAL more']) {
+        await client('MULTI');
+        assert.match(await client(`KAHUNA.${wrong}`), /wrong number of arguments/);
+        await client('SET guarded 1');
+        assert.match(await client('EXEC'), /^EXECABORT/);
+      }
+      const script = 'redis.call("KAHUNA.FENCE","l",1,"EPHEMERL")redis.call("SET","guarded",1)';
+      assert.match(await client(`EVAL ${script} 0`), /Wrong number of args/);
       assert.deepEqual([await client('EXISTS guarded'), await client('SELECT 255')], [0, 'OK']);
       await world.time.pass(5_000);
       const { usedBytes } = statusOf('n1');
