@@ -1,4 +1,4 @@
-/** What kahuna-cli prints as JSON, and KAHUNA.BACKUP answers, about the contents of a place. */
+/** The contents of a place, in the form that kahuna-cli prints as JSON and KAHUNA.BACKUP answers. */
 import { type Archive, isBaseOf, listArchives, verifyArchive } from './archives.ts';
 import { type Listed, manifestsOf, mustFindChain, verifyBackup } from './catalog.ts';
 import { coveredSpans } from './coverage.ts';

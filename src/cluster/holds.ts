@@ -357,7 +357,7 @@ export class Holds implements HoldsApi {
     const wanted = held.at;
     const { groups } = this.#host;
     const moments = await Promise.all(groups.map((group) => this.#tell(group, held, deadlineMs)));
-    // What was split off meanwhile may not know the hold.
+    // A partition that was split off meanwhile may not know the hold.
     if (groups !== this.#host.groups) return this.#tellAll(held, deadlineMs);
     // If the metadata group kept no history before, it begins with this change of the list, or with an earlier hold,
     // even one that was not acknowledged.

@@ -247,7 +247,9 @@ function readOwner(args: Args): string {
 }
 
 /** For a command of `count` words, after which only EPHEMERAL may follow. A misspelt option must not let a MULTI pass. */
-function mayEndInEphemeral(count: number): Record<'asksEphemeral' | 'hasExtraWords', (argv: readonly Buffer[]) => boolean> {
+function mayEndInEphemeral(
+  count: number,
+): Record<'asksEphemeral' | 'hasExtraWords', (argv: readonly Buffer[]) => boolean> {
   const asksEphemeral = (argv: readonly Buffer[]): boolean => hasWord(argv, count, 'EPHEMERAL');
   return { asksEphemeral, hasExtraWords: (argv) => argv.length > (asksEphemeral(argv) ? count + 1 : count) };
 }

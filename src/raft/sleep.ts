@@ -12,7 +12,7 @@ import type { LogIndex, NodeId, Term } from '../base/ids.ts';
 import { isJoint } from './membership.ts';
 import type { RaftState } from './state.ts';
 
-/** What the leader says of a group that falls asleep. */
+/** The leader's notice that its group falls asleep. */
 export interface SleepingLeader {
   readonly leader: NodeId;
   readonly term: Term;

@@ -2,7 +2,7 @@
 import { assert, mustExist } from '../base/assert.ts';
 import type { GroupId, Term, Timestamp } from '../base/ids.ts';
 import { type KeyName, type TransactionId, transactionName } from '../partition/records/key-locks.ts';
-import { changeOf, type Fetched } from '../partition/records/transaction-codec.ts';
+import { changeOf, type Fetched } from '../partition/records/transaction-messages.ts';
 import { KeyMap } from './key-map.ts';
 import type { Mark } from './participants.ts';
 import type { TransactionView } from './transaction-view.ts';

@@ -22,7 +22,7 @@
  * coordinator, after it received the promise.
  */
 import type { GroupId, Term, Timestamp } from '../base/ids.ts';
-import type { Fetched } from '../partition/records/transaction-codec.ts';
+import type { Fetched } from '../partition/records/transaction-messages.ts';
 
 interface Promised {
   term: Term;

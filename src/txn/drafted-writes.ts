@@ -5,7 +5,8 @@
  */
 import { DRAFT_STATES, draftRow } from '../partition/evaluate/collection-drafts.ts';
 import { DRAFTED_ELEMENTS_MAX, DRAFTS_BYTES_MAX, PAGE_ELEMENT_BYTES_MAX } from '../partition/limits.ts';
-import { encodeDraft, type KeyWrite } from '../partition/records/transaction-codec.ts';
+import { encodeDraft } from '../partition/records/transaction-codec.ts';
+import type { KeyWrite } from '../partition/records/transaction-messages.ts';
 import { ErrorReply } from '../resp/reply.ts';
 import { LargeCollection } from '../values/collections/large.ts';
 import { pack, type PackedCollection } from '../values/collections/packed.ts';

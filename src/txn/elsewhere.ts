@@ -4,7 +4,7 @@ import type { DataCommand } from '../commands/define.ts';
 import type { View } from '../commands/view.ts';
 import type { JobCall } from '../partition/evaluate/job.ts';
 import type { KeyName } from '../partition/records/key-locks.ts';
-import type { SentCall } from '../partition/records/transaction-codec.ts';
+import type { SentCall } from '../partition/records/transaction-messages.ts';
 import type { Protocol, Reply } from '../resp/reply.ts';
 import type { WholeObject } from '../values/whole.ts';
 import type { Called } from './step-replies.ts';

@@ -30,7 +30,7 @@ import type { Publication } from '../commands/publication.ts';
 import { RequestAborted } from '../partition/evaluate/evaluation-ends.ts';
 import type { JobCall } from '../partition/evaluate/job.ts';
 import type { KeyName } from '../partition/records/key-locks.ts';
-import type { KeyCheck, KeyWrite } from '../partition/records/transaction-codec.ts';
+import type { KeyCheck, KeyWrite } from '../partition/records/transaction-messages.ts';
 import { steady } from '../partition/wall-time.ts';
 import { conflict, genericError, TRANSACTION_READ_ONLY } from '../resp/errors.ts';
 import { isElsewhere } from '../resp/key-elsewhere.ts';

@@ -2,7 +2,7 @@
  * Large collections that a transaction has made are sent as one text (values/collections/packed.ts). Packing them takes
  * some ms for thousands of elements, so it is done over several turns of the event loop.
  */
-import type { KeyWrite } from '../partition/records/transaction-codec.ts';
+import type { KeyWrite } from '../partition/records/transaction-messages.ts';
 import { earlierOf } from '../values/collections/ends.ts';
 import { LargeCollection } from '../values/collections/large.ts';
 import { pack, PackedCollection } from '../values/collections/packed.ts';

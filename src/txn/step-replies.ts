@@ -6,16 +6,8 @@ import { KahunaError } from '../base/errors.ts';
 import type { Announcement } from '../commands/publication.ts';
 import { decodeHalted, type HaltedAnswer } from '../partition/records/halt-codec.ts';
 import { hasPublications, splitPublications } from '../partition/records/publications.ts';
-import {
-  type CopyAnswer,
-  decodeCalled,
-  decodeCopied,
-  decodeFetched,
-  decodeOutcome,
-  type Fetched,
-  type KeyWrite,
-  type Outcome,
-} from '../partition/records/transaction-codec.ts';
+import { decodeCalled, decodeCopied, decodeFetched, decodeOutcome } from '../partition/records/transaction-codec.ts';
+import type { CopyAnswer, Fetched, KeyWrite, Outcome } from '../partition/records/transaction-messages.ts';
 import { decodeReplies } from '../resp/decode.ts';
 import { tryAgain, uncertain } from '../resp/errors.ts';
 import { EncodedReply, ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';

@@ -28,11 +28,8 @@ import {
   encodeRenewal,
   encodeResolve,
   encodeStatus,
-  type Intent,
-  type KeyCheck,
-  type KeyWrite,
-  type Outcome,
 } from '../partition/records/transaction-codec.ts';
+import type { Intent, KeyCheck, KeyWrite, Outcome } from '../partition/records/transaction-messages.ts';
 import { transactionTooLarge, tryAgain } from '../resp/errors.ts';
 import { isElsewhere } from '../resp/key-elsewhere.ts';
 import { ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';

@@ -38,7 +38,12 @@ import { Outbox } from '../partition/evaluate/outbox.ts';
 import { SENT_COLLECTION_BYTES_MAX } from '../partition/limits.ts';
 import type { KeyName } from '../partition/records/key-locks.ts';
 import type { WholeChange } from '../partition/records/open-transactions.ts';
-import { changeOf, type Fetched, type FetchedObject, type KeyWrite } from '../partition/records/transaction-codec.ts';
+import {
+  changeOf,
+  type Fetched,
+  type FetchedObject,
+  type KeyWrite,
+} from '../partition/records/transaction-messages.ts';
 import { collectionElsewhere, notAcrossPartitions } from '../resp/errors.ts';
 import { type ErrorReply, type Protocol, type Reply, ReplyError } from '../resp/reply.ts';
 import { isCollection } from '../values/codec.ts';

@@ -1,6 +1,6 @@
 /** A transaction's change of a key: its form in messages, and its size. */
 import type { KeyName } from '../partition/records/key-locks.ts';
-import type { KeyWrite } from '../partition/records/transaction-codec.ts';
+import type { KeyWrite } from '../partition/records/transaction-messages.ts';
 import { COLLECTION_ID_BYTES, LargeCollection } from '../values/collections/large.ts';
 import type { Value } from '../values/value.ts';
 import { type WholeObject, wholeSize } from '../values/whole.ts';

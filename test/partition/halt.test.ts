@@ -10,7 +10,8 @@ import {
   type HaltedAnswer,
 } from '../../src/partition/records/halt-codec.ts';
 import { haltKey, type WholeChange, wholeKey } from '../../src/partition/records/open-transactions.ts';
-import { encodeIds, type KeyCheck, type KeyWrite } from '../../src/partition/records/transaction-codec.ts';
+import { encodeIds } from '../../src/partition/records/transaction-codec.ts';
+import type { KeyCheck, KeyWrite } from '../../src/partition/records/transaction-messages.ts';
 import { TRANSACTION_SPACE } from '../../src/values/value.ts';
 import { A, B, C, put, valuesOf, WAITING, World } from './transaction-world.ts';
 

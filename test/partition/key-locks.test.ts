@@ -13,7 +13,7 @@ import {
   type TransactionPart,
   transactionName,
 } from '../../src/partition/records/key-locks.ts';
-import type { Intent } from '../../src/partition/records/transaction-codec.ts';
+import type { Intent } from '../../src/partition/records/transaction-messages.ts';
 
 const KEYS = [
   { space: 0, key: 'a' },

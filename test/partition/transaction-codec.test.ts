@@ -39,8 +39,8 @@ import {
   encodeOutcome,
   encodeResolve,
   encodeStatus,
-  type KeyCheck,
 } from '../../src/partition/records/transaction-codec.ts';
+import type { KeyCheck } from '../../src/partition/records/transaction-messages.ts';
 import { withEnd } from '../../src/values/collections/ends.ts';
 import { pack } from '../../src/values/collections/packed.ts';
 import { stringFromBytes } from '../../src/values/string.ts';

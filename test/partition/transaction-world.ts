@@ -12,11 +12,8 @@ import {
   encodeLock,
   encodeResolve,
   encodeStatus,
-  type Fetched,
-  type Intent,
-  type KeyCheck,
-  type Outcome,
 } from '../../src/partition/records/transaction-codec.ts';
+import type { Fetched, Intent, KeyCheck, Outcome } from '../../src/partition/records/transaction-messages.ts';
 import { decodeReplies } from '../../src/resp/decode.ts';
 import { EncodedReply, ErrorReply, type Reply, Status } from '../../src/resp/reply.ts';
 import { type Space, TRANSACTION_SPACE } from '../../src/values/value.ts';

@@ -5,7 +5,8 @@
 import { strict as assert } from 'node:assert';
 import type { TransactionId } from '../../src/partition/records/key-locks.ts';
 import { TURN_LEASE_MS } from '../../src/partition/limits.ts';
-import { type AwaitRequest, encodeAwait, encodeIds } from '../../src/partition/records/transaction-codec.ts';
+import { encodeAwait, encodeIds } from '../../src/partition/records/transaction-codec.ts';
+import type { AwaitRequest } from '../../src/partition/records/transaction-messages.ts';
 import type { Reply } from '../../src/resp/reply.ts';
 import type { JobFields } from './leader.ts';
 import { A, B, put, shown, valuesOf, WAITING, World } from './transaction-world.ts';

@@ -85,7 +85,7 @@ export function following(
   };
 }
 
-/** What a voter says about its replica, after it has read the record. */
+/** A voter's report on its replica, made after it has read the record. */
 export interface Testimony {
   readonly node: NodeId;
   readonly bootEpoch: number;

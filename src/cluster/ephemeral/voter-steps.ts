@@ -7,7 +7,7 @@ import type { ConfChange } from '../../raft/types.ts';
 import { changing, type GroupNow, nextStep, type Step } from '../shape/seats.ts';
 import type { Generation } from './generation.ts';
 
-/** What the leader does next, while no change is under way in its log; null if nothing is possible or needed now. */
+/** The leader's next step, while no change is under way in its log; null if nothing is possible or needed now. */
 export function nextVoterStep(
   generation: Generation,
   now: GroupNow,

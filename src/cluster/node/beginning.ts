@@ -1,4 +1,4 @@
-/** What a group takes from the partitions before it, when a split (split-off.ts) or a merge (merge-in.ts) begins it. */
+/** The state that a group takes from the partitions before it, when a split (split-off.ts) or a merge (merge-in.ts) begins it. */
 import type { LogIndex } from '../../base/ids.ts';
 import { ReplicaDamaged } from '../../partition/damage.ts';
 import type { PartitionTime } from '../../partition/partition-time.ts';

@@ -37,7 +37,6 @@ import type { Leaderships } from '../members/leaderships.ts';
 import type { ClientAddress } from '../members/peers.ts';
 import { statusOf } from '../members/replica-status.ts';
 import type { ReplicatedFunctions } from '../metadata/function-catalog.ts';
-import { isHandingOver } from '../metadata/placement.ts';
 import type { ReplicatedScripts } from '../metadata/script-catalog.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
 import { BackupRequests } from '../requests/backup-requests.ts';
@@ -206,6 +205,7 @@ export class ClusterNode implements Cluster, WholeNode {
 
   #describe(node: TopologyNode): NodeDescription {
     const isSelf = node.id === this.node;
+    const isDraining = node.state === 'drained' && this.#parts.shape.seats.isNeeded(node.id, this.#topology.list);
     const { host, port, hostname, tlsPort = 0 } = this.#parts.peers.addressOf(node.id);
     return {
       id: node.id,
@@ -218,14 +218,10 @@ export class ClusterNode implements Cluster, WholeNode {
       isAnnounced: host !== '',
       clusterPort: isSelf ? this.#parts.transport.port : node.port,
       isSelf,
-      state: node.state === 'drained' && this.#isNeeded(node.id) ? 'draining' : node.state,
+      state: isDraining ? 'draining' : node.state,
       zone: node.zone,
       isConnected: isSelf || this.#parts.transport.isUp(node.id),
     };
-  }
-
-  #isNeeded(node: NodeId): boolean {
-    return isHandingOver(this.#topology.list, node) || this.#parts.ephemeral.needs(node);
   }
 
   /** Tells other nodes how clients reach this one, once its port is bound and whenever that changes. */

@@ -172,7 +172,7 @@ export class EphemeralReplica implements OpenedReplica {
       begun: isFounder ? this.#firstLog() : undefined,
       quarantine: null,
       electionTicks: electionTicksOf(options),
-      // Nobody has led a generation that has just begun.
+      // A new generation has had no leader, so there is no lease to wait for.
       usesLeases: readConsistency === 'lease' && !isFounder,
     });
     const slots = { ...ALL_SLOTS };

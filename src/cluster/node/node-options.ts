@@ -38,7 +38,7 @@ export interface ClusterNodeOptions {
   readonly checkpointIntervalMs: number;
   readonly history: HistorySettings;
   readonly encodingLimits: () => EncodingLimits;
-  /** Memory for the ephemeral class; 0 = it is refused. */
+  /** Memory for the ephemeral class; with 0 no new generation begins. */
   readonly ephemeralBytesMax: () => number;
   readonly scrub: ScrubSettings;
   readonly balance: BalanceSettings;

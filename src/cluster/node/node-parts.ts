@@ -589,7 +589,7 @@ export class NodeParts {
       return;
     }
     for (const id of this.#topology.others) {
-      // Whoever hears of the leader of a partition that was split must know that.
+      // A node must learn of a split before it learns of the new leader.
       this.members.tell(id);
       this.peers.sendServing(id, replica);
     }

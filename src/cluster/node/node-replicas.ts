@@ -251,7 +251,7 @@ export class NodeReplicas implements ReplicaHost {
       quarantine: installed === undefined ? quarantine : null,
       electionTicks: electionTicksOf(this.#options),
       firstTimeout,
-      // Nobody has led a group that has just begun.
+      // A new group has had no leader, so there is no lease to wait for.
       usesLeases: this.#options.readConsistency === 'lease' && (begun === undefined || hasLog),
     });
     const slots = { ...(stored.applied.state.slots ?? (hasLog ? topology.firstSpan(group) : undefined) ?? placed) };

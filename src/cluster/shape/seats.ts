@@ -43,7 +43,7 @@ export interface GroupNow {
   readonly awaited?: readonly NodeId[];
 }
 
-/** What the leader does next: a change of the members, or a transfer of its office. */
+/** The leader's next step: a change of the members, or a transfer of its office. */
 export type Step = { readonly change: ConfChange } | { readonly successor: NodeId };
 
 /** The next step towards `wanted`; null if none is possible or needed now. */
@@ -206,7 +206,11 @@ export class Seats {
 
   /** A node is leaving, and no group needs it any more. */
   #mayDropLeaving(list: MemberList): boolean {
-    const isNeeded = (id: NodeId): boolean => isHandingOver(list, id) || this.#host.holdsEphemeral(id);
-    return list.nodes.some(({ id, state }) => state === 'leaving' && !isNeeded(id));
+    return list.nodes.some(({ id, state }) => state === 'leaving' && !this.isNeeded(id, list));
+  }
+
+  /** True while a group still needs the replica of a node that is drained or leaving. */
+  isNeeded(node: NodeId, list: MemberList): boolean {
+    return isHandingOver(list, node) || this.#host.holdsEphemeral(node);
   }
 }

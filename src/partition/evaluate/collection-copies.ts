@@ -14,7 +14,8 @@ import { LargeCollection } from '../../values/collections/large.ts';
 import { pack } from '../../values/collections/packed.ts';
 import { COPIED_ELEMENTS_MAX, COPY_LEASE_MS, PAGE_ELEMENT_BYTES_MAX, PAGE_ELEMENTS_MAX } from '../limits.ts';
 import type { CollectionCopy, KeyLocks, TransactionPart } from '../records/key-locks.ts';
-import { type CopyRequest, decodeCopy, encodeCopied } from '../records/transaction-codec.ts';
+import { decodeCopy, encodeCopied } from '../records/transaction-codec.ts';
+import type { CopyRequest } from '../records/transaction-messages.ts';
 import type { EvaluationView } from './evaluation-view.ts';
 import { located, row } from './transaction-steps.ts';
 

@@ -10,7 +10,8 @@ import type { Reply } from '../../resp/reply.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import { COPY_LEASE_MS, DRAFTS_BYTES_MAX } from '../limits.ts';
 import type { TransactionPart } from '../records/key-locks.ts';
-import { decodeDraft, type DraftRequest } from '../records/transaction-codec.ts';
+import { decodeDraft } from '../records/transaction-codec.ts';
+import type { DraftRequest } from '../records/transaction-messages.ts';
 import type { EvaluationView } from './evaluation-view.ts';
 import { located, row } from './transaction-steps.ts';
 

@@ -52,13 +52,9 @@ import {
   encodeIntent,
   encodeOutcome,
   endFetched,
-  type CommitRequest,
-  type FetchedObject,
-  type Intent,
-  type KeyCheck,
-  type LockRequest,
   writeFetched,
 } from '../records/transaction-codec.ts';
+import type { CommitRequest, FetchedObject, Intent, KeyCheck, LockRequest } from '../records/transaction-messages.ts';
 import type { EvaluationView } from './evaluation-view.ts';
 import { callRow } from './transaction-calls.ts';
 import { copyRow } from './collection-copies.ts';

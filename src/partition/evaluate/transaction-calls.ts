@@ -21,13 +21,8 @@ import { LargeCollection, packAll } from '../../values/collections/large.ts';
 import type { Value } from '../../values/value.ts';
 import { wholeSize } from '../../values/whole.ts';
 import type { KeyName } from '../records/key-locks.ts';
-import {
-  type CallRequest,
-  decodeCalls,
-  encodeCalled,
-  type KeyWrite,
-  type SentCall,
-} from '../records/transaction-codec.ts';
+import { decodeCalls, encodeCalled } from '../records/transaction-codec.ts';
+import type { CallRequest, KeyWrite, SentCall } from '../records/transaction-messages.ts';
 import { withPublications } from '../records/publications.ts';
 import { WaitForKeys } from './evaluation-ends.ts';
 import type { EvaluationView } from './evaluation-view.ts';

@@ -24,7 +24,7 @@ import {
   transactionName,
 } from '../records/key-locks.ts';
 import { decisionKey, lastSlotIn, type OpenDecision, type StoredTransactions } from '../records/open-transactions.ts';
-import type { Intent } from '../records/transaction-codec.ts';
+import type { Intent } from '../records/transaction-messages.ts';
 import type { CommitClock } from './commit-clock.ts';
 import type { EvaluationContext } from './evaluation-context.ts';
 import { KeyElsewhere, KeyLocked } from './evaluation-ends.ts';

@@ -16,7 +16,7 @@ import type { WholeObject } from '../../values/whole.ts';
 import { UNSWAPPED } from '../records/databases.ts';
 import type { KeyName } from '../records/key-locks.ts';
 import { type WholeChange, wholeChangeOf } from '../records/open-transactions.ts';
-import type { ElementChanges, KeyWrite } from '../records/transaction-codec.ts';
+import type { ElementChanges, KeyWrite } from '../records/transaction-messages.ts';
 import { EvaluationView } from './evaluation-view.ts';
 import { applyFlushes } from './whole/flushes.ts';
 

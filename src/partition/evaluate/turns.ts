@@ -16,7 +16,8 @@ import { isCollection } from '../../values/codec.ts';
 import { LOCK_SPACE } from '../../values/value.ts';
 import { TURN_LEASE_MS } from '../limits.ts';
 import type { KeyName, TransactionId } from '../records/key-locks.ts';
-import { type AwaitRequest, decodeAwait, decodeKeys, type KeyCheck } from '../records/transaction-codec.ts';
+import { decodeAwait, decodeKeys } from '../records/transaction-codec.ts';
+import type { AwaitRequest, KeyCheck } from '../records/transaction-messages.ts';
 import type { EvaluationView } from './evaluation-view.ts';
 import { located, row } from './transaction-steps.ts';
 

@@ -88,7 +88,8 @@ export function earlierSpaces(
   return earlier;
 }
 
-function exchanged(spaces: readonly Space[], { first, second }: Pick<SwapChange, 'first' | 'second'>): Space[] {
+/** The spaces by number after a swap. */
+export function exchanged(spaces: readonly Space[], { first, second }: Pick<SwapChange, 'first' | 'second'>): Space[] {
   const changed = [...spaces];
   changed[first] = spaces[second] ?? second;
   changed[second] = spaces[first] ?? first;

@@ -17,15 +17,8 @@ import type { ScanPage, ScanRequest } from '../../commands/view.ts';
 import { type Space, TRANSACTION_SPACE } from '../../values/value.ts';
 import type { KeyName, TransactionId } from './key-locks.ts';
 import { beginMessage, endMessage } from './message-writer.ts';
-import {
-  decodeFetched,
-  decodeIds,
-  decodeKeys,
-  encodeFetched,
-  encodeIds,
-  encodeKeys,
-  type Fetched,
-} from './transaction-codec.ts';
+import { decodeFetched, decodeIds, decodeKeys, encodeFetched, encodeIds, encodeKeys } from './transaction-codec.ts';
+import type { Fetched } from './transaction-messages.ts';
 
 export interface FetchRequest {
   readonly id: TransactionId;

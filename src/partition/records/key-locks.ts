@@ -23,7 +23,7 @@ import { assert } from '../../base/assert.ts';
 import type { NodeId, Timestamp } from '../../base/ids.ts';
 import type { LargeCollection } from '../../values/collections/large.ts';
 import { type Space, TRANSACTION_SPACE } from '../../values/value.ts';
-import type { Intent } from './transaction-codec.ts';
+import type { Intent } from './transaction-messages.ts';
 
 /** Identifies one attempt of one transaction: the coordinator's node, that node's boot, and a count. */
 export interface TransactionId {

@@ -13,7 +13,8 @@ import { isStringValue, toBytes } from '../../values/string.ts';
 import { DATABASE_COUNT, TRANSACTION_SPACE } from '../../values/value.ts';
 import { type TransactionId, transactionName } from './key-locks.ts';
 import { keyNameOf, type RecordReader } from './record-reader.ts';
-import { type Decision, decodeDecision, decodeIntent, type Intent } from './transaction-codec.ts';
+import { decodeDecision, decodeIntent } from './transaction-codec.ts';
+import type { Decision, Intent } from './transaction-messages.ts';
 
 /** A commit that some participant may not know. */
 export interface OpenDecision extends Decision {

@@ -1,5 +1,5 @@
 /**
- * What is left in memory of log entries that were dropped from it while their requests may still be repeated: their answers.
+ * Keeps the answers of log entries that were dropped from memory while their requests may still be repeated.
  * Otherwise a log that takes large values would hold a copy of all that was written during the request window.
  *
  * The entries stay on the disk until their answers are old, because the node may start again.

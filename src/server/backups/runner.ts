@@ -1,4 +1,4 @@
-/** What the server needs to work on stored backups. backup/thread-runner.ts implements it. */
+/** The server's interface to stored backups. backup/thread-runner.ts implements it. */
 
 /** `location` is a directory or a bucket from the setting `backup-place`, never a client's text. */
 export type BackupTask = { readonly location: string } & (
@@ -15,7 +15,7 @@ export type ClusterAnswer = number | Uint8Array | readonly ClusterAnswer[];
 export type AskCluster = (argv: readonly string[]) => Promise<ClusterAnswer>;
 
 export interface RunningTask {
-  /** What `kahuna-cli backup … --json` prints. Rejects with an Error for people, without secrets. */
+  /** Resolves with the output of `kahuna-cli backup … --json`. Rejects with an Error for people, without secrets. */
   readonly result: Promise<unknown>;
   /** Ends the task wherever it is, like a killed kahuna-cli. `result` settles soon after. */
   stop(): void;

@@ -21,7 +21,7 @@
  */
 import type { KeyName } from '../../partition/records/key-locks.ts';
 import { haltKey, type WholeChange, wholeKey, type WholePartition } from '../../partition/records/open-transactions.ts';
-import type { KeyWrite } from '../../partition/records/transaction-codec.ts';
+import type { KeyWrite } from '../../partition/records/transaction-messages.ts';
 import { allKeysTooLong } from '../../resp/errors.ts';
 import { ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
 import { TRANSACTION_SPACE } from '../../values/value.ts';

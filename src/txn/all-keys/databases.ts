@@ -2,10 +2,11 @@
  * The flushes and swaps of a transaction so far. A *space* is here the number that a database had when the transaction
  * began: the partitions know it by that number until the commit.
  */
+import { exchanged, UNSWAPPED } from '../../partition/records/databases.ts';
 import type { WholeChange } from '../../partition/records/open-transactions.ts';
 import { DATABASE_COUNT, type Space } from '../../values/value.ts';
 
-const NUMBERS: readonly number[] = Array.from({ length: DATABASE_COUNT }, (_, number) => number);
+const NUMBERS = UNSWAPPED.spaces;
 const ALL_FLUSHED = 2 ** DATABASE_COUNT - 1;
 
 /** Immutable, so that a savepoint can keep it. */
@@ -37,7 +38,7 @@ export class ChangedDatabases {
   }
 
   afterSwap(first: number, second: number): ChangedDatabases {
-    return new ChangedDatabases(exchanged(this.#spaces, first, second), this.#flushed);
+    return new ChangedDatabases(exchanged(this.#spaces, { first, second }), this.#flushed);
   }
 
   /** Partitions apply these before the changes of keys. */
@@ -54,12 +55,8 @@ export class ChangedDatabases {
       const second = spaces.indexOf(this.spaceOf(first));
       if (second === first) continue;
       swaps.push({ kind: 'swap', first, second });
-      spaces = exchanged(spaces, first, second);
+      spaces = exchanged(spaces, { first, second });
     }
     return swaps;
   }
-}
-
-function exchanged(spaces: readonly Space[], first: number, second: number): readonly Space[] {
-  return spaces.with(first, spaces[second] ?? second).with(second, spaces[first] ?? first);
 }

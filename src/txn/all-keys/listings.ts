@@ -1,4 +1,4 @@
-/** What an attempt has learned of the keys of the halted partitions. It stays true for all evaluations of the attempt. */
+/** The keys that an attempt has listed in the halted partitions. The lists stay valid for all evaluations of the attempt. */
 import type { ScanPage, ScanRequest } from '../../commands/view.ts';
 import type { SpaceCensus } from '../../partition/records/halt-codec.ts';
 import type { KeyName } from '../../partition/records/key-locks.ts';

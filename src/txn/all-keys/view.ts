@@ -7,7 +7,7 @@ import { SLOT_COUNT } from '../../base/ids.ts';
 import type { Savepoint, ScanPage, ScanRequest } from '../../commands/view.ts';
 import type { KeyName } from '../../partition/records/key-locks.ts';
 import { cursorAtSlot } from '../../partition/records/scanner.ts';
-import type { KeyWrite } from '../../partition/records/transaction-codec.ts';
+import type { KeyWrite } from '../../partition/records/transaction-messages.ts';
 import type { Protocol } from '../../resp/reply.ts';
 import { typeOf } from '../../values/codec.ts';
 import { type Space, type Value, VALUE_TYPES } from '../../values/value.ts';

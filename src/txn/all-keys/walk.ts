@@ -32,7 +32,7 @@ export interface Position {
   readonly stretch: number;
 }
 
-/** What the transaction has done to the keys of the walk. */
+/** The transaction's changes to the keys of the walk. */
 export interface OwnChanges {
   /** The keys that this evaluation has set, in order; another array means another evaluation. */
   readonly setKeys: readonly string[];

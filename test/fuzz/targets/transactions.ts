@@ -13,7 +13,6 @@ import {
   encodeList,
 } from '../../../src/partition/records/halt-codec.ts';
 import {
-  type AwaitRequest,
   decodeAwait,
   decodeChecks,
   decodeCommit,
@@ -37,6 +36,7 @@ import {
   encodeOutcome,
   encodeResolve,
 } from '../../../src/partition/records/transaction-codec.ts';
+import type { AwaitRequest } from '../../../src/partition/records/transaction-messages.ts';
 import { PAGE_BYTES, stringFromBytes } from '../../../src/values/string.ts';
 import { readWhole, type WholeObject, writeWhole } from '../../../src/values/whole.ts';
 import { TestLeader } from '../../partition/leader.ts';

@@ -6,7 +6,7 @@
  */
 import { isWhole } from '../../records/key-locks.ts';
 import { wholeChangeOf } from '../../records/open-transactions.ts';
-import type { KeyWrite } from '../../records/transaction-codec.ts';
+import type { KeyWrite } from '../../records/transaction-messages.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
 
 /** The flushes stand first among the writes. Returns the others. */

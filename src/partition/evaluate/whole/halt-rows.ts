@@ -21,7 +21,7 @@ import { TRANSACTION_SPACE } from '../../../values/value.ts';
 import { wholeSize } from '../../../values/whole.ts';
 import { decodeFetch, decodeId, decodeList, encodeHalted, type FetchRequest } from '../../records/halt-codec.ts';
 import type { TransactionId } from '../../records/key-locks.ts';
-import type { FetchedObject } from '../../records/transaction-codec.ts';
+import type { FetchedObject } from '../../records/transaction-messages.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
 import { everyFew, located, row } from '../transaction-steps.ts';
 
