@@ -1,5 +1,5 @@
 /**
- * The stored form of keys: one key record, and additional page records for long values. A hot path for short strings:
+ * The stored form of keys: one key record, and additional page records for long values. A hot path for short strings and locks:
  * computing the size and encoding allocate nothing (benchmark: SET in compat/bench).
  *
  * Key record (integers little-endian; u64 at most 2^53 - 1; i64 two's complement; varint as in base/varint.ts):
@@ -137,7 +137,8 @@ export function encodeKeyRecordInto(target: Uint8Array, offset: number, value: V
     return writeLatin1(target, putVarint(target, at, value.count), value.body);
   }
   if (value instanceof LargeCollection) return putHead(target, at, value);
-  const body = encodeBody(value);
+  if (value instanceof Lock) return putLock(target, at, value);
+  const body = encodeSequence(value);
   target.set(body, at);
   return at + body.length;
 }
@@ -367,30 +368,35 @@ function putHead(target: Uint8Array, offset: number, collection: LargeCollection
   return at + ENDS_BYTES;
 }
 
-function encodeBody(value: Lock | Sequence): Uint8Array {
-  const writer = new ByteWriter();
-  if (value instanceof Lock) {
-    writer.u64(value.token);
-    writer.u64(value.expiresAtMs);
-    writer.u64(value.acquiredAt);
-    const state = lockState(value);
-    writer.u8(state);
-    if (state === LOCK_STATES.passed) writer.u64(value.highestToken);
-    if (value.owner !== null) writer.bytes(Buffer.from(value.owner, 'latin1'));
-  } else {
-    writeInt64(writer, value.start);
-    writeInt64(writer, value.increment);
-    writeInt64(writer, value.current);
-    writer.u8(value.max === null ? 0 : 1);
-    if (value.max !== null) writeInt64(writer, value.max);
-    writer.u64(value.revision);
-    writer.u64(value.createdAtMs);
-    writer.u64(value.updatedAtMs);
-    writer.u32(value.window.firstPage);
-    writer.u32(value.window.closed.length);
-    writer.varint(value.window.open.length);
-    for (const answer of value.window.open) writeAnswer(writer, answer);
+function putLock(target: Uint8Array, offset: number, lock: Lock): number {
+  assert(Number.isSafeInteger(lock.highestToken), 'a fencing token is exact');
+  const state = lockState(lock);
+  putU64(target, offset, lock.token);
+  putU64(target, offset + 8, lock.expiresAtMs);
+  putU64(target, offset + 16, lock.acquiredAt);
+  target[offset + 24] = state;
+  let at = offset + 25;
+  if (state === LOCK_STATES.passed) {
+    putU64(target, at, lock.highestToken);
+    at += 8;
   }
+  return writeLatin1(target, at, lock.owner ?? '');
+}
+
+function encodeSequence(value: Sequence): Uint8Array {
+  const writer = new ByteWriter();
+  writeInt64(writer, value.start);
+  writeInt64(writer, value.increment);
+  writeInt64(writer, value.current);
+  writer.u8(value.max === null ? 0 : 1);
+  if (value.max !== null) writeInt64(writer, value.max);
+  writer.u64(value.revision);
+  writer.u64(value.createdAtMs);
+  writer.u64(value.updatedAtMs);
+  writer.u32(value.window.firstPage);
+  writer.u32(value.window.closed.length);
+  writer.varint(value.window.open.length);
+  for (const answer of value.window.open) writeAnswer(writer, answer);
   return writer.finish();
 }
 

@@ -273,6 +273,7 @@ describe('evaluation view', () => {
     await leader.ask('SETRANGE', 'long', '399999', 'x');
     leader.evictAll();
     const bench = new Bench(leader.data);
+    bench.view.reset(leader.appliedState);
     const view = bench.begin();
     view.put(0, 'other', 'v', 0);
     assert.throws(() => view.find(0, 'long'), KeyNotResident);

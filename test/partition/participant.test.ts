@@ -467,6 +467,10 @@ describe('a part that is prepared', () => {
 
   it('has its record looked for in LevelDB neither then nor when it commits, and what it finds absent looked for once', async () => {
     const world = await World.create();
+    // A leader that has all keys and records in memory reads none.
+    await world.ask('SET', 'stored', 'v');
+    assert.ok((await world.prepare(B, { writes: [put('other', 'w')] })).isDone);
+    await world.leader.takeOver();
     const looked: string[] = [];
     const { reader } = world.leader;
     const readKey = reader.readKey.bind(reader);
