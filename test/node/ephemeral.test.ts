@@ -449,13 +449,15 @@ describe('the ephemeral class', () => {
 
     it('names its leader to no node of an earlier build, which would end itself', async () => {
       await begin(3);
+      const client = await connect('n1', '255');
+      assert.equal(await client('SET k 1'), 'OK');
       await stop('n3');
-      await (await connect('n1', '255'))('SET k 1');
       const mend = method(DataFormats.prototype, 'follows', () => (node) => node !== 3);
       try {
         await start('n3');
         await world.ready(nodes.get('n3'));
         await world.time.pass(5_000);
+        assert.equal(await client('GET k'), '1');
         assert.equal(statusOf('n3').leader, 0);
       } finally {
         mend();

@@ -144,6 +144,21 @@ describe('a halt', () => {
     assert.equal(await world.ask('KEYS', '*'), 'k');
   });
 
+  it('lets no field expire while its flush is prepared, because the rest of the hash would outlive the flush', async () => {
+    const world = await World.create();
+    await world.ask('HSET', 'h', 'brief', '1', 'lasting', '2');
+    await world.ask('HPEXPIRE', 'h', '100', 'FIELDS', '1', 'brief');
+    await halt(world);
+    const writes = [writeOf(world, { kind: 'flush', what: 0 })];
+    const { timestamp } = await world.prepare(A, { checks: [checkOf(world)], writes });
+    world.leader.pass(200);
+    await world.leader.settle();
+    await world.resolve(A, timestamp + 1);
+    await world.ask('SET', 'other', 'v');
+    await world.leader.takeOver();
+    assert.equal(await world.ask('EXISTS', 'h'), '0');
+  });
+
   it('refuses a flush behind another change', async () => {
     const world = await World.create();
     await halt(world);

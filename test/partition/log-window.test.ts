@@ -111,6 +111,13 @@ describe('window of the log', () => {
       assert.ok(window.excessWithShedBytes < 0);
     });
 
+    it('stay on the disk also if they keep too many files', () => {
+      const { window, disk, host } = opened();
+      window.compact();
+      host.raftLog.heldBytes = () => 200 * MB;
+      assert.deepEqual([window.compact(), disk.firstIndex], [false, 1]);
+    });
+
     it('are as old as in memory, so that a follower that stays behind is not served for ever', async () => {
       const { window, time, core, disk, host } = opened(3);
       await time.pass(900);
