@@ -1,5 +1,5 @@
 /** Lets fencing tokens and sequences skip the values that may have been given out after a backup. */
-import { decodeContent, encodeContent } from '../partition/records/backup-entries.ts';
+import { decodeContent, encodeContent } from '../partition/records/backup/entries.ts';
 import { INT64_MAX, INT64_MIN } from '../values/integer.ts';
 import { Lock } from '../values/lock.ts';
 import { Sequence } from '../values/sequence.ts';

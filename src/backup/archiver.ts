@@ -10,7 +10,7 @@
  */
 import { messageOf } from '../base/errors.ts';
 import type { Timestamp } from '../base/ids.ts';
-import type { Interval } from '../partition/records/backup-change-cursor.ts';
+import type { Interval } from '../partition/records/backup/change-cursor.ts';
 import { archiveFolders, openArchive } from './archives.ts';
 import type { Entries } from './chunks.ts';
 import { createBackup } from './create.ts';

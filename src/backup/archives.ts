@@ -3,8 +3,8 @@
  * one hold. When the hold is lost another archive begins, so nothing ever leads from one to the next.
  */
 import type { Timestamp } from '../base/ids.ts';
-import type { Interval } from '../partition/records/backup-change-cursor.ts';
-import { decodeChange } from '../partition/records/backup-changes.ts';
+import type { Interval } from '../partition/records/backup/change-cursor.ts';
+import { decodeChange } from '../partition/records/backup/changes.ts';
 import { type Manifest, timeOf } from './manifest.ts';
 import { hasFiles, type Place } from './place.ts';
 import { fileNamesOf, isArchiveFolder, readSegment, type Segment, segmentFileOf } from './segments.ts';

@@ -1,5 +1,5 @@
 /** The backups of a place: lists, reads, verifies and deletes them. */
-import { decodeContent } from '../partition/records/backup-entries.ts';
+import { decodeContent } from '../partition/records/backup/entries.ts';
 import { type Entries, readChunks } from './chunks.ts';
 import { changed } from './differences.ts';
 import { isId, MANIFEST_FILE, type Manifest, readManifest } from './manifest.ts';

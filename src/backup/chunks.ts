@@ -1,7 +1,7 @@
 /** Stores entries in compressed files of a few megabytes, so that one of them at a time is in memory. */
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { ByteWriter } from '../base/bytes.ts';
-import { type Entry, entriesIn, writeEntry } from '../partition/records/backup-entries.ts';
+import { type Entry, entriesIn, writeEntry } from '../partition/records/backup/entries.ts';
 import { type Chunk, type Manifest, sha256 } from './manifest.ts';
 import { BackupDamaged, type Place } from './place.ts';
 

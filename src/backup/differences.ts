@@ -4,7 +4,7 @@
  * Rejected: asking the cluster what has changed. That would read less, but the cluster would have to keep its past from
  * one backup to the next, and the result would be wrong if the base came from another cluster, or from before a restore.
  */
-import { type Entry, compareNames } from '../partition/records/backup-entries.ts';
+import { type Entry, compareNames } from '../partition/records/backup/entries.ts';
 import type { Entries } from './chunks.ts';
 
 const GONE = new Uint8Array(0);

@@ -2,7 +2,7 @@
 import { ByteWriter } from '../base/bytes.ts';
 import { type GroupId, SLOT_COUNT } from '../base/ids.ts';
 import type { BackupRequests } from '../cluster/requests/backup-requests.ts';
-import { type Entry, writeEntry } from '../partition/records/backup-entries.ts';
+import { type Entry, writeEntry } from '../partition/records/backup/entries.ts';
 import type { Entries } from './chunks.ts';
 
 /** Each request is one evaluation and one log entry. */

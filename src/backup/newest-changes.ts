@@ -4,8 +4,8 @@
  * grows with the logarithm of the changes, and a reader has one file of each in memory.
  */
 import { assert } from '../base/assert.ts';
-import { decodeChange, encodeChange, type KeyChange } from '../partition/records/backup-changes.ts';
-import { compareNames, type Entry, type EntryName } from '../partition/records/backup-entries.ts';
+import { decodeChange, encodeChange, type KeyChange } from '../partition/records/backup/changes.ts';
+import { compareNames, type Entry, type EntryName } from '../partition/records/backup/entries.ts';
 import { chunkFile, type Entries, readChunks, writeChunks } from './chunks.ts';
 import { merged } from './differences.ts';
 import type { Chunk } from './manifest.ts';

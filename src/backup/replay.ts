@@ -5,8 +5,8 @@
  */
 import type { Timestamp } from '../base/ids.ts';
 import { u32At } from '../base/u32-text.ts';
-import { decodeChange, type KeyChange } from '../partition/records/backup-changes.ts';
-import { decodeContent, type Entry, encodeContent, withDatabase } from '../partition/records/backup-entries.ts';
+import { decodeChange, type KeyChange } from '../partition/records/backup/changes.ts';
+import { decodeContent, type Entry, encodeContent, withDatabase } from '../partition/records/backup/entries.ts';
 import { assembleValue, changedPages, type DecodedKey, decodeKeyRecord } from '../values/codec.ts';
 import { chainOf, readBackup } from './catalog.ts';
 import type { Entries } from './chunks.ts';

@@ -22,7 +22,7 @@ import { createNodePlatform } from '../node/platform-node.ts';
 import { storeOpener } from '../node/platform-store.ts';
 import { readProcessFacts } from '../node/process-facts.ts';
 import { readVersion } from '../node/version.ts';
-import { decodeContent } from '../partition/records/backup-entries.ts';
+import { decodeContent } from '../partition/records/backup/entries.ts';
 import { ReplyError } from '../resp/reply.ts';
 import { advanced } from './advance.ts';
 import { chainOf, readBackup } from './catalog.ts';

@@ -10,8 +10,8 @@
 import { createHash } from 'node:crypto';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { ByteWriter } from '../base/bytes.ts';
-import type { Interval } from '../partition/records/backup-change-cursor.ts';
-import { entriesIn, writeEntry } from '../partition/records/backup-entries.ts';
+import type { Interval } from '../partition/records/backup/change-cursor.ts';
+import { entriesIn, writeEntry } from '../partition/records/backup/entries.ts';
 import { CHUNK_BYTES, type Entries } from './chunks.ts';
 import { CHUNK_BYTES_MAX, isId } from './manifest.ts';
 import type { Place } from './place.ts';

@@ -1,7 +1,7 @@
 /** Asks a running cluster, and reads it page by page. */
 import type { Timestamp } from '../base/ids.ts';
 import type { Platform } from '../base/platform.ts';
-import { entriesIn } from '../partition/records/backup-entries.ts';
+import { entriesIn } from '../partition/records/backup/entries.ts';
 import type { Entries } from './chunks.ts';
 
 /** A request is repeated for this long while a leader or the connection is missing. */

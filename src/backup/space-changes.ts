@@ -1,7 +1,7 @@
 /** The last flush and the last swap of each space in each slot, since a backup. */
 import { SLOT_COUNT, type Timestamp } from '../base/ids.ts';
-import type { SpaceChange } from '../partition/records/backup-changes.ts';
-import type { EntryName } from '../partition/records/backup-entries.ts';
+import type { SpaceChange } from '../partition/records/backup/changes.ts';
+import type { EntryName } from '../partition/records/backup/entries.ts';
 import { DATABASE_COUNT } from '../values/value.ts';
 
 /** The metadata group counts as one more slot. */

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { ByteWriter } from '../base/bytes.ts';
 import { SLOT_COUNT } from '../base/ids.ts';
-import { compareNames, type Entry, writeEntry } from '../partition/records/backup-entries.ts';
+import { compareNames, type Entry, writeEntry } from '../partition/records/backup/entries.ts';
 import { DATABASE_COUNT } from '../values/value.ts';
 import type { Entries } from './chunks.ts';
 import type { Summary } from './manifest.ts';

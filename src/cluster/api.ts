@@ -277,13 +277,13 @@ export interface ChangeFeed {
 export interface Backups {
   /** As `Cluster.timestamp`, but changes of users, functions and scripts count too. */
   moment(deadlineMs: number): Promise<Timestamp>;
-  /** Entries (partition/records/backup-entries.ts) as of a timestamp. The first and the last cursor are '0'. */
+  /** Entries (partition/records/backup/entries.ts) as of a timestamp. The first and the last cursor are '0'. */
   page(
     at: Timestamp,
     cursor: string,
     deadlineMs: number,
   ): Promise<{ readonly next: string; readonly entries: Uint8Array }>;
-  /** The same for the changes (partition/records/backup-changes.ts) that were committed after one timestamp and up to another. */
+  /** The same for the changes (partition/records/backup/changes.ts) that were committed after one timestamp and up to another. */
   changes(
     interval: { readonly after: Timestamp; readonly upTo: Timestamp },
     cursor: string,

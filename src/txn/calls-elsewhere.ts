@@ -1,6 +1,6 @@
 /**
  * Commands of a transaction that use the elements of a large collection. They are sent to the partition of their keys
- * and evaluated there, together with what the transaction has written to these keys (partition/evaluate/transaction-calls.ts).
+ * and evaluated there, together with what the transaction has written to these keys (partition/evaluate/steps/transaction-calls.ts).
  * The answer has the reply and the changes, so the collection itself never travels.
  *
  * A command that was not sent yet ends the evaluation with NotAnswered. When its answer is there, the evaluation runs

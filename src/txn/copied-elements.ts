@@ -1,12 +1,12 @@
 /**
  * Fetches a large collection of another partition, with all of its elements, for an evaluation here. Its leader copies it
- * at one moment and sends the copy in pages (partition/evaluate/collection-copies.ts), so this holds up nobody there. Long
+ * at one moment and sends the copy in pages (partition/evaluate/steps/collection-copies.ts), so this holds up nobody there. Long
  * pages are taken over several turns of the event loop here.
  */
 import { mustExist } from '../base/assert.ts';
 import type { InSteps } from '../base/in-steps.ts';
 import { isPauseDue } from '../base/pause.ts';
-import { copyRow } from '../partition/evaluate/collection-copies.ts';
+import { copyRow } from '../partition/evaluate/steps/collection-copies.ts';
 import { encodeCopy } from '../partition/records/transaction-codec.ts';
 import type { CopyAnswer } from '../partition/records/transaction-messages.ts';
 import type { KeyName, TransactionId } from '../partition/records/key-locks.ts';

@@ -1,9 +1,9 @@
 /**
  * Sends the elements of a large collection that a transaction gives to a key before the commit, page by page
- * (partition/evaluate/collection-drafts.ts). Of several such collections this is done with the longest; the transaction is
+ * (partition/evaluate/steps/collection-drafts.ts). Of several such collections this is done with the longest; the transaction is
  * decided in its partition.
  */
-import { DRAFT_STATES, draftRow } from '../partition/evaluate/collection-drafts.ts';
+import { DRAFT_STATES, draftRow } from '../partition/evaluate/steps/collection-drafts.ts';
 import { DRAFTED_ELEMENTS_MAX, DRAFTS_BYTES_MAX, PAGE_ELEMENT_BYTES_MAX } from '../partition/limits.ts';
 import { encodeDraft } from '../partition/records/transaction-codec.ts';
 import type { KeyWrite } from '../partition/records/transaction-messages.ts';

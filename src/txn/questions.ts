@@ -5,7 +5,7 @@
  * The elements that all requests of this node have fetched take a limited amount of memory.
  */
 import { mustExist } from '../base/assert.ts';
-import { callRow } from '../partition/evaluate/transaction-calls.ts';
+import { callRow } from '../partition/evaluate/steps/transaction-calls.ts';
 import type { KeyName, TransactionId } from '../partition/records/key-locks.ts';
 import { encodeCalls } from '../partition/records/transaction-codec.ts';
 import { collectionElsewhere, tryAgain } from '../resp/errors.ts';

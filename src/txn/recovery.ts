@@ -11,7 +11,7 @@
  * second.
  */
 import type { GroupId, LogIndex } from '../base/ids.ts';
-import { forgetRow, resolveRow, statusRow } from '../partition/evaluate/participant.ts';
+import { forgetRow, resolveRow, statusRow } from '../partition/evaluate/steps/participant.ts';
 import type { TransactionId, TransactionPart } from '../partition/records/key-locks.ts';
 import { transactionName } from '../partition/records/key-locks.ts';
 import type { OpenDecision } from '../partition/records/open-transactions.ts';

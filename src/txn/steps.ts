@@ -16,7 +16,7 @@ import {
   renewRow,
   resolveRow,
   statusRow,
-} from '../partition/evaluate/participant.ts';
+} from '../partition/evaluate/steps/participant.ts';
 import type { KeyName, TransactionId } from '../partition/records/key-locks.ts';
 import {
   encodeChecks,

@@ -1,5 +1,5 @@
 /**
- * How a request waits for keys of several partitions: in the queue of each, at the leaders (partition/evaluate/turns.ts).
+ * How a request waits for keys of several partitions: in the queue of each, at the leaders (partition/evaluate/steps/turns.ts).
  *
  * The first partition that has something calls the request. It is then withdrawn from the queues of the others, and takes
  * an element by an ordinary request to the partition that called, which is applied once whatever happens. If something
@@ -13,8 +13,8 @@ import { assert, mustExist } from '../base/assert.ts';
 import type { GroupId } from '../base/ids.ts';
 import { keyIndices } from '../commands/key-indices.ts';
 import type { JobCall } from '../partition/evaluate/job.ts';
-import { releaseRow } from '../partition/evaluate/participant.ts';
-import { awaitRow, findRow } from '../partition/evaluate/turns.ts';
+import { releaseRow } from '../partition/evaluate/steps/participant.ts';
+import { awaitRow, findRow } from '../partition/evaluate/steps/turns.ts';
 import type { KeyName } from '../partition/records/key-locks.ts';
 import { encodeAwait, encodeIds, encodeKeys } from '../partition/records/transaction-codec.ts';
 import type { KeyCheck } from '../partition/records/transaction-messages.ts';

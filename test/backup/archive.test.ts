@@ -16,7 +16,7 @@ import { NewestChanges } from '../../src/backup/newest-changes.ts';
 import { openMoment } from '../../src/backup/replay.ts';
 import { presentMoment, readPages, type Source } from '../../src/backup/source.ts';
 import { msOfTimestamp } from '../../src/base/hlc.ts';
-import { decodeContent, type Head } from '../../src/partition/records/backup-entries.ts';
+import { decodeContent, type Head } from '../../src/partition/records/backup/entries.ts';
 import { hasEnded } from '../../src/values/collections/ends.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import { comparePagesAroundLateDecisions } from './late-decisions.ts';

@@ -13,7 +13,7 @@ import { Route } from '../../src/cluster/route.ts';
 import type { DataCommand } from '../../src/commands/define.ts';
 import { dataCommands } from '../../src/commands/index.ts';
 import type { Job } from '../../src/partition/evaluate/job.ts';
-import { participantRows, readRow } from '../../src/partition/evaluate/participant.ts';
+import { participantRows, readRow } from '../../src/partition/evaluate/steps/participant.ts';
 import { encodeFetched, encodeKeys } from '../../src/partition/records/transaction-codec.ts';
 import type { Replica } from '../../src/partition/replica/replica.ts';
 import type { Reply } from '../../src/resp/reply.ts';

@@ -36,7 +36,7 @@ import { firstMembers } from '../../src/cluster/topology.ts';
 import { dataCommands } from '../../src/commands/index.ts';
 import { floorRow, holdRow } from '../../src/partition/evaluate/hold-rows.ts';
 import { momentRows } from '../../src/partition/evaluate/moment-rows.ts';
-import { participantRows } from '../../src/partition/evaluate/participant.ts';
+import { participantRows } from '../../src/partition/evaluate/steps/participant.ts';
 import { encodeMessage } from '../../src/raft/codec.ts';
 import { encodeConfChange } from '../../src/raft/conf-codec.ts';
 import { draftMessage } from '../../src/raft/messages.ts';

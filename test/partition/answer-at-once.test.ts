@@ -4,7 +4,7 @@
  */
 import { strict as assert } from 'node:assert';
 import { atOnce } from '../../src/base/in-steps.ts';
-import { readRow } from '../../src/partition/evaluate/participant.ts';
+import { readRow } from '../../src/partition/evaluate/steps/participant.ts';
 import { SLICE_MS } from '../../src/partition/limits.ts';
 import { wholeKey } from '../../src/partition/records/open-transactions.ts';
 import { encodeKeys } from '../../src/partition/records/transaction-codec.ts';

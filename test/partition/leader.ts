@@ -16,7 +16,7 @@ import type { Announcement } from '../../src/commands/publication.ts';
 import { EventDemand } from '../../src/partition/evaluate/event-demand.ts';
 import { KeyspaceStats } from '../../src/partition/evaluate/keyspace-stats.ts';
 import { momentRows } from '../../src/partition/evaluate/moment-rows.ts';
-import { participantRows } from '../../src/partition/evaluate/participant.ts';
+import { participantRows } from '../../src/partition/evaluate/steps/participant.ts';
 import { MemoryBudget } from '../../src/partition/evaluate/resident.ts';
 import type { TenureHost } from '../../src/partition/leader/tenure-host.ts';
 import { Tenure } from '../../src/partition/leader/tenure.ts';

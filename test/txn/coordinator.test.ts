@@ -6,7 +6,7 @@
 import { strict as assert } from 'node:assert';
 import type { View } from '../../src/commands/view.ts';
 import type { JobWatch } from '../../src/partition/evaluate/job.ts';
-import { lockRow, releaseRow } from '../../src/partition/evaluate/participant.ts';
+import { lockRow, releaseRow } from '../../src/partition/evaluate/steps/participant.ts';
 import { encodeIds, encodeLock } from '../../src/partition/records/transaction-codec.ts';
 import { clusterDown, tryAgain, uncertain } from '../../src/resp/errors.ts';
 import type { Reply } from '../../src/resp/reply.ts';

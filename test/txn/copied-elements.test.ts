@@ -3,7 +3,7 @@
  * character is its partition.
  */
 import { strict as assert } from 'node:assert';
-import { DRAFT_STATES } from '../../src/partition/evaluate/collection-drafts.ts';
+import { DRAFT_STATES } from '../../src/partition/evaluate/steps/collection-drafts.ts';
 import { PAGE_ELEMENT_BYTES_MAX } from '../../src/partition/limits.ts';
 import { Partitions } from './partitions.ts';
 

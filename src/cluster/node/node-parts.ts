@@ -12,7 +12,7 @@ import { floorRow, holdRow } from '../../partition/evaluate/hold-rows.ts';
 import { EventDemand } from '../../partition/evaluate/event-demand.ts';
 import { KeyspaceStats } from '../../partition/evaluate/keyspace-stats.ts';
 import { momentRows } from '../../partition/evaluate/moment-rows.ts';
-import { participantRows } from '../../partition/evaluate/participant.ts';
+import { participantRows } from '../../partition/evaluate/steps/participant.ts';
 import type { WholePartition } from '../../partition/records/open-transactions.ts';
 import { RecordReader } from '../../partition/records/record-reader.ts';
 import { slotOfCursor } from '../../partition/records/scanner.ts';

@@ -10,8 +10,8 @@ import {
   decodeChangeCursor,
   encodeChangeRequest,
   type Interval,
-} from '../../partition/records/backup-change-cursor.ts';
-import { decodeBackupPage, decodeCursor, encodeBackupRequest } from '../../partition/records/backup-cursor.ts';
+} from '../../partition/records/backup/change-cursor.ts';
+import { decodeBackupPage, decodeCursor, encodeBackupRequest } from '../../partition/records/backup/cursor.ts';
 import { encodeKeysAt } from '../../partition/records/moment-codec.ts';
 import { fail, futureMoment, INVALID_CURSOR } from '../../resp/errors.ts';
 import { ErrorReply, type Reply } from '../../resp/reply.ts';

@@ -6,14 +6,14 @@ import { hasEnded, withEnd } from '../../values/collections/ends.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import { PackedCollection } from '../../values/collections/packed.ts';
 import { append, isStringValue } from '../../values/string.ts';
-import { decodeChangeRequest } from '../records/backup-change-cursor.ts';
-import { readChangePage } from '../records/backup-change-walk.ts';
-import { decodeBackupRequest, encodeBackupPage } from '../records/backup-cursor.ts';
-import { decodeContent, entriesIn, type Head, type Part } from '../records/backup-entries.ts';
-import { shiftedTime, shiftedValue } from '../records/backup-times.ts';
-import { readBackupPage } from '../records/backup-walk.ts';
+import { decodeChangeRequest } from '../records/backup/change-cursor.ts';
+import { readChangePage } from '../records/backup/change-walk.ts';
+import { decodeBackupRequest, encodeBackupPage } from '../records/backup/cursor.ts';
+import { decodeContent, entriesIn, type Head, type Part } from '../records/backup/entries.ts';
+import { shiftedTime, shiftedValue } from '../records/backup/times.ts';
+import { readBackupPage } from '../records/backup/walk.ts';
 import { pastOf } from './moment-rows.ts';
-import { row } from './transaction-steps.ts';
+import { row } from './steps/transaction-steps.ts';
 
 export const backupPageRow = row('%BACKUP-PAGE', 'readonly', decodeBackupRequest, (view, request) =>
   encodeBackupPage(pastOf(view).backupPage(request.at, (source) => readBackupPage(source, request))),

@@ -22,7 +22,7 @@ import {
 } from '../records/past-changes-codec.ts';
 import type { EvaluationView } from './evaluation-view.ts';
 import { HistoryReads } from './history-reads.ts';
-import { row } from './transaction-steps.ts';
+import { row } from './steps/transaction-steps.ts';
 
 /** Answers with the objects of the keys as of a timestamp. */
 export const keysAtRow = row('%PASTKEYS', 'readonly', decodeKeysAt, (view, { at, keys }) => {

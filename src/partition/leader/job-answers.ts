@@ -9,7 +9,7 @@ import type { ErrorReply } from '../../resp/reply.ts';
 import type { ExpiredKey } from '../evaluate/evaluation-view.ts';
 import type { Job, JobCall } from '../evaluate/job.ts';
 import type { EventDemand } from '../evaluate/event-demand.ts';
-import { callRow } from '../evaluate/transaction-calls.ts';
+import { callRow } from '../evaluate/steps/transaction-calls.ts';
 
 /**
  * A write that is repeated may have been applied by an earlier attempt, so its refusal must not say that nothing was

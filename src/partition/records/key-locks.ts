@@ -13,7 +13,7 @@
  * (evaluate/whole/halt-rows.ts).
  *
  * A part may also hold the *turn* of a key: a client that waits for keys of several partitions was called, because this
- * key has something for it (evaluate/turns.ts). Until the part is closed, nobody else takes anything from the key; it can
+ * key has something for it (evaluate/steps/turns.ts). Until the part is closed, nobody else takes anything from the key; it can
  * be read, and more can be added.
  *
  * Correctness does not depend on unprepared locks, because preparing a part compares versions, or checks the halt. So they

@@ -3,7 +3,7 @@
  */
 import assert from 'node:assert/strict';
 import { ByteReader, ByteWriter } from '../../../src/base/bytes.ts';
-import { participantRows } from '../../../src/partition/evaluate/participant.ts';
+import { participantRows } from '../../../src/partition/evaluate/steps/participant.ts';
 import {
   decodeFetch,
   decodeHalted,

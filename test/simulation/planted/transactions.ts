@@ -2,9 +2,9 @@
 import { timestampFromMs } from '../../../src/base/hlc.ts';
 import { Args } from '../../../src/commands/args.ts';
 import { EvaluationView } from '../../../src/partition/evaluate/evaluation-view.ts';
-import { checkRow, prepareRow, resolveRow, statusRow } from '../../../src/partition/evaluate/participant.ts';
+import { checkRow, prepareRow, resolveRow, statusRow } from '../../../src/partition/evaluate/steps/participant.ts';
 import { Spaces } from '../../../src/partition/evaluate/spaces.ts';
-import { callRow } from '../../../src/partition/evaluate/transaction-calls.ts';
+import { callRow } from '../../../src/partition/evaluate/steps/transaction-calls.ts';
 import { TransactionParts } from '../../../src/partition/evaluate/transaction-parts.ts';
 import { Tenure } from '../../../src/partition/leader/tenure.ts';
 import { UNSWAPPED } from '../../../src/partition/records/databases.ts';

@@ -23,7 +23,7 @@ import { decodeFetch, decodeId, decodeList, encodeHalted, type FetchRequest } fr
 import type { TransactionId } from '../../records/key-locks.ts';
 import type { FetchedObject } from '../../records/transaction-messages.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
-import { everyFew, located, row } from '../transaction-steps.ts';
+import { everyFew, located, row } from '../steps/transaction-steps.ts';
 
 const LOST = encodeHalted(null);
 const NO_PAGE: ScanPage = { keys: [], next: 0n };

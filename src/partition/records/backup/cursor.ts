@@ -4,17 +4,17 @@
  *
  *   cursor   u16 slot | unless it is the start of the slot: u8 space | varint bytes, key | varint bytes, part
  *   request  u64 timestamp | cursor
- *   page     varint bytes, next cursor (none at the end) | entries (backup-entries.ts)
+ *   page     varint bytes, next cursor (none at the end) | entries (entries.ts)
  *
  * On the wire: append-only.
  */
-import { ByteReader, ByteWriter } from '../../base/bytes.ts';
-import { KahunaError } from '../../base/errors.ts';
-import type { Slot, Timestamp } from '../../base/ids.ts';
-import { METADATA_SLOT } from '../../storage/data/keys.ts';
-import { asBuffer } from '../../values/string.ts';
-import { SEQUENCE_SPACE } from '../../values/value.ts';
-import type { EntryName } from './backup-entries.ts';
+import { ByteReader, ByteWriter } from '../../../base/bytes.ts';
+import { KahunaError } from '../../../base/errors.ts';
+import type { Slot, Timestamp } from '../../../base/ids.ts';
+import { METADATA_SLOT } from '../../../storage/data/keys.ts';
+import { asBuffer } from '../../../values/string.ts';
+import { SEQUENCE_SPACE } from '../../../values/value.ts';
+import type { EntryName } from './entries.ts';
 
 export interface BackupCursor {
   readonly slot: Slot;

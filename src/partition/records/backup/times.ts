@@ -1,8 +1,8 @@
 /** Converts times of expiry between a partition's time and the wall clock, which may differ by hours (wall-time.ts). */
-import { endOf, valueOf, withEnd } from '../../values/collections/ends.ts';
-import { PackedCollection } from '../../values/collections/packed.ts';
-import { Lock } from '../../values/lock.ts';
-import type { Value } from '../../values/value.ts';
+import { endOf, valueOf, withEnd } from '../../../values/collections/ends.ts';
+import { PackedCollection } from '../../../values/collections/packed.ts';
+import { Lock } from '../../../values/lock.ts';
+import type { Value } from '../../../values/value.ts';
 
 /** 0 means never, and stays. */
 export function shiftedTime(ms: number, byMs: number): number {

@@ -1,5 +1,5 @@
 /**
- * The messages with which the changes of an interval are read. As in a backup (backup-cursor.ts), any leader can go on
+ * The messages with which the changes of an interval are read. As in a backup (cursor.ts), any leader can go on
  * from a cursor. It may point between two versions of a key, or of one of its parts.
  *
  *   cursor   u64 headAt | u64 runEnd | u64 partAt | cursor of a backup
@@ -7,10 +7,10 @@
  *
  * On the wire: append-only.
  */
-import { ByteReader, ByteWriter } from '../../base/bytes.ts';
-import type { Slot, Timestamp } from '../../base/ids.ts';
-import { asBuffer } from '../../values/string.ts';
-import { type BackupCursor, decodeCursor, encodeCursor } from './backup-cursor.ts';
+import { ByteReader, ByteWriter } from '../../../base/bytes.ts';
+import type { Slot, Timestamp } from '../../../base/ids.ts';
+import { asBuffer } from '../../../values/string.ts';
+import { type BackupCursor, decodeCursor, encodeCursor } from './cursor.ts';
 
 /** The timestamps above `after`, up to and including `upTo`. */
 export interface Interval {

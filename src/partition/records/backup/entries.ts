@@ -5,13 +5,13 @@
  *
  * In backups and on the wire: append-only.
  */
-import { unreachable } from '../../base/assert.ts';
-import { ByteReader, ByteWriter } from '../../base/bytes.ts';
-import { KahunaError } from '../../base/errors.ts';
-import type { Slot } from '../../base/ids.ts';
-import type { CollectionType } from '../../values/collections/types.ts';
-import { type Space, VALUE_TYPES, type Value } from '../../values/value.ts';
-import { readWhole, writeWhole } from '../../values/whole.ts';
+import { unreachable } from '../../../base/assert.ts';
+import { ByteReader, ByteWriter } from '../../../base/bytes.ts';
+import { KahunaError } from '../../../base/errors.ts';
+import type { Slot } from '../../../base/ids.ts';
+import type { CollectionType } from '../../../values/collections/types.ts';
+import { type Space, VALUE_TYPES, type Value } from '../../../values/value.ts';
+import { readWhole, writeWhole } from '../../../values/whole.ts';
 
 export interface EntryName {
   readonly slot: Slot;

@@ -1,12 +1,12 @@
 /** The parts of a stored record that a backup or an archive takes. `wallAheadMs` turns times of the partition into those of the wall clock. */
-import { METADATA_SLOT } from '../../storage/data/keys.ts';
-import type { DecodedKey } from '../../values/codec.ts';
-import { endOf, valueOf } from '../../values/collections/ends.ts';
-import { LargeCollection } from '../../values/collections/large.ts';
-import { ZERO_PAGE } from '../../values/string.ts';
-import type { EntryName, Head, Part } from './backup-entries.ts';
-import { shiftedTime, shiftedValue } from './backup-times.ts';
-import { elementPayload } from './record-reader.ts';
+import { METADATA_SLOT } from '../../../storage/data/keys.ts';
+import type { DecodedKey } from '../../../values/codec.ts';
+import { endOf, valueOf } from '../../../values/collections/ends.ts';
+import { LargeCollection } from '../../../values/collections/large.ts';
+import { ZERO_PAGE } from '../../../values/string.ts';
+import type { EntryName, Head, Part } from './entries.ts';
+import { shiftedTime, shiftedValue } from './times.ts';
+import { elementPayload } from '../record-reader.ts';
 
 /** The metadata besides scripts that a backup takes. Members and holds belong to one cluster. */
 const SHARED_TEXTS = /^(users|functions)(\/|$)/;

@@ -1,14 +1,14 @@
 /**
  * The changes of which the archive consists; docs/backup.md shows their bytes. A change has the form of an entry
- * (backup-entries.ts). Its name is that of the entry that it changes, and its body says when and how. Only the newest
+ * (entries.ts). Its name is that of the entry that it changes, and its body says when and how. Only the newest
  * change of a name up to a moment counts, so changes may come in any order, and more than once.
  *
  * In archives and on the wire: append-only.
  */
-import { unreachable } from '../../base/assert.ts';
-import { ByteReader, ByteWriter } from '../../base/bytes.ts';
-import { KahunaError } from '../../base/errors.ts';
-import type { Slot, Timestamp } from '../../base/ids.ts';
+import { unreachable } from '../../../base/assert.ts';
+import { ByteReader, ByteWriter } from '../../../base/bytes.ts';
+import { KahunaError } from '../../../base/errors.ts';
+import type { Slot, Timestamp } from '../../../base/ids.ts';
 
 export interface KeyChange {
   /**

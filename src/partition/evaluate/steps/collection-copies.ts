@@ -7,16 +7,16 @@
  * A copy belongs to a part without locks, which ends with the last page, or if its reader is silent or lost. Readers of
  * one version share a copy.
  */
-import type { Reply } from '../../resp/reply.ts';
-import { ReplyError } from '../../resp/reply.ts';
-import { stepMalformed } from '../../resp/errors.ts';
-import { LargeCollection } from '../../values/collections/large.ts';
-import { pack } from '../../values/collections/packed.ts';
-import { COPIED_ELEMENTS_MAX, COPY_LEASE_MS, PAGE_ELEMENT_BYTES_MAX, PAGE_ELEMENTS_MAX } from '../limits.ts';
-import type { CollectionCopy, KeyLocks, TransactionPart } from '../records/key-locks.ts';
-import { decodeCopy, encodeCopied } from '../records/transaction-codec.ts';
-import type { CopyRequest } from '../records/transaction-messages.ts';
-import type { EvaluationView } from './evaluation-view.ts';
+import type { Reply } from '../../../resp/reply.ts';
+import { ReplyError } from '../../../resp/reply.ts';
+import { stepMalformed } from '../../../resp/errors.ts';
+import { LargeCollection } from '../../../values/collections/large.ts';
+import { pack } from '../../../values/collections/packed.ts';
+import { COPIED_ELEMENTS_MAX, COPY_LEASE_MS, PAGE_ELEMENT_BYTES_MAX, PAGE_ELEMENTS_MAX } from '../../limits.ts';
+import type { CollectionCopy, KeyLocks, TransactionPart } from '../../records/key-locks.ts';
+import { decodeCopy, encodeCopied } from '../../records/transaction-codec.ts';
+import type { CopyRequest } from '../../records/transaction-messages.ts';
+import type { EvaluationView } from '../evaluation-view.ts';
 import { located, row } from './transaction-steps.ts';
 
 const GONE = encodeCopied(null);

@@ -2,11 +2,11 @@
  * Reads one page of a backup: the keys of all spaces as they were at a timestamp, with their values. Unlike a scan
  * (history-scan.ts) it returns nothing twice, and a page may end within a collection or a long string.
  */
-import { ByteWriter } from '../../base/bytes.ts';
-import { msOfTimestamp } from '../../base/hlc.ts';
-import type { Timestamp } from '../../base/ids.ts';
-import { u32At, u32Text } from '../../base/u32-text.ts';
-import { fail, tryAgain } from '../../resp/errors.ts';
+import { ByteWriter } from '../../../base/bytes.ts';
+import { msOfTimestamp } from '../../../base/hlc.ts';
+import type { Timestamp } from '../../../base/ids.ts';
+import { u32At, u32Text } from '../../../base/u32-text.ts';
+import { fail, tryAgain } from '../../../resp/errors.ts';
 import {
   afterRecord,
   decodeRecordKey,
@@ -15,20 +15,20 @@ import {
   encodeElementKey,
   keyRange,
   METADATA_SLOT,
-} from '../../storage/data/keys.ts';
-import type { DataSnapshot, OpenedRecord } from '../../storage/data/types.ts';
-import { HistoryGone, PastScan } from '../../storage/data/versions.ts';
-import { assembleValue, type DecodedKey, decodeKeyRecord } from '../../values/codec.ts';
-import { hasEnded } from '../../values/collections/ends.ts';
-import { LargeCollection } from '../../values/collections/large.ts';
-import { DATABASE_COUNT, SEQUENCE_SPACE, type Space, type Value } from '../../values/value.ts';
-import { elementOf, headOf, isInBackup, pieceOf } from './backup-contents.ts';
-import { type BackupCursor, type BackupPage, type BackupRequest, encodeCursor } from './backup-cursor.ts';
-import { type Content, type EntryName, encodeContent, writeEntry } from './backup-entries.ts';
-import { type Databases, spaceAt } from './databases.ts';
-import { flushedBefore, flushesOf, type PartitionState } from './partition-state.ts';
-import { keysEnd, type RecordReader, recordKeyOf, slotStart } from './record-reader.ts';
-import type { SlotSpan } from './splits.ts';
+} from '../../../storage/data/keys.ts';
+import type { DataSnapshot, OpenedRecord } from '../../../storage/data/types.ts';
+import { HistoryGone, PastScan } from '../../../storage/data/versions.ts';
+import { assembleValue, type DecodedKey, decodeKeyRecord } from '../../../values/codec.ts';
+import { hasEnded } from '../../../values/collections/ends.ts';
+import { LargeCollection } from '../../../values/collections/large.ts';
+import { DATABASE_COUNT, SEQUENCE_SPACE, type Space, type Value } from '../../../values/value.ts';
+import { elementOf, headOf, isInBackup, pieceOf } from './contents.ts';
+import { type BackupCursor, type BackupPage, type BackupRequest, encodeCursor } from './cursor.ts';
+import { type Content, type EntryName, encodeContent, writeEntry } from './entries.ts';
+import { type Databases, spaceAt } from '../databases.ts';
+import { flushedBefore, flushesOf, type PartitionState } from '../partition-state.ts';
+import { keysEnd, type RecordReader, recordKeyOf, slotStart } from '../record-reader.ts';
+import type { SlotSpan } from '../splits.ts';
 
 /** A page ends when it has visited so many records and versions, or has read or written so many bytes. */
 const RECORDS_PER_PAGE = 4_000;

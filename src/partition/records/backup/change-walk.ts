@@ -1,5 +1,5 @@
 /**
- * Reads one page of the changes (backup-changes.ts) that were committed in an interval, from the versions that a hold keeps.
+ * Reads one page of the changes (changes.ts) that were committed in an interval, from the versions that a hold keeps.
  *
  * Problem. The elements of a large collection and the pages of a long value have records and versions of their own. They
  * may lie under an id, may have been written before the key got them, and are deleted some time after it has lost them.
@@ -13,10 +13,10 @@
  * Rejected: reading the Raft log, which is cut without regard to readers and has prepared changes that never commit; an
  * index by time, which every write would pay for. The price is that each interval reads the records of all keys.
  */
-import { ByteWriter } from '../../base/bytes.ts';
-import { msOfTimestamp } from '../../base/hlc.ts';
-import type { Timestamp } from '../../base/ids.ts';
-import { u32At, u32Text } from '../../base/u32-text.ts';
+import { ByteWriter } from '../../../base/bytes.ts';
+import { msOfTimestamp } from '../../../base/hlc.ts';
+import type { Timestamp } from '../../../base/ids.ts';
+import { u32At, u32Text } from '../../../base/u32-text.ts';
 import {
   afterRecord,
   decodeRecordKey,
@@ -25,28 +25,28 @@ import {
   encodePageKey,
   keyRange,
   METADATA_SLOT,
-} from '../../storage/data/keys.ts';
-import type { PastRecord, RecordRange } from '../../storage/data/types.ts';
-import { VersionScan } from '../../storage/data/version-scan.ts';
-import { HistoryGone } from '../../storage/data/versions.ts';
-import { type DecodedKey, decodeKeyRecord } from '../../values/codec.ts';
-import { hasEnded } from '../../values/collections/ends.ts';
-import { LargeCollection } from '../../values/collections/large.ts';
-import { DATABASE_COUNT, SEQUENCE_SPACE, type Space } from '../../values/value.ts';
+} from '../../../storage/data/keys.ts';
+import type { PastRecord, RecordRange } from '../../../storage/data/types.ts';
+import { VersionScan } from '../../../storage/data/version-scan.ts';
+import { HistoryGone } from '../../../storage/data/versions.ts';
+import { type DecodedKey, decodeKeyRecord } from '../../../values/codec.ts';
+import { hasEnded } from '../../../values/collections/ends.ts';
+import { LargeCollection } from '../../../values/collections/large.ts';
+import { DATABASE_COUNT, SEQUENCE_SPACE, type Space } from '../../../values/value.ts';
 import {
   type ChangeCursor,
   type ChangeRequest,
   changeCursorAt,
   encodeChangeCursor,
   type Interval,
-} from './backup-change-cursor.ts';
-import { type Change, encodeChange } from './backup-changes.ts';
-import { elementOf, headOf, isInBackup, pieceOf } from './backup-contents.ts';
-import type { BackupPage } from './backup-cursor.ts';
-import { type Content, type EntryName, encodeContent, writeEntry } from './backup-entries.ts';
-import { type BackupSource, mustServe, spacesAt } from './backup-walk.ts';
-import { flushedBefore, flushesOf } from './partition-state.ts';
-import { keysEnd, pageIn, pagesIdOf, recordKeyOf, slotEnd, slotStart } from './record-reader.ts';
+} from './change-cursor.ts';
+import { type Change, encodeChange } from './changes.ts';
+import { elementOf, headOf, isInBackup, pieceOf } from './contents.ts';
+import type { BackupPage } from './cursor.ts';
+import { type Content, type EntryName, encodeContent, writeEntry } from './entries.ts';
+import { type BackupSource, mustServe, spacesAt } from './walk.ts';
+import { flushedBefore, flushesOf } from '../partition-state.ts';
+import { keysEnd, pageIn, pagesIdOf, recordKeyOf, slotEnd, slotStart } from '../record-reader.ts';
 
 /** A page ends when it has read so many records and versions, or so many bytes of them, or has written so many. */
 const RECORDS_PER_PAGE = 8_000;

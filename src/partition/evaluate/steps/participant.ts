@@ -16,26 +16,26 @@
  *   anchor. No commit is accepted after the time up to which that record is kept.
  * - The commit timestamp is greater than those of all preparations, and than every earlier one of each of its keys.
  */
-import { assert } from '../../base/assert.ts';
-import type { Timestamp } from '../../base/ids.ts';
-import type { InSteps } from '../../base/in-steps.ts';
-import { AnswerSize } from '../../commands/answer-size.ts';
-import type { DataCommand } from '../../commands/define.ts';
-import { takeSteps } from '../../commands/steps.ts';
-import type { Reply } from '../../resp/reply.ts';
-import { byteLength, isStringValue, stringFromBytes, toBytes } from '../../values/string.ts';
-import { TRANSACTION_SPACE } from '../../values/value.ts';
-import type { WholeObject } from '../../values/whole.ts';
-import { ABORT_KEPT_MS, LOCK_LEASE_MAX_MS, PREPARING_LEASE_MS } from '../limits.ts';
-import { UNSWAPPED } from '../records/databases.ts';
+import { assert } from '../../../base/assert.ts';
+import type { Timestamp } from '../../../base/ids.ts';
+import type { InSteps } from '../../../base/in-steps.ts';
+import { AnswerSize } from '../../../commands/answer-size.ts';
+import type { DataCommand } from '../../../commands/define.ts';
+import { takeSteps } from '../../../commands/steps.ts';
+import type { Reply } from '../../../resp/reply.ts';
+import { byteLength, isStringValue, stringFromBytes, toBytes } from '../../../values/string.ts';
+import { TRANSACTION_SPACE } from '../../../values/value.ts';
+import type { WholeObject } from '../../../values/whole.ts';
+import { ABORT_KEPT_MS, LOCK_LEASE_MAX_MS, PREPARING_LEASE_MS } from '../../limits.ts';
+import { UNSWAPPED } from '../../records/databases.ts';
 import {
   isWhole,
   type KeyName,
   type TransactionId,
   type TransactionPart,
   transactionName,
-} from '../records/key-locks.ts';
-import { decisionKey, preparedKey } from '../records/open-transactions.ts';
+} from '../../records/key-locks.ts';
+import { decisionKey, preparedKey } from '../../records/open-transactions.ts';
 import {
   decodeChecks,
   decodeCommit,
@@ -53,16 +53,22 @@ import {
   encodeOutcome,
   endFetched,
   writeFetched,
-} from '../records/transaction-codec.ts';
-import type { CommitRequest, FetchedObject, Intent, KeyCheck, LockRequest } from '../records/transaction-messages.ts';
-import type { EvaluationView } from './evaluation-view.ts';
+} from '../../records/transaction-codec.ts';
+import type {
+  CommitRequest,
+  FetchedObject,
+  Intent,
+  KeyCheck,
+  LockRequest,
+} from '../../records/transaction-messages.ts';
+import type { EvaluationView } from '../evaluation-view.ts';
 import { callRow } from './transaction-calls.ts';
 import { copyRow } from './collection-copies.ts';
 import { draftRow } from './collection-drafts.ts';
 import { apply, everyFew, everyOf, located, mustBeWritable, row } from './transaction-steps.ts';
-import type { TransactionParts } from './transaction-parts.ts';
+import type { TransactionParts } from '../transaction-parts.ts';
 import { awaitRow, findRow } from './turns.ts';
-import { haltRows } from './whole/halt-rows.ts';
+import { haltRows } from '../whole/halt-rows.ts';
 
 const REFUSED = encodeOutcome({ isDone: false, timestamp: 0 });
 

@@ -6,13 +6,13 @@
  * A draft belongs to the transaction's part, and is dropped with it. Only the leader that has taken it can give it to the
  * key: another one refuses the commit, and the coordinator begins anew.
  */
-import type { Reply } from '../../resp/reply.ts';
-import { LargeCollection } from '../../values/collections/large.ts';
-import { COPY_LEASE_MS, DRAFTS_BYTES_MAX } from '../limits.ts';
-import type { TransactionPart } from '../records/key-locks.ts';
-import { decodeDraft } from '../records/transaction-codec.ts';
-import type { DraftRequest } from '../records/transaction-messages.ts';
-import type { EvaluationView } from './evaluation-view.ts';
+import type { Reply } from '../../../resp/reply.ts';
+import { LargeCollection } from '../../../values/collections/large.ts';
+import { COPY_LEASE_MS, DRAFTS_BYTES_MAX } from '../../limits.ts';
+import type { TransactionPart } from '../../records/key-locks.ts';
+import { decodeDraft } from '../../records/transaction-codec.ts';
+import type { DraftRequest } from '../../records/transaction-messages.ts';
+import type { EvaluationView } from '../evaluation-view.ts';
 import { located, row } from './transaction-steps.ts';
 
 /** Answers: the draft is lost or has no room; more is to come; all is written. */

@@ -7,26 +7,26 @@
  * ever sees a change before the commit. The coordinator holds the changes, and sends them with the next command, and with
  * the preparation.
  */
-import type { InSteps } from '../../base/in-steps.ts';
-import { AnswerSize } from '../../commands/answer-size.ts';
-import { Args } from '../../commands/args.ts';
-import { dataCommandsByName } from '../../commands/index.ts';
-import { KEY_EVENTS } from '../../commands/key-events.ts';
-import { isKeyEvent } from '../../commands/publication.ts';
-import { takeSteps, Unfinished } from '../../commands/steps.ts';
-import { encodeReply } from '../../resp/encode.ts';
-import { stepMalformed } from '../../resp/errors.ts';
-import { type Reply, ReplyError } from '../../resp/reply.ts';
-import { LargeCollection, packAll } from '../../values/collections/large.ts';
-import type { Value } from '../../values/value.ts';
-import { wholeSize } from '../../values/whole.ts';
-import type { KeyName } from '../records/key-locks.ts';
-import { decodeCalls, encodeCalled } from '../records/transaction-codec.ts';
-import type { CallRequest, KeyWrite, SentCall } from '../records/transaction-messages.ts';
-import { withPublications } from '../records/publications.ts';
-import { WaitForKeys } from './evaluation-ends.ts';
-import type { EvaluationView } from './evaluation-view.ts';
-import type { ChangedKey } from './key-changes.ts';
+import type { InSteps } from '../../../base/in-steps.ts';
+import { AnswerSize } from '../../../commands/answer-size.ts';
+import { Args } from '../../../commands/args.ts';
+import { dataCommandsByName } from '../../../commands/index.ts';
+import { KEY_EVENTS } from '../../../commands/key-events.ts';
+import { isKeyEvent } from '../../../commands/publication.ts';
+import { takeSteps, Unfinished } from '../../../commands/steps.ts';
+import { encodeReply } from '../../../resp/encode.ts';
+import { stepMalformed } from '../../../resp/errors.ts';
+import { type Reply, ReplyError } from '../../../resp/reply.ts';
+import { LargeCollection, packAll } from '../../../values/collections/large.ts';
+import type { Value } from '../../../values/value.ts';
+import { wholeSize } from '../../../values/whole.ts';
+import type { KeyName } from '../../records/key-locks.ts';
+import { decodeCalls, encodeCalled } from '../../records/transaction-codec.ts';
+import type { CallRequest, KeyWrite, SentCall } from '../../records/transaction-messages.ts';
+import { withPublications } from '../../records/publications.ts';
+import { WaitForKeys } from '../evaluation-ends.ts';
+import type { EvaluationView } from '../evaluation-view.ts';
+import type { ChangedKey } from '../key-changes.ts';
 import { apply, everyOf, located, mustBeWritable, row } from './transaction-steps.ts';
 
 const CHANGED = encodeCalled({ isCurrent: false, replies: [], writes: [] });

@@ -2,23 +2,23 @@
  * Shared by the steps of transactions (participant.ts, transaction-calls.ts): their rows, the names of their keys, and the
  * changes that a transaction has prepared.
  */
-import { assert, mustExist } from '../../base/assert.ts';
-import type { InSteps } from '../../base/in-steps.ts';
-import { KahunaError } from '../../base/errors.ts';
-import { type CommandFlag, type DataCommand, defineCommand } from '../../commands/define.ts';
-import type { View } from '../../commands/view.ts';
-import { stepMalformed, tryAgain } from '../../resp/errors.ts';
-import { type Reply, ReplyError } from '../../resp/reply.ts';
-import { LargeCollection } from '../../values/collections/large.ts';
-import { PackedCollection } from '../../values/collections/packed.ts';
-import { TRANSACTION_SPACE } from '../../values/value.ts';
-import type { WholeObject } from '../../values/whole.ts';
-import { UNSWAPPED } from '../records/databases.ts';
-import type { KeyName } from '../records/key-locks.ts';
-import { type WholeChange, wholeChangeOf } from '../records/open-transactions.ts';
-import type { ElementChanges, KeyWrite } from '../records/transaction-messages.ts';
-import { EvaluationView } from './evaluation-view.ts';
-import { applyFlushes } from './whole/flushes.ts';
+import { assert, mustExist } from '../../../base/assert.ts';
+import type { InSteps } from '../../../base/in-steps.ts';
+import { KahunaError } from '../../../base/errors.ts';
+import { type CommandFlag, type DataCommand, defineCommand } from '../../../commands/define.ts';
+import type { View } from '../../../commands/view.ts';
+import { stepMalformed, tryAgain } from '../../../resp/errors.ts';
+import { type Reply, ReplyError } from '../../../resp/reply.ts';
+import { LargeCollection } from '../../../values/collections/large.ts';
+import { PackedCollection } from '../../../values/collections/packed.ts';
+import { TRANSACTION_SPACE } from '../../../values/value.ts';
+import type { WholeObject } from '../../../values/whole.ts';
+import { UNSWAPPED } from '../../records/databases.ts';
+import type { KeyName } from '../../records/key-locks.ts';
+import { type WholeChange, wholeChangeOf } from '../../records/open-transactions.ts';
+import type { ElementChanges, KeyWrite } from '../../records/transaction-messages.ts';
+import { EvaluationView } from '../evaluation-view.ts';
+import { applyFlushes } from '../whole/flushes.ts';
 
 /**
  * A payload that cannot be read is answered with an error, because another version of this program may have sent it.

@@ -10,15 +10,15 @@
  * - A turn ends after TURN_LEASE_MS, or when the client's node or this leader is lost. Nothing is lost with it: until it
  *   is taken, the element is in its key.
  */
-import { findLock, isHeld } from '../../commands/lock-tokens.ts';
-import { hasNews } from '../../commands/streams/reading.ts';
-import { isCollection } from '../../values/codec.ts';
-import { LOCK_SPACE } from '../../values/value.ts';
-import { TURN_LEASE_MS } from '../limits.ts';
-import type { KeyName, TransactionId } from '../records/key-locks.ts';
-import { decodeAwait, decodeKeys } from '../records/transaction-codec.ts';
-import type { AwaitRequest, KeyCheck } from '../records/transaction-messages.ts';
-import type { EvaluationView } from './evaluation-view.ts';
+import { findLock, isHeld } from '../../../commands/lock-tokens.ts';
+import { hasNews } from '../../../commands/streams/reading.ts';
+import { isCollection } from '../../../values/codec.ts';
+import { LOCK_SPACE } from '../../../values/value.ts';
+import { TURN_LEASE_MS } from '../../limits.ts';
+import type { KeyName, TransactionId } from '../../records/key-locks.ts';
+import { decodeAwait, decodeKeys } from '../../records/transaction-codec.ts';
+import type { AwaitRequest, KeyCheck } from '../../records/transaction-messages.ts';
+import type { EvaluationView } from '../evaluation-view.ts';
 import { located, row } from './transaction-steps.ts';
 
 /**
