@@ -31,7 +31,7 @@ export function idOf({ contestant, load }: Measurement): string {
 }
 
 export function loadId(load: Load): string {
-  return `${load.isEphemeral ? 'ephemeral ' : ''}${load.operation} c${load.clients} P${load.pipeline}`;
+  return `${load.isEphemeral ? 'ephemeral ' : ''}${load.isAbsent ? 'absent ' : ''}${load.operation} c${load.clients} P${load.pipeline}`;
 }
 
 const load = (operation: Load['operation'], clients: number, pipeline: number): Load => ({
@@ -45,6 +45,7 @@ const SET1 = load('SET', 50, 1);
 const SET16 = load('SET', 50, 16);
 const GET1 = load('GET', 50, 1);
 const GET16 = load('GET', 50, 16);
+const ABSENT_GET16: Load = { ...GET16, isAbsent: true };
 const WIDE_SET = load('SET', 200, 16);
 const INCR1 = load('INCR', 50, 1);
 const CAD1 = load('EVALSHA', 50, 1);
@@ -67,6 +68,13 @@ const STRING_GOALS: readonly RatioGoal[] = [
   },
   { what: '1 node GET c50 P1 / Redis', of: at('kahuna-1', GET1), against: at('redis', GET1), floor: 0.9, aim: 1 },
   { what: '1 node GET c50 P16 / Redis', of: at('kahuna-1', GET16), against: at('redis', GET16), floor: 0.6, aim: 0.8 },
+  {
+    what: '1 node GET of absent keys c50 P16 / own GET',
+    of: at('kahuna-1', ABSENT_GET16),
+    against: at('kahuna-1', GET16),
+    floor: 0.9,
+    aim: 1,
+  },
   {
     what: '3 nodes SET c50 P1 / Redis always',
     of: at('kahuna-3 leader', SET1),

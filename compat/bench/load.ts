@@ -23,6 +23,8 @@ export interface Load {
   /** Number of random keys, default: KEY_COUNT; or elements of the collection, default: COLLECTION_SIZE. */
   readonly keys?: number;
   readonly isEphemeral?: true;
+  /** Nearly all keys that it names do not exist. */
+  readonly isAbsent?: true;
 }
 
 export interface Rate {
@@ -38,6 +40,7 @@ export interface Rate {
 }
 
 export const KEY_COUNT = 100_000;
+const ABSENT_KEY_COUNT = 1_000_000_000;
 export const VALUE_SIZE = 64;
 const REQUESTS_MAX = 4_000_000;
 /** Servers are quiet when they have used less than this share of a core for so long. */
@@ -106,7 +109,8 @@ export class LoadGenerator {
       return timed();
     }
     if (load.operation !== 'EVALSHA') {
-      args.push('-t', load.operation.toLowerCase(), '-r', String(load.keys ?? KEY_COUNT), '-d', String(VALUE_SIZE));
+      const keys = load.isAbsent ? ABSENT_KEY_COUNT : (load.keys ?? KEY_COUNT);
+      args.push('-t', load.operation.toLowerCase(), '-r', String(keys), '-d', String(VALUE_SIZE));
       return timed();
     }
     const locks = await fillLocks(endpoint, requests);
