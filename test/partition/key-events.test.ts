@@ -110,6 +110,22 @@ describe('a key that expires', () => {
     assert.equal(leader.announced.size, 1);
   });
 
+  for (const [finder, find] of [
+    ['the timer', (leader: TestLeader): unknown => leader.pass(50)],
+    ['a command that fails', (leader: TestLeader): unknown => leader.submit('fails', ['RENAME', 'k', 'other'])],
+  ] as const) {
+    it(`is told after the SET that is still in the open batch, if ${finder} finds it`, async () => {
+      const leader = await leaderFor(ALL);
+      leader.submit('set', ['SET', 'k', 'v', 'PX', '2']);
+      leader.nowMs += 5;
+      leader.tenure.time.pass();
+      find(leader);
+      await leader.settle();
+      const [setIndex] = leader.indices.filter((index) => index !== 0);
+      assert.deepEqual([[...leader.announced.keys()], allAnnounced(leader)], [[setIndex + 1], ['expired k']]);
+    });
+  }
+
   it('is told with the answer to the command that finds it', async () => {
     const leader = await leaderFor('Kx$');
     await leader.ask('SET', 'k', 'v', 'PX', '100');

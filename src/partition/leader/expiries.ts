@@ -69,12 +69,19 @@ export class Expiries {
     const { own } = view.parts;
     if (expired.length === 0) return 0;
     view.expired = [];
-    this.#tenure.beginAside();
+    this.#begin();
     view.parts.own = own;
     this.#deleteEach(expired);
     const index = view.evaluatedIndex;
     if (view.hasChanged) this.#tenure.keepChanges();
     return index;
+  }
+
+  /** The events of an entry leave before its answers, which carry those of earlier changes: these need an earlier entry. */
+  #begin(): void {
+    const { batch, host } = this.#tenure;
+    if (host.eventDemand.classes !== 0 && batch.jobs.length > 0) this.#tenure.closeBatch();
+    this.#tenure.beginAside();
   }
 
   #deleteEach(expired: EvaluationView['expired']): void {
@@ -85,7 +92,7 @@ export class Expiries {
   /** Deletes the keys whose time has come, and the elements. */
   deleteDue(): void {
     const { view, host, locks } = this.#tenure;
-    this.#tenure.beginAside();
+    this.#begin();
     for (let count = 0; count < EXPIRED_PER_CYCLE_MAX; ) {
       const resident = this.#heap.takeDue(view.nowMs);
       if (resident === undefined) break;
