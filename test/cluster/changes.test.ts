@@ -341,5 +341,6 @@ describe('committed changes', () => {
     const payload = Buffer.from(writer.finishCopy());
     const { changes } = new World().node(1);
     assert.throws(() => changes.received(2, MESSAGE_KINDS.changes, payload), { code: 'CHANGES_MALFORMED' });
+    assert.throws(() => changes.received(2, MESSAGE_KINDS.changesTaken, Buffer.of(1)), { code: 'BYTES_MALFORMED' });
   });
 });

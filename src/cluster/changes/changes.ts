@@ -3,7 +3,7 @@
  * `ClusterChanges` is its entrance: node/ creates it, the server uses it through cluster/api.ts, and members/ passes it
  * the messages of other nodes.
  */
-import type { ByteWriter } from '../../base/bytes.ts';
+import { ByteReader, type ByteWriter } from '../../base/bytes.ts';
 import type { GroupId, NodeId } from '../../base/ids.ts';
 import { MESSAGE_KINDS } from '../message-kinds.ts';
 import { ChangeSource, type ChangeSourceHost } from './change-source.ts';
@@ -73,7 +73,7 @@ export class ClusterChanges {
         this.#source.fence(from, readFence(payload));
         return true;
       case MESSAGE_KINDS.changesTaken:
-        this.#source.taken(from, payload.readUInt32LE());
+        this.#source.taken(from, new ByteReader(payload).u32());
         return true;
       default:
         return false;
