@@ -108,6 +108,14 @@ describe('a write of a long value', () => {
     assert.match(leader.answers.join(), /^long: -TRYAGAIN/);
   });
 
+  it('is refused once, also if it was woken while it waited', async () => {
+    const leader = await TestLeader.create();
+    leader.isBackedUp = true;
+    leader.tenure.evaluate(leader.submit('long', ['SET', 'k', LONG]));
+    leader.pass(2 * leader.commandTimeoutMs);
+    assert.equal(leader.answers.length, 1);
+  });
+
   it('beyond a limit is refused in its first turn, and nothing of it is applied', async () => {
     const leader = await TestLeader.create();
     const half = 'x'.repeat(CHANGES_BYTES_MAX / 2);

@@ -44,6 +44,8 @@ const RECOVERY_MS = 8_000;
 const RECOVERY_MS_PER_RECORD = 0.3;
 const RECOVERY_MS_PER_BYTE = 300 / 1024 / 1024;
 const CALM_MS = 1_500;
+/** Nodes notice only by its silence that a connection to a machine that was switched off is dead. */
+const RELINK_MS = 5_000;
 /** Nodes join during the first part of the faults. */
 const JOIN_SHARE = 0.7;
 /**
@@ -146,6 +148,7 @@ class Run {
     });
     if (!(await this.#within('every request ends', () => isSilent, profile.commandTimeoutMs * 3 + 12_000))) return;
     if (!(await this.#within('the replicas hold the same', () => this.#areEqual()))) this.#tellDifferences();
+    await scheduler.run(RELINK_MS, () => world.areAllLinked);
     let isFinished = false;
     const finished = Promise.all(this.#workloads.map((workload) => workload.finish())).then(
       () => {

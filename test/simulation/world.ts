@@ -562,6 +562,11 @@ export class World {
     });
   }
 
+  /** Every running node is connected to all members that it knows. */
+  get areAllLinked(): boolean {
+    return [...this.#running.values()].every(({ cluster }) => cluster.nodes().every(({ isConnected }) => isConnected));
+  }
+
   // -------------------------------------------------------------------------------------------------------------
   // Reports
 

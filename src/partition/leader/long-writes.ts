@@ -190,8 +190,9 @@ export class LongWrites {
   runDue(nowMs: number): void {
     if (this.#waiting.length === 0) return;
     if (this.#host.patientUntilMs <= nowMs) {
-      const late = this.#waiting.filter((job) => job.deadlineMs <= nowMs && this.#loads.isLoading(job));
-      for (const job of late) this.#tenure.refuse(job, LOG_FULL);
+      // A job that was woken while it waited here is in the list twice.
+      const late = this.#waiting.filter((job) => job.deadlineMs <= nowMs);
+      for (const job of late) if (this.#loads.isLoading(job)) this.#tenure.refuse(job, LOG_FULL);
     }
     this.#host.wake();
   }
