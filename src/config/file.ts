@@ -61,6 +61,8 @@ function readLine(
     const [included] = values;
     if (included === undefined || values.length > 1)
       throw new SettingError('malformed', 'include', `${place}: one path`);
+    // A file that includes itself n times would be read n to the power of INCLUDE_DEPTH_MAX times.
+    if (depth > 0 && context.problems.concern('include')) return [];
     return readConfigFile(included, context, depth + 1);
   }
   const name = maybeSetting(given, { place, ignored: context.ignored });

@@ -229,6 +229,8 @@ describe('config: sources', () => {
       'dir: takes one value, quoted if it has blanks (f:1)',
     );
     assert.equal(refusal({ args: ['f'], files: { f: 'include f' } }), 'include: f is included more than 8 levels deep');
+    const thrice = { args: ['f'], files: { f: 'include f\n'.repeat(3) } };
+    assert.equal(refusal(thrice), 'include: f is included more than 8 levels deep');
   });
 
   it('all problems are told in one go', () => {
