@@ -25,7 +25,7 @@ const ROOMS = {
   resp: {
     imports: [],
     node: ['node:buffer'],
-    npm: [],
+    npm: ['redis-parser'],
     advice: 'resp/ is bytes and replies. What needs a command or a session belongs into commands/ or server/.',
   },
   values: {
