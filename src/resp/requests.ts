@@ -2,8 +2,13 @@
  * Hot path (bench: compat/bench, pipelined GET and SET): reads every byte that a client sends, and creates one array for
  * each request and one buffer for each argument, but none for the command's name (request-names.ts).
  *
- * Turns bytes into requests. The headers of a frame are checked as they arrive; the arguments are cut out when the frame
- * is complete.
+ * Turns bytes into requests. redis-parser trusts its input: it allocates the sizes that a header announces, recurses over
+ * nested arrays, waits for ever on an invalid number, and does not know inline requests. So a guard checks the headers of
+ * a frame as they arrive, collects its pieces, and passes it on only when it is valid and complete:
+ *
+ *   bytes -> guard: headers, limits, inline lines -> one complete frame -> redis-parser (frame-parser.ts) -> argv
+ *
+ * Short frames that arrive in one piece take a shortcut (short-frames.ts).
  *
  * Invariants:
  * - Memory use depends on the received bytes, never on the announced sizes. An incomplete frame is in one buffer that
@@ -20,11 +25,12 @@
  * a NUL in an inline request is an error at once, where Redis waits for more.
  */
 import { assert } from '../base/assert.ts';
-import { pieceOf } from '../base/buffer-piece.ts';
 import { KahunaError } from '../base/errors.ts';
 import { splitQuotedWords } from '../base/quoted-words.ts';
+import { FrameParser } from './frame-parser.ts';
 import { ErrorReply } from './reply.ts';
 import { RequestNames } from './request-names.ts';
+import { cutShortFrame } from './short-frames.ts';
 
 /** Maximum length of an inline request, and of a header line, without its line end. */
 export const INLINE_BYTES_MAX = 64 * 1024;
@@ -84,6 +90,7 @@ const LF = 0x0a;
 export class RequestReader {
   private readonly limits: RequestLimits;
   private readonly names: RequestNames;
+  private readonly parser: FrameParser;
   private isAuthenticated: boolean;
 
   /** Unhandled input in the reader's own buffer, from heldStart to heldEnd; EMPTY if there is none. */
@@ -109,6 +116,7 @@ export class RequestReader {
     this.limits = limits;
     this.isAuthenticated = isAuthenticated;
     this.names = names;
+    this.parser = new FrameParser(names);
   }
 
   /** Bytes received and not yet handled. */
@@ -194,6 +202,7 @@ export class RequestReader {
 
   /** Returns the offset after the frame, or NOT_COMPLETE. */
   private handleFrame(bytes: Buffer, start: number, end: number): number {
+    const isInOnePiece = this.scanned === 0;
     const next = this.scanFrame(bytes, start, end);
     if (next === NOT_COMPLETE) return NOT_COMPLETE;
     // `*0` and `*-5` contain no request.
@@ -201,27 +210,9 @@ export class RequestReader {
     this.resetScan();
     if (isEmpty) return next;
     this.currentBytes = next - start;
-    if (this.onRequest?.(this.argumentsOf(bytes, start)) === false) this.paused = true;
+    const short = isInOnePiece ? cutShortFrame(bytes, start, next, this.names) : null;
+    if (this.onRequest?.(short ?? this.parser.parse(bytes, start, next)) === false) this.paused = true;
     return next;
-  }
-
-  /** The arguments of the frame at `start`, which is complete and valid. */
-  private argumentsOf(bytes: Buffer, start: number): Buffer[] {
-    const { buffer, byteOffset } = bytes;
-    let at = start + 1;
-    let count = 0;
-    for (let byte = bytes[at] ?? 0; byte !== CR; byte = bytes[++at] ?? 0) count = count * 10 + byte - 48;
-    const argv = new Array<Buffer>(count);
-    for (let i = 0; i < count; i++) {
-      // Behind the end of the line and the marker.
-      at += 3;
-      let size = 0;
-      for (let byte = bytes[at] ?? 0; byte !== CR; byte = bytes[++at] ?? 0) size = size * 10 + byte - 48;
-      at += 2;
-      argv[i] = i === 0 ? this.names.cut(bytes, at, size) : pieceOf(buffer, byteOffset + at, size);
-      at += size;
-    }
-    return argv;
   }
 
   private resetScan(): void {
