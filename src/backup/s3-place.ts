@@ -151,11 +151,14 @@ export class S3Place implements Place {
       .map(([name, value]) => `${name}=${encodeURIComponent(value)}`)
       .join('&');
     // With the hash in the signature, the store refuses a body that was damaged on its way.
-    const headers = {
+    const headers: Record<string, string> = {
       'x-amz-content-sha256': createHash('sha256')
         .update(body ?? '')
         .digest('hex'),
     };
+    // A bucket with Object Lock also requires a checksum header on every upload. Content-MD5 is the one that all stores
+    // know; some refuse the newer x-amz-checksum-* headers.
+    if (body !== undefined) headers['content-md5'] = createHash('md5').update(body).digest('base64');
     return this.#client.sign(url.href, { method, headers, body: body ?? null });
   }
 }

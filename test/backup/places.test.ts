@@ -45,6 +45,15 @@ describe('places of backups', () => {
     await assert.rejects(place.folders(), /failed: 307/);
   });
 
+  it('sends the checksum that Object Lock requires with every upload, also an empty or a repeated one', async () => {
+    const place = await open('s3://bucket/locked');
+    for (const bytes of [Buffer.alloc(0), Buffer.alloc(100_000, 200)]) {
+      s3.faults.push(503);
+      await place.write('a', 'b', bytes);
+      assert.deepEqual(s3.objects.get('locked/a/b'), bytes);
+    }
+  });
+
   it('does not take a refusal for an absent file', async () => {
     await assert.rejects((await open('s3://other')).read('a', 'b', 1), /404 NoSuchBucket/);
     const place = await open('s3://bucket', { AWS_SECRET_ACCESS_KEY: 'wrong' });

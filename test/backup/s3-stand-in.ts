@@ -1,4 +1,7 @@
-/** One bucket of an S3 store. It checks signatures (version 4) with code of its own, and lists two names at a time. */
+/**
+ * One bucket of an S3 store. It checks signatures (version 4) with code of its own, requires the checksum of an upload as
+ * a bucket with Object Lock does, and lists two names at a time.
+ */
 import { createHash, createHmac } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type IncomingMessage } from 'node:http';
@@ -12,6 +15,7 @@ export const CREDENTIALS = {
 };
 
 const hash = (content: string | Buffer) => createHash('sha256').update(content).digest('hex');
+const md5 = (content: Buffer) => createHash('md5').update(content).digest('base64');
 const encoded = (text: string) =>
   encodeURIComponent(text).replace(/[!'()*]/g, (c) => `%${c.charCodeAt(0).toString(16).toUpperCase()}`);
 const xml = (text: string) => text.replaceAll('&', '&amp;').replaceAll('<', '&lt;');
@@ -72,6 +76,8 @@ export async function startS3() {
     if (request.method === 'GET') return objects.has(key) ? [200, objects.get(key)!] : refusal(404, 'NoSuchKey');
     if (request.method === 'DELETE') objects.delete(key);
     else if (request.headers['content-length'] === undefined) return refusal(411, 'MissingContentLength');
+    else if (request.headers['content-md5'] === undefined) return refusal(400, 'InvalidRequest');
+    else if (request.headers['content-md5'] !== md5(body)) return refusal(400, 'BadDigest');
     else objects.set(key, body);
     return [request.method === 'PUT' ? 200 : 204, ''];
   };
