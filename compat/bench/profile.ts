@@ -59,7 +59,8 @@ async function printProfile(
 ): Promise<void> {
   const { pid } = node.process;
   await node.terminate(30_000);
-  const file = readdirSync(folder).find((name) => name.includes(`.${pid}.`));
+  // Each thread has a profile; the server runs in thread 1.
+  const file = readdirSync(folder).find((name) => name.includes(`.${pid}.1.`));
   if (file === undefined) throw new Error(`no profile of process ${pid} in ${folder}; did SIGTERM end it in order?`);
   const path = join(folder, `${role}.cpuprofile`);
   renameSync(join(folder, file), path);

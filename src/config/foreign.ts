@@ -42,13 +42,15 @@ export const refusalOf = (name: string): string | undefined => REFUSED.get(name.
 /**
  * True for variables that other programs set: Kubernetes for a service whose name begins with `kahuna`
  * (KAHUNA_SERVICE_HOST, KAHUNA_PORT=tcp://10.0.0.1:6379, KAHUNA_PORT_6379_TCP_ADDR), Docker for a linked container
- * (KAHUNA_NAME=/web/kahuna, KAHUNA_ENV_PATH). Also for the variables of kahuna-cli.
+ * (KAHUNA_NAME=/web/kahuna, KAHUNA_ENV_PATH). Also for the variables of kahuna-cli, and for the one that the programs
+ * read before any setting (bin/supported.ts).
  */
 export function isOfOthers(variable: string, text: string): boolean {
   return (
     /^KAHUNA_(.+_)?(SERVICE_(HOST|PORT(_.+)?)|PORT_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?|ENV_.+)$/.test(variable) ||
     (/^KAHUNA_(.+_)?PORT$/.test(variable) && /^(tcp|udp|sctp):\/\//.test(text)) ||
     (/^KAHUNA_(.+_)?NAME$/.test(variable) && text.startsWith('/')) ||
-    variable.startsWith('KAHUNA_CLI_')
+    variable.startsWith('KAHUNA_CLI_') ||
+    variable === 'KAHUNA_ALLOW_UNSUPPORTED'
   );
 }

@@ -33,6 +33,16 @@ export function openAuditFile(
   };
 }
 
+/** Creates the file again after it was renamed, so that a problem shows before a record is lost. */
+export function reopenAuditFile({ 'audit-log': path }: Pick<SettingValues, 'audit-log'>, log: Logger): void {
+  if (path === '') return;
+  try {
+    append(path, '');
+  } catch (error) {
+    log.error('the audit log cannot be written', { reason: String(error) });
+  }
+}
+
 function append(path: string, text: string): void {
   const descriptor = openSync(path, FLAGS, 0o600);
   try {

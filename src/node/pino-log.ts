@@ -1,7 +1,8 @@
 /** Logs through pino, synchronously, so that the last lines before an exit are written. */
-import { writeSync } from 'node:fs';
 import { pino, type Logger as Pino } from 'pino';
+import { messageOf } from '../base/errors.ts';
 import type { LogFields, Logger } from '../base/log.ts';
+import { LogFile } from './log-file.ts';
 import { lineForPeople } from './log-lines.ts';
 import { LogOutput } from './log-output.ts';
 
@@ -63,12 +64,15 @@ export interface NodeLogger {
   /** For internal events of the node. */
   readonly internals: Logger;
   readonly setLevel: (level: string) => void;
+  /** Continues in a new file if the log's file was renamed. */
+  readonly reopen: () => void;
 }
 
 /** Writes to standard output: one line of JSON per event, or readable text on a terminal. */
 export function createLogger(level: string, { isForPeople }: { readonly isForPeople: boolean }): NodeLogger {
+  const file = new LogFile();
   const output = new LogOutput({
-    writeSome: (bytes) => writeSync(1, bytes),
+    writeSome: (bytes) => file.writeSome(bytes),
     onRecovered: (lost) => {
       base.warn({ lost }, 'lines of this log could not be written');
     },
@@ -88,6 +92,13 @@ export function createLogger(level: string, { isForPeople }: { readonly isForPeo
     internals: isForPeople ? new InternalsLogger(base) : new PinoLogger(base),
     setLevel: (changed) => {
       base.level = levelOf(changed);
+    },
+    reopen: () => {
+      try {
+        file.reopen();
+      } catch (error) {
+        base.warn({ reason: messageOf(error) }, 'the log file cannot be reopened; the earlier one stays in use');
+      }
     },
   };
 }

@@ -35,6 +35,7 @@ async function bundle(): Promise<void> {
   await build({
     entryPoints: ['server', 'cli', 'cluster'].map((name) => join(ROOT, `src/bin/kahuna-${name}.ts`)),
     bundle: true,
+    splitting: true,
     packages: 'external',
     platform: 'node',
     target: 'node20',

@@ -31,7 +31,7 @@ export class PlatformTls implements Tls {
     clearInterval(this.#timer);
     const intervalMs = values['tls-reload-interval'];
     if (this.#credentials === null || intervalMs === 0) return;
-    this.#timer = setInterval(() => this.#reload(values), intervalMs).unref();
+    this.#timer = setInterval(() => this.reload(values), intervalMs).unref();
   }
 
   check(values: SettingValues): void {
@@ -54,7 +54,8 @@ export class PlatformTls implements Tls {
     };
   }
 
-  #reload(values: SettingValues): void {
+  /** Reads the files again. If they cannot be used, logs the reason and keeps the earlier ones. */
+  reload(values: SettingValues): void {
     try {
       this.#adopt(readCredentials(values));
     } catch (error) {

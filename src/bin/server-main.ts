@@ -1,0 +1,163 @@
+/** The server program: handles arguments, exit codes and signals. */
+import { readFileSync } from 'node:fs';
+import { isatty } from 'node:tty';
+import { createThreadRunner } from '../backup/thread-runner.ts';
+import { KahunaError } from '../base/errors.ts';
+import { FATAL_EXIT_CODES } from '../base/platform.ts';
+import { helpText } from '../config/describe.ts';
+import { Settings } from '../config/live.ts';
+import { readStartRequest, type StartRequest } from '../config/parse.ts';
+import { openAuditFile, reopenAuditFile } from '../node/audit-file.ts';
+import { type RunningNode, startNode } from '../node/compose.ts';
+import { boundHeapGrowth } from '../node/heap-growth.ts';
+import { createLogger } from '../node/pino-log.ts';
+import { createNodePlatform } from '../node/platform-node.ts';
+import { storeOpener } from '../node/platform-store.ts';
+import { readProcessFacts } from '../node/process-facts.ts';
+import { readyLine } from '../node/ready-line.ts';
+import { noticeDataOfRedis, noticeSettings } from '../node/setting-notices.ts';
+import { PlatformTls } from '../node/tls/platform-tls.ts';
+import { readVersion } from '../node/version.ts';
+import { onSignal } from './server-thread.ts';
+
+async function main(): Promise<void> {
+  const request = readRequest();
+  if (request.kind === 'help') {
+    process.stdout.write(helpText());
+    return;
+  }
+  if (request.kind === 'version') {
+    process.stdout.write(`kahuna-server ${readVersion()}\n`);
+    return;
+  }
+  await serve(request);
+}
+
+function readRequest(): StartRequest {
+  return orRefuse(() =>
+    readStartRequest({
+      arguments: process.argv.slice(2),
+      environment: process.env,
+      readFile: (path) => readFileSync(path),
+    }),
+  );
+}
+
+/** A KahunaError of `prepare` ends the process as a wrong configuration. */
+function orRefuse<T>(prepare: () => T): T {
+  try {
+    return prepare();
+  } catch (error) {
+    return refuse(error, FATAL_EXIT_CODES.configuration);
+  }
+}
+
+async function serve(request: StartRequest & { readonly kind: 'start' }): Promise<void> {
+  const settings = new Settings(request.values);
+  const { values } = settings;
+  const isForPeople = isatty(1);
+  const { logger, internals, setLevel, reopen } = createLogger(values.loglevel, { isForPeople });
+  settings.onChange('loglevel', (changed) => {
+    setLevel(changed.loglevel);
+  });
+  noticeSettings(settings, request, logger);
+  noticeDataOfRedis(values, logger);
+  const platform = createNodePlatform(logger);
+  process.on('uncaughtException', (error) => platform.process.fatal('invariant', error.message, error));
+  process.on('unhandledRejection', (error) =>
+    platform.process.fatal('invariant', 'a rejection was not handled', error),
+  );
+
+  let node: RunningNode | null = null;
+  let isClosing = false;
+  const stop = (handOverMs: number): void => {
+    if (isClosing) return;
+    isClosing = true;
+    logger.info('shutting down');
+    // A start may wait for others without end. It has served nobody, and is safe against a crash at any point.
+    const closed = node === null ? Promise.resolve() : node.close(handOverMs);
+    closed.then(
+      () => {
+        logger.info('bye');
+        process.exit(0);
+      },
+      (error: unknown) => platform.process.fatal('invariant', 'the shutdown failed', error),
+    );
+  };
+  const tls = new PlatformTls(logger);
+  const running = startNode({
+    platform,
+    tls,
+    settings,
+    auditOutput: orRefuse(() => openAuditFile(values, logger)),
+    backupRunner: orRefuse(() =>
+      createThreadRunner(new URL('backup-thread.js', import.meta.url), values['backup-place']),
+    ),
+    log: internals,
+    scriptLog: logger,
+    version: readVersion(),
+    facts: readProcessFacts(),
+    configPath: request.configFile ?? '',
+    openStore: storeOpener(platform, values, internals),
+    onShutdown: ({ isImmediate }) => {
+      stop(isImmediate ? 0 : settings.values['shutdown-timeout'] * 1_000);
+    },
+  });
+  onSignal((signal) => {
+    if (signal !== 'SIGHUP') {
+      stop(settings.values['shutdown-timeout'] * 1_000);
+      return;
+    }
+    reopen();
+    logger.info('SIGHUP: reopening logs and reloading certificates');
+    reopenAuditFile(settings.values, logger);
+    tls.reload(settings.values);
+  });
+  try {
+    node = await running;
+    const { port } = node.server;
+    internals.info('waiting for a leader of each partition', { port });
+    whenReady(node, (ready) => {
+      if (isForPeople) logger.info(readyLine(settings.values, ready.server.port));
+      else logger.info('ready', { port: ready.server.port });
+      ready.rehearse();
+    });
+  } catch (error) {
+    refuse(error, START_EXIT_CODES.get(codeOf(error)) ?? FATAL_EXIT_CODES.configuration);
+  }
+}
+
+/** Exit codes for a refused start, by error code; all other reasons count as configuration errors. */
+const START_EXIT_CODES: ReadonlyMap<unknown, number> = new Map([
+  ['LISTEN', FATAL_EXIT_CODES.listen],
+  ['LOCKED', FATAL_EXIT_CODES.wrongDirectory],
+]);
+
+const READY_CHECK_MS = 20;
+
+/**
+ * Calls back when all partitions have a leader. Clients are accepted earlier: their commands wait for the leader,
+ * within their deadlines.
+ */
+function whenReady(node: RunningNode, say: (node: RunningNode) => void): void {
+  const timer = setInterval(() => {
+    if (!node.cluster.isReady) return;
+    clearInterval(timer);
+    say(node);
+  }, READY_CHECK_MS);
+  timer.unref();
+}
+
+function codeOf(error: unknown): unknown {
+  return error instanceof KahunaError ? error.code : undefined;
+}
+
+/** Prints the reason in one line and exits. */
+function refuse(error: unknown, code: number): never {
+  if (!(error instanceof KahunaError)) throw error;
+  process.stderr.write(`kahuna-server: ${error.message}\n`);
+  process.exit(code);
+}
+
+boundHeapGrowth();
+await main();

@@ -1,0 +1,73 @@
+/**
+ * Runs the server in a worker thread, because only there can a program choose the limit of its heap.
+ *
+ * Short values live on V8's heap. The main thread's heap is limited to at most 4 GB when Node.js starts, and no flag that
+ * is set later changes that. A child process with other flags would not be the process that the user started and
+ * signals. `process.execve` is missing in Node.js 20. The thread is used whatever `maxmemory` says, because CONFIG SET
+ * may raise it. The limit reserves no memory; node/memory-ceiling.ts keeps values within what the machine has.
+ *
+ * The main thread only passes on signals, which threads do not receive, and ends with the thread's exit code.
+ */
+import { parentPort, Worker } from 'node:worker_threads';
+import { FATAL_EXIT_CODES } from '../base/platform.ts';
+import { machineMemoryBytes } from '../node/machine-memory.ts';
+
+const SIGNALS = ['SIGHUP', 'SIGINT', 'SIGTERM'] as const;
+type Signal = (typeof SIGNALS)[number];
+
+/** Above 1, so that the machine's memory is reached before V8 spends its time on collections near the limit. */
+const HEAP_PER_MEMORY = 1.25;
+/** Leaves JavaScript the stack that it has on a main thread, for which the limits of Lua scripts are made. */
+const STACK_MB = 1.15;
+/** A thread that does not take signals after this time is blocked, for example by a configuration file that is a pipe. */
+const BLOCKED_MS = 3_000;
+/** Time for the thread's last output to reach a slow reader. */
+const OUTPUT_MS = 1_000;
+
+/** Called on the main thread; `entry` is the file that the thread runs. */
+export function runServerThread(entry: URL): void {
+  let takesSignals = false;
+  for (const signal of SIGNALS) {
+    process.on(signal, () => {
+      thread.postMessage(signal);
+      if (signal === 'SIGHUP') return;
+      setTimeout(() => {
+        if (!takesSignals) dieOf(signal);
+      }, BLOCKED_MS).unref();
+    });
+  }
+  // This also opens process.stdout, which makes a pipe non-blocking, as node/log-output.ts needs it.
+  const thread = new Worker(entry, {
+    argv: process.argv.slice(2),
+    trackUnmanagedFds: false,
+    resourceLimits: {
+      maxOldGenerationSizeMb: Math.ceil((HEAP_PER_MEMORY * machineMemoryBytes()) / 2 ** 20),
+      stackSizeMb: STACK_MB,
+    },
+  });
+  thread.once('message', () => {
+    takesSignals = true;
+  });
+  let hasFailed = false;
+  thread.on('error', (error) => {
+    hasFailed = true;
+    process.stderr.write(`kahuna-server: ${error.stack || error.message}\n`);
+  });
+  thread.on('exit', (code) => {
+    process.exitCode = hasFailed ? FATAL_EXIT_CODES.invariant : code;
+    setTimeout(() => process.exit(), OUTPUT_MS).unref();
+  });
+}
+
+/** `process.exit` would wait for the blocked thread. */
+function dieOf(signal: Signal): void {
+  process.removeAllListeners(signal);
+  process.kill(process.pid, signal);
+}
+
+/** Called on the server's thread. Signals that have arrived since the start of the process are delivered first. */
+export function onSignal(handle: (signal: Signal) => void): void {
+  if (parentPort === null) throw new Error('the server runs in a thread');
+  parentPort.on('message', handle);
+  parentPort.postMessage('takes signals');
+}
