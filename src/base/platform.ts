@@ -58,6 +58,7 @@ export const FATAL_EXIT_CODES = {
   invariant: 75,
   listen: 76,
   removed: 77,
+  incompatible: 78,
 } as const;
 export type FatalReason = keyof typeof FATAL_EXIT_CODES;
 
