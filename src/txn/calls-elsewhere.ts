@@ -292,7 +292,7 @@ export class CallsElsewhere implements Elsewhere {
         if (thrown instanceof NotAnswered) questions.push(...thrown.questions);
         else if (thrown instanceof Unfinished) replies.push(yield* thrown.steps);
         // The answers for earlier keys may have an error, which comes first.
-        else if (questions.length === 0) throw thrown;
+        else if (questions.length === 0 || thrown instanceof Error) throw thrown;
       }
     }
     if (questions.length > 0) throw new NotAnswered(...questions);

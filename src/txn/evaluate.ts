@@ -1,5 +1,5 @@
 /** Runs requests over a TransactionView. */
-import { mustExist } from '../base/assert.ts';
+import { mustExist, AssertionFailure } from '../base/assert.ts';
 import type { Logger } from '../base/log.ts';
 import { isPauseDue } from '../base/pause.ts';
 import { Args } from '../commands/args.ts';
@@ -113,7 +113,8 @@ function run({ call, transaction }: Evaluated, view: TransactionView, args: Args
 
 function endOf(thrown: unknown, { call }: Evaluated, log: Logger): Evaluation {
   if (thrown instanceof NotFetched) return { missing: thrown.names };
-  if (thrown instanceof AllKeysNeeded || thrown instanceof NotListed) throw thrown;
+  if (thrown instanceof AllKeysNeeded || thrown instanceof NotListed || thrown instanceof AssertionFailure)
+    throw thrown;
   if (thrown instanceof WaitForKeys) return { waitsFor: thrown };
   if (thrown instanceof ReplyError) return { reply: thrown.reply };
   if (thrown instanceof RequestAborted) return { reply: thrown.reply, isAborted: true };

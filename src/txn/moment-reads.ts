@@ -7,7 +7,7 @@
  * and the same request gets the same answer as long as the moment is kept. There are no locks, no validation and no
  * second round.
  */
-import { mustExist } from '../base/assert.ts';
+import { mustExist, AssertionFailure } from '../base/assert.ts';
 import { KahunaError } from '../base/errors.ts';
 import type { GroupId, Timestamp } from '../base/ids.ts';
 import { Args } from '../commands/args.ts';
@@ -104,6 +104,7 @@ export class MomentReads {
     } catch (thrown) {
       if (thrown instanceof NotFetched || thrown instanceof PageNotFetched) return thrown;
       if (thrown instanceof ReplyError || thrown instanceof RequestAborted) return { reply: thrown.reply };
+      if (thrown instanceof AssertionFailure) throw thrown;
       this.#participants.log.error('evaluation failed', { command: call?.command.name ?? 'EXEC', error: thrown });
       return { reply: INTERNAL_ERROR };
     }

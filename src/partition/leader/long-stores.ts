@@ -9,7 +9,7 @@
 import { mustExist } from '../../base/assert.ts';
 import type { InSteps } from '../../base/in-steps.ts';
 import { keyIndices } from '../../commands/key-indices.ts';
-import { changesTooLarge } from '../../resp/errors.ts';
+import { changesTooLarge, INTERNAL_ERROR } from '../../resp/errors.ts';
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import { DraftView } from '../evaluate/draft-view.ts';
 import { ElementsNotResident } from '../evaluate/evaluation-ends.ts';
@@ -18,9 +18,10 @@ import { elementRecords } from '../evaluate/record-writer.ts';
 import { AHEAD_BYTES_MAX } from '../limits.ts';
 import type { AheadWrites } from './ahead-writes.ts';
 import type { Asides } from './asides.ts';
+import { evaluateOnCopies } from './copy-evaluation.ts';
 import { isStep } from './job-answers.ts';
 import type { Loads } from './loads.ts';
-import { encoded, evaluated, freeze, largeOf } from './long-reads.ts';
+import { largeOf } from './long-reads.ts';
 import type { TenureHost } from './tenure-host.ts';
 import type { Tenure } from './tenure.ts';
 
@@ -100,27 +101,27 @@ export class LongStores {
   }
 
   *#evaluate(job: Job, call: JobCall): InSteps<void> {
-    const view = this.#loads.isLoading(job)
-      ? freeze(this.#tenure, job, (present) => new DraftView(present, call, job.protocol))
-      : null;
-    let reply: Reply | undefined;
-    if (view !== null) {
-      yield;
-      try {
-        reply = yield* encoded(yield* evaluated(view, call), job.protocol);
-        yield* view.prepare((key) => this.#host.slotOf(key));
-      } catch {
-        // It needs more than its keys, or something is wrong, which a usual evaluation tells.
-        this.#tries.set(job, TRIES_MAX);
-      }
-    }
-    if (!this.#loads.isLoading(job)) this.#next();
-    else if (view === null || reply === undefined) {
+    if (!this.#loads.isLoading(job)) {
       this.#next();
-      this.#loads.resume(job);
-    } else if (!view.hasChanged || reply instanceof ErrorReply) this.#answer(job, view, reply);
-    else if (view.changedBytes > AHEAD_BYTES_MAX) this.#answer(job, view, TOO_LARGE);
-    else this.#store({ job, view, reply });
+      return;
+    }
+    const outcome = yield* evaluateOnCopies(this.#tenure, job, {
+      call,
+      copy: (present) => new DraftView(present, call, job.protocol),
+      prepare: (view) => view.prepare((key) => this.#host.slotOf(key)),
+    });
+    if (!this.#loads.isLoading(job)) this.#next();
+    else if (typeof outcome === 'string') {
+      if (outcome === 'unfit') this.#tries.set(job, TRIES_MAX);
+      this.#next();
+      if (outcome === 'failed') this.#tenure.refuse(job, INTERNAL_ERROR);
+      else this.#loads.resume(job);
+    } else {
+      const { view, reply } = outcome;
+      if (!view.hasChanged || reply instanceof ErrorReply) this.#answer(job, view, reply);
+      else if (view.changedBytes > AHEAD_BYTES_MAX) this.#answer(job, view, TOO_LARGE);
+      else this.#store({ job, view, reply });
+    }
   }
 
   /** Nothing changes. */

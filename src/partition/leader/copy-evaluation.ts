@@ -1,0 +1,107 @@
+/**
+ * Evaluates one command on copies of its keys, in steps, for long reads (long-reads.ts) and long writes
+ * (long-stores.ts).
+ *
+ * Invariant: the caller gets the view only if all steps have succeeded, so it never commits partly prepared changes.
+ */
+import { AssertionFailure } from '../../base/assert.ts';
+import type { InSteps } from '../../base/in-steps.ts';
+import { Args } from '../../commands/args.ts';
+import { Unfinished } from '../../commands/steps.ts';
+import { NotResident } from '../../commands/view.ts';
+import { ReplyBuffer } from '../../resp/encode.ts';
+import { EncodedReply, type Protocol, type Reply, ReplyError } from '../../resp/reply.ts';
+import { ReplicaDamaged } from '../damage.ts';
+import { RequestAborted } from '../evaluate/evaluation-ends.ts';
+import type { EvaluationView } from '../evaluate/evaluation-view.ts';
+import type { FrozenView } from '../evaluate/frozen-view.ts';
+import type { Job, JobCall } from '../evaluate/job.ts';
+import type { Tenure } from './tenure.ts';
+
+/** Items of an answer that are encoded between two places at which the work may pause. */
+const ITEMS_PER_STEP = 500;
+/** A shorter answer is encoded by its session, in a few ms at most. */
+const LONG_COUNT = 5_000;
+
+export interface CopyEvaluation<T extends FrozenView> {
+  readonly call: JobCall;
+  /** Copies the command's keys from the leader's view. */
+  readonly copy: (present: EvaluationView) => T;
+  /** Further work on the copies after the command has run. */
+  readonly prepare?: (view: T) => InSteps<void>;
+}
+
+/**
+ * - `unavailable`: the keys cannot be copied now, for example because one is locked. An ordinary evaluation waits for it.
+ * - `unfit`: the command needs more than the copies, or ended late with an error. An ordinary evaluation answers it.
+ * - `failed`: it threw an unexpected error, which was logged. The request must fail.
+ */
+export type CopyOutcome<T> = { readonly view: T; readonly reply: Reply } | 'unavailable' | 'unfit' | 'failed';
+
+export function* evaluateOnCopies<T extends FrozenView>(
+  tenure: Tenure,
+  job: Job,
+  { call, copy, prepare }: CopyEvaluation<T>,
+): InSteps<CopyOutcome<T>> {
+  let view: T | null = null;
+  try {
+    view = copyKeys(tenure, job, copy);
+    yield;
+    const reply = yield* encoded(yield* evaluated(view, call), job.protocol);
+    if (prepare !== undefined) yield* prepare(view);
+    return { view, reply };
+  } catch (thrown) {
+    if (isExpected(thrown)) return view === null ? 'unavailable' : 'unfit';
+    if (thrown instanceof AssertionFailure) throw thrown;
+    const { log, group } = tenure.host;
+    log.error('evaluation failed', { group, command: call.command.name, error: thrown });
+    return 'failed';
+  }
+}
+
+/** True for the ways in which an evaluation may end without a bug. */
+function isExpected(thrown: unknown): boolean {
+  return [NotResident, ReplyError, RequestAborted, ReplicaDamaged].some((kind) => thrown instanceof kind);
+}
+
+function copyKeys<T extends FrozenView>(tenure: Tenure, job: Job, copy: (present: EvaluationView) => T): T {
+  const { view } = tenure;
+  tenure.beginAside();
+  view.isNoTouch = job.isNoTouch;
+  let copies: T;
+  try {
+    copies = copy(view);
+  } catch (thrown) {
+    view.undoAll();
+    throw thrown;
+  }
+  job.observedIndex = view.observedIndex;
+  // The look-ups have deleted keys that had expired.
+  if (view.hasChanged) tenure.keepChanges();
+  return copies;
+}
+
+function* evaluated(view: FrozenView, call: JobCall): InSteps<Reply> {
+  view.countsLookups = call.command.countsLookups;
+  try {
+    return call.command.run(view, new Args().reset(call.argv, view.space));
+  } catch (thrown) {
+    if (thrown instanceof ReplyError || thrown instanceof RequestAborted) return thrown.reply;
+    if (!(thrown instanceof Unfinished)) throw thrown;
+    yield;
+    return yield* thrown.steps;
+  }
+}
+
+/** A long list is encoded here, since its session would do that at once. */
+function* encoded(reply: Reply, protocol: Protocol): InSteps<Reply> {
+  if (!Array.isArray(reply) || reply.length < LONG_COUNT) return reply;
+  const items = reply as readonly Reply[];
+  const buffer = new ReplyBuffer();
+  buffer.write(new EncodedReply(Buffer.from(`*${items.length}\r\n`)), protocol);
+  for (const [i, item] of items.entries()) {
+    buffer.write(item, protocol);
+    if (i % ITEMS_PER_STEP === 0) yield;
+  }
+  return new EncodedReply(buffer.takeBuffer());
+}

@@ -1,0 +1,98 @@
+/** Errors within long reads and writes, which are evaluated on copies. Here all long work pauses wherever it may. */
+import { strict as assert } from 'node:assert';
+import { AssertionFailure } from '../../src/base/assert.ts';
+import { DraftView } from '../../src/partition/evaluate/draft-view.ts';
+import { ElementsNotResident } from '../../src/partition/evaluate/evaluation-ends.ts';
+import { INTERNAL_ERROR } from '../../src/resp/errors.ts';
+import { LargeCollection } from '../../src/values/collections/large.ts';
+import { FrozenView } from '../../src/partition/evaluate/frozen-view.ts';
+import { drainPromises } from '../doubles/stepping.ts';
+import { method, type Undo } from '../simulation/planted/patch.ts';
+import { TestLeader } from './leader.ts';
+
+const COUNT = 1_500;
+const POPPED = 1_000;
+
+async function filled(): Promise<TestLeader> {
+  const leader = await TestLeader.create();
+  await leader.ask('SADD', 'set', ...Array.from({ length: COUNT }, (_, i) => `member ${i}`));
+  leader.pauses = () => true;
+  return leader;
+}
+
+async function run(leader: TestLeader, argv: readonly string[]): Promise<unknown> {
+  leader.submit('long', argv);
+  for (let turns = 0; !leader.replies.has('long'); turns++) {
+    assert.ok(turns < 1_000, 'the request is answered');
+    leader.tenure.nextSlice();
+    leader.endTurn();
+    leader.commit();
+    await drainPromises();
+  }
+  leader.pauses = () => false;
+  return leader.replies.get('long');
+}
+
+/** The members in the store, as the next leader finds them. */
+async function storedCount(leader: TestLeader): Promise<number> {
+  await leader.settle();
+  leader.begin();
+  await leader.ask('SMEMBERS', 'set');
+  return (leader.replies.get('ask') as string[]).length;
+}
+
+function throwing(thrown: unknown): () => () => never {
+  return () => () => {
+    throw thrown;
+  };
+}
+
+/** Throws after the first step, when only some of the changes are encoded. */
+function breakPreparation(thrown: unknown): Undo {
+  return method(DraftView.prototype, 'prepare', (prepare) => {
+    return function* (this: DraftView, slotOf) {
+      assert.equal(prepare.call(this, slotOf).next().done, false);
+      yield;
+      throw thrown;
+    };
+  });
+}
+
+describe('an evaluation on copies', () => {
+  let mend: Undo = () => undefined;
+  afterEach(() => {
+    mend();
+  });
+
+  const read = ['SUNION', 'set', 'none'];
+  const write = ['SPOP', 'set', String(POPPED)];
+  const places: readonly (readonly [string, readonly string[], (thrown: unknown) => Undo])[] = [
+    ['a read copies its keys', read, (thrown) => method(LargeCollection.prototype, 'copy', throwing(thrown))],
+    ['a read runs', read, (thrown) => method(FrozenView.prototype, 'find', throwing(thrown))],
+    ['a write copies its keys', write, (thrown) => method(LargeCollection.prototype, 'copy', throwing(thrown))],
+    ['a write runs', write, (thrown) => method(FrozenView.prototype, 'find', throwing(thrown))],
+    ['a write encodes its changes', write, breakPreparation],
+  ];
+  for (const [place, argv, plant] of places) {
+    it(`lets an assertion failure end the node while ${place}`, async () => {
+      const leader = await filled();
+      mend = plant(new AssertionFailure('planted'));
+      await assert.rejects(run(leader, argv), { name: 'AssertionFailure', message: 'planted' });
+    });
+
+    it(`fails only its request after an unexpected error while ${place}`, async () => {
+      const leader = await filled();
+      mend = plant(new TypeError('planted'));
+      assert.equal(await run(leader, argv), INTERNAL_ERROR);
+      mend();
+      assert.equal(await storedCount(leader), COUNT);
+    });
+  }
+
+  it('drops changes that are partly encoded, and leaves the write to an ordinary evaluation', async () => {
+    const leader = await filled();
+    mend = breakPreparation(new ElementsNotResident({ space: 0, key: 'set' }));
+    await run(leader, write);
+    assert.equal(await storedCount(leader), COUNT - POPPED);
+  });
+});
