@@ -1,10 +1,11 @@
 /**
- * Rules that find mistakes, in src/ with types: no promise left to itself, no `any`, exhaustive switches, and no way to the
- * world (clock, timers, chance, process, disk, network) except through src/base/platform.ts.
+ * Rules that find mistakes, in src/ with types: no promise left to itself, no ignored error, no `any`, exhaustive switches,
+ * and no way to the world (clock, timers, chance, process, disk, network) except through src/base/platform.ts.
  * Layout is biome's work, directions between rooms are dependency-cruiser's.
  */
 import { builtinModules } from 'node:module';
 import tseslint from 'typescript-eslint';
+import { noIgnoredError } from './eslint-rules.js';
 import { ROOMS } from './rooms.cjs';
 
 const PLATFORM =
@@ -83,6 +84,11 @@ export default tseslint.config(
       'no-restricted-globals': ['error', ...WORLD_GLOBALS],
       'no-restricted-properties': ['error', { object: 'Math', property: 'random', message: PLATFORM }],
     },
+  },
+  {
+    files: ['src/**/*.ts'],
+    plugins: { kahuna: { rules: { 'no-ignored-error': noIgnoredError } } },
+    rules: { 'kahuna/no-ignored-error': 'error' },
   },
   ...nodeModuleRules,
   // Tests are written quickly and read often: no types are asked of them. A promise left to itself would make one pass unseen.

@@ -1,5 +1,6 @@
 /** The holds with which backups and archives keep the past of a running cluster. */
 import { randomUUID } from 'node:crypto';
+import { rethrowIfBug } from '../base/assert.ts';
 import type { Timestamp } from '../base/ids.ts';
 import type { TimerHandle } from '../base/platform.ts';
 import { ask, listOf, presentMoment, type Source } from './source.ts';
@@ -77,5 +78,5 @@ export function abandonHold(source: Source, { id }: Hold): Promise<unknown> {
 
 /** Failures need no handling: the cluster refuses pages of a moment that is gone, and a lease ends by itself. */
 function tell(source: Source, ...args: readonly string[]): Promise<unknown> {
-  return source.call('KAHUNA.HOLD', ...args).catch(() => null);
+  return source.call('KAHUNA.HOLD', ...args).catch(rethrowIfBug);
 }

@@ -74,7 +74,8 @@ export async function readManifest(place: Place, id: string): Promise<Manifest |
 function parsed(bytes: Buffer, id: string): unknown {
   try {
     return JSON.parse(bytes.toString());
-  } catch {
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error;
     throw new BackupDamaged(id, `${MANIFEST_FILE} is not JSON`);
   }
 }

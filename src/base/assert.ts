@@ -16,6 +16,15 @@ export function mustExist<T>(value: T | null | undefined, message: string): T {
   return value;
 }
 
+/**
+ * For handlers that expect operating faults of many kinds. Rethrows what only a bug causes: a failed assertion, or an
+ * error of the JavaScript engine. Node.js also reports bad input as a TypeError, but gives those a code.
+ */
+export function rethrowIfBug(error: unknown): void {
+  if (error instanceof AssertionFailure || error instanceof ReferenceError) throw error;
+  if (error instanceof TypeError && !('code' in error)) throw error;
+}
+
 /** Ends an exhaustive `switch`: the compiler reports a missing case. */
 export function unreachable(value: never): never {
   throw new AssertionFailure(`unreachable: ${String(value)}`);

@@ -2,6 +2,7 @@
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
+import { rethrowIfBug } from '../base/assert.ts';
 
 const LINES_MAX = 1_000;
 /** A file with more lines is cut to the newest ones. */
@@ -17,7 +18,8 @@ export function readHistory(): { readonly history: string[]; readonly historySiz
       writeFileSync(historyPath(), `${lines.slice(-LINES_MAX).join('\n')}\n`, { mode: 0o600 });
     }
     return { history: lines.slice(-LINES_MAX).reverse(), historySize: LINES_MAX };
-  } catch {
+  } catch (error) {
+    rethrowIfBug(error);
     // The file does not exist yet, or cannot be read: the prompt works without it.
     return { history: [], historySize: LINES_MAX };
   }
@@ -27,7 +29,8 @@ export function keepInHistory(line: string): void {
   if (line.trim() === '' || SECRET.test(line)) return;
   try {
     appendFileSync(historyPath(), `${line}\n`, { mode: 0o600 });
-  } catch {
+  } catch (error) {
+    rethrowIfBug(error);
     // If the file cannot be written, only the history is lost.
   }
 }

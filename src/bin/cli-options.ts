@@ -207,7 +207,8 @@ function readUrl(text: string): Address {
 function decoded(text: string): string {
   try {
     return decodeURIComponent(text);
-  } catch {
+  } catch (error) {
+    if (!(error instanceof URIError)) throw error;
     return refuseUrl('has a % that no two hexadecimal digits follow');
   }
 }

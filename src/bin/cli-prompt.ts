@@ -4,6 +4,7 @@
  */
 import { clearLine, createInterface, cursorTo, type Interface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
+import { rethrowIfBug } from '../base/assert.ts';
 import { splitQuotedWords } from '../base/quoted-words.ts';
 import { latin1 } from './cli-connection.ts';
 import { CommandDocs } from './cli-docs.ts';
@@ -110,7 +111,10 @@ class Conversation {
 
   /** Without a server, only the sub-commands are known. */
   #serverDocs(): Promise<CommandDocs> {
-    this.#docs ??= this.#runner.docs().catch(() => new CommandDocs([]));
+    this.#docs ??= this.#runner.docs().catch((error: unknown) => {
+      rethrowIfBug(error);
+      return new CommandDocs([]);
+    });
     return this.#docs;
   }
 

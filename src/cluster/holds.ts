@@ -37,6 +37,7 @@
  * The node that leads the metadata group ends leases and updates the logs, from time to time. So a hold may last some
  * seconds longer than its lease, but never less.
  */
+import { rethrowIfBug } from '../base/assert.ts';
 import { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { type GroupId, METADATA_GROUP, type Timestamp } from '../base/ids.ts';
 import type { Logger } from '../base/log.ts';
@@ -339,7 +340,7 @@ export class Holds implements HoldsApi {
    */
   #undo({ id, revision, expiresAtMs }: Changed, deadlineMs: number): void {
     if (id !== revision) return;
-    this.#change(releaseRow, [numeral(id), numeral(expiresAtMs)], deadlineMs).catch(() => undefined);
+    this.#change(releaseRow, [numeral(id), numeral(expiresAtMs)], deadlineMs).catch(rethrowIfBug);
   }
 
   async #change(command: DataCommand, args: readonly Buffer[], deadlineMs?: number): Promise<Changed> {

@@ -6,6 +6,7 @@
  * Lines have one character per byte, because Redis's quoting rules are about bytes (\xHH), and comments may be in any
  * encoding.
  */
+import { rethrowIfBug } from '../base/assert.ts';
 import { SettingError } from './live.ts';
 
 /** Reads a whole file; throws an Error with the reason if it cannot. */
@@ -37,7 +38,8 @@ export const trimBytes = (line: string): string => line.replace(/^[ \t\r\v\f]+|[
 export function decodeUtf8(bytes: string): string | null {
   try {
     return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(Buffer.from(bytes, 'latin1'));
-  } catch {
+  } catch (error) {
+    rethrowIfBug(error);
     return null;
   }
 }

@@ -5,6 +5,7 @@
  * request on a lost connection may still be applied later, and would then undo the changes that were replayed meanwhile.
  */
 import { messageOf } from '../base/errors.ts';
+import { whenSettled } from '../base/when-settled.ts';
 import type { LoggedCommand } from './change-reader.ts';
 import { type Connection, type Request, sumOf } from './connection.ts';
 import { Suspension } from './expiries.ts';
@@ -109,7 +110,7 @@ export class Loader {
     const { kahuna, signal } = this.#job;
     this.#sent = this.#expectsChanges ? kahuna.pipeline(batch) : retryOn(kahuna, () => kahuna.pipeline(batch), signal);
     // The next batch, or flush, reports the failure.
-    this.#sent.catch(() => undefined);
+    void whenSettled(this.#sent);
   }
 }
 

@@ -140,7 +140,8 @@ function parse(text: string | null): Holder | null {
     if (typeof pid !== 'number' || typeof bootId !== 'string' || typeof startTime !== 'string') return null;
     const hasKernelLock = 'hasKernelLock' in value && value.hasKernelLock === true;
     return { pid, bootId, startTime, host: String(host), hasKernelLock };
-  } catch {
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error;
     return null;
   }
 }

@@ -6,6 +6,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, fstatSync, mkdirSync, openSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
+import { rethrowIfBug } from '../base/assert.ts';
 import { KahunaError } from '../base/errors.ts';
 import { ErrorReply } from '../resp/reply.ts';
 import { CommandClient } from './command-client.ts';
@@ -150,14 +151,16 @@ async function answers(node: LocalNode): Promise<boolean> {
   let client: CommandClient;
   try {
     client = await CommandClient.connect({ host: HOST, port: node.port, connectTimeoutMs: CONNECT_TIMEOUT_MS });
-  } catch {
+  } catch (error) {
+    rethrowIfBug(error);
     // The node does not listen yet.
     return false;
   }
   try {
     const reply = await client.call(['GET', 'kahuna:ready']);
     return !(reply instanceof ErrorReply) || /^(?:NOAUTH|WRONGTYPE|NOPERM)\b/.test(reply.text);
-  } catch {
+  } catch (error) {
+    rethrowIfBug(error);
     // The node ended meanwhile.
     return false;
   } finally {

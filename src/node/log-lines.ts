@@ -19,7 +19,8 @@ export function lineForPeople(line: string): string {
 function parsed(line: string): unknown {
   try {
     return JSON.parse(line);
-  } catch {
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error;
     // The line was cut by a crash, or printed by other code: show it unchanged.
     return null;
   }

@@ -4,6 +4,7 @@
  * it.
  */
 import type { DestinationStream } from 'pino';
+import { rethrowIfBug } from '../base/assert.ts';
 
 export interface LogOutputOptions {
   /** Writes as many of the bytes as possible and returns their number; throws if it cannot write any. */
@@ -39,7 +40,8 @@ export class LogOutput implements DestinationStream {
     try {
       this.#rest = bytes.subarray(this.#options.writeSome(bytes));
       return true;
-    } catch {
+    } catch (error) {
+      rethrowIfBug(error);
       // The error cannot be logged; the next successful line reports the count.
       return false;
     }

@@ -1,6 +1,7 @@
 /** The real clock, timers, randomness and process, for production. */
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
+import { rethrowIfBug } from '../base/assert.ts';
 import type { Logger } from '../base/log.ts';
 import {
   type Clock,
@@ -80,7 +81,8 @@ class SystemRandom implements Random {
 function machineBootId(): string {
   try {
     return readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
-  } catch {
+  } catch (error) {
+    rethrowIfBug(error);
     return '';
   }
 }

@@ -209,8 +209,9 @@ export class LuaInstance {
     const wanted = Math.min(this.#bytesMax, Math.max(bytes, present + Math.floor(present / GROWTH_SHARE)));
     try {
       this.api.memory.grow(Math.ceil((wanted - present) / PAGE_BYTES));
-    } catch {
-      // The machine itself is short of memory (RangeError): Lua gets the same answer as for Kahuna's limit.
+    } catch (error) {
+      if (!(error instanceof RangeError)) throw error;
+      // The machine itself is short of memory: Lua gets the same answer as for Kahuna's limit.
       this.onMemoryRefused();
       return false;
     }

@@ -6,6 +6,7 @@
 import { mustExist } from '../base/assert.ts';
 import type { InSteps } from '../base/in-steps.ts';
 import { isPauseDue } from '../base/pause.ts';
+import { whenSettled } from '../base/when-settled.ts';
 import { copyRow } from '../partition/evaluate/steps/collection-copies.ts';
 import { encodeCopy } from '../partition/records/transaction-codec.ts';
 import type { CopyAnswer } from '../partition/records/transaction-messages.ts';
@@ -65,7 +66,7 @@ export class CopiedElements {
       // The next page comes while this one is read.
       const following: Promise<CopyAnswer | null> | null = next === 0 ? null : this.#page(next);
       // It is awaited below.
-      following?.catch(() => undefined);
+      void whenSettled(following);
       if (elements !== null) await this.#overTurns(this.#take(elements));
       if (following === null) return this.#completed();
       goesOn();

@@ -4,6 +4,7 @@
  */
 import { text } from 'node:stream/consumers';
 import { Argument, type Command } from 'commander';
+import { rethrowIfBug } from '../../base/assert.ts';
 import { splitQuotedWords } from '../../base/quoted-words.ts';
 import { CLI_HELP, readCliOptions } from '../cli-options.ts';
 import { completeWords } from './command-tree.ts';
@@ -63,7 +64,8 @@ function commandOf(words: readonly string[]): readonly string[] | null {
       {},
     );
     return request.kind === 'run' ? request.options.command : null;
-  } catch {
+  } catch (error) {
+    rethrowIfBug(error);
     return null;
   }
 }

@@ -3,6 +3,7 @@ import { readdir, readlink, realpath, statfs } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
 import { isAbsolute } from 'node:path';
 import type { Command } from 'commander';
+import { rethrowIfBug } from '../../base/assert.ts';
 import { latin1, utf8 } from '../cli-connection.ts';
 import { fieldsOf, itemsOf, rawText } from '../cli-docs.ts';
 import type { ToolContext } from './context.ts';
@@ -71,7 +72,8 @@ async function readDisk(pid: number, dir: string): Promise<NodeFacts['disk']> {
     if (!open.some((file) => file.status === 'fulfilled' && file.value.startsWith(`${path}/`))) return null;
     const { bavail, blocks, bsize } = await statfs(path);
     return { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
-  } catch {
+  } catch (error) {
+    rethrowIfBug(error);
     // The check of disks reports the node as skipped.
     return null;
   }

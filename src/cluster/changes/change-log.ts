@@ -10,6 +10,7 @@
  */
 import type { GroupId, Timestamp } from '../../base/ids.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
+import { whenSettled } from '../../base/when-settled.ts';
 import { bytesOfChange } from '../../partition/records/committed-changes.ts';
 import type { ChangeListener, KeyChange } from '../api.ts';
 
@@ -167,12 +168,10 @@ export class ChangeLog implements ChangeListener {
       });
       return this.#running;
     }
-    this.#next ??= this.#running
-      .catch(() => false)
-      .then(() => {
-        this.#next = null;
-        return this.round();
-      });
+    this.#next ??= whenSettled(this.#running).then(() => {
+      this.#next = null;
+      return this.round();
+    });
     return this.#next;
   }
 

@@ -5,6 +5,7 @@
  *
  * Bounds: CHANGES_MAX changes a search, the oldest; SEARCHES_MAX searches, of which one runs at a time.
  */
+import { rethrowIfBug } from '../../base/assert.ts';
 import type { GroupId, Timestamp } from '../../base/ids.ts';
 import type { ChangesPage, KeyFilter } from '../../partition/records/past-changes.ts';
 import type { ChangesSince } from '../../partition/records/past-changes-codec.ts';
@@ -90,8 +91,10 @@ export class PastSearch {
       (found) => {
         search.found = found;
       },
-      () => {
+      (error: unknown) => {
+        // The caller gets the error through `done`.
         this.#searches = this.#searches.filter((other) => other !== search);
+        rethrowIfBug(error);
       },
     );
     return search;

@@ -4,6 +4,7 @@
  * A call brings the revision of the libraries that its client's node knows (commands/functions.ts). A leader that lags
  * behind asks for the present ones before it evaluates the call.
  */
+import { whenSettled } from '../../base/when-settled.ts';
 import { decodeSender } from '../../commands/functions.ts';
 import { type FoundFunction, Libraries } from '../../commands/libraries.ts';
 import type { Job } from '../../partition/evaluate/job.ts';
@@ -53,7 +54,7 @@ export class ReplicatedFunctions implements FunctionCatalog {
 
   change(change: (present: Libraries) => Libraries): Promise<void> {
     const changed = this.#changes.then(() => this.#change(change));
-    this.#changes = changed.catch(() => undefined);
+    this.#changes = whenSettled(changed);
     return changed;
   }
 

@@ -28,6 +28,7 @@ import { ByteWriter } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
 import type { GroupId, LogIndex, Timestamp } from '../../base/ids.ts';
 import { isPauseDue } from '../../base/pause.ts';
+import { whenSettled } from '../../base/when-settled.ts';
 import { BatchWriter } from './batch-writer.ts';
 import { syncWriteAhead } from './checkpoint.ts';
 import { Garbage } from './garbage.ts';
@@ -530,10 +531,7 @@ class KeyValueDataStore implements DataStore {
 
   /** Resolves when no call of `collect` is under way. Ignores its failure, which its caller handles. */
   async #collectingEnded(): Promise<void> {
-    await this.#collecting?.then(
-      () => undefined,
-      () => undefined,
-    );
+    await whenSettled(this.#collecting);
   }
 
   #assertOpen(): void {

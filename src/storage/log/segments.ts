@@ -5,7 +5,7 @@
  * flush waits for the allocation of space only if the preparation is late. Segments are removed oldest first, one by
  * one, with a sync of the directory after each. So a crash leaves no gap in their numbers.
  */
-import { assert } from '../../base/assert.ts';
+import { assert, rethrowIfBug } from '../../base/assert.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Disk, WritableFile } from '../../base/platform.ts';
 import { segmentName } from './damage.ts';
@@ -161,7 +161,7 @@ export class SegmentFiles {
     const owned: Promise<void> = work
       .catch(onError)
       // Ending a simulated process throws; no other code of this node runs after that.
-      .catch(() => undefined)
+      .catch(rethrowIfBug)
       .finally(() => this.#background.delete(owned));
     this.#background.add(owned);
   }
