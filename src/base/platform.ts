@@ -125,7 +125,7 @@ export interface Listener {
 
 export interface Network {
   listen(options: AcceptOptions, onConnection: (connection: Connection) => void): Promise<Listener>;
-  /** Settles when connected; rejects with the system's error. */
+  /** Settles when connected; rejects with the system's error. `timeoutMs` does not include the look-up of a name. */
   connect(options: ListenOptions & { readonly timeoutMs: number }): Promise<Connection>;
 }
 

@@ -2,6 +2,7 @@
 import {
   connect as connectSocket,
   createServer,
+  type LookupFunction,
   type OnReadOpts,
   type Server,
   Socket,
@@ -15,6 +16,8 @@ import type {
   ListenOptions,
   Network,
 } from '../base/platform.ts';
+import { LookupProcess } from './lookup-process.ts';
+import { NameResolver } from './name-resolver.ts';
 
 /** Default idle time after which TCP checks whether the other side still exists, in ms. */
 const KEEP_ALIVE_MS = 300_000;
@@ -141,7 +144,28 @@ class TcpListener implements Listener {
 
 const BACKLOG = 511;
 
-export function bindServer(server: Server, { host, port }: ListenOptions): Promise<Listener> {
+const lookups = new LookupProcess();
+const names = new NameResolver((host) => lookups.lookUp(host), {
+  after: (delayMs, callback) => {
+    const timeout = setTimeout(callback, delayMs);
+    return { cancel: () => clearTimeout(timeout) };
+  },
+});
+
+/** Resolves the name now, and returns the `lookup` option of a socket: the time for its connection excludes the look-up. */
+export async function lookupOf(host: string): Promise<LookupFunction> {
+  const addresses = await names.resolve(host);
+  const [{ address, family }] = addresses;
+  return (_host, { all }, done) => {
+    // Later, as a real look-up: an error of the connection must find its listeners.
+    setImmediate(() => (all === true ? done(null, [...addresses]) : done(null, address, family)));
+  };
+}
+
+export async function bindServer(server: Server, { host: name, port }: ListenOptions): Promise<Listener> {
+  const addresses = await names.resolve(name);
+  // A link-local address cannot be bound without its interface.
+  const host = (addresses.find(({ address }) => !address.startsWith('fe80:')) ?? addresses[0]).address;
   return new Promise((resolve, reject) => {
     server.once('error', reject);
     // Each address family is bound separately, so `*` and `::*` can be used together.
@@ -188,7 +212,8 @@ export const nodeNetwork: Network = {
 
   async connect(options: ListenOptions & { readonly timeoutMs: number }): Promise<Connection> {
     const reader = new Reader();
-    const socket = connectSocket({ host: options.host, port: options.port, allowHalfOpen: true, onread: reader });
+    const { host, port } = options;
+    const socket = connectSocket({ host, port, lookup: await lookupOf(host), allowHalfOpen: true, onread: reader });
     await whenConnected(socket, 'connect', options);
     return new TcpConnection(socket, reader);
   },

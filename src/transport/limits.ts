@@ -52,6 +52,8 @@ export const KEEP_ALIVE_MS = 1_000;
 export const SCRATCH_BYTES_KEPT = 1024 * 1024;
 /** Interval at which a lasting problem between two nodes is logged again, in ms. */
 export const REFUSAL_REPEAT_MS = 10 * 60_000;
+/** A member that cannot be reached for this long is worth a warning, in ms; a restart takes less. */
+export const UNREACHABLE_MS = 5_000;
 /** Number of logged problems to remember: all kinds for a few members; unknown nodes share one entry per kind. */
 export const REFUSALS_REMEMBERED_MAX = 100;
 /** Time to send the reason of a refusal, in ms. */

@@ -21,6 +21,7 @@ import {
   RECONNECT_MAX_MS,
   RECONNECT_MIN_MS,
   SILENCE_MAX_MS,
+  UNREACHABLE_MS,
 } from './limits.ts';
 import { HandshakeRefused, RareWarnings, REFUSALS, refused } from './refusals.ts';
 
@@ -73,6 +74,8 @@ interface Link {
   /** Time at which a piece of a long message last arrived, in either direction. */
   lastProgressMs: number;
   reconnectMs: number;
+  /** Monotonic ms from which a failed attempt is worth a warning; Infinity once it was logged. */
+  warnAtMs: number;
   timer: TimerHandle | null;
 }
 
@@ -119,10 +122,11 @@ export class Transport {
       lastSentMs: 0,
       lastProgressMs: Number.NEGATIVE_INFINITY,
       reconnectMs: RECONNECT_MIN_MS,
+      warnAtMs: Number.POSITIVE_INFINITY,
       timer: null,
     };
     this.#links.set(peer.node, link);
-    if (this.#listener !== null) this.#maybeDial(link);
+    if (this.#listener !== null) this.#beginDialing(link);
   }
 
   async start(): Promise<void> {
@@ -132,7 +136,7 @@ export class Transport {
     this.#listener = await network.listen(this.#options.listen, (connection) => {
       this.#accept(connection);
     });
-    for (const link of this.#links.values()) this.#maybeDial(link);
+    for (const link of this.#links.values()) this.#beginDialing(link);
     this.#watch();
   }
 
@@ -219,6 +223,16 @@ export class Transport {
   // -------------------------------------------------------------------------------------------------------------
   // Making links
 
+  #beginDialing(link: Link): void {
+    this.#awaitLink(link);
+    this.#maybeDial(link);
+  }
+
+  /** The link is down from now on; if it stays down, the reason is logged once. */
+  #awaitLink(link: Link): void {
+    link.warnAtMs = this.#options.platform.clock.monotonicMs() + UNREACHABLE_MS;
+  }
+
   #maybeDial(link: Link): void {
     if (this.#isClosed || link.channel !== null || !this.#isPresent(link)) return;
     if (this.#options.identity.node > link.peer.node) {
@@ -231,7 +245,7 @@ export class Transport {
         this.#up(link, channel);
       },
       (error: unknown) => {
-        this.#notReached(link.peer, error);
+        this.#notReached(link, error);
         this.#dialLater(link);
       },
     );
@@ -243,7 +257,8 @@ export class Transport {
   }
 
   /** A node that cannot be reached may start later. A refusal has a reason that an operator must fix. */
-  #notReached(peer: Peer, error: unknown): void {
+  #notReached(link: Link, error: unknown): void {
+    const { peer } = link;
     if (error instanceof HandshakeRefused && error.refusal === REFUSALS.removed && error.isTold) {
       this.#options.events.removed?.();
     }
@@ -251,7 +266,15 @@ export class Transport {
       this.#tellRefusal(peer, error, `${peer.host}:${peer.port}`);
       return;
     }
-    this.#options.log.debug('a node could not be reached', { node: peer.node, error: messageOf(error) });
+    const { log, platform } = this.#options;
+    const fields = { node: peer.node, name: peer.name, address: `${peer.host}:${peer.port}`, reason: messageOf(error) };
+    const isDown = link.channel === null && !this.#isClosed && this.#isPresent(link);
+    if (isDown && platform.clock.monotonicMs() >= link.warnAtMs) {
+      link.warnAtMs = Number.POSITIVE_INFINITY;
+      log.warn('a member of the cluster cannot be reached', fields);
+    } else {
+      log.debug('a node could not be reached', fields);
+    }
   }
 
   #tellRefusal({ node, name }: Peer, { refusal, message }: HandshakeRefused, address: string): void {
@@ -276,7 +299,7 @@ export class Transport {
             channel.close();
           },
           (error: unknown) => {
-            this.#notReached(link.peer, error);
+            this.#notReached(link, error);
           },
         )
         .finally(() => {
@@ -380,6 +403,7 @@ export class Transport {
     const older = link.channel;
     if (older !== null) {
       link.channel = null;
+      this.#awaitLink(link);
       older.close();
       this.#options.events.linkDown(link.peer.node);
     }
@@ -408,6 +432,7 @@ export class Transport {
       closed: (error) => {
         if (link.channel !== channel) return;
         link.channel = null;
+        this.#awaitLink(link);
         this.#options.log.info('link down', { node: link.peer.node, error: error?.message });
         this.#options.events.linkDown(link.peer.node);
         this.#dialLater(link);

@@ -2,7 +2,7 @@
 import { createServer, type Socket } from 'node:net';
 import type { SecureContext, Server, TlsOptions, TLSSocket } from 'node:tls';
 import type { AcceptOptions, Connection, Listener, ListenOptions } from '../../base/platform.ts';
-import { bindServer, TcpConnection, whenConnected, withPort } from '../platform-network.ts';
+import { bindServer, lookupOf, TcpConnection, whenConnected, withPort } from '../platform-network.ts';
 import { tlsModule } from './credentials.ts';
 
 const HANDSHAKE_MS_MAX = 10_000;
@@ -139,6 +139,7 @@ export async function connectTls(
   const socket = tlsModule().connect({
     host,
     port,
+    lookup: await lookupOf(host),
     secureContext,
     rejectUnauthorized: true,
     checkServerIdentity: () => undefined,
