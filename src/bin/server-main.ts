@@ -10,6 +10,8 @@ import { readStartRequest, type StartRequest } from '../config/parse.ts';
 import { openAuditFile, reopenAuditFile } from '../node/audit-file.ts';
 import { type RunningNode, startNode } from '../node/compose.ts';
 import { boundHeapGrowth } from '../node/heap-growth.ts';
+import { watchMemory } from '../node/memory-ceiling.ts';
+import { waitForOwnName } from '../node/own-name.ts';
 import { createLogger } from '../node/pino-log.ts';
 import { createNodePlatform } from '../node/platform-node.ts';
 import { storeOpener } from '../node/platform-store.ts';
@@ -99,6 +101,8 @@ async function serve(request: StartRequest & { readonly kind: 'start' }): Promis
     facts: readProcessFacts(),
     configPath: request.configFile ?? '',
     openStore: storeOpener(platform, values, internals),
+    memoryCeiling: watchMemory(settings, logger),
+    waitForOwnName: (host) => waitForOwnName(host, platform, logger),
     onShutdown: ({ isImmediate }) => {
       stop(isImmediate ? 0 : settings.values['shutdown-timeout'] * 1_000);
     },

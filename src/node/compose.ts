@@ -5,7 +5,7 @@
 import { mustExist } from '../base/assert.ts';
 import { KahunaError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
-import type { Platform } from '../base/platform.ts';
+import type { ListenOptions, Platform } from '../base/platform.ts';
 import type { ScriptCatalog } from '../cluster/api.ts';
 import { ClusterNode } from '../cluster/node/cluster-node.ts';
 import type { LiveTopology, Topology } from '../cluster/topology.ts';
@@ -45,6 +45,8 @@ import { openRaftLog } from '../storage/log/open.ts';
 import type { RaftLog } from '../storage/log/types.ts';
 import { ADDRESS_SETTINGS, clientAddressOf } from './client-address.ts';
 import { checkMembership, presentTopology } from './membership.ts';
+import type { MemoryCeiling } from './memory-ceiling.ts';
+import { isNameError } from './name-resolver.ts';
 import { rehearse } from './rehearse.ts';
 import { ScriptLog } from './script-log.ts';
 
@@ -74,6 +76,10 @@ export interface NodeOptions {
    * that is already loaded.
    */
   readonly createScriptHost?: (options: ScriptHostOptions) => Promise<ScriptHost>;
+  /** Absent = only `maxmemory` limits the values in memory. */
+  readonly memoryCeiling?: Pick<MemoryCeiling, 'govern'>;
+  /** Resolves when the node can listen on this host; absent = at once. */
+  readonly waitForOwnName?: (host: string) => Promise<void>;
   readonly onShutdown: (request: ShutdownRequest) => void;
 }
 
@@ -107,6 +113,9 @@ export async function startNode(options: NodeOptions): Promise<RunningNode> {
     directory,
     version,
   });
+  if (options.waitForOwnName !== undefined && (topology.nodes.length > 1 || mayGrow)) {
+    await options.waitForOwnName(listenAddressOf(values, topology).host);
+  }
   const { raftLog, data } = await openStores(options, topology, directory);
   const host = await (options.createScriptHost ?? createScriptHost)({
     clock: platform.clock,
@@ -140,11 +149,7 @@ export async function startNode(options: NodeOptions): Promise<RunningNode> {
     scriptCallers,
     commandsInScripts,
   });
-  settings.onChange('maxmemory', (changed) => {
-    budget.limitBytes = residentBytesGoal(changed);
-    // Reduces memory to the new limit without waiting for a request.
-    cluster.engine.wakeAt(0);
-  });
+  limitValues(cluster, options);
   for (const name of ['version-retention', 'version-retention-count'] as const) {
     settings.onChange(name, () => {
       cluster.engine.historyChanged();
@@ -205,6 +210,29 @@ export async function startNode(options: NodeOptions): Promise<RunningNode> {
   };
 }
 
+/** Keeps the budget of resident values at `maxmemory`, or at the ceiling if that is lower. */
+function limitValues({ budget, engine }: ClusterNode, { settings, memoryCeiling }: NodeOptions): void {
+  let ceilingBytes = Number.POSITIVE_INFINITY;
+  const apply = (): void => {
+    budget.limitBytes = Math.min(residentBytesGoal(settings.values), ceilingBytes);
+    // Reduces memory to the new limit without waiting for a request.
+    if (budget.isExceeded) engine.wakeAt(0);
+  };
+  settings.onChange('maxmemory', apply);
+  memoryCeiling?.govern({
+    usedBytes: () => budget.usedBytes,
+    limit: (bytes) => {
+      ceilingBytes = bytes;
+      apply();
+    },
+  });
+}
+
+/** Where the node accepts other nodes. */
+function listenAddressOf(values: SettingValues, { self }: Topology): ListenOptions {
+  return { host: values['cluster-host'] || self.host, port: values['cluster-port'] || self.port };
+}
+
 /**
  * Warns if all members have loopback addresses, which remote clients cannot use; they are given another address then
  * (cluster-view.ts).
@@ -236,7 +264,8 @@ async function listening(start: Promise<void>): Promise<void> {
   try {
     await start;
   } catch (error) {
-    if (!(error instanceof Error) || !('syscall' in error) || error.syscall !== 'listen') throw error;
+    const isOfListen = error instanceof Error && 'syscall' in error && error.syscall === 'listen';
+    if (!isOfListen && !isNameError(error)) throw error;
     throw new KahunaError('LISTEN', `cannot accept other nodes (cluster-port, cluster-host): ${error.message}`, error);
   }
 }
@@ -317,7 +346,7 @@ function createCluster(options: NodeOptions, parts: ClusterParts): ClusterNode {
     data: parts.data,
     dataDirectory: parts.directory,
     log,
-    listen: { host: values['cluster-host'] || topology.self.host, port: values['cluster-port'] || topology.self.port },
+    listen: listenAddressOf(values, topology),
     dataCommands: (scripts, functions) => withScripts({ scripts, functions }, parts, options),
     budget: parts.budget,
     readConsistency: values['read-consistency'] === 'lease' ? 'lease' : 'quorum',

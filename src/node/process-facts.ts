@@ -1,8 +1,9 @@
 /** Information about this process for INFO, from the operating system. */
 import { randomBytes } from 'node:crypto';
-import { machine, release, totalmem, type } from 'node:os';
+import { machine, release, type } from 'node:os';
 import type { ProcessFacts } from '../server/observe/facts.ts';
 import { clientsWithin, readDescriptorsMax } from './descriptors.ts';
+import { machineMemoryBytes } from './machine-memory.ts';
 
 export function readProcessFacts(): ProcessFacts {
   return {
@@ -12,7 +13,7 @@ export function readProcessFacts(): ProcessFacts {
     executable: process.argv[1] ?? process.execPath,
     runtimeVersion: process.version,
     runId: randomBytes(20).toString('hex'),
-    totalMemoryBytes: totalmem(),
+    totalMemoryBytes: machineMemoryBytes(),
     clientsMax: clientsWithin(readDescriptorsMax()),
     memory: () => {
       const { rss, heapUsed, heapTotal, external } = process.memoryUsage();
