@@ -12,7 +12,8 @@ const USAGE = `Usage: kahuna-cluster [--ports 7001,7002,7003] [--dir data/cluste
 
 Starts one node per port on this machine (its port for the others is 100 above), keeps what they print in
 <dir>/<node>.log, and stops them on Ctrl-C. Their data stays in <dir>; starting again goes on with it. All other flags
-go to every node: kahuna-server --help lists them.
+go to every node: kahuna-server --help lists them. SIGHUP stops the nodes if the output goes to a terminal; otherwise
+they reopen their logs and reload their certificates.
 `;
 
 const READY_TIMEOUT_MS = 30_000;
@@ -91,7 +92,12 @@ async function run({ ports, directory, flags }: ClusterArguments): Promise<void>
     );
     process.exit(killed.length === 0 ? code : 1);
   }
-  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => void stop(0));
+  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => void stop(0));
+  // On a terminal, SIGHUP means that it was closed, and nobody could stop the nodes any more.
+  const isOnTerminal = process.stdout.isTTY;
+  process.on('SIGHUP', () => (isOnTerminal ? void stop(0) : cluster.reload()));
+  // Output fails when the terminal or the reader has gone; the nodes must still be stopped in order.
+  for (const output of [process.stdout, process.stderr]) output.on('error', () => undefined);
   process.on('exit', () => cluster.killAll());
 
   try {

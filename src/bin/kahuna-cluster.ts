@@ -3,4 +3,6 @@
 import { mustBeSupported } from './supported.ts';
 
 mustBeSupported('kahuna-cluster');
+// SIGHUP must not end the program while it loads.
+process.on('SIGHUP', () => undefined);
 void import('./cluster-main.ts');

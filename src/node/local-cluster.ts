@@ -3,7 +3,7 @@
  * Kahuna, and for development. A node's output goes only to its log file.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
-import { closeSync, fstatSync, mkdirSync, openSync, readFileSync } from 'node:fs';
+import { closeSync, existsSync, fstatSync, mkdirSync, openSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import { rethrowIfBug } from '../base/assert.ts';
@@ -47,6 +47,8 @@ export class LocalCluster {
   readonly #children = new Map<LocalNode, ChildProcess>();
   /** Size of each log file at the start of this run. */
   readonly #logStarts = new Map<LocalNode, number>();
+  /** The nodes that have answered a command. */
+  readonly #served = new Set<LocalNode>();
   #isStopping = false;
 
   constructor(options: LocalClusterOptions) {
@@ -113,6 +115,7 @@ export class LocalCluster {
         }
         await pause(CHECK_MS);
       }
+      this.#served.add(node);
     }
   }
 
@@ -133,9 +136,19 @@ export class LocalCluster {
     return killed;
   }
 
+  /** Sends SIGHUP to the nodes that have served. A process that has only just been spawned would die of it. */
+  reload(): void {
+    for (const [node, child] of this.#children) {
+      if (this.#served.has(node)) child.kill('SIGHUP');
+    }
+  }
+
   /** The last lines that a node has printed since its start, in readable form. */
   lastLines(node: LocalNode): readonly string[] {
-    const log = readFileSync(node.logFile).subarray(this.#logStarts.get(node) ?? 0);
+    // The file may have been rotated since the start.
+    const whole = existsSync(node.logFile) ? readFileSync(node.logFile) : Buffer.alloc(0);
+    const start = this.#logStarts.get(node) ?? 0;
+    const log = whole.subarray(start <= whole.length ? start : 0);
     const lines = log.toString('utf8').split('\n').filter(Boolean).slice(-LAST_LINES);
     return lines.map((line) => (line.startsWith('{') ? lineForPeople(line).trimEnd() : line));
   }
