@@ -6,13 +6,13 @@ import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
+import { freePorts } from '../../compat/harness/ports.ts';
 import { splitQuotedWords } from '../../src/base/quoted-words.ts';
 import { formatForPeople } from '../../src/bin/cli-format.ts';
 import { CommandClient } from '../../src/node/command-client.ts';
@@ -62,12 +62,8 @@ async function run(program: string, args: readonly string[], input = ''): Promis
 }
 
 async function freePort(): Promise<number> {
-  const listener = createServer().listen(0, '127.0.0.1');
-  await once(listener, 'listening');
-  const address = listener.address();
-  listener.close();
-  await once(listener, 'close');
-  return typeof address === 'object' ? (address?.port ?? 0) : 0;
+  const [port = 0] = await freePorts(1);
+  return port;
 }
 
 /** Waits until the server has logged the message so many times. */
