@@ -23,14 +23,13 @@ import {
 import { Lock } from '../../src/values/lock.ts';
 import { Aborted, MemoryView, Parked } from '../doubles/memory-view.ts';
 
-/** Names of all rows that any test of this process has run. */
-export const rowsRun = new Set<string>();
-
 export type Word = string | Buffer;
 
 export class Client {
   readonly view = new MemoryView();
   database = 0;
+  /** Called with the name of each command that passes the arity check. */
+  onRun: ((name: string) => void) | undefined;
   readonly #args = new Args();
 
   /** The reply as text. Words are latin1. */
@@ -54,7 +53,7 @@ export class Client {
     const row = findRow(argv);
     if (row.arity >= 0 ? argv.length !== row.arity : argv.length < -row.arity) return wrongArity(row.name);
     if (row.hasExtraWords?.(argv) === true) return wrongArity(row.name);
-    rowsRun.add(row.name);
+    this.onRun?.(row.name);
     const savepoint = this.view.savepoint();
     const changes = this.view.changeCount;
     try {

@@ -1,12 +1,9 @@
-/**
- * Every row was run by some test. Checked after the whole suite, and only if all scenarios of all families were part of
- * it: a selection of tests proves nothing about the rest.
- */
+/** Every command has a golden scenario, and every file of scenarios has a test that compares its replies. */
 import assert from 'node:assert/strict';
-import { readdirSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { dataCommandsByName } from '../../src/commands/index.ts';
-import { rowsRun } from './client.ts';
-import { scenarioCounts } from './golden-suite.ts';
+import { parseScenarios, replay } from './golden.ts';
+import { ClientTarget } from './golden-suite.ts';
 
 const families = readdirSync(new URL('golden/', import.meta.url)).map((file) => file.replace('.txt', ''));
 
@@ -15,14 +12,14 @@ describe('the rows of all families', () => {
     const tests = readdirSync(new URL('.', import.meta.url));
     for (const family of families) assert.ok(tests.includes(`${family}.test.ts`), `golden/${family}.txt has no test`);
   });
-});
 
-after('every row has run', () => {
-  const ranAll = families.every((family) => {
-    const count = scenarioCounts.get(family);
-    return count !== undefined && count.run === count.declared;
+  it('are each run by a scenario', async () => {
+    const unrun = new Set(dataCommandsByName.keys());
+    const target = new ClientTarget((name) => unrun.delete(name));
+    for (const family of families) {
+      const text = readFileSync(new URL(`golden/${family}.txt`, import.meta.url), 'latin1');
+      for (const scenario of parseScenarios(text)) await replay(scenario, target);
+    }
+    assert.deepEqual([...unrun], [], 'these commands run in no scenario');
   });
-  if (!ranAll) return;
-  const unrun = [...dataCommandsByName.keys()].filter((name) => !rowsRun.has(name));
-  assert.deepEqual(unrun, [], 'these rows ran in no test');
 });
