@@ -3,21 +3,12 @@
  * one after the other, shows their output, and ends with one line for each.
  */
 import { spawn } from 'node:child_process';
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 
 import { kahunaServer, PROJECT_FOLDER } from './harness/kahuna.ts';
-import { readOptions } from './harness/options.ts';
+import { readNames, readOptions } from './harness/options.ts';
 import { type StepResult, stepLine, type Verdict } from './harness/report.ts';
 import { findTool, type ToolName } from './harness/tools.ts';
-
-const OPTIONS = {
-  only: {
-    default: '',
-    doc: 'steps to run, separated by commas: oracle, clients, tls, cli, console, migrate, chaos, powercut, blackout',
-  },
-  clients: { default: false, doc: 'try all clients and frameworks, and write docs/compatibility.md; no other steps' },
-} as const;
 
 interface Step {
   readonly name: string;
@@ -25,6 +16,7 @@ interface Step {
   readonly args: readonly string[];
 }
 
+/** A step that would draw a seed gets a fixed one, so that a failure does not vanish in the next run. */
 const STEPS: readonly Step[] = [
   { name: 'oracle', program: 'oracle/run.ts', args: [] },
   { name: 'clients', program: 'clients/run.ts', args: [] },
@@ -32,12 +24,20 @@ const STEPS: readonly Step[] = [
   { name: 'cli', program: 'cli/run.ts', args: [] },
   { name: 'console', program: 'console/run.ts', args: [] },
   { name: 'migrate', program: 'migrate/run.ts', args: [] },
-  { name: 'chaos', program: 'chaos/run.ts', args: ['--minutes', '3'] },
+  { name: 'chaos', program: 'chaos/run.ts', args: ['--minutes', '3', '--seed', '1'] },
   { name: 'powercut', program: 'powercut/run.ts', args: [] },
-  { name: 'blackout', program: 'powercut/servers.ts', args: [] },
+  { name: 'blackout', program: 'powercut/servers.ts', args: ['--seed', '1'] },
 ];
 
 const CLIENT_TABLE: Step = { name: 'client table', program: 'clients/run.ts', args: ['--table'] };
+
+const PROGRAM = 'npm run compat --';
+const NAMES = STEPS.map(({ name }) => name);
+const OPTIONS = {
+  only: { default: '', doc: `steps to run, separated by commas: ${NAMES.join(', ')}` },
+  except: { default: '', doc: 'steps to leave out, separated by commas' },
+  clients: { default: false, doc: 'try all clients and frameworks, and write docs/compatibility.md; no other steps' },
+} as const;
 
 /** The exit code of a step that could not run at all. */
 const SKIPPED_CODE = 3;
@@ -54,28 +54,25 @@ const TOOLS: readonly ToolName[] = [
 ];
 
 async function main(): Promise<void> {
-  const options = readOptions('npm run compat --', OPTIONS, process.argv.slice(2));
-  const chosen = options.only === '' ? [] : options.only.split(',');
+  const options = readOptions(PROGRAM, OPTIONS, process.argv.slice(2));
+  const only = readNames(PROGRAM, options.only, NAMES);
+  const except = options.except === '' ? [] : readNames(PROGRAM, options.except, NAMES);
+  const chosen = STEPS.filter(({ name }) => only.includes(name) && !except.includes(name));
   for (const tool of TOOLS)
     console.log(`${tool.padEnd(16)} ${findTool(tool) ?? 'NOT FOUND: what needs it is skipped'}`);
   console.log(`kahuna-server    ${kahunaServer()}`);
   const results: StepResult[] = [];
-  for (const step of options.clients ? [CLIENT_TABLE] : STEPS) {
-    if (chosen.length > 0 && !chosen.includes(step.name)) continue;
-    const program = join(PROJECT_FOLDER, 'compat', step.program);
-    if (!existsSync(program)) {
-      results.push({ name: step.name, verdict: 'skipped', tookMs: 0, summary: `${step.program} does not exist` });
-      continue;
-    }
+  for (const step of options.clients ? [CLIENT_TABLE] : chosen) {
     console.log(`\n== ${step.name}`);
-    results.push(await runStep(step, program));
+    results.push(await runStep(step));
   }
   console.log('\n== compat');
   for (const result of results) console.log(stepLine(result));
   process.exit(results.some((result) => result.verdict === 'failed') ? 1 : 0);
 }
 
-function runStep(step: Step, program: string): Promise<StepResult> {
+function runStep(step: Step): Promise<StepResult> {
+  const program = join(PROJECT_FOLDER, 'compat', step.program);
   const startMs = performance.now();
   return new Promise((resolve, reject) => {
     const child = spawn(process.execPath, ['--import', 'tsx', program, ...step.args], {

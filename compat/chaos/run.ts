@@ -7,7 +7,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 
-import { type OptionValues, readOptions } from '../harness/options.ts';
+import { type OptionValues, readNames, readOptions } from '../harness/options.ts';
 import { keepEvidence, removeFolder } from '../harness/process.ts';
 import { freshSeed, seededRandom } from '../harness/random.ts';
 import { seconds } from '../harness/report.ts';
@@ -18,6 +18,7 @@ import { SCENARIOS, type Scenario } from './scenarios.ts';
 import { chart, summaryLine } from './text-report.ts';
 import { TOTALS } from './workloads/spread-bank.ts';
 
+const PROGRAM = 'npm run chaos --';
 const OPTIONS = {
   minutes: { default: 0, doc: 'length of the whole run; 0 = each scenario once for 15 s' },
   scenario: { default: '', doc: 'scenarios to run, separated by commas; none = all' },
@@ -42,7 +43,7 @@ const OVERHEAD_MS = 9_000;
 const SKIPPED_CODE = 3;
 
 async function main(): Promise<void> {
-  const options = readOptions('npm run chaos --', OPTIONS, process.argv.slice(2));
+  const options = readOptions(PROGRAM, OPTIONS, process.argv.slice(2));
   if (options.list) return list();
   const seed = options.seed < 0 ? freshSeed() : options.seed;
   const scenarios = chosen(options, seed);
@@ -91,11 +92,9 @@ function list(): void {
 function chosen(options: Options, seed: number): readonly Scenario[] {
   const first = options.minutes === 0 ? 0 : seed % SCENARIOS.length;
   if (options.scenario === '') return [...SCENARIOS.slice(first), ...SCENARIOS.slice(0, first)];
-  return options.scenario.split(',').map((name) => {
-    const scenario = SCENARIOS.find((candidate) => candidate.name === name);
-    if (scenario === undefined) throw new Error(`no scenario is named ${name}; --list tells them`);
-    return scenario;
-  });
+  const known = SCENARIOS.map(({ name }) => name);
+  const names = readNames(PROGRAM, options.scenario, known);
+  return names.flatMap((name) => SCENARIOS.filter((scenario) => scenario.name === name));
 }
 
 /** Returns a function that tells whether another scenario of a given length would end too late. */

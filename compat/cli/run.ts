@@ -8,6 +8,7 @@ import { delimiter, join } from 'node:path';
 import { pipeline } from 'node:stream';
 import { createServer } from 'node:tls';
 import { PROJECT_FOLDER, startKahuna } from '../harness/kahuna.ts';
+import { readOptions } from '../harness/options.ts';
 import { stepLine, type Verdict } from '../harness/report.ts';
 
 /** Each completes `nodes dr`. zsh completes only on a terminal, so its line is typed into one. */
@@ -21,6 +22,7 @@ const SHELLS = {
   fish: "kahuna-cli completion fish | source; complete -C 'kahuna-cli -p 1 nodes dr'",
 };
 
+readOptions('npx tsx compat/cli/run.ts', {}, process.argv.slice(2));
 const cluster = await startKahuna({ nodes: 1, args: ['--bind', '127.0.0.1'] });
 const { folder } = cluster;
 const env = { PATH: `${folder}${delimiter}${process.env['PATH']}`, HOME: folder, TERM: 'xterm' };

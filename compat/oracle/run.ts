@@ -3,11 +3,8 @@
  * with eight partitions; RESP2 and RESP3), and compares every reply. A failure prints the shrunk commands, both replies
  * and the command line that repeats it.
  */
-import { join } from 'node:path';
-
 import fc from 'fast-check';
 
-import { seedOfSources } from '../../test/simulation/source-seed.ts';
 import { RespClient } from '../harness/client.ts';
 import { attach, type Deployment } from '../harness/deployment.ts';
 import { startKahuna } from '../harness/kahuna.ts';
@@ -28,7 +25,7 @@ import { runTracking } from './tracking.ts';
 const OPTIONS = {
   runs: { default: 0, doc: 'streams per seed, kind, protocol and deployment; 0 = 30 for one node, 20 for three' },
   length: { default: 50, doc: 'longest stream, in steps' },
-  seed: { default: -1, doc: 'only this seed instead of the fixed ones and one that follows from the sources' },
+  seed: { default: -1, doc: 'only this seed instead of the fixed ones' },
   path: { default: '', doc: 'the shrink path that a failure printed; needs --seed, --kind, --protocol, --target' },
   kind: { default: 'all', doc: 'data, session, frames, regressions, tracking or all' },
   protocol: { default: 0, doc: '2, 3, or 0 for both' },
@@ -42,10 +39,7 @@ const OPTIONS = {
 } as const;
 
 type Options = OptionValues<typeof OPTIONS>;
-const ROOT = join(import.meta.dirname, '../..');
-const FIXED_SEEDS: readonly number[] = [1, 20_260];
-/** fast-check takes seeds of 32 bits with sign. */
-const SEED_MAX = 2 ** 31;
+const FIXED_SEEDS: readonly number[] = [1, 20_260, 777_001];
 const SEVERAL_PARTITIONS = 'kahuna-3x8';
 const RUNS_OF_ONE_NODE = 30;
 const RUNS_OF_THREE = 20;
@@ -83,7 +77,7 @@ async function compareWith(oracle: Deployment, target: Deployment, options: Opti
   const results: StepResult[] = [];
   const wanted = (kind: string): boolean => options.kind === 'all' || options.kind === kind;
   const streamOptions = await streamOptionsFor({ oracle, target }, options);
-  const seeds = options.seed >= 0 ? [options.seed] : [...FIXED_SEEDS, seedOfSources(ROOT, SEED_MAX)];
+  const seeds = options.seed >= 0 ? [options.seed] : FIXED_SEEDS;
   for (const protocol of [2, 3] as const) {
     if (options.protocol !== 0 && options.protocol !== protocol) continue;
     const hasSeveralPartitions = target.name === SEVERAL_PARTITIONS;

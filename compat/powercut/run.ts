@@ -1,5 +1,5 @@
 /**
- * Power failures on real processes and a real disk: npx tsx compat/powercut/run.ts [rounds] [seed]
+ * Power failures on real processes and a real disk: npx tsx compat/powercut/run.ts [--rounds N] [--seed N]
  *
  * A writer (writer.ts) under a preloaded shim (shim.c) is killed with -9 at a random moment, or its n-th synced write
  * fails. Then the files are replaced by a state that a power failure could leave: every sector and every name that was
@@ -20,7 +20,14 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { FATAL_EXIT_CODES } from '../../src/base/platform.ts';
 import { SeededRandom } from '../../test/doubles/seeded-random.ts';
+import { readOptions } from '../harness/options.ts';
 import { buildShim, cutPower, type PowerCut, SKIPPED_CODE } from './power.ts';
+
+const PROGRAM = 'npx tsx compat/powercut/run.ts';
+const OPTIONS = {
+  rounds: { default: 10, doc: 'number of directories, each with a seed of its own' },
+  seed: { default: 1, doc: 'the first seed' },
+} as const;
 
 const LIVES = 4;
 const HERE = fileURLToPath(new URL('.', import.meta.url));
@@ -43,8 +50,7 @@ const evidence = {
 };
 
 async function main(): Promise<void> {
-  const rounds = Number(process.argv[2] ?? 10);
-  const firstSeed = Number(process.argv[3] ?? 1);
+  const { rounds, seed: firstSeed } = readOptions(PROGRAM, OPTIONS, process.argv.slice(2));
   const work = realpathSync(mkdtempSync(join(tmpdir(), 'kahuna-powercut-')));
   const shim = buildShim(work);
   if (shim === null) {
@@ -56,7 +62,7 @@ async function main(): Promise<void> {
     try {
       await round(join(work, `round-${seed}`), shim, seed);
     } catch (error) {
-      console.error(`FAILED with seed ${seed}; files are in ${work}; again: npx tsx compat/powercut/run.ts 1 ${seed}`);
+      console.error(`FAILED with seed ${seed}; files are in ${work}; again: ${PROGRAM} --rounds 1 --seed ${seed}`);
       throw error;
     }
   }

@@ -9,6 +9,7 @@ import { Cluster } from 'ioredis';
 
 import { makeCertificate } from '../../test/support/certificates.ts';
 import { kahunaServer, PROJECT_FOLDER } from '../harness/kahuna.ts';
+import { readOptions } from '../harness/options.ts';
 import { freePorts } from '../harness/ports.ts';
 import { ServerProcess, temporaryFolder } from '../harness/process.ts';
 import { stepLine } from '../harness/report.ts';
@@ -21,6 +22,7 @@ const SKIPPED_CODE = 3;
 /** The step `clients` installs it. */
 const NODE_REDIS = join(PROJECT_FOLDER, 'compat/clients/node-redis6');
 
+readOptions('npx tsx compat/tls/run.ts', {}, process.argv.slice(2));
 const redisCli = findTool('redis-cli') ?? process.exit(SKIPPED_CODE);
 const python = findTool('python3-redis');
 const folder = temporaryFolder('tls');

@@ -1,5 +1,5 @@
 /**
- * Runs every kept input, and a few hundred fresh ones of each target, made from a seed: no rule is broken. The message
+ * Runs every kept input, and some new ones of each target, made from a seed: no rule is broken. The message
  * of a failure has the command that replays it. `npm run fuzz` searches for longer, guided by coverage.
  */
 import assert from 'node:assert/strict';
@@ -7,23 +7,23 @@ import { readdirSync } from 'node:fs';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import { readCorpus } from './corpus.ts';
 import { fuzz } from './fuzzer.ts';
+import { runCountOf } from './target.ts';
 import { targets } from './targets.ts';
+import { TEST_SEED } from '../support/seed.ts';
 
-const seed = Number(process.env['SEED'] ?? Date.now() % 2 ** 32);
-const FRESH_MS = 250;
-const FRESH_RUNS_MAX = 300;
+const NEW_INPUTS = 3_000;
 
-describe(`foreign bytes (SEED=${seed})`, () => {
+describe(`foreign bytes (SEED=${TEST_SEED})`, () => {
   for (const target of targets) {
     it(`${target.name}: ${target.about}`, async () => {
-      const end = performance.now() + FRESH_MS;
       const corpus = readCorpus(target.name);
-      const least = corpus.length + target.seeds().length;
+      const runCount = runCountOf(target, corpus, NEW_INPUTS);
       const { failure } = await fuzz(target, {
-        random: new SeededRandom(seed),
+        random: new SeededRandom(TEST_SEED),
         corpus,
         coverage: null,
-        isOver: (runs) => runs > least + FRESH_RUNS_MAX || performance.now() > end,
+        batchCount: 10,
+        isOver: (runs) => runs > runCount,
       });
       if (failure === null) return;
       const input = Buffer.from(failure.input).toString('hex');

@@ -1,17 +1,17 @@
 /**
  * Feeds random bytes into every input of the server:
  *
- *   npm run fuzz -- [--seconds N] [--target T] [--seed S] [--keep]     N seconds, shared by all targets or for one
- *   npm run fuzz -- --target T --replay FILE                           one input, as it was printed or kept
+ *   npm run fuzz -- --seconds 90                  a fresh seed, with the time shared by all targets
+ *   npm run fuzz -- --inputs 20000 --seed 1       the same inputs on a machine of any speed
+ *   npm run fuzz -- --target T --replay FILE      one input, as it was printed or kept
  *
- * Exit code 1 if a rule was broken: the input is written to test/fuzz/failures/, and the command that replays it
- * printed. `--seed sources` derives the seed from the sources, as in simulate.ts. `--keep` adds inputs that reached new
- * code to the corpus.
+ * Exit code 1 if a rule was broken: the input is written to test/fuzz/failures/, and the command that replays it is
+ * printed.
  */
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { parseArgs } from 'node:util';
-import { seedOfSources } from '../simulation/source-seed.ts';
+import { endWithUsageError, readNames, readOptions } from '../../compat/harness/options.ts';
+import { freshSeed } from '../../compat/harness/random.ts';
 import { Judge } from './judge.ts';
 import { targets } from './targets.ts';
 import { DEFAULTS, type FuzzTarget } from './target.ts';
@@ -20,36 +20,27 @@ import { runThread, type WorkOrder, type WorkResult } from './thread.ts';
 const FAILURES = fileURLToPath(new URL('./failures', import.meta.url));
 /** An input that takes longer than this many of its own bounds counts as endless. */
 const STUCK_FACTOR = 40;
-const SEED_MAX = 2 ** 32;
 /** A thread does not inherit the loader for TypeScript, so it registers the loader before it loads its work. */
 const WORKER = `import('tsx/esm/api').then(({ register }) => {
   register();
   return import(${JSON.stringify(new URL('./work.ts', import.meta.url).href)});
 }).catch((error) => { throw error; });`;
 
-const { values } = parseArgs({
-  options: {
-    seconds: { type: 'string', default: '60' },
-    target: { type: 'string' },
-    seed: { type: 'string', default: String(Date.now() % SEED_MAX) },
-    replay: { type: 'string' },
-    keep: { type: 'boolean', default: false },
+const PROGRAM = 'npm run fuzz --';
+const OPTIONS = {
+  seconds: { default: 60, doc: 'time for all targets together' },
+  inputs: {
+    default: 0,
+    doc: 'inputs for each target (fewer for slow ones) instead of a time, so that a seed repeats the run',
   },
-});
+  target: { default: '', doc: 'targets to run, separated by commas; none = all' },
+  seed: { default: -1, doc: 'seed of the mutations; -1 = a fresh one' },
+  replay: { default: '', doc: 'run only the input in this file; needs one --target' },
+  keep: { default: false, doc: 'add inputs that reached new code to the corpus' },
+  list: { default: false, doc: 'list the targets, and exit' },
+} as const;
 
-function chosen(): readonly FuzzTarget[] {
-  if (values.target === undefined) return targets;
-  const found = targets.filter(({ name }) => name === values.target);
-  if (found.length > 0) return found;
-  const known = targets.map(({ name, about }) => `  ${name.padEnd(18)} ${about}`).join('\n');
-  throw new RangeError(`there is no target ${values.target}; there are\n${known}`);
-}
-
-function number(text: string, name: string): number {
-  const value = Number(text);
-  if (!Number.isInteger(value) || value < 0) throw new RangeError(`--${name} wants a number, not ${text}`);
-  return value;
-}
+const options = readOptions(PROGRAM, OPTIONS, process.argv.slice(2));
 
 async function replay(target: FuzzTarget, path: string): Promise<void> {
   const judge = new Judge(target, await target.open());
@@ -76,14 +67,26 @@ function tell(target: FuzzTarget, input: Uint8Array, stack: string): void {
 }
 
 async function main(): Promise<void> {
-  const list = chosen();
-  const [first] = list;
-  if (values.replay !== undefined && first !== undefined && list.length === 1) return replay(first, values.replay);
-  const seed = values.seed === 'sources' ? seedOfSources(process.cwd(), SEED_MAX) : number(values.seed, 'seed');
-  const ms = (number(values.seconds, 'seconds') * 1_000) / list.length;
-  console.log(`seed ${seed}, ${(ms / 1_000).toFixed(1)} s a target`);
+  const known = targets.map(({ name }) => name);
+  const names = readNames(PROGRAM, options.target, known);
+  const list = targets.filter(({ name }) => names.includes(name));
+  if (options.list) {
+    for (const { name, about } of list) console.log(`${name.padEnd(18)} ${about}`);
+    return;
+  }
+  if (options.replay !== '') {
+    const [target] = list;
+    if (target === undefined || list.length > 1) endWithUsageError(PROGRAM, '--replay needs one --target');
+    if (!existsSync(options.replay)) endWithUsageError(PROGRAM, `${options.replay} does not exist`);
+    return replay(target, options.replay);
+  }
+  const seed = options.seed < 0 ? freshSeed() : options.seed;
+  const limit = options.inputs > 0 ? { inputs: options.inputs } : { ms: (options.seconds * 1_000) / list.length };
+  console.log(
+    `seed ${seed}, ${'ms' in limit ? `${(limit.ms / 1_000).toFixed(1)} s` : `up to ${limit.inputs} new inputs`} a target`,
+  );
   for (const target of list) {
-    const { runs, found, functions, failure } = await runTarget(target, { seed, ms, keepsFound: values.keep });
+    const { runs, found, functions, failure } = await runTarget(target, { seed, limit, keepsFound: options.keep });
     console.log(
       `${target.name.padEnd(18)} ${String(runs).padStart(8)} inputs, ${found} new, ${functions} functions reached`,
     );

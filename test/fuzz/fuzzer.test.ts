@@ -33,6 +33,7 @@ async function look(
       random: new SeededRandom(options.seed ?? 5),
       corpus: [],
       coverage,
+      batchCount: 400,
       isOver: (runs) => runs > options.runs,
     });
   } finally {
@@ -108,7 +109,7 @@ describe('the fuzzer', () => {
         new Uint8Array(shared, 8).set([1, 2, 3]);
         new Uint32Array(shared, 0, 2).set([7, 3]);
         ${end}`;
-      const order = { target: 'toy', seed: 1, ms: 0, keepsFound: false };
+      const order = { target: 'toy', seed: 1, limit: { ms: 0 }, keepsFound: false };
       const { runs, failure } = await runThread(program, order, stuckMs);
       assert.deepEqual([runs, [...(failure?.input ?? [])]], [7, [1, 2, 3]]);
       assert.match(String(failure?.stack), text);

@@ -24,6 +24,8 @@ export interface FuzzOptions {
   /** Null: inputs are made from the corpus alone. */
   readonly coverage: Coverage | null;
   readonly isOver: (runs: number) => boolean;
+  /** Inputs in a batch. If it is not given, it follows the speed of the machine, and a seed does not repeat the run. */
+  readonly batchCount?: number;
   /** Called with each input before it runs. */
   readonly onInput?: (input: Uint8Array) => void;
 }
@@ -57,12 +59,13 @@ class Fuzzer {
   readonly #pool: Uint8Array[] = [];
   readonly #found: Uint8Array[] = [];
   #runs = 0;
-  #batchCount = 8;
+  #batchCount: number;
 
   constructor(target: FuzzTarget, judge: Judge, options: FuzzOptions) {
     this.#target = target;
     this.#judge = judge;
     this.#options = options;
+    this.#batchCount = options.batchCount ?? 8;
     this.#mutator = new Mutator({
       random: options.random,
       words: (target.words ?? []).map((word) => (typeof word === 'string' ? Buffer.from(word, 'latin1') : word)),
@@ -87,7 +90,7 @@ class Fuzzer {
         const failure = await this.#try(input);
         if (failure !== null) return this.#report(await this.#shrunk(failure));
       }
-      this.#adapt(performance.now() - start);
+      if (this.#options.batchCount === undefined) this.#adapt(performance.now() - start);
       const reading = coverage?.read();
       if (reading?.isNew !== true || coverage === null) continue;
       await this.#keepNew(batch, coverage);

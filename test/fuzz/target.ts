@@ -17,6 +17,11 @@ export interface FuzzTarget {
   readonly msMax?: number;
   /** Memory that one input may allocate, in bytes; 96 MiB if not given. */
   readonly memoryBytesMax?: number;
+  /**
+   * About how many times longer an input takes than one of a simple decoder; 1 if not given. A run that is limited by
+   * a count makes that many times fewer inputs.
+   */
+  readonly cost?: number;
   /** Prepares the state that inputs share. */
   open(): Promise<FuzzSubject> | FuzzSubject;
 }
@@ -27,4 +32,9 @@ export interface FuzzSubject {
   close?(): Promise<void> | void;
 }
 
-export const DEFAULTS = { bytesMax: 512, msMax: 1_000, memoryBytesMax: 96 * 1024 * 1024 } as const;
+export const DEFAULTS = { cost: 1, bytesMax: 512, msMax: 1_000, memoryBytesMax: 96 * 1024 * 1024 } as const;
+
+/** The number of runs for the inputs that a target starts from, and for its share of `inputs` new ones. */
+export function runCountOf(target: FuzzTarget, corpus: readonly Uint8Array[], inputs: number): number {
+  return corpus.length + target.seeds().length + Math.ceil(inputs / (target.cost ?? DEFAULTS.cost));
+}

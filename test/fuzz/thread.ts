@@ -7,7 +7,7 @@ import { Worker } from 'node:worker_threads';
 export interface WorkOrder {
   readonly target: string;
   readonly seed: number;
-  readonly ms: number;
+  readonly limit: { readonly ms: number } | { readonly inputs: number };
   readonly keepsFound: boolean;
   /** u32 number of the run, u32 bytes of its input, the input. */
   readonly shared: SharedArrayBuffer;

@@ -4,8 +4,12 @@ import { SeededRandom } from '../doubles/seeded-random.ts';
 import { keep, readCorpus } from './corpus.ts';
 import { Coverage } from './coverage.ts';
 import { fuzz } from './fuzzer.ts';
+import { runCountOf } from './target.ts';
 import { targets } from './targets.ts';
 import type { WorkOrder, WorkResult } from './thread.ts';
+
+/** Inputs between two readings of the coverage, in a run that must not depend on time. */
+const BATCH_COUNT = 50;
 
 function isOurs(url: string): boolean {
   return url.includes('/src/') && !url.includes('/node_modules/');
@@ -17,12 +21,17 @@ async function work(order: WorkOrder): Promise<WorkResult> {
   const coverage = new Coverage(isOurs);
   const numbers = new Uint32Array(order.shared, 0, 2);
   const current = new Uint8Array(order.shared, 8);
-  const end = performance.now() + order.ms;
+  const { limit } = order;
+  const corpus = readCorpus(target.name);
+  const runCount = 'inputs' in limit ? runCountOf(target, corpus, limit.inputs) : 0;
+  const startMs = performance.now();
   const { runs, found, failure } = await fuzz(target, {
     random: new SeededRandom(order.seed),
-    corpus: readCorpus(target.name),
+    corpus,
     coverage,
-    isOver: () => performance.now() > end,
+    ...('ms' in limit
+      ? { isOver: () => performance.now() - startMs > limit.ms }
+      : { isOver: (done: number) => done > runCount, batchCount: BATCH_COUNT }),
     onInput: (input) => {
       numbers[0] = (numbers[0] ?? 0) + 1;
       numbers[1] = Math.min(input.length, current.length);

@@ -9,6 +9,7 @@ import { ErrorReply, NULL_ARRAY, OK, type Reply } from '../../src/resp/reply.ts'
 import { READ_BYTES_MAX } from '../../src/txn/limits.ts';
 import { method } from '../simulation/planted/patch.ts';
 import { SmallCluster, type TestClient } from './small-cluster.ts';
+import { TEST_SEED } from '../support/seed.ts';
 
 type Call = readonly string[];
 
@@ -86,8 +87,7 @@ describe('commands about all keys, within a transaction over several partitions'
     }
   });
 
-  const seed = Number(process.env['SEED'] ?? Date.now() % 2 ** 31);
-  it(`answer as they do on one partition, and leave the same keys (SEED=${seed})`, async () => {
+  it(`answer as they do on one partition, and leave the same keys (SEED=${TEST_SEED})`, async () => {
     // Random transactions and scripts go to both. The elements of `BIG` make a collection that does not travel.
     const BIG = names('a member that is rather long ', 150);
     const key = fc.constantFrom(...KEYS, '{a}1', '{a}2', '');
@@ -145,7 +145,7 @@ describe('commands about all keys, within a transaction over several partitions'
         for (const name of KEYS) await both((client) => exec(client, ['GET', name], ['SCARD', name]));
       }
     });
-    await fc.assert(property, { numRuns: Number(process.env['RUNS'] ?? 20), seed });
+    await fc.assert(property, { numRuns: Number(process.env['RUNS'] ?? 20) });
   });
 
   it('let a script read and delete many more keys than it could fetch one by one', async () => {

@@ -1,24 +1,22 @@
 /**
  * Runs simulated groups by seed:  npm run raft:simulate -- --seed N [--count M] [--wipe] [--trace]
- * `--wipe`: disks of a minority are lost again and again.
  * Exit code 1 if a rule was broken. A failing seed is run again with its last events printed.
  */
+import { readOptions } from '../../compat/harness/options.ts';
 import { wiping } from './simulation/profile.ts';
 import { World } from './simulation/world.ts';
 
 const TRACE_LINES = 80;
 
-function option(name: string, fallback: number): number {
-  const at = process.argv.indexOf(`--${name}`);
-  const value = at < 0 ? fallback : Number(process.argv[at + 1]);
-  if (!Number.isSafeInteger(value) || value < 0) throw new RangeError(`--${name} wants a whole number`);
-  return value;
-}
+const OPTIONS = {
+  seed: { default: 1, doc: 'the first seed' },
+  count: { default: 1, doc: 'number of seeds' },
+  wipe: { default: false, doc: 'a minority loses its disks again and again' },
+  trace: { default: false, doc: 'print every event' },
+} as const;
 
-const first = option('seed', 1);
-const count = option('count', 1);
-const isWiping = process.argv.includes('--wipe');
-const isTraced = process.argv.includes('--trace');
+const options = readOptions('npm run raft:simulate --', OPTIONS, process.argv.slice(2));
+const { seed: first, count, wipe: isWiping, trace: isTraced } = options;
 const started = performance.now();
 const marks = new Map<string, number>();
 let events = 0;

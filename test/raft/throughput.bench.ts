@@ -4,11 +4,14 @@
  * Three nodes without a disk or a network. Each turn proposes a batch, encodes and decodes its messages, and commits
  * and applies the batch on all nodes. The output is the processor time of all three cores and codecs together.
  */
+import { readOptions } from '../../compat/harness/options.ts';
 import { decodeMessage, encodeMessage } from '../../src/raft/codec.ts';
 import { RaftCore } from '../../src/raft/core.ts';
 import { BLANK_CONF } from '../../src/raft/membership.ts';
 import type { Message } from '../../src/raft/types.ts';
 import { WireWriter } from '../../src/raft/wire.ts';
+
+readOptions('npm run raft:bench --', {}, process.argv.slice(2));
 
 const TURNS = 40_000;
 const ENTRY = new Uint8Array(100);

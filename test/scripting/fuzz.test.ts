@@ -6,10 +6,9 @@ import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import type { ScriptHost } from '../../src/scripting/host.ts';
 import { createTestHost, encode, ScriptClient } from './script-client.ts';
+import { TEST_SEED } from '../support/seed.ts';
 
-const seed = Number(process.env['SEED'] ?? Date.now() & 0x7fffffff);
-
-describe(`library functions stand any input (SEED=${seed})`, () => {
+describe(`library functions stand any input (SEED=${TEST_SEED})`, () => {
   let client: ScriptClient;
   let host: ScriptHost;
 
@@ -42,7 +41,7 @@ describe(`library functions stand any input (SEED=${seed})`, () => {
       fc.property(fc.array(bytes, { minLength: 1, maxLength: 8 }), (words) => {
         assert.equal(encode(client.eval(script, [], words)), `:${words.length}\r\n`);
       }),
-      { seed, numRuns: 400 },
+      { numRuns: 400 },
     );
   });
 
@@ -59,7 +58,7 @@ describe(`library functions stand any input (SEED=${seed})`, () => {
           assert.match(encode(client.eval(script, [], [text])), /^[-+][^\r\n]*\r\n$/);
         }
       }),
-      { seed, numRuns: 200 },
+      { numRuns: 200 },
     );
   });
 
@@ -84,7 +83,7 @@ describe(`library functions stand any input (SEED=${seed})`, () => {
         ) as Buffer[];
         for (const part of reply) assert.deepEqual(normal(JSON.parse(part.toString('utf8'))), normal(data));
       }),
-      { seed, numRuns: 300 },
+      { numRuns: 300 },
     );
   });
 

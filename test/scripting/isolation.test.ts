@@ -177,7 +177,6 @@ describe('scripts leave nothing behind', function () {
   });
 
   it('after any sequence of attacks', () => {
-    const seed = Number(process.env['SEED'] ?? Date.now() & 0x7fffffff);
     fc.assert(
       fc.property(fc.array(fc.constantFrom(...ATTACKS), { minLength: 1, maxLength: 6 }), (scripts) => {
         const client = clientOf(host);
@@ -186,7 +185,7 @@ describe('scripts leave nothing behind', function () {
         for (const script of scripts) attack(client, script);
         assert.deepEqual(fingerprint(clientOf(host)), clean);
       }),
-      { seed, numRuns: 60 },
+      { numRuns: 60 },
     );
   });
 

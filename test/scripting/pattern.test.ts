@@ -74,7 +74,6 @@ describe('pattern matcher', () => {
   }
 
   it('agrees with Lua on any pattern', () => {
-    const seed = Number(process.env['SEED'] ?? Date.now() & 0x7fffffff);
     const item = fc.constantFrom(
       'a',
       'b',
@@ -138,7 +137,7 @@ describe('pattern matcher', () => {
         if (!/[\^$*+?.([%-]/.test(items)) return;
         assert.deepEqual(byMatcher(text, items), byLua(text, items));
       }),
-      { seed, numRuns: 15_000 },
+      { numRuns: 15_000 },
     );
   });
 

@@ -2,18 +2,21 @@
 import type { Plan } from './profile.ts';
 import type { Report } from './run.ts';
 import type { Shrunk } from './shrink.ts';
+import { flagsOf, type Variant } from './variant.ts';
 
 const NODE_LINES = 25;
 const HISTORY_LINES = 60;
 
-function replayCommand({ seed, profile }: Report, changes: object = {}): string {
-  const given = Object.keys(changes).length === 0 ? '' : ` --with '${JSON.stringify(changes)}'`;
-  const merges = profile.faults.includes('merge') ? ' --merges' : '';
-  const idle = profile.idlePhaseMs === undefined ? '' : ' --idle';
-  return `npm run simulate -- --seed ${seed}${merges}${idle}${given} --trace`;
+function replayCommand({ seed }: Report, variant: Variant, changes: object = {}): string {
+  return `npm run simulate -- --seed ${seed}${flagsOf({ ...variant, with: { ...variant.with, ...changes } })} --trace`;
 }
 
-export function describeFailure(failed: Report, shrunk?: Shrunk): string {
+/** For a run that was not started from the command line: the options that its profile suggests. */
+function likelyVariant({ profile }: Report): Variant {
+  return { merges: profile.faults.includes('merge'), idle: profile.idlePhaseMs !== undefined };
+}
+
+export function describeFailure(failed: Report, shrunk?: Shrunk, variant = likelyVariant(failed)): string {
   const { report, changes } = shrunk ?? { report: failed, changes: {} };
   const parts = [
     `seed ${failed.seed} broke ${failed.violations.length} rules:`,
@@ -31,8 +34,8 @@ export function describeFailure(failed: Report, shrunk?: Shrunk): string {
     'the history around it:',
     ...historyAround(report),
     '',
-    `replay: ${replayCommand(failed)}`,
-    ...(shrunk === undefined ? [] : [`smaller: ${replayCommand(report, changes)}`]),
+    `replay: ${replayCommand(failed, variant)}`,
+    ...(shrunk === undefined ? [] : [`smaller: ${replayCommand(report, variant, changes)}`]),
   ];
   return parts.join('\n');
 }

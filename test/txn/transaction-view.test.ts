@@ -22,6 +22,7 @@ import { numbered } from '../../compat/oracle/steps.ts';
 import { notAcrossPartitions } from '../../src/resp/errors.ts';
 import { TestLeader } from '../partition/leader.ts';
 import { callOf, Partitions, shown } from './partitions.ts';
+import { TEST_SEED } from '../support/seed.ts';
 
 /** Commands about all keys of a database: refused where keys are taken one by one. */
 const OF_ALL_KEYS = new Set(['KEYS', 'SCAN', 'RANDOMKEY', 'DBSIZE', 'FLUSHDB', 'FLUSHALL']);
@@ -157,9 +158,8 @@ async function agree(steps: readonly Step[]): Promise<void> {
 }
 
 describe('the view of a transaction', () => {
-  const seed = Number(process.env['SEED'] ?? Date.now() % 2 ** 31);
-  it(`answers every command as the leader of all keys does (SEED=${seed})`, async () => {
-    await fc.assert(fc.asyncProperty(fc.array(step, { maxLength: 25 }), agree), { numRuns: 60, seed });
+  it(`answers every command as the leader of all keys does (SEED=${TEST_SEED})`, async () => {
+    await fc.assert(fc.asyncProperty(fc.array(step, { maxLength: 25 }), agree), { numRuns: 60 });
   });
 
   it('refuses commands about all keys while partitions cannot be halted, and names the alternative', async () => {

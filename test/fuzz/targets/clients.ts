@@ -48,6 +48,7 @@ const DISTURBING = /shutdown|pause|kill|debug|config|acl|monitor|failover/i;
 
 const session: FuzzTarget = {
   name: 'session',
+  cost: 40,
   about: 'bytes into a real session: no failure inside, and other clients are served',
   seeds: () => [
     ...COMMANDS.map((argv) => Buffer.from(encode(argv))),
@@ -78,6 +79,7 @@ const session: FuzzTarget = {
 
 const admin: FuzzTarget = {
   name: 'admin-http',
+  cost: 40,
   about: 'bytes into the admin port: one well-formed answer at most, and the connection ends',
   seeds: () => [
     Buffer.from('GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n'),
@@ -194,6 +196,7 @@ export const clientTargets: readonly FuzzTarget[] = [
   admin,
   {
     name: 'lua-source',
+    cost: 40,
     about: 'scripts: one reply within the limits, and nothing left for the next script',
     seeds: () => SCRIPTS.map((script) => Buffer.from(script)),
     words: KEYWORDS,
@@ -205,6 +208,7 @@ export const clientTargets: readonly FuzzTarget[] = [
   },
   {
     name: 'lua-arguments',
+    cost: 40,
     about: 'arguments of library functions: one reply within the limits, and nothing left for the next script',
     seeds: () =>
       [

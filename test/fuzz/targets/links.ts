@@ -65,6 +65,7 @@ const hello = { clusterId: 'c', node: 2, bootEpoch: 5, purpose: PURPOSES.link, n
 
 const handshake: FuzzTarget = {
   name: 'handshake',
+  cost: 40,
   about: 'connections without the secret, both ways: never a link, never a message, and closed in time',
   seeds: () => [
     Buffer.concat([part(1, encodeHello(hello)), part(3, Buffer.alloc(32, 1))]),
@@ -251,6 +252,7 @@ function snapshotParts(): Buffer {
 
 const member: FuzzTarget = {
   name: 'member',
+  cost: 400,
   about: 'messages of a member that lies: its link at most is closed; the others serve, and hold what they held',
   // A run takes long, so each seed has several messages.
   seeds: () => [

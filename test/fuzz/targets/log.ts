@@ -112,6 +112,7 @@ async function opened(disk: MemoryDisk): Promise<string | ProcessEnded> {
 
 const recovery: FuzzTarget = {
   name: 'log-damage',
+  cost: 40,
   about: 'a log damaged in many places: refused and left alone, or a state that it once had',
   seeds: () => [
     Buffer.from([2, 2, 3, 0, 0, 0]),
@@ -214,6 +215,7 @@ const RESET_AND_REMOVAL = records(
 
 const content: FuzzTarget = {
   name: 'log-content',
+  cost: 10,
   about: 'a flush with a right checksum and any content: refused as damage, or a state that is recovered again alike',
   seeds: () => [ORDINARY, GROUP, RESET_AND_REMOVAL],
   bytesMax: PAYLOAD_BYTES_MAX,

@@ -68,6 +68,7 @@ const codecs: readonly FuzzTarget[] = [
 /** Inputs: u8 row | payload. */
 const leader: FuzzTarget = {
   name: 'moment-reads',
+  cost: 40,
   about: 'any question about any moment is answered, nothing throws, and the leader goes on',
   seeds: () => [
     Buffer.concat([Buffer.of(0), encodeKeysAt({ at: 6_963_200_000_000_000, keys })]),

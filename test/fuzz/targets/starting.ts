@@ -74,6 +74,7 @@ function assertSettled(values: SettingValues): void {
 
 const configFile: FuzzTarget = {
   name: 'config-file',
+  cost: 10,
   about: 'configuration files: refused with the place, or values that are written and read again alike',
   seeds: () => [
     Buffer.from('# a comment\nport 7000\nmaxmemory 100mb\nnode-id "a b"\nbind 127.0.0.1 -::1\n'),
@@ -96,6 +97,7 @@ const configFile: FuzzTarget = {
 
 const flags: FuzzTarget = {
   name: 'flags',
+  cost: 10,
   about: 'flags of kahuna-server: refused by name, or values that are written and read again alike',
   seeds: () => [
     Buffer.from('--port\n7000\n--bind\n127.0.0.1\n::1\n--maxmemory=1gb'),
@@ -113,6 +115,7 @@ const flags: FuzzTarget = {
 
 const configSet: FuzzTarget = {
   name: 'config-set',
+  cost: 10,
   about: 'CONFIG SET: all of it, or nothing and a named reason',
   seeds: () => [
     Buffer.from('maxmemory\n100mb\nloglevel\nwarn'),

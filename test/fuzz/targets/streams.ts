@@ -112,6 +112,7 @@ function messageBytes(kind: number, payload: string): Buffer {
 export const streamTargets: readonly FuzzTarget[] = [
   {
     name: 'requests',
+    cost: 10,
     about: 'the bytes of clients: the same requests, or the same error, however they are cut',
     seeds: () => [
       Buffer.from('*2\r\n$3\r\nGET\r\n$1\r\nk\r\nPING\r\n*1\r\n$4\r\nPING\r\n'),
@@ -143,6 +144,7 @@ export const streamTargets: readonly FuzzTarget[] = [
   },
   {
     name: 'replies',
+    cost: 10,
     about: 'replies: the same however they are cut; encoded, they are read again as what they were',
     seeds: () => [
       Buffer.from('*3\r\n:1\r\n$2\r\nab\r\n$-1\r\n+OK\r\n-ERR no\r\n*-1\r\n'),
@@ -184,6 +186,7 @@ export const streamTargets: readonly FuzzTarget[] = [
   },
   {
     name: 'frames',
+    cost: 10,
     about: 'frames between nodes: the same messages however they are cut, and none of a damaged frame',
     seeds: () => [framed(Buffer.concat([messageBytes(16, 'one'), messageBytes(17, '')])), framed(Buffer.alloc(0))],
     open: () => ({

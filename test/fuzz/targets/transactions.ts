@@ -253,6 +253,7 @@ const LONG_MS = 700_000;
 
 const leader: FuzzTarget = {
   name: 'transaction-steps',
+  cost: 40,
   about: 'any steps at all: each is answered, nothing throws, and a new leader takes up what they left',
   seeds: () => [
     Buffer.concat([

@@ -1,0 +1,41 @@
+/** The rules that make the checks repeatable, and that divide the tests into fast and slow ones. */
+import assert from 'node:assert/strict';
+import fc from 'fast-check';
+import { Suite, Test } from 'mocha';
+import { TEST_SEED } from '../support/seed.ts';
+import { selectTests } from '../support/selection.ts';
+import { filesUnder } from './tree.ts';
+
+function selected(speed: 'fast' | 'slow'): string[] {
+  const root = new Suite('');
+  for (const [file, suiteTitle, title] of [
+    ['a.test.ts', 'plain', 'one'],
+    ['a.test.ts', 'plain', 'two @slow'],
+    ['a.test.ts', 'marked @slow', 'three'],
+    ['a.slow.test.ts', 'plain', 'four'],
+  ]) {
+    Suite.create(root, suiteTitle).addTest(Object.assign(new Test(title, () => undefined), { file }));
+  }
+  selectTests(root, speed);
+  return root.suites.flatMap((suite) => suite.tests.map(({ title }) => title));
+}
+
+describe('the checks', () => {
+  it('count each test as either fast or slow', () => {
+    assert.deepEqual(selected('fast'), ['one']);
+    assert.deepEqual(selected('slow'), ['two @slow', 'three', 'four']);
+  });
+
+  it('give fast-check a fixed seed, however it is loaded', async () => {
+    for (const copy of [fc, await import('fast-check')]) assert.equal(copy.readConfigureGlobal().seed, TEST_SEED);
+  });
+
+  it('draw no seed from the clock or from an unseeded generator', () => {
+    const drawn = /Math\.random\(|\brandomInt\(|\bfreshSeed\(|\b(?:seed|SEED)\b.*Date\.now\(/;
+    const files = filesUnder('test', ['.test.ts']).filter(({ text }) => drawn.test(text));
+    assert.deepEqual(
+      files.map(({ path }) => path),
+      [],
+    );
+  });
+});
