@@ -26,7 +26,7 @@ function jobsOf({ cluster: { time }, node, place }: Awaited<ReturnType<typeof op
 }
 
 describe('a backup that a node makes', () => {
-  it('shows one moment although the node is cut off for a while, and the backup outlasts its lease', async () => {
+  it('shows one moment although the node is cut off for a while, and the backup outlasts its lease @slow', async () => {
     const world = await open(THREE);
     const { cluster, call, place } = world;
     for (const key of ['a', 'b', 'c']) await call('SET', key, 'x'.repeat(100_000));

@@ -173,7 +173,7 @@ describe('a message', () => {
     assert.deepEqual(replies, [2]);
   });
 
-  it('is refused while a node takes its messages too slowly, and nobody gets it', () => {
+  it('is refused while a node takes its messages too slowly, and nobody gets it @slow', () => {
     const world = new World();
     const large = 'x'.repeat(UNTAKEN_BYTES_MAX / 2);
     for (let i = 0; i < 2; i++) {

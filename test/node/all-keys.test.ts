@@ -87,7 +87,7 @@ describe('commands about all keys, within a transaction over several partitions'
     }
   });
 
-  it(`answer as they do on one partition, and leave the same keys (SEED=${TEST_SEED})`, async () => {
+  it(`answer as they do on one partition, and leave the same keys (SEED=${TEST_SEED}) @slow`, async () => {
     // Random transactions and scripts go to both. The elements of `BIG` make a collection that does not travel.
     const BIG = names('a member that is rather long ', 150);
     const key = fc.constantFrom(...KEYS, '{a}1', '{a}2', '');
@@ -251,7 +251,7 @@ describe('commands about all keys, within a transaction over several partitions'
     assert.ok(typeof count === 'number' && count > 0 && count < 400, JSON.stringify(count));
   });
 
-  it('make progress under steady writes, hold up none for good, and see no half of one', async () => {
+  it('make progress under steady writes, hold up none for good, and see no half of one @slow', async () => {
     const { world, client } = await open({}, { members: THREE, latencyMs: 2 });
     await fill(client, names('here', 6));
     const answers: Reply[][] = [];
@@ -353,7 +353,7 @@ describe('commands about all keys, within a transaction over several partitions'
     assert.equal(await client.call('GET', 'a'), null);
   });
 
-  it('end with an error if they list too much, and let others go on', async () => {
+  it('end with an error if they list too much, and let others go on @slow', async () => {
     const { client } = await open();
     await fill(client, ['k'.repeat(READ_BYTES_MAX / 256)]);
     const listings = Array.from({ length: 256 }, (_, i) => ['KEYS', `[k${i}]*`]);

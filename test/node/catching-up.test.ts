@@ -12,7 +12,7 @@ const MEMBERS = ['n1', 'n2', 'n3'];
 const PARTITION = 1;
 
 describe('a node that comes back', () => {
-  it('needs one snapshot, though clients go on writing', async () => {
+  it('needs one snapshot, though clients go on writing @slow', async () => {
     const world = new SmallCluster({
       members: MEMBERS,
       latencyMs: 100,
@@ -99,7 +99,7 @@ describe('a node that gets a snapshot while clients write more than the log keep
     await scene.close();
   }
 
-  it('needs one snapshot: the leader keeps the entries on its disk, not in memory', async () => {
+  it('needs one snapshot: the leader keeps the entries on its disk, not in memory @slow', async () => {
     await writeUntil(0.9 * RATE, hasCaughtUp);
     assert.deepEqual([countOf('sending a snapshot'), countOf(SENDS)], [1, 1]);
     // Entries younger than six seconds stay in any case, until a checkpoint.
@@ -107,7 +107,7 @@ describe('a node that gets a snapshot while clients write more than the log keep
     await endsWithAllKeys();
   });
 
-  it('gets the rest of the entries if it starts again in between', async () => {
+  it('gets the rest of the entries if it starts again in between @slow', async () => {
     await writeUntil(0.9 * RATE, () => countOf(SENDS) > 0);
     await scene.stop('n3');
     await scene.cluster.time.pass(2_000);

@@ -57,7 +57,7 @@ async function keysOf(client: TestClient, ...argv: readonly string[]): Promise<r
 }
 
 describe('the past, for clients', () => {
-  it('is scanned in pages that end early where much has to be read', async () => {
+  it('is scanned in pages that end early where much has to be read @slow', async () => {
     const world = new SmallCluster({ values: KEPT });
     const node = await world.start('n1');
     await world.ready(node);
@@ -411,7 +411,7 @@ describe('the past, for clients', () => {
     assert.deepEqual(world.failures, []);
   });
 
-  it('can be held by so many and no more, who may go on renewing, and make room', async () => {
+  it('can be held by so many and no more, who may go on renewing, and make room @slow', async () => {
     const world = new SmallCluster({ values: { partitions: 1 } });
     const node = await world.start('n1');
     await world.ready(node);

@@ -133,7 +133,7 @@ async function scanAt(leader: TestLeader, at: Timestamp): Promise<readonly strin
 }
 
 describe('reads of the past', () => {
-  it('show every moment as it was', () =>
+  it('show every moment as it was @slow', () =>
     withSeeds(1, 25, async (seed) => {
       const leader = await TestLeader.create(seed);
       leader.data.setHistory(KEEP);
@@ -314,7 +314,7 @@ describe('reads of the past', () => {
     assert.match(await ask(leader, 'KAHUNA.HISTORY', 'k'), /^\*2/);
   });
 
-  it('see a value that grew so long that its revisions do not fit into one answer one by one', async () => {
+  it('see a value that grew so long that its revisions do not fit into one answer one by one @slow', async () => {
     const leader = await TestLeader.create();
     leader.data.setHistory(KEEP);
     await ask(leader, 'SETRANGE', 'k', String(40 * 1024 * 1024), 'x');

@@ -120,7 +120,7 @@ describe('lists at a leader', () => {
     assert.ok(value instanceof LargeCollection && !value.isWhole);
   });
 
-  it('are not loaded either after very many pops', async () => {
+  it('are not loaded either after very many pops @slow', async () => {
     const leader = await TestLeader.create();
     const all = Array.from({ length: 3 * ABSENT_MAX }, (_, i) => String(i));
     for (let at = 0; at < all.length; at += 1_000) await leader.ask('RPUSH', 'queue', ...all.slice(at, at + 1_000));

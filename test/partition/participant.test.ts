@@ -430,7 +430,7 @@ describe('a part that is prepared', () => {
     assert.ok((await world.prepare(A, { checks: present, writes })).isDone);
   });
 
-  it('makes all changes that were decided, however much they are', async () => {
+  it('makes all changes that were decided, however much they are @slow', async () => {
     // A decision must be carried out as a whole, even if it exceeds the number of keys that a request may change.
     const world = await World.create();
     const bytes = CHANGES_BYTES_MAX / 2;

@@ -777,7 +777,7 @@ describe('tenure', () => {
       assert.equal(await leader.ask('GET', 'gone'), '$-1');
     });
 
-    it('tells of a deletion that a failing command has seen when that has committed, also if it filled the batch', async () => {
+    it('tells of a deletion that a failing command has seen when that has committed, also if it filled the batch @slow', async () => {
       const leader = await TestLeader.create();
       await leader.ask('SET', 'gone', 'v', 'PX', '100');
       leader.nowMs += 100;
@@ -948,7 +948,7 @@ describe('tenure', () => {
     assert.deepEqual(leader.answers.sort(), ['del: :1', 'keys: *1 $1 a']);
   });
 
-  it('lets a request change one long key, but not several, and bounds its answer', async () => {
+  it('lets a request change one long key, but not several, and bounds its answer @slow', async () => {
     const leader = await TestLeader.create();
     const long = 'x'.repeat(CHANGES_BYTES_MAX + 1);
     assert.equal(await leader.ask('SET', 'long', long), '+OK');

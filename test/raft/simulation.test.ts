@@ -43,7 +43,7 @@ function firstFailure(options: WorldOptions, seedsMax: number, first = 1): { see
 describe('raft simulation', function () {
   this.timeout(300_000);
 
-  it(`keeps every rule under faults and agrees when healed (${SEEDS} seeds)`, () => {
+  it(`keeps every rule under faults and agrees when healed (${SEEDS} seeds) @slow`, () => {
     const marks = new Map<string, number>();
     for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
       const world = new World(seed);
@@ -60,17 +60,17 @@ describe('raft simulation', function () {
     for (const mark of EVIDENCE) assert.ok((marks.get(mark) ?? 0) > 0, `never happened: ${mark}`);
   });
 
-  it('allows no other leader while a lease is held', () => {
+  it('allows no other leader while a lease is held @slow', () => {
     const failure = firstFailure({ adjust: leased }, 300);
     assert.equal(failure, null);
   });
 
-  it('goes on though members have no room for entries, now this one, now that', () => {
+  it('goes on though members have no room for entries, now this one, now that @slow', () => {
     const failure = firstFailure({ adjust: crowded }, 300);
     assert.equal(failure, null);
   });
 
-  it(`survives the loss of disks of a minority, again and again (${WIPING_SEEDS} seeds)`, () => {
+  it(`survives the loss of disks of a minority, again and again (${WIPING_SEEDS} seeds) @slow`, () => {
     const marks = new Map<string, number>();
     for (let seed = FIRST_SEED; seed < FIRST_SEED + WIPING_SEEDS; seed++) {
       const world = new World(seed, { adjust: wiping });
@@ -96,7 +96,7 @@ describe('raft simulation', function () {
     assert.deepEqual(runs[0], runs[1]);
   });
 
-  describe('finds planted bugs', () => {
+  describe('finds planted bugs @slow', () => {
     for (const bug of PLANTED_BUGS) {
       it(bug.name, () => {
         const failure = firstFailure(bug.options, bug.seedsMax, bug.firstSeed);

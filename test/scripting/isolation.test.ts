@@ -176,7 +176,7 @@ describe('scripts leave nothing behind', function () {
     }
   });
 
-  it('after any sequence of attacks', () => {
+  it('after any sequence of attacks @slow', () => {
     fc.assert(
       fc.property(fc.array(fc.constantFrom(...ATTACKS), { minLength: 1, maxLength: 6 }), (scripts) => {
         const client = clientOf(host);

@@ -134,7 +134,7 @@ describe('the memory of all clients', () => {
     assert.equal(world.server.context.clientMemory.heldBytes, 0);
   });
 
-  it('closes a client of MONITOR that reads no lines', async () => {
+  it('closes a client of MONITOR that reads no lines @slow', async () => {
     const world = await createWorld();
     const [monitor, client] = [await world.connect(), await world.connect()];
     await monitor.send('MONITOR');

@@ -124,7 +124,7 @@ describe('the console', () => {
     assert.deepEqual(await names('keys'), ['k']);
   });
 
-  it('escapes misleading names, cuts long ones, and refuses enormous ones', async () => {
+  it('escapes misleading names, cuts long ones, and refuses enormous ones @slow', async () => {
     await start();
     const odd = ['', 'a\n\xff', '\\x0a', bytesOf('é\u202e')];
     assert.deepEqual(odd.map(shown), ['""', 'a\\x0a\\xff', '\\x5cx0a', 'é\\xe2\\x80\\xae']);

@@ -25,7 +25,7 @@ describe('long texts of clients', () => {
     assert.ok(kept < 4 * TEXT_BYTES, `${kept} bytes are kept of ${TEXTS * TEXT_BYTES}`);
   };
 
-  it('are not kept by the counters of errors', () => {
+  it('are not kept by the counters of errors @slow', () => {
     const stats = new ServerStats();
     const before = usedBytes();
     for (let i = 0; i < TEXTS; i++) {
@@ -36,7 +36,7 @@ describe('long texts of clients', () => {
     assert.equal(stats.errorsByPrefix.size, TEXTS);
   });
 
-  it('are not kept by ACL LOG', async () => {
+  it('are not kept by ACL LOG @slow', async () => {
     const world = await createWorld();
     const client = await world.connect();
     const before = usedBytes();

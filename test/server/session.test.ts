@@ -97,7 +97,7 @@ describe('a session', () => {
     });
   }
 
-  it('keeps a bounded amount of answers behind one that is not ready, and in EXEC', async () => {
+  it('keeps a bounded amount of answers behind one that is not ready, and in EXEC @slow', async () => {
     const world = await createWorld();
     const client = await world.connect();
     for (let i = 0; i < 100; i++) await (await world.connect()).call('CLIENT', 'SETNAME', 'n'.repeat(1_000));

@@ -291,7 +291,7 @@ describe('groups that sleep', function () {
     }
   });
 
-  it('know after one pulse that the time of their leader has stood still', async () => {
+  it('know after one pulse that the time of their leader has stood still @slow', async () => {
     const scene = await Scene.asleep({ partitions: 300 });
     const { machine, replica, others } = scene.roles;
     machine.suspend();

@@ -185,7 +185,7 @@ describe('transport', () => {
     assert.ok(a.transport.isUp(2) && b.transport.isUp(1));
   });
 
-  it('keeps a link on which one message takes longer than any silence', async () => {
+  it('keeps a link on which one message takes longer than any silence @slow', async () => {
     const [world, a, b] = await pair(new World(512));
     const long = 'x'.repeat(512 * SILENCE_MAX_MS * 2);
     assert.ok(a.send(2, long));
@@ -289,7 +289,7 @@ describe('transport', () => {
     }
   });
 
-  it('names another secret on both sides, once and then rarely, and again after it was right', async () => {
+  it('names another secret on both sides, once and then rarely, and again after it was right @slow', async () => {
     const world = new World();
     const a = await world.start(1, [1, 2], 'one');
     const b = await world.start(2, [1, 2], 'other');

@@ -155,7 +155,7 @@ describe('a transaction with a large collection elsewhere', () => {
     assert.equal(await world.ask('HLEN', '2hash'), `:${MANY + 5}`);
   });
 
-  it('refuses a script that sends too many commands to a collection too large to fetch', async () => {
+  it('refuses a script that sends too many commands to a collection too large to fetch @slow', async () => {
     await addScripts();
     const world = await withLarge();
     await world.ask('HSET', '2hash', 'long', 'x'.repeat(1024 * 1024));
@@ -244,7 +244,7 @@ describe('a transaction with a large collection elsewhere', () => {
       assert.equal(await world.run([...deliver, '2s', '1s', '2s', '>', '9', '>']), twice);
     });
 
-    it('waits if there is nothing to read', async () => {
+    it('waits if there is nothing to read @slow', async () => {
       const world = await withStreams();
       const wait = async (...argv: readonly string[]): Promise<Promise<Reply>> => {
         const reply = world.coordinator.run(world.request({ calls: [argv], deadlineMs: Number.POSITIVE_INFINITY }));

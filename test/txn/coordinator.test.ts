@@ -424,7 +424,7 @@ describe('a coordinator of writes', () => {
     assert.deepEqual(world.leftovers, []);
   });
 
-  it('refuses a transaction that is too large before anything is prepared', async () => {
+  it('refuses a transaction that is too large before anything is prepared @slow', async () => {
     const world = await Partitions.create();
     const long = 'x'.repeat(33 * 1024 * 1024);
     assert.match(

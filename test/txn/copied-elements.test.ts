@@ -23,7 +23,7 @@ async function withSets(): Promise<Partitions> {
 }
 
 describe('a command that needs large collections of several partitions', () => {
-  it('gets copies of them in pages', async () => {
+  it('gets copies of them in pages @slow', async () => {
     const world = await withSets();
     assert.equal(await world.run(['SINTERCARD', '2', '2set', '3set']), `:${MANY - 5}`);
     for (const group of [2, 3]) {
@@ -48,7 +48,7 @@ describe('a command that needs large collections of several partitions', () => {
     assert.deepEqual(world.leftovers, []);
   });
 
-  it('sees what its transaction has changed in them, as they were at one moment', async () => {
+  it('sees what its transaction has changed in them, as they were at one moment @slow', async () => {
     const world = await withSets();
     let isFirst = true;
     // Both change while their pages are sent.
@@ -71,7 +71,7 @@ describe('a command that needs large collections of several partitions', () => {
     assert.equal(reply, `*4 :1 :1 *1 $3 new :${MANY - 8}`);
   });
 
-  it('sees all of another transaction or nothing, in short values too', async () => {
+  it('sees all of another transaction or nothing, in short values too @slow', async () => {
     const world = await withSets();
     await world.ask('SET', '1count', String(MANY));
     let isFirst = true;
@@ -86,7 +86,7 @@ describe('a command that needs large collections of several partitions', () => {
     assert.ok(reply.startsWith(`*3 $2 ${MANY + 1} *6`) && reply.endsWith(`:${MANY + 1}`), reply.replace(/x+/g, 'x'));
   });
 
-  it('holds no locks while it is sent them, unless it has failed because of a change', async () => {
+  it('holds no locks while it is sent them, unless it has failed because of a change @slow', async () => {
     const world = await withSets();
     let changes = 0;
     const held: number[] = [];
@@ -101,7 +101,7 @@ describe('a command that needs large collections of several partitions', () => {
     assert.equal(await world.ask('SISMEMBER', '1left', 'new'), ':1');
   });
 
-  it('stores a large result in pages before the commit, which only names it', async () => {
+  it('stores a large result in pages before the commit, which only names it @slow', async () => {
     const world = await withSets();
     const sizes = new Map<string, number>();
     world.interfere = ({ line, bytes }) => {
@@ -127,7 +127,7 @@ describe('a command that needs large collections of several partitions', () => {
     assert.deepEqual(world.leftovers, []);
   });
 
-  it('stores many short members, in several keys at once too', async () => {
+  it('stores many short members, in several keys at once too @slow', async () => {
     const world = await Partitions.create();
     const numbers = Array.from({ length: 4_100 }, (_, i) => String(i));
     await world.ask('SADD', '2set', ...numbers);
@@ -153,7 +153,7 @@ describe('a command that needs large collections of several partitions', () => {
     assert.deepEqual([await world.ask('EXISTS', '1all'), world.leftovers], [':0', []]);
   });
 
-  it('begins anew if the leader that has taken the result is lost', async () => {
+  it('begins anew if the leader that has taken the result is lost @slow', async () => {
     const world = await withSets();
     let losses = 0;
     world.interfere = async (step) => {
@@ -165,7 +165,7 @@ describe('a command that needs large collections of several partitions', () => {
     assert.equal(await world.ask('SCARD', '1all'), `:${MANY + 5}`);
   });
 
-  it('begins anew if the leader of a copy is lost', async () => {
+  it('begins anew if the leader of a copy is lost @slow', async () => {
     const world = await withSets();
     let losses = 0;
     world.interfere = async (step) => {
@@ -176,7 +176,7 @@ describe('a command that needs large collections of several partitions', () => {
     assert.equal(losses, 2);
   });
 
-  it('is refused if there is no memory for them, and leaves none taken', async () => {
+  it('is refused if there is no memory for them, and leaves none taken @slow', async () => {
     const world = await withSets();
     const { questions } = world.steps;
     questions.heldBytesMax = 2.5 * 2 ** 20;

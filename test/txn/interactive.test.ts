@@ -157,7 +157,7 @@ describe('an optimistic transaction', () => {
     assert.equal(await world.ask('MGET', '1a', '2b'), '*2 $-1 $-1');
   });
 
-  it('limits the memory of its reads', async () => {
+  it('limits the memory of its reads @slow', async () => {
     const world = await heardOf();
     const run = begin(world);
     // Each answer is the same long value.

@@ -65,7 +65,7 @@ describe('a transaction over thousands of keys', () => {
     await all(world, '$1 v');
   });
 
-  it('waits for a key that another holds, behind thousands that are free', async () => {
+  it('waits for a key that another holds, behind thousands that are free @slow', async () => {
     const { world } = await withPauses();
     const first = world.start(['MSET', ...PAIRS]);
     const second = world.start(['MSET', '1key0', 'w', '2key1999', 'w']);

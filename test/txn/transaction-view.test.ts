@@ -158,7 +158,7 @@ async function agree(steps: readonly Step[]): Promise<void> {
 }
 
 describe('the view of a transaction', () => {
-  it(`answers every command as the leader of all keys does (SEED=${TEST_SEED})`, async () => {
+  it(`answers every command as the leader of all keys does (SEED=${TEST_SEED}) @slow`, async () => {
     await fc.assert(fc.asyncProperty(fc.array(step, { maxLength: 25 }), agree), { numRuns: 60 });
   });
 

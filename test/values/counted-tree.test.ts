@@ -45,7 +45,7 @@ describe('the counted tree', () => {
     { title: 'with many equal numbers', numbers: 3 },
     { title: 'with few equal numbers', numbers: 100_000 },
   ]) {
-    it(`holds what a sorted array holds, ${title}`, () => {
+    it(`holds what a sorted array holds, ${title} @slow`, () => {
       for (let seed = 1; seed <= 2; seed++) {
         const random = new SeededRandom(seed);
         const tree = new CountedTree();

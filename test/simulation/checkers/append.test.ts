@@ -3,6 +3,7 @@ import { strict as assert } from 'node:assert';
 import { SeededRandom } from '../../doubles/seeded-random.ts';
 import { type AppendStep, type AppendTransaction, checkAppends } from './append.ts';
 import { serialAppends } from './serial-appends.ts';
+import { cpuTimeMs } from '../../support/cpu-time.ts';
 
 let clock = 0;
 
@@ -156,9 +157,9 @@ describe('the checker of appends', () => {
   it('accepts 20,000 transactions in good time, and finds the one stale read in them', () => {
     const random = new SeededRandom(11);
     const history = serialAppends(random, { count: 20_000, keys: 50, clients: 20 });
-    const startedMs = performance.now();
+    const startedMs = cpuTimeMs();
     assert.deepEqual(checkAppends(history), []);
-    const tookMs = performance.now() - startedMs;
+    const tookMs = cpuTimeMs() - startedMs;
     assert.ok(tookMs < 3_000, `it took ${tookMs.toFixed(0)} ms`);
     const at = history.findLastIndex(({ steps }) =>
       steps.some((step) => step.kind === 'read' && (step.ids?.length ?? 0) > 2),

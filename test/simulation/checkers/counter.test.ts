@@ -1,6 +1,7 @@
 /** Histories of counters: correct ones pass, planted violations are found. */
 import { strict as assert } from 'node:assert';
 import { checkCounter, type CounterOperation } from './counter.ts';
+import { cpuTimeMs } from '../../support/cpu-time.ts';
 
 const increment = (startMs: number, endMs: number, value: number | null): CounterOperation => ({
   kind: 'increment',
@@ -54,8 +55,8 @@ describe('the checker of counters', () => {
 
   it('checks 100,000 operations quickly', () => {
     const operations = Array.from({ length: 100_000 }, (_, i) => increment(i, i + 3, i + 1));
-    const startedMs = performance.now();
+    const startedMs = cpuTimeMs();
     assert.deepEqual(checkCounter('k', operations, 100_000), []);
-    assert.ok(performance.now() - startedMs < 2_000);
+    assert.ok(cpuTimeMs() - startedMs < 2_000);
   });
 });

@@ -1,6 +1,7 @@
 /** Histories of locks: correct ones pass, planted violations are found. */
 import { strict as assert } from 'node:assert';
 import { type Attempt, checkFairness, checkLock, type Grant } from './lock.ts';
+import { cpuTimeMs } from '../../support/cpu-time.ts';
 
 interface Times {
   readonly startMs: number;
@@ -78,8 +79,8 @@ describe('the checker of locks', () => {
     const grants = Array.from({ length: 20_000 }, (_, i) =>
       grant(`o${i}`, i + 1, { startMs: i * 2, endMs: i * 2 + 0.5, releaseMs: i * 2 + 1, leaseEndMs: i * 2 + 100 }),
     );
-    const startedMs = performance.now();
+    const startedMs = cpuTimeMs();
     assert.deepEqual(checkLock('r', grants), []);
-    assert.ok(performance.now() - startedMs < 2_000);
+    assert.ok(cpuTimeMs() - startedMs < 2_000);
   });
 });

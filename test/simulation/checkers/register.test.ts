@@ -2,6 +2,7 @@
 import { strict as assert } from 'node:assert';
 import { SeededRandom } from '../../doubles/seeded-random.ts';
 import { checkRegister, type RegisterAction, type RegisterOperation } from './register.ts';
+import { cpuTimeMs } from '../../support/cpu-time.ts';
 
 type Answer = string | null | boolean;
 
@@ -94,12 +95,12 @@ describe('the checker of registers', () => {
   it('decides thousands of operations with some unknown ones quickly', () => {
     const random = new SeededRandom(3);
     const history = atomicHistory(random, { count: 3_000, clients: 4, unknownChance: 0.003, values: 1_000_000 });
-    const startedMs = performance.now();
+    const startedMs = cpuTimeMs();
     assert.equal(checkRegister('k', history).verdict, 'linearizable');
     const last = history.findLastIndex(({ action, outcome }) => action.kind === 'read' && outcome === 'ok');
     const stale = history.map((operation, i) => (i === last ? { ...operation, answer: 'v1' } : operation));
     assert.equal(checkRegister('k', stale).verdict, 'not linearizable');
-    const tookMs = performance.now() - startedMs;
+    const tookMs = cpuTimeMs() - startedMs;
     assert.ok(tookMs < 3_000, `it took ${tookMs.toFixed(0)} ms`);
   });
 

@@ -1,6 +1,7 @@
 /** Histories of sequences: correct ones pass, planted violations are found. */
 import { strict as assert } from 'node:assert';
 import { type Allocation, checkGaps, checkSequence } from './sequence.ts';
+import { cpuTimeMs } from '../../support/cpu-time.ts';
 
 const take = (
   first: number,
@@ -45,8 +46,8 @@ describe('the checker of sequences', () => {
 
   it('checks 100,000 allocations quickly', () => {
     const allocations = Array.from({ length: 100_000 }, (_, i) => take(i * 3 + 1, i * 3 + 3, [i, i + 4]));
-    const startedMs = performance.now();
+    const startedMs = cpuTimeMs();
     assert.deepEqual(checkSequence('s', allocations), []);
-    assert.ok(performance.now() - startedMs < 2_000);
+    assert.ok(cpuTimeMs() - startedMs < 2_000);
   });
 });

@@ -1,6 +1,7 @@
 /** Histories of sets: correct ones pass, planted violations are found. */
 import { strict as assert } from 'node:assert';
 import { checkSet, type SetAdd, type SetHistory, type SetRead } from './set.ts';
+import { cpuTimeMs } from '../../support/cpu-time.ts';
 
 const add = (element: number, [startMs, endMs]: readonly [number, number], change: Partial<SetAdd> = {}): SetAdd => ({
   client: 'c',
@@ -59,8 +60,8 @@ describe('the checker of sets', () => {
   it('checks 1,000 elements in 1,000 reads in good time', () => {
     const adds = Array.from({ length: 1_000 }, (_, i) => add(i, [i, i + 0.5]));
     const reads = adds.map((_, i) => read([i + 0.6, i + 0.7], ...adds.slice(0, i + 1).map(({ element }) => element)));
-    const startedMs = performance.now();
+    const startedMs = cpuTimeMs();
     assert.equal(check({ adds, reads }), '');
-    assert.ok(performance.now() - startedMs < 2_000);
+    assert.ok(cpuTimeMs() - startedMs < 2_000);
   });
 });

@@ -8,7 +8,7 @@ import { usedMemory } from '../../doubles/used-memory.ts';
 import { del, put } from './support.ts';
 
 describe('versions that wait to be collected', () => {
-  it('take little memory, however long their keys are', () => {
+  it('take little memory, however long their keys are @slow', () => {
     const garbage = new Garbage({} as KeyValueStore);
     garbage.setVersionsMax(100);
     const before = usedMemory();
@@ -20,7 +20,7 @@ describe('versions that wait to be collected', () => {
     assert.ok(grownMb < 20, `${grownMb.toFixed(1)} MB`);
   });
 
-  it('keep nothing else in memory, whatever was allocated between them', () => {
+  it('keep nothing else in memory, whatever was allocated between them @slow', () => {
     const garbage = new Garbage({} as KeyValueStore);
     const before = usedMemory();
     const count = 20_000;

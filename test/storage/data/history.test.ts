@@ -15,7 +15,7 @@ const ON = { retentionMs: 1, heldFloor: 0 };
 const OFF = { retentionMs: 0, heldFloor: 0 };
 
 describe('data store: history', () => {
-  it('every moment at or above the floor reads as it was, whatever is collected', () =>
+  it('every moment at or above the floor reads as it was, whatever is collected @slow', () =>
     withSeeds(1, 40, async (seed) => {
       const model = new Model(seed, 2);
       model.policy = ON;
@@ -31,7 +31,7 @@ describe('data store: history', () => {
     }));
 
   for (const kind of ['process', 'machine', 'machine-rotation'] satisfies CrashKind[]) {
-    it(`so it does after a crash (${kind}) and replay`, () =>
+    it(`so it does after a crash (${kind}) and replay @slow`, () =>
       withSeeds(1_000, 40, async (seed) => {
         const model = new Model(seed, 2);
         model.syncsAside = seed % 2 === 0;
@@ -55,7 +55,7 @@ describe('data store: history', () => {
       }));
   }
 
-  it('so it does when history is switched off and on, and the machine crashes in between', () =>
+  it('so it does when history is switched off and on, and the machine crashes in between @slow', () =>
     withSeeds(2_000, 60, async (seed) => {
       const model = new Model(seed, 2);
       model.syncsAside = seed % 2 === 0;
@@ -74,7 +74,7 @@ describe('data store: history', () => {
       }
     }));
 
-  it('so it does where changes come behind others that were committed after them', () =>
+  it('so it does where changes come behind others that were committed after them @slow', () =>
     withSeeds(9_000, 60, async (seed) => {
       const model = new Model(seed, 2);
       model.lateChance = 0.3;
@@ -104,7 +104,7 @@ describe('data store: history', () => {
   });
 
   for (const kind of [null, 'process', 'machine', 'machine-rotation'] satisfies (CrashKind | null)[]) {
-    it(`so it does where keys keep few versions, or forget by themselves (${kind ?? 'no'} crash)`, () =>
+    it(`so it does where keys keep few versions, or forget by themselves (${kind ?? 'no'} crash) @slow`, () =>
       withSeeds(6_000, 40, async (seed) => {
         const model = new Model(seed, 2);
         model.startChance = 0.05;
@@ -127,7 +127,7 @@ describe('data store: history', () => {
       }));
   }
 
-  it('so it does with holds that come and go, and nothing that is held goes', () =>
+  it('so it does with holds that come and go, and nothing that is held goes @slow', () =>
     withSeeds(7_000, 40, async (seed) => {
       const model = new Model(seed, 2);
       model.startChance = 0.05;
@@ -193,7 +193,7 @@ describe('data store: history', () => {
     assert.equal(left(), 0);
   });
 
-  it('a switch takes effect while batches are under way and collection runs', () =>
+  it('a switch takes effect while batches are under way and collection runs @slow', () =>
     withSeeds(3_000, 40, async (seed) => {
       const model = new Model(seed, 2);
       model.policy = ON;

@@ -24,7 +24,7 @@ describe('data store: crashes', () => {
       }
     }));
 
-  it('after a crash between two parts of a long entry, it is replayed', async () => {
+  it('after a crash between two parts of a long entry, it is replayed @slow', async () => {
     let cutCount = 0;
     await withSeeds(600, 60, async (seed) => {
       const model = new Model(seed, 2);
@@ -58,7 +58,7 @@ describe('data store: crashes', () => {
       }
     }));
 
-  it('after a power cut that loses earlier batches and keeps later ones, replay from the checkpoint gives the right state', () =>
+  it('after a power cut that loses earlier batches and keeps later ones, replay from the checkpoint gives the right state @slow', () =>
     withSeeds(200, 60, async (seed) => {
       const model = new Model(seed, 2);
       await model.open();

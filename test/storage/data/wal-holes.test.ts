@@ -56,7 +56,7 @@ describe('pages of a write-ahead file that were never written', () => {
     return holed;
   }
 
-  it('are replayed if they lie behind the checkpoint, and damage if not', async () => {
+  it('are replayed if they lie behind the checkpoint, and damage if not @slow', async () => {
     const outcomes = new Map<string, number>();
     for (const checkpoint of [0, 1, 40, 100]) {
       for (let at = 0; at + 2 * PAGE_BYTES < whole.length; at += PAGE_BYTES) {

@@ -139,7 +139,7 @@ class History {
 }
 
 describe('log: crashes', () => {
-  it('a start finds the last acknowledged flush or the one under way, whole', async () => {
+  it('a start finds the last acknowledged flush or the one under way, whole @slow', async () => {
     const evidence: Evidence = {
       crashes: 0,
       openCrashes: 0,

@@ -70,7 +70,7 @@ async function outcome(disk: MemoryDisk): Promise<string> {
 }
 
 describe('log: damage', () => {
-  it('a flipped byte is refused wherever a flush, a header or the identity lies, and harmless elsewhere', async () => {
+  it('a flipped byte is refused wherever a flush, a header or the identity lies, and harmless elsewhere @slow', async () => {
     const { disk, full, last } = await sample();
     const refusals = new Map<string, number>();
     for (const [path, used] of [

@@ -1,0 +1,4 @@
+/** The planted bugs at even positions of their list. */
+import { plantedBugsSuite } from './planted-bugs-suite.ts';
+
+plantedBugsSuite('even');
