@@ -1,26 +1,47 @@
 /**
- * The real store under the data store: LevelDB through `level`. This is a thin adapter; code that depends on LevelDB's
- * files is in storage/data (checkpoint.ts, wal-scanner.ts).
+ * The real store under the data store: LevelDB through `level`. Code that depends on LevelDB's file formats is in
+ * storage/data (checkpoint.ts, wal-scanner.ts, manifest.ts).
+ *
+ * Problem. classic-level bundles LevelDB 1.20, which lacks the fix for google/leveldb#320. A compaction that starts
+ * while an older snapshot is registered keeps several entries of one key, and may write them to two tables. A later
+ * compaction can move only the table with the newer entry down. Then point reads return the older value, and a deleted
+ * key comes back. classic-level registers a snapshot for each iterator, asynchronous read and `clear`, too.
+ *
+ * Invariant. No write is under way while a snapshot is registered.
+ *
+ * - A snapshot is registered only within `openPinnedIterator` (leveldb/database.ts), which is synchronous and releases
+ *   it before it returns. The iterator keeps its view, because it pins the memtables and tables that it reads.
+ * - That function is called only while no write is under way (leveldb/write-gate.ts). Only this thread starts writes.
+ * - Apart from it, the adapter uses only calls that register nothing: `getSync`, batches, `compactRange` and
+ *   `approximateSize`.
+ *
+ * Safety. A compaction keeps an overwritten entry only if the oldest registered snapshot is older than the entry that
+ * overwrote it. By the invariant, a registered snapshot always has the newest sequence number. So each compaction
+ * writes at most one entry of a key, however the threads are scheduled, and no key is split over two tables.
+ *
+ * Databases that earlier releases wrote may have such keys already; leveldb/repair.ts removes them at the first start.
+ * test/node/leveldb.test.ts provokes the fault in the library, and pins the behaviour that this argument relies on.
  */
-import { Level } from 'level';
-import { assert } from '../base/assert.ts';
 import { KahunaError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
 import type { Disk, Platform, ProcessControl } from '../base/platform.ts';
 import type { SettingValues } from '../config/settings.ts';
+import { isDataDamage, unreadableKey, unreadableStore } from '../storage/data/damage.ts';
 import {
   type KeyValueStore,
-  READ_BYTES_MAX,
   type StoreBatch,
-  type StoreEntry,
   type StoreIterator,
   type StoreIteratorOptions,
   type StoreRange,
   type StoreSnapshot,
+  writeBatch,
 } from '../storage/data/key-value-store.ts';
-import { unreadableKey, unreadableRange, unreadableStore } from '../storage/data/damage.ts';
 import type { Checkpoints } from '../storage/data/wal-holes.ts';
 import { checkWriteAhead } from '../storage/data/wal-scanner.ts';
+import { codeOf, createDatabase, type Database } from './leveldb/database.ts';
+import { inspect, repairOnce } from './leveldb/repair.ts';
+import { LevelIterator, LevelSnapshot } from './leveldb/views.ts';
+import { WriteGate } from './leveldb/write-gate.ts';
 
 export interface PlatformStoreOptions {
   readonly directory: string;
@@ -40,20 +61,9 @@ export interface PlatformStoreOptions {
 
 const CACHE_BYTES = 64 * 1024 * 1024;
 const WRITE_BUFFER_BYTES = 16 * 1024 * 1024;
-const EMPTY = new Uint8Array(0);
-const ENCODING = { keyEncoding: 'view', valueEncoding: 'view' } as const;
+const KEYS_PER_DELETION = 2_000;
 
-/**
- * `level` declares only functions that browsers have too; under Node.js its class is that of classic-level, which can
- * compact.
- */
-type Database = Level<Uint8Array, Uint8Array> & {
-  compactRange(start: Uint8Array, end: Uint8Array): Promise<void>;
-  approximateSize(start: Uint8Array, end: Uint8Array): Promise<number>;
-};
-type Snapshot = ReturnType<Database['snapshot']>;
 type ChainedBatch = ReturnType<typeof chainedBatch>;
-type Iterator = ReturnType<typeof byteIterator>;
 
 /** The `openStore` of a node on the real disk, with the sizes of its settings. */
 export function storeOpener(
@@ -66,63 +76,78 @@ export function storeOpener(
 }
 
 /**
- * Checks the write-ahead files, then opens the database, creating it if absent. Ends the process with `dataDamaged` if
- * either finds damage; rejects with KahunaError 'DATA_OPEN_FAILED' otherwise (in use by another process, no space, no
- * rights). Both results go to `openDataStore`.
+ * Checks the write-ahead files, opens the database, creating it if absent, and repairs it if an earlier release has
+ * written it. Ends the process with `dataDamaged` if a step finds damage; rejects with KahunaError 'DATA_OPEN_FAILED'
+ * otherwise (in use by another process, no space, no rights). Both results go to `openDataStore`.
  */
 export async function openPlatformStore(
   options: PlatformStoreOptions,
 ): Promise<{ readonly store: KeyValueStore; readonly isTailTorn: boolean }> {
-  const { directory, disk, process } = options;
+  const { directory, disk, process, log } = options;
   await disk.makeDirectory(directory);
   const { isTailTorn } = await checkWriteAhead(options);
-  const database = createDatabase(options);
+  const inspection = await inspect(directory);
+  const database = createDatabase(directory, {
+    cacheSize: options.cacheBytes ?? CACHE_BYTES,
+    writeBufferSize: options.writeBufferBytes ?? WRITE_BUFFER_BYTES,
+  });
+  const store = new LevelStore(database);
   try {
     await database.open();
+    await repairOnce(inspection, { database, store, log });
   } catch (error) {
-    const cause = error instanceof Error ? error.cause : undefined;
-    const said = `the data store in ${directory} cannot be opened: ${describe(cause ?? error)}`;
-    if (codeOf(cause) === 'LEVEL_CORRUPTION') {
+    await database.close();
+    const cause = (error instanceof Error ? error.cause : undefined) ?? error;
+    const said = `the data store in ${directory} cannot be opened: ${describe(cause)}`;
+    if (codeOf(cause) === 'LEVEL_CORRUPTION' || isDataDamage(error)) {
       process.fatal('dataDamaged', `${said}; rebuild this replica from its peers`, error);
     }
     throw new KahunaError('DATA_OPEN_FAILED', said, error);
   }
-  return { store: new LevelStore(database), isTailTorn };
+  return { store, isTailTorn };
 }
 
 class LevelStore implements KeyValueStore {
   readonly #database: Database;
+  readonly #gate = new WriteGate();
 
   constructor(database: Database) {
     this.#database = database;
   }
 
-  getSync(key: Uint8Array, snapshot?: StoreSnapshot): Uint8Array | undefined {
+  getSync(key: Uint8Array): Uint8Array | undefined {
     try {
-      if (snapshot === undefined) return this.#database.getSync(key);
-      return this.#database.getSync(key, { ...ENCODING, snapshot: inner(snapshot) });
+      return this.#database.getSync(key);
     } catch (error) {
       throw unreadableKey(key, error);
     }
   }
 
   batch(): StoreBatch {
-    return new LevelBatch(chainedBatch(this.#database));
+    return new LevelBatch(chainedBatch(this.#database), this.#gate);
   }
 
-  snapshot(): StoreSnapshot {
-    return new LevelSnapshot(this.#database.snapshot());
+  snapshot(range: StoreRange): StoreSnapshot {
+    return new LevelSnapshot(this.#database, this.#gate, range);
   }
 
   iterator(options: StoreIteratorOptions): StoreIterator {
-    return new LevelIterator(byteIterator(this.#database, options), options);
+    return new LevelIterator(this.#database, this.#gate, options);
   }
 
+  /** The library's own `clear` would write while its snapshot is registered. */
   async clear(range: StoreRange): Promise<void> {
+    const iterator = this.iterator({ ...range, keysOnly: true });
     try {
-      await this.#database.clear({ gte: range.start, lt: range.end });
-    } catch (error) {
-      throw codeOf(error) === 'LEVEL_CORRUPTION' ? unreadableRange(range, error) : error;
+      for (;;) {
+        const entries = await iterator.nextv(KEYS_PER_DELETION);
+        if (entries.length === 0) return;
+        const batch = this.batch();
+        for (const [key] of entries) batch.delete(key);
+        await writeBatch(batch);
+      }
+    } finally {
+      await iterator.close();
     }
   }
 
@@ -135,15 +160,18 @@ class LevelStore implements KeyValueStore {
   }
 
   async close(): Promise<void> {
+    await this.#gate.drained();
     await this.#database.close();
   }
 }
 
 class LevelBatch implements StoreBatch {
   readonly #batch: ChainedBatch;
+  readonly #gate: WriteGate;
 
-  constructor(batch: ChainedBatch) {
+  constructor(batch: ChainedBatch, gate: WriteGate) {
     this.#batch = batch;
+    this.#gate = gate;
   }
 
   put(key: Uint8Array, value: Uint8Array): void {
@@ -155,93 +183,28 @@ class LevelBatch implements StoreBatch {
   }
 
   write(done: (error: Error | null) => void): void {
-    this.#batch.write().then(
-      () => done(null),
-      (error: unknown) => {
-        if (codeOf(error) === 'LEVEL_CORRUPTION') done(unreadableStore(error));
-        else done(error instanceof Error ? error : new Error(String(error)));
-      },
-    );
+    const end = (error: Error | null): void => {
+      this.#gate.written();
+      done(error);
+    };
+    this.#gate.write(() => {
+      this.#batch.write().then(
+        () => end(null),
+        (error: unknown) => end(writeError(error)),
+      );
+    });
   }
-}
-
-class LevelSnapshot implements StoreSnapshot {
-  readonly inner: Snapshot;
-
-  constructor(snapshot: Snapshot) {
-    this.inner = snapshot;
-  }
-
-  close(): void {
-    // The underlying call is synchronous, so the promise cannot fail any more.
-    void this.inner.close();
-  }
-}
-
-class LevelIterator implements StoreIterator {
-  readonly #iterator: Iterator;
-  readonly #options: StoreIteratorOptions;
-
-  constructor(iterator: Iterator, options: StoreIteratorOptions) {
-    this.#iterator = iterator;
-    this.#options = options;
-  }
-
-  async nextv(countMax: number): Promise<readonly StoreEntry[]> {
-    try {
-      const entries = await this.#iterator.nextv(countMax);
-      return this.#options.keysOnly === true ? entries.map(([key]): StoreEntry => [key, EMPTY]) : entries;
-    } catch (error) {
-      throw unreadableRange(this.#options, error);
-    }
-  }
-
-  async close(): Promise<void> {
-    await this.#iterator.close();
-  }
-}
-
-function createDatabase(options: PlatformStoreOptions): Database {
-  const database = new Level<Uint8Array, Uint8Array>(options.directory, {
-    ...ENCODING,
-    compression: true,
-    cacheSize: options.cacheBytes ?? CACHE_BYTES,
-    writeBufferSize: options.writeBufferBytes ?? WRITE_BUFFER_BYTES,
-  });
-  assert(canCompact(database), 'level is not classic-level');
-  return database;
 }
 
 function chainedBatch(database: Database) {
   return database.batch();
 }
 
-function byteIterator(database: Database, options: StoreIteratorOptions) {
-  const { start, end, snapshot, keysOnly, isReverse } = options;
-  return database.iterator<Uint8Array, Uint8Array>({
-    ...ENCODING,
-    gte: start,
-    lt: end,
-    values: keysOnly !== true,
-    reverse: isReverse === true,
-    highWaterMarkBytes: READ_BYTES_MAX,
-    ...(snapshot === undefined ? {} : { snapshot: inner(snapshot) }),
-  });
-}
-
-function canCompact(database: Level<Uint8Array, Uint8Array>): database is Database {
-  return 'compactRange' in database;
-}
-
-function inner(snapshot: StoreSnapshot): Snapshot {
-  assert(snapshot instanceof LevelSnapshot, 'a snapshot of another store');
-  return snapshot.inner;
+function writeError(error: unknown): Error {
+  if (codeOf(error) === 'LEVEL_CORRUPTION') return unreadableStore(error);
+  return error instanceof Error ? error : new Error(String(error));
 }
 
 function describe(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
-}
-
-function codeOf(error: unknown): string {
-  return error instanceof Error && 'code' in error ? String(error.code) : '';
 }

@@ -155,16 +155,13 @@ class Bench {
     const install = { write: () => operation('write'), finish: () => operation('finish') };
     return {
       recovered: { get: () => ({ index: this.found.inData }) },
-      snapshot: () => ({
-        historyFloor: 0,
-        iterate: () => ({
-          next: async () => {
-            await new Promise<void>((resolve) => this.time.after(1, resolve));
-            return [record(`${this.readCount++}`)];
-          },
-          close: () => Promise.resolve(),
-        }),
-        release: () => undefined,
+      historyFloor: 0,
+      iterate: () => ({
+        next: async () => {
+          await new Promise<void>((resolve) => this.time.after(1, resolve));
+          return [record(`${this.readCount++}`)];
+        },
+        close: () => Promise.resolve(),
       }),
       beginInstall: () => operation('begin').then(() => install),
       apply: (_: unknown, __: unknown, ___: unknown, done: () => void) => void operation('apply').then(done),

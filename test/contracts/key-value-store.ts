@@ -2,6 +2,7 @@
  * The contract of KeyValueStore: runs on LevelDB and on its double.
  */
 import { strict as assert } from 'node:assert';
+import fc from 'fast-check';
 import {
   isEndOfRange,
   type KeyValueStore,
@@ -162,12 +163,12 @@ export function describeKeyValueStore(name: string, createHarness: () => StoreHa
 
     it('shows a snapshot what was there when it was taken, by get and by iterator', async () => {
       await put(store, [Buffer.of(1), Buffer.from('old')], [Buffer.of(2), Buffer.from('kept')]);
-      const snapshot = store.snapshot();
+      const snapshot = store.snapshot(EVERYTHING);
       await put(store, [Buffer.of(1), Buffer.from('new')], [Buffer.of(3), Buffer.from('late')]);
       await store.clear({ start: Buffer.of(2), end: Buffer.of(3) });
-      assert.equal(Buffer.from(store.getSync(Buffer.of(1), snapshot) ?? []).toString(), 'old');
-      assert.equal(store.getSync(Buffer.of(3), snapshot), undefined);
-      assert.deepEqual(await entries(store.iterator({ ...EVERYTHING, snapshot })), [
+      assert.equal(Buffer.from((await snapshot.get(Buffer.of(1))) ?? []).toString(), 'old');
+      assert.equal(await snapshot.get(Buffer.of(3)), undefined);
+      assert.deepEqual(await entries(snapshot.iterator(EVERYTHING)), [
         ['01', 'old'],
         ['02', 'kept'],
       ]);
@@ -176,6 +177,68 @@ export function describeKeyValueStore(name: string, createHarness: () => StoreHa
         ['03', 'late'],
       ]);
       snapshot.close();
+    });
+
+    it('hides a batch from the views that were asked for before it began, also behind another batch', async () => {
+      const earlier = put(store, [Buffer.of(1), Buffer.from('earlier')]);
+      const snapshot = store.snapshot(EVERYTHING);
+      const iterator = store.iterator({ start: Buffer.of(2), end: Buffer.of(3) });
+      const read = snapshot.get(Buffer.of(2));
+      await Promise.all([earlier, put(store, [Buffer.of(2), Buffer.from('later')])]);
+      assert.equal(await read, undefined);
+      assert.equal(await snapshot.get(Buffer.of(2)), undefined);
+      assert.deepEqual(await entries(iterator), []);
+      snapshot.close();
+    });
+
+    it('answers interleaved reads of a snapshot as a copy of the data would, whatever is written meanwhile', async () => {
+      const byte = fc.integer({ min: 1, max: 40 });
+      const step = fc.oneof(
+        fc.record({ do: fc.constant('put'), at: byte, size: fc.constantFrom(1, 50_000) }),
+        fc.record({ do: fc.constantFrom('delete', 'get'), at: byte }),
+        fc.record({ do: fc.constant('iterate'), at: byte, count: byte, keysOnly: fc.boolean() }),
+        fc.record({ do: fc.constant('next'), at: byte, count: fc.integer({ min: 1, max: 6 }) }),
+      );
+      const present = new Map<number, Buffer>();
+      let serial = 0;
+      const check = async (steps) => {
+        const copy = new Map([...present].sort(([a], [b]) => a - b));
+        const snapshot = store.snapshot(EVERYTHING);
+        const open = [];
+        const next = async ({ iterator, left }, count) => {
+          const chunk = await iterator.nextv(count);
+          assert.deepEqual(
+            chunk.map(([key, value]) => [key[0], Buffer.from(value)]),
+            left.splice(0, chunk.length),
+          );
+          assert.ok(chunk.length <= count);
+          if (isEndOfRange(chunk, count)) assert.deepEqual(left, []);
+          return chunk.length;
+        };
+        for (const one of steps) {
+          const key = Buffer.of(one.at);
+          if (one.do === 'put') {
+            present.set(one.at, Buffer.alloc(one.size, serial++));
+            await put(store, [key, present.get(one.at)]);
+          } else if (one.do === 'delete') {
+            present.delete(one.at);
+            await store.clear({ start: key, end: Buffer.of(one.at + 1) });
+          } else if (one.do === 'get') assert.deepEqual(await snapshot.get(key), copy.get(one.at));
+          else if (one.do === 'iterate') {
+            const { at, count, keysOnly } = one;
+            const left = [...copy]
+              .filter(([name]) => name >= at && name < at + count)
+              .map(([name, value]) => [name, keysOnly ? Buffer.alloc(0) : value]);
+            open.push({ iterator: snapshot.iterator({ start: key, end: Buffer.of(at + count), keysOnly }), left });
+          } else if (open.length > 0) await next(open[one.at % open.length], one.count);
+        }
+        snapshot.close();
+        for (const reader of open) {
+          while ((await next(reader, 7)) > 0);
+          await reader.iterator.close();
+        }
+      };
+      await fc.assert(fc.asyncProperty(fc.array(step, { minLength: 20, maxLength: 40 }), check), { numRuns: 25 });
     });
 
     it('iterates without a snapshot over what was there when the iterator was made', async () => {

@@ -298,6 +298,11 @@ export class MemoryDevice {
     return true;
   }
 
+  /** Whether a new view shows the batches that are under way. */
+  showsUnfinished(): boolean {
+    return this.writeCount % 2 === 0;
+  }
+
   /** A batch arrives from the open store. */
   receive(store: MemoryStore, operations: readonly Operation[], done: (error: Error | null) => void): void {
     let bytes = 0;
@@ -408,6 +413,9 @@ class MemoryStore implements KeyValueStore {
   #isDead = false;
   #isClosed = false;
   #underWayCount = 0;
+  #startedCount = 0;
+  /** Batches that have been started and have not completed. */
+  readonly #unfinished = new Set<readonly Operation[]>();
   #onIdle: (() => void) | null = null;
 
   constructor(device: MemoryDevice, map: SortedMap) {
@@ -415,8 +423,11 @@ class MemoryStore implements KeyValueStore {
     this.map = map;
   }
 
-  getSync(key: Uint8Array, snapshot?: StoreSnapshot): Uint8Array | undefined {
-    const view = snapshot === undefined ? this.#liveMap() : viewOf(snapshot);
+  getSync(key: Uint8Array): Uint8Array | undefined {
+    return this.#read(this.#liveMap(), key);
+  }
+
+  #read(view: SortedView, key: Uint8Array): Uint8Array | undefined {
     const name = nameOf(key);
     if (this.#device.failsToRead() || this.#device.isUnreadable(name)) throw unreadableKey(key, new Error('EIO'));
     const value = view.get(name);
@@ -427,17 +438,47 @@ class MemoryStore implements KeyValueStore {
     this.#liveMap();
     return new MemoryBatch((operations, done) => {
       this.#liveMap();
-      this.#device.receive(this, operations, done);
+      this.#startedCount++;
+      this.#unfinished.add(operations);
+      this.#device.receive(this, operations, (error) => {
+        this.#unfinished.delete(operations);
+        done(error);
+      });
     });
   }
 
   snapshot(): StoreSnapshot {
-    return new MemorySnapshot(this.#liveMap().view());
+    const view = this.#view();
+    const startedCount = this.#startedCount;
+    let isClosed = false;
+    return {
+      get: async (key) => {
+        assert.ok(!isClosed, 'the snapshot is closed');
+        // As in LevelDB's adapter, a read takes time once a write has followed the snapshot.
+        if (startedCount === this.#startedCount) return this.#read(view, key);
+        return this.laterValue(() => this.#read(view, key));
+      },
+      iterator: (options) => {
+        assert.ok(!isClosed, 'the snapshot is closed');
+        return new MemoryIterator(this, this.#device, view, options);
+      },
+      close: () => {
+        isClosed = true;
+      },
+    };
+  }
+
+  /** Like LevelDB's adapter, a view may show the batches that are under way. */
+  #view(): SortedView {
+    const map = this.#liveMap();
+    if (this.#unfinished.size === 0 || this.hasFailed || !this.#device.showsUnfinished()) return map.view();
+    const ahead = map.copy();
+    for (const operations of this.#unfinished) applyTo(ahead, operations);
+    return ahead.view();
   }
 
   iterator(options: StoreIteratorOptions): StoreIterator {
-    const view = options.snapshot === undefined ? this.#liveMap().view() : viewOf(options.snapshot);
-    return new MemoryIterator(this, this.#device, view, options);
+    return new MemoryIterator(this, this.#device, this.#view(), options);
   }
 
   /** In several batches, like LevelDB: a crash may leave a part. */
@@ -542,19 +583,6 @@ class MemoryBatch implements StoreBatch {
   }
 }
 
-class MemorySnapshot implements StoreSnapshot {
-  readonly view: SortedView;
-  isClosed = false;
-
-  constructor(view: SortedView) {
-    this.view = view;
-  }
-
-  close(): void {
-    this.isClosed = true;
-  }
-}
-
 class MemoryIterator implements StoreIterator {
   readonly #store: MemoryStore;
   readonly #device: MemoryDevice;
@@ -597,11 +625,6 @@ class MemoryIterator implements StoreIterator {
     this.#isClosed = true;
     return Promise.resolve();
   }
-}
-
-function viewOf(snapshot: StoreSnapshot): SortedView {
-  assert.ok(snapshot instanceof MemorySnapshot && !snapshot.isClosed, 'not an open snapshot of this store');
-  return snapshot.view;
 }
 
 function applyTo(map: SortedMap, operations: readonly Operation[]): void {

@@ -542,7 +542,7 @@ function mortal(boot: SimBoot, store: KeyValueStore): KeyValueStore {
     return store;
   };
   return {
-    getSync: (key, snapshot) => alive().getSync(key, snapshot),
+    getSync: (key) => alive().getSync(key),
     batch: () => {
       const batch = alive().batch();
       return {
@@ -553,7 +553,14 @@ function mortal(boot: SimBoot, store: KeyValueStore): KeyValueStore {
         },
       };
     },
-    snapshot: () => alive().snapshot(),
+    snapshot: (range) => {
+      const snapshot = alive().snapshot(range);
+      return {
+        get: (key) => alive() && snapshot.get(key),
+        iterator: (options) => alive() && snapshot.iterator(options),
+        close: () => snapshot.close(),
+      };
+    },
     iterator: (options) => alive().iterator(options),
     clear: (range) => alive().clear(range),
     compactRange: (range) => alive().compactRange(range),

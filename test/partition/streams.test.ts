@@ -61,21 +61,16 @@ function randomCommand(random: SeededRandom, ids: { last: number }): readonly st
 /** Counts the records that the leader reads from ranges of its store. */
 function countRecords({ data }: TestLeader): { records: number } {
   const read = { records: 0 };
-  const snapshot = data.snapshot.bind(data);
-  data.snapshot = () => {
-    const view = snapshot();
-    const iterate = view.iterate.bind(view);
-    view.iterate = (range, options) => {
-      const iterator = iterate(range, options);
-      const next = iterator.next.bind(iterator);
-      iterator.next = async (countMax, bytesMax) => {
-        const records = await next(countMax, bytesMax);
-        read.records += records.length;
-        return records;
-      };
-      return iterator;
+  const iterate = data.iterate.bind(data);
+  data.iterate = (range, options) => {
+    const iterator = iterate(range, options);
+    const next = iterator.next.bind(iterator);
+    iterator.next = async (countMax, bytesMax) => {
+      const records = await next(countMax, bytesMax);
+      read.records += records.length;
+      return records;
     };
-    return view;
+    return iterator;
   };
   return read;
 }

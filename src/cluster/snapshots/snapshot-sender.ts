@@ -16,7 +16,7 @@ import type { Replica } from '../../partition/replica/replica.ts';
 import { draftMessage } from '../../raft/messages.ts';
 import { MESSAGE_TYPES, type Message } from '../../raft/types.ts';
 import { recordKeyLength } from '../../storage/data/keys.ts';
-import type { DataSnapshot, DataStore, RecordRange } from '../../storage/data/types.ts';
+import type { DataStore, RecordIterator } from '../../storage/data/types.ts';
 import { checkRawRecord } from '../../storage/data/versions.ts';
 import type { Channel } from '../../transport/channel.ts';
 import type { Purpose } from '../../transport/handshake.ts';
@@ -147,14 +147,14 @@ export class SnapshotSender {
     const purpose = backlog === null ? SNAPSHOT_PURPOSES.rebuild : SNAPSHOT_PURPOSES.catchUp;
     if (replica.isQuarantined) throw new Error('the data of this replica is damaged');
     // Taken in the same turn as the header: the records must be those of the index that the header names.
-    const snapshot = this.#options.data.snapshot();
+    const { data } = this.#options;
+    const iterator = data.iterate(partitionRange(replica.slots), { withVersions: true });
     try {
       const { index, term, state } = replica.applier;
-      const range = partitionRange(replica.slots);
       const metadata = { index, term, confState: state.confState };
       const header = encodeHeader({
         purpose,
-        historyFloor: snapshot.historyFloor,
+        historyFloor: data.historyFloor,
         group: replica.group,
         message: encodedMessage({ ...message, snapshot: metadata }),
         state: encodePartitionState(state),
@@ -174,7 +174,7 @@ export class SnapshotSender {
         await stream.send(MESSAGE_KINDS.snapshotHeader, (writer) => {
           writer.bytes(header);
         });
-        const end = await sendRecords(stream, { snapshot, range }, (bytes) => {
+        const end = await sendRecords(stream, iterator, (bytes) => {
           if (backlog !== null) backlog.snapshotBytes += bytes;
           return this.#throttle.pass(bytes);
         });
@@ -190,7 +190,7 @@ export class SnapshotSender {
         channel.close();
       }
     } finally {
-      snapshot.release();
+      await iterator.close();
     }
   }
 
@@ -210,26 +210,21 @@ export class SnapshotSender {
 /** Ends early if the receiver refuses the snapshot: it may be busy with another one, and is to be asked again soon. */
 async function sendRecords(
   stream: SnapshotStream,
-  { snapshot, range }: { readonly snapshot: DataSnapshot; readonly range: RecordRange },
+  iterator: RecordIterator,
   mayLeave: (bytes: number) => Promise<void>,
 ): Promise<SnapshotEnd> {
-  const iterator = snapshot.iterate(range, { withVersions: true });
   let recordCount = 0;
   let partCount = 0;
-  try {
-    for (;;) {
-      const records = await iterator.next(RECORDS_PER_MESSAGE, BYTES_PER_MESSAGE);
-      if (records.length === 0 || stream.isAnswered) return { recordCount, partCount };
-      for (const record of records) checkRawRecord(record, recordKeyLength(record.key));
-      recordCount += records.length;
-      partCount++;
-      await mayLeave(records.reduce((sum, { key, sealed }) => sum + key.length + sealed.length, 0));
-      await stream.send(MESSAGE_KINDS.snapshotRecords, (writer) => {
-        writeRecords(writer, records);
-      });
-    }
-  } finally {
-    await iterator.close();
+  for (;;) {
+    const records = await iterator.next(RECORDS_PER_MESSAGE, BYTES_PER_MESSAGE);
+    if (records.length === 0 || stream.isAnswered) return { recordCount, partCount };
+    for (const record of records) checkRawRecord(record, recordKeyLength(record.key));
+    recordCount += records.length;
+    partCount++;
+    await mayLeave(records.reduce((sum, { key, sealed }) => sum + key.length + sealed.length, 0));
+    await stream.send(MESSAGE_KINDS.snapshotRecords, (writer) => {
+      writeRecords(writer, records);
+    });
   }
 }
 

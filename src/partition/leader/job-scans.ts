@@ -1,7 +1,7 @@
 /**
- * Iterations over the keys of a partition, for evaluations, which cannot wait. A page is read from LevelDB under a
- * snapshot while the evaluation is suspended; then the evaluation starts again. The page is corrected by all changes
- * since that snapshot, committed or not, so it is exact at the moment of the evaluation.
+ * Iterations over the keys of a partition, for evaluations, which cannot wait. A page is read from LevelDB while
+ * the evaluation is suspended; then the evaluation starts again. The page is corrected by all changes since the read
+ * began, committed or not, so it is exact at the moment of the evaluation.
  *
  * Invariant: a change is remembered until LevelDB holds it and no page is older than it.
  */
@@ -113,7 +113,7 @@ export class JobScans {
     return this.#upToDate(range, request, nowMs);
   }
 
-  /** Applies all changes since the page's snapshot to the page. */
+  /** Applies all changes since the page's applied index to the page. */
   #upToDate(range: ScannedRange, request: ScanRequest, nowMs: number): ScanPage {
     const changed = new Set<string>();
     const lists: (readonly ResidentKey[])[] = this.#touched
@@ -140,7 +140,7 @@ export class JobScans {
   }
 
   // -------------------------------------------------------------------------------------------------------------
-  // Changes since the snapshots of pages
+  // Changes since pages were read
 
   /** An evaluation whose changes stay has changed the key. */
   touched(resident: ResidentKey): void {

@@ -14,7 +14,7 @@
  */
 import type { LogIndex, Slot } from '../../base/ids.ts';
 import { elementRange } from '../../storage/data/keys.ts';
-import type { DataSnapshot, DataStore, RawRecord, RecordRange } from '../../storage/data/types.ts';
+import type { DataStore, RawRecord, RecordRange } from '../../storage/data/types.ts';
 import {
   elementAt,
   isElement,
@@ -146,41 +146,36 @@ export class Sweeper {
       this.#lastingAt = this.#target.appliedIndex;
       this.#walkedMs = null;
     }
-    const snapshot = this.#data.snapshot();
-    try {
-      const range = isDeadNext ? dead.range : { start: this.#position, end: this.#range.end };
-      const records = await this.#read(snapshot, range, isDeadNext);
-      if (this.#target.isOver || this.#target.isBusy) return;
-      const last = records.at(-1);
-      if (isDeadNext) {
-        // If nothing is deleted, the collection is there: its deletion was taken back.
-        const isLeft = last !== undefined && this.#target.sweep(records.map(({ key }) => elementAt(key))).count > 0;
-        if (isLeft) dead.range = { start: startAfter(last.key), end: dead.range.end };
-        else this.#dead.shift();
-        this.#nextMs = nowMs;
-        return;
-      }
-      if (last === undefined) {
-        this.#position = this.#range.start;
-        this.#walkedMs = nowMs;
-        this.#nextMs = nowMs + WALK_PAUSE_MS;
-        return;
-      }
-      this.#position = startAfter(last.key);
-      const swept = this.#target.sweep(records.map(keyRecordOf));
-      if (!swept.areLasting) this.#lastingAt = null;
-      this.#nextMs = swept.count > records.length * DENSE ? nowMs : nowMs + STEP_PAUSE_MS;
-      // The other elements live as long as the collection does.
-      if (swept.count === 0 && !swept.mayHoldEnded && isElement(last.key))
-        this.#position = startAfterCollection(last.key);
-    } finally {
-      snapshot.release();
+    const range = isDeadNext ? dead.range : { start: this.#position, end: this.#range.end };
+    const records = await this.#read(range, isDeadNext);
+    if (this.#target.isOver || this.#target.isBusy) return;
+    const last = records.at(-1);
+    if (isDeadNext) {
+      // If nothing is deleted, the collection is there: its deletion was taken back.
+      const isLeft = last !== undefined && this.#target.sweep(records.map(({ key }) => elementAt(key))).count > 0;
+      if (isLeft) dead.range = { start: startAfter(last.key), end: dead.range.end };
+      else this.#dead.shift();
+      this.#nextMs = nowMs;
+      return;
     }
+    if (last === undefined) {
+      this.#position = this.#range.start;
+      this.#walkedMs = nowMs;
+      this.#nextMs = nowMs + WALK_PAUSE_MS;
+      return;
+    }
+    this.#position = startAfter(last.key);
+    const swept = this.#target.sweep(records.map(keyRecordOf));
+    if (!swept.areLasting) this.#lastingAt = null;
+    this.#nextMs = swept.count > records.length * DENSE ? nowMs : nowMs + STEP_PAUSE_MS;
+    // The other elements live as long as the collection does.
+    if (swept.count === 0 && !swept.mayHoldEnded && isElement(last.key))
+      this.#position = startAfterCollection(last.key);
   }
 
   /** `keysOnly`: what is dead need not be copied and checked, and the pages of a long string are large. */
-  async #read(snapshot: DataSnapshot, range: RecordRange, keysOnly: boolean): Promise<readonly RawRecord[]> {
-    const iterator = snapshot.iterate(range, { keysOnly });
+  async #read(range: RecordRange, keysOnly: boolean): Promise<readonly RawRecord[]> {
+    const iterator = this.#data.iterate(range, { keysOnly });
     try {
       return await iterator.next(RECORDS_PER_STEP, BYTES_PER_STEP);
     } finally {

@@ -126,8 +126,7 @@ export async function readOpenTransactions(
 }
 
 async function keysIn(data: DataStore, slot: Slot): Promise<readonly string[]> {
-  const snapshot = data.snapshot();
-  const iterator = snapshot.iterate(spaceRange(slot, TRANSACTION_SPACE), { keysOnly: true });
+  const iterator = data.iterate(spaceRange(slot, TRANSACTION_SPACE), { keysOnly: true });
   const names: string[] = [];
   try {
     for (;;) {
@@ -140,7 +139,6 @@ async function keysIn(data: DataStore, slot: Slot): Promise<readonly string[]> {
     }
   } finally {
     await iterator.close();
-    snapshot.release();
   }
 }
 

@@ -236,8 +236,7 @@ export class RecordReader {
     const count = page?.count ?? Number.POSITIVE_INFINITY;
     const all = elementRange(slot, collection.id);
     const start = page === null ? all.start : encodeElementKey(slot, collection.id, storedOrder(cursor));
-    const snapshot = this.#data.snapshot();
-    const iterator = snapshot.iterate({ start, end: all.end });
+    const iterator = this.#data.iterate({ start, end: all.end });
     try {
       // A page ends before the order of its last element, since others may have the same one.
       for (let read = 0, end = cursor; read < count || end <= cursor; ) {
@@ -257,7 +256,6 @@ export class RecordReader {
       }
     } finally {
       await iterator.close();
-      snapshot.release();
     }
   }
 
@@ -310,9 +308,8 @@ export class RecordReader {
     { id, take }: { readonly id: string; readonly take: (names: ReadPlaces) => void },
     isOver: () => boolean,
   ): Promise<void> {
-    const snapshot = this.#data.snapshot();
     const range = elementsBetween(slot, id, { from: FIRST_PLACE, to: NAMES_END });
-    const iterator = snapshot.iterate(range, { keysOnly: true });
+    const iterator = this.#data.iterate(range, { keysOnly: true });
     try {
       for (;;) {
         const records = await iterator.next(NAMES_PER_STEP, ELEMENT_BYTES_PER_STEP);
@@ -322,7 +319,6 @@ export class RecordReader {
       }
     } finally {
       await iterator.close();
-      snapshot.release();
     }
   }
 
@@ -344,8 +340,7 @@ export class RecordReader {
     },
   ): Promise<void> {
     const { from, to, isReverse = false } = wanted;
-    const snapshot = this.#data.snapshot();
-    const iterator = snapshot.iterate(elementsBetween(slot, id, wanted), { isReverse });
+    const iterator = this.#data.iterate(elementsBetween(slot, id, wanted), { isReverse });
     try {
       for (let count = Math.min(wanted.count, ELEMENTS_PER_STEP); ; count = ELEMENTS_PER_STEP) {
         const records = await iterator.next(count, ELEMENT_BYTES_PER_STEP);
@@ -360,7 +355,6 @@ export class RecordReader {
       }
     } finally {
       await iterator.close();
-      snapshot.release();
     }
   }
 

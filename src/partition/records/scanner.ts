@@ -4,9 +4,10 @@
  * Problem: evaluation is synchronous and must be atomic, but a range of LevelDB can only be read asynchronously, and
  * LevelDB lags behind what was evaluated.
  *
- * Idea: read the page from a LevelDB snapshot taken at applied index `a`. Then evaluate the command again, and correct
- * the page by the present state of every key in its range that an entry after `a` has changed. The tenure keeps the
- * lists of changed keys for as long as a scan needs them.
+ * Idea: read the page from LevelDB when it has applied index `a` or a later one. Then evaluate the command again, and
+ * correct the page by the present state of every key in its range that an entry after `a` has changed. All other keys
+ * are the same in each of these states, so the reads of a page need no common snapshot. The leader keeps the lists of
+ * changed keys for as long as a scan needs them.
  *
  * Cursors are numbers of 53 bits, because some clients read them as floating-point numbers: slot * 2^39 + a hash of 39
  * bits of the last key. The hash finds the place in the order of keys within the slot: usually in a small table of
@@ -19,7 +20,7 @@ import type { LogIndex, Slot, Timestamp } from '../../base/ids.ts';
 import type { Random } from '../../base/platform.ts';
 import type { ScanRequest } from '../../commands/view.ts';
 import { recordKeyLength, slotOfRecord } from '../../storage/data/keys.ts';
-import type { DataSnapshot, DataStore } from '../../storage/data/types.ts';
+import type { DataStore } from '../../storage/data/types.ts';
 import { SCAN_CURSORS_MAX } from '../limits.ts';
 import {
   isElement,
@@ -85,15 +86,9 @@ export class Scanner {
     return this.#slots.last;
   }
 
-  /** Takes its snapshot in this turn, so that the snapshot is as of `appliedIndex`. */
+  /** LevelDB must hold all entries up to `appliedIndex`. */
   async scan(request: ScanRequest, appliedIndex: LogIndex): Promise<ScannedRange> {
-    const snapshot = this.#data.snapshot();
-    try {
-      const start = await this.#startOf(request, snapshot);
-      return await this.#read(request, snapshot, { appliedIndex, start });
-    } finally {
-      snapshot.release();
-    }
+    return this.#read(request, { appliedIndex, start: await this.#startOf(request) });
   }
 
   /** A cursor at the beginning of a random slot of the partition. */
@@ -108,7 +103,6 @@ export class Scanner {
 
   async #read(
     request: ScanRequest,
-    snapshot: DataSnapshot,
     from: { readonly appliedIndex: LogIndex; readonly start: Uint8Array },
   ): Promise<ScannedRange> {
     const rangeEnd = slotEnd(this.#lastSlot);
@@ -121,7 +115,7 @@ export class Scanner {
     let skippedTo: Slot | null = null;
     // With older versions: else it would go past all those of elements before it could skip them.
     const options = { withVersions: true };
-    let iterator = snapshot.iterate({ start: from.start, end: rangeEnd }, options);
+    let iterator = this.#data.iterate({ start: from.start, end: rangeEnd }, options);
     try {
       for (let reads = 0; keyCount < request.count; reads++) {
         if (reads >= READS_PER_PAGE && recordCount >= request.count) break;
@@ -146,7 +140,7 @@ export class Scanner {
         if (skippedTo === null) continue;
         if (skippedTo > this.#lastSlot) return { ...from, request, end: rangeEnd, keys, next: this.#afterPartition() };
         await iterator.close();
-        iterator = snapshot.iterate({ start: slotStart(skippedTo), end: rangeEnd }, options);
+        iterator = this.#data.iterate({ start: slotStart(skippedTo), end: rangeEnd }, options);
       }
     } finally {
       await iterator.close();
@@ -161,7 +155,7 @@ export class Scanner {
     return { ...from, request, end, keys, next };
   }
 
-  async #startOf(request: ScanRequest, snapshot: DataSnapshot): Promise<Uint8Array> {
+  async #startOf(request: ScanRequest): Promise<Uint8Array> {
     const cursor = BigInt.asUintN(64, request.cursor);
     const slot = Number(cursor >> HASH_BITS);
     if (cursor === 0n || slot < this.#firstSlot) return slotStart(this.#firstSlot);
@@ -170,7 +164,7 @@ export class Scanner {
     if (hash === FROM_SLOT_START) return slotStart(slot);
     const known = this.#places.get(cursor);
     if (known !== undefined) return known;
-    const iterator = snapshot.iterate({ start: slotStart(slot), end: keysEnd(slot) }, { keysOnly: true });
+    const iterator = this.#data.iterate({ start: slotStart(slot), end: keysEnd(slot) }, { keysOnly: true });
     try {
       for (;;) {
         const records = await iterator.next(RECORDS_PER_READ, BYTES_PER_READ);

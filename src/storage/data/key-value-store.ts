@@ -4,13 +4,15 @@
  *
  * Guarantees of LevelDB, and of its double: a batch is atomic, in memory and on disk. A batch that is started after the
  * completion of another takes effect after it. Written data survives the end of the process, but not a crash of the
- * machine (see checkpoint.ts). A snapshot shows all batches that were complete when it was taken.
+ * machine (see checkpoint.ts). A snapshot or iterator shows all batches that were complete when it was created, perhaps
+ * some that were under way, and none that was started later.
  */
 export interface KeyValueStore {
   /** The value, in bytes that belong to the caller; undefined if absent. Throws StoredDamage if it cannot be read. */
-  getSync(key: Uint8Array, snapshot?: StoreSnapshot): Uint8Array | undefined;
+  getSync(key: Uint8Array): Uint8Array | undefined;
   batch(): StoreBatch;
-  snapshot(): StoreSnapshot;
+  /** A view of a range for several reads. For a single walk over a range, `iterator` is cheaper. */
+  snapshot(range: StoreRange): StoreSnapshot;
   iterator(options: StoreIteratorOptions): StoreIterator;
   /**
    * Deletes every key of the range. Not atomic: after a crash a part may remain. Rejects with KahunaError
@@ -37,6 +39,10 @@ export interface StoreBatch {
 }
 
 export interface StoreSnapshot {
+  /** As `getSync`. Until a write follows the snapshot, it is the same kind of read: a lookup, without an iterator. */
+  get(key: Uint8Array): Promise<Uint8Array | undefined>;
+  /** The iterator stays valid when the snapshot is closed. */
+  iterator(options: SnapshotIteratorOptions): StoreIterator;
   close(): void;
 }
 
@@ -46,11 +52,12 @@ export interface StoreRange {
   readonly end: Uint8Array;
 }
 
-export interface StoreIteratorOptions extends StoreRange {
-  /** Without a snapshot, the iterator takes one of its own when it is created. */
-  readonly snapshot?: StoreSnapshot;
+export interface SnapshotIteratorOptions extends StoreRange {
   /** True: values are returned empty. */
   readonly keysOnly?: boolean;
+}
+
+export interface StoreIteratorOptions extends SnapshotIteratorOptions {
   /** From the end of the range to its start. */
   readonly isReverse?: boolean;
 }

@@ -9,8 +9,8 @@
  *
  * Two lanes of MurmurHash3 (x86, 32 bits, Appleby) with different seeds and multipliers, mixed at the end.
  *
- * The scan also checks every seal, those of older versions included. Its length may be limited in bytes. The limit
- * counts only newest records, so replicas with equal records stop at the same key.
+ * The scan also checks every seal, those of older versions included, and the scrub checks that point reads agree with
+ * the scan (point-reads.ts). The length of a scan may be limited in bytes. The limit counts only newest records, so replicas with equal records stop at the same key.
  */
 import type { KahunaError } from '../../base/errors.ts';
 import { isDataDamage } from './damage.ts';
@@ -31,16 +31,21 @@ export async function hashRange(view: DataSnapshot, range: RecordRange): Promise
 }
 
 /** See DataStore.scrubRange. */
-export async function scrubRange(view: DataSnapshot, range: RecordRange, limits: ScrubLimits): Promise<ScrubbedRange> {
+export async function scrubRange(
+  view: DataSnapshot,
+  range: RecordRange,
+  limits: ScrubLimits,
+  findMisread?: (records: readonly RawRecord[]) => Promise<KahunaError<'DATA_DAMAGED'> | null>,
+): Promise<ScrubbedRange> {
   const hash = new RangeHash(limits.bytesMax);
   const iterator = view.iterate(range, { withVersions: true });
   try {
     while (!limits.isStopped()) {
       const records = await iterator.next(CHUNK_COUNT_MAX, CHUNK_BYTES_MAX);
       if (records.length === 0) return hash.found(range.end);
-      for (const record of records) {
-        if (!hash.take(record)) return hash.found(record.key);
-      }
+      const beyond = records.find((record) => !hash.take(record));
+      if (hash.damage === null && findMisread !== undefined) hash.damage = await findMisread(records);
+      if (beyond !== undefined) return hash.found(beyond.key);
     }
     return hash.found(range.start);
   } finally {
@@ -49,12 +54,12 @@ export async function scrubRange(view: DataSnapshot, range: RecordRange, limits:
 }
 
 class RangeHash {
+  damage: KahunaError<'DATA_DAMAGED'> | null = null;
   readonly #sums = new RecordHashes();
   readonly #bytesMax: number;
   #bytes = 0;
   #readBytes = 0;
   #readCount = 0;
-  #damage: KahunaError<'DATA_DAMAGED'> | null = null;
 
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
@@ -72,7 +77,7 @@ class RangeHash {
       checkRawRecord(record, recordLength);
     } catch (error) {
       if (!isDataDamage(error)) throw error;
-      this.#damage ??= error;
+      this.damage ??= error;
     }
     this.#readBytes += size;
     this.#readCount++;
@@ -89,7 +94,7 @@ class RangeHash {
       end,
       readBytes: this.#readBytes,
       readCount: this.#readCount,
-      damage: this.#damage,
+      damage: this.damage,
     };
   }
 }

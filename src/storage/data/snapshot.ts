@@ -6,17 +6,18 @@ import { assert } from '../../base/assert.ts';
 import type { Timestamp } from '../../base/ids.ts';
 import { recordKeyLength } from './keys.ts';
 import type { KeyValueStore, StoreIterator, StoreSnapshot } from './key-value-store.ts';
-import type { DataSnapshot, RawRecord, RecordIterator, RecordRange } from './types.ts';
+import { NODE_PREFIX } from './metadata.ts';
+import type { DataSnapshot, IterateOptions, RawRecord, RecordIterator, RecordRange } from './types.ts';
+
+const ALL_RECORDS: RecordRange = { start: Buffer.of(0), end: Buffer.of(NODE_PREFIX) };
 
 export class StoreView implements DataSnapshot {
   readonly historyFloor: Timestamp;
-  readonly #store: KeyValueStore;
   readonly #inner: StoreSnapshot;
   #isReleased = false;
 
   constructor(store: KeyValueStore, historyFloor: Timestamp) {
-    this.#store = store;
-    this.#inner = store.snapshot();
+    this.#inner = store.snapshot(ALL_RECORDS);
     this.historyFloor = historyFloor;
   }
 
@@ -28,11 +29,9 @@ export class StoreView implements DataSnapshot {
 
   iterate(
     { start, end }: RecordRange,
-    options: { withVersions?: boolean; keysOnly?: boolean; isReverse?: boolean } = {},
+    { keysOnly = false, withVersions = false }: IterateOptions = {},
   ): RecordIterator {
-    const { keysOnly = false, isReverse = false } = options;
-    const inner = this.#store.iterator({ start, end, snapshot: this.inner, keysOnly, isReverse });
-    return new RangeIterator(inner, options.withVersions ?? false);
+    return new RangeIterator(this.inner.iterator({ start, end, keysOnly }), withVersions);
   }
 
   release(): void {
@@ -42,7 +41,7 @@ export class StoreView implements DataSnapshot {
   }
 }
 
-class RangeIterator implements RecordIterator {
+export class RangeIterator implements RecordIterator {
   readonly #inner: StoreIterator;
   readonly #withVersions: boolean;
   /** Records that were read from the store and not returned yet. */

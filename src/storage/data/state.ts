@@ -49,21 +49,24 @@ import {
   type StoredReplacement,
 } from './metadata.ts';
 import type { DataStoreOptions } from './options.ts';
+import { findMisread } from './point-reads.ts';
 import { openRecord } from './records.ts';
 import { type RecoveredStore, recoverStore } from './recovery.ts';
 import { hashRange, scrubRange } from './scrub.ts';
 import { inSlotOrder } from './slot-order.ts';
-import { StoreView } from './snapshot.ts';
+import { RangeIterator, StoreView } from './snapshot.ts';
 import type {
   AppliedState,
   DataSnapshot,
   DataStore,
   HistoryPolicy,
   InstallSource,
+  IterateOptions,
   LongChanges,
   OpenedRecord,
   PastRecord,
   RecordChange,
+  RecordIterator,
   RecordRange,
   RecoveredState,
   ScrubbedRange,
@@ -244,6 +247,15 @@ class KeyValueDataStore implements DataStore {
     batch.put(state.key, encodeGroup(state.key, storedGroup(state, applied), this.#groupWriter));
   }
 
+  iterate(
+    { start, end }: RecordRange,
+    options: IterateOptions & { readonly isReverse?: boolean } = {},
+  ): RecordIterator {
+    this.#assertOpen();
+    const { keysOnly = false, isReverse = false, withVersions = false } = options;
+    return new RangeIterator(this.#store.iterator({ start, end, keysOnly, isReverse }), withVersions);
+  }
+
   snapshot(): DataSnapshot {
     this.#assertOpen();
     return new StoreView(this.#store, this.#history.floor);
@@ -300,7 +312,7 @@ class KeyValueDataStore implements DataStore {
   }
 
   scrubRange(snapshot: DataSnapshot, range: RecordRange, limits: ScrubLimits): Promise<ScrubbedRange> {
-    return scrubRange(asView(snapshot), range, limits);
+    return scrubRange(asView(snapshot), range, limits, (records) => findMisread(this.#store, records));
   }
 
   isExact(group: GroupId): boolean {
@@ -320,7 +332,7 @@ class KeyValueDataStore implements DataStore {
   }
 
   #pastView(snapshot: DataSnapshot): PastView {
-    return { store: this.#store, snapshot: asView(snapshot).inner, floor: snapshot.historyFloor };
+    return { snapshot: asView(snapshot).inner, floor: snapshot.historyFloor };
   }
 
   get historyFloor(): Timestamp {

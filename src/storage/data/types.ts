@@ -1,6 +1,6 @@
 /**
  * The data of a node: the applied state of all its partitions in one ordered key-value store. Reads of the newest
- * version are synchronous point gets; reads of ranges are asynchronous, on an explicit snapshot.
+ * version are synchronous point gets; reads of ranges are asynchronous.
  */
 import type { KahunaError } from '../../base/errors.ts';
 import type { GroupId, LogIndex, Term, Timestamp } from '../../base/ids.ts';
@@ -120,7 +120,12 @@ export interface DataStore {
    */
   applyLong(group: GroupId, changes: LongChanges, applied: () => AppliedState, done: () => void): void;
 
-  /** A view of all calls of `apply` whose `done` has been called. */
+  /**
+   * Iterates over the records of a range in key order, or from the last to the first. It shows all calls of `apply` whose
+   * `done` has been called, perhaps those that are under way, and no later one.
+   */
+  iterate(range: RecordRange, options?: IterateOptions & { readonly isReverse?: boolean }): RecordIterator;
+  /** The same view, for several reads that must agree with each other. It costs more than `iterate`. */
   snapshot(): DataSnapshot;
 
   /** Makes everything applied so far durable, even if LevelDB has started new files meanwhile. */
@@ -143,8 +148,8 @@ export interface DataStore {
   /** Order-independent hash and count of the newest records in a range, for comparing replicas. */
   hashRange(snapshot: DataSnapshot, range: RecordRange): Promise<{ readonly hash: string; readonly count: number }>;
   /**
-   * As `hashRange`, for as much of the range as the limits allow. Reports damaged records next to the hash. Rejects
-   * with KahunaError 'DATA_DAMAGED' if the range cannot be read.
+   * As `hashRange`, for as much of the range as the limits allow. Reports damaged records next to the hash, and
+   * records for which a point read disagrees with the scan. Rejects with KahunaError 'DATA_DAMAGED' if the range cannot be read.
    */
   scrubRange(snapshot: DataSnapshot, range: RecordRange, limits: ScrubLimits): Promise<ScrubbedRange>;
   /**
@@ -206,19 +211,22 @@ export interface ScrubbedRange {
   /** Bytes read, older versions included: the cost of the scan. */
   readonly readBytes: number;
   readonly readCount: number;
-  /** The first newest or older version whose seal is not valid. */
+  /** The first newest or older version whose seal is not valid, or that a point read does not return. */
   readonly damage: KahunaError<'DATA_DAMAGED'> | null;
 }
 
 export interface DataSnapshot {
   /** The store's `historyFloor` when the snapshot was taken. A stream to a peer must include it. */
   readonly historyFloor: Timestamp;
-  /** Iterates newest records (no older versions) of a range in key order, or from the last to the first. */
-  iterate(
-    range: RecordRange,
-    options?: { readonly withVersions?: boolean; readonly keysOnly?: boolean; readonly isReverse?: boolean },
-  ): RecordIterator;
+  /** Iterates over the records of a range in key order. */
+  iterate(range: RecordRange, options?: IterateOptions): RecordIterator;
   release(): void;
+}
+
+export interface IterateOptions {
+  /** True: older versions are included. Default: only the newest records. */
+  readonly withVersions?: boolean;
+  readonly keysOnly?: boolean;
 }
 
 export interface RecordIterator {

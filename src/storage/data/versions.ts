@@ -33,7 +33,6 @@ const SCAN_BYTES_PER_READ = 1024 * 1024;
 
 /** A snapshot of a store, and the oldest moment at which its history is complete. */
 export interface PastView {
-  readonly store: KeyValueStore;
   readonly snapshot: StoreSnapshot;
   readonly floor: Timestamp;
 }
@@ -43,17 +42,17 @@ export async function readVersion(
   view: PastView,
   wanted: { readonly key: Uint8Array; readonly at: Timestamp },
 ): Promise<OpenedRecord | undefined> {
-  const { store, snapshot } = view;
+  const { snapshot } = view;
   const { key, at } = wanted;
   if (at < view.floor) throw new HistoryGone(at, view.floor);
-  const newestSealed = store.getSync(key, snapshot);
+  const newestSealed = await snapshot.get(key);
   if (newestSealed !== undefined) {
     const newest = openRecord(key, newestSealed);
     if (newest.timestamp <= at) return newest;
   }
-  const start = historyStart(store, key, snapshot);
+  const start = await historyStartIn(snapshot, key);
   if (at < start) throw new HistoryGone(at, start);
-  const iterator = store.iterator({ start: encodeVersionKey(key, at), end: afterRecord(key), snapshot });
+  const iterator = snapshot.iterator({ start: encodeVersionKey(key, at), end: afterRecord(key) });
   try {
     const [found] = await iterator.nextv(1);
     if (found === undefined) return undefined;
@@ -72,9 +71,9 @@ export async function readVersions(
   view: PastView,
   wanted: { readonly key: Uint8Array; readonly upTo: Timestamp; readonly countMax: number },
 ): Promise<readonly PastRecord[]> {
-  const { store, snapshot } = view;
+  const { snapshot } = view;
   const { key, upTo, countMax } = wanted;
-  const oldest = Math.max(view.floor, historyStart(store, key, snapshot));
+  const oldest = Math.max(view.floor, await historyStartIn(snapshot, key));
   const versions: PastRecord[] = [];
   if (upTo < oldest) return versions;
   /** Adds a version; false if no older ones are to be returned. */
@@ -84,12 +83,12 @@ export async function readVersions(
     if (payload !== null || timestamp > oldest) versions.push({ timestamp, payload });
     return timestamp > oldest && versions.length < countMax;
   };
-  const newestSealed = store.getSync(key, snapshot);
+  const newestSealed = await snapshot.get(key);
   if (newestSealed !== undefined) {
     const { timestamp, payload } = openRecord(key, newestSealed);
     if (timestamp <= upTo && !take(timestamp, payload)) return versions;
   }
-  const iterator = store.iterator({ start: encodeVersionKey(key, upTo), end: afterRecord(key), snapshot });
+  const iterator = snapshot.iterator({ start: encodeVersionKey(key, upTo), end: afterRecord(key) });
   try {
     for (;;) {
       const entries = await iterator.nextv(Math.min(VERSIONS_PER_READ, countMax + 1));
@@ -192,8 +191,13 @@ export class PastScan {
 }
 
 /** The moment in a record's mark, from which on its history is complete; 0 without a mark. Throws 'DATA_DAMAGED'. */
-export function historyStart(store: KeyValueStore, key: Uint8Array, snapshot?: StoreSnapshot): Timestamp {
-  const sealed = store.getSync(encodeHistoryStartKey(key), snapshot);
+export function historyStart(store: KeyValueStore, key: Uint8Array): Timestamp {
+  const sealed = store.getSync(encodeHistoryStartKey(key));
+  return sealed === undefined ? 0 : openHistoryStart(key, sealed);
+}
+
+async function historyStartIn(snapshot: StoreSnapshot, key: Uint8Array): Promise<Timestamp> {
+  const sealed = await snapshot.get(encodeHistoryStartKey(key));
   return sealed === undefined ? 0 : openHistoryStart(key, sealed);
 }
 

@@ -24,18 +24,6 @@ type Tree = BTreeEx<string, string>;
 /** Memory of an entry besides its bytes: the headers of two strings, and its share of the tree. */
 const ENTRY_BYTES = 64;
 
-class TreeSnapshot implements StoreSnapshot {
-  readonly tree: Tree;
-
-  constructor(tree: Tree) {
-    this.tree = tree.clone();
-  }
-
-  close(): void {
-    this.tree.clear();
-  }
-}
-
 export class BTreeStore implements KeyValueStore {
   readonly #timers: Pick<Timers, 'endOfTurn'>;
   readonly #tree: Tree = new BTreeEx<string, string>(undefined, (a, b) => (a < b ? -1 : a === b ? 0 : 1));
@@ -50,9 +38,8 @@ export class BTreeStore implements KeyValueStore {
     return this.#usedBytes;
   }
 
-  getSync(key: Uint8Array, snapshot?: StoreSnapshot): Uint8Array | undefined {
-    const value = this.#treeOf(snapshot).get(textOf(key));
-    return value === undefined ? undefined : bytesOf(value);
+  getSync(key: Uint8Array): Uint8Array | undefined {
+    return valueIn(this.#tree, key);
   }
 
   batch(): StoreBatch {
@@ -74,11 +61,19 @@ export class BTreeStore implements KeyValueStore {
   }
 
   snapshot(): StoreSnapshot {
-    return new TreeSnapshot(this.#tree);
+    const tree = this.#tree.clone();
+    return {
+      get: (key) => Promise.resolve(valueIn(tree, key)),
+      iterator: (options) => this.#iterate(tree.clone(), options),
+      close: () => tree.clear(),
+    };
   }
 
-  iterator({ start, end, snapshot, keysOnly = false, isReverse = false }: StoreIteratorOptions): StoreIterator {
-    const tree = this.#treeOf(snapshot).clone();
+  iterator(options: StoreIteratorOptions): StoreIterator {
+    return this.#iterate(this.#tree.clone(), options);
+  }
+
+  #iterate(tree: Tree, { start, end, keysOnly = false, isReverse = false }: StoreIteratorOptions): StoreIterator {
     const [low, high] = [textOf(start), textOf(end)];
     const pairs = isReverse ? tree.entriesReversed(high, undefined, true) : tree.entries(low);
     return {
@@ -119,10 +114,6 @@ export class BTreeStore implements KeyValueStore {
     return Promise.resolve();
   }
 
-  #treeOf(snapshot: StoreSnapshot | undefined): Tree {
-    return snapshot instanceof TreeSnapshot ? snapshot.tree : this.#tree;
-  }
-
   /** Undefined deletes the key. */
   #change(key: string, value: string | undefined): void {
     this.#usedBytes += entryBytes(key, value) - entryBytes(key, this.#tree.get(key));
@@ -137,6 +128,11 @@ export class BTreeStore implements KeyValueStore {
     });
     return bytes;
   }
+}
+
+function valueIn(tree: Tree, key: Uint8Array): Uint8Array | undefined {
+  const value = tree.get(textOf(key));
+  return value === undefined ? undefined : bytesOf(value);
 }
 
 function entryBytes(key: string, value: string | undefined): number {

@@ -163,21 +163,16 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
         checkpointIntervalMs: 200,
       }),
       onBoot: ({ cluster: { data } }) => {
-        const snapshot = data.snapshot.bind(data);
-        data.snapshot = () => {
-          const view = snapshot();
-          const iterate = view.iterate.bind(view);
-          view.iterate = (range, options) => {
-            const iterator = iterate(range, options);
-            if (options?.withVersions !== true) return iterator;
-            const next = iterator.next.bind(iterator);
-            iterator.next = async (countMax, bytesMax) => {
-              const records = await next(countMax, bytesMax);
-              return records.length > 1 ? records.slice(0, -1) : records;
-            };
-            return iterator;
+        const iterate = data.iterate.bind(data);
+        data.iterate = (range, options) => {
+          const iterator = iterate(range, options);
+          if (options?.withVersions !== true) return iterator;
+          const next = iterator.next.bind(iterator);
+          iterator.next = async (countMax, bytesMax) => {
+            const records = await next(countMax, bytesMax);
+            return records.length > 1 ? records.slice(0, -1) : records;
           };
-          return view;
+          return iterator;
         };
       },
     },

@@ -119,8 +119,8 @@ describe('the double of LevelDB', () => {
         batch.put(Buffer.from(`key ${(Math.imul(at + i, 7_919) >>> 0) % 100_003}`), Buffer.of(1));
       await writeBatch(batch);
     }
-    const snapshot = store.snapshot();
-    assert.equal(store.getSync(Buffer.from('key 0'), snapshot)?.length, 1);
+    const snapshot = store.snapshot({ start: Buffer.from('key'), end: Buffer.from('kez') });
+    assert.equal((await snapshot.get(Buffer.from('key 0')))?.length, 1);
     snapshot.close();
   });
 });

@@ -1,0 +1,65 @@
+/** LevelDB as the package `level` offers it, with the parts that its declarations leave out. */
+import { Level } from 'level';
+import { assert } from '../../base/assert.ts';
+
+export const ENCODING = { keyEncoding: 'view', valueEncoding: 'view' } as const;
+
+/**
+ * `level` declares only functions that browsers have too; under Node.js its class is that of classic-level, which can
+ * compact.
+ */
+export type Database = Level<Uint8Array, Uint8Array> & {
+  compactRange(start: Uint8Array, end: Uint8Array): Promise<void>;
+  approximateSize(start: Uint8Array, end: Uint8Array): Promise<number>;
+  getProperty(name: string): string;
+};
+
+export type DatabaseIterator = ReturnType<typeof openPinnedIterator>;
+
+export interface PinnedOptions {
+  readonly gte: Uint8Array;
+  readonly lt?: Uint8Array;
+  readonly lte?: Uint8Array;
+  readonly values?: boolean;
+  readonly reverse?: boolean;
+  readonly highWaterMarkBytes: number;
+}
+
+export function createDatabase(
+  directory: string,
+  sizes: { readonly cacheSize: number; readonly writeBufferSize: number },
+): Database {
+  const database = new Level<Uint8Array, Uint8Array>(directory, { ...ENCODING, compression: true, ...sizes });
+  assert(canCompact(database), 'level is not classic-level');
+  return database;
+}
+
+/**
+ * An iterator over the present state that leaves no snapshot registered. It keeps its view all the same, because it
+ * holds references to the memtables and tables of this instant, and has copied the sequence number. Call it only while
+ * no write is under way (platform-store.ts says why).
+ */
+export function openPinnedIterator(database: Database, options: PinnedOptions) {
+  // Without an explicit snapshot, classic-level would register one of its own until the iterator is closed.
+  const snapshot = database.snapshot();
+  try {
+    return database.iterator<Uint8Array, Uint8Array>({ ...ENCODING, ...options, snapshot });
+  } finally {
+    // The release is synchronous, so the promise cannot fail any more.
+    void snapshot.close();
+    // abstract-level counts the reads of a snapshot, and would refuse those of a closed one.
+    Object.assign(snapshot, { ref: doNothing, unref: doNothing });
+  }
+}
+
+export function codeOf(error: unknown): string {
+  return error instanceof Error && 'code' in error ? String(error.code) : '';
+}
+
+function canCompact(database: Level<Uint8Array, Uint8Array>): database is Database {
+  return 'compactRange' in database;
+}
+
+function doNothing(): void {
+  // The iterator does not need its snapshot any more.
+}

@@ -1,0 +1,206 @@
+/**
+ * Iterators and snapshots that register no snapshot in LevelDB; platform-store.ts says why they must not.
+ *
+ * An iterator is a pinned iterator of LevelDB (database.ts). A snapshot costs nothing until the next write: so long the
+ * database itself is the snapshot. Before that write starts, the snapshot opens one pinned iterator over its whole
+ * range, the cursor, and from then on all its reads take turns on the cursor.
+ *
+ * A cursor is positioned by `seek`, which classic-level runs on the calling thread, and which passes over deleted keys
+ * that have not been compacted yet. So a reader that needs only one range should use an iterator of its own.
+ */
+import { assert } from '../../base/assert.ts';
+import { compareBytes, equalBytes } from '../../base/bytes.ts';
+import { unreadableKey, unreadableRange } from '../../storage/data/damage.ts';
+import {
+  READ_BYTES_MAX,
+  type SnapshotIteratorOptions,
+  type StoreEntry,
+  type StoreIterator,
+  type StoreIteratorOptions,
+  type StoreRange,
+  type StoreSnapshot,
+} from '../../storage/data/key-value-store.ts';
+import { type Database, type DatabaseIterator, openPinnedIterator } from './database.ts';
+import type { WriteGate } from './write-gate.ts';
+
+const EMPTY = new Uint8Array(0);
+
+export class LevelIterator implements StoreIterator {
+  readonly #iterator: Promise<DatabaseIterator>;
+  readonly #options: StoreIteratorOptions;
+
+  constructor(database: Database, gate: WriteGate, options: StoreIteratorOptions) {
+    const { start, end, keysOnly = false, isReverse = false } = options;
+    // The caller may reuse its buffers before the gate opens.
+    const range = { gte: Buffer.from(start), lt: Buffer.from(end) };
+    const pinned = { ...range, values: !keysOnly, reverse: isReverse, highWaterMarkBytes: READ_BYTES_MAX };
+    this.#iterator = gate.whenIdle(() => openPinnedIterator(database, pinned));
+    this.#options = options;
+  }
+
+  async nextv(countMax: number): Promise<readonly StoreEntry[]> {
+    try {
+      const entries = await (await this.#iterator).nextv(countMax);
+      return this.#options.keysOnly === true ? entries.map(withoutValue) : entries;
+    } catch (error) {
+      throw unreadableRange(this.#options, error);
+    }
+  }
+
+  async close(): Promise<void> {
+    await (await this.#iterator).close();
+  }
+}
+
+export class LevelSnapshot implements StoreSnapshot {
+  readonly #database: Database;
+  readonly #gate: WriteGate;
+  readonly #range: StoreRange;
+  readonly #cancelCursor: () => void;
+  /** Null until a write follows the snapshot. */
+  #cursor: Cursor | null = null;
+  #isClosed = false;
+
+  constructor(database: Database, gate: WriteGate, range: StoreRange) {
+    this.#database = database;
+    this.#gate = gate;
+    this.#range = range;
+    this.#cancelCursor = gate.beforeNextWrite(() => {
+      this.#cursor = new Cursor(database, range);
+    });
+  }
+
+  async get(wanted: Uint8Array): Promise<Uint8Array | undefined> {
+    this.#assertCovers({ start: wanted, end: wanted });
+    const key = Buffer.from(wanted);
+    try {
+      return await (this.#cursor?.get(key) ?? this.#gate.whenIdle(() => this.#database.getSync(key)));
+    } catch (error) {
+      throw unreadableKey(key, error);
+    }
+  }
+
+  iterator(options: SnapshotIteratorOptions): StoreIterator {
+    this.#assertCovers(options);
+    return this.#cursor?.iterator(options) ?? new LevelIterator(this.#database, this.#gate, options);
+  }
+
+  close(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#cancelCursor();
+    this.#cursor?.release();
+  }
+
+  #assertCovers({ start, end }: StoreRange): void {
+    assert(!this.#isClosed, 'a closed snapshot cannot be read');
+    const isCovered = compareBytes(start, this.#range.start) >= 0 && compareBytes(end, this.#range.end) <= 0;
+    assert(isCovered, 'a read outside the range of its snapshot');
+  }
+}
+
+/** The progress of one iterator that reads through a cursor. */
+interface Reader {
+  readonly options: SnapshotIteratorOptions;
+  /** The key that was returned last; null before the first. */
+  lastKey: Uint8Array | null;
+  isAtEnd: boolean;
+}
+
+/** One pinned iterator that serves the reads of a snapshot, one after the other. */
+class Cursor {
+  readonly #iterator: DatabaseIterator;
+  readonly #end: Uint8Array;
+  /** The snapshot and its open iterators. */
+  #userCount = 1;
+  /** The reader behind whose last key the iterator stands. */
+  #positionedFor: Reader | null = null;
+  #lastRead: Promise<unknown> = Promise.resolve();
+
+  constructor(database: Database, { start, end }: StoreRange) {
+    // The end is included, so that `#checkStatus` can seek to it.
+    this.#iterator = openPinnedIterator(database, { gte: start, lte: end, highWaterMarkBytes: READ_BYTES_MAX });
+    this.#end = end;
+  }
+
+  get(key: Uint8Array): Promise<Uint8Array | undefined> {
+    return this.#inTurn(async () => {
+      this.#seek(key);
+      const [entry] = await this.#iterator.nextv(1);
+      await this.#checkStatus();
+      return entry !== undefined && equalBytes(entry[0], key) ? entry[1] : undefined;
+    });
+  }
+
+  iterator({ start, end, keysOnly }: SnapshotIteratorOptions): StoreIterator {
+    const options = { start: Buffer.from(start), end: Buffer.from(end), keysOnly: keysOnly === true };
+    const reader: Reader = { options, lastKey: null, isAtEnd: false };
+    let isClosed = false;
+    this.#userCount++;
+    return {
+      nextv: (countMax) =>
+        this.#inTurn(() => this.#read(reader, countMax)).catch((error: unknown) => {
+          throw unreadableRange(options, error);
+        }),
+      close: () => {
+        if (!isClosed) this.release();
+        isClosed = true;
+        return Promise.resolve();
+      },
+    };
+  }
+
+  release(): void {
+    if (--this.#userCount === 0) void this.#inTurn(() => this.#iterator.close());
+  }
+
+  async #read(reader: Reader, countMax: number): Promise<readonly StoreEntry[]> {
+    const { end, keysOnly } = reader.options;
+    if (reader.isAtEnd) return [];
+    if (this.#positionedFor !== reader) await this.#resume(reader);
+    const entries: StoreEntry[] = [];
+    // The cursor always reads values, so a chunk of keys may take several reads.
+    for (let bytes = 0; entries.length < countMax && bytes <= READ_BYTES_MAX; ) {
+      const read = await this.#iterator.nextv(countMax - entries.length);
+      const inRange = read.filter(([key]) => compareBytes(key, end) < 0);
+      for (const entry of keysOnly === true ? inRange.map(withoutValue) : inRange) {
+        entries.push(entry);
+        bytes += entry[0].length + entry[1].length;
+      }
+      if (read.length > 0 && inRange.length === read.length) continue;
+      await this.#checkStatus();
+      reader.isAtEnd = true;
+      break;
+    }
+    reader.lastKey = entries.at(-1)?.[0] ?? null;
+    return entries;
+  }
+
+  async #resume(reader: Reader): Promise<void> {
+    // The last key exists, so this seek passes over no deleted keys.
+    this.#seek(reader.lastKey ?? reader.options.start);
+    if (reader.lastKey !== null) await this.#iterator.nextv(1);
+    this.#positionedFor = reader;
+  }
+
+  /** LevelDB skips a block or table that it cannot read, and classic-level reports that only at the end of the range. */
+  async #checkStatus(): Promise<void> {
+    this.#seek(this.#end);
+    while ((await this.#iterator.nextv(2)).length > 0);
+  }
+
+  #seek(key: Uint8Array): void {
+    this.#positionedFor = null;
+    this.#iterator.seek(key);
+  }
+
+  #inTurn<T>(read: () => Promise<T>): Promise<T> {
+    const result = this.#lastRead.then(read, read);
+    this.#lastRead = result;
+    return result;
+  }
+}
+
+function withoutValue([key]: StoreEntry): StoreEntry {
+  return [key, EMPTY];
+}
