@@ -100,6 +100,8 @@ export interface NodeDescription {
   readonly state: NodeState | 'draining';
   /** Empty if it has none. */
   readonly zone: string;
+  /** The newest version of the cluster that its build knows; 0 if it is not connected. */
+  readonly newestVersion: number;
 }
 
 export interface PartitionDescription {
@@ -294,6 +296,8 @@ export interface Backups {
 export interface Cluster {
   readonly clusterId: string;
   readonly self: NodeDescription;
+  /** The version of the cluster (versions.ts). */
+  readonly version: number;
   /** False until this node knows the leader of every group. Requests are answered with LOADING until then. */
   readonly isReady: boolean;
   /** This node gives up its replicas, or has done so. */

@@ -1,5 +1,6 @@
 /**
- * Kinds of messages between nodes, in addition to those of the link itself. On the wire: append-only.
+ * Kinds of messages between nodes, in addition to those of the link itself. On the wire: append-only. Each belongs
+ * to a version of the cluster (versions.ts), and never changes its layout.
  */
 export const MESSAGE_KINDS = {
   raft: 16,
@@ -53,14 +54,14 @@ export const MESSAGE_KINDS = {
   changesFence: 51,
   /** The events of keys that the sender's subscribers may hear (message-bus.ts). */
   eventDemand: 52,
-  /** The newest data format that the sender reads (data-formats.ts). */
+  /** The newest data format that the sender reads (greeting.ts). */
   format: 53,
   /** A node asks to become a member, and the answer (joining.ts). */
   joinRequest: 54,
   joinAnswer: 55,
   /** The list of members that the sender knows (members.ts). */
   members: 56,
-  /** The protocol that the sender follows (data-formats.ts). */
+  /** The newest version of the cluster that the sender knows (greeting.ts). */
   protocol: 58,
   /** The sender shuts down, and leads nothing any more (leaderships.ts). It has no content. */
   shuttingDown: 60,

@@ -36,6 +36,8 @@ export interface MemberList {
   readonly clusterId: string;
   /** The revision at which this node has read it from the metadata group; absent if it has not. */
   readonly epoch?: number;
+  /** The version of the cluster (versions.ts); absent if it has never risen. */
+  readonly version?: number;
   /** Maximum number of replicas per partition at the first start. */
   readonly replicationFactor: number;
   /** The same since an operator has changed it: for all partitions, and for single ones. */

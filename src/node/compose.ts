@@ -7,8 +7,11 @@ import { KahunaError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
 import type { ListenOptions, Platform } from '../base/platform.ts';
 import type { ScriptCatalog } from '../cluster/api.ts';
+import { awaitUpgradedMajority, type BuildCheck } from '../cluster/members/build-check.ts';
+import type { StartingVersion } from '../cluster/members/cluster-version.ts';
 import { ClusterNode } from '../cluster/node/cluster-node.ts';
 import type { LiveTopology, Topology } from '../cluster/topology.ts';
+import { type KnownVersions, newestOf, versionNumbered, VERSIONS } from '../cluster/versions.ts';
 import type { DataCommand } from '../commands/define.ts';
 import type { FunctionSource } from '../commands/functions.ts';
 import { dataCommands } from '../commands/index.ts';
@@ -38,6 +41,7 @@ import { ScriptCalls } from '../server/script-calls.ts';
 import { createServer, type Server } from '../server/server.ts';
 import { noTls, type Tls } from '../server/tls.ts';
 import type { KeyValueStore } from '../storage/data/key-value-store.ts';
+import { storedFormat } from '../storage/data/recovery.ts';
 import { openDataStore } from '../storage/data/state.ts';
 import type { DataStore } from '../storage/data/types.ts';
 import type { Checkpoints } from '../storage/data/wal-holes.ts';
@@ -49,6 +53,7 @@ import type { MemoryCeiling } from './memory-ceiling.ts';
 import { isNameError } from './name-resolver.ts';
 import { rehearse } from './rehearse.ts';
 import { ScriptLog } from './script-log.ts';
+import { findStartingVersion } from './starting-version.ts';
 
 export interface NodeOptions {
   readonly platform: Platform;
@@ -63,6 +68,8 @@ export interface NodeOptions {
   /** Receives the output of redis.log; absent = `log`. */
   readonly scriptLog?: Logger;
   readonly version: string;
+  /** The versions of the cluster that this build knows; absent = VERSIONS. Tests run other builds with it. */
+  readonly versions?: KnownVersions | undefined;
   readonly facts: ProcessFacts;
   /** Path of the configuration file; empty if there is none. */
   readonly configPath: string;
@@ -94,7 +101,7 @@ export interface RunningNode {
 
 /** Rejects with a KahunaError that contains the reason; ends the process if the data cannot be trusted. */
 export async function startNode(options: NodeOptions): Promise<RunningNode> {
-  const { platform, settings, log, version, tls = noTls } = options;
+  const { platform, settings, log, version, tls = noTls, versions = VERSIONS } = options;
   const { values } = settings;
   refuseUnsupported(values);
   const directory = values.dir;
@@ -104,7 +111,7 @@ export async function startNode(options: NodeOptions): Promise<RunningNode> {
   // Links, joins and snapshots all use this network.
   const amongNodes = hasTlsBetweenNodes(values) ? { ...platform, network: tls.network('nodes') } : platform;
   const lock = await lockDirectory(platform, directory);
-  const topology = await presentTopology(values, { platform: amongNodes, log });
+  const topology = await presentTopology(values, { platform: amongNodes, log, versions });
   const mayGrow = values['cluster-port'] !== 0;
   log.info('starting', {
     node: topology.self.name,
@@ -116,7 +123,9 @@ export async function startNode(options: NodeOptions): Promise<RunningNode> {
   if (options.waitForOwnName !== undefined && (topology.nodes.length > 1 || mayGrow)) {
     await options.waitForOwnName(listenAddressOf(values, topology).host);
   }
-  const { raftLog, data } = await openStores(options, topology, directory);
+  const check = { platform: amongNodes, log, topology, secret: values['cluster-secret'], known: versions };
+  const startingVersion = await findStartingVersion(check, topology.list, directory);
+  const { raftLog, data } = await openStores(options, check, startingVersion);
   const host = await (options.createScriptHost ?? createScriptHost)({
     clock: platform.clock,
     memoryBytesMax: values['lua-memory-limit'],
@@ -140,6 +149,7 @@ export async function startNode(options: NodeOptions): Promise<RunningNode> {
     pausedScripts,
     topology,
     mayGrow,
+    startingVersion,
     directory,
     raftLog,
     data,
@@ -276,10 +286,12 @@ function textOf(error: unknown): string {
 
 async function openStores(
   options: NodeOptions,
-  topology: Topology,
-  directory: string,
+  check: BuildCheck,
+  { known, current }: StartingVersion,
 ): Promise<{ readonly raftLog: RaftLog; readonly data: DataStore }> {
   const { platform, log, settings } = options;
+  const { topology } = check;
+  const directory = settings.values.dir;
   const identity = { clusterId: topology.clusterId, nodeId: topology.self.id };
   const raftLog = await openRaftLog({
     disk: platform.disk,
@@ -293,7 +305,10 @@ async function openStores(
   const dataDirectory = `${directory}/data`;
   const checkpoints = new Map([...raftLog.recovered].map(([group, { checkpoint }]) => [group, checkpoint]));
   const { store, isTailTorn } = await options.openStore(dataDirectory, checkpoints);
+  if ((storedFormat(store) ?? Number.POSITIVE_INFINITY) < known[0].dataFormat)
+    await listening(awaitUpgradedMajority(check, listenAddressOf(settings.values, topology)));
   const data = await openDataStore({
+    formats: { current: versionNumbered(known, current).dataFormat, newest: newestOf(known).dataFormat },
     store,
     isTailTorn,
     identity,
@@ -314,6 +329,7 @@ interface ClusterParts {
   readonly platform: Platform;
   readonly topology: LiveTopology;
   readonly mayGrow: boolean;
+  readonly startingVersion: StartingVersion;
   readonly directory: string;
   readonly raftLog: RaftLog;
   readonly data: DataStore;
@@ -335,6 +351,7 @@ function createCluster(options: NodeOptions, parts: ClusterParts): ClusterNode {
     platform,
     topology,
     mayGrow: parts.mayGrow,
+    version: parts.startingVersion,
     // Different for every start, because it is part of the ids of requests.
     identity: {
       clusterId: topology.clusterId,

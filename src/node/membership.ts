@@ -8,6 +8,7 @@ import type { Platform } from '../base/platform.ts';
 import { join } from '../cluster/members/joining.ts';
 import { loadMembers, storeMembers } from '../cluster/members/members.ts';
 import { firstMembers, LiveTopology, type Member } from '../cluster/topology.ts';
+import type { KnownVersions } from '../cluster/versions.ts';
 import type { SettingValues } from '../config/settings.ts';
 
 /** This node as its settings describe it. */
@@ -41,7 +42,7 @@ export function checkMembership(values: SettingValues): void {
 /** The data directory must be locked. */
 export async function presentTopology(
   values: SettingValues,
-  { platform, log }: { readonly platform: Platform; readonly log: Logger },
+  { platform, log, versions }: { readonly platform: Platform; readonly log: Logger; readonly versions: KnownVersions },
 ): Promise<LiveTopology> {
   const { dir, join: contacts } = values;
   const known = await loadMembers(platform.disk, dir);
@@ -53,7 +54,7 @@ export async function presentTopology(
   if (contacts.length === 0 || hasLog) return topologyOfSettings(values);
   const member = selfOf(values);
   log.info('joining a cluster', { by: contacts.map(({ host, port }) => `${host}:${port}`) });
-  const list = await join({ platform, log, secret: values['cluster-secret'], contacts, member });
+  const list = await join({ platform, log, secret: values['cluster-secret'], contacts, member, known: versions });
   await storeMembers(platform.disk, dir, list);
   return new LiveTopology(list, member.name, false);
 }

@@ -8,6 +8,7 @@
  * Hot path (bench: compat/bench, SET on three nodes): a message is written once into the channel's buffer; the flush
  * copies the turn's messages into one chunk for the connection.
  */
+import { AssertionFailure } from '../base/assert.ts';
 import { ByteReader, type ByteWriter, putU32 } from '../base/bytes.ts';
 import { crc32, joinedCrc32 } from '../base/checksum.ts';
 import { KahunaError } from '../base/errors.ts';
@@ -57,6 +58,21 @@ export interface ChannelEvents {
   drained(): void;
 }
 
+/**
+ * The version of the cluster at this node. A channel sends it (u32) before the first message that is written at it, and
+ * the other end delivers nothing further until its node has adopted it.
+ */
+export interface ChannelVersion {
+  readonly current: number;
+  /** By kind of message, the version from which it may be sent. */
+  readonly byKind: ArrayLike<number>;
+  /** Null if this node has the version already. Throws HandshakeRefused if its build does not know it. */
+  adopt(version: number): Promise<void> | null;
+}
+
+/** Builds that know no later version do not know the message that tells one. */
+const UNTOLD_VERSION_MAX = 3;
+
 export interface ChannelOptions {
   readonly connection: Connection;
   readonly identity: Identity;
@@ -64,6 +80,8 @@ export interface ChannelOptions {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly random: Random;
+  /** Absent on connections of a node that is not running yet. */
+  readonly version?: ChannelVersion | undefined;
 }
 
 /** Space for the headers before a piece. */
@@ -95,7 +113,11 @@ export class Channel {
   #farewell: TimerHandle | null = null;
   /** The reason why the channel was closed, if known. */
   #closedBy: Error | undefined;
-  /** Messages that arrived in the same chunk as the end of the handshake, before `attach`. */
+  #toldVersion = UNTOLD_VERSION_MAX;
+  /** The node is adopting a version that the other end has sent. */
+  #isHeld = false;
+  #isPaused = false;
+  /** Messages that arrived after the handshake but before `attach`, or while the channel was held. */
   readonly #early: { readonly kind: number; readonly payload: Buffer }[] = [];
 
   constructor(options: ChannelOptions) {
@@ -139,11 +161,25 @@ export class Channel {
    * order; a long message with lane 0 may be overtaken by any other.
    */
   begin(kind: number, lane = 0): ByteWriter {
+    const { version } = this.#options;
+    if (version !== undefined && this.peer !== null) {
+      if (version.current > this.#toldVersion) this.#tellVersion(version.current);
+      if ((version.byKind[kind] ?? 0) > version.current)
+        throw new AssertionFailure(`a message of kind ${kind} is sent at version ${version.current} of the cluster`);
+    }
     this.#lane = lane;
     this.#writer.u8(kind);
     this.#messageStart = this.#writer.length;
     this.#writer.u32(0);
     return this.#writer;
+  }
+
+  #tellVersion(version: number): void {
+    this.#toldVersion = version;
+    this.begin(LINK_KINDS.version).u32(version);
+    this.end();
+    // At once, because pieces of long messages do not wait for the next flush.
+    this.#sendFrame();
   }
 
   end(): void {
@@ -220,11 +256,13 @@ export class Channel {
   }
 
   pause(): void {
+    this.#isPaused = true;
     this.#options.connection.pause();
   }
 
   resume(): void {
-    this.#options.connection.resume();
+    this.#isPaused = false;
+    if (!this.#isHeld) this.#options.connection.resume();
   }
 
   close(): void {
@@ -250,10 +288,31 @@ export class Channel {
       return;
     }
     ready?.();
+    this.#takeEarly();
+  }
+
+  /**
+   * Shows the first messages after the handshake to `look`, until it returns a result. They are still delivered after
+   * `attach`. Rejects like a handshake.
+   */
+  async preview<T>(look: (kind: number, payload: Buffer) => T | null): Promise<T> {
+    if (this.#isClosed) throw this.#closedBy ?? refused('the other side closed the connection');
+    const result = this.#handshake<T>((resolve) => (kind, payload) => {
+      this.#early.push({ kind, payload: Buffer.from(payload) });
+      const found = look(kind, payload);
+      if (found === null) return;
+      this.#onHandshake = null;
+      resolve(found);
+    });
+    this.#takeEarly();
+    return result;
+  }
+
+  #takeEarly(): void {
     try {
       for (const { kind, payload } of this.#early.splice(0)) this.#take(kind, payload);
     } catch (error) {
-      this.#refuse(error);
+      this.refuse(error);
     }
   }
 
@@ -380,7 +439,7 @@ export class Channel {
       });
       if (this.#pieces.takenBytes - this.#toldBytes >= TAKEN_BYTES_STEP) this.#tellTaken();
     } catch (error) {
-      this.#refuse(error);
+      this.refuse(error);
     }
   }
 
@@ -389,9 +448,23 @@ export class Channel {
     if (this.#onHandshake !== null) {
       if (kind === LINK_KINDS.refusal) throw toldRefusal(payload, this.#isProved);
       this.#onHandshake(kind, payload);
-    } else if (this.#events === null) this.#early.push({ kind, payload: Buffer.from(payload) });
+    } else if (this.#events === null || this.#isHeld) this.#early.push({ kind, payload: Buffer.from(payload) });
+    else if (kind === LINK_KINDS.version) this.#adoptVersion(new ByteReader(payload).u32());
     else if (kind === LINK_KINDS.piece || kind === LINK_KINDS.taken) this.#takeOfPieces(this.#events, kind, payload);
     else this.#events.message(kind, payload, false);
+  }
+
+  #adoptVersion(version: number): void {
+    const adopting = this.#options.version?.adopt(version) ?? null;
+    if (adopting === null) return;
+    const { connection } = this.#options;
+    this.#isHeld = true;
+    connection.pause();
+    void adopting.then(() => {
+      this.#isHeld = false;
+      if (!this.#isPaused) connection.resume();
+      this.#takeEarly();
+    });
   }
 
   #takeOfPieces(events: ChannelEvents, kind: number, payload: Buffer): void {
@@ -417,7 +490,7 @@ export class Channel {
   }
 
   /** Invalid data from a peer only costs its connection. Other errors are bugs of Kahuna and are thrown on. */
-  #refuse(error: unknown): void {
+  refuse(error: unknown): void {
     if (!(error instanceof KahunaError)) throw error;
     if (error instanceof HandshakeRefused && !error.isTold && error.refusal !== REFUSALS.other) {
       this.#tellRefusal(error.refusal);

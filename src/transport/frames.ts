@@ -16,7 +16,16 @@ export const FRAME_HEADER_BYTES = 8;
 export const MESSAGE_HEADER_BYTES = 5;
 
 /** Kinds of messages that the link itself handles: append-only. */
-export const LINK_KINDS = { hello: 1, challenge: 2, proof: 3, welcome: 4, piece: 5, taken: 6, refusal: 7 } as const;
+export const LINK_KINDS = {
+  hello: 1,
+  challenge: 2,
+  proof: 3,
+  welcome: 4,
+  piece: 5,
+  taken: 6,
+  refusal: 7,
+  version: 8,
+} as const;
 /** A message without content: its receiver ignores the kind. */
 export const KEEP_ALIVE_KIND = 15;
 

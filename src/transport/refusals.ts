@@ -8,7 +8,16 @@ import type { Clock } from '../base/platform.ts';
 import { REFUSALS_REMEMBERED_MAX, REFUSAL_REPEAT_MS } from './limits.ts';
 
 /** On the wire: append-only. */
-export const REFUSALS = { other: 0, secret: 1, cluster: 2, sameNode: 3, wrongNode: 4, taken: 5, removed: 6 } as const;
+export const REFUSALS = {
+  other: 0,
+  secret: 1,
+  cluster: 2,
+  sameNode: 3,
+  wrongNode: 4,
+  taken: 5,
+  removed: 6,
+  version: 7,
+} as const;
 export type Refusal = (typeof REFUSALS)[keyof typeof REFUSALS];
 
 const REASONS: ReadonlyMap<number, string> = new Map([
@@ -23,8 +32,11 @@ const REASONS: ReadonlyMap<number, string> = new Map([
   [REFUSALS.taken, 'another running node with this node-id is connected: the second one is kept out'],
 ]);
 
-/** The reason for the second node. */
-const SECOND = 'another running node has the node-id of this one, which therefore does not join';
+/** Reasons that read differently on the side that was refused. */
+const TOLD_REASONS: ReadonlyMap<number, string> = new Map([
+  [REFUSALS.taken, 'another running node has the node-id of this one, which therefore does not join'],
+  [REFUSALS.version, 'the builds of the two nodes cannot run in one cluster'],
+]);
 
 export class HandshakeRefused extends KahunaError<'HANDSHAKE_REFUSED'> {
   readonly refusal: Refusal;
@@ -48,7 +60,7 @@ export function toldRefusal(payload: Buffer, isProved: boolean): HandshakeRefuse
   const number = payload[0] ?? 0;
   const known = Object.values(REFUSALS).find((one) => one === number) ?? REFUSALS.other;
   const refusal = known === REFUSALS.removed && !isProved ? REFUSALS.other : known;
-  const reason = refusal === REFUSALS.taken ? SECOND : REASONS.get(refusal);
+  const reason = TOLD_REASONS.get(refusal) ?? REASONS.get(refusal);
   return new HandshakeRefused(reason ?? 'the other node refused the connection', refusal, true);
 }
 

@@ -11,7 +11,7 @@ import type { ByteWriter } from '../base/bytes.ts';
 import type { NodeId } from '../base/ids.ts';
 import type { Logger } from '../base/log.ts';
 import type { Clock, Connection, Listener, Network, Random, TimerHandle, Timers } from '../base/platform.ts';
-import { Channel, type ChannelEvents } from './channel.ts';
+import { Channel, type ChannelEvents, type ChannelVersion } from './channel.ts';
 import { KEEP_ALIVE_KIND } from './frames.ts';
 import { type Hello, type Identity, PURPOSES, type Purpose } from './handshake.ts';
 import {
@@ -47,6 +47,11 @@ export interface TransportEvents {
   joinConnection?(channel: Channel): void;
 }
 
+export interface LinkVersion extends ChannelVersion {
+  /** Runs between the handshake of a link and its use. Rejects if the builds of the two nodes do not fit. */
+  greet(channel: Channel, node: NodeId): Promise<void>;
+}
+
 export interface TransportOptions {
   readonly platform: {
     readonly clock: Clock;
@@ -62,6 +67,7 @@ export interface TransportOptions {
   readonly isRemoved?: (node: NodeId) => boolean;
   /** Opens the port even if there are no peers yet. */
   readonly isOpen?: boolean;
+  readonly version?: LinkVersion;
   readonly log: Logger;
   readonly events: TransportEvents;
 }
@@ -201,6 +207,11 @@ export class Transport {
     }
   }
 
+  /** Ends the present link to a node, if there is one. It is made again like any lost link. */
+  disconnect(node: NodeId, reason: Error): void {
+    this.#links.get(node)?.channel?.abandon(reason);
+  }
+
   /** Opens a separate connection to a peer. The caller attaches to it and closes it. */
   async openSnapshotConnection(to: NodeId, purpose: Purpose = PURPOSES.snapshot): Promise<Channel> {
     const link = this.#links.get(to);
@@ -325,6 +336,7 @@ export class Transport {
     this.#handshaking.add(channel);
     try {
       await channel.dial(purpose, { node: peer.node });
+      if (purpose === PURPOSES.link) await this.#options.version?.greet(channel, peer.node);
     } finally {
       this.#handshaking.delete(channel);
     }
@@ -341,6 +353,11 @@ export class Transport {
     channel
       .accept((hello) => {
         this.#mustBeOnly(hello);
+      })
+      .then(async (hello) => {
+        if (hello.purpose === PURPOSES.link && this.#links.has(hello.node))
+          await this.#options.version?.greet(channel, hello.node);
+        return hello;
       })
       .then(
         (hello) => {
@@ -359,7 +376,10 @@ export class Transport {
           }
         },
         (error: unknown) => {
-          this.#refusedHere(channel.claimed, connection.remoteAddress, error);
+          // A starting member reads the greeting and hangs up.
+          const hasHungUp =
+            channel.peer !== null && !(error instanceof HandshakeRefused && error.refusal !== REFUSALS.other);
+          if (!hasHungUp) this.#refusedHere(channel.claimed, connection.remoteAddress, error);
         },
       )
       .finally(() => this.#handshaking.delete(channel));
@@ -388,11 +408,12 @@ export class Transport {
   }
 
   #channel(connection: Connection): Channel {
-    const { platform, identity, secret } = this.#options;
+    const { platform, identity, secret, version } = this.#options;
     return new Channel({
       connection,
       identity,
       secret,
+      version,
       clock: platform.clock,
       timers: platform.timers,
       random: platform.random,

@@ -118,7 +118,6 @@ class Bench {
       node: 1,
       nodes: topology.nodes,
       bootEpoch: 7,
-      knows: () => true,
       supports: () => this.isSupported,
     });
     return new Router(topology, {

@@ -64,7 +64,6 @@ describe('a node that serves', () => {
       node: 1,
       nodes: [],
       bootEpoch: 1,
-      knows: () => true,
       supports: () => false,
     });
     const replica = { group: GROUP, term: 7, isServing: true, core: { role: 'leader' } };

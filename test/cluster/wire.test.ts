@@ -1,27 +1,33 @@
 /**
- * The bytes of messages between nodes. Nodes of two adjacent releases run in one cluster during an upgrade, so each
- * message that a release sends must stay as it is. `wire.txt` has one example of each; REWRITE=1 adds what is missing.
- * A message of another shape needs a new kind, or a flag that the earlier release never sets.
+ * The bytes of messages between nodes. Nodes of two builds run in one cluster during an upgrade, so a message never
+ * changes its layout. `wire.txt` has an example of each kind, under a name that begins with the kind; REWRITE=1 adds what
+ * is missing. Each version in src/cluster/versions.ts holds a digest of the examples of its messages.
  */
 import { strict as assert } from 'node:assert';
+import { createHash } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { ByteWriter } from '../../src/base/bytes.ts';
 import { writeContent, writeFence, writeReport, writeWanted } from '../../src/cluster/changes/changes-codec.ts';
+import { ClusterChanges } from '../../src/cluster/changes/changes.ts';
 import { holdRows } from '../../src/cluster/holds.ts';
 import { RollCall } from '../../src/cluster/ephemeral/roll-call.ts';
 import { AppliedBarrier } from '../../src/cluster/members/applied-barrier.ts';
-import { DataFormats } from '../../src/cluster/members/data-formats.ts';
 import { Founding } from '../../src/cluster/members/founding.ts';
+import { sendGreeting } from '../../src/cluster/members/greeting.ts';
 import { JOIN_OUTCOMES, writeJoinAnswer, writeJoinRequest } from '../../src/cluster/members/joining.ts';
+import { Leaderships } from '../../src/cluster/members/leaderships.ts';
 import { Members } from '../../src/cluster/members/members.ts';
 import { Peers } from '../../src/cluster/members/peers.ts';
+import { Quarantine } from '../../src/cluster/members/quarantine.ts';
 import { RaftWriter } from '../../src/cluster/members/raft-writer.ts';
 import { ReplicaWait } from '../../src/cluster/members/replica-wait.ts';
 import { writeAsleep, writeAwake, writePulse } from '../../src/cluster/members/sleep-codec.ts';
+import { WorkProgress } from '../../src/cluster/members/work-progress.ts';
 import { MESSAGE_KINDS } from '../../src/cluster/message-kinds.ts';
 import { internalRows } from '../../src/cluster/metadata/internal-rows.ts';
 import { encodeMembers } from '../../src/cluster/metadata/member-list.ts';
 import { writeDemand, writeNumbered, writeQuery, writeTaken } from '../../src/cluster/pubsub/pubsub-codec.ts';
+import { SubscriptionQueries } from '../../src/cluster/pubsub/subscription-queries.ts';
 import { REPEAT, writeReadAnswers, writeReads } from '../../src/cluster/requests/group-reads-codec.ts';
 import {
   writeAnswer,
@@ -30,19 +36,28 @@ import {
   writeUnblockAnswer,
 } from '../../src/cluster/requests/request-codec.ts';
 import { writeFinding, writeScrubRequest, writeVerdict } from '../../src/cluster/scrub/scrub-codec.ts';
+import { Loads } from '../../src/cluster/shape/loads.ts';
 import { MERGE_STAGES, MergeStages } from '../../src/cluster/shape/merge-stages.ts';
 import { encodeEnd, encodeHeader, writeRecords } from '../../src/cluster/snapshots/snapshot-format.ts';
+import { SnapshotReception } from '../../src/cluster/snapshots/snapshot-reception.ts';
 import { firstMembers } from '../../src/cluster/topology.ts';
+import { newestOf, VERSIONS } from '../../src/cluster/versions.ts';
 import { dataCommands } from '../../src/commands/index.ts';
 import { floorRow, holdRow } from '../../src/partition/evaluate/hold-rows.ts';
 import { momentRows } from '../../src/partition/evaluate/moment-rows.ts';
 import { participantRows } from '../../src/partition/evaluate/steps/participant.ts';
+import { encodeCarriedAnswers } from '../../src/partition/records/carried-answers.ts';
+import { emptyPartitionState, encodePartitionState } from '../../src/partition/records/partition-state.ts';
 import { encodeMessage } from '../../src/raft/codec.ts';
 import { encodeConfChange } from '../../src/raft/conf-codec.ts';
 import { draftMessage } from '../../src/raft/messages.ts';
 import { ENTRY_TYPES, MESSAGE_TYPES } from '../../src/raft/types.ts';
+import { DATA_FORMAT } from '../../src/storage/data/metadata.ts';
+import { Channel } from '../../src/transport/channel.ts';
+import { FrameReader, LINK_KINDS } from '../../src/transport/frames.ts';
 import { encodeChallenge, encodeHello, PURPOSES } from '../../src/transport/handshake.ts';
 import { OutgoingMessage } from '../../src/transport/pieces.ts';
+import { REFUSALS, refused } from '../../src/transport/refusals.ts';
 import { VirtualTime } from '../doubles/virtual-time.ts';
 import { LinkDouble } from './link-double.ts';
 
@@ -71,6 +86,10 @@ function sentBy(link: LinkDouble): void {
     if (kind === MESSAGE_KINDS.format || kind === MESSAGE_KINDS.protocol) payload.writeUInt32LE(0);
     example(name, payload);
   }
+}
+
+function channelOver(link: LinkDouble): Channel {
+  return { begin: (kind: number) => link.begin(2, kind), end: () => link.end(), flush: () => undefined } as never;
 }
 
 function raftExamples(): void {
@@ -202,14 +221,13 @@ function partExamples(): void {
     node: 1,
     nodes: [],
     bootEpoch: 7,
-    knows: () => true,
     supports: () => false,
   });
   peers.announce({ host: 'host', port: 6379, hostname: 'name' });
   peers.sendAddress(2);
   peers.sendServing(2, replica as never);
   peers.sendCancel(2, 7, 5);
-  new DataFormats(transport, [2]).linkUp(2);
+  sendGreeting(channelOver(link), VERSIONS);
   new Members({ text: { revision: 7, text: 'list' }, topology: {}, transport } as never).linkUp(2);
   new Founding({ clock: time, transport, replicas: () => [replica] } as never).linkUp(2);
   const barrier = new AppliedBarrier({ timers: time, transport, nodes: [2], appliedIndexOf: () => 9, wake });
@@ -242,6 +260,119 @@ function partExamples(): void {
   sentBy(link);
 }
 
+/** Messages that parts of a node write in the course of other work. */
+async function sideExamples(): Promise<void> {
+  const link = new LinkDouble();
+  const time = new VirtualTime();
+  const wake = (): undefined => undefined;
+  const transport = Object.assign(link.transport, { flush: wake });
+  const platform = { clock: time, timers: time };
+  const host = { ...platform, platform, node: 1, nodes: [2], transport, wake, peers: { wake } };
+  const peers = new Peers({ ...host, nodes: [], bootEpoch: 7 } as never);
+  peers.announce({ host: '', port: 0, hostname: '', tlsPort: 6380 });
+  peers.sendAddress(2);
+  link.sent.shift();
+  new WorkProgress({ ...host, router: { route: () => ({ leader: 2 }) } } as never).noteProgress(3);
+  const disk = { list: async () => ['3'], readFile: async () => bytes('why') };
+  const engine = { replicas: new Map([[3, { isQuarantined: true, leader: 2 }]]) };
+  const quarantine = new Quarantine({ ...host, disk, engine, isReceiving: () => false } as never);
+  await quarantine.load();
+  quarantine.tick();
+  const leaderships = new Leaderships({ ...host, replicas: new Map(), otherReplicas: () => [] } as never);
+  leaderships.linkUp(2);
+  await leaderships.handOver(0);
+  const requests = { takeCount: () => 40, samplesIn: ({ first, last }) => last - first + 1 };
+  const replicas = new Map([[3, { group: 3, isServing: true, slots: { first: 0, last: 99 }, requests }]]);
+  const limits = { splitBytes: () => 0, splitRequests: () => 1 };
+  const data = { sizeOf: async () => 5_000 };
+  await new Loads({ ...host, ...limits, topology: { others: [2] }, replicas, data } as never).report();
+  const queries = new SubscriptionQueries(host as never);
+  queries.attach({ names: () => ['news'], counts: () => [300] } as never);
+  const ask = (names: readonly string[] | null): void =>
+    queries.queried(2, Buffer.from(written((writer) => writeQuery(writer, { number: 7, of: 'patterns', names }))));
+  ask(null);
+  ask(['a*']);
+  example('subscriptionAnswer with counts', link.sent.pop().payload);
+  const changes = [{ kind: 'deleted', database: 3, timestamp: 9, key: 'k'.repeat(70_000) }];
+  const content = written((writer) => writeContent(writer, { kind: 'changes', changes } as never));
+  const report = Buffer.from(written((writer) => writeReport(writer, { group: 2, number: 7, content })));
+  new ClusterChanges({ ...host, groups: [] } as never).received(2, MESSAGE_KINDS.changes, report);
+  const wait = new ReplicaWait({ ...host, replicaOf: () => undefined, successorOf: (group) => group } as never);
+  wait.queried(2, Buffer.from('010000000200000009000000000000000100000000000000', 'hex'));
+  const snapshot = {
+    index: 7,
+    term: 4,
+    confState: { voters: [1], votersOutgoing: [], learners: [], learnersNext: [] },
+  };
+  const message = Object.assign(draftMessage(MESSAGE_TYPES.snapshot, 2, 1, 5), { snapshot });
+  const raftWriter = new RaftWriter();
+  encodeMessage(message, raftWriter);
+  const header = {
+    purpose: 0,
+    group: 2,
+    historyFloor: 0,
+    state: encodePartitionState(emptyPartitionState(snapshot.confState)),
+    answers: encodeCarriedAnswers([]),
+  } as const;
+  const channel = Object.assign(channelOver(link), { resume: wake });
+  new SnapshotReception(2, channel, {} as never, { claim: () => null } as never).message(
+    MESSAGE_KINDS.snapshotHeader,
+    Buffer.from(encodeHeader({ ...header, message: written((writer) => raftWriter.moveTo(writer)) })),
+  );
+  await time.settle();
+  sentBy(link);
+}
+
+/** The messages of the link itself, as two channels exchange them. */
+async function channelExamples(): Promise<void> {
+  const time = new VirtualTime();
+  const handlers = [];
+  const named = new Map(Object.entries(LINK_KINDS).map(([name, kind]) => [kind as number, name]));
+  const [dialler, acceptor] = [0, 1].map((side) => {
+    const reader = new FrameReader(1 << 20);
+    const write = (chunk: Uint8Array): void => {
+      const copy = Buffer.from(chunk);
+      reader.push(copy, (kind, payload) => {
+        const name = named.get(kind);
+        if (name !== undefined && name !== 'piece' && !examples.has(name)) example(name, payload);
+      });
+      queueMicrotask(() => handlers[1 - side].onData(copy));
+    };
+    const ignore = (): undefined => undefined;
+    const attach = (handler: unknown): number => handlers.push(handler);
+    return new Channel({
+      connection: {
+        attach,
+        write,
+        bufferedBytes: 0,
+        cork: ignore,
+        uncork: ignore,
+        end: ignore,
+        destroy: ignore,
+      } as never,
+      identity: { clusterId: 'cluster', node: side + 1, bootEpoch: 7 },
+      secret: 'secret',
+      clock: time,
+      timers: time,
+      random: { bytes: (length: number) => Buffer.alloc(length, 1) } as never,
+      version: { current: 4, byKind: [], adopt: () => null },
+    });
+  });
+  await Promise.all([acceptor.accept(), dialler.dial(PURPOSES.link, { node: 2 })]);
+  const events = {
+    heard: () => undefined,
+    message: () => undefined,
+    closed: () => undefined,
+    drained: () => undefined,
+  };
+  for (const channel of [dialler, acceptor]) channel.attach(events);
+  dialler.begin(MESSAGE_KINDS.raft).zeros(200_000);
+  dialler.end();
+  dialler.flush();
+  await time.settle();
+  dialler.refuse(refused('', REFUSALS.secret));
+}
+
 function joinExamples(): void {
   example('joinRequest', (writer) => {
     writeJoinRequest(writer, { name: 'b', host: 'h', port: 7, format: 3 });
@@ -251,7 +382,7 @@ function joinExamples(): void {
   });
   const members = [{ name: 'a', host: 'h', port: 7 }];
   const list = firstMembers({ members, partitions: 1, replicationFactor: 3 });
-  example('list of members', Buffer.from(encodeMembers(list), 'latin1'));
+  example('members as text', Buffer.from(encodeMembers(list), 'latin1'));
 }
 
 function sleepExamples(): void {
@@ -277,7 +408,9 @@ const RELEASED_COMMANDS = [
   .split(' ');
 
 describe('messages between nodes', () => {
-  before(() => {
+  const kindOf = (name: string): string => name.split(' ')[0];
+
+  before(async () => {
     const all = [
       raftExamples,
       requestExamples,
@@ -287,8 +420,10 @@ describe('messages between nodes', () => {
       joinExamples,
       partExamples,
       sleepExamples,
+      sideExamples,
+      channelExamples,
     ];
-    for (const add of all) add();
+    for (const add of all) await add();
   });
 
   it('have the bytes that released nodes know', () => {
@@ -305,6 +440,36 @@ describe('messages between nodes', () => {
     }
     const today = new Map([...examples].map(([name, payload]) => [name, Buffer.from(payload).toString('hex')]));
     assert.deepEqual(Object.fromEntries(today), Object.fromEntries(known));
+  });
+
+  it('have an example of each kind', () => {
+    const kinds = new Set([...examples.keys()].map(kindOf));
+    assert.deepEqual([...kinds].sort(), Object.keys({ ...LINK_KINDS, ...MESSAGE_KINDS }).sort());
+  });
+
+  it('belong to one version of the cluster each', () => {
+    assert.deepEqual(VERSIONS.flatMap(({ messages }) => messages).sort(), Object.keys(MESSAGE_KINDS).sort());
+  });
+
+  it('have the layouts with which their version was defined', () => {
+    for (const { number, messages, layouts } of VERSIONS) {
+      // The messages of the link are the same at all versions.
+      const kinds: readonly string[] =
+        number === VERSIONS[0].number ? [...messages, ...Object.keys(LINK_KINDS)] : messages;
+      const hash = createHash('sha256');
+      for (const name of [...examples.keys()].sort())
+        if (kinds.includes(kindOf(name))) hash.update(`${name}: ${Buffer.from(examples.get(name)).toString('hex')}\n`);
+      const advice = `the messages of version ${number} have changed; if it is released, add a new kind to a new version`;
+      const digest = hash.digest('hex').slice(0, 16);
+      assert.equal(digest, layouts, `${advice} (digest: ${digest})`);
+    }
+  });
+
+  it('belong to versions that rise by one, up to the data format of this build', () => {
+    VERSIONS.slice(1).forEach(({ number, dataFormat }, i) => {
+      assert.ok(number === VERSIONS[i].number + 1 && dataFormat >= VERSIONS[i].dataFormat, `version ${number}`);
+    });
+    assert.equal(newestOf(VERSIONS).dataFormat, DATA_FORMAT);
   });
 
   it('may be each internal command that released nodes know', () => {

@@ -53,6 +53,7 @@ export type MemoryCommand = DataCommand & {
 
 export class MemoryCluster implements Cluster {
   readonly clusterId = 'c'.repeat(40);
+  readonly version = 3;
   isReady = true;
   /** Submitted and not yet completed, in order of submission. */
   readonly held: { readonly work: Work; readonly reply: Reply }[] = [];
@@ -414,6 +415,7 @@ export function memoryNode(id: number, isSelf: boolean): NodeDescription {
     isConnected: true,
     state: 'active',
     zone: '',
+    newestVersion: 3,
   };
 }
 

@@ -266,8 +266,12 @@ export class MemoryDevice {
   }
 
   has(key: Uint8Array): boolean {
+    return this.read(key) !== undefined;
+  }
+
+  read(key: Uint8Array): Uint8Array | undefined {
     const map = this.#store === null ? this.#whole() : this.#store.map;
-    return map.get(nameOf(key)) !== undefined;
+    return map.get(nameOf(key));
   }
 
   /**

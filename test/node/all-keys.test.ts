@@ -1,13 +1,12 @@
 /** KEYS, SCAN, RANDOMKEY, DBSIZE, flushes and SWAPDB within EXEC and scripts, on whole nodes with several partitions. */
 import { strict as assert } from 'node:assert';
 import fc from 'fast-check';
-import { DataFormats } from '../../src/cluster/members/data-formats.ts';
 import type { SettingValues } from '../../src/config/settings.ts';
 import type { RunningNode } from '../../src/node/compose.ts';
 import { allKeysTooLarge, allKeysTooLong, notAcrossPartitions } from '../../src/resp/errors.ts';
 import { ErrorReply, NULL_ARRAY, OK, type Reply } from '../../src/resp/reply.ts';
 import { READ_BYTES_MAX } from '../../src/txn/limits.ts';
-import { method } from '../simulation/planted/patch.ts';
+import { BUILD_3, BUILD_4 } from '../doubles/builds.ts';
 import { SmallCluster, type TestClient } from './small-cluster.ts';
 import { TEST_SEED } from '../support/seed.ts';
 
@@ -29,9 +28,9 @@ const running: { readonly world: SmallCluster; readonly nodes: readonly RunningN
 
 async function open(
   values: Partial<SettingValues> = {},
-  { members = ['n1'], latencyMs = 0 } = {},
+  { members = ['n1'], latencyMs = 0, builds = {} } = {},
 ): Promise<{ readonly world: SmallCluster; readonly client: TestClient; readonly nodes: readonly RunningNode[] }> {
-  const world = new SmallCluster({ members, latencyMs, values: { partitions: 8, ...values } });
+  const world = new SmallCluster({ members, latencyMs, builds, values: { partitions: 8, ...values } });
   const nodes: RunningNode[] = [];
   for (const name of members) nodes.push(await world.start(name));
   await world.ready(...nodes);
@@ -362,20 +361,10 @@ describe('commands about all keys, within a transaction over several partitions'
   });
 
   it('are refused while a node runs an earlier build', async () => {
-    const earlier = Buffer.of(2, 0, 0, 0);
-    const undo = method(DataFormats.prototype, 'protocolTold', (told) => {
-      return function (this: DataFormats, from, payload) {
-        told.call(this, from, from === 3 ? earlier : payload);
-      };
-    });
-    try {
-      const { client } = await open({}, { members: THREE });
-      await fill(client, KEYS);
-      assert.deepEqual(await exec(client, ['SET', 'f', 'x'], ['DBSIZE']), notAcrossPartitions());
-      assert.deepEqual(await client.call('EVAL', `return redis.pcall('FLUSHDB')`, '0'), notAcrossPartitions());
-      assert.equal(await client.call('DBSIZE'), KEYS.length);
-    } finally {
-      undo();
-    }
+    const { client } = await open({}, { members: THREE, builds: { n1: BUILD_4, n2: BUILD_4, n3: BUILD_3 } });
+    await fill(client, KEYS);
+    assert.deepEqual(await exec(client, ['SET', 'f', 'x'], ['DBSIZE']), notAcrossPartitions());
+    assert.deepEqual(await client.call('EVAL', `return redis.pcall('FLUSHDB')`, '0'), notAcrossPartitions());
+    assert.equal(await client.call('DBSIZE'), KEYS.length);
   });
 });

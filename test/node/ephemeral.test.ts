@@ -1,11 +1,11 @@
 /** Ephemeral keys and locks, in whole nodes and virtual time. */
 import { strict as assert } from 'node:assert';
 import { TOKEN_BLOCK } from '../../src/cluster/ephemeral/generation.ts';
-import { DataFormats } from '../../src/cluster/members/data-formats.ts';
 import type { SettingValues } from '../../src/config/settings.ts';
 import type { RunningNode } from '../../src/node/compose.ts';
 import { ErrorReply, type Reply } from '../../src/resp/reply.ts';
 import { EphemeralClass } from '../../src/cluster/ephemeral/ephemeral-class.ts';
+import { BUILD_3, BUILD_4 } from '../doubles/builds.ts';
 import { method } from '../simulation/planted/patch.ts';
 import { plain } from '../simulation/workloads/stage.ts';
 import { CLUSTER_PORT, SmallCluster, type TestClient } from './small-cluster.ts';
@@ -15,9 +15,9 @@ const CROSS = 'CROSSCLASS A request cannot use both durable and ephemeral data';
 let world: SmallCluster;
 let nodes: Map<string, RunningNode>;
 
-async function begin(count: number, values: Partial<SettingValues> = {}): Promise<void> {
+async function begin(count: number, values: Partial<SettingValues> = {}, builds = {}): Promise<void> {
   const members = Array.from({ length: count }, (_, i) => `n${i + 1}`);
-  world = new SmallCluster({ members, values: { 'balance-interval': 0, ...values } });
+  world = new SmallCluster({ members, builds, values: { 'balance-interval': 0, ...values } });
   nodes = new Map();
   for (const name of members) await start(name);
   await world.ready(...nodes.values());
@@ -447,31 +447,17 @@ describe('the ephemeral class', () => {
       assert.equal(await (await connect('n2', '255'))('GET k'), '1');
     });
 
-    it('names its leader to no node of an earlier build, which would end itself', async () => {
-      await begin(3);
+    it('is refused while a member runs an earlier build, which hears of no leader, and served after its upgrade', async () => {
+      await begin(3, {}, { n1: BUILD_4, n2: BUILD_4, n3: BUILD_3 });
       const client = await connect('n1', '255');
-      assert.equal(await client('SET k 1'), 'OK');
+      assert.match(await client('SET k 1'), /^TRYAGAIN a member runs an earlier build/);
+      await world.time.pass(5_000);
+      assert.equal(statusOf('n3').leader, 0);
       await stop('n3');
-      const mend = method(DataFormats.prototype, 'follows', () => (node) => node !== 3);
-      try {
-        await start('n3');
-        await world.ready(nodes.get('n3'));
-        await world.time.pass(5_000);
-        assert.equal(await client('GET k'), '1');
-        assert.equal(statusOf('n3').leader, 0);
-      } finally {
-        mend();
-      }
-    });
-
-    it('is refused while a member runs an earlier build', async () => {
-      await begin(3);
-      const mend = method(DataFormats.prototype, 'follows', () => () => false);
-      try {
-        assert.match(await (await connect('n1', '255'))('GET k'), /^TRYAGAIN a member runs an earlier build/);
-      } finally {
-        mend();
-      }
+      world.builds.set('n3', BUILD_4);
+      await start('n3');
+      await world.time.until(() => nodes.get('n1').cluster.version === 4);
+      assert.equal(await client('SET k 1'), 'OK');
     });
   });
 });

@@ -1,12 +1,11 @@
 /** Partitions that are merged while clients go on. Whole nodes in virtual time; the simulation adds random faults. */
 import { strict as assert } from 'node:assert';
-import { ByteWriter } from '../../src/base/bytes.ts';
-import { DataFormats } from '../../src/cluster/members/data-formats.ts';
 import { MergeIn } from '../../src/cluster/node/merge-in.ts';
 import { COLD_ROUNDS } from '../../src/cluster/shape/cold-pairs.ts';
 import { MERGE_STAGES } from '../../src/cluster/shape/merge-stages.ts';
 import type { RunningNode } from '../../src/node/compose.ts';
 import { OK, type Reply } from '../../src/resp/reply.ts';
+import { BUILD_3, BUILD_4 } from '../doubles/builds.ts';
 import { method } from '../simulation/planted/patch.ts';
 import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
 
@@ -277,21 +276,15 @@ describe('a merge', () => {
   });
 
   it('is refused while a member cannot read merged partitions, and allowed after its upgrade', async () => {
-    const earlier = new ByteWriter(4);
-    earlier.u32(5);
-    const upgrade = method(DataFormats.prototype, 'received', (received) => {
-      return function (this: DataFormats, from, payload) {
-        received.call(this, from, from === 3 ? earlier.finishCopy() : payload);
-      };
-    });
-    const scene = await Scene.start({ members: THREE }).finally(upgrade);
+    const scene = await Scene.start({ members: THREE, builds: { n1: BUILD_4, n2: BUILD_4, n3: BUILD_3 } });
     const { cluster } = scene.nodes.get('n1');
     const areConnected = (): boolean => cluster.nodes().every(({ isConnected }) => isConnected);
     assert.ok(areConnected());
     assert.equal(await scene.ask('KAHUNA.CLUSTER MERGE 1 2'), 'TRYAGAIN a member is away, or runs an earlier build');
     await scene.stop('n3');
+    scene.cluster.builds.set('n3', BUILD_4);
     scene.nodes.set('n3', await scene.cluster.start('n3'));
-    await scene.cluster.time.until(areConnected);
+    await scene.cluster.time.until(() => areConnected() && cluster.version === 4);
     await scene.merge();
     await scene.close();
   });

@@ -5,6 +5,7 @@
  */
 import type { LogFields, Logger } from '../../src/base/log.ts';
 import type { Connection, Disk, FatalReason, Platform } from '../../src/base/platform.ts';
+import type { KnownVersions } from '../../src/cluster/versions.ts';
 import { defaultValues, Settings } from '../../src/config/live.ts';
 import type { SettingValues } from '../../src/config/settings.ts';
 import { type RunningNode, startNode } from '../../src/node/compose.ts';
@@ -43,6 +44,7 @@ export interface SmallClusterOptions {
   readonly latencyMs?: number;
   /** Time that each sync of a file or a directory takes, in ms; default 0. */
   readonly syncMs?: number;
+  readonly builds?: Readonly<Record<string, KnownVersions>>;
 }
 
 /** The parts of a machine that outlive the process of a node. */
@@ -81,12 +83,15 @@ export class SmallCluster {
   readonly failures: string[] = [];
   readonly events: string[] = [];
   readonly settings = new Map<string, Settings>();
+  /** By node, the build with which it starts next; absent = the real one. */
+  readonly builds: Map<string, KnownVersions>;
   readonly #options: SmallClusterOptions;
   readonly #machines = new Map<string, Machine>();
   #bootCount = 0;
 
   constructor(options: SmallClusterOptions = {}) {
     this.#options = options;
+    this.builds = new Map(Object.entries(options.builds ?? {}));
     this.members = options.members ?? ['n1'];
     const { latencyMs = 0 } = options;
     this.network = new MemoryNetwork({
@@ -138,6 +143,7 @@ export class SmallCluster {
       settings,
       log: this.#logger(name),
       version: '0.0.0',
+      versions: this.builds.get(name),
       facts: unknownProcess,
       configPath: '',
       openStore: () => Promise.resolve({ store: machine.device.open(), isTailTorn: false }),

@@ -2,7 +2,6 @@
 import { strict as assert } from 'node:assert';
 import { mustExist } from '../../src/base/assert.ts';
 import { slotOfKey, tagOfSlot } from '../../src/base/slots.ts';
-import { DataFormats, PROTOCOLS } from '../../src/cluster/members/data-formats.ts';
 import type { Replica } from '../../src/partition/replica/replica.ts';
 import type { SimMachine } from '../doubles/sim-platform.ts';
 import { SimClient } from './client.ts';
@@ -320,19 +319,21 @@ describe('groups that sleep', function () {
   });
 
   it('have no member of an earlier build', async () => {
-    const undo = method(DataFormats.prototype, 'follows', (follows) => {
-      return function (this: DataFormats, node, protocol) {
-        return (node !== 4 || protocol < PROTOCOLS.sleep) && follows.call(this, node, protocol);
-      };
-    });
-    try {
-      const scene = await Scene.started({ nodeCount: 4, partitions: 4 });
+    const scene = await Scene.started({ nodeCount: 4, partitions: 4, faults: ['upgrade'] });
+    const { world } = scene;
+    for (const machine of world.machines) {
       await scene.pass(3 * ELECTION_MS);
-      for (const { core, sleep, group } of scene.replicasOn().filter(({ leader }) => leader !== 4))
-        assert.equal(sleep.isAsleep, !core.confState.voters.includes(4), `group ${group}`);
-    } finally {
-      undo();
+      assert.deepEqual(
+        scene.replicasOn().filter(({ sleep }) => sleep.isAsleep),
+        [],
+      );
+      world.kill(machine);
+      world.upgrades.install(machine, 1);
+      world.upgrades.install(machine, 1);
+      world.start(machine);
     }
+    await scene.pass(5_000);
+    await scene.untilAsleep();
   });
 
   it('are on a single node, too', async () => {

@@ -3,6 +3,7 @@ import type { Profile } from './profile.ts';
 import { withMerges, withSomeMerges, withSomeSlowSnapshots } from './shape.ts';
 import { SIZES } from './sizes.ts';
 import { withIdlePhases, withSomeIdlePhases } from './sleep.ts';
+import { withSomeUpgrades } from './upgrades.ts';
 
 /** Each field has the name and the meaning of an option. */
 export interface Variant {
@@ -21,7 +22,10 @@ export function adjustmentOf({
 }: Variant): (drawn: Profile) => Profile {
   const merging = merges ? withMerges : (drawn: Profile) => withSomeMerges(withSomeSlowSnapshots(drawn));
   const idling = idle ? withIdlePhases : withSomeIdlePhases;
-  return (drawn) => ({ ...(size === '' ? idling(merging(drawn)) : { ...drawn, ...SIZES[size] }), ...changes });
+  return (drawn) => ({
+    ...(size === '' ? withSomeUpgrades(idling(merging(drawn))) : { ...drawn, ...SIZES[size] }),
+    ...changes,
+  });
 }
 
 /** The options as text for a shell, each with a space before it. */

@@ -29,6 +29,7 @@ import { balancerSettings, isAtRest, movesReplicas } from './shape.ts';
 import { SimNetwork } from './sim-network.ts';
 import { Strays } from './strays.ts';
 import { Turn } from './turn.ts';
+import { Upgrades } from './upgrades.ts';
 
 const CLUSTER_PORT = 7101;
 const DIRECTORY = '/data';
@@ -104,6 +105,7 @@ export class World {
   readonly #returned = new Set<SimMachine>();
   readonly points = new PointWaits();
   readonly turn = new Turn();
+  readonly upgrades = new Upgrades(this);
   readonly #losses = new EphemeralLosses(this);
   readonly #expectations = new Expectations();
   /** No partition was ever meant to have fewer replicas. */
@@ -187,6 +189,7 @@ export class World {
         const running = this.#running.get(machine);
         if (running === undefined) return;
         this.ghost.look(machine.name, running.cluster);
+        this.upgrades.look(machine, running.cluster);
         if (profile.workloads.includes('ephemeral'))
           this.#losses.look(machine, running.cluster.ephemeral, running.cluster.node);
       },
@@ -196,7 +199,7 @@ export class World {
           return;
         }
         const expected = this.#expectations.take(machine, end.reason);
-        if (expected === undefined) {
+        if (!this.upgrades.wasRefused(machine, end) && expected === undefined) {
           this.violation(`${machine.name} ended itself: ${end.reason}: ${end.message}${causeOf(end)}`);
         }
         this.trace(`${machine.name} ends itself: ${end.reason}: ${end.message}`);
@@ -232,6 +235,7 @@ export class World {
       settings,
       log: this.#logger(machine, boot),
       version: '0.0.0',
+      versions: this.upgrades.buildOf(machine),
       facts: unknownProcess,
       configPath: '',
       openStore: async () => ({ store: boot.openStore(), isTailTorn }),

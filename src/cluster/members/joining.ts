@@ -5,6 +5,7 @@
  * A member that has lost its disk asks in the same way, and gets its old number: Raft gives it no vote before it has its
  * data again (raft/amnesia.ts).
  *
+ *   greeting: see greeting.ts; releases up to 0.2.0 send none
  *   request:  u32 data format, u32 port | name | host (both after their lengths)
  *   answer:   u8 outcome | text (after its length): the list, or the reason
  */
@@ -12,13 +13,14 @@ import { ByteReader, type ByteWriter } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Platform } from '../../base/platform.ts';
-import { DATA_FORMAT } from '../../storage/data/metadata.ts';
 import { Channel } from '../../transport/channel.ts';
 import { PURPOSES } from '../../transport/handshake.ts';
 import { HandshakeRefused, REFUSALS } from '../../transport/refusals.ts';
 import { MESSAGE_KINDS } from '../message-kinds.ts';
 import { decodeMembers } from '../metadata/member-list.ts';
 import type { Member, MemberList } from '../topology.ts';
+import { type KnownVersions, newestOf } from '../versions.ts';
+import { sendGreeting } from './greeting.ts';
 
 /** On the wire: append-only. `later`: the same request may succeed soon. */
 export const JOIN_OUTCOMES = { admitted: 0, refused: 1, later: 2 } as const;
@@ -50,6 +52,11 @@ export function readJoinRequest(payload: Uint8Array): JoinRequest {
   return { format, port, name, host };
 }
 
+/** The newest version that a node knows which has sent no greeting. Release 0.2.0 has format 6 and version 3. */
+export function impliedVersion({ format }: JoinRequest): number {
+  return format >= 6 ? 3 : 0;
+}
+
 export function writeJoinRequest(writer: ByteWriter, { format, port, name, host }: JoinRequest): void {
   writer.u32(format);
   writer.u32(port);
@@ -77,6 +84,7 @@ export interface JoiningNode {
   /** The cluster's side of any members. */
   readonly contacts: readonly { readonly host: string; readonly port: number }[];
   readonly member: Member;
+  readonly known: KnownVersions;
 }
 
 /** Asks until a member has answered. Rejects with KahunaError 'JOIN' if the cluster does not want this node. */
@@ -99,14 +107,15 @@ export async function join(node: JoiningNode): Promise<MemberList> {
 }
 
 async function ask(node: JoiningNode, contact: { readonly host: string; readonly port: number }): Promise<JoinAnswer> {
-  const { platform, secret, member } = node;
+  const { platform, secret, member, known } = node;
   try {
     const connection = await platform.network.connect({ ...contact, timeoutMs: 2_000 });
     const { clock, timers, random } = platform;
     const identity = { clusterId: '', node: 0, bootEpoch: 0 };
     const channel = new Channel({ connection, identity, secret, clock, timers, random });
     await channel.dial(PURPOSES.join, { node: 0 });
-    return await answerTo(channel, { ...member, format: DATA_FORMAT }, platform);
+    sendGreeting(channel, known);
+    return await answerTo(channel, { ...member, format: newestOf(known).dataFormat }, platform);
   } catch (error) {
     if (!(error instanceof Error)) throw error;
     const isFinal = error instanceof HandshakeRefused && error.refusal === REFUSALS.secret;

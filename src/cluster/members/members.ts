@@ -7,7 +7,6 @@ import { KahunaError } from '../../base/errors.ts';
 import type { NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Disk, ProcessControl, TimerHandle, Timers } from '../../base/platform.ts';
-import { DATA_FORMAT } from '../../storage/data/metadata.ts';
 import { tryAgain } from '../../resp/errors.ts';
 import { ReplyError } from '../../resp/reply.ts';
 import type { Transport } from '../../transport/transport.ts';
@@ -16,7 +15,15 @@ import { MESSAGE_KINDS } from '../message-kinds.ts';
 import { decodeMembers, encodeMembers, NODES_MAX, withNode, withReplacement } from '../metadata/member-list.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
 import type { LiveTopology, Member, MemberList } from '../topology.ts';
-import { JOIN_OUTCOMES, type JoinAnswer, type JoinRequest, readJoinRequest, writeJoinAnswer } from './joining.ts';
+import type { ClusterVersion } from './cluster-version.ts';
+import {
+  impliedVersion,
+  JOIN_OUTCOMES,
+  type JoinAnswer,
+  type JoinRequest,
+  readJoinRequest,
+  writeJoinAnswer,
+} from './joining.ts';
 
 export const MEMBERS_FILE = 'members';
 /** The content of that file while a restore loads the directory (backup/restore.ts). On disk. */
@@ -32,6 +39,7 @@ export interface MembersHost {
   readonly topology: LiveTopology;
   readonly text: Pick<SharedText, 'revision' | 'text' | 'refresh' | 'replace' | 'told' | 'onChange'>;
   readonly transport: Pick<Transport, 'begin' | 'end'>;
+  readonly version: Pick<ClusterVersion, 'current' | 'follow'>;
   readonly disk: Pick<Disk, 'writeFileAtomically'>;
   readonly timers: Timers;
   readonly process: ProcessControl;
@@ -48,8 +56,6 @@ export interface MembersHost {
 
 export class Members {
   readonly #host: MembersHost;
-  /** Nodes that have sent their list over the present link. */
-  readonly #following = new Set<NodeId>();
   /** The epoch that each node has got over the present link. */
   readonly #told = new Map<NodeId, number>();
   #writing: Promise<void> = Promise.resolve();
@@ -77,6 +83,7 @@ export class Members {
     if (text.revision < (topology.list.epoch ?? 0)) return;
     const list = { ...decodeMembers(text.text), epoch: text.revision };
     if (!list.nodes.some(({ id }) => id === topology.self.id)) this.removed();
+    this.#host.version.follow(list);
     log.info('the members of the cluster', { epoch: text.revision, members: list.nodes.map(({ name }) => name) });
     changing(list);
     topology.adopt(list);
@@ -116,12 +123,8 @@ export class Members {
     );
   }
 
-  /**
-   * Sends the list: a node that was away for long, or has lost its disk, may know nobody else who could tell it. It also says
-   * that this node follows changes; earlier builds do not send it.
-   */
+  /** Sends the list: a node that was away for long, or has lost its disk, may know nobody else who could tell it. */
   linkUp(node: NodeId): void {
-    this.#following.delete(node);
     this.#told.delete(node);
     this.tell(node);
   }
@@ -139,24 +142,26 @@ export class Members {
   }
 
   /** u64 epoch | list (after its length). Throws KahunaError 'BYTES_MALFORMED'. */
-  told(from: NodeId, payload: Uint8Array): void {
+  told(payload: Uint8Array): void {
     const reader = new ByteReader(payload);
     const revision = reader.u64();
     const text = Buffer.from(reader.lengthPrefixed()).toString('latin1');
     reader.expectEnd();
-    this.#following.add(from);
     this.#host.text.told(revision, text);
   }
 
   /** A node has connected that wants to become a member. */
   receive(channel: Channel): void {
+    let toldVersion: number | null = null;
     channel.attach({
       heard: () => undefined,
       drained: () => undefined,
       closed: () => undefined,
       message: (kind, payload) => {
+        if (kind === MESSAGE_KINDS.protocol) toldVersion = new ByteReader(payload).u32();
         if (kind !== MESSAGE_KINDS.joinRequest) return;
-        void this.admit(readJoinRequest(payload)).then((answer) => {
+        const request = readJoinRequest(payload);
+        void this.admit(request, toldVersion ?? impliedVersion(request)).then((answer) => {
           if (channel.isClosed) return;
           writeJoinAnswer(channel.begin(MESSAGE_KINDS.joinAnswer), answer);
           channel.end();
@@ -164,12 +169,6 @@ export class Members {
         });
       },
     });
-  }
-
-  /** False while a node of an earlier build is connected, which would not follow the list. */
-  get #areAllFollowing(): boolean {
-    const { topology, isConnected } = this.#host;
-    return topology.others.every((node) => !isConnected(node) || this.#following.has(node));
   }
 
   /** Changes the list, again if others change it meanwhile. `next` returns null if nothing is to change. Rejects with ReplyError. */
@@ -182,15 +181,16 @@ export class Members {
     throw new ReplyError(tryAgain('the members change too often'));
   }
 
-  /** Adds a node to the list, unless it is there already. */
-  async admit(request: JoinRequest): Promise<JoinAnswer> {
-    const { text, topology, isConnected } = this.#host;
-    if (request.format < DATA_FORMAT) return refused('it runs an earlier build');
-    if (!this.#areAllFollowing) return later('a member runs an earlier build');
+  /** Adds a node to the list, unless it is there already. `newestVersion` is the newest one that its build knows. */
+  async admit(request: JoinRequest, newestVersion: number): Promise<JoinAnswer> {
+    const { text, topology, isConnected, version } = this.#host;
     try {
       await text.refresh();
       for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
         const { list } = topology;
+        const needed = Math.max(version.current, list.version ?? 0);
+        if (newestVersion < needed)
+          return refused(`it runs an earlier build, which does not know version ${needed} of the cluster`);
         const lost = list.nodes.find(({ name, state }) => name === request.name && state === 'replacing');
         const others = list.nodes.filter((node) => node !== lost);
         if (others.some((node) => isSame(node, request))) return admitted(list);

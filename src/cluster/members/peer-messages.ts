@@ -18,7 +18,7 @@ import { readAnswer, readUnblock, readUnblockAnswer } from '../requests/request-
 import type { Router } from '../requests/router.ts';
 import type { Scrub } from '../scrub/scrub.ts';
 import type { AppliedBarrier } from './applied-barrier.ts';
-import type { DataFormats } from './data-formats.ts';
+import type { ClusterVersion } from './cluster-version.ts';
 import type { EarlyPreVote } from './early-pre-vote.ts';
 import type { Founding } from './founding.ts';
 import type { Members } from './members.ts';
@@ -41,7 +41,7 @@ export interface Listeners {
   readonly appliedBarrier: AppliedBarrier;
   readonly quarantine: Quarantine;
   readonly founding: Founding;
-  readonly formats: DataFormats;
+  readonly version: ClusterVersion;
   readonly members: Members;
   readonly shape: {
     readonly loads: { received(payload: Uint8Array): void };
@@ -145,15 +145,8 @@ export class PeerMessages {
       case MESSAGE_KINDS.blank:
         this.#parts.founding.received(from, payload);
         return;
-      case MESSAGE_KINDS.format:
-        this.#parts.formats.received(from, payload);
-        return;
-      case MESSAGE_KINDS.protocol:
-        this.#parts.formats.protocolTold(from, payload);
-        this.#tellEphemeralLeader(from);
-        return;
       case MESSAGE_KINDS.members:
-        this.#parts.members.told(from, payload);
+        this.#parts.members.told(payload);
         return;
       case MESSAGE_KINDS.loads:
         this.#parts.shape.loads.received(payload);
@@ -179,31 +172,25 @@ export class PeerMessages {
       default:
         if (this.#parts.pubsub.received(from, kind, payload, isOwned)) return;
         if (this.#parts.changes.received(from, kind, payload)) return;
-        // A newer node may send kinds that this version does not know, and a keep-alive has no content.
+        // Other kinds are ignored: a greeting was read before the link came up, and a keep-alive has no content.
         this.#parts.scrub.received(from, kind, payload);
     }
-  }
-
-  /** Not with the other leaders at the start of a link: a node of an earlier build must not hear of this one. */
-  #tellEphemeralLeader(node: NodeId): void {
-    const { ephemeral, peers } = this.#parts;
-    if (ephemeral.replica?.isServing !== true) return;
-    peers.sendServing(node, ephemeral.replica);
-    peers.wake();
   }
 
   linkUp(node: NodeId): void {
     this.#parts.leaderships.linkUp(node);
     this.#parts.peers.sendAddress(node);
     this.#parts.founding.linkUp(node);
-    this.#parts.formats.linkUp(node);
     this.#parts.members.linkUp(node);
     this.#parts.pubsub.linkUp(node);
     for (const replica of this.#parts.engine.replicas.values())
       if (replica.isServing) this.#parts.peers.sendServing(node, replica);
+    const { replica: ephemeral } = this.#parts.ephemeral;
+    if (ephemeral?.isServing === true) this.#parts.peers.sendServing(node, ephemeral);
     this.#parts.engine.nodeFound(node);
-    this.#parts.ephemeral.replica?.nodeFound(node);
+    ephemeral?.nodeFound(node);
     this.#parts.peers.wake();
+    this.#parts.version.disconnectIfOutdated(node);
   }
 
   linkDown(node: NodeId): void {

@@ -37,8 +37,6 @@ export interface PeersHost {
   readonly bootEpoch: number;
   /** True if this node's replica of the group supports the leader of a term (raft/read-index.ts). */
   supports(group: GroupId, term: Term): boolean;
-  /** False if the node runs a build that has no route to the group, and must not hear of it. */
-  knows(node: NodeId, group: GroupId): boolean;
 }
 
 export class Peers {
@@ -81,7 +79,7 @@ export class Peers {
     this.#addresses.set(from, { host, port, hostname });
   }
 
-  /** u32 port. It follows the address, in a message of its own, which earlier builds ignore. */
+  /** u32 port. It follows the address, in a message of its own. */
   tlsPortTold(from: NodeId, payload: Buffer): void {
     this.#addresses.set(from, { ...this.addressOf(from), tlsPort: new ByteReader(payload).u32() });
   }
@@ -107,7 +105,7 @@ export class Peers {
   sendServing(to: NodeId, replica: Replica): void {
     const { transport } = this.#host;
     // The replica may have lost its leadership in this turn, and the present term may be another leader's.
-    if (replica.core.role !== 'leader' || !this.#host.knows(to, replica.group)) return;
+    if (replica.core.role !== 'leader') return;
     const writer = transport.begin(to, MESSAGE_KINDS.serving, false);
     if (writer === null) return;
     writer.u32(replica.group);

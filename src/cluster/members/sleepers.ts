@@ -13,7 +13,7 @@
  * - A replica that is roused, or refuses to sleep, tells the nodes that believe it asleep, and theirs are roused too. These messages
  *   are lost only with the link, whose end rouses all. So nobody goes on sleeping on a leader that has resigned or was restarted.
  * - Pulses only delay elections. They confirm no read and renew no lease: the lease of a sleeping leader runs out.
- * - A group with a member of an earlier build, or one that does not answer, stays awake.
+ * - A group with a member that does not answer stays awake.
  *
  * Heartbeats also carry clocks, so pulses do: the wall clock (partition/wall-time.ts), and the monotonic clock, by which a follower
  * continues the leader's partition time. Partition time may run a thousandth slower than that, so each pulse has the readings of
@@ -28,7 +28,7 @@ import type { Engine } from '../../partition/replica/engine.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import type { Transport } from '../../transport/transport.ts';
 import { MESSAGE_KINDS } from '../message-kinds.ts';
-import { type DataFormats, PROTOCOLS } from './data-formats.ts';
+import type { ClusterVersion } from './cluster-version.ts';
 import {
   type GroupTime,
   readAsleep,
@@ -46,7 +46,7 @@ export interface SleepersHost {
   readonly platform: { readonly clock: Clock; readonly timers: Timers };
   readonly engine: Pick<Engine, 'replicas' | 'ticking' | 'setTicking'>;
   readonly transport: Pick<Transport, 'begin' | 'end' | 'flush' | 'isUp'>;
-  readonly formats: Pick<DataFormats, 'follows'>;
+  readonly version: Pick<ClusterVersion, 'has'>;
   readonly electionTicks: number;
   /** Ticks between two pulses. */
   readonly idleHeartbeatTicks: number;
@@ -104,11 +104,11 @@ export class Sleepers {
   // Falling asleep
 
   #maybeLull(replica: Replica): void {
-    const { transport, formats, platform } = this.#host;
+    const { transport, version, platform } = this.#host;
     const { core, group, term, lastIndex: index } = replica;
-    if (!isIdleLeader(replica)) return;
+    if (!version.has('sleep') || !isIdleLeader(replica)) return;
     const nodes = core.followers().map(({ id }) => id);
-    if (!nodes.every((node) => transport.isUp(node) && formats.follows(node, PROTOCOLS.sleep))) return;
+    if (!nodes.every((node) => transport.isUp(node))) return;
     if (!core.sleepAsLeader()) return;
     const partners = nodes.map((node) => this.#partner(node));
     const monotonicMs = Math.floor(platform.clock.monotonicMs());

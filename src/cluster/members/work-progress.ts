@@ -29,8 +29,6 @@ export interface WorkProgressOptions {
   readonly engine: Engine;
   readonly router: Router;
   readonly peers: Peers;
-  /** False if the node runs a build that has no route to the group. */
-  knows(node: NodeId, group: GroupId): boolean;
 }
 
 interface Seen {
@@ -96,7 +94,7 @@ export class WorkProgress {
 
   /** u32 group. */
   #tell(to: NodeId, group: GroupId): void {
-    if (to === this.#options.node || to === 0 || !this.#options.knows(to, group)) return;
+    if (to === this.#options.node || to === 0) return;
     const writer = this.#options.transport.begin(to, MESSAGE_KINDS.progress, true);
     if (writer === null) return;
     writer.u32(group);

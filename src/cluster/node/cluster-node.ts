@@ -32,7 +32,6 @@ import type {
 } from '../api.ts';
 import type { OpenedReplica, Opening } from '../ephemeral/ephemeral-class.ts';
 import type { Holds } from '../holds.ts';
-import { PROTOCOLS } from '../members/data-formats.ts';
 import type { Leaderships } from '../members/leaderships.ts';
 import type { ClientAddress } from '../members/peers.ts';
 import { statusOf } from '../members/replica-status.ts';
@@ -121,6 +120,7 @@ export class ClusterNode implements Cluster, WholeNode {
   async start(): Promise<void> {
     await this.#replicas.openAll();
     await this.#parts.transport.start();
+    this.#parts.version.start();
     this.engine.start();
     this.scrub.start();
     this.users.start();
@@ -146,6 +146,7 @@ export class ClusterNode implements Cluster, WholeNode {
     await this.#parts.quarantine.close();
     await this.#parts.timeLag.close();
     await this.#parts.members.close();
+    await this.#parts.version.close();
     await this.#parts.transport.close();
   }
 
@@ -153,6 +154,7 @@ export class ClusterNode implements Cluster, WholeNode {
   runDue(): void {
     const nextMs = Math.min(this.#parts.router.runDue(), this.#parts.groupReads.runDue());
     this.#parts.founding.tick();
+    this.#parts.version.tick();
     this.#parts.quarantine.tick();
     this.leaderships.moveToPreferred();
     this.#parts.clockCheck.compare();
@@ -185,6 +187,10 @@ export class ClusterNode implements Cluster, WholeNode {
 
   get self(): NodeDescription {
     return this.#describe(this.#topology.self);
+  }
+
+  get version(): number {
+    return this.#parts.version.current;
   }
 
   get isReady(): boolean {
@@ -220,6 +226,7 @@ export class ClusterNode implements Cluster, WholeNode {
       isSelf,
       state: isDraining ? 'draining' : node.state,
       zone: node.zone,
+      newestVersion: this.#parts.version.newestAt(node.id),
       isConnected: isSelf || this.#parts.transport.isUp(node.id),
     };
   }
@@ -283,12 +290,11 @@ export class ClusterNode implements Cluster, WholeNode {
   }
 
   #ephemeralRefusal({ asOf = 0 }: Work): Reply | undefined {
-    const { router, transport, formats } = this.#parts;
+    const { router, version } = this.#parts;
     if (asOf !== 0) return notEphemeral('KAHUNA.ASOF');
     if (router.route(EPHEMERAL_GROUP).leader !== 0 || this.ephemeral.voters.length > 0) return undefined;
     if (this.#options.ephemeralBytesMax() === 0) return EPHEMERAL_OFF;
-    const isEarlier = (node: NodeId): boolean => transport.isUp(node) && !formats.follows(node, PROTOCOLS.ephemeral);
-    return this.#topology.others.some(isEarlier) ? EPHEMERAL_TOO_EARLY : undefined;
+    return version.has('ephemeral') ? undefined : EPHEMERAL_TOO_EARLY;
   }
 
   /** Cluster clients add up the keys of all masters. The ephemeral ones count at the master of the first partition. */

@@ -12,6 +12,7 @@ import type { DataStore } from '../../storage/data/types.ts';
 import type { RaftLog } from '../../storage/log/types.ts';
 import type { Identity } from '../../transport/handshake.ts';
 import type { ScriptCatalog } from '../api.ts';
+import type { StartingVersion } from '../members/cluster-version.ts';
 import type { ScrubSettings } from '../scrub/scrub-rounds.ts';
 import type { BalanceSettings } from '../shape/balancer.ts';
 import type { LiveTopology } from '../topology.ts';
@@ -22,6 +23,7 @@ export interface ClusterNodeOptions {
   /** Further nodes may join: a single node then opens its port for them. */
   readonly mayGrow: boolean;
   readonly identity: Identity;
+  readonly version: StartingVersion;
   readonly secret: string;
   readonly raftLog: RaftLog;
   readonly data: DataStore;

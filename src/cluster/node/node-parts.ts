@@ -4,7 +4,7 @@
  */
 import { Alarm } from '../../base/alarm.ts';
 import { mustExist } from '../../base/assert.ts';
-import { EPHEMERAL_GROUP, type GroupId, METADATA_GROUP, type NodeId, SLOT_COUNT, type Term } from '../../base/ids.ts';
+import { EPHEMERAL_GROUP, type GroupId, METADATA_GROUP, SLOT_COUNT, type Term } from '../../base/ids.ts';
 import { slotOfKey, slotOfPrefix, tagOfSlot } from '../../base/slots.ts';
 import type { DataCommand } from '../../commands/define.ts';
 import type { Job } from '../../partition/evaluate/job.ts';
@@ -28,7 +28,7 @@ import { EphemeralClass, type OpenedReplica, type Opening } from '../ephemeral/e
 import { holdRows, Holds, readHolds } from '../holds.ts';
 import { AppliedBarrier } from '../members/applied-barrier.ts';
 import { ClockCheck } from '../members/clock-check.ts';
-import { DataFormats, PROTOCOLS } from '../members/data-formats.ts';
+import { ClusterVersion } from '../members/cluster-version.ts';
 import { EarlyPreVote } from '../members/early-pre-vote.ts';
 import { Founding } from '../members/founding.ts';
 import { Leaderships } from '../members/leaderships.ts';
@@ -104,7 +104,7 @@ export class NodeParts {
   readonly quarantine: Quarantine;
   readonly scrub: Scrub;
   readonly founding: Founding;
-  readonly formats: DataFormats;
+  readonly version: ClusterVersion;
   readonly sleepers: Sleepers;
   readonly clockCheck: ClockCheck;
   readonly timeLag: TimeLag;
@@ -153,8 +153,22 @@ export class NodeParts {
         },
       },
     });
+    this.version = new ClusterVersion(options.version, {
+      platform,
+      log,
+      dataDirectory: options.dataDirectory,
+      data,
+      topology,
+      transport: () => this.transport,
+      // The first list waits until all groups have begun: a node that starts with a list founds none.
+      mayDecide: () =>
+        this.#replicaOf(METADATA_GROUP)?.isServing === true &&
+        (topology.list.epoch !== undefined || topology.groups.every((id) => this.router.route(id).leader !== 0)),
+      changeMembers: (next) => this.members.change(next),
+    });
     this.transport = new Transport({
       platform,
+      version: this.version,
       identity: options.identity,
       secret: options.secret,
       listen: options.listen,
@@ -198,8 +212,6 @@ export class NodeParts {
       otherReplicas: () => (this.ephemeral.replica === undefined ? [] : [this.ephemeral.replica]),
     });
     const supports = (group: GroupId, term: Term): boolean => this.#replicaOf(group)?.core.supports(term) ?? false;
-    const knows = (node: NodeId, group: GroupId): boolean =>
-      group !== EPHEMERAL_GROUP || this.formats.follows(node, PROTOCOLS.ephemeral);
     this.peers = new Peers({
       platform,
       transport: this.transport,
@@ -209,7 +221,6 @@ export class NodeParts {
       },
       bootEpoch: options.identity.bootEpoch,
       supports,
-      knows,
     });
     this.snapshotSender = new SnapshotSender({
       platform,
@@ -356,7 +367,7 @@ export class NodeParts {
       get wholes() {
         return wholesOf(topology);
       },
-      mayHalt: () => !topology.others.some((other) => this.formats.isBehind(other, PROTOCOLS.halts)),
+      mayHalt: () => this.version.has('globalLocks'),
       groupOf: (key) => partitionOfSlot(topology.partitions, slotOfKey(key)).id,
       replicas: () => this.engine.replicas.values(),
       isConnected: (node, bootEpoch) => this.transport.isUp(node) && this.peers.bootEpochOf(node) === bootEpoch,
@@ -386,7 +397,6 @@ export class NodeParts {
       engine: this.engine,
       router: this.router,
       peers: this.peers,
-      knows,
     });
     this.forwarder = new Forwarder({
       transport: this.transport,
@@ -489,13 +499,12 @@ export class NodeParts {
       replicas: () => this.engine.replicas.values(),
       nameOf: (node) => topology.nodes.find(({ id }) => id === node)?.name ?? String(node),
     });
-    this.formats = new DataFormats(this.transport, topology.others);
     const electionTicks = electionTicksOf(options);
     this.sleepers = new Sleepers({
       platform,
       engine: this.engine,
       transport: this.transport,
-      formats: this.formats,
+      version: this.version,
       electionTicks,
       idleHeartbeatTicks: idleHeartbeatTicksOf(electionTicks),
     });
@@ -520,6 +529,7 @@ export class NodeParts {
       topology,
       transport: this.transport,
       text: this.memberText,
+      version: this.version,
       disk: platform.disk,
       timers: platform.timers,
       process: platform.process,
@@ -537,7 +547,6 @@ export class NodeParts {
         this.changes.subscriptions.partitionsReshaped(reshaped);
       },
       changed: () => {
-        this.formats.nodesChanged(topology.others);
         this.transport.setPeers(peersOf(topology));
         node.membersChanged();
         this.pubsub.nodesChanged();

@@ -308,7 +308,7 @@ export class NodeReplicas implements ReplicaHost {
   }
 
   get readsNewFormat(): boolean {
-    return this.#parts.formats.areNew;
+    return this.#parts.version.has('indirectRecords');
   }
 
   lastProgressMs(group: GroupId): number {

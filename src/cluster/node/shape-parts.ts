@@ -1,9 +1,9 @@
 /** Creates the parts of a node that change the shape of the cluster (shape/). */
 import type { GroupId, NodeId } from '../../base/ids.ts';
 import { ErrorReply, ReplyError } from '../../resp/reply.ts';
-import { type DataFormats, PROTOCOLS } from '../members/data-formats.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
 import type { Transport } from '../../transport/transport.ts';
+import type { ClusterVersion } from '../members/cluster-version.ts';
 import type { Members } from '../members/members.ts';
 import type { Peers } from '../members/peers.ts';
 import { confirmRow, mergeFactsOf, mergeFactsRow } from '../metadata/internal-rows.ts';
@@ -19,6 +19,7 @@ import { Merges, type MergesHost } from '../shape/merges.ts';
 import { Operations } from '../shape/operations.ts';
 import { Seats } from '../shape/seats.ts';
 import { Splits } from '../shape/splits.ts';
+import type { Feature } from '../versions.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
 
 interface OtherParts {
@@ -27,7 +28,7 @@ interface OtherParts {
   readonly transport: Transport;
   readonly router: Router;
   readonly calls: GroupCalls;
-  readonly formats: DataFormats;
+  readonly version: ClusterVersion;
   readonly members: Members;
   readonly memberText: SharedText;
   readonly peers: Peers;
@@ -47,7 +48,7 @@ export class ShapeParts {
     parts: OtherParts,
     stageOf: MergesHost['stageOf'],
   ) {
-    const { transport, router, formats } = parts;
+    const { transport, router, version } = parts;
     const isUp = (node: NodeId): boolean => node === topology.self.id || transport.isUp(node);
     const host = {
       clock: platform.clock,
@@ -59,7 +60,7 @@ export class ShapeParts {
       text: parts.memberText,
       replicas: parts.engine.replicas,
       leaderOf: (group: GroupId) => router.route(group).leader,
-      areAllUpgraded: () => topology.others.every((node) => !isUp(node) || formats.follows(node, PROTOCOLS.moves)),
+      areAllUpgraded: () => version.has('moves'),
     };
     this.seats = new Seats({
       ...host,
@@ -70,8 +71,8 @@ export class ShapeParts {
         if (reply instanceof ErrorReply) throw new ReplyError(reply);
       },
     });
-    const areAllReady = (): boolean => formats.areNew && topology.others.every(isUp);
-    this.splits = new Splits({ ...host, areAllReady });
+    const areAllReadyFor = (feature: Feature) => (): boolean => version.has(feature) && topology.others.every(isUp);
+    this.splits = new Splits({ ...host, areAllReady: areAllReadyFor('splits') });
     this.merges = new Merges({
       ...host,
       stageOf,
@@ -84,7 +85,8 @@ export class ShapeParts {
       },
     });
     const factsOf = (group: GroupId) => parts.calls.call(group, mergeFactsRow, []).then(mergeFactsOf);
-    const merge = (pair: readonly [GroupId, GroupId]) => requestMerge({ ...host, areAllReady, factsOf }, pair);
+    const merge = (pair: readonly [GroupId, GroupId]) =>
+      requestMerge({ ...host, areAllReady: areAllReadyFor('merges'), factsOf }, pair);
     this.loads = new Loads({ ...host, ...balance, data, transport });
     this.balancer = new Balancer({ ...host, settings: balance, loads: this.loads, splits: this.splits, merge });
     this.operations = new Operations({

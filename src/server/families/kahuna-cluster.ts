@@ -110,6 +110,7 @@ const nodes = sessionCommand({
           ],
           ['state', node.state],
           ['zone', node.zone === '' ? null : node.zone],
+          ['newest-version', node.newestVersion === 0 ? null : node.newestVersion],
         ]),
     ),
 });

@@ -341,6 +341,8 @@ function kahuna(context: ServerContext): InfoFields {
   return [
     ['kahuna_version', context.version],
     ['cluster_id', view.clusterId],
+    ['cluster_version', view.version],
+    ['node_newest_version', view.self.newestVersion],
     ['node_name', view.self.name],
     ['node_id', view.self.id],
     ['node_hex_id', view.self.hexId],

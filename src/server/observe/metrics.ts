@@ -235,6 +235,18 @@ const METRICS: readonly Metric[] = [
     read: ({ cluster }) => clusterHealth(cluster).slotsUnserved,
   },
   {
+    name: 'kahuna_cluster_version',
+    type: 'gauge',
+    help: 'Version of the cluster, which decides the data format and the messages in use.',
+    read: ({ cluster }) => cluster.version,
+  },
+  {
+    name: 'kahuna_node_newest_version',
+    type: 'gauge',
+    help: 'Newest version of the cluster that the build of this node knows.',
+    read: ({ cluster }) => cluster.self.newestVersion,
+  },
+  {
     name: 'kahuna_node_connected',
     type: 'gauge',
     help: '1 if this node has a link to the peer.',

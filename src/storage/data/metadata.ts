@@ -18,7 +18,10 @@ import { KahunaError } from '../../base/errors.ts';
 import type { GroupId, LogIndex, NodeId, Term, Timestamp } from '../../base/ids.ts';
 import type { RecordRange } from './types.ts';
 
-/** Raised when an older version of Kahuna could misread data that a newer one wrote; docs/upgrading.md lists the numbers. */
+/**
+ * The newest format that this build reads. It is raised when an earlier build could misread new data, together with the
+ * version of the cluster that brings it (cluster/versions.ts). docs/upgrading.md lists the numbers.
+ */
 export const DATA_FORMAT = 6;
 
 /** Keys with this first byte or a greater one are not records. */

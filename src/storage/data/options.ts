@@ -13,6 +13,11 @@ export interface DataStoreOptions {
    */
   readonly store: KeyValueStore;
   readonly identity: DataIdentity;
+  /**
+   * The store is marked with at least the format `current`, and refused if it has a later one than `newest`. Default:
+   * DATA_FORMAT for both.
+   */
+  readonly formats?: { readonly current: number; readonly newest: number };
   /** The page cache has survived since the last start if this value is the same; empty if unknown. */
   readonly machineBootId: string;
   readonly process: ProcessControl;

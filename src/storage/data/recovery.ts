@@ -62,18 +62,29 @@ export async function recoverStore(options: DataStoreOptions): Promise<Recovered
 
 const NO_HISTORY: StoredHistory = { mode: 'off', since: 0, floor: 0 };
 
+/** The format with which a store is marked; null if it is new, or if the mark is damaged, which `recoverStore` reports. */
+export function storedFormat(store: KeyValueStore): number | null {
+  try {
+    const value = store.getSync(IDENTITY_KEY);
+    return value === undefined ? null : decodeIdentity(value).format;
+  } catch (error) {
+    if (error instanceof KahunaError) return null;
+    throw error;
+  }
+}
+
 /** Returns whether the store is new; a new store is assigned to this node. */
 async function checkIdentity(options: DataStoreOptions): Promise<boolean> {
-  const { store, identity, directory } = options;
+  const { store, identity, directory, formats = { current: DATA_FORMAT, newest: DATA_FORMAT } } = options;
   const value = store.getSync(IDENTITY_KEY);
   if (value === undefined) {
     await checkEmpty(options);
-    await writeIdentity(options);
+    await writeIdentity(options, formats.current);
     return true;
   }
   const found = decodeIdentity(value);
-  if (found.format > DATA_FORMAT) {
-    throw wrongDirectory(`${directory} has data format ${found.format}; this version reads up to ${DATA_FORMAT}`);
+  if (found.format > formats.newest) {
+    throw wrongDirectory(`${directory} has data format ${found.format}; this version reads up to ${formats.newest}`);
   }
   if (found.clusterId !== identity.clusterId || found.nodeId !== identity.nodeId) {
     throw wrongDirectory(
@@ -81,20 +92,20 @@ async function checkIdentity(options: DataStoreOptions): Promise<boolean> {
         `not to node ${identity.nodeId} of cluster ${identity.clusterId}`,
     );
   }
-  if (found.format < DATA_FORMAT) {
+  if (found.format < formats.current) {
     // The formats differ only by additions, which versions that know format 1 alone must not meet.
-    await writeIdentity(options);
+    await writeIdentity(options, formats.current);
     options.log.info('the data directory has a new format, which earlier versions refuse', {
       from: found.format,
-      to: DATA_FORMAT,
+      to: formats.current,
     });
   }
   return false;
 }
 
-async function writeIdentity({ store, identity, disk, directory }: DataStoreOptions): Promise<void> {
+async function writeIdentity({ store, identity, disk, directory }: DataStoreOptions, format: number): Promise<void> {
   const batch = store.batch();
-  batch.put(IDENTITY_KEY, encodeIdentity({ ...identity, format: DATA_FORMAT }));
+  batch.put(IDENTITY_KEY, encodeIdentity({ ...identity, format }));
   await writeBatch(batch);
   await syncWriteAhead(disk, directory);
 }

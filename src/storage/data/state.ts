@@ -39,9 +39,11 @@ import type { KeyValueStore, StoreBatch } from './key-value-store.ts';
 import {
   EMPTY_GROUP,
   encodeGroup,
+  encodeIdentity,
   encodePart,
   encodeReplacement,
   groupKey,
+  IDENTITY_KEY,
   NODE_PREFIX,
   partKey,
   replacementKey,
@@ -51,7 +53,7 @@ import {
 import type { DataStoreOptions } from './options.ts';
 import { findMisread } from './point-reads.ts';
 import { openRecord } from './records.ts';
-import { type RecoveredStore, recoverStore } from './recovery.ts';
+import { type RecoveredStore, recoverStore, storedFormat } from './recovery.ts';
 import { hashRange, scrubRange } from './scrub.ts';
 import { inSlotOrder } from './slot-order.ts';
 import { RangeIterator, StoreView } from './snapshot.ts';
@@ -380,6 +382,15 @@ class KeyValueDataStore implements DataStore {
 
   async #syncUnlessClosed(): Promise<void> {
     if (!this.#isClosed) await this.sync();
+  }
+
+  async markFormat(format: number): Promise<void> {
+    this.#assertOpen();
+    if (format <= (storedFormat(this.#store) ?? 0)) return;
+    const batch = this.#store.batch();
+    batch.put(IDENTITY_KEY, encodeIdentity({ ...this.#options.identity, format }));
+    await this.#writer.writeAsync(batch);
+    await this.sync();
   }
 
   async historySettled(): Promise<void> {

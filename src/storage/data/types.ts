@@ -131,6 +131,9 @@ export interface DataStore {
   /** Makes everything applied so far durable, even if LevelDB has started new files meanwhile. */
   sync(): Promise<void>;
 
+  /** Marks the store durably with a data format, unless it has this one or a later one. Earlier builds refuse it then. */
+  markFormat(format: number): Promise<void>;
+
   /**
    * Starts to replace ranges by the stream of a snapshot. Until `finish` of the result sets the applied state, the
    * group is marked as incomplete: after a crash, `recovered` reports index 0 and the ranges are empty. Without

@@ -1,0 +1,76 @@
+/**
+ * The first messages of a link, by which two nodes find out whether their builds can run in one cluster. Neither handles
+ * or sends anything else before it has read the other's greeting.
+ *
+ *   version:   u32 the cluster's version at the sender (transport/channel.ts); absent up to version 3
+ *   format:    u32 the newest data format that the sender reads
+ *   protocol:  u32 the newest version that the sender knows; it ends the greeting
+ *
+ * Release 0.2.0 sends the same, after its address and its blank groups. Release 0.1.0 sends no greeting. It is recognised
+ * by any other message, at the latest by its first keep-alive message.
+ */
+import { ByteReader } from '../../base/bytes.ts';
+import type { Channel } from '../../transport/channel.ts';
+import { LINK_KINDS } from '../../transport/frames.ts';
+import { MESSAGE_KINDS } from '../message-kinds.ts';
+import { type KnownVersions, newestOf } from '../versions.ts';
+
+export interface Greeting {
+  /** 0 if the sender did not say. */
+  readonly clusterVersion: number;
+  readonly dataFormat: number;
+  readonly newestVersion: number;
+}
+
+const BEFORE_GREETING: ReadonlySet<number> = new Set([
+  MESSAGE_KINDS.address,
+  MESSAGE_KINDS.tlsPort,
+  MESSAGE_KINDS.blank,
+]);
+
+export function sendGreeting(channel: Pick<Channel, 'begin' | 'end' | 'flush'>, known: KnownVersions): void {
+  const { dataFormat, number } = newestOf(known);
+  channel.begin(MESSAGE_KINDS.format).u32(dataFormat);
+  channel.end();
+  channel.begin(MESSAGE_KINDS.protocol).u32(number);
+  channel.end();
+  channel.flush();
+}
+
+/** Rejects if the connection ends or stays silent first. */
+export function readGreeting(channel: Pick<Channel, 'preview'>): Promise<Greeting> {
+  const greeting = { clusterVersion: 0, dataFormat: 0, newestVersion: 0 };
+  return channel.preview((kind, payload) => {
+    if (kind === LINK_KINDS.version) greeting.clusterVersion = new ByteReader(payload).u32();
+    else if (kind === MESSAGE_KINDS.format) greeting.dataFormat = new ByteReader(payload).u32();
+    else if (kind === MESSAGE_KINDS.protocol) return { ...greeting, newestVersion: new ByteReader(payload).u32() };
+    else if (!BEFORE_GREETING.has(kind)) return greeting;
+    return null;
+  });
+}
+
+export interface Incompatibility {
+  /** The node whose build is too old. */
+  readonly outdated: 'this' | 'other';
+  readonly reason: string;
+}
+
+/** Null if a node with this build and at this version of the cluster can work with the sender of the greeting. */
+export function incompatibilityOf(known: KnownVersions, current: number, other: Greeting): Incompatibility | null {
+  const [oldest] = known;
+  if (other.clusterVersion > newestOf(known).number)
+    return { outdated: 'this', reason: tooOldFor(known, other.clusterVersion) };
+  if (other.newestVersion < oldest.number || other.dataFormat < oldest.dataFormat) {
+    const reason =
+      'the other node runs a build that is too old to run beside this one, such as release 0.1.0: ' +
+      'stop all nodes, then start them with the new build (docs/upgrading.md)';
+    return { outdated: 'other', reason };
+  }
+  if (other.newestVersion >= current) return null;
+  const reason = `the cluster has version ${current}, and the build of the other node knows versions up to ${other.newestVersion}: upgrade that node`;
+  return { outdated: 'other', reason };
+}
+
+export function tooOldFor(known: KnownVersions, clusterVersion: number): string {
+  return `the cluster has version ${clusterVersion}, and this build knows versions up to ${newestOf(known).number}: upgrade this node`;
+}

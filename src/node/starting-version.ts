@@ -1,0 +1,24 @@
+/** Finds the cluster version (cluster/versions.ts) at which a node starts, before its log and its database are opened. */
+import { type BuildCheck, checkBuilds } from '../cluster/members/build-check.ts';
+import type { StartingVersion } from '../cluster/members/cluster-version.ts';
+import { tooOldFor } from '../cluster/members/greeting.ts';
+import { loadVersion } from '../cluster/members/version-file.ts';
+import type { MemberList } from '../cluster/topology.ts';
+import { newestOf } from '../cluster/versions.ts';
+
+/** Ends the process if this build does not fit the directory or the other members. The directory must be locked. */
+export async function findStartingVersion(
+  check: BuildCheck,
+  list: MemberList,
+  directory: string,
+): Promise<StartingVersion> {
+  const { platform, known } = check;
+  const stored = await loadVersion(platform, directory);
+  const newest = newestOf(known).number;
+  const reached = Math.max(stored ?? 0, list.version ?? 0);
+  if (reached > newest) platform.process.fatal('wrongDirectory', `${directory}: ${tooOldFor(known, reached)}`);
+  // Later starts change nothing that the last one has not, so an outdated member must not keep the node down then.
+  if (stored === null || stored < known[0].number) await checkBuilds(check);
+  // A node that is alone is every member.
+  return { known, stored, current: list.nodes.length === 1 ? newest : Math.max(reached, known[0].number) };
+}

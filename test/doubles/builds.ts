@@ -1,0 +1,45 @@
+/**
+ * Three builds for tests of upgrades. They are the real code with other tables of versions, in which real features and
+ * messages arrive late. Version 4 brings a data format; version 5 brings only messages.
+ */
+import {
+  type Feature,
+  type KnownVersions,
+  type MessageName,
+  type Version,
+  VERSIONS,
+} from '../../src/cluster/versions.ts';
+import { decodeIdentity, IDENTITY_KEY } from '../../src/storage/data/metadata.ts';
+import type { MemoryDevice } from './memory-store.ts';
+
+const FOUR: Version = {
+  number: 4,
+  dataFormat: 7,
+  layouts: '',
+  messages: ['mergeStage', 'ephemeralQuery', 'ephemeralAnswer'],
+  features: ['indirectRecords', 'merges', 'globalLocks', 'ephemeral'],
+};
+const FIVE: Version = {
+  number: 5,
+  dataFormat: 7,
+  layouts: '',
+  messages: ['asleep', 'awake', 'pulse'],
+  features: ['sleep'],
+};
+
+const isEarly = (name: Feature | MessageName): boolean =>
+  [FOUR, FIVE].every(({ messages, features }) => ![...messages, ...features].includes(name));
+const THREE: Version = {
+  ...VERSIONS[0],
+  messages: VERSIONS.flatMap(({ messages }) => messages).filter(isEarly),
+  features: VERSIONS.flatMap(({ features }) => features).filter(isEarly),
+};
+
+export const BUILD_3: KnownVersions = [THREE];
+export const BUILD_4: KnownVersions = [THREE, FOUR];
+export const BUILD_5: KnownVersions = [THREE, FOUR, FIVE];
+
+/** The data format with which a store is marked. */
+export function formatOn(device: MemoryDevice): number {
+  return decodeIdentity(device.read(IDENTITY_KEY)).format;
+}

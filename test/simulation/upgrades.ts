@@ -1,0 +1,109 @@
+/** Runs whose nodes change their builds (faults/upgrades.ts), and the rules for the version of the cluster. */
+import type { ClusterNode } from '../../src/cluster/node/cluster-node.ts';
+import { type KnownVersions, newestOf, versionNumbered } from '../../src/cluster/versions.ts';
+import { BUILD_3, BUILD_4, BUILD_5, formatOn } from '../doubles/builds.ts';
+import type { ProcessEnded } from '../doubles/memory-process.ts';
+import { SeededRandom } from '../doubles/seeded-random.ts';
+import type { SimMachine } from '../doubles/sim-platform.ts';
+import type { Profile } from './profile.ts';
+import type { World } from './world.ts';
+
+export const RISEN = 'log: the cluster has a new version';
+export const REFUSED = 'outdated builds that were refused';
+const BUILDS = [BUILD_3, BUILD_4, BUILD_5];
+/** Share of the fresh seeds whose clusters are upgraded. */
+const UPGRADING_SHARE = 0.05;
+/** Tests name seeds up to this one, and a replay of theirs must be the same run. */
+const TEST_SEED_MAX = 10_000;
+/** They need features that the first build lacks. */
+const LATE_WORKLOADS: readonly string[] = ['ephemeral', 'census'];
+/** A node that joins with an outdated build stays out, and clock steps cannot be combined with restarts. */
+const UNFIT_FAULTS: readonly string[] = ['leave', 'replace', 'stepClock'];
+
+export function withSomeUpgrades(profile: Profile): Profile {
+  const isDrawn = new SeededRandom(profile.seed).fork('has upgrades').chance(UPGRADING_SHARE);
+  return isDrawn && profile.seed > TEST_SEED_MAX ? withUpgrades(profile) : profile;
+}
+
+/** At least half of all strikes give a node another build. */
+export function withUpgrades(profile: Profile): Profile {
+  const random = new SeededRandom(profile.seed).fork('upgrades');
+  const others = profile.faults.filter(
+    (name) => random.chance(3 / profile.faults.length) && !UNFIT_FAULTS.includes(name),
+  );
+  const workloads = profile.workloads.filter((name) => !LATE_WORKLOADS.includes(name));
+  return {
+    ...profile,
+    founderCount: 0,
+    faults: [...others, ...Array.from({ length: Math.max(1, others.length) }, () => 'upgrade')],
+    faultGapMs: 600,
+    workloads: workloads.length === 0 ? ['counter'] : workloads,
+  };
+}
+
+export class Upgrades {
+  readonly #world: World;
+  /** By machine, the index in BUILDS of the installed build, and of the newest one that was ever installed. */
+  readonly #installed = new Map<SimMachine, number>();
+  readonly #highest = new Map<SimMachine, number>();
+  /** By the device of a machine, which is replaced when the machine is wiped. */
+  readonly #versions = new WeakMap<object, number>();
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  /** Undefined, which is the real build, in runs without upgrades. */
+  buildOf(machine: SimMachine): KnownVersions | undefined {
+    return this.#world.profile.faults.includes('upgrade') ? BUILDS[this.#installed.get(machine) ?? 0] : undefined;
+  }
+
+  /** The machines that an operator would upgrade next. */
+  get oldest(): readonly SimMachine[] {
+    const { machines } = this.#world;
+    const lowest = Math.min(BUILDS.length - 2, ...machines.map((machine) => this.#installed.get(machine) ?? 0));
+    return machines.filter((machine) => (this.#installed.get(machine) ?? 0) === lowest);
+  }
+
+  /** One machine at a time runs an earlier build than it once had. */
+  mayGoBack(machine: SimMachine): boolean {
+    const isBack = (one: SimMachine): boolean => this.#installed.get(one) !== this.#highest.get(one);
+    return this.#installed.has(machine) && !this.#world.machines.some(isBack);
+  }
+
+  /** Installs the next or the previous build, for the next start. */
+  install(machine: SimMachine, step: 1 | -1): void {
+    const index = (this.#installed.get(machine) ?? 0) + step;
+    this.#installed.set(machine, index);
+    this.#highest.set(machine, Math.max(index, this.#highest.get(machine) ?? 0));
+    this.#world.trace(`${machine.name} gets the build of version ${newestOf(BUILDS[index]).number}`);
+  }
+
+  /** True if the node has ended because it went back too late. It is then upgraded again. */
+  wasRefused(machine: SimMachine, { message }: ProcessEnded): boolean {
+    const named = /the cluster has version (\d+), and this build knows|has data format/.exec(message);
+    if (named === null || this.buildOf(machine) === undefined) return false;
+    if (Number(named[1] ?? 4) > this.#versionMax) return false;
+    this.#world.mark(REFUSED);
+    this.#installed.set(machine, this.#highest.get(machine) ?? 0);
+    return true;
+  }
+
+  look(machine: SimMachine, { version }: ClusterNode): void {
+    const before = this.#versions.get(machine.device) ?? 0;
+    if (version === before || this.buildOf(machine) === undefined) return;
+    this.#versions.set(machine.device, version);
+    const fail = (text: string): void => this.#world.violation(`${machine.name} has version ${version}, ${text}`);
+    if (version < before) fail(`after ${before}`);
+    if (version > this.#versionMax) fail('which not every member has known');
+    const format = formatOn(machine.device);
+    if (format < versionNumbered(BUILD_5, version).dataFormat) fail(`but data format ${format}`);
+    if (format > versionNumbered(BUILD_5, this.#versionMax).dataFormat) fail(`and data format ${format} too early`);
+  }
+
+  /** The newest version that every machine has known at some time. */
+  get #versionMax(): number {
+    const indices = this.#world.machines.map((machine) => this.#highest.get(machine) ?? 0);
+    return newestOf(BUILDS[Math.min(...indices)]).number;
+  }
+}
