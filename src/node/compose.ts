@@ -231,7 +231,8 @@ function limitValues({ budget, engine }: ClusterNode, { settings, memoryCeiling 
   settings.onChange('maxmemory', apply);
   memoryCeiling?.govern({
     usedBytes: () => budget.usedBytes,
-    limit: (bytes) => {
+    limit: (bytes, overfullBytes) => {
+      budget.overfullBytes = overfullBytes;
       ceilingBytes = bytes;
       apply();
     },

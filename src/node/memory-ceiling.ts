@@ -35,8 +35,8 @@ export interface MemoryLimits {
 /** The values of a node, as the ceiling sees them. */
 export interface ResidentValues {
   usedBytes(): number;
-  /** From now on, values beyond this size leave memory. */
-  limit(bytes: number): void;
+  /** From now on, values beyond `bytes` leave memory. Beyond `overfullBytes`, writes are slowed until they can. */
+  limit(bytes: number, overfullBytes: number): void;
 }
 
 export class MemoryCeiling {
@@ -68,7 +68,7 @@ export class MemoryCeiling {
   /** Sets the limit of the values now, and whenever the ceiling changes. */
   govern(values: ResidentValues): void {
     this.#values = values;
-    values.limit(this.#bytes);
+    values.limit(this.#bytes, overfullAt(this.#bytes));
   }
 
   /** A full collection has left so much of the heap in use. */
@@ -82,7 +82,7 @@ export class MemoryCeiling {
     bytes = Math.floor(Math.min(this.#highestBytes, Math.max(CEILING_BYTES_MIN, bytes)));
     if (bytes === this.#bytes) return;
     this.#bytes = bytes;
-    this.#values.limit(bytes);
+    this.#values.limit(bytes, overfullAt(bytes));
     if (bytes === this.#highestBytes) this.#hasWarnedOfHeap = false;
     else this.#warnOfHeap(liveBytes);
   }
@@ -113,6 +113,9 @@ export class MemoryCeiling {
     });
   }
 }
+
+/** Values that have just been written exceed the ceiling for a moment. */
+const overfullAt = (ceilingBytes: number): number => ceilingBytes + Math.max(16 * MB, ceilingBytes / 32);
 
 const inMb = (bytes: number): string => `${Math.round(bytes / MB)} MB`;
 

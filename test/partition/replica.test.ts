@@ -239,6 +239,24 @@ describe('a replica whose data falls behind its log', () => {
   });
 });
 
+describe('a replica on a node that is about to run out of memory', () => {
+  it('keeps few writes waiting, because their values cannot leave memory, and takes more when they are stored', async () => {
+    const refusedOf = async (overfullBytes: number): Promise<number> => {
+      const group = await Group.create();
+      group.budget.overfullBytes = overfullBytes;
+      for (let i = 0; i < 100; i++) group.submit('SET', `k${i}`, 'x'.repeat(10_000));
+      await group.pass(200);
+      group.submit('SET', 'later', 'x');
+      await group.pass(200);
+      assert.doesNotMatch(group.answers.at(-1) ?? '', /TRYAGAIN/);
+      assert.equal(group.answers.length, 101);
+      return group.answers.filter((answer) => answer.includes('TRYAGAIN')).length;
+    };
+    assert.equal(await refusedOf(Number.POSITIVE_INFINITY), 0);
+    assert.ok((await refusedOf(1)) > 50);
+  });
+});
+
 describe('a replica that hands leadership over in vain', () => {
   it('evaluates what was loaded meanwhile when it leads on', async () => {
     const group = await Group.create();

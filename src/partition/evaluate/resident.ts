@@ -17,6 +17,7 @@ import { earlierOf } from '../../values/collections/ends.ts';
 import { residentBytes } from '../../values/memory.ts';
 import { SPACE_COUNT, type Space, TRANSACTION_SPACE, type Value } from '../../values/value.ts';
 import type { KeyLock, KeyLocks } from '../records/key-locks.ts';
+import { APPLY_EARLY_BYTES } from '../limits.ts';
 import { KeyTable } from './key-table.ts';
 import { Tombstones } from './tombstones.ts';
 
@@ -82,6 +83,8 @@ export class MemoryBudget {
   usedBytes = 0;
   /** 0 = unlimited. */
   limitBytes: number;
+  /** Beyond this the process is about to run out of memory (node/memory-ceiling.ts). */
+  overfullBytes = Number.POSITIVE_INFINITY;
 
   constructor(limitBytes: number) {
     this.limitBytes = limitBytes;
@@ -89,6 +92,14 @@ export class MemoryBudget {
 
   get isExceeded(): boolean {
     return this.limitBytes !== 0 && this.usedBytes > this.limitBytes;
+  }
+
+  /**
+   * The bytes of changes that a partition may keep waiting for a majority or for LevelDB. Their keys cannot leave memory,
+   * so an overfull node takes writes only as fast as it stores them.
+   */
+  waitingBytesMax(usualBytes: number): number {
+    return this.usedBytes > this.overfullBytes ? APPLY_EARLY_BYTES : usualBytes;
   }
 }
 

@@ -47,14 +47,17 @@ export class PendingAnswers {
 
   /** True if the log accepts no writes, because too many bytes are uncommitted. */
   get isLogFull(): boolean {
-    return this.#inflight.bytes + this.#batch.sizeBytes >= UNCOMMITTED_BYTES_MAX || this.#host.isBackedUp;
+    return (
+      this.#inflight.bytes + this.#batch.sizeBytes >= this.#host.budget.waitingBytesMax(UNCOMMITTED_BYTES_MAX) ||
+      this.#host.isBackedUp
+    );
   }
 
   /** The same for short writes: long entries do not count, so one long value does not stop short writes. */
   get isLogFullOfShort(): boolean {
     const openBytes = Math.min(this.#batch.sizeBytes, UNCOUNTED_ENTRY_BYTES);
     const bytes = this.#inflight.bytes - this.#host.longUncommittedBytes + openBytes;
-    return bytes >= UNCOMMITTED_BYTES_MAX || this.#host.isBackedUpByShort;
+    return bytes >= this.#host.budget.waitingBytesMax(UNCOMMITTED_BYTES_MAX) || this.#host.isBackedUpByShort;
   }
 
   /** The job has changed something: its answer leaves when the open batch has committed. */

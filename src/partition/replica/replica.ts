@@ -203,7 +203,10 @@ export class Replica implements LeadingReplica, LogWindowHost {
   }
 
   get isBackedUp(): boolean {
-    return this.applier.pendingBytes > UNAPPLIED_BYTES_MAX || this.window.excessWithShedBytes > LOG_BYTES_MAX;
+    return (
+      this.applier.pendingBytes > this.budget.waitingBytesMax(UNAPPLIED_BYTES_MAX) ||
+      this.window.excessWithShedBytes > LOG_BYTES_MAX
+    );
   }
 
   get readsNewFormat(): boolean {
@@ -217,8 +220,8 @@ export class Replica implements LeadingReplica, LogWindowHost {
   get isBackedUpByShort(): boolean {
     const { applier, window, core } = this;
     return (
-      applier.pendingBytes - window.longBytes(applier.index, core.commitIndex) > UNAPPLIED_BYTES_MAX ||
-      window.excessOfShortBytes > LOG_BYTES_MAX
+      applier.pendingBytes - window.longBytes(applier.index, core.commitIndex) >
+        this.budget.waitingBytesMax(UNAPPLIED_BYTES_MAX) || window.excessOfShortBytes > LOG_BYTES_MAX
     );
   }
 
