@@ -5,17 +5,16 @@
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as pause } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
-import { build } from 'esbuild';
 import { freePorts } from '../../compat/harness/ports.ts';
 import { splitQuotedWords } from '../../src/base/quoted-words.ts';
 import { formatForPeople } from '../../src/bin/cli-format.ts';
 import { CommandClient } from '../../src/node/command-client.ts';
+import { bundlePrograms } from '../support/programs.ts';
 
 interface Ended {
   readonly code: number | null;
@@ -23,26 +22,7 @@ interface Ended {
   readonly err: string;
 }
 
-const ROOT = fileURLToPath(new URL('../../', import.meta.url));
-const CACHE = join(ROOT, 'node_modules/.cache');
-/** Below node_modules, where the programs find their packages. */
 let bundles = '';
-
-async function bundle(): Promise<void> {
-  mkdirSync(CACHE, { recursive: true });
-  bundles = mkdtempSync(join(CACHE, 'programs-'));
-  copyFileSync(join(ROOT, 'package.json'), join(bundles, 'package.json'));
-  await build({
-    entryPoints: ['server', 'cli', 'cluster'].map((name) => join(ROOT, `src/bin/kahuna-${name}.ts`)),
-    bundle: true,
-    splitting: true,
-    packages: 'external',
-    platform: 'node',
-    target: 'node20',
-    format: 'esm',
-    outdir: join(bundles, 'dist/bin'),
-  });
-}
 
 function start(program: string, args: readonly string[]): ChildProcess {
   return spawn(process.execPath, [join(bundles, `dist/bin/${program}.js`), ...args], {
@@ -99,7 +79,7 @@ describe('the programs', function () {
   let clusterPort = 0;
 
   before(async () => {
-    await bundle();
+    bundles = await bundlePrograms();
     clusterPort = await freePort();
     const args = ['--port', '0', '--bind', '127.0.0.1', '--dir', data, '--cluster-port', String(clusterPort)];
     server = start('kahuna-server', args);

@@ -3,7 +3,7 @@ import { strict as assert } from 'node:assert';
 import { KahunaError } from '../../src/base/errors.ts';
 import { silentLogger } from '../../src/base/log.ts';
 import type { Channel } from '../../src/transport/channel.ts';
-import { REFUSAL_REPEAT_MS, SILENCE_MAX_MS } from '../../src/transport/limits.ts';
+import { REFUSAL_REPEAT_MS, SILENCE_MAX_MS, UNREACHABLE_MS } from '../../src/transport/limits.ts';
 import { Transport } from '../../src/transport/transport.ts';
 import { MemoryNetwork } from '../doubles/memory-network.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
@@ -307,6 +307,31 @@ describe('transport', () => {
     await world.start(2, [1, 2], 'other');
     await world.time.pass(2_000);
     assert.equal(a.warnings.length, 3);
+  });
+
+  it('warns once why a link stays down, on either side, and again after it was up', async () => {
+    for (const [own, other] of [
+      [1, 2],
+      [2, 1],
+    ] as const) {
+      const world = new World();
+      const node = await world.start(own);
+      await world.time.pass(UNREACHABLE_MS - 100);
+      assert.equal(node.warnings.length, 0);
+      await world.time.pass(2 * REFUSAL_REPEAT_MS);
+      assert.equal(node.warnings.length, 1);
+      assert.match(
+        node.warnings.join(),
+        new RegExp(`^a member of the cluster cannot be reached: n${other}: .*REFUSED`),
+      );
+      const late = await world.start(other);
+      await world.time.pass(2_000);
+      await late.transport.close();
+      await world.time.pass(UNREACHABLE_MS - 100);
+      assert.equal(node.warnings.length, 1);
+      await world.time.pass(60_000);
+      assert.equal(node.warnings.length, 2);
+    }
   });
 
   it('accepts no node that is no member, and none with another secret', async () => {

@@ -1,0 +1,39 @@
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { objectionTo } from '../../src/bin/supported.ts';
+import { Processes } from './processes.ts';
+
+describe('supported systems', () => {
+  it('are Linux and macOS with the versions of Node.js that package.json names', () => {
+    const { engines } = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8'));
+    const all = Array.from({ length: 30 * 40 }, (_, i) => `${Math.floor(i / 40)}.${i % 40}.0`);
+    for (const system of ['linux', 'darwin']) {
+      const isAccepted = (i: number): boolean => objectionTo(system, all[i] ?? '0') === null;
+      const lowest = all.filter((_, i) => isAccepted(i) && !isAccepted(i - 1));
+      assert.equal(lowest.map((version) => `^${version}`).join(' || '), engines.node);
+      assert.equal(all.filter((_, i) => isAccepted(i)).length, 21 + 40 + 40);
+    }
+    assert.match(objectionTo('win32', '22.1.0') ?? '', /^Windows is not supported: .*WSL/);
+    assert.match(objectionTo('freebsd', '22.1.0') ?? '', /^freebsd is not supported/);
+  });
+
+  describe('are checked by each program', () => {
+    const processes = new Processes();
+    const version = "Object.defineProperty(process.versions, 'node', { value: '23.1.0' });";
+    /** As on a system for which LevelDB is not built. */
+    const broken = `${version} process.dlopen = () => { throw new Error('an obscure failure'); };`;
+
+    for (const name of ['kahuna-server', 'kahuna-cli', 'kahuna-cluster']) {
+      it(`${name} refuses another one in one line, before it loads anything, unless it is told to run`, async () => {
+        const refused = processes.start(name, ['--help'], { preload: broken, env: { KAHUNA_ALLOW_UNSUPPORTED: '' } });
+        const told = processes.start(name, ['--help'], { preload: version, env: { KAHUNA_ALLOW_UNSUPPORTED: 'yes' } });
+        assert.deepEqual([await refused.ended(), await told.ended()], [64, 0]);
+        assert.match(refused.log, new RegExp(`^${name}: Node.js 23.1.0 is not supported: .*_UNSUPPORTED=yes.*\n$`));
+      });
+    }
+
+    it('the server does not take the override for an unknown setting', async () => {
+      await processes.server([], { preload: version, env: { KAHUNA_ALLOW_UNSUPPORTED: 'yes' } }).logged(/"ready"/);
+    });
+  });
+});

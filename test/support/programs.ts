@@ -1,0 +1,26 @@
+/** Bundles the programs as `npm run build` does it: each then starts in a fraction of the time. */
+import { copyFileSync, mkdirSync, mkdtempSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { build } from 'esbuild';
+
+const ROOT = fileURLToPath(new URL('../../', import.meta.url));
+const CACHE = join(ROOT, 'node_modules/.cache');
+
+/** Returns a new folder with `dist/bin/`, which the caller removes. It lies where the programs find their packages. */
+export async function bundlePrograms(): Promise<string> {
+  mkdirSync(CACHE, { recursive: true });
+  const folder = mkdtempSync(join(CACHE, 'programs-'));
+  copyFileSync(join(ROOT, 'package.json'), join(folder, 'package.json'));
+  await build({
+    entryPoints: ['server', 'cli', 'cluster'].map((name) => join(ROOT, `src/bin/kahuna-${name}.ts`)),
+    bundle: true,
+    splitting: true,
+    packages: 'external',
+    platform: 'node',
+    target: 'node20',
+    format: 'esm',
+    outdir: join(folder, 'dist/bin'),
+  });
+  return folder;
+}
