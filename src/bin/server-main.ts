@@ -20,7 +20,7 @@ import { readyLine } from '../node/ready-line.ts';
 import { noticeDataOfRedis, noticeSettings } from '../node/setting-notices.ts';
 import { PlatformTls } from '../node/tls/platform-tls.ts';
 import { readVersion } from '../node/version.ts';
-import { onSignal } from './server-thread.ts';
+import { interruptibly, onSignal } from './server-thread.ts';
 
 async function main(): Promise<void> {
   const request = readRequest();
@@ -40,7 +40,7 @@ function readRequest(): StartRequest {
     readStartRequest({
       arguments: process.argv.slice(2),
       environment: process.env,
-      readFile: (path) => readFileSync(path),
+      readFile: (path) => interruptibly(() => readFileSync(path)),
     }),
   );
 }

@@ -19,20 +19,20 @@ type Signal = (typeof SIGNALS)[number];
 const HEAP_PER_MEMORY = 1.25;
 /** Leaves JavaScript the stack that it has on a main thread, for which the limits of Lua scripts are made. */
 const STACK_MB = 1.15;
-/** A thread that does not take signals after this time is blocked, for example by a configuration file that is a pipe. */
-const BLOCKED_MS = 3_000;
+/** A read that takes longer is blocked, for example because the configuration file is a pipe or a terminal. */
+const BLOCKED_MS = 1_000;
 /** Time for the thread's last output to reach a slow reader. */
 const OUTPUT_MS = 1_000;
 
 /** Called on the main thread; `entry` is the file that the thread runs. */
 export function runServerThread(entry: URL): void {
-  let takesSignals = false;
+  let readingSinceMs = Number.POSITIVE_INFINITY;
   for (const signal of SIGNALS) {
     process.on(signal, () => {
       thread.postMessage(signal);
       if (signal === 'SIGHUP') return;
-      setTimeout(() => {
-        if (!takesSignals) dieOf(signal);
+      setInterval(() => {
+        if (performance.now() - readingSinceMs > BLOCKED_MS) dieOf(signal);
       }, BLOCKED_MS).unref();
     });
   }
@@ -45,8 +45,8 @@ export function runServerThread(entry: URL): void {
       stackSizeMb: STACK_MB,
     },
   });
-  thread.once('message', () => {
-    takesSignals = true;
+  thread.on('message', (isReading: boolean) => {
+    readingSinceMs = isReading ? performance.now() : Number.POSITIVE_INFINITY;
   });
   let hasFailed = false;
   thread.on('error', (error) => {
@@ -69,5 +69,14 @@ function dieOf(signal: Signal): void {
 export function onSignal(handle: (signal: Signal) => void): void {
   if (parentPort === null) throw new Error('the server runs in a thread');
   parentPort.on('message', handle);
-  parentPort.postMessage('takes signals');
+}
+
+/** Called on the server's thread. If `read` blocks it, SIGTERM and SIGINT still end the process. */
+export function interruptibly<T>(read: () => T): T {
+  if (parentPort !== null) parentPort.postMessage(true);
+  try {
+    return read();
+  } finally {
+    if (parentPort !== null) parentPort.postMessage(false);
+  }
 }
