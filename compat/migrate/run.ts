@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 
-import { runTool, type Trap, withTrap } from '../../test/migrate/tool.ts';
+import { pressCtrlC, runTool, type Trap, withTrap } from '../../test/migrate/tool.ts';
 import { startKahuna } from '../harness/kahuna.ts';
 import { readOptions } from '../harness/options.ts';
 import { removeFolder, temporaryFolder } from '../harness/process.ts';
@@ -11,16 +11,22 @@ import { startRedis } from '../harness/redis.ts';
 import { seconds, stepLine } from '../harness/report.ts';
 import { findToolOrSay } from '../harness/tools.ts';
 import { pause, waitFor, within } from '../harness/wait.ts';
+import { clusterSteps } from './cluster.ts';
 import { assertEqual, change, fill, send } from './keys.ts';
 
 const OPTIONS = {
   keys: { default: 1100, doc: 'strings in Redis, besides some keys of each type' },
-  only: { default: '', doc: 'steps to run, separated by commas: rdb, aof, live, lag, gap, stranger, refusals' },
+  only: {
+    default: '',
+    doc: 'steps to run, separated by commas: rdb, aof, live, lag, gap, stranger, expiring, replica, cluster, resharding, failover, refusals',
+  },
   partitions: { default: 2, doc: 'partitions of Kahuna' },
   verbose: { default: false, doc: 'show what import and export print' },
 } as const;
 const SKIPPED_CODE = 3;
 const PASSWORD = 'pass-of-the-test';
+/** As docs/moving.md lists them. */
+const RIGHTS = '+psync +replconf +ping +info';
 
 const options = readOptions('tsx compat/migrate/run.ts', OPTIONS, process.argv.slice(2));
 const binary = findToolOrSay('redis-server', 'import and export') ?? process.exit(SKIPPED_CODE);
@@ -47,12 +53,12 @@ const urlOf = (port: number): string => `redis://mover:${PASSWORD}@127.0.0.1:${p
 const untilPrinted = (what: string): Promise<boolean> => waitFor({ what, timeoutMs }, () => printed.includes(what));
 const emptyKahuna = (): Promise<void> => send(kahuna, ['FLUSHALL', 'FUNCTION FLUSH']);
 
-/** A live import that gets Ctrl-C after `meanwhile`. Only its own listener is called: the harness's would end the run. */
+/** A live import that gets Ctrl-C after `meanwhile`. */
 async function follow(port: number, meanwhile: () => Promise<unknown>): Promise<void> {
   const others = process.listeners('SIGINT');
   const importing = tool('import', '--from', urlOf(port));
   await Promise.race([importing, meanwhile()]);
-  for (const listener of process.listeners('SIGINT')) if (!others.includes(listener)) listener('SIGINT');
+  pressCtrlC(others);
   assert.match(await importing, /Kahuna is equal to Redis/);
 }
 
@@ -117,9 +123,11 @@ const STEPS: Readonly<Record<string, () => Promise<string>>> = {
         await change(redis, round++);
         await pause(20);
       }
-      await untilPrinted('Equal');
+      await send(redis, ['CLIENT PAUSE 600000 WRITE']);
+      await untilPrinted('Caught up');
     });
     const tookMs = performance.now() - startMs;
+    await send(redis, ['CLIENT UNPAUSE']);
     await assertEqual(kahuna, redis);
     return `${options.keys} keys in ${seconds(tookMs)}, with ${round} rounds of changes meanwhile`;
   },
@@ -144,12 +152,63 @@ const STEPS: Readonly<Record<string, () => Promise<string>>> = {
   },
 
   async stranger() {
-    const writeToKahuna = () => untilPrinted('Copied').then(() => kahuna.set('stranger', 1));
-    await assert.rejects(follow(redisPort, writeToKahuna), /another client/);
+    // The number of keys stays the same.
+    const writes = ['SET stranger 1', 'DEL key:1', 'HSET hash:600 f7 x', 'PERSIST key:10', 'LSET list:600 300 x'];
+    const writeToKahuna = () => untilPrinted('Copied').then(() => send(kahuna, writes));
+    await assert.rejects(follow(redisPort, writeToKahuna), /another client.*found 5 differences/);
     await emptyKahuna();
     assert.match(await tool('import', '--from', urlOf(redisPort), '--until-quiet', '0.1'), /is equal/);
-    return 'equal only with the same numbers of keys';
+    return 'equal only with the same keys, values and expiries';
   },
+
+  async expiring() {
+    await redis.config('SET', 'repl-diskless-sync', 'yes', 'repl-diskless-sync-delay', '2');
+    await follow(redisPort, async () => {
+      await untilPrinted('Copied');
+      await send(redis, ['SET soon:1 1 PX 1500', 'SET soon:2 1 PX 86400000']);
+    });
+    await redis.config('SET', 'repl-diskless-sync-delay', '0');
+    await assertEqual(kahuna, redis);
+    return 'a key expires while the comparison waits for its snapshot';
+  },
+
+  async replica() {
+    const args = ['--replicaof', '127.0.0.1', String(redisPort), '--repl-diskless-sync-delay', '0'];
+    const replica = await startRedis({ binary, durable: false, args });
+    const { port } = replica.endpoints[0]!;
+    const client = clientOf(port);
+    try {
+      await send(client, [`ACL SETUSER mover on >${PASSWORD} ${RIGHTS}`]);
+      await waitFor({ what: 'the replica', timeoutMs }, async () => /link_status:up/.test(await client.info()));
+      await follow(port, () =>
+        untilPrinted('Copied')
+          .then(() => change(redis, 1))
+          .then(() => untilPrinted('Caught up')),
+      );
+      await assertEqual(kahuna, redis);
+      await emptyKahuna();
+      const cutOff = async (): Promise<void> => {
+        await untilPrinted('Copied');
+        await send(client, ['CONFIG SET masteruser nobody masterauth wrong', 'CLIENT KILL TYPE master']);
+        await change(redis, 2);
+      };
+      await assert.rejects(follow(port, cutOff), /could not check/);
+    } finally {
+      client.disconnect();
+      await replica.stop();
+    }
+    return 'equal only while the replica has all changes of its primary';
+  },
+
+  ...clusterSteps({
+    binary,
+    kahuna,
+    userRule: `ACL SETUSER mover on >${PASSWORD} ${RIGHTS} +cluster|nodes +cluster|slots`,
+    tool,
+    follow,
+    untilPrinted,
+    emptyKahuna,
+  }),
 
   async refusals() {
     await assert.rejects(tool('import', '--from', urlOf(redisPort).replace(PASSWORD, 'other')), /WRONGPASS/);
@@ -161,7 +220,7 @@ const STEPS: Readonly<Record<string, () => Promise<string>>> = {
 };
 
 let hasFailed = false;
-await send(redis, [`ACL SETUSER mover on >${PASSWORD} +psync +replconf +ping +info`]);
+await send(redis, [`ACL SETUSER mover on >${PASSWORD} ${RIGHTS}`]);
 await fill(redis, options.keys);
 for (const name of options.only === '' ? Object.keys(STEPS) : options.only.split(',')) {
   const startMs = performance.now();

@@ -33,6 +33,11 @@ export class Connection {
     this.#options = options;
   }
 
+  /** A further connection to the same server, not yet open. */
+  another(): Connection {
+    return new Connection(this.#name, this.#options);
+  }
+
   /** Connects, or connects anew. Database 0 is selected. */
   async open(): Promise<void> {
     this.close();

@@ -13,6 +13,9 @@ import { type Connection, type Request, sumOf } from './connection.ts';
 import type { Progress } from './progress.ts';
 import { retryOn } from './retry.ts';
 
+/** Kahuna converts times of expiry by a wall clock that may differ by this much between its nodes. */
+export const CLOCK_SLACK_MS = 2000;
+
 const SHIFT_MS = 2n ** 45n;
 /** Later times (from the year 2527) need no shift. Shifted times must fit the 46 bits that a field has. */
 const SHIFTED_MS_MAX = 2n ** 44n;
@@ -44,6 +47,11 @@ export class Suspension implements Suspended {
     if (!hasExpiringFields(dump) || !atOnce(checkFooter(dump))) return dump;
     return asBuffer(withFieldExpiries(dump, (atMs) => Number(this.ofField(BigInt(atMs)))));
   }
+}
+
+/** The time that the target has for this one while expiries are suspended. */
+export function suspendedTimeOf(atMs: number): number {
+  return Number(shifted(BigInt(atMs)));
 }
 
 /** Gives keys and fields their real times; those that are over are deleted. May be repeated. Nobody else may write. */

@@ -1,4 +1,4 @@
-/** Writes the keys of one moment as an RDB file (values/rdb/format.ts). The file gets its name only when it is whole. */
+/** Writes the keys of one moment as an RDB file (values/rdb/format.ts). The file gets its name only when it is whole, and has been read back. */
 import { randomUUID } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { open, rename, rm } from 'node:fs/promises';
@@ -11,6 +11,7 @@ import { DumpWriter } from '../values/rdb/writer.ts';
 import { type Connection, sumOf } from './connection.ts';
 import type { Job } from './loader.ts';
 import { chooseMoment, withoutRepeats } from './moment.ts';
+import { openSourceFile, readSourceFile } from './source-files.ts';
 import { counted, printable } from './words.ts';
 
 const VERSIONS = { '7.0': VERSION_7_0, '7.2': VERSION, '7.4': VERSION_OF_ENDS } as const;
@@ -35,11 +36,24 @@ export async function exportFile(job: Job, path: string, options: ExportOptions)
   const partial = `${path}.${randomUUID()}.partial`;
   try {
     const count = await writeWithChecksum(partial, (write) => writeMoment(job, VERSIONS[options.redis], write));
+    await mustHaveKeys(partial, count);
     await rename(partial, path);
     return `Exported ${counted(count, 'key')} to ${path}, for Redis ${options.redis} and later.`;
   } catch (error) {
     await rm(partial, { force: true });
     throw new Error(`${messageOf(error)}. No file was written.`, { cause: error });
+  }
+}
+
+/** Reads the file as an import does, which checks its structure and its checksum. */
+async function mustHaveKeys(path: string, expectedCount: number): Promise<void> {
+  const file = await openSourceFile(path);
+  try {
+    let count = 0;
+    for await (const { content } of readSourceFile(file)) if (content.kind === 'key') count++;
+    if (count !== expectedCount) throw new Error(`The file has ${counted(count, 'key')} in place of ${expectedCount}`);
+  } finally {
+    await file.handle.close();
   }
 }
 
@@ -88,10 +102,11 @@ async function writeMoment({ kahuna, progress, signal }: Job, version: number, w
       // Empty databases are not named, since Redis may have fewer.
       const heading = [encoded(OPCODES.database, (writer) => writer.length(database))];
       for await (const page of withoutRepeats(kahuna.scan(['SCAN']))) {
-        count += page.length;
         while (page.length > 0) {
           signal.throwIfAborted();
-          await write([...heading.splice(0), ...(await recordsOf(kahuna, page.splice(0, KEYS_PER_BATCH), version))]);
+          const records = await recordsOf(kahuna, page.splice(0, KEYS_PER_BATCH), version);
+          await write([...heading.splice(0), ...records.flat()]);
+          count += records.length;
         }
         report(count, count / sumOf([...sizes.values()]));
       }
@@ -106,7 +121,8 @@ async function writeMoment({ kahuna, progress, signal }: Job, version: number, w
   }
 }
 
-async function recordsOf(kahuna: Connection, keys: readonly Buffer[], version: number): Promise<Uint8Array[]> {
+/** The parts of each key's record. */
+async function recordsOf(kahuna: Connection, keys: readonly Buffer[], version: number): Promise<Uint8Array[][]> {
   const [dumps, times] = await Promise.all([
     kahuna.pipeline<Buffer | null>(keys.map((key) => ['DUMP', key])),
     kahuna.pipeline<string>(keys.map((key) => ['PEXPIRETIME', key])),
@@ -121,7 +137,7 @@ async function recordsOf(kahuna: Connection, keys: readonly Buffer[], version: n
     const dump = version === VERSION_7_0 ? inFormsOf7_0(found) : found;
     const atMs = Number(times[at]);
     const expiry = atMs < 0 ? [] : [encoded(OPCODES.expiryMs, (writer) => writer.time(atMs))];
-    return [...expiry, encoded(dump[0] ?? 0, (writer) => writer.blob(key)), dump.subarray(1, -FOOTER_BYTES)];
+    return [[...expiry, encoded(dump[0] ?? 0, (writer) => writer.blob(key)), dump.subarray(1, -FOOTER_BYTES)]];
   });
 }
 

@@ -1,43 +1,53 @@
 /** Copies a running Redis and replays its changes. After a lost connection it goes on behind the last whole change. */
-import { readChange } from './change-reader.ts';
+import { type LoggedCommand, readChange } from './change-reader.ts';
 import { InputEnded } from './input.ts';
 import type { Job, Loader } from './loader.ts';
 import { ReplicaLink, type SourceAddress, type StreamPlace } from './replica-link.ts';
 import { retry } from './retry.ts';
 
+export interface ChangeSink {
+  replay(commands: readonly LoggedCommand[]): Promise<void>;
+  /** Resolves when all changes so far have taken effect. */
+  flush(): Promise<void>;
+}
+
 export class Follower {
-  /** The target has acknowledged all changes before this place. */
+  /** The sink has taken all changes before this place. */
   applied: StreamPlace = { id: '', offset: 0 };
+  /** The end of the last change that was given to the sink. Redis's PINGs advance `applied`, but not this. */
+  changedOffset = 0;
   readonly #job: Job;
   readonly #address: SourceAddress;
   readonly #loader: Loader;
   readonly #closing = new AbortController();
   #link: ReplicaLink;
+  #sink: ChangeSink;
+  #offsetMax = Infinity;
+  #wake: (() => void) | null = null;
 
   constructor(job: Job, address: SourceAddress, loader: Loader) {
     this.#job = job;
     this.#address = address;
     this.#loader = loader;
+    this.#sink = loader;
     this.#link = new ReplicaLink(address);
   }
 
-  /** Loads the snapshot, which has about `keyCount` keys. */
-  async copy(keyCount: number): Promise<void> {
-    const { progress, signal } = this.#job;
+  /** Loads the snapshot, and calls `onRecord` after each of its records. */
+  async copy(onRecord: () => void): Promise<void> {
+    const { signal } = this.#job;
     const interrupt = (): void => this.close();
     signal.throwIfAborted();
     signal.addEventListener('abort', interrupt);
     try {
-      progress.say('Waiting for a snapshot from Redis.');
       const place = await this.#link.begin();
-      const report = progress.step('Copying', 'key');
       // A Redis that is a replica itself passes its stream on without a first SELECT.
       let streamDatabase = 0;
       for await (const record of this.#link.snapshot()) {
         if (record.kind === 'property' && record.name === 'repl-stream-db')
           streamDatabase = Math.max(0, Number(record.value));
         await this.#loader.load(record);
-        report(this.#loader.keyCount, this.#loader.keyCount / keyCount);
+        onRecord();
       }
       await this.#loader.select(streamDatabase);
       await this.#loader.flush();
@@ -53,7 +63,7 @@ export class Follower {
     const { signal } = this.#closing;
     for (;;) {
       const lost = await this.#replay();
-      if (signal.aborted) return;
+      if (lost === null || signal.aborted) return;
       this.#job.progress.say(`${lost.message}. Connecting again.`);
       try {
         this.applied = await retry(() => this.#reconnect(), signal);
@@ -64,9 +74,17 @@ export class Follower {
     }
   }
 
+  /** Changes that end after this offset wait. Another sink may be given once `applied` has reached the former limit. */
+  limitTo(offsetMax: number, sink: ChangeSink = this.#sink): void {
+    this.#offsetMax = offsetMax;
+    this.#sink = sink;
+    this.#wake?.();
+  }
+
   close(): void {
     this.#closing.abort();
     this.#link.close();
+    this.#wake?.();
   }
 
   #reconnect(): Promise<StreamPlace> {
@@ -75,20 +93,31 @@ export class Follower {
     return this.#link.resume(this.applied);
   }
 
-  /** Until the link ends. That shows only during a wait, and before each wait all whole changes are applied. */
-  async #replay(): Promise<InputEnded> {
+  /**
+   * Until the link ends. That shows only during a wait, and before each wait all whole changes are applied. Returns null
+   * if the follower is closed at its limit.
+   */
+  async #replay(): Promise<InputEnded | null> {
     const { input } = this.#link;
     let { offset } = this.applied;
     const settle = async (): Promise<void> => {
-      await this.#loader.flush();
+      await this.#sink.flush();
       this.applied = { id: this.applied.id, offset };
       this.#link.acknowledge(offset);
     };
     try {
       for (;;) {
         const start = input.position;
-        await this.#loader.replay(await input.read(readChange(input), settle));
-        offset += input.position - start;
+        const commands = await input.read(readChange(input), settle);
+        const end = offset + input.position - start;
+        if (end > this.#offsetMax) await settle();
+        while (end > this.#offsetMax) {
+          if (this.#closing.signal.aborted) return null;
+          await new Promise<void>((resolve) => (this.#wake = resolve));
+        }
+        if (commands.some(({ name }) => name !== 'SELECT')) this.changedOffset = end;
+        await this.#sink.replay(commands);
+        offset = end;
       }
     } catch (error) {
       if (error instanceof InputEnded) return error;

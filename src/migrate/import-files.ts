@@ -1,11 +1,18 @@
-/** Imports files. They are read twice: first to check them, so that a damaged one changes nothing. */
+/**
+ * Imports files. They are read first to check them, so that a damaged one changes nothing, and then to load them. A
+ * snapshot without logged commands is read a third time, to compare Kahuna with it.
+ */
 import { messageOf } from '../base/errors.ts';
 import { isMalformed } from '../values/rdb/malformed.ts';
+import { Comparison } from './comparison.ts';
 import { type Connection, sumOf } from './connection.ts';
 import { resumeExpiries, Suspension } from './expiries.ts';
 import { checkTarget, incomplete, type Job, Loader } from './loader.ts';
+import { SlotCoverage } from './slot-coverage.ts';
+import type { SnapshotRecord } from './snapshot-reader.ts';
 import {
   type FileItem,
+  findManifestOf,
   findSourceFiles,
   openSourceFile,
   readSourceFile,
@@ -25,6 +32,9 @@ interface Findings {
   /** Without an unfinished last change. */
   readonly files: SourceFile[];
   readonly commandNames: Set<string>;
+  readonly slots: SlotCoverage;
+  /** What the user must know about data that the import does not have. */
+  readonly warnings: string[];
   lastDatabase: number;
 }
 
@@ -35,11 +45,18 @@ const LOGGED_WITHOUT_FLAG: readonly string[] = ['FUNCTION', 'XGROUP', 'PFCOUNT']
 export async function importFiles(job: Job, path: string, options: FileOptions): Promise<string> {
   const files: SourceFile[] = [];
   try {
-    const findings: Findings = { files, commandNames: new Set(), lastDatabase: 0 };
+    const findings: Findings = {
+      files,
+      commandNames: new Set(),
+      slots: new SlotCoverage(),
+      warnings: [],
+      lastDatabase: 0,
+    };
     try {
       for (const each of await findSourceFiles(path)) files.push(await openSourceFile(each));
       if (files.every(({ size }) => size === 0)) throw new Error(`${path} is empty`);
       await checkFiles(job, findings, options);
+      checkExtent(path, findings);
     } catch (error) {
       throw new Error(`${messageOf(error)}. Nothing was imported.`, { cause: error });
     }
@@ -47,9 +64,15 @@ export async function importFiles(job: Job, path: string, options: FileOptions):
     if (expectsChanges && options.merge)
       throw new Error('--merge takes only RDB files: logged commands would change other keys.');
     await checkTarget(job.kahuna, { lastDatabase: findings.lastDatabase, merge: options.merge });
-    return await load(job, files, new Loader(job, { expectsChanges })).catch((error: unknown) => {
+    const loader = new Loader(job, { expectsChanges });
+    await load(job, files, loader).catch((error: unknown) => {
       throw incomplete(error, options);
     });
+    const summary = expectsChanges
+      ? `Imported ${counted(loader.keyCount, 'key')} and ${counted(loader.changeCount, 'change')}. ` +
+        'The result was not compared: logged commands do not say what the keys hold in the end.'
+      : await compare(job, files, { ...options, keyCount: loader.keyCount });
+    return [summary, ...findings.warnings.map((warning) => `Warning: ${warning}`)].join('\n');
   } finally {
     await Promise.all(files.map(({ handle }) => handle.close()));
   }
@@ -69,14 +92,29 @@ async function checkFiles(job: Job, findings: Findings, { allowTruncated }: File
       if (!(error instanceof Truncated) || at < files.length - 1) throw error;
       if (!allowTruncated)
         throw new Error(`${error.message}; --allow-truncated imports what comes before`, { cause: error });
-      job.progress.say(`${error.message}: leaving out ${counted(file.size - error.validSize, 'byte')}.`);
+      findings.warnings.push(`${error.message}: leaving out ${counted(file.size - error.validSize, 'byte')}.`);
       files[at] = { ...file, size: error.validSize };
     }
   }
 }
 
+/** Files that are intact may still be only a part of the data. */
+function checkExtent(path: string, { slots, lastDatabase, warnings }: Findings): void {
+  if (lastDatabase === 0 && slots.isPartial) {
+    warnings.push(
+      'The keys lie in only a part of the hash slots, as those of one node of a Redis Cluster do. ' +
+        'Import the RDB file of each primary with --merge, or the running cluster with --from.',
+    );
+  }
+  const manifest = findManifestOf(path);
+  if (manifest !== null) {
+    warnings.push(`This is only one of the files that ${printable(manifest)} lists. Import that to get all the data.`);
+  }
+}
+
 async function checkItem(kahuna: Connection, content: FileItem['content'], findings: Findings): Promise<void> {
   if (content.kind === 'database') findings.lastDatabase = Math.max(findings.lastDatabase, content.database);
+  if (content.kind === 'key') findings.slots.add(content.name);
   if (content.kind !== 'change') return;
   for (const command of content.commands) {
     const [name, first] = translate(command, new Suspension());
@@ -95,7 +133,7 @@ async function checkCommand(kahuna: Connection, name: string): Promise<void> {
   throw new Error(`The files have the command ${printable(name)}, which is none of Kahuna's commands that write data`);
 }
 
-async function load(job: Job, files: readonly SourceFile[], loader: Loader): Promise<string> {
+async function load(job: Job, files: readonly SourceFile[], loader: Loader): Promise<void> {
   const advance = meter(job, 'Importing', files);
   for (const [at, file] of files.entries()) {
     let hasChanges = false;
@@ -112,7 +150,40 @@ async function load(job: Job, files: readonly SourceFile[], loader: Loader): Pro
   }
   await loader.flush();
   await resumeExpiries(job.kahuna, loader.suspension, job.progress);
-  return loader.summary;
+}
+
+/** Returns a summary, or throws the differences. */
+async function compare(
+  job: Job,
+  files: readonly SourceFile[],
+  { merge, keyCount }: FileOptions & { readonly keyCount: number },
+): Promise<string> {
+  const imported = `Imported ${counted(keyCount, 'key')}.`;
+  const comparison = new Comparison(job.progress, { keyCount, isSuspended: false, lagMs: 0 });
+  try {
+    await comparison.compareSnapshot(job.kahuna, snapshotRecordsOf(files, job.signal));
+    await comparison.finish(job.kahuna, { isExclusive: !merge });
+  } catch (error) {
+    throw new Error(`${imported} The result could not be compared with the file. ${messageOf(error)}.`, {
+      cause: error,
+    });
+  }
+  const { differences, expiredCount } = comparison;
+  if (differences !== null) throw new Error(`${imported} Kahuna differs from the file. ${differences}`);
+  const expired = expiredCount > 0 ? `, except for ${counted(expiredCount, 'key')} that had expired` : '';
+  return `${imported} Compared with the file: Kahuna has each key with its value and expiry${expired}.`;
+}
+
+async function* snapshotRecordsOf(
+  files: readonly SourceFile[],
+  signal: AbortSignal,
+): AsyncGenerator<SnapshotRecord, void, void> {
+  for (const file of files) {
+    for await (const { content } of readSourceFile(file)) {
+      signal.throwIfAborted();
+      if (content.kind !== 'change') yield content;
+    }
+  }
 }
 
 /** The returned function counts a record, and throws if the user has asked for the end. */

@@ -1,153 +1,229 @@
-/** Imports from a running Redis. A second connection asks how far Redis's stream is, to tell when the two are equal. */
+/**
+ * Imports from a running Redis, or from all primaries of a Redis Cluster:
+ *
+ *   copy -> follow until the user ends it -> compare -> resume expiries -> look for changes since the comparison
+ *
+ * It says "equal" only after the last step. Any other end is an error.
+ */
+import { setMaxListeners } from 'node:events';
 import { setTimeout as pause } from 'node:timers/promises';
 import { messageOf } from '../base/errors.ts';
+import { findPrimaries, type SourceNode } from './cluster-map.ts';
+import { Comparison } from './comparison.ts';
 import { Connection, sumOf } from './connection.ts';
-import { resumeExpiries } from './expiries.ts';
-import { Follower } from './follower.ts';
-import { checkTarget, incomplete, type Job, Loader } from './loader.ts';
-import type { SourceAddress, StreamPlace } from './replica-link.ts';
-import { retryOn } from './retry.ts';
-import { counted } from './words.ts';
-
-/** Of one moment. */
-interface SourceState extends StreamPlace {
-  /** The number of keys, by database. */
-  readonly sizes: ReadonlyMap<number, number>;
-}
+import { resumeExpiries, Suspension } from './expiries.ts';
+import { checkTarget, incomplete, type Job } from './loader.ts';
+import type { SourceAddress } from './replica-link.ts';
+import { Shard } from './shard.ts';
+import { type SourceState, stateOf } from './source-state.ts';
+import { counted, printable } from './words.ts';
 
 interface LiveImport extends Job {
-  readonly redis: Connection;
-  readonly loader: Loader;
-  readonly follower: Follower;
+  readonly shards: readonly Shard[];
+  /** Of the shards, before the copy. */
+  readonly states: readonly SourceState[];
+  readonly suspension: Suspension;
   readonly quietMs: number;
+  readonly startMs: number;
 }
 
 const LOOK_INTERVAL_MS = 200;
-const FOREIGN_LOOKS_MAX = 600;
+const KEEPALIVE_INTERVAL_MS = 500;
 /** A shorter pause between two writes is not worth a line. */
-const EQUAL_AFTER_MS = 1000;
+const CAUGHT_UP_AFTER_MS = 1000;
+const STILL_CHANGING = 'Redis was still changing: Kahuna lacks the later changes.';
 
-/** Ends when the user asks for it, or when the two were equal for `quietMs`. Returns a summary for people. */
+/** Ends when the user asks for it, or when Redis has not changed for `quietMs`. Returns a summary for people. */
 export async function importLive(job: Job, address: SourceAddress, quietMs: number): Promise<string> {
+  const suspension = new Suspension();
+  const shards = (await findSourceNodes(job, address)).map((node) => new Shard(job, node, suspension));
+  const keepalive = setInterval(() => {
+    // Keeps idle connections from Kahuna's `timeout`. Their next use reports a failure.
+    void Promise.allSettled([job, ...shards].map(({ kahuna }) => kahuna.call('PING')));
+  }, KEEPALIVE_INTERVAL_MS);
+  try {
+    const states: SourceState[] = [];
+    for (const shard of shards) states.push(await shard.open());
+    const lastDatabase = Math.max(0, ...states.flatMap(({ sizes }) => [...sizes.keys()]));
+    await checkTarget(job.kahuna, { lastDatabase, merge: false });
+    const live = { ...job, shards, states, suspension, quietMs, startMs: performance.now() };
+    const problem = await run(live).catch((error: unknown) => {
+      throw keyCountOf(live) + changeCountOf(live) > 0
+        ? incomplete(error)
+        : new Error(`${messageOf(error)}. No key was imported.`);
+    });
+    const summary = `Imported ${counted(keyCountOf(live), 'key')} and ${counted(changeCountOf(live), 'change')}.`;
+    if (problem !== null) throw new Error(`${summary} ${problem}`);
+    return `${summary} Compared all keys, values and expiries. Kahuna is equal to Redis: switch the clients over.`;
+  } finally {
+    clearInterval(keepalive);
+    for (const shard of shards) shard.close();
+  }
+}
+
+async function findSourceNodes({ progress }: Job, address: SourceAddress): Promise<SourceNode[]> {
   const redis = new Connection('Redis', address);
   try {
     await redis.open();
-    const { sizes } = await stateOf(redis);
-    await checkTarget(job.kahuna, { lastDatabase: Math.max(0, ...sizes.keys()), merge: false });
-    const loader = new Loader(job, { expectsChanges: true });
-    const follower = new Follower(job, address, loader);
-    try {
-      await follower.copy(sumOf([...sizes.values()]));
-      const isEqual = await followToEnd({ ...job, redis, loader, follower, quietMs });
-      if (isEqual) return `${loader.summary} Kahuna is equal to Redis: switch the clients over.`;
-    } catch (error) {
-      throw loader.keyCount + loader.changeCount > 0
-        ? incomplete(error)
-        : new Error(`${messageOf(error)}. No key was imported.`);
-    } finally {
-      follower.close();
+    const { isClusterNode, primary } = await stateOf(redis);
+    if (isClusterNode) {
+      const nodes = await findPrimaries(redis, address);
+      progress.say(`The source is a Redis Cluster. Importing from its ${counted(nodes.length, 'primary node')}.`);
+      return nodes;
     }
-    throw new Error(`${loader.summary} Redis was still changing: Kahuna has a whole copy, without the later changes.`);
+    if (primary !== null) {
+      const name = printable(`${primary.host}:${primary.port}`);
+      progress.say(`The source is a replica. At the end, the import asks its primary, ${name}, for later changes.`);
+    }
+    return [{ name: 'Redis', address, membership: null }];
   } finally {
     redis.close();
   }
 }
 
-/** True if the two were equal at the end. */
-async function followToEnd(live: LiveImport): Promise<boolean> {
-  const { kahuna, loader, follower, progress } = live;
-  progress.say(
-    `Copied ${counted(loader.keyCount, 'key')}; following changes. To finish, stop Redis's writers and press Ctrl-C.`,
-  );
+/** Returns why Kahuna is not known to be equal to Redis, or null if it is. Throws if the copy itself has failed. */
+async function run(live: LiveImport): Promise<string | null> {
+  const { shards, progress } = live;
   const ended = new AbortController();
-  const [following, watching] = await Promise.allSettled([
-    follower.follow().finally(() => ended.abort()),
-    watch(live, ended.signal)
-      .then(() => lastLook(live, ended.signal))
-      .finally(() => follower.close()),
-  ]);
-  if (following.status === 'rejected') throw following.reason;
-  if (watching.status === 'rejected') throw watching.reason;
-  // Not by offsets, which Redis's PINGs advance, too.
-  const isEqual = watching.value.changeCount === loader.changeCount;
-  if (isEqual) await compareSizes(kahuna, watching.value.state);
-  await resumeExpiries(kahuna, loader.suspension, progress);
-  return isEqual;
+  // Each shard listens, and Node.js takes more than ten listeners for a leak.
+  setMaxListeners(0, live.signal, ended.signal);
+  progress.say('Waiting for a snapshot from Redis.');
+  const report = progress.step('Copying', 'key');
+  const total = sumOf(live.states.flatMap(({ sizes }) => [...sizes.values()]));
+  const copies = shards.map(({ follower }) => follower.copy(() => report(keyCountOf(live), keyCountOf(live) / total)));
+  const following = shards.map(async ({ follower }, at) => {
+    try {
+      await copies[at];
+      await follower.follow();
+    } catch (error) {
+      ended.abort(error);
+    }
+  });
+  const stopFollowing = async (): Promise<void> => {
+    for (const { follower } of shards) follower.close();
+    await Promise.all(following);
+  };
+  try {
+    await Promise.race([Promise.all(copies), ...following]);
+    ended.signal.throwIfAborted();
+    await watch(live, ended.signal);
+    const problem = (await isChanging(live, ended.signal))
+      ? `${STILL_CHANGING} Nothing was compared.`
+      : await unlessUnchecked(compare(live, ended.signal), ended.signal);
+    if (problem !== null) await stopFollowing();
+    ended.signal.throwIfAborted();
+    await resumeExpiries(live.kahuna, live.suspension, progress);
+    return problem ?? (await unlessUnchecked(findLaterChanges(live, ended.signal), ended.signal));
+  } catch (error) {
+    // The failure of a follower also interrupts the other work.
+    ended.abort(error);
+    throw ended.signal.reason;
+  } finally {
+    // After the failure of one shard's check, the others may still be waiting.
+    ended.abort();
+    await stopFollowing();
+  }
 }
 
 /** Reports the distance until it is time to end. */
 async function watch(live: LiveImport, ended: AbortSignal): Promise<void> {
-  const { loader, progress, signal, quietMs } = live;
-  let quiet = { sinceMs: performance.now(), changeCount: loader.changeCount, isTold: false };
+  const { progress, signal, quietMs } = live;
+  progress.say(
+    `Copied ${counted(keyCountOf(live), 'key')}; following changes. To finish, stop Redis's writers and press Ctrl-C.`,
+  );
+  let quiet = { sinceMs: performance.now(), changeCount: changeCountOf(live), isTold: false };
   while (!signal.aborted) {
-    const state = await look(live, ended);
-    const { changeCount } = loader;
+    const states = await look(live, ended);
+    const changeCount = changeCountOf(live);
     if (changeCount !== quiet.changeCount) {
       if (quiet.isTold) progress.say('Redis has changed again.');
       quiet = { sinceMs: performance.now(), changeCount, isTold: false };
     }
-    const equalMs = live.follower.applied.offset >= state.offset ? performance.now() - quiet.sinceMs : -1;
-    if (equalMs >= quietMs) return;
-    if (equalMs >= EQUAL_AFTER_MS && !quiet.isTold) {
+    const caughtUpMs = bytesBehind(live, states) === 0 ? performance.now() - quiet.sinceMs : -1;
+    if (caughtUpMs >= quietMs) return;
+    if (caughtUpMs >= CAUGHT_UP_AFTER_MS && !quiet.isTold) {
       quiet.isTold = true;
-      progress.say('Equal: Kahuna has every change of Redis.');
+      progress.say('Caught up: Kahuna has every change of Redis.');
     }
-    if (!quiet.isTold) showDistance(live, state);
+    if (!quiet.isTold) showDistance(live, states);
   }
 }
 
-/** Catches up twice. The two are equal if no change follows the first time, up to which `changeCount` counts. */
-async function lastLook(live: LiveImport, ended: AbortSignal): Promise<{ changeCount: number; state: SourceState }> {
+/** Catches up twice, and counts the changes between. Offsets would not tell, since Redis's PINGs advance them, too. */
+async function isChanging(live: LiveImport, ended: AbortSignal): Promise<boolean> {
   await catchUp(live, ended);
-  const { changeCount } = live.loader;
-  return { changeCount, state: await catchUp(live, ended) };
+  const changeCount = changeCountOf(live);
+  await catchUp(live, ended);
+  return changeCountOf(live) !== changeCount;
 }
 
-async function catchUp(live: LiveImport, ended: AbortSignal): Promise<SourceState> {
-  const state = await look(live, ended);
-  while (live.follower.applied.offset < state.offset) {
-    showDistance(live, state);
+async function catchUp(live: LiveImport, ended: AbortSignal): Promise<void> {
+  const states = await look(live, ended);
+  while (bytesBehind(live, states) > 0) {
+    showDistance(live, states);
     await pause(LOOK_INTERVAL_MS, undefined, { signal: ended });
   }
-  return state;
 }
 
-function showDistance({ progress, loader, follower }: LiveImport, { offset }: SourceState): void {
-  const behind = Math.max(0, offset - follower.applied.offset);
-  progress.show(() => `Following: ${counted(loader.changeCount, 'change')}, ${counted(behind, 'byte')} behind`);
-}
-
-/** Redis's state, after a pause. */
-async function look({ kahuna, redis, follower }: LiveImport, ended: AbortSignal): Promise<SourceState> {
-  for (let count = 0; count < FOREIGN_LOOKS_MAX; count++) {
-    await pause(LOOK_INTERVAL_MS, undefined, { signal: ended });
-    // Keeps the connection from Kahuna's `timeout`, and shows its loss while Redis is quiet.
-    await kahuna.call('PING');
-    const state = await retryOn(redis, () => stateOf(redis), ended);
-    // Offsets of another stream say nothing. After a failover the follower soon gets the new id, or fails.
-    if (state.id === follower.applied.id) return state;
-  }
-  throw new Error('The address of Redis leads to more than one server');
-}
-
-async function stateOf(redis: Connection): Promise<SourceState> {
-  const text = String(await redis.call<Buffer>('INFO'));
-  const id = /^master_replid:(\w+)/m.exec(text)?.[1];
-  const offset = /^master_repl_offset:(\d+)/m.exec(text)?.[1];
-  if (id === undefined || offset === undefined) throw new Error('The INFO of the source tells nothing of replication');
-  const sizes = new Map(
-    Array.from(text.matchAll(/^db(\d+):keys=(\d+)/gm), ([, database, size]) => [Number(database), Number(size)]),
+/** Returns the differences, or null. */
+async function compare(live: LiveImport, ended: AbortSignal): Promise<string | null> {
+  const { shards, progress } = live;
+  const states = await look(live, ended);
+  progress.say('Waiting for a second snapshot from Redis, to compare Kahuna with it.');
+  const comparison = new Comparison(progress, {
+    keyCount: sumOf(states.flatMap(({ sizes }) => [...sizes.values()])),
+    isSuspended: true,
+    lagMs: states.some(({ sendsRelativeTimes }) => sendsRelativeTimes) ? performance.now() - live.startMs : 0,
+  });
+  // One failure ends the others, and none outlives this call.
+  const failed = new AbortController();
+  const stop = AbortSignal.any([ended, failed.signal]);
+  setMaxListeners(0, stop);
+  await Promise.all(
+    shards.map((shard) => shard.compare(comparison, stop).catch((error: unknown) => failed.abort(error))),
   );
-  return { id, offset: Number(offset), sizes };
+  stop.throwIfAborted();
+  await comparison.finish(live.kahuna, { isExclusive: true });
+  const { differences } = comparison;
+  if (differences === null) return null;
+  return `Kahuna differs from Redis: do not switch the clients over. Has another client written to Kahuna? ${differences}`;
 }
 
-/** Before expiries are resumed: Redis also counts keys that are over but not yet deleted. */
-async function compareSizes(kahuna: Connection, { sizes }: SourceState): Promise<void> {
-  for (const [database, size] of (await kahuna.databaseSizes()).entries()) {
-    const expected = sizes.get(database) ?? 0;
-    if (size === expected) continue;
-    throw new Error(
-      `Database ${database} has ${counted(size, 'key')} in Kahuna and ${counted(expected, 'key')} in Redis; another client may have written to Kahuna`,
-    );
+async function findLaterChanges(live: LiveImport, ended: AbortSignal): Promise<string | null> {
+  const changed = await Promise.all(live.shards.map((shard) => shard.hasChangedSinceComparison(ended)));
+  return changed.includes(true) ? `${STILL_CHANGING} It matched Redis when the comparison began.` : null;
+}
+
+/** A check that cannot be made is a problem to report, but leaves a copy that the user may want to keep. */
+async function unlessUnchecked(check: Promise<string | null>, ended: AbortSignal): Promise<string | null> {
+  try {
+    return await check;
+  } catch (error) {
+    ended.throwIfAborted();
+    return `The import could not check that Kahuna has all of Redis's data. ${messageOf(error)}.`;
   }
+}
+
+/** The states of the shards, after a pause. */
+async function look({ shards }: LiveImport, ended: AbortSignal): Promise<SourceState[]> {
+  await pause(LOOK_INTERVAL_MS, undefined, { signal: ended });
+  return Promise.all(shards.map((shard) => shard.look(ended)));
+}
+
+function showDistance(live: LiveImport, states: readonly SourceState[]): void {
+  live.progress.show(
+    () => `Following: ${counted(changeCountOf(live), 'change')}, ${counted(bytesBehind(live, states), 'byte')} behind`,
+  );
+}
+
+function bytesBehind({ shards }: LiveImport, states: readonly SourceState[]): number {
+  return sumOf(shards.map(({ follower }, at) => Math.max(0, (states[at]?.offset ?? 0) - follower.applied.offset)));
+}
+
+function keyCountOf({ shards }: LiveImport): number {
+  return sumOf(shards.map(({ loader }) => loader.keyCount));
+}
+
+function changeCountOf({ shards }: LiveImport): number {
+  return sumOf(shards.map(({ loader }) => loader.changeCount));
 }

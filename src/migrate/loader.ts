@@ -23,11 +23,17 @@ export interface Job {
   readonly signal: AbortSignal;
 }
 
+interface LoaderOptions {
+  readonly expectsChanges: boolean;
+  /** Shared by the loaders of one import. */
+  readonly suspension?: Suspension;
+}
+
 const BATCH_COUNT_MAX = 1000;
 const BATCH_BYTES_MAX = 1024 * 1024;
 
 export class Loader {
-  readonly suspension = new Suspension();
+  readonly suspension: Suspension;
   keyCount = 0;
   changeCount = 0;
   readonly #job: Job;
@@ -39,13 +45,15 @@ export class Loader {
   /** The batch in flight. Once it has failed, nothing more is sent. */
   #sent: Promise<unknown> = Promise.resolve();
 
-  constructor(job: Job, { expectsChanges }: { readonly expectsChanges: boolean }) {
+  constructor(job: Job, { expectsChanges, suspension = new Suspension() }: LoaderOptions) {
+    this.suspension = suspension;
     this.#job = job;
     this.#expectsChanges = expectsChanges;
   }
 
-  get summary(): string {
-    return `Imported ${counted(this.keyCount, 'key')}${this.#expectsChanges ? ` and ${counted(this.changeCount, 'change')}` : ''}.`;
+  /** The database to which keys and changes go at present. */
+  get database(): number {
+    return this.#database;
   }
 
   async select(database: number): Promise<void> {

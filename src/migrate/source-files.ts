@@ -1,4 +1,5 @@
 /** Finds and reads the files of a Redis: an RDB file, an append-only file, or those that a manifest lists (aof.c, Redis 7). */
+import { existsSync } from 'node:fs';
 import { type FileHandle, open, readdir, readFile, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { messageOf } from '../base/errors.ts';
@@ -43,6 +44,12 @@ export async function findSourceFiles(path: string): Promise<string[]> {
   );
   if (manifest !== undefined && other === undefined) return readManifest(join(path, manifest));
   throw new Error(`${path} must have exactly one manifest; name Redis's appendonlydir, or a file`);
+}
+
+/** The manifest that lists this file among others, by the names that Redis gives them; null if there is none. */
+export function findManifestOf(path: string): string | null {
+  const prefix = /^(.+)\.\d+\.(?:base\.rdb|base\.aof|incr\.aof)$/.exec(path)?.[1];
+  return prefix !== undefined && existsSync(`${prefix}.manifest`) ? `${prefix}.manifest` : null;
 }
 
 export async function openSourceFile(path: string): Promise<SourceFile> {

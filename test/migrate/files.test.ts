@@ -7,7 +7,9 @@ import { Redis } from 'ioredis';
 import { type KahunaCluster, startKahuna } from '../../compat/harness/kahuna.ts';
 import { removeFolder, temporaryFolder } from '../../compat/harness/process.ts';
 import { waitFor } from '../../compat/harness/wait.ts';
+import { slotOfKey } from '../../src/base/slots.ts';
 import { contentsOf } from './redis-contents.ts';
+import { rdbOf } from './redis-stand-in.ts';
 import { logOf, runTool, type Trap, withTrap } from './tool.ts';
 
 const RDB = fileURLToPath(new URL('redis-7.2.rdb', import.meta.url));
@@ -68,6 +70,45 @@ describe('importing and exporting files', () => {
     assert.equal(await client.fcall('seven', 0), 7);
   });
 
+  it('compares Kahuna with an RDB file, and names what differs', async () => {
+    const expired = file('expired.rdb', rdbOf(new Map([['old', { value: '1', expiresAtMs: PAST }]])));
+    assert.match(await tool('import', expired), /Compared with the file: .*, except for 1 key that had expired\.\n$/);
+    const action: Trap['action'] = async () => {
+      await client.multi().append('text', '!').del('stream').set('stranger', 1).exec();
+      await client.function('FLUSH');
+      return 'pass';
+    };
+    const importing = withTrap(port, { side: 'request', text: 'DUMP', action }, (proxy) =>
+      runTool(proxy, ['import', RDB]),
+    );
+    await assert.rejects(importing, (error: Error) => {
+      assert.match(error.message, /found 4 differences/);
+      assert.match(error.message, /"text" of database 0 has another value/);
+      assert.match(error.message, /"stream" of database 0 is missing/);
+      assert.match(error.message, /"stranger" of database 0 is only in Kahuna/);
+      assert.match(error.message, /library "\w+" is missing/);
+      return true;
+    });
+  });
+
+  it('says that it cannot compare the result of logged commands', async () => {
+    assert.match(await tool('import', file('log', logOf('INCR n'))), /was not compared/);
+  });
+
+  it('warns of a file that is only a part of the data', async () => {
+    const keys = Array.from({ length: 300 }, (_, i) => `key${i}`);
+    const rdbWith = (names: string[]): string =>
+      file('part.rdb', rdbOf(new Map(names.map((name) => [name, { value: '1' }]))));
+    assert.match(
+      await tool('import', rdbWith(keys.filter((key) => slotOfKey(key) < 5461))),
+      /one node of a Redis Cluster/,
+    );
+    assert.doesNotMatch(await tool('import', '--merge', rdbWith(keys)), /Warning/);
+    await client.flushall();
+    file('a.aof.manifest', 'file a.aof.1.base.rdb seq 1 type b\nfile a.aof.1.incr.aof seq 1 type i\n');
+    assert.match(await tool('import', file('a.aof.1.incr.aof', logOf('INCR n'))), /only one of the files/);
+  });
+
   for (const version of readdirSync(WRITTEN_BY)) {
     for (const [name, contents] of [
       ['dump.rdb', 'dump.json'],
@@ -103,7 +144,8 @@ describe('importing and exporting files', () => {
   });
 
   it('leaves out the whole of an unfinished transaction', async () => {
-    await tool('import', '--allow-truncated', file('cut', logOf('INCR n', 'MULTI', 'INCR n')));
+    const printed = await tool('import', '--allow-truncated', file('cut', logOf('INCR n', 'MULTI', 'INCR n')));
+    assert.match(printed, /Warning: .*leaving out/);
     assert.equal(await client.get('n'), '1');
   });
 

@@ -17,6 +17,11 @@ export async function runTool(port: number, args: readonly string[], onText?: (t
   return printed;
 }
 
+/** Calls only the listeners that have come since `others`: those of the test runner would end the process. */
+export function pressCtrlC(others: readonly unknown[]): void {
+  for (const listener of process.listeners('SIGINT')) if (!others.includes(listener)) listener('SIGINT');
+}
+
 export interface Trap {
   readonly side: 'request' | 'reply';
   readonly text: string;

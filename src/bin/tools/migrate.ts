@@ -26,7 +26,7 @@ export function addMigrateCommands(program: Command, server: () => RedisOptions)
     .addOption(
       new Option(
         '--from <url>',
-        'copy redis[s]://[user@]host[:port], and follow it until Ctrl-C; password in KAHUNACLI_SOURCE_AUTH',
+        'copy redis[s]://[user@]host[:port], or the whole cluster of that node, and follow it until Ctrl-C; password in KAHUNACLI_SOURCE_AUTH',
       ).conflicts(['merge', 'allowTruncated']),
     )
     .option('--until-quiet <seconds>', 'with --from: finish when Redis has not changed for so long', parseSeconds)
