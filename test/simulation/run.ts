@@ -163,6 +163,7 @@ class Run {
       world.mark(`acknowledged by ${workload.name}`, workload.okCount);
     }
     world.mark('leaderships', world.ghost.leaderCount);
+    world.recounts.checkAll();
     await this.#compareRecords();
     if (world.isGrowing)
       await this.#within('records that have moved away are deleted', () => areStoresClean(world), REBUILDING_MS);

@@ -25,6 +25,7 @@ import { Links } from './links.ts';
 import { PointWaits } from './points.ts';
 import type { Profile } from './profile.ts';
 import { rebuild } from './rebuild.ts';
+import { Recounts } from './recount.ts';
 import { balancerSettings, isAtRest, movesReplicas } from './shape.ts';
 import { SimNetwork } from './sim-network.ts';
 import { Strays } from './strays.ts';
@@ -106,6 +107,7 @@ export class World {
   readonly points = new PointWaits();
   readonly turn = new Turn();
   readonly upgrades = new Upgrades(this);
+  readonly recounts = new Recounts(this);
   readonly #losses = new EphemeralLosses(this);
   readonly #expectations = new Expectations();
   /** No partition was ever meant to have fewer replicas. */
@@ -190,6 +192,7 @@ export class World {
         if (running === undefined) return;
         this.ghost.look(machine.name, running.cluster);
         this.upgrades.look(machine, running.cluster);
+        this.recounts.afterStep();
         if (profile.workloads.includes('ephemeral'))
           this.#losses.look(machine, running.cluster.ephemeral, running.cluster.node);
       },

@@ -9,6 +9,8 @@
  * - A key whose last change is not yet in LevelDB is here, even if it was deleted (`value` undefined), because LevelDB
  *   still has the previous state.
  * - Only clean keys (changedIndex ≤ the index applied to LevelDB) are evicted, so eviction never loses data.
+ * - Between evaluations, each key is charged what its value holds in memory. The exception is a pinned key, whose
+ *   elements are charged when their load ends.
  */
 import type { LogIndex, Timestamp } from '../../base/ids.ts';
 import type { KeyObject } from '../../commands/view.ts';
@@ -85,6 +87,8 @@ export class MemoryBudget {
   limitBytes: number;
   /** Beyond this the process is about to run out of memory (node/memory-ceiling.ts). */
   overfullBytes = Number.POSITIVE_INFINITY;
+  /** The tables of the node's leaders. `usedBytes` is their sum, which the simulator checks by a recount. */
+  readonly tables = new Set<ResidentTable>();
 
   constructor(limitBytes: number) {
     this.limitBytes = limitBytes;
@@ -132,6 +136,7 @@ export class ResidentTable {
     this.#hashSeed = hashSeed;
     this.tombstones = new Tombstones(this, budget);
     for (let space = 0; space < SPACE_COUNT; space++) this.#spaces.push(new SpaceTable(hashSeed));
+    budget.tables.add(this);
   }
 
   get usedBytes(): number {
@@ -215,7 +220,12 @@ export class ResidentTable {
     this.#spaces[space] = taken;
   }
 
-  /** Removes everything: this replica no longer leads. */
+  /** This replica no longer leads. */
+  close(): void {
+    this.clear();
+    this.#budget.tables.delete(this);
+  }
+
   clear(): void {
     for (let space = 0; space < SPACE_COUNT; space++) {
       for (const resident of this.takeOut(space).keys.values()) resident.isDropped = true;

@@ -37,10 +37,8 @@ export class StoredElements {
     if (mayOrderPart(collection)) partialOrderOf(collection);
     const { reader } = this.#host;
     const payload = reader.readElement(this.#host.slotOf(resident.key), collection.id, collection.storedName(name));
-    if (payload !== undefined) {
-      collection.admit(name, payload);
-      this.#residents.charge(resident);
-    }
+    if (payload !== undefined) collection.admit(name, payload);
+    this.#residents.charge(resident);
     return payload;
   }
 
@@ -61,14 +59,17 @@ export class StoredElements {
    */
   all(resident: ResidentKey, wanted?: WantedElements): LargeCollection {
     const collection = largeOf(resident);
+    const { index } = collection;
     let isReady = collection.isWhole;
     if (wanted === 'index') {
-      isReady &&= collection.count <= INDEXED_AT_ONCE_MAX || scoreIndexOf(collection).isComplete;
+      isReady &&= scoreIndexOf(collection).isComplete || collection.count <= INDEXED_AT_ONCE_MAX;
       if (isReady && collection.storedOrder === null) this.#context.orders.want(resident, collection);
     } else if (wanted === 'counts') isReady ||= countsOf(collection)?.isComplete === true;
     else if (wanted !== undefined && 'members' in wanted) isReady ||= partialOrderOf(collection).holds(wanted.members);
     else if (wanted !== undefined && 'from' in wanted) isReady = collection.holds(wanted);
     else if (wanted !== undefined) isReady = collection.page(wanted.cursor, wanted.count) !== undefined;
+    // A new index is charged in full, although the command has yet to build it.
+    if (collection.index !== index) this.#residents.charge(resident);
     if (!isReady) throw new ElementsNotResident(resident, wanted);
     return collection;
   }

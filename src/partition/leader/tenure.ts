@@ -746,7 +746,7 @@ export class Tenure implements EvaluationContext {
     this.scans.clear();
     this.past.clear();
     this.expiries.clear();
-    this.view.residents.clear();
+    this.view.residents.close();
     return [...jobs].filter((job) => !job.isCancelled);
   }
 }

@@ -205,11 +205,12 @@ export class LargeCollection implements CollectionHead {
     return this.#table.size;
   }
 
-  /** A whole collection as it is now, for reading. The texts are shared: that takes a few ns for an element. */
+  /** A whole collection as it is now; it may take the original's place. The texts are shared, so an element takes a few ns. */
   copy(): LargeCollection {
     assert(this.isWhole, 'elements are missing');
     const copy = new LargeCollection(this.type, this, this.#table.copy());
     copy.isWhole = true;
+    copy.#heldBytes = this.#heldBytes;
     copy.index = this.index?.copyFor(copy) ?? null;
     copy.#ends = this.#ends?.copy() ?? null;
     return copy;

@@ -4,6 +4,7 @@ import { Group } from '../../../src/commands/streams/group.ts';
 import { DraftView } from '../../../src/partition/evaluate/draft-view.ts';
 import { EvaluationView } from '../../../src/partition/evaluate/evaluation-view.ts';
 import { KeyChanges } from '../../../src/partition/evaluate/key-changes.ts';
+import { ResidentTable } from '../../../src/partition/evaluate/resident.ts';
 import { TransactionParts } from '../../../src/partition/evaluate/transaction-parts.ts';
 import { Tenure } from '../../../src/partition/leader/tenure.ts';
 import type { TransactionPart } from '../../../src/partition/records/key-locks.ts';
@@ -14,7 +15,7 @@ import { ScoreIndex } from '../../../src/values/collections/score-index.ts';
 import { FIRST_PLACE } from '../../../src/values/collections/order-counts.ts';
 import { PartialOrder } from '../../../src/values/collections/stored-order.ts';
 import { aimed, type PlantedBug } from './bug.ts';
-import { all, method, type Undo } from './patch.ts';
+import { all, getter, method, type Undo } from './patch.ts';
 
 /** Hashes that are often not in memory, and leaders that change. */
 const hashing = {
@@ -58,6 +59,25 @@ function overlooksChanges(): Undo {
     method(EvaluationView.prototype, 'isUnchanged', (isUnchanged) => {
       return function (this: EvaluationView, space, key, version) {
         return isLong || isUnchanged.call(this, space, key, version);
+      };
+    }),
+  );
+}
+
+/** The copy of a collection counts only the bytes that were added or removed since it was made. */
+function copiesCountNothing(): Undo {
+  const missing = new WeakMap<object, number>();
+  return all(
+    method(LargeCollection.prototype, 'copy', (copy) => {
+      return function (this: LargeCollection) {
+        const made = copy.call(this);
+        missing.set(made, this.bytes);
+        return made;
+      };
+    }),
+    getter(LargeCollection.prototype, 'memoryBytes', (memoryBytes) => {
+      return function (this: object) {
+        return Number(memoryBytes.call(this)) - (missing.get(this) ?? 0);
       };
     }),
   );
@@ -198,5 +218,22 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
     plant: overlooksChanges,
     options: aimed({ ...hashing, workloads: ['members'], clientCount: 16, thinkMs: 1, faultTimeMs: 2_000 }),
     firstSeed: 4,
+  },
+  {
+    name: 'a long write loses count of the memory of its collection',
+    plant: copiesCountNothing,
+    options: aimed({ ...hashing, workloads: ['trim'], residentBytes: 0, faults: [], faultTimeMs: 4_000 }),
+    firstSeed: 1,
+  },
+  {
+    name: 'the keys of a former leader stay in the memory budget',
+    plant: () =>
+      method(ResidentTable.prototype, 'clear', () => {
+        return function (this: ResidentTable) {
+          for (const resident of this.keysOf(0)) resident.isDropped = true;
+        };
+      }),
+    options: aimed({ ...hashing, residentBytes: 0, faults: ['transfer'], faultGapMs: 500, faultTimeMs: 4_000 }),
+    firstSeed: 1,
   },
 ];

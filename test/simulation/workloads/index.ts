@@ -35,6 +35,7 @@ import { ScanWorkload } from './scan.ts';
 import { ScriptWorkload } from './script.ts';
 import { SequenceWorkload } from './sequence.ts';
 import { TransactionWorkload } from './transaction.ts';
+import { TrimWorkload } from './trim.ts';
 import { VaultWorkload } from './vault.ts';
 import { UsersWorkload } from './users.ts';
 
@@ -75,6 +76,7 @@ const CREATE: Readonly<Record<WorkloadName, new (stage: Stage) => Workload>> = {
   cache: CacheWorkload,
   feed: FeedWorkload,
   ephemeral: EphemeralWorkload,
+  trim: TrimWorkload,
 };
 
 export function createWorkload(name: WorkloadName, stage: Stage): Workload {

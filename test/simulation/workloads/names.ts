@@ -36,5 +36,6 @@ export const WORKLOADS = [
   'cache',
   'feed',
   'ephemeral',
+  'trim',
 ] as const;
 export type WorkloadName = (typeof WORKLOADS)[number];
