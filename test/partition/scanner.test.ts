@@ -5,7 +5,9 @@
 import { strict as assert } from 'node:assert';
 import fc from 'fast-check';
 import { tagOfSlot } from '../../src/base/slots.ts';
+import type { RecordIterator } from '../../src/storage/data/types.ts';
 import { drainPromises } from '../doubles/stepping.ts';
+import { method } from '../simulation/planted/patch.ts';
 import { TestLeader } from './leader.ts';
 
 /** Elements of `*2 $cursor <cursor> *n …`. */
@@ -34,6 +36,14 @@ async function scanAll(leader: TestLeader, count: number, between: () => Promise
     await between();
   }
   throw new Error('the scan does not end');
+}
+
+async function closedIterator({ data, range }: TestLeader): Promise<RecordIterator> {
+  const snapshot = data.snapshot();
+  const iterator = snapshot.iterate(range);
+  await iterator.close();
+  snapshot.release();
+  return iterator;
 }
 
 describe('scanner', () => {
@@ -131,6 +141,39 @@ describe('scanner', () => {
     assert.deepEqual([...found].sort(), ['a', 'b', 'c', 'long']);
     assert.ok(pages <= 3, `${pages} pages for 4 keys`);
   });
+
+  for (const [what, fill] of [
+    ['the pages of a long string', [['SET', '{x}a', 'v'.repeat(3_000_000)]]],
+    ['older versions', Array.from({ length: 200 }, (_, i) => ['SET', '{x}a', String(i).padEnd(15_000)])],
+    [
+      'another database',
+      Array.from({ length: 200 }, (_, i) => [
+        ['SET', `{x}a${i}`, 'v'.repeat(15_000)],
+        ['MOVE', `{x}a${i}`, '1'],
+      ]).flat(),
+    ],
+  ] as const) {
+    it(`skips ${what} instead of reading them`, async () => {
+      const leader = await TestLeader.create();
+      if (what === 'older versions') leader.data.setHistory({ retentionMs: 60_000, heldFloor: 0, versionsMax: 0 });
+      for (const argv of [...fill, ['SET', '{x}b', 'v'], ['SET', `{${tagOfSlot(16_383)}}c`, 'v']]) {
+        leader.submit('fill', argv);
+        leader.endTurn();
+      }
+      await leader.settle();
+      let readBytes = 0;
+      const mend = method(Object.getPrototypeOf(await closedIterator(leader)) as RecordIterator, 'next', (next) => {
+        return async function (this: RecordIterator, countMax, bytesMax) {
+          const records = await next.call(this, countMax, bytesMax);
+          for (const { sealed } of records) readBytes += sealed.length;
+          return records;
+        };
+      });
+      const keys = list(await leader.ask('KEYS', '*[bc]').finally(mend));
+      assert.equal(keys.length, 2);
+      assert.ok(readBytes < 500_000, `${readBytes} bytes were read`);
+    });
+  }
 
   it('ends, and finds the remaining keys, from an unknown cursor', async () => {
     const leader = await TestLeader.create();

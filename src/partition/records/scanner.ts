@@ -19,8 +19,16 @@ import { crc32 } from '../../base/checksum.ts';
 import type { LogIndex, Slot, Timestamp } from '../../base/ids.ts';
 import type { Random } from '../../base/platform.ts';
 import type { ScanRequest } from '../../commands/view.ts';
-import { recordKeyLength, slotOfRecord } from '../../storage/data/keys.ts';
+import { READ_BYTES_MAX } from '../../storage/data/key-value-store.ts';
+import {
+  decodeRecordKey,
+  rangeOfKeyRecord,
+  recordKeyLength,
+  slotOfRecord,
+  spaceRange,
+} from '../../storage/data/keys.ts';
 import type { DataStore } from '../../storage/data/types.ts';
+import type { Space } from '../../values/value.ts';
 import { SCAN_CURSORS_MAX } from '../limits.ts';
 import {
   isElement,
@@ -38,10 +46,11 @@ const HASH_MASK = (1n << HASH_BITS) - 1n;
 /** The hash part of a cursor that means "from the beginning of the slot". */
 export const FROM_SLOT_START = 1n;
 const RECORDS_PER_READ = 1_000;
-const BYTES_PER_READ = 1024 * 1024;
+/** A read that has not filled the page is followed by one of so many times as many records. */
+const READ_GROWTH = 4;
 /**
  * Maximum number of reads with which a page skips records that are not keys of its database (locks, other databases,
- * pages of long values).
+ * pages of long values, older versions, elements).
  */
 const READS_PER_PAGE = 16;
 
@@ -111,42 +120,39 @@ export class Scanner {
     let recordCount = 0;
     let wanted = Math.min(RECORDS_PER_READ, request.count);
     let last: ScannedRecord | null = null;
-    /** The walk goes on there, past the elements of collections. */
-    let skippedTo: Slot | null = null;
-    // With older versions: else it would go past all those of elements before it could skip them.
+    /** All keys of the space in lower slots were read. */
+    let reachedSlot = slotOfRecord(from.start);
+    // With older versions: else it would go past all of them before it could skip any.
     const options = { withVersions: true };
     let iterator = this.#data.iterate({ start: from.start, end: rangeEnd }, options);
     try {
-      for (let reads = 0; keyCount < request.count; reads++) {
-        if (reads >= READS_PER_PAGE && recordCount >= request.count) break;
-        const records = await iterator.next(wanted, BYTES_PER_READ);
-        if (records.length === 0) {
-          return { ...from, request, end: rangeEnd, keys, next: this.#afterPartition() };
-        }
+      for (let reads = 0; reads < READS_PER_PAGE || recordCount < request.count; reads++) {
+        const records = await iterator.next(wanted, READ_BYTES_MAX);
+        const tail = records.at(-1);
+        if (tail === undefined) return { ...from, request, end: rangeEnd, keys, next: this.#afterPartition() };
         for (const record of records) {
-          if (isElement(record.key)) {
-            skippedTo = slotOfRecord(record.key) + 1;
-            break;
-          }
-          skippedTo = null;
-          if (recordKeyLength(record.key) !== record.key.length) continue;
+          if (isElement(record.key) || recordKeyLength(record.key) !== record.key.length) continue;
           last = keyRecordOf(record);
           recordCount++;
           if (!last.isKeyRecord || last.space !== request.space) continue;
           if (request.matches(last.key)) keys.push(last);
           if (++keyCount === request.count) break;
         }
-        wanted = Math.min(RECORDS_PER_READ, 2 * wanted);
-        if (skippedTo === null) continue;
-        if (skippedTo > this.#lastSlot) return { ...from, request, end: rangeEnd, keys, next: this.#afterPartition() };
+        if (keyCount === request.count) break;
+        wanted = Math.min(RECORDS_PER_READ, READ_GROWTH * wanted);
+        const start = skipFrom(tail.key, request.space);
+        if (start === null) continue;
+        reachedSlot = slotOfRecord(start);
+        if (reachedSlot > this.#lastSlot)
+          return { ...from, request, end: rangeEnd, keys, next: this.#afterPartition() };
         await iterator.close();
-        iterator = this.#data.iterate({ start: slotStart(skippedTo), end: rangeEnd }, options);
+        iterator = this.#data.iterate({ start, end: rangeEnd }, options);
       }
     } finally {
       await iterator.close();
     }
-    if (skippedTo !== null) {
-      return { ...from, request, end: slotStart(skippedTo), keys, next: cursorAtSlot(skippedTo) };
+    if (last !== null && reachedSlot > last.slot) {
+      return { ...from, request, end: slotStart(reachedSlot), keys, next: cursorAtSlot(reachedSlot) };
     }
     if (last === null) return { ...from, request, end: rangeEnd, keys, next: this.#afterPartition() };
     const end = startAfter(last.recordKey);
@@ -167,7 +173,7 @@ export class Scanner {
     const iterator = this.#data.iterate({ start: slotStart(slot), end: keysEnd(slot) }, { keysOnly: true });
     try {
       for (;;) {
-        const records = await iterator.next(RECORDS_PER_READ, BYTES_PER_READ);
+        const records = await iterator.next(RECORDS_PER_READ, READ_BYTES_MAX);
         if (records.length === 0) return slotStart(slot);
         const found = records.find((record) => cursorAfter(slot, record.key) === cursor);
         if (found !== undefined) return startAfter(found.key);
@@ -190,6 +196,17 @@ export class Scanner {
       return;
     }
   }
+}
+
+/**
+ * Where the next key of the space can begin, if a read has ended among other records; null if it has ended with such a
+ * key. So a page costs one read for each run of those records, however many bytes the run has.
+ */
+function skipFrom(stored: Uint8Array, space: Space): Uint8Array | null {
+  const { slot, space: found, kind, version } = decodeRecordKey(stored);
+  if (found < space) return spaceRange(slot, space).start;
+  if (found > space) return slotEnd(slot);
+  return kind === 'key' && version === undefined ? null : rangeOfKeyRecord(stored).end;
 }
 
 /** Slot of a cursor; its partition must be asked. */
