@@ -9,3 +9,9 @@ export function whenSettled(promise: Promise<unknown> | null): Promise<void> {
 function nothing(): void {
   // The outcome belongs to the promise's owner.
 }
+
+/** As `Promise.all`, but it rejects only when none of the work is under way any more. */
+export async function allWhenSettled<T>(promises: readonly Promise<T>[]): Promise<readonly T[]> {
+  await Promise.allSettled(promises);
+  return Promise.all(promises);
+}

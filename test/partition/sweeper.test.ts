@@ -7,7 +7,7 @@ import { Sweeper } from '../../src/partition/leader/sweeper.ts';
 import { SweptKeys } from '../../src/partition/leader/swept-keys.ts';
 import { slotRange } from '../../src/storage/data/keys.ts';
 import { VirtualTime } from '../doubles/virtual-time.ts';
-import { apply, key, Node, put, SLOT } from '../storage/data/support.ts';
+import { apply, contents, key, Node, put, SLOT } from '../storage/data/support.ts';
 import { TestLeader } from './leader.ts';
 
 const MINUTE_MS = 60_000;
@@ -52,6 +52,24 @@ describe('sweeper', () => {
     await leader.ask('HEXPIRE', 'h', '1000', 'FIELDS', '1', 'f2999');
     leader.evictAll();
     assert.equal(await minutesOfWalking(leader, 5), 5);
+  });
+
+  it('keeps up with a client that replaces collections faster than single steps delete them', async () => {
+    const leader = await TestLeader.create();
+    const members = Array.from({ length: 200 }, (_, i) => `member ${i}`);
+    const { data, range } = leader;
+    for (let step = 0; step < 20; step++) {
+      for (let i = 0; i < 3; i++) {
+        leader.submit('delete', ['DEL', 'set']);
+        leader.submit('add', ['SADD', 'set', ...members]);
+      }
+      leader.pass(step === 0 ? 250 : 20);
+      await leader.settle();
+    }
+    const snapshot = data.snapshot();
+    const collections = (await contents(snapshot, range)).length / members.length;
+    snapshot.release();
+    assert.ok(collections < 12, `the elements of ${collections} sets of 60 are stored`);
   });
 
   it('leaves no iterator open when it meets an unreadable record', async () => {

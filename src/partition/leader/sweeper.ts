@@ -7,12 +7,14 @@
  * walks through the partition slowly, a few hundred records a step, and deletes through the log like any other change,
  * so replicas stay equal.
  *
- * The elements of a collection that was deleted under this leader come first. The walk of the next leader finds the
- * rest.
+ * The elements of a collection that was deleted under this leader come first. Several such collections are worked on at
+ * once, so the sweep speeds up when clients replace collections faster than one step after the other deletes them. The
+ * walk of the next leader finds the rest.
  *
  * After a walk that has met nothing that can die with time, an unchanged partition is left alone for an hour.
  */
 import type { LogIndex, Slot } from '../../base/ids.ts';
+import { allWhenSettled } from '../../base/when-settled.ts';
 import { elementRange } from '../../storage/data/keys.ts';
 import type { DataStore, RawRecord, RecordRange } from '../../storage/data/types.ts';
 import {
@@ -41,8 +43,11 @@ const FIRST_STEP_PAUSES_MAX = 32;
 const DENSE = 0.25;
 /** Deleted collections that are remembered; the walk finds the others. */
 const DEAD_MAX = 1_000;
+/** Deleted collections that one step works on. */
+const DEAD_PER_STEP = 16;
 
 interface DeadCollection {
+  readonly id: string;
   range: RecordRange;
   readonly index: LogIndex;
 }
@@ -74,8 +79,8 @@ export class Sweeper {
   #position: Uint8Array;
   #nextMs: number;
   #isRunning = false;
-  /** In the order in which they were deleted. */
-  readonly #dead: DeadCollection[] = [];
+  /** By id, in the order in which they were deleted. */
+  readonly #dead = new Map<string, DeadCollection>();
 
   /** The applied index at the beginning of the present or last walk; null once that has met a record that does not last. */
   #lastingAt: LogIndex | null = null;
@@ -111,7 +116,8 @@ export class Sweeper {
     { slot, id, index }: { readonly slot: Slot; readonly id: string; readonly index: LogIndex },
     nowMs: number,
   ): void {
-    if (this.#dead.length < DEAD_MAX) this.#dead.push({ range: elementRange(slot, id), index });
+    this.#dead.delete(id);
+    if (this.#dead.size < DEAD_MAX) this.#dead.set(id, { id, range: elementRange(slot, id), index });
     this.hurry(nowMs);
   }
 
@@ -135,29 +141,43 @@ export class Sweeper {
   }
 
   #isUnchanged(nowMs: number): boolean {
-    if (this.#walkedMs === null || this.#dead.length > 0) return false;
+    if (this.#walkedMs === null || this.#dead.size > 0) return false;
     return this.#lastingAt === this.#target.appliedIndex && nowMs - this.#walkedMs < UNCHANGED_PAUSE_MS;
   }
 
   async #step(nowMs: number): Promise<void> {
-    const [dead] = this.#dead;
-    const isDeadNext = dead !== undefined && dead.index <= this.#target.appliedIndex;
-    if (!isDeadNext && this.#position === this.#range.start) {
+    const due: DeadCollection[] = [];
+    for (const dead of this.#dead.values()) {
+      if (due.length === DEAD_PER_STEP || dead.index > this.#target.appliedIndex) break;
+      due.push(dead);
+    }
+    if (due.length === 0) {
+      await this.#walk(nowMs);
+      return;
+    }
+    await allWhenSettled(due.map((dead) => this.#deleteSome(dead)));
+    this.#nextMs = nowMs;
+  }
+
+  async #deleteSome(dead: DeadCollection): Promise<void> {
+    const records = await this.#read(dead.range, true);
+    // A newer entry for the collection waits until LevelDB has all of its elements.
+    if (this.#target.isOver || this.#target.isBusy || this.#dead.get(dead.id) !== dead) return;
+    const last = records.at(-1);
+    // If nothing is deleted, the collection is there: its deletion was taken back.
+    const isLeft = last !== undefined && this.#target.sweep(records.map(({ key }) => elementAt(key))).count > 0;
+    if (isLeft) dead.range = { start: startAfter(last.key), end: dead.range.end };
+    else this.#dead.delete(dead.id);
+  }
+
+  async #walk(nowMs: number): Promise<void> {
+    if (this.#position === this.#range.start) {
       this.#lastingAt = this.#target.appliedIndex;
       this.#walkedMs = null;
     }
-    const range = isDeadNext ? dead.range : { start: this.#position, end: this.#range.end };
-    const records = await this.#read(range, isDeadNext);
+    const records = await this.#read({ start: this.#position, end: this.#range.end }, false);
     if (this.#target.isOver || this.#target.isBusy) return;
     const last = records.at(-1);
-    if (isDeadNext) {
-      // If nothing is deleted, the collection is there: its deletion was taken back.
-      const isLeft = last !== undefined && this.#target.sweep(records.map(({ key }) => elementAt(key))).count > 0;
-      if (isLeft) dead.range = { start: startAfter(last.key), end: dead.range.end };
-      else this.#dead.shift();
-      this.#nextMs = nowMs;
-      return;
-    }
     if (last === undefined) {
       this.#position = this.#range.start;
       this.#walkedMs = nowMs;
