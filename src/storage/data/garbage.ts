@@ -15,7 +15,11 @@
  * power cut could restore that version, and a reader would see a deleted record. So a tombstone is collected in a
  * second stage: it must be at or below the floor, every earlier deletion of a version must be durable, and the same
  * batch deletes all versions that are still under it. If these are too many for one batch, the tombstone waits for
- * another sync. Every other order of deletions is harmless, because a restored version lies under a newer one.
+ * another sync. Every other order of deletions is harmless, because a restored version lies under a newer one. Under
+ * steady writes there is always a recent deletion, so the collector needs a sync of its own when many tombstones wait.
+ *
+ * The versions under a tombstone, or under a changed element or page, are found by a read. The reads of a chunk run
+ * concurrently: each takes at least one iteration of the event loop, in which clients replace many versions.
  *
  * Each batch that deletes versions carries the floor, so no power cut can keep the deletions and lose the floor.
  *
@@ -24,6 +28,7 @@
  */
 import { copyBytes } from '../../base/bytes.ts';
 import type { Timestamp } from '../../base/ids.ts';
+import { allWhenSettled } from '../../base/when-settled.ts';
 import type { BatchWriter } from './batch-writer.ts';
 import type { History, SupersededVersions } from './history.ts';
 import { afterRecord, encodeVersionKey } from './keys.ts';
@@ -49,6 +54,12 @@ export interface GarbageLimits extends Partial<TrimLimits> {
   readonly tombstoneCountMax: number;
 }
 
+export interface CollectOptions {
+  readonly stepsMax: number;
+  /** Makes all completed batches durable, and calls `madeDurable`. */
+  readonly sync: () => Promise<void>;
+}
+
 interface Superseded {
   readonly key: Uint8Array;
   readonly version: Timestamp;
@@ -61,6 +72,13 @@ interface Superseded {
 interface Tombstone {
   readonly key: Uint8Array;
   readonly timestamp: Timestamp;
+}
+
+/** Stored keys of the versions of a record that are older than some timestamp. */
+interface OlderVersions {
+  readonly keys: readonly Uint8Array[];
+  /** False: there may be more than one read returns. */
+  readonly isAll: boolean;
 }
 
 export class Garbage implements SupersededVersions {
@@ -154,10 +172,18 @@ export class Garbage implements SupersededVersions {
     this.#durableDeletionCount = Math.max(this.#durableDeletionCount, deletionCount);
   }
 
+  /** True if the list of tombstones is filling up, and they cannot be collected before a sync. */
+  get #needsSync(): boolean {
+    const isHalfFull =
+      2 * this.#tombstones.length >= this.#limits.tombstoneCountMax || 2 * this.#tombstoneBytes >= KEY_BYTES_MAX;
+    return isHalfFull && !this.#isClean;
+  }
+
   /** One call at a time; see DataStore.collect. */
-  async collect(history: History, writer: BatchWriter, stepsMax: number): Promise<boolean> {
+  async collect(history: History, writer: BatchWriter, { stepsMax, sync }: CollectOptions): Promise<boolean> {
     const budget: StepBudget = { left: stepsMax };
     this.#budget = budget;
+    if (this.#needsSync) await sync();
     await this.#collectTombstones(writer, budget);
     if (history.mode === 'on') {
       await this.#collectSuperseded(history.floor, writer, budget);
@@ -191,6 +217,7 @@ export class Garbage implements SupersededVersions {
       const chunk = this.#tombstones.splice(0, Math.min(left, CHUNK_COUNT_MAX, budget.left));
       left -= chunk.length;
       this.#tombstoneBytes -= keyBytes(chunk);
+      const found = await allWhenSettled(chunk.map((tombstone) => this.#readUnderTombstone(tombstone)));
       const batch = this.#store.batch();
       let versionCount = 0;
       for (const [i, tombstone] of chunk.entries()) {
@@ -200,45 +227,33 @@ export class Garbage implements SupersededVersions {
           this.#tombstoneBytes += keyBytes(rest);
           break;
         }
-        versionCount += await this.#addTombstone(batch, tombstone, budget);
+        budget.left--;
+        const older = found[i];
+        if (older === undefined) continue;
+        versionCount += deleteOlder(batch, older, budget);
+        // If no version is left, the tombstone is deleted in the same batch: both deletions are lost, or neither.
+        if (older.isAll) batch.delete(encodeVersionKey(tombstone.key, tombstone.timestamp));
+        else this.#addToTombstones(tombstone);
       }
       await writer.writeWithHistory(batch);
       if (versionCount > 0) this.#deletionCount++;
     }
   }
 
-  /**
-   * Deletes the versions under the tombstone, and the tombstone too if none is left; returns the number of versions.
-   */
-  async #addTombstone(batch: StoreBatch, tombstone: Tombstone, budget: StepBudget): Promise<number> {
-    const { key, timestamp } = tombstone;
-    budget.left--;
-    const versionKey = encodeVersionKey(key, timestamp);
-    const sealed = this.#store.getSync(versionKey);
-    if (sealed === undefined || openVersion(key, sealed) !== undefined) return 0;
-    const { count, isAll } = await this.#addUnder(batch, key, timestamp);
-    // If none is left, the tombstone is deleted in the same batch: both deletions are lost, or neither.
-    if (isAll) batch.delete(versionKey);
-    else this.#addToTombstones(tombstone);
-    budget.left -= count;
-    return count;
+  /** Undefined if the tombstone is gone. */
+  async #readUnderTombstone({ key, timestamp }: Tombstone): Promise<OlderVersions | undefined> {
+    const sealed = this.#store.getSync(encodeVersionKey(key, timestamp));
+    if (sealed === undefined || openVersion(key, sealed) !== undefined) return undefined;
+    return this.#readOlder(key, timestamp);
   }
 
-  /**
-   * Deletes the versions older than `timestamp`, as many as fit in one step; returns their number, and whether they
-   * were all.
-   */
-  async #addUnder(
-    batch: StoreBatch,
-    key: Uint8Array,
-    timestamp: Timestamp,
-  ): Promise<{ readonly count: number; readonly isAll: boolean }> {
+  /** The versions older than `timestamp`, as many as fit in one step. */
+  async #readOlder(key: Uint8Array, timestamp: Timestamp): Promise<OlderVersions> {
     const start = Buffer.concat([encodeVersionKey(key, timestamp), Buffer.of(0)]);
     const iterator = this.#store.iterator({ start, end: afterRecord(key), keysOnly: true });
     try {
-      const under = await iterator.nextv(UNDER_COUNT_MAX);
-      for (const [versionUnder] of under) batch.delete(versionUnder);
-      return { count: under.length, isAll: isEndOfRange(under, UNDER_COUNT_MAX) };
+      const entries = await iterator.nextv(UNDER_COUNT_MAX);
+      return { keys: entries.map(([stored]) => stored), isAll: isEndOfRange(entries, UNDER_COUNT_MAX) };
     } finally {
       await iterator.close();
     }
@@ -246,26 +261,50 @@ export class Garbage implements SupersededVersions {
 
   async #collectSuperseded(floor: Timestamp, writer: BatchWriter, budget: StepBudget): Promise<void> {
     while (budget.left > 0) {
+      const chunk = this.#dueSuperseded(floor, budget);
+      if (chunk.length === 0) return;
+      const found = await allWhenSettled(chunk.map((one) => this.#readSuperseded(one))).catch((error: unknown) => {
+        // A damaged record must not stay at the head of the queue, which all replicas share.
+        this.#supersededHead += chunk.length;
+        this.#supersededBytes -= keyBytes(chunk);
+        for (const { supersededAt } of chunk) this.#forget(supersededAt, supersededAt);
+        throw error;
+      });
       const batch = this.#store.batch();
-      let count = 0;
-      for (; count < CHUNK_COUNT_MAX && budget.left > 0; count++) {
-        const next = this.#superseded[this.#supersededHead];
-        if (next === undefined || next.supersededAt > floor) break;
+      for (const [i, next] of chunk.entries()) {
+        if (i > 0 && budget.left <= 0) break;
         this.#supersededHead++;
         this.#supersededBytes -= next.key.length;
         budget.left--;
-        if (next.isExact) batch.delete(encodeVersionKey(next.key, next.version));
+        const older = found[i];
+        if (older === undefined) batch.delete(encodeVersionKey(next.key, next.version));
         else {
-          const under = await this.#addUnder(batch, next.key, next.supersededAt);
-          budget.left -= under.count;
-          if (!under.isAll) this.#forget(next.supersededAt, next.supersededAt);
+          deleteOlder(batch, older, budget);
+          if (!older.isAll) this.#forget(next.supersededAt, next.supersededAt);
         }
         if (next.isDeletion) this.#addToTombstones({ key: next.key, timestamp: next.supersededAt });
       }
       this.#trimSuperseded();
-      if (count === 0) return;
       await this.#writeDeletions(writer, batch);
     }
+  }
+
+  /** The first versions of the queue, as far as the floor has passed them. They stay in the queue. */
+  #dueSuperseded(floor: Timestamp, budget: StepBudget): readonly Superseded[] {
+    const chunk: Superseded[] = [];
+    for (let steps = 0; chunk.length < CHUNK_COUNT_MAX && steps < budget.left; ) {
+      const next = this.#superseded[this.#supersededHead + chunk.length];
+      if (next === undefined || next.supersededAt > floor) break;
+      chunk.push(next);
+      // A read usually finds one version, which costs a step of its own.
+      steps += next.isExact ? 1 : 2;
+    }
+    return chunk;
+  }
+
+  /** Undefined if the version is known without a read. */
+  async #readSuperseded({ key, supersededAt, isExact }: Superseded): Promise<OlderVersions | undefined> {
+    return isExact ? undefined : this.#readOlder(key, supersededAt);
   }
 
   #trimSuperseded(): void {
@@ -333,6 +372,13 @@ export class Garbage implements SupersededVersions {
   }
 }
 
-function keyBytes(tombstones: readonly Tombstone[]): number {
-  return tombstones.reduce((bytes, { key }) => bytes + key.length, 0);
+/** Returns the number of versions. */
+function deleteOlder(batch: StoreBatch, { keys }: OlderVersions, budget: StepBudget): number {
+  for (const key of keys) batch.delete(key);
+  budget.left -= keys.length;
+  return keys.length;
+}
+
+function keyBytes(records: readonly { readonly key: Uint8Array }[]): number {
+  return records.reduce((bytes, { key }) => bytes + key.length, 0);
 }

@@ -402,7 +402,8 @@ class KeyValueDataStore implements DataStore {
     assert(this.#collecting === null, 'versions are being collected already');
     if (this.#replacementCount > 0 || this.#isReplaying()) return true;
     if (this.#history.mode === 'on') this.#history.advanceFloor(floor);
-    const collecting = this.#garbage.collect(this.#history, this.#writer, stepsMax);
+    const sync = (): Promise<void> => this.#syncUnlessClosed();
+    const collecting = this.#garbage.collect(this.#history, this.#writer, { stepsMax, sync });
     this.#collecting = collecting;
     try {
       return await collecting;

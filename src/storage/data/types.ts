@@ -189,8 +189,8 @@ export interface DataStore {
   historySettled(): Promise<void>;
   /**
    * Deletes versions that no reader at or above `floor` can see. Each call checks or deletes at most `stepsMax` keys;
-   * true when there is nothing more to do for now. Tombstones are deleted only after a `sync`. Nothing is deleted while
-   * a group is being replayed or installed. One call at a time.
+   * true when there is nothing more to do for now. Tombstones are deleted only after a `sync`, which it calls itself if
+   * many wait. Nothing is deleted while a group is being replayed or installed. One call at a time.
    */
   collect(floor: Timestamp, stepsMax: number): Promise<boolean>;
 

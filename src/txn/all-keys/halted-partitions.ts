@@ -1,9 +1,11 @@
 /**
  * Sends the steps of one attempt to the partitions that it halts (partition/evaluate/whole/halt-rows.ts), and gives their
  * answers to its view. All methods throw HaltLost, or ReplyError if a partition does not answer or a limit is passed.
+ * They wait for all of their steps, also if one fails: no step may be sent once the attempt has ended.
  */
 import { mustExist } from '../../base/assert.ts';
 import { type GroupId, SLOT_COUNT, type Slot } from '../../base/ids.ts';
+import { allWhenSettled } from '../../base/when-settled.ts';
 import type { DataCommand } from '../../commands/define.ts';
 import type { ScanPage, ScanRequest } from '../../commands/view.ts';
 import { fetchRow, haltRow, listRow, stillRow } from '../../partition/evaluate/whole/halt-rows.ts';
@@ -61,7 +63,7 @@ export class HaltedPartitions {
 
   async halt(): Promise<void> {
     const { attempt, groups } = this.#options;
-    await all(
+    await allWhenSettled(
       groups.map(async (group, index) => {
         await this.#ask(index, haltRow, encodeIds([attempt.id]));
         attempt.part(group).heardMs = this.#participants.clock.monotonicMs();
@@ -72,7 +74,7 @@ export class HaltedPartitions {
   /** Resolves if each partition has been halted all the time. */
   async confirm(): Promise<void> {
     const { attempt, groups } = this.#options;
-    await all(groups.map((_, index) => this.#ask(index, stillRow, encodeIds([attempt.id]))));
+    await allWhenSettled(groups.map((_, index) => this.#ask(index, stillRow, encodeIds([attempt.id]))));
   }
 
   /** Fetches the keys. A script that needs a listed key usually goes on with the next ones, so these come along. */
@@ -83,7 +85,7 @@ export class HaltedPartitions {
     const aheadIn = keysByGroup(this.#ahead(needed), groupOf);
     const asked = [...new Set([...neededIn.keys(), ...aheadIn.keys()])];
     const bytes = Math.min(AHEAD_BYTES_MAX, Math.floor((READ_BYTES_MAX - this.#bytes) / 2 / asked.length));
-    await all(
+    await allWhenSettled(
       asked.map(async (group) => {
         const own = neededIn.get(group) ?? [];
         const keys = [...own, ...(aheadIn.get(group) ?? [])];
@@ -108,7 +110,7 @@ export class HaltedPartitions {
 
   /** The stored keys from the cursor on, through as many partitions as `count` reaches. */
   async list(request: ScanRequest): Promise<ScanPage> {
-    const pages = await all(
+    const pages = await allWhenSettled(
       this.#sharesOf(request).map(({ index, ...share }) => this.#listIn(index, { ...request, ...share })),
     );
     // A partition may end its page early, if it has many other records.
@@ -178,10 +180,4 @@ export class HaltedPartitions {
     this.#bytes += bytes;
     if (this.#bytes > READ_BYTES_MAX) throw new ReplyError(allKeysTooLarge(READ_BYTES_MAX));
   }
-}
-
-/** Waits for all, also if one fails: no step may be sent once the attempt has ended. */
-async function all<T>(promises: readonly Promise<T>[]): Promise<readonly T[]> {
-  await Promise.allSettled(promises);
-  return Promise.all(promises);
 }

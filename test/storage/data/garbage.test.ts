@@ -1,11 +1,14 @@
 /**
- * The collector's memory. The model of history.test.ts checks the versions that it deletes.
+ * The collector's memory and its pace. The model of history.test.ts checks the versions that it deletes.
  */
 import { strict as assert } from 'node:assert';
 import { Garbage } from '../../../src/storage/data/garbage.ts';
 import type { KeyValueStore } from '../../../src/storage/data/key-value-store.ts';
+import { encodeElementKey } from '../../../src/storage/data/keys.ts';
+import { sealRecord } from '../../../src/storage/data/records.ts';
+import type { RecordChange } from '../../../src/storage/data/types.ts';
 import { usedMemory } from '../../doubles/used-memory.ts';
-import { del, put } from './support.ts';
+import { apply, del, Node, put, SLOT } from './support.ts';
 
 describe('versions that wait to be collected', () => {
   it('take little memory, however long their keys are @slow', () => {
@@ -32,5 +35,77 @@ describe('versions that wait to be collected', () => {
     const each = (usedMemory() - before) / count;
     assert.ok(each < 1_000, `${each.toFixed(0)} bytes each`);
     garbage.hurry();
+  });
+});
+
+describe('the collector of old versions', () => {
+  const HISTORY = { retentionMs: 1, heldFloor: 0, versionsMax: 0 };
+
+  /** `replaces` is only an upper bound for an element, so the collector must read which version it was. */
+  function element(name: number, timestamp: number, isDeleted: boolean): RecordChange {
+    const key = encodeElementKey(SLOT, 'id', String(name));
+    const sealed = isDeleted ? null : sealRecord(key, timestamp, Buffer.from('value'));
+    return { key, sealed, timestamp, replaces: isDeleted ? timestamp - 1 : 0 };
+  }
+
+  it('needs few round trips to the store for the versions of many elements', async () => {
+    // All operations that have begun complete together, as in one iteration of a busy event loop.
+    let waiting: (() => void)[] = [];
+    let roundTrips = 0;
+    const complete = (): void => {
+      const due = waiting;
+      waiting = [];
+      roundTrips++;
+      for (const callback of due) callback();
+    };
+    const node = new Node(1, { schedule: (callback) => void (waiting.push(callback) === 1 && setImmediate(complete)) });
+    const data = await node.open();
+    data.setHistory(HISTORY);
+    const emptyCount = node.device.volume({ start: Buffer.of(0), end: Buffer.of(0x40) }).records;
+    const names = Array.from({ length: 2_000 }, (_, i) => i);
+    await apply(
+      data,
+      1,
+      names.map((name) => element(name, 10, false)),
+      1,
+    );
+    await apply(
+      data,
+      1,
+      names.map((name) => element(name, 20, true)),
+      2,
+    );
+    roundTrips = 0;
+    for (let stage = 0; stage < 2; stage++) {
+      while (!(await data.collect(30, 1_000)));
+      await data.sync();
+    }
+    assert.equal(node.device.volume({ start: Buffer.of(0), end: Buffer.of(0x40) }).records, emptyCount);
+    assert.ok(roundTrips < names.length / 10, `${roundTrips} round trips`);
+  });
+
+  it('collects tombstones although no checkpoint ever finds it idle', async () => {
+    const node = new Node(1);
+    const data = await node.open({ garbageLimits: { supersededCountMax: 1_000, tombstoneCountMax: 100 } });
+    data.setHistory(HISTORY);
+    for (let round = 1; round <= 50; round++) {
+      const at = 10 * round;
+      const names = Array.from({ length: 20 }, (_, i) => `${round}:${i}`);
+      await apply(
+        data,
+        1,
+        names.map((name) => put(name, 'value', at)),
+        2 * round - 1,
+      );
+      await apply(
+        data,
+        1,
+        names.map((name) => del(name, at + 1, at)),
+        2 * round,
+      );
+      await data.collect(at + 1, 1_000);
+    }
+    const { records } = node.device.volume();
+    assert.ok(records < 100, `${records} records are left of 1,000 deleted keys`);
   });
 });
