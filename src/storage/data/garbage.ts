@@ -7,9 +7,10 @@
  * 1. Tombstones that are due (below).
  * 2. The queue: a change that replaces a version adds that version to the queue; it is deleted once the floor has
  *    passed the change. The queue is bounded. Versions that do not fit, and those forgotten in a restart, are left to
- *    the sweep.
+ *    the sweeps.
  * 3. Trims (trims.ts): keys that have more versions than the limit, and keys with a write that discarded their past.
- * 4. The sweep (sweep.ts), which runs only while the lists in memory may be incomplete.
+ * 4. Sweeps over single collections and long strings whose versions did not fit into the queue (range-sweeps.ts).
+ * 5. The sweep over the whole store (sweep.ts), which runs only while the lists in memory may be incomplete.
  *
  * A tombstone hides the versions under it. If it were deleted while the deletion of one of those is not durable, a
  * power cut could restore that version, and a reader would see a deleted record. So a tombstone is collected in a
@@ -33,6 +34,7 @@ import type { BatchWriter } from './batch-writer.ts';
 import type { History, SupersededVersions } from './history.ts';
 import { afterRecord, encodeVersionKey } from './keys.ts';
 import { isEndOfRange, type KeyValueStore, type StoreBatch } from './key-value-store.ts';
+import { RangeSweeps } from './range-sweeps.ts';
 import { openVersion } from './records.ts';
 import { type StepBudget, Sweep, type SweepFindings } from './sweep.ts';
 import { type TrimLimits, TRIM_LIMITS, Trims } from './trims.ts';
@@ -101,6 +103,7 @@ export class Garbage implements SupersededVersions {
   #sweepUpTo: Timestamp = 0;
   #isFirstDrainingPassDue = true;
   readonly #trims: Trims;
+  readonly #ranges: RangeSweeps;
   /**
    * Number of batches that deleted versions, and the number of those that are durable. They start unequal, because
    * batches from before the start may not be durable.
@@ -115,6 +118,7 @@ export class Garbage implements SupersededVersions {
     this.#store = store;
     this.#limits = limits;
     this.#trims = new Trims(store, { ...TRIM_LIMITS, ...limits });
+    this.#ranges = new RangeSweeps(store);
   }
 
   /** Limit of older versions per key; Infinity if there is none. */
@@ -127,7 +131,7 @@ export class Garbage implements SupersededVersions {
     this.#trims.superseded(change.key, change.sealed === null);
     const count = this.#superseded.length - this.#supersededHead;
     if (count >= this.#limits.supersededCountMax || this.#supersededBytes > KEY_BYTES_MAX) {
-      this.#forget(change.timestamp, change.timestamp);
+      this.#leaveToSweep(change.key, change.timestamp);
       return;
     }
     this.#supersededBytes += change.key.length;
@@ -155,6 +159,7 @@ export class Garbage implements SupersededVersions {
     this.#tombstones = [];
     this.#tombstoneBytes = 0;
     this.#trims.clear();
+    this.#ranges.clear();
     this.#sweep = null;
     this.#forgottenFrom = 0;
     this.#forgottenUpTo = history.mode === 'off' ? 0 : Math.max(history.timestampMax, 1);
@@ -188,6 +193,11 @@ export class Garbage implements SupersededVersions {
     if (history.mode === 'on') {
       await this.#collectSuperseded(history.floor, writer, budget);
       await this.#trims.collect(history, budget, (batch) => this.#writeDeletions(writer, batch));
+      await this.#ranges.collect(history, budget, {
+        found: (findings, sweep) => this.#take(findings, sweep),
+        writeDeletions: (batch) => this.#writeDeletions(writer, batch),
+        forget: (from, upTo) => this.#forget(from, upTo),
+      });
     }
     if (history.mode !== 'off') await this.#continueSweep(history, writer, budget);
     return budget.left > 0;
@@ -203,6 +213,10 @@ export class Garbage implements SupersededVersions {
 
   get #isClean(): boolean {
     return this.#durableDeletionCount === this.#deletionCount;
+  }
+
+  #leaveToSweep(key: Uint8Array, garbageAt: Timestamp): void {
+    if (!this.#ranges.add(key, garbageAt)) this.#forget(garbageAt, garbageAt);
   }
 
   #forget(from: Timestamp, upTo: Timestamp): void {
@@ -280,7 +294,7 @@ export class Garbage implements SupersededVersions {
         if (older === undefined) batch.delete(encodeVersionKey(next.key, next.version));
         else {
           deleteOlder(batch, older, budget);
-          if (!older.isAll) this.#forget(next.supersededAt, next.supersededAt);
+          if (!older.isAll) this.#leaveToSweep(next.key, next.supersededAt);
         }
         if (next.isDeletion) this.#addToTombstones({ key: next.key, timestamp: next.supersededAt });
       }
@@ -315,7 +329,7 @@ export class Garbage implements SupersededVersions {
 
   #addToTombstones(tombstone: Tombstone): boolean {
     if (this.#tombstones.length >= this.#limits.tombstoneCountMax || this.#tombstoneBytes > KEY_BYTES_MAX) {
-      this.#forget(tombstone.timestamp, tombstone.timestamp);
+      this.#leaveToSweep(tombstone.key, tombstone.timestamp);
       return false;
     }
     this.#tombstones.push(tombstone);
@@ -341,16 +355,20 @@ export class Garbage implements SupersededVersions {
       const before = budget.left;
       const found = await sweep.next(history, batch, budget);
       this.#trims.sweepTook(before - budget.left);
-      for (const tombstone of found.tombstones) {
-        if (!this.#addToTombstones(tombstone)) sweep.leaves(tombstone.timestamp);
-      }
-      this.#trims.areMarked(found.marked);
+      this.#take(found, sweep);
       if (found.deletedCount > 0) await this.#writeDeletions(writer, batch);
       if (found.isEnd) {
         this.#endPass(history, found);
         return;
       }
     }
+  }
+
+  #take(found: SweepFindings, sweep: Sweep): void {
+    for (const tombstone of found.tombstones) {
+      if (!this.#addToTombstones(tombstone)) sweep.leaves(tombstone.timestamp);
+    }
+    this.#trims.areMarked(found.marked);
   }
 
   #isPassDue(history: History): boolean {

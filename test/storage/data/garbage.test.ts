@@ -2,9 +2,9 @@
  * The collector's memory and its pace. The model of history.test.ts checks the versions that it deletes.
  */
 import { strict as assert } from 'node:assert';
-import { Garbage } from '../../../src/storage/data/garbage.ts';
+import { Garbage, type GarbageLimits } from '../../../src/storage/data/garbage.ts';
 import type { KeyValueStore } from '../../../src/storage/data/key-value-store.ts';
-import { encodeElementKey } from '../../../src/storage/data/keys.ts';
+import { allRecords, encodeElementKey } from '../../../src/storage/data/keys.ts';
 import { sealRecord } from '../../../src/storage/data/records.ts';
 import type { RecordChange } from '../../../src/storage/data/types.ts';
 import { usedMemory } from '../../doubles/used-memory.ts';
@@ -48,7 +48,8 @@ describe('the collector of old versions', () => {
     return { key, sealed, timestamp, replaces: isDeleted ? timestamp - 1 : 0 };
   }
 
-  it('needs few round trips to the store for the versions of many elements', async () => {
+  /** Creates and deletes elements beside `liveCount` keys that stay. Returns the round trips that collect them all. */
+  async function roundTripsFor(count: number, liveCount: number, garbageLimits: GarbageLimits): Promise<number> {
     // All operations that have begun complete together, as in one iteration of a busy event loop.
     let waiting: (() => void)[] = [];
     let roundTrips = 0;
@@ -59,29 +60,47 @@ describe('the collector of old versions', () => {
       for (const callback of due) callback();
     };
     const node = new Node(1, { schedule: (callback) => void (waiting.push(callback) === 1 && setImmediate(complete)) });
-    const data = await node.open();
-    data.setHistory(HISTORY);
-    const emptyCount = node.device.volume({ start: Buffer.of(0), end: Buffer.of(0x40) }).records;
-    const names = Array.from({ length: 2_000 }, (_, i) => i);
+    const data = await node.open({ garbageLimits, history: HISTORY });
+    const collectAll = async (floor: number): Promise<void> => {
+      for (let stage = 0; stage < 3; stage++) {
+        while (!(await data.collect(floor, 1_000)));
+        await data.sync();
+      }
+    };
+    await collectAll(30);
     await apply(
       data,
       1,
-      names.map((name) => element(name, 10, false)),
+      Array.from({ length: liveCount }, (_, i) => put(`live:${i}`, 'value', 35)),
       1,
     );
+    const liveRecords = node.device.volume(allRecords()).records;
     await apply(
       data,
       1,
-      names.map((name) => element(name, 20, true)),
+      Array.from({ length: count }, (_, i) => element(i, 40, false)),
       2,
     );
+    await apply(
+      data,
+      1,
+      Array.from({ length: count }, (_, i) => element(i, 50, true)),
+      3,
+    );
     roundTrips = 0;
-    for (let stage = 0; stage < 2; stage++) {
-      while (!(await data.collect(30, 1_000)));
-      await data.sync();
-    }
-    assert.equal(node.device.volume({ start: Buffer.of(0), end: Buffer.of(0x40) }).records, emptyCount);
-    assert.ok(roundTrips < names.length / 10, `${roundTrips} round trips`);
+    await collectAll(60);
+    assert.equal(node.device.volume(allRecords()).records, liveRecords);
+    return roundTrips;
+  }
+
+  it('needs few round trips to the store for the versions of many elements', async () => {
+    const roundTrips = await roundTripsFor(2_000, 0, { supersededCountMax: 5_000, tombstoneCountMax: 5_000 });
+    assert.ok(roundTrips < 200, `${roundTrips} round trips`);
+  });
+
+  it('sweeps only the collection whose versions did not fit into its queue', async () => {
+    const roundTrips = await roundTripsFor(200, 10_000, { supersededCountMax: 10, tombstoneCountMax: 5_000 });
+    assert.ok(roundTrips < 40, `${roundTrips} round trips`);
   });
 
   it('collects tombstones although no checkpoint ever finds it idle', async () => {
