@@ -5,9 +5,7 @@
 import { strict as assert } from 'node:assert';
 import fc from 'fast-check';
 import { tagOfSlot } from '../../src/base/slots.ts';
-import type { RecordIterator } from '../../src/storage/data/types.ts';
 import { drainPromises } from '../doubles/stepping.ts';
-import { method } from '../simulation/planted/patch.ts';
 import { TestLeader } from './leader.ts';
 
 /** Elements of `*2 $cursor <cursor> *n …`. */
@@ -36,14 +34,6 @@ async function scanAll(leader: TestLeader, count: number, between: () => Promise
     await between();
   }
   throw new Error('the scan does not end');
-}
-
-async function closedIterator({ data, range }: TestLeader): Promise<RecordIterator> {
-  const snapshot = data.snapshot();
-  const iterator = snapshot.iterate(range);
-  await iterator.close();
-  snapshot.release();
-  return iterator;
 }
 
 describe('scanner', () => {
@@ -162,16 +152,21 @@ describe('scanner', () => {
       }
       await leader.settle();
       let readBytes = 0;
-      const mend = method(Object.getPrototypeOf(await closedIterator(leader)) as RecordIterator, 'next', (next) => {
-        return async function (this: RecordIterator, countMax, bytesMax) {
-          const records = await next.call(this, countMax, bytesMax);
-          for (const { sealed } of records) readBytes += sealed.length;
-          return records;
+      const iterate = leader.data.iterate.bind(leader.data);
+      leader.data.iterate = (range, options) => {
+        const iterator = iterate(range, options);
+        return {
+          next: async (countMax, bytesMax) => {
+            const records = await iterator.next(countMax, bytesMax);
+            for (const { sealed } of records) readBytes += sealed.length;
+            return records;
+          },
+          close: () => iterator.close(),
         };
-      });
-      const keys = list(await leader.ask('KEYS', '*[bc]').finally(mend));
+      };
+      const keys = list(await leader.ask('KEYS', '*[bc]'));
       assert.equal(keys.length, 2);
-      assert.ok(readBytes < 500_000, `${readBytes} bytes were read`);
+      assert.ok(readBytes > 0 && readBytes < 500_000, `${readBytes} bytes were read`);
     });
   }
 
