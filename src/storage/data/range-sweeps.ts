@@ -4,7 +4,7 @@
  * Problem: deleting a large collection supersedes more versions at once than those lists hold. A sweep over the whole
  * store finds them, but it reads one chunk after the other and most of them in vain, so it falls behind steady writes.
  *
- * Idea: the records of a collection share a short prefix. Remember only that, and sweep several such ranges concurrently.
+ * Idea: the records of a collection share a short prefix. Remember only that, and sweep several ranges at once.
  */
 import type { Timestamp } from '../../base/ids.ts';
 import { allWhenSettled } from '../../base/when-settled.ts';

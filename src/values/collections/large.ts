@@ -205,7 +205,7 @@ export class LargeCollection implements CollectionHead {
     return this.#table.size;
   }
 
-  /** A whole collection as it is now; it may take the original's place. The texts are shared, so an element takes a few ns. */
+  /** A whole collection as it is now; it may replace the original. Texts are shared: a few ns for an element. */
   copy(): LargeCollection {
     assert(this.isWhole, 'elements are missing');
     const copy = new LargeCollection(this.type, this, this.#table.copy());
