@@ -25,6 +25,7 @@ const STEPS: readonly Step[] = [
   { name: 'console', program: 'console/run.ts', args: [] },
   { name: 'migrate', program: 'migrate/run.ts', args: [] },
   { name: 'chaos', program: 'chaos/run.ts', args: ['--minutes', '3', '--seed', '1'] },
+  { name: 'store-soak', program: 'store-soak/run.ts', args: ['--seconds', '60', '--seed', '1'] },
   { name: 'powercut', program: 'powercut/run.ts', args: [] },
   { name: 'blackout', program: 'powercut/servers.ts', args: ['--seed', '1'] },
 ];

@@ -48,6 +48,12 @@ const TESTS: readonly SoakTest[] = [
     isRealTime: true,
     command: ({ seed, seconds }) => script('chaos', { seed, minutes: minutesOf(seconds) }),
   },
+  {
+    name: 'store-soak',
+    weight: 1,
+    isRealTime: true,
+    command: ({ seed, seconds }) => script('store-soak', { seed, seconds }),
+  },
 ];
 const NAMES = TESTS.map(({ name }) => name);
 

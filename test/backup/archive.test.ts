@@ -136,9 +136,9 @@ function randomCommands(random: SeededRandom): unknown[][] {
   return choices[below(choices.length)]();
 }
 
-describe('the archive of a running cluster', () => {
+describe('the archive of a running cluster @slow', () => {
   for (const seed of range(Number(process.env['ARCHIVE_SEEDS'] ?? 2))) {
-    it(`gives back each moment of random commands of all kinds (seed ${seed}) @slow`, async () => {
+    it(`gives back each moment of random commands of all kinds (seed ${seed})`, async () => {
       const world = await open({ values: { partitions: [1, 3][seed % 2] } });
       const { cluster, call, send, backup, place } = world;
       const random = new SeededRandom(seed + 1);
@@ -192,7 +192,7 @@ describe('the archive of a running cluster', () => {
     await mustGiveBack(place, notes);
   });
 
-  it('has each transfer whole or not at all, despite a split and the loss of a leader within a segment @slow', async () => {
+  it('has each transfer whole or not at all, despite a split and the loss of a leader within a segment', async () => {
     const world = await open(THREE);
     const { cluster, node, call, send, sleep, place } = world;
     await cluster.time.until(() => node.partitionOfSlot(7365).leader === 2);

@@ -57,7 +57,7 @@ describe('a backup that a node makes', () => {
     assert.deepEqual(cluster.failures, []);
   });
 
-  it('leaves no hold, at whichever step it is cancelled', async () => {
+  it('leaves no hold, at whichever step it is cancelled @slow', async () => {
     const world = await open(THREE);
     const { cluster, call } = world;
     await call('MSET', 'a', 1, 'b', 1, 'c', 1);

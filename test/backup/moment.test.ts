@@ -14,7 +14,7 @@ async function restored(place: MemoryPlace, id: string, wallAheadMs = 0) {
 }
 
 describe('a backup of a running cluster', () => {
-  it('shows one moment despite transfers, a split and the loss of a leader in the middle of a collection', async () => {
+  it('shows one moment despite transfers, a split and the loss of a leader in the middle of a collection @slow', async () => {
     const { cluster, node, call, send, sleep, backup, place } = await open(THREE);
     // The key lies in slot 7365: in the second partition, and behind the split.
     const fields = range(150).flatMap((i) => [`f${i}`, String(i).padEnd(10_000, 'x')]);

@@ -36,7 +36,7 @@ function rested(start: Situation, rule = nextImprovement, seen = new Set<string>
 }
 
 describe('the rules of the balancer', () => {
-  it('come to rest with each partition on distinct nodes, in as many zones as there are', () => {
+  it('come to rest with each partition on distinct nodes, in as many zones as there are @slow', () => {
     for (const seed of SEEDS) {
       const before = drawn(seed, { zones: ['a', 'b', 'c', 'd'] });
       const { list } = rested(before);
@@ -58,7 +58,7 @@ describe('the rules of the balancer', () => {
     }
   });
 
-  it('take no step back while the measurements wobble by a twentieth', () => {
+  it('take no step back while the measurements wobble by a twentieth @slow', () => {
     for (const seed of SEEDS) {
       const random = new SeededRandom(seed).fork('wobble');
       const near = (value: number): number => value * (0.95 + random.float() / 10);

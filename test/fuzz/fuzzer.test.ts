@@ -42,7 +42,7 @@ async function look(
 }
 
 describe('the fuzzer', () => {
-  it('finds its way through conditions with the help of coverage, and not without it', async () => {
+  it('finds its way through conditions with the help of coverage, and not without it @slow', async () => {
     const guided = await look(target(maze, { words: ['K', 'a', 'h', 'u'] }), { runs: 100_000, isGuided: true });
     assert.match(String(guided.failure?.error), /the middle of the maze/);
     const blind = await look(target(maze, { words: ['K', 'a', 'h', 'u'] }), { runs: 100_000, isGuided: false });

@@ -18,7 +18,7 @@ const WRITTEN_BY = fileURLToPath(new URL('written-by', import.meta.url));
 const PAST = 1_000_000_000_000;
 const FUTURE = 5_000_000_000_000;
 
-describe('importing and exporting files', () => {
+describe('importing and exporting files @slow', () => {
   let cluster: KahunaCluster;
   let client: Redis;
   let port = 0;

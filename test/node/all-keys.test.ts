@@ -147,7 +147,7 @@ describe('commands about all keys, within a transaction over several partitions'
     await fc.assert(property, { numRuns: Number(process.env['RUNS'] ?? 20) });
   });
 
-  it('let a script read and delete many more keys than it could fetch one by one', async () => {
+  it('let a script read and delete many more keys than it could fetch one by one @slow', async () => {
     const { client } = await open({}, { members: THREE });
     await fill(client, [...names('sum:', 3_000), ...names('other:', 10)], '2');
     const script = `local keys, sum = redis.call('KEYS', 'sum:*'), 0
@@ -158,7 +158,7 @@ describe('commands about all keys, within a transaction over several partitions'
     assert.equal(await client.call('DBSIZE'), 10);
   });
 
-  it('give a loop over SCAN each key once, in pages of COUNT, also within one slot', async () => {
+  it('give a loop over SCAN each key once, in pages of COUNT, also within one slot @slow', async () => {
     const { client } = await open();
     const keys = [...names('{tag}', 1_500), ...names('k', 1_500)];
     await fill(client, keys, '0');

@@ -43,7 +43,7 @@ describe('a node that comes back', () => {
   });
 });
 
-describe('a node that gets a snapshot while clients write more than the log keeps', () => {
+describe('a node that gets a snapshot while clients write more than the log keeps @slow', () => {
   const LOG_BYTES = 64 * 1024;
   const SNAPSHOT_BYTES = 3_000_000;
   /** The snapshot takes 30 s. */
@@ -99,7 +99,7 @@ describe('a node that gets a snapshot while clients write more than the log keep
     await scene.close();
   }
 
-  it('needs one snapshot: the leader keeps the entries on its disk, not in memory @slow', async () => {
+  it('needs one snapshot: the leader keeps the entries on its disk, not in memory', async () => {
     await writeUntil(0.9 * RATE, hasCaughtUp);
     assert.deepEqual([countOf('sending a snapshot'), countOf(SENDS)], [1, 1]);
     // Entries younger than six seconds stay in any case, until a checkpoint.
@@ -107,7 +107,7 @@ describe('a node that gets a snapshot while clients write more than the log keep
     await endsWithAllKeys();
   });
 
-  it('gets the rest of the entries if it starts again in between @slow', async () => {
+  it('gets the rest of the entries if it starts again in between', async () => {
     await writeUntil(0.9 * RATE, () => countOf(SENDS) > 0);
     await scene.stop('n3');
     await scene.cluster.time.pass(2_000);

@@ -351,7 +351,7 @@ describe('the past, for clients', () => {
     assert.deepEqual(world.failures, []);
   });
 
-  it('that is held stays as long as its lease is renewed, through leaders, restarts and collection, and no longer', async () => {
+  it('that is held stays as long as its lease is renewed, through leaders, restarts and collection, and no longer @slow', async () => {
     const names = ['n1', 'n2', 'n3'];
     const world = new SmallCluster({ members: names, values: { partitions: 2, 'version-retention': 1_000 } });
     let nodes = await startAll(world, names);

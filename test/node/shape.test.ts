@@ -390,7 +390,7 @@ describe('the shape of a cluster', () => {
       assert.equal(stepCount(), 1);
     });
 
-    it('splits a busy partition, but not for one hot key', async () => {
+    it('splits a busy partition, but not for one hot key @slow', async () => {
       await begin(3, { ...BALANCED, 'split-load': 700 });
       const read = async (keys: readonly string[]): Promise<void> => {
         for (let round = 0; round < 50; round++) {

@@ -108,7 +108,7 @@ function draw(random: SeededRandom): Drawn {
 }
 
 describe('sets', () => {
-  it('hold what plain sets hold, through pauses, eviction and changes of the leader', async () => {
+  it('hold what plain sets hold, through pauses, eviction and changes of the leader @slow', async () => {
     for (let seed = 1; seed <= 3; seed++) {
       const random = new SeededRandom(seed);
       const leader = await TestLeader.create(seed);

@@ -94,7 +94,7 @@ async function checkOrder(leader: TestLeader, context: string): Promise<void> {
 }
 
 describe('sorted sets with a stored order', () => {
-  it('answer from parts as from the whole, through eviction and changes of the leader', async () => {
+  it('answer from parts as from the whole, through eviction and changes of the leader @slow', async () => {
     let partialCount = 0;
     for (let seed = 1; seed <= 4; seed++) {
       const random = new SeededRandom(seed);

@@ -423,7 +423,7 @@ describe('tenure', () => {
       return leader;
     };
 
-    it('is also one that has put together long answers', async () => {
+    it('is also one that has put together long answers @slow', async () => {
       const leader = await TestLeader.create();
       await leader.ask('SET', 'k', 'x'.repeat(2 ** 20));
       for (let i = 0; i < 100; i++) leader.submit(`get${i}`, ['GET', 'k']);

@@ -249,7 +249,7 @@ describe('resp/requests: limits', () => {
     assert.equal(reader.bufferedBytes, 0);
   });
 
-  it('a hundred thousand arguments in one-byte pieces cost linear time', () => {
+  it('a hundred thousand arguments in one-byte pieces cost linear time @slow', () => {
     const argv = Array.from({ length: 100_000 }, () => 'a');
     const outcome = readPieces([...eachByte(bytes(frame(...argv)))]);
     assert.equal(outcome.requests[0]?.length, 100_000);

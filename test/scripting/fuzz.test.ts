@@ -24,7 +24,7 @@ describe(`library functions stand any input (SEED=${TEST_SEED})`, () => {
     fc.string({ unit: fc.constantFrom(...'%*+-?[]()^$.abf01'), maxLength: 20 }),
   );
 
-  it('bytes as data, formats, patterns and programs', () => {
+  it('bytes as data, formats, patterns and programs @slow', () => {
     const script = `
       for i = 1, #ARGV do
         local a, b = ARGV[i], ARGV[i % #ARGV + 1]

@@ -22,7 +22,7 @@ async function connectDeaf(world: World, count: number, requests: number): Promi
 }
 
 describe('the memory of all clients', () => {
-  it('stays near a quarter of the budget while clients do not read, and none is closed', async () => {
+  it('stays near a quarter of the budget while clients do not read, and none is closed @slow', async () => {
     const world = await createWorld({ settings: [['maxmemory-clients', '64mb']] });
     const reader = await world.connect();
     await reader.call('SET', 'long', 'x'.repeat(MB / 4));

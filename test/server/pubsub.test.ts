@@ -187,7 +187,7 @@ describe('subscribers', () => {
     assert.ok(publisher.isClosed && !subscriber.isClosed);
   });
 
-  it('have limits, past which nothing changes', async () => {
+  it('have limits, past which nothing changes @slow', async () => {
     const { subscriber, publisher } = await pair();
     const patterns = (from: number, count: number): string[] => Array.from({ length: count }, (_, i) => `*${from + i}`);
     for (let from = 0; from < PATTERNS_ALIKE_MAX; from += 5_000) {

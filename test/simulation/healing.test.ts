@@ -112,7 +112,7 @@ function text(reply: unknown): unknown {
 describe('healing', function () {
   this.timeout(600_000);
 
-  it('a leader that finds a damaged record transfers leadership and is rebuilt; the read gets its answer', async () => {
+  it('a leader that finds a damaged record transfers leadership and is rebuilt; the read gets its answer @slow', async () => {
     const cluster = await Cluster.start();
     const { world, follower } = cluster;
     follower.device.flipBit(encodeRecordKey(slotOfKey('k7'), 0, 'k7'), 70);

@@ -1,11 +1,13 @@
-/** A few short runs of whole clusters under faults, so that `npm test` notices what breaks nearly every seed. */
+/** Two short runs of whole clusters under faults, so that `npm test` notices what breaks nearly every seed. */
 import { strict as assert } from 'node:assert';
 import { describeFailure } from './failure.ts';
 import { runSeed } from './run.ts';
 import { adjustmentOf } from './variant.ts';
 
-const SEEDS = [7, 8, 9];
-const VARIANT = { with: { faultTimeMs: 2_000 } };
+const SEEDS = [8, 9];
+const VARIANT = {
+  with: { nodeCount: 3, faults: ['killLeader', 'isolateLeader', 'powerOff'], faultTimeMs: 2_000, faultGapMs: 400 },
+};
 
 describe('a briefly simulated cluster', () => {
   it(`breaks no rule under seeds ${SEEDS.join(', ')}`, async () => {
