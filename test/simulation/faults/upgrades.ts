@@ -10,8 +10,8 @@ function breakRise(strike: Strike): void {
   const { world, random } = strike;
   const [operations, isPower] = [random.below(OPERATIONS_MAX), random.chance(0.5)];
   world.onceLogged('the members of the cluster', (machine) => {
+    if (world.isHealed) return;
     machine.atOperation(operations, () => {
-      if (world.isHealed) return;
       const part = strike.part('a crash during the rise');
       if (isPower) part.powerOff(machine);
       else part.kill(machine);
