@@ -180,5 +180,15 @@ describe('sub-commands of kahuna-cli', () => {
         expected,
       );
     }
+    const upgrading = diagnose({
+      nodes: names.map((name) => rowOf({ name, connected: 1, 'newest-version': name === 'b' ? 3 : 4 })),
+      partitions: [],
+      answers: new Map([['a', healthy]]),
+      failures: new Map(),
+    });
+    assert.equal(
+      upgrading.find(({ check }) => check === 'versions')?.text,
+      'the cluster cannot reach version 4 with the build of b',
+    );
   });
 });
