@@ -5,7 +5,7 @@ set -euo pipefail
 checkout=$(cd "$1" && pwd)
 here=$(cd "$(dirname "$0")" && pwd)
 directory=$(mktemp -d)
-port=21900
+port=${PORT:-21900}
 retention=365d
 
 start() {
@@ -23,7 +23,7 @@ finish() {
   kill -9 $server
   wait $server || true
   cd "$directory"
-  for file in data/*.ldb data/*.log data/CURRENT data/MANIFEST-* log/*; do
+  for file in data/*.ldb data/*.log data/CURRENT data/MANIFEST-* log/* $(ls | grep -x members); do
     node -e "process.stdout.write(zlib.brotliCompressSync(fs.readFileSync('$file')))" > "$here/${file/\//-}.br"
   done
   rm -r "$directory"

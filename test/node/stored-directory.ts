@@ -1,7 +1,7 @@
 /** Opens a data directory that a released build has written, in a node on the real disk. */
 import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { brotliDecompressSync } from 'node:zlib';
 import { Redis } from 'ioredis';
 import { silentLogger } from '../../src/base/log.ts';
@@ -15,9 +15,9 @@ import { unknownProcess } from '../../src/server/observe/facts.ts';
 async function unpack(folder, directory) {
   for (const name of await readdir(folder)) {
     if (!name.endsWith('.br')) continue;
-    const [part, ...file] = name.slice(0, -'.br'.length).split('-');
-    await mkdir(join(directory, part), { recursive: true });
-    await writeFile(join(directory, part, file.join('-')), brotliDecompressSync(await readFile(new URL(name, folder))));
+    const path = join(directory, name.slice(0, -'.br'.length).replace('-', '/'));
+    await mkdir(dirname(path), { recursive: true });
+    await writeFile(path, brotliDecompressSync(await readFile(new URL(name, folder))));
   }
 }
 
@@ -60,6 +60,11 @@ async function start(directory, madeAtMs) {
 export async function openStored(folder, madeAtMs) {
   const directory = await mkdtemp(join(tmpdir(), 'kahuna-format-'));
   await unpack(folder, directory);
+  return openDirectory(directory, madeAtMs);
+}
+
+/** `close` removes the directory. */
+export async function openDirectory(directory, madeAtMs) {
   const node = await start(directory, madeAtMs);
   const redis = new Redis({ host: '127.0.0.1', port: node.server.port });
   const close = async () => {
@@ -67,5 +72,5 @@ export async function openStored(folder, madeAtMs) {
     await node.close(0);
     await rm(directory, { recursive: true, force: true });
   };
-  return { redis, close };
+  return { node, redis, close };
 }
