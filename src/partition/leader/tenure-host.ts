@@ -40,7 +40,7 @@ export interface TenureHost extends EvaluationHost {
    * true.
    */
   readonly isActive: boolean;
-  /** Every node reads the newest data format; otherwise nothing may be written that needs it. */
+  /** The version of the cluster allows long strings under an id, and stored orders of sorted sets. */
   readonly readsNewFormat: boolean;
   /** True if somebody listens to the changes of the partition. */
   readonly isReported: boolean;

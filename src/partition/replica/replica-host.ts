@@ -45,7 +45,7 @@ export interface ReplicaHost {
   send(group: GroupId, message: Message): void;
   /** Monotonic ms at which long work of the group last made progress; -Infinity if none did. */
   lastProgressMs(group: GroupId): number;
-  /** Every node reads the newest data format. */
+  /** The version of the cluster allows long strings under an id, and stored orders of sorted sets. */
   readonly readsNewFormat: boolean;
   /** Long work of the group makes progress on this node. */
   noteProgress(group: GroupId): void;
