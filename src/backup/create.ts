@@ -1,7 +1,7 @@
 /** Makes a backup of a running cluster. */
 import type { Timestamp } from '../base/ids.ts';
 import { CHAIN_LENGTH_MAX, chainOf, newestChain, readBackup } from './catalog.ts';
-import { chunkFile, writeChunks } from './chunks.ts';
+import { CHUNK_BYTES, chunkFile, writeChunks } from './chunks.ts';
 import { differences } from './differences.ts';
 import { listHolds, withHeldMoment } from './holds.ts';
 import { type Manifest, newId, writeManifest } from './manifest.ts';
@@ -35,8 +35,15 @@ export async function createBackup(source: Source, place: Place, options: Create
   // Meanwhile somebody may have deleted the base, or this backup because it looked incomplete.
   await chainOf(place, manifest);
   const files = new Set(await place.files(manifest.id));
-  if (!manifest.chunks.every((_, index) => files.has(chunkFile(index))))
+  for (const [index, { size }] of manifest.chunks.entries()) {
+    // The listings of some object stores lag behind their writes, so only a read proves that a file is gone.
+    if (
+      files.has(chunkFile(index)) ||
+      (await place.read(manifest.id, chunkFile(index), Math.max(size, CHUNK_BYTES))) !== null
+    )
+      continue;
     throw new Error(`backup ${manifest.id} was deleted while it was written`);
+  }
   await writeManifest(place, manifest);
   return manifest;
 }

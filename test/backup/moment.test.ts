@@ -14,6 +14,17 @@ async function restored(place: MemoryPlace, id: string, wallAheadMs = 0) {
 }
 
 describe('a backup of a running cluster', () => {
+  it('is complete if the store has its files but does not list them yet, and fails if they are gone', async () => {
+    const { call, backup, place } = await open({});
+    await call('SET', 'k', 'v');
+    place.files = async () => [];
+    const { id } = await backup({});
+    assert.ok(place.stored.has(`${id}/manifest.json`));
+    place.write = async () => undefined;
+    await call('SET', 'k', 'w');
+    await assert.rejects(backup({}), /was deleted while it was written/);
+  });
+
   it('shows one moment despite transfers, a split and the loss of a leader in the middle of a collection @slow', async () => {
     const { cluster, node, call, send, sleep, backup, place } = await open(THREE);
     // The key lies in slot 7365: in the second partition, and behind the split.
