@@ -120,7 +120,7 @@ const ROOMS = {
     ],
     node: null,
     npm: ['level', 'abstract-level', 'pino'],
-    advice: 'node/ builds a node from configuration and platform; only bin/ and backup/ may import it.',
+    advice: 'node/ builds a node from configuration and platform; only bin/, backup/ and recovery/ may import it.',
   },
   migrate: {
     imports: ['values'],
@@ -132,7 +132,14 @@ const ROOMS = {
     imports: ['config', 'resp', 'values', 'partition', 'cluster', 'server', 'node'],
     node: null,
     npm: ['aws4fetch', 'fast-xml-parser', 'ioredis', 'cli-table3'],
-    advice: 'backup/ stores and restores backups; only bin/ may import it. The server has server/backups/runner.ts.',
+    advice: 'backup/ stores and restores backups, for bin/ and recovery/. The server has server/backups/runner.ts.',
+  },
+  recovery: {
+    imports: ['values', 'raft', 'storage', 'partition', 'cluster', 'node', 'backup'],
+    node: null,
+    npm: [],
+    isAcyclic: true,
+    advice: 'recovery/ makes a new node from the directories of stopped ones; only bin/ may import it.',
   },
   client: {
     imports: [],
@@ -141,7 +148,7 @@ const ROOMS = {
     advice: 'client/ runs in the programs of users: it loads nothing of the server, and takes only types from ioredis.',
   },
   bin: {
-    imports: ['config', 'resp', 'node', 'migrate', 'backup'],
+    imports: ['config', 'resp', 'node', 'migrate', 'backup', 'recovery'],
     node: null,
     npm: ['picocolors', 'commander', 'cli-table3', 'ioredis'],
     advice: 'bin/ is argv and exit codes. What a test wants to call belongs into node/ or below.',

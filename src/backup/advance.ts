@@ -6,19 +6,21 @@ import { Sequence } from '../values/sequence.ts';
 import { DATABASE_COUNT, type Value } from '../values/value.ts';
 import type { Entries } from './chunks.ts';
 
-export async function* advanced(entries: Entries, count: number): Entries {
+/** `tokenFloor`: the highest token of each lock becomes at least this. */
+export async function* advanced(entries: Entries, count: number, tokenFloor = 0): Entries {
   for await (const entry of entries) {
     const content = entry.space < DATABASE_COUNT ? null : decodeContent(entry.body);
     if (content?.kind !== 'whole') yield entry;
-    else yield { ...entry, body: encodeContent({ ...content, value: advancedValue(content.value, count) }) };
+    else
+      yield { ...entry, body: encodeContent({ ...content, value: advancedValue(content.value, count, tokenFloor) }) };
   }
 }
 
-function advancedValue(value: Value, count: number): Value {
+function advancedValue(value: Value, count: number, tokenFloor: number): Value {
   if (value instanceof Lock) {
     // An owner keeps its lease, but its token is out of date: it may have had successors.
     const { owner, expiresAtMs, acquiredAt } = value;
-    const highestToken = value.highestToken + count;
+    const highestToken = Math.max(value.highestToken + count, tokenFloor);
     return new Lock({
       token: owner === null ? highestToken : value.token,
       highestToken,

@@ -12,7 +12,7 @@ import { openPlatformStore } from '../../src/node/platform-store.ts';
 import { createScriptHost } from '../../src/scripting/host.ts';
 import { unknownProcess } from '../../src/server/observe/facts.ts';
 
-async function unpack(folder, directory) {
+export async function unpack(folder, directory) {
   for (const name of await readdir(folder)) {
     if (!name.endsWith('.br')) continue;
     const path = join(directory, name.slice(0, -'.br'.length).replace('-', '/'));

@@ -10,7 +10,7 @@ import { readDuration, readMoment } from './arguments.ts';
 const RATE = memory({ min: 0, max: 2 ** 40 });
 const DEFAULT_RATE = 32 * 1024 * 1024;
 /** Tokens that SET NX grants are timestamps, and must stay below 2^53. */
-const ADVANCE = integer({ min: 0, max: 1e12 });
+export const ADVANCE = integer({ min: 0, max: 1e12 });
 /** Much longer pauses do not fit into a timer. */
 const DURATION_MS_MAX = 14 * 86_400_000;
 
@@ -74,20 +74,30 @@ export function addBackupCommands(program: Command, session: () => Session): Com
     await (await actions()).prune(invocation(prune, place), before);
   });
 
-  const { 'node-id': nodeId, partitions, 'replication-factor': factor } = SETTINGS;
   const restore = withPlace(program.command('restore'))
     .description('make the data directory of the first node of a new cluster from a backup and the archive')
     .argument('<directory>', 'absent or empty')
     .option('--at <time>', 'a timestamp, or as 2030-01-31T12:00:00Z; default: the newest moment in the place', readSpan)
-    .option('--backup <id>', 'this backup; with --at, the one to begin with')
-    .option('--node-id <name>', 'name of the node', reader(nodeId.kind), nodeId.default)
-    .option('--partitions <count>', 'partitions of the new cluster', reader(partitions.kind), partitions.default)
-    .option('--replication-factor <count>', 'replicas of each partition', reader(factor.kind), factor.default)
-    .option('--advance <count>', 'values that each fencing counter and sequence skips', reader(ADVANCE), 0);
+    .option('--backup <id>', 'this backup; with --at, the one to begin with');
+  addNewNodeOptions(restore).option(
+    '--advance <count>',
+    'values that each fencing counter and sequence skips',
+    reader(ADVANCE),
+    0,
+  );
   restore.action(async (place: string, directory: string, flags: RestoreFlags) => {
     await (await actions()).restore(invocation(restore, place), directory, flags);
   });
   return backup;
+}
+
+/** The settings of a new node that its data directory depends on. */
+export function addNewNodeOptions(command: Command): Command {
+  const { 'node-id': nodeId, partitions, 'replication-factor': factor } = SETTINGS;
+  return command
+    .option('--node-id <name>', 'name of the node', reader(nodeId.kind), nodeId.default)
+    .option('--partitions <count>', 'partitions of the new cluster', reader(partitions.kind), partitions.default)
+    .option('--replication-factor <count>', 'replicas of each partition', reader(factor.kind), factor.default);
 }
 
 function withPlace(command: Command): Command {
@@ -124,7 +134,7 @@ function invocation(command: Command, place: string): Invocation {
   };
 }
 
-function reader<T>(kind: ValueKind<T>): (text: string, current: T) => T {
+export function reader<T>(kind: ValueKind<T>): (text: string, current: T) => T {
   return (text, current) => {
     try {
       return kind.read(text, current);

@@ -8,6 +8,7 @@ import { addLockCommands, addSequenceCommands } from './locks-and-sequences.ts';
 import { addMigrateCommands } from './migrate.ts';
 import { addNodeBackupCommands } from './node-backups.ts';
 import { addHoldCommands, addVersionCommands } from './past.ts';
+import { addRecoverCommand } from './recover.ts';
 import { addShapeCommands } from './shape.ts';
 import { addSlowlogCommand } from './slowlog.ts';
 import { addStatusCommand } from './status.ts';
@@ -31,6 +32,7 @@ export function createProgram(context: ToolContext): Command {
   addMigrateCommands(program, context.server);
   const backup = addBackupCommands(program, () => ({ server: context.server(), signal: context.host.signal() }));
   addNodeBackupCommands(backup, context);
+  addRecoverCommand(program, context);
   addCompletionCommand(program, context);
   return program;
 }

@@ -29,6 +29,9 @@ export const MEMBERS_FILE = 'members';
 /** The content of that file while a restore loads the directory (backup/restore.ts). On disk. */
 export const UNFINISHED_RESTORE =
   'A restore into this directory has not finished. Empty the directory, and restore again.\n';
+/** The same during a recovery (recovery/recover.ts). On disk. */
+export const UNFINISHED_RECOVERY =
+  'A recovery into this directory has not finished. Empty the directory, and recover again.\n';
 /** Pause before the file is written again, in ms. */
 const STORE_AGAIN_MS = 5_000;
 /** Attempts to change the list while other nodes change it, too. */
@@ -261,6 +264,7 @@ export async function loadMembers(
 ): Promise<MemberList | null> {
   if (!(await disk.list(dataDirectory)).includes(MEMBERS_FILE)) return null;
   const text = (await disk.readFile(`${dataDirectory}/${MEMBERS_FILE}`)).toString('latin1');
-  if (text === UNFINISHED_RESTORE) throw new KahunaError('DIRECTORY', `dir: ${text.trim()}`);
+  if (text === UNFINISHED_RESTORE || text === UNFINISHED_RECOVERY)
+    throw new KahunaError('DIRECTORY', `dir: ${text.trim()}`);
   return decodeMembers(text);
 }

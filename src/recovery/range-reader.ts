@@ -1,0 +1,170 @@
+/**
+ * Reads a range of slots from a replayed replica as the entries of a backup (partition/records/backup/entries.ts), with
+ * the changes of committed transactions on top. Only one value, or one chunk of a collection, is in memory at a time.
+ *
+ * The reader of backups cannot serve here. It reads a past timestamp from older versions, which the replay does not write,
+ * and it stops at the first damaged record. This one leaves the damaged key out, says so, and goes on.
+ */
+import { mustExist } from '../base/assert.ts';
+import type { Slot } from '../base/ids.ts';
+import { slotOfKey } from '../base/slots.ts';
+import { u32Text } from '../base/u32-text.ts';
+import { isDamage } from '../partition/damage.ts';
+import { elementOf, headOf, isInBackup, pieceOf } from '../partition/records/backup/contents.ts';
+import { type Content, type Entry, type EntryName, encodeContent } from '../partition/records/backup/entries.ts';
+import { shiftedTime } from '../partition/records/backup/times.ts';
+import { exchanged } from '../partition/records/databases.ts';
+import { isWhole } from '../partition/records/key-locks.ts';
+import { wholeChangeOf } from '../partition/records/open-transactions.ts';
+import type { PartitionState } from '../partition/records/partition-state.ts';
+import { keysEnd, type RecordReader, slotStart } from '../partition/records/record-reader.ts';
+import { hasSlot, type SlotSpan } from '../partition/records/splits.ts';
+import type { ElementChanges, KeyWrite } from '../partition/records/transaction-messages.ts';
+import type { KeyValueStore, StoreEntry, StoreRange } from '../storage/data/key-value-store.ts';
+import { decodeRecordKey, elementNameOf, elementRange, recordKeyLength, slotOfRecord } from '../storage/data/keys.ts';
+import { openRecord } from '../storage/data/records.ts';
+import { decodeKeyRecord } from '../values/codec.ts';
+import { endOf, valueOf } from '../values/collections/ends.ts';
+import { LargeCollection } from '../values/collections/large.ts';
+import { PagedString } from '../values/string.ts';
+import { DATABASE_COUNT, SEQUENCE_SPACE, type Space } from '../values/value.ts';
+import type { WholeObject } from '../values/whole.ts';
+
+const RECORDS_PER_READ = 256;
+
+export interface RangeSource {
+  readonly store: KeyValueStore;
+  readonly reader: RecordReader;
+  readonly state: PartitionState;
+  readonly slots: SlotSpan;
+  /** Of committed transactions. Those of other slots are ignored. */
+  readonly writes: readonly KeyWrite[];
+  readonly wallAheadMs: number;
+  /** A key is left out. Without a key, any keys from this slot on may be missing. */
+  readonly onDamage: (slot: Slot, key: string | null) => void;
+}
+
+export class RangeReader {
+  readonly #source: RangeSource;
+  /** By space: records up to this timestamp are dead. */
+  readonly #flushedAt: number[];
+  /** By the number of the database. */
+  readonly #spaces: readonly Space[];
+  readonly #writes = new Map<string, KeyWrite>();
+
+  constructor(source: RangeSource) {
+    this.#source = source;
+    this.#flushedAt = [...source.state.flushedAt];
+    let { spaces } = source.state.databases;
+    for (const write of source.writes) {
+      const change = isWhole(write) ? mustExist(wholeChangeOf(write.key), 'a prepared change was checked') : null;
+      if (change === null) {
+        if (hasSlot(source.slots, slotOfKey(write.key))) this.#writes.set(idOf(write), write);
+      } else if (change.kind === 'swap') spaces = exchanged(spaces, change);
+      else {
+        const flushed = spaces.filter((_, database) => change.what === 'all' || change.what === database);
+        for (const space of flushed) this.#flushedAt[space] = Number.POSITIVE_INFINITY;
+      }
+    }
+    this.#spaces = spaces;
+  }
+
+  async *entries(): AsyncGenerator<Entry> {
+    const { slots } = this.#source;
+    for (let slot = slots.first; slot <= slots.last; ) slot = yield* this.#keysFrom(slot);
+    for (const { space, key, object, elements } of this.#writes.values()) {
+      if (object !== null && elements === undefined)
+        yield* this.#value({ slot: slotOfKey(key), space, key, part: '' }, object);
+    }
+  }
+
+  /** Reads keys until other records, or damage, must be skipped. Returns the slot at which to go on. */
+  async *#keysFrom(first: Slot): AsyncGenerator<Entry, Slot> {
+    const { slots, onDamage } = this.#source;
+    let slot = first;
+    try {
+      for await (const [recordKey, sealed] of this.#records({ start: slotStart(first), end: keysEnd(slots.last) })) {
+        const { space, key, kind } = decodeRecordKey(recordKey);
+        slot = slotOfRecord(recordKey);
+        if (space > SEQUENCE_SPACE) return slot + 1;
+        const name = { slot, space, key, part: '' };
+        if (kind === 'key' && isInBackup(name)) yield* this.#key(name, [recordKey, sealed]);
+      }
+      return slots.last + 1;
+    } catch (error) {
+      if (!isDamage(error)) throw error;
+      onDamage(slot, null);
+      return slot + 1;
+    }
+  }
+
+  async *#key(name: EntryName, [recordKey, sealed]: StoreEntry): AsyncGenerator<Entry> {
+    const write = this.#writes.get(idOf(name));
+    if (write !== undefined && write.elements === undefined) return;
+    try {
+      const { timestamp, payload } = openRecord(recordKey, sealed);
+      if (timestamp <= (this.#flushedAt[name.space] ?? 0)) return;
+      const { expiresAtMs, value = await this.#longValue(name) } = decodeKeyRecord(payload);
+      if (value instanceof LargeCollection) await this.#mustBeIntact(name.slot, value);
+      yield* this.#value(name, write?.object ?? { value, expiresAtMs });
+      if (value instanceof LargeCollection) yield* this.#elements(name, value, write?.elements ?? new Map());
+    } catch (error) {
+      if (!isDamage(error)) throw error;
+      this.#source.onDamage(name.slot, name.key);
+    }
+  }
+
+  /** A list or a stream with a gap would contradict its head, so nothing of a damaged collection is passed on. */
+  async #mustBeIntact(slot: Slot, { id }: LargeCollection): Promise<void> {
+    for await (const [recordKey, sealed] of this.#records(elementRange(slot, id))) openRecord(recordKey, sealed);
+  }
+
+  async #longValue({ space, key }: EntryName): Promise<WholeObject['value']> {
+    return mustExist(await this.#source.reader.readLongKey(space, key), 'nothing changes the copy').value;
+  }
+
+  /** The head of a key, and the pieces of a long string. */
+  *#value(name: EntryName, { value, expiresAtMs }: WholeObject): Generator<Entry> {
+    const database = name.space < DATABASE_COUNT ? this.#spaces.indexOf(name.space) : name.space;
+    const isLong = value instanceof PagedString;
+    yield entryOf(name, headOf({ value: isLong ? undefined : value, expiresAtMs }, database, this.#source.wallAheadMs));
+    if (isLong) for (const [i, page] of value.pages.entries()) yield entryOf(name, pieceOf(page), u32Text(i));
+  }
+
+  async *#elements(name: EntryName, collection: LargeCollection, changes: ElementChanges): AsyncGenerator<Entry> {
+    const { wallAheadMs } = this.#source;
+    for await (const [recordKey, sealed] of this.#records(elementRange(name.slot, collection.id))) {
+      const part = elementNameOf(recordKey);
+      // The element without a name only says whose the others are.
+      if (part === '' || changes.has(collection.nameOf(part))) continue;
+      yield entryOf(name, elementOf(collection.nameOf(part), openRecord(recordKey, sealed).payload, wallAheadMs), part);
+    }
+    for (const [element, payload] of changes) {
+      if (payload === undefined) continue;
+      const endsAtMs = shiftedTime(endOf(payload), wallAheadMs);
+      yield entryOf(name, { kind: 'element', name: element, value: valueOf(payload), endsAtMs }, `+${element}`);
+    }
+  }
+
+  /** The newest versions in a range. */
+  async *#records(range: StoreRange): AsyncGenerator<StoreEntry> {
+    const iterator = this.#source.store.iterator(range);
+    try {
+      for (;;) {
+        const records = await iterator.nextv(RECORDS_PER_READ);
+        if (records.length === 0) return;
+        yield* records.filter(([key]) => recordKeyLength(key) === key.length);
+      }
+    } finally {
+      await iterator.close();
+    }
+  }
+}
+
+function idOf({ space, key }: Pick<EntryName, 'space' | 'key'>): string {
+  return `${space} ${key}`;
+}
+
+function entryOf(name: EntryName, content: Content, part = ''): Entry {
+  return { ...name, part, body: encodeContent(content) };
+}
