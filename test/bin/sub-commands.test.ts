@@ -191,4 +191,22 @@ describe('sub-commands of kahuna-cli', () => {
       'the cluster cannot reach version 4 with the build of b',
     );
   });
+
+  it('doctor advises to replace a node only while that can work, and leads to the recovery otherwise', () => {
+    const adviceWith = (up: string, replicas: string): string =>
+      diagnose({
+        nodes: [...'abcde'].map((name) => rowOf({ name, connected: Number(up.includes(name)) })),
+        partitions: [rowOf({ id: 1, leader: 'a', replicas: [...replicas] })],
+        answers: new Map(),
+        failures: new Map(),
+      })
+        .map(({ advice }) => advice)
+        .join();
+    assert.match(adviceWith('abc', 'abd'), /nodes replace d/);
+    assert.doesNotMatch(adviceWith('abc', 'abd'), /recover/);
+    for (const advice of [adviceWith('ab', 'abd'), adviceWith('abc', 'ade')]) {
+      assert.match(advice, /disaster-recovery\.md: kahuna-cli recover /);
+      assert.doesNotMatch(advice, /nodes replace/);
+    }
+  });
 });

@@ -1,7 +1,7 @@
 /** The checks of `doctor`: pure functions from the facts of a cluster to findings with advice. */
 import { itemsOf } from '../cli-docs.ts';
 import { type InfoFields, partOf, type Survey } from './survey.ts';
-import { cell, size } from './tables.ts';
+import { cell, type Row, size } from './tables.ts';
 
 const CLOCKS_APART_MAX_MS = 500;
 /** From here on the server's log warns too. */
@@ -10,6 +10,10 @@ const UNAPPLIED_ENTRIES_MAX = 10_000;
 /** The disk space that the log of a small cluster may take by default. */
 const FREE_BYTES_MIN = 512 << 20;
 const USED_SHARE_MAX = 0.9;
+
+const RECOVERY_ADVICE =
+  'Bring the others back. If they are lost for good, stop all nodes and follow docs/disaster-recovery.md: ' +
+  'kahuna-cli recover DIRECTORY… NEW-DIRECTORY';
 
 /** If these differ, the cluster's behaviour depends on which node leads. */
 const COMMON_SETTINGS = [
@@ -49,37 +53,81 @@ type Remarks = Iterable<Remark>;
 /** At least one finding for each check that has facts to look at. */
 export function diagnose(cluster: Cluster): Finding[] {
   const ofAnswers = cluster.answers.size > 0 ? { replicas, versions, clocks, settings, security, capacity, disks } : {};
-  return Object.entries<(cluster: Cluster) => Remarks>({ nodes, partitions, ...ofAnswers }).flatMap(([check, run]) => {
-    const remarks = [...run(cluster)];
-    if (remarks.length === 0) remarks.push(['ok', '', '']);
-    return remarks.map(([level, text, advice]) => ({ check, level, text, advice }));
-  });
+  return Object.entries<(cluster: Cluster) => Remarks>({ nodes, majority, partitions, ...ofAnswers }).flatMap(
+    ([check, run]) => {
+      const remarks = [...run(cluster)];
+      if (remarks.length === 0) remarks.push(['ok', '', '']);
+      return remarks.map(([level, text, advice]) => ({ check, level, text, advice }));
+    },
+  );
 }
 
 function* nodes(cluster: Cluster): Remarks {
+  // Without a majority the cluster can neither change its members nor refill a replica.
+  const canReplace = hasMajority(cluster, namesOf(cluster)) && withoutMajority(cluster).length === 0;
   for (const node of cluster.nodes) {
     const name = cell(node.get('name'));
     const failure = cluster.failures.get(name);
     if (node.get('connected') !== 1) {
-      yield ['fault', `${name} is not connected`, `Start it. If its machine is lost: kahuna-cli nodes replace ${name}`];
+      const ifLost = canReplace
+        ? `If its machine is lost: kahuna-cli nodes replace ${name}`
+        : 'If it is lost, see below.';
+      yield ['fault', `${name} is not connected`, `Start it. ${ifLost}`];
     } else if (failure !== undefined) {
-      yield ['fault', `${name} was not examined: ${failure}`, 'Run doctor --local there, as a user with +@all.'];
+      const isWaiting = !canReplace && failure.startsWith('LOADING');
+      const advice = isWaiting
+        ? 'It waits for a majority; see below.'
+        : 'Run doctor --local there, as a user with +@all.';
+      yield ['fault', `${name} was not examined: ${failure}`, advice];
     }
   }
 }
 
+function* majority(cluster: Cluster): Remarks {
+  const stopped = withoutMajority(cluster);
+  if (!hasMajority(cluster, namesOf(cluster))) {
+    yield ['fault', `${namesUp(cluster).size} of ${cluster.nodes.length} nodes are no majority`, RECOVERY_ADVICE];
+  } else if (stopped.length > 0) {
+    yield ['fault', `no majority of the replicas is connected: partition ${stopped.join(', ')}`, RECOVERY_ADVICE];
+  }
+}
+
+function namesOf({ nodes }: Cluster): readonly string[] {
+  return nodes.map((node) => cell(node.get('name')));
+}
+
+function replicasOf(partition: Row): readonly string[] {
+  return itemsOf(partition.get('replicas')).map((name) => cell(name));
+}
+
+function namesUp({ nodes }: Cluster): ReadonlySet<string> {
+  return new Set(nodes.filter((node) => node.get('connected') === 1).map((node) => cell(node.get('name'))));
+}
+
+function hasMajority(cluster: Cluster, names: readonly string[]): boolean {
+  const up = namesUp(cluster);
+  return names.filter((name) => up.has(name)).length * 2 > names.length;
+}
+
+function withoutMajority(cluster: Cluster): readonly string[] {
+  return cluster.partitions
+    .filter((partition) => !hasMajority(cluster, replicasOf(partition)))
+    .map((partition) => cell(partition.get('id')));
+}
+
 function* partitions(cluster: Cluster): Remarks {
-  const up = new Set(cluster.nodes.filter((node) => node.get('connected') === 1).map((node) => node.get('name')));
+  const up = namesUp(cluster);
   const leaderless: string[] = [];
   const fragile: string[] = [];
   for (const partition of cluster.partitions) {
-    const all = itemsOf(partition.get('replicas'));
+    const all = replicasOf(partition);
     const upCount = all.filter((name) => up.has(name)).length;
     if (partition.get('leader') === null) leaderless.push(cell(partition.get('id')));
     else if ((upCount - 1) * 2 <= all.length) fragile.push(cell(partition.get('id')));
   }
   if (leaderless.length > 0) {
-    yield ['fault', `no leader: partition ${leaderless.join(', ')}`, 'Bring back a majority of the replicas.'];
+    const advice = 'Bring back a majority of the replicas. If their data is lost, follow docs/disaster-recovery.md.';
+    yield ['fault', `no leader: partition ${leaderless.join(', ')}`, advice];
   }
   if (fragile.length > 0) {
     const advice = 'Keep three replicas running: start or --join nodes; see kahuna-cli partitions replication --help.';
