@@ -8,8 +8,10 @@
  * The child starts with the first look-up, so a node that is configured with IP addresses has none. It ends with its
  * parent, also after a kill -9, because the channel between them closes.
  */
-import { type ChildProcess, spawn } from 'node:child_process';
+import type * as ChildProcesses from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
 import type { LookupAddress } from 'node:dns';
+import { createRequire } from 'node:module';
 import { messageOf } from '../base/errors.ts';
 
 /** It ends by a signal, because an exit would wait for the look-ups. */
@@ -54,6 +56,8 @@ export class LookupProcess {
   }
 
   #spawn(): ChildProcess {
+    // Loaded only now: a node without names starts without it.
+    const { spawn } = createRequire(import.meta.url)('node:child_process') as typeof ChildProcesses;
     const child = spawn(process.execPath, [...inheritedOptions(process.execArgv), '--eval', PROGRAM], {
       stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
       env: { ...process.env, UV_THREADPOOL_SIZE: String(THREADS) },
