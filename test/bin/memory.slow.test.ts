@@ -72,14 +72,12 @@ describe('the memory of a server', () => {
     for (const client of clients) client.close();
   });
 
-  it('more than the container has is a warning at the start, and an error of CONFIG SET', async () => {
+  it('more than the container has is a warning at the start, and after CONFIG SET', async () => {
     const server = processes.server(['--maxmemory', '8gb'], { preload: machine(1024) });
     await server.logged(/"warn".*maxmemory of 8192 MB does not fit into the 1024 MB of this machine or container/);
     const client = await server.client();
-    const refusal = await client.call(['CONFIG', 'SET', 'maxmemory', '2gb']);
-    assert.ok(refusal instanceof ErrorReply);
-    assert.match(refusal.text, /^ERR CONFIG SET failed .*'maxmemory'.* more than the 1024 MB of memory/);
-    for (const size of ['8gb', '512mb']) assert.deepEqual(await client.call(['CONFIG', 'SET', 'maxmemory', size]), OK);
+    assert.deepEqual(await client.call(['CONFIG', 'SET', 'maxmemory', '2gb']), OK);
+    await server.logged(/"warn".*maxmemory of 2048 MB does not fit into the 1024 MB of this machine or container/);
     client.close();
   });
 

@@ -2,7 +2,7 @@
 import { Level } from 'level';
 import { assert } from '../../base/assert.ts';
 
-export const ENCODING = { keyEncoding: 'view', valueEncoding: 'view' } as const;
+const ENCODING = { keyEncoding: 'view', valueEncoding: 'view' } as const;
 
 /**
  * `level` declares only functions that browsers have too; under Node.js its class is that of classic-level, which can

@@ -84,7 +84,6 @@ const set = sessionCommand({
     try {
       const wanted = settings.after(changes);
       checkEncryption(settings.values, { wanted, changes });
-      checkMemory(session.context, wanted);
       const moved = (['port', 'tls-port', 'bind'] as const).find(
         (name) => textOf(wanted, name) !== textOf(settings.values, name),
       );
@@ -150,14 +149,6 @@ function checkEncryption(present: SettingValues, { wanted, changes }: Omit<Move,
   if (!hasPlainPort(present) && wanted.port === 0 && wanted['tls-port'] === 0) {
     throw new SettingError('invalid', 'tls-port', 'it is the only port for clients; set port first');
   }
-}
-
-/** A node that has started with too high a value keeps it, so that the present settings can always be set again. */
-function checkMemory({ facts, settings }: ServerContext, { maxmemory }: SettingValues): void {
-  const total = facts.totalMemoryBytes;
-  if (total === 0 || maxmemory <= total || maxmemory === settings.values.maxmemory) return;
-  const reason = `it is more than the ${Math.round(total / 2 ** 20)} MB of memory of this machine or container`;
-  throw new SettingError('invalid', 'maxmemory', reason);
 }
 
 /** Naming a TLS setting reads the files again, even if its value stays. Throws SettingError, with nothing changed. */
