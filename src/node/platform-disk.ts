@@ -1,11 +1,15 @@
 /**
  * The real disk, for the Raft log.
  *
- * `writeAndSync` is one asynchronous `pwrite` on a descriptor opened with O_DSYNC: it returns when the data, and the
+ * On Linux, `writeAndSync` is one asynchronous `pwrite` with O_DSYNC: it returns when the data, and the
  * metadata needed to read it, are on the disk, as after fdatasync. Measured (ext4, 1 KiB at a time, median; time for
  * which the event loop is blocked in brackets): O_DSYNC write 0.15 ms [20 µs], write then fdatasync through the pool
  * 0.18 ms [18 µs], write on the main thread then fdatasync through the pool 0.17 ms [25 µs], both on the main thread
  * 0.11 ms [115 µs]. For 64 KiB: 0.17 [23], 0.22 [21], 0.18 [31], 0.12 [130].
+ *
+ * On macOS neither O_DSYNC nor the system's fsync flushes the drive's cache; only F_FULLFSYNC does. Node's `fsync` and
+ * `fdatasync` use that there (libuv, `uv__fs_fsync`). So on every system but Linux a write is followed by `fdatasync`,
+ * and all other syncs in this file are right as they are.
  *
  * Files are preallocated with zeros, so that a later write changes neither size nor block map. This is done in small
  * synced steps, so that flushes of the segment in use do not wait for 64 MiB of other dirty pages.
@@ -23,17 +27,21 @@ const PREALLOCATION_STEP_BYTES = 1024 * 1024;
 const FILE_MODE = 0o600;
 const DIRECTORY_MODE = 0o700;
 
-export const nodeDisk: Disk = {
-  makeDirectory,
-  list,
-  readFile: (path) => readFile(path),
-  writeFileAtomically,
-  remove: (path) => rm(path, { force: true }),
-  openForWriting,
-  syncFile: (path) => syncPath(path, true),
-  syncDirectory: (path) => syncPath(path, false),
-  lock: lockDirectory,
-};
+export function createNodeDisk(system: NodeJS.Platform): Disk {
+  return {
+    makeDirectory,
+    list,
+    readFile: (path) => readFile(path),
+    writeFileAtomically,
+    remove: (path) => rm(path, { force: true }),
+    openForWriting: (path, sizeBytes) => openForWriting(path, sizeBytes, system === 'linux'),
+    syncFile: (path) => syncPath(path, true),
+    syncDirectory: (path) => syncPath(path, false),
+    lock: lockDirectory,
+  };
+}
+
+export const nodeDisk: Disk = createNodeDisk(process.platform);
 
 /** Creates missing directories from the top down; each one is durable in its parent before the next is created. */
 async function makeDirectory(path: string): Promise<void> {
@@ -86,14 +94,14 @@ async function syncPath(path: string, mayBeAbsent: boolean): Promise<void> {
   }
 }
 
-async function openForWriting(path: string, sizeBytes: number): Promise<WritableFile> {
+async function openForWriting(path: string, sizeBytes: number, isWriteDurable: boolean): Promise<WritableFile> {
   if (!fs.existsSync(path)) await preallocate(path, sizeBytes);
   const handle = await new Promise<number>((resolveOpen, reject) => {
-    fs.open(path, constants.O_RDWR | constants.O_DSYNC, (error, fd) =>
+    fs.open(path, constants.O_RDWR | (isWriteDurable ? constants.O_DSYNC : 0), (error, fd) =>
       error === null ? resolveOpen(fd) : reject(error),
     );
   });
-  return new NodeWritableFile(handle);
+  return new NodeWritableFile(handle, isWriteDurable);
 }
 
 async function preallocate(path: string, sizeBytes: number): Promise<void> {
@@ -138,11 +146,14 @@ function mayHoldThread(bytes: number): boolean {
 
 class NodeWritableFile implements WritableFile {
   readonly #fd: number;
+  /** False if each write needs a sync after it. That takes milliseconds, so it never holds the thread. */
+  readonly #isWriteDurable: boolean;
   #isWriting = false;
   #isClosed = false;
 
-  constructor(fd: number) {
+  constructor(fd: number, isWriteDurable: boolean) {
     this.#fd = fd;
+    this.#isWriteDurable = isWriteDurable;
   }
 
   writeAndSync(chunk: Uint8Array, position: number, done: (error: Error | null) => void, mayBlock = false): void {
@@ -150,7 +161,7 @@ class NodeWritableFile implements WritableFile {
     assert(!this.#isWriting, 'a write is under way');
     assert(chunk.length > 0, 'nothing to write');
     this.#isWriting = true;
-    if (mayBlock && mayHoldThread(chunk.length)) this.#writeNow(chunk, position, done);
+    if (mayBlock && this.#isWriteDurable && mayHoldThread(chunk.length)) this.#writeNow(chunk, position, done);
     else this.#write({ chunk, written: 0, position }, done);
   }
 
@@ -190,9 +201,13 @@ class NodeWritableFile implements WritableFile {
         this.#write({ chunk, written: written + count, position }, done);
         return;
       }
-      this.#isWriting = false;
-      if (error === null && count === 0) done(new Error('the disk takes no bytes and reports no error'));
-      else done(error);
+      const end = (failure: Error | null): void => {
+        this.#isWriting = false;
+        done(failure);
+      };
+      if (error === null && count === 0) end(new Error('the disk takes no bytes and reports no error'));
+      else if (error === null && !this.#isWriteDurable) fs.fdatasync(this.#fd, end);
+      else end(error);
     });
   }
 

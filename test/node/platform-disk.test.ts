@@ -1,10 +1,11 @@
 /** The contract of Disk on the real one. */
 import assert from 'node:assert/strict';
-import { existsSync } from 'node:fs';
+import fs, { existsSync } from 'node:fs';
 import { mkdtemp, readFile, rm, stat } from 'node:fs/promises';
+import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { nodeDisk } from '../../src/node/platform-disk.ts';
+import { createNodeDisk, nodeDisk } from '../../src/node/platform-disk.ts';
 import { diskContract } from '../contracts/disk.ts';
 
 async function temporaryDirectory(): Promise<string> {
@@ -14,6 +15,12 @@ async function temporaryDirectory(): Promise<string> {
 diskContract('the real one', async () => {
   const directory = await temporaryDirectory();
   return { disk: nodeDisk, directory, cleanUp: () => rm(directory, { recursive: true, force: true }) };
+});
+
+diskContract('the real one, as on macOS', async () => {
+  const directory = await temporaryDirectory();
+  const cleanUp = (): Promise<void> => rm(directory, { recursive: true, force: true });
+  return { disk: createNodeDisk('darwin'), directory, cleanUp };
 });
 
 describe('platform-disk', () => {
@@ -48,6 +55,29 @@ describe('platform-disk', () => {
         assert.equal((await readFile(path)).subarray(7, 12).toString(), text);
       }
       await file.close();
+    });
+
+    it(`${how} ends with the result of fdatasync on macOS, where O_DSYNC leaves it in the drive's cache`, async () => {
+      const path = join(directory, 'log');
+      const file = await createNodeDisk('darwin').openForWriting(path, 512);
+      const { fdatasync } = fs;
+      const failure = new Error('EIO');
+      const synced: string[] = [];
+      const failingSync = (_fd: number, done: fs.NoParamCallback): void => {
+        synced.push(fs.readFileSync(path).toString('latin1', 0, 5));
+        setImmediate(done, failure);
+      };
+      Object.assign(fs, { fdatasync: failingSync });
+      syncBuiltinESMExports();
+      try {
+        const error = await new Promise((resolve) => file.writeAndSync(Buffer.from('first'), 0, resolve, mayBlock));
+        assert.equal(error, failure);
+        assert.deepEqual(synced, ['first']);
+      } finally {
+        Object.assign(fs, { fdatasync });
+        syncBuiltinESMExports();
+        await file.close();
+      }
     });
 
     it(`${how} reports an error of the disk through the callback`, async function () {
