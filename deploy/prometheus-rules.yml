@@ -47,6 +47,24 @@ groups:
           summary: "More than 1 % of the commands at {{ $labels.instance }} cannot be served"
           description: "Look for elections, a slow disk, overload, or transactions that compete for the same keys."
 
+      - alert: KahunaDiskFull
+        expr: kahuna_disk_low == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The free disk space of {{ $labels.instance }} is below disk-reserve"
+          description: "Writes that add data are refused unless a majority of other replicas has space. Delete keys or add disk space."
+
+      - alert: KahunaDiskFillingUp
+        expr: kahuna_disk_free_bytes - kahuna_disk_reserve_bytes < 0.1 * kahuna_disk_total_bytes and kahuna_disk_low == 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Less than a tenth of the disk of {{ $labels.instance }} is left above disk-reserve"
+          description: "Delete keys, shorten version-retention, release holds, or add disk space."
+
       - alert: KahunaNodeDown
         expr: up{job=~"kahuna.*"} == 0
         for: 2m

@@ -37,6 +37,8 @@ const CASES: readonly Case[] = [
   { change: [/^up$/, '0+0'], firing: ['NodeDown', 'ClusterDown'] },
   { change: [/partition_moving/, '1+0'], firing: ['ReshapingStuck'] },
   { change: [/partition_splitting/, '1+0'], firing: ['ReshapingStuck'] },
+  { change: [/disk_low/, '1+0'], firing: ['DiskFull'] },
+  { change: [/disk_total/, '1000+0'], firing: ['DiskFillingUp'] },
   { change: [/quarantined/, '1+0'], firing: ['ReplicaDamaged'] },
   { change: [/clock_difference/, '-3+0'], firing: ['ClockDrift'] },
   { change: [/commit_index/, RISING], firing: ['ReplicaBehind'] },

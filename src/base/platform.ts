@@ -152,6 +152,15 @@ export interface Disk {
   /** Opens and fsyncs an existing file; resolves without an error if the file does not exist any more. */
   syncFile(path: string): Promise<void>;
   syncDirectory(path: string): Promise<void>;
+  /**
+   * The size of the directory's file system, and the part of it that this process may still use; null if the system does
+   * not tell. This and the next two calls block, because they decide about a write that is about to begin.
+   */
+  space(directory: string): { readonly totalBytes: number; readonly freeBytes: number } | null;
+  /** 0 if the file is absent. */
+  fileBytes(path: string): number;
+  /** As `remove`. */
+  removeNow(path: string): void;
   /** Takes the lock of a data directory; rejects if another live process holds it. */
   lock(directory: string): Promise<{ release(): Promise<void> }>;
 }

@@ -134,6 +134,7 @@ async function serve(request: StartRequest & { readonly kind: 'start' }): Promis
 /** Exit codes for a refused start, by error code; all other reasons count as configuration errors. */
 const START_EXIT_CODES: ReadonlyMap<unknown, number> = new Map([
   ['LISTEN', FATAL_EXIT_CODES.listen],
+  ['NO_SPACE', FATAL_EXIT_CODES.dataWrite],
   ['LOCKED', FATAL_EXIT_CODES.wrongDirectory],
 ]);
 

@@ -136,6 +136,16 @@ export interface ReplicaStatus {
 }
 
 /** The ephemeral class, as this node knows it. */
+/** The disk of this node; all sizes are 0 if its file system reports none. */
+export interface DiskStatus {
+  /** Anything but `ok` is below the reserve. */
+  readonly level: 'ok' | 'low' | 'critical';
+  readonly totalBytes: number;
+  readonly freeBytes: number;
+  readonly reserveBytes: number;
+  readonly ballastBytes: number;
+}
+
 export interface EphemeralStatus {
   /** Rises each time that the class begins anew, empty; 0 = it was never used. */
   readonly generation: number;
@@ -311,6 +321,7 @@ export interface Cluster {
   readonly residentBytes: number;
   readonly scrub: { readonly report: ScrubReport };
   readonly ephemeral: EphemeralStatus;
+  readonly disk: DiskStatus;
 
   submit(work: Work): void;
   /**

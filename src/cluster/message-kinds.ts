@@ -78,4 +78,6 @@ export const MESSAGE_KINDS = {
   asleep: 78,
   awake: 79,
   pulse: 80,
+  /** The sender's disk has little free space, or enough again (disk-reports.ts). */
+  diskSpace: 90,
 } as const;

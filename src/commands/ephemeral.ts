@@ -2,7 +2,6 @@
  * The ephemeral class, as commands see it. Its keys are those of one database, and its locks are named with the option
  * EPHEMERAL. It has a Raft group of its own (cluster/ephemeral/), so no evaluation sees both classes.
  */
-import { EPHEMERAL_FULL, fail } from '../resp/errors.ts';
 import { EPHEMERAL_DATABASE } from '../values/value.ts';
 import type { DataCommand } from './define.ts';
 import type { View } from './view.ts';
@@ -17,9 +16,4 @@ export function databaseOfCall(command: DataCommand, argv: readonly Buffer[], se
 /** True if a script on this view names a lock or a sequence of the other class. */
 export function isOfOtherClass({ ephemeral }: View, command: DataCommand, argv: readonly Buffer[]): boolean {
   return command.asksEphemeral !== null && command.asksEphemeral(argv) !== (ephemeral !== undefined);
-}
-
-/** Throws ReplyError if the command may need more memory, and the ephemeral class has none left. */
-export function mustHaveRoom({ ephemeral }: View, command: DataCommand): void {
-  if (ephemeral?.isFull === true && command.flags.includes('denyoom')) fail(EPHEMERAL_FULL);
 }

@@ -35,7 +35,8 @@ import { parseInt64 } from '../values/integer.ts';
 import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Space } from '../values/value.ts';
 import { Args } from './args.ts';
 import type { DataCommand } from './define.ts';
-import { isOfOtherClass, mustHaveRoom } from './ephemeral.ts';
+import { mustHaveRoom, mustHaveRoomToGoOn } from './capacity.ts';
+import { isOfOtherClass } from './ephemeral.ts';
 import type { ScriptCaller } from './script-caller.ts';
 import { CommandLookup, type NodeCommand, type ScriptEntry } from './script-lookup.ts';
 import { ScriptView } from './script-view.ts';
@@ -323,8 +324,8 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
 
   /** A command that answers an error has changed nothing. */
   #callWrite(row: DataCommand, argv: Buffer[]): Reply {
-    // As in Redis, a script that has begun to write may finish.
-    if (!this.#hasWritten) mustHaveRoom(this.#view, row);
+    if (this.#hasWritten) mustHaveRoomToGoOn(this.#view, row);
+    else mustHaveRoom(this.#view, row);
     this.#hasWritten = true;
     const savepoint = this.#view.savepoint();
     try {

@@ -57,6 +57,10 @@ export class ScriptView implements View {
     return this.#view.ephemeral;
   }
 
+  get disks(): View['disks'] {
+    return this.#view.disks;
+  }
+
   get wallMs(): number {
     return this.#view.wallMs;
   }

@@ -69,6 +69,8 @@ export interface View {
   readonly encodingLimits: EncodingLimits;
   /** Set if the view shows the ephemeral keys and locks (ephemeral.ts). */
   readonly ephemeral?: EphemeralView | undefined;
+  /** Set if changes go to the disks of one partition. Those of other views are checked when they are prepared. */
+  readonly disks?: DiskView | undefined;
   /** Protocol of the session that will read the reply. */
   readonly protocol: Protocol;
   /** True while `find` and `peek` count as hits and misses (INFO); set for each command from its row. */
@@ -196,6 +198,13 @@ export interface View {
   readonly firstRunMs: number;
   /** Number of requests that wait for the key; of those that came before this one, if it has waited for it itself. */
   waiterCount(space: Space, key: string): number;
+}
+
+export interface DiskView {
+  /** The error for a command that the free space does not allow; null if it may run. */
+  refusalOf(command: DataCommand): ErrorReply | null;
+  /** Ends the whole request with this error, and takes all its changes back. */
+  abort(refusal: ErrorReply): never;
 }
 
 export interface EphemeralView {

@@ -363,7 +363,7 @@ export const SETTINGS = {
   'log-segment-size': own('storage', {
     kind: memory({ min: MB, max: GB }),
     default: 64 * MB,
-    doc: 'Size of one file of the log.',
+    doc: 'Size of one file of the log; at most 1/64 of the disk.',
   }),
   'log-memory-size': own('storage', {
     kind: memory({ min: MB, max: 16 * GB }),
@@ -383,7 +383,14 @@ export const SETTINGS = {
   'data-write-buffer-size': own('storage', {
     kind: memory({ min: MB, max: GB }),
     default: 16 * MB,
-    doc: 'Size at which the database writes its memory table to a file.',
+    doc: 'Size at which the database writes its memory table to a file; at most 1/128 of the disk.',
+  }),
+  'disk-reserve': ownLive('storage', {
+    kind: memory({ min: 0, max: LONG_MAX }),
+    default: 0,
+    doc:
+      'Free disk space below which writes that add data are refused. 0 = by the size of the disk: 544 MB with the default ' +
+      'sizes of files, less on a disk below 4 GB ([operations.md](operations.md#a-full-disk)).',
   }),
   'version-retention': ownLive('storage', {
     kind: duration({ min: 0, max: 365 * DAY }),

@@ -47,6 +47,8 @@ import type { DataStore } from '../storage/data/types.ts';
 import type { Checkpoints } from '../storage/data/wal-holes.ts';
 import { openRaftLog } from '../storage/log/open.ts';
 import type { RaftLog } from '../storage/log/types.ts';
+import { DiskSpace, isOutOfSpace } from '../storage/space/disk-space.ts';
+import { ReclaimingStore } from '../storage/space/reclaiming-store.ts';
 import { ADDRESS_SETTINGS, clientAddressOf } from './client-address.ts';
 import { checkMembership, presentTopology } from './membership.ts';
 import type { MemoryCeiling } from './memory-ceiling.ts';
@@ -77,6 +79,7 @@ export interface NodeOptions {
   readonly openStore: (
     directory: string,
     checkpoints: Checkpoints,
+    writeBufferBytes: number,
   ) => Promise<{ readonly store: KeyValueStore; readonly isTailTorn: boolean }>;
   /**
    * Creates the Lua host of this node; absent = a new engine. Loading takes real time, so a simulation passes a host
@@ -101,6 +104,16 @@ export interface RunningNode {
 
 /** Rejects with a KahunaError that contains the reason; ends the process if the data cannot be trusted. */
 export async function startNode(options: NodeOptions): Promise<RunningNode> {
+  try {
+    return await buildNode(options);
+  } catch (error) {
+    if (!isOutOfSpace(error)) throw error;
+    const text = `the disk is full; free some space on it, and start the node again: ${textOf(error)}`;
+    throw new KahunaError('NO_SPACE', text, error);
+  }
+}
+
+async function buildNode(options: NodeOptions): Promise<RunningNode> {
   const { platform, settings, log, version, tls = noTls, versions = VERSIONS } = options;
   const { values } = settings;
   refuseUnsupported(values);
@@ -110,7 +123,7 @@ export async function startNode(options: NodeOptions): Promise<RunningNode> {
   tls.load(values);
   // Links, joins and snapshots all use this network.
   const amongNodes = hasTlsBetweenNodes(values) ? { ...platform, network: tls.network('nodes') } : platform;
-  const lock = await lockDirectory(platform, directory);
+  const { lock, space } = await openDirectory(options, directory);
   const topology = await presentTopology(values, { platform: amongNodes, log, versions });
   const mayGrow = values['cluster-port'] !== 0;
   log.info('starting', {
@@ -125,7 +138,7 @@ export async function startNode(options: NodeOptions): Promise<RunningNode> {
   }
   const check = { platform: amongNodes, log, topology, secret: values['cluster-secret'], known: versions };
   const startingVersion = await findStartingVersion(check, topology.list, directory);
-  const { raftLog, data } = await openStores(options, check, startingVersion);
+  const { raftLog, data } = await openStores(options, check, startingVersion, space);
   const host = await (options.createScriptHost ?? createScriptHost)({
     clock: platform.clock,
     memoryBytesMax: values['lua-memory-limit'],
@@ -153,6 +166,7 @@ export async function startNode(options: NodeOptions): Promise<RunningNode> {
     directory,
     raftLog,
     data,
+    space,
     host,
     budget,
     scriptCalls,
@@ -202,6 +216,7 @@ export async function startNode(options: NodeOptions): Promise<RunningNode> {
     });
   }
   warnOfLoopback(topology, values, log);
+  space.start();
   return {
     cluster,
     server,
@@ -212,6 +227,7 @@ export async function startNode(options: NodeOptions): Promise<RunningNode> {
     close: async (handOverMs) => {
       await Promise.all([cluster.leaderships.handOver(handOverMs), server.finish(handOverMs)]);
       await server.close();
+      await space.close();
       await cluster.close();
       await raftLog.close();
       await data.close();
@@ -260,10 +276,21 @@ function warnOfLoopback(topology: Topology, values: SettingValues, log: Logger):
   );
 }
 
-async function lockDirectory(platform: Platform, directory: string): Promise<{ release(): Promise<void> }> {
+async function openDirectory(
+  { platform, settings, log }: NodeOptions,
+  directory: string,
+): Promise<{ readonly lock: { release(): Promise<void> }; readonly space: DiskSpace }> {
+  const { 'log-segment-size': segmentBytes, 'data-write-buffer-size': writeBufferBytes } = settings.values;
   try {
     await platform.disk.makeDirectory(directory);
-    return await platform.disk.lock(directory);
+    const space = new DiskSpace({
+      platform,
+      directory,
+      log,
+      sizes: { segmentBytes, writeBufferBytes },
+      reserveBytes: () => settings.values['disk-reserve'],
+    });
+    return { space, lock: await platform.disk.lock(directory) };
   } catch (error) {
     if (error instanceof KahunaError) throw error;
     throw new KahunaError('DIRECTORY', `dir: ${directory} cannot be used as data directory: ${textOf(error)}`, error);
@@ -289,6 +316,7 @@ async function openStores(
   options: NodeOptions,
   check: BuildCheck,
   { known, current }: StartingVersion,
+  space: DiskSpace,
 ): Promise<{ readonly raftLog: RaftLog; readonly data: DataStore }> {
   const { platform, log, settings } = options;
   const { topology } = check;
@@ -301,16 +329,17 @@ async function openStores(
     process: platform.process,
     log,
     random: platform.random,
-    segmentBytes: settings.values['log-segment-size'],
+    segmentBytes: space.sizes.segmentBytes,
+    nextSegmentBytes: () => space.nextSegmentBytes(),
   });
   const dataDirectory = `${directory}/data`;
   const checkpoints = new Map([...raftLog.recovered].map(([group, { checkpoint }]) => [group, checkpoint]));
-  const { store, isTailTorn } = await options.openStore(dataDirectory, checkpoints);
+  const { store, isTailTorn } = await options.openStore(dataDirectory, checkpoints, space.sizes.writeBufferBytes);
   if ((storedFormat(store) ?? Number.POSITIVE_INFINITY) < known[0].dataFormat)
     await listening(awaitUpgradedMajority(check, listenAddressOf(settings.values, topology)));
   const data = await openDataStore({
     formats: { current: versionNumbered(known, current).dataFormat, newest: newestOf(known).dataFormat },
-    store,
+    store: space.isKnown ? new ReclaimingStore({ store, space, platform, log }) : store,
     isTailTorn,
     identity,
     machineBootId: platform.process.machineBootId,
@@ -334,6 +363,7 @@ interface ClusterParts {
   readonly directory: string;
   readonly raftLog: RaftLog;
   readonly data: DataStore;
+  readonly space: DiskSpace;
   readonly host: ScriptHost;
   readonly scriptLog: ScriptLog;
   readonly pausedScripts: Set<RunningScript>;
@@ -362,6 +392,7 @@ function createCluster(options: NodeOptions, parts: ClusterParts): ClusterNode {
     secret: values['cluster-secret'],
     raftLog: parts.raftLog,
     data: parts.data,
+    space: parts.space,
     dataDirectory: parts.directory,
     log,
     listen: listenAddressOf(values, topology),

@@ -37,6 +37,11 @@ export function createNodeDisk(system: NodeJS.Platform): Disk {
     openForWriting: (path, sizeBytes) => openForWriting(path, sizeBytes, system === 'linux'),
     syncFile: (path) => syncPath(path, true),
     syncDirectory: (path) => syncPath(path, false),
+    space,
+    fileBytes: (path) => fs.statSync(path, { throwIfNoEntry: false })?.size ?? 0,
+    removeNow: (path) => {
+      fs.rmSync(path, { force: true });
+    },
     lock: lockDirectory,
   };
 }
@@ -63,6 +68,17 @@ async function list(path: string): Promise<string[]> {
   } catch (error) {
     if (codeOf(error) === 'ENOENT') return [];
     throw error;
+  }
+}
+
+function space(directory: string): ReturnType<Disk['space']> {
+  try {
+    const { blocks, bavail, bsize } = fs.statfsSync(directory);
+    return blocks > 0 ? { totalBytes: blocks * bsize, freeBytes: bavail * bsize } : null;
+  } catch (error) {
+    // Some file systems do not implement the call. If the disk fails, the next write reports that.
+    if (codeOf(error) === undefined) throw error;
+    return null;
   }
 }
 

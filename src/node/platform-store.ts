@@ -68,11 +68,12 @@ type ChainedBatch = ReturnType<typeof chainedBatch>;
 /** The `openStore` of a node on the real disk, with the sizes of its settings. */
 export function storeOpener(
   { disk, process }: Pick<Platform, 'disk' | 'process'>,
-  values: Pick<SettingValues, 'data-cache-size' | 'data-write-buffer-size'>,
+  values: Pick<SettingValues, 'data-cache-size'>,
   log: Logger,
-): (directory: string, checkpoints: Checkpoints) => ReturnType<typeof openPlatformStore> {
-  const sizes = { cacheBytes: values['data-cache-size'], writeBufferBytes: values['data-write-buffer-size'] };
-  return (directory, checkpoints) => openPlatformStore({ directory, checkpoints, disk, process, log, ...sizes });
+): (directory: string, checkpoints: Checkpoints, writeBufferBytes: number) => ReturnType<typeof openPlatformStore> {
+  const cacheBytes = values['data-cache-size'];
+  return (directory, checkpoints, writeBufferBytes) =>
+    openPlatformStore({ directory, checkpoints, disk, process, log, cacheBytes, writeBufferBytes });
 }
 
 /**

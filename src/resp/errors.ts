@@ -523,6 +523,11 @@ export const FENCED = error('FENCED A newer fencing token was granted; nothing w
 export const NOT_HOLDER = error('FENCED The ephemeral lock is not held with this token; nothing was applied');
 export const CROSS_CLASS = error('CROSSCLASS A request cannot use both durable and ephemeral data');
 export const EPHEMERAL_FULL = error("OOM command not allowed when used memory > 'ephemeral-memory'.");
+export const DISK_LOW = error(
+  "OOM command not allowed when free disk space < 'disk-reserve'; nothing was applied. Delete keys or add disk space.",
+);
+export const DISK_TOO_SMALL = error('OOM the write does not fit into the free disk space; nothing was applied.');
+export const DISK_EXHAUSTED = error('OOM the disk has no space left even to delete keys; nothing was applied.');
 export const EPHEMERAL_OFF = error("ERR ephemeral keys and locks are switched off: 'ephemeral-memory' is 0");
 export const EPHEMERAL_TOO_EARLY = error('TRYAGAIN a member runs an earlier build; nothing was applied');
 export const notEphemeral = (what: string): ErrorReply => error(`ERR ${what} does not work with ephemeral data`);

@@ -146,7 +146,7 @@ describe('sub-commands of kahuna-cli', () => {
       clockAheadMs: { min: 9_000, max: 9_001 },
       needsNoPassword: true,
       balancer: 'working',
-      disk: { freeBytes: 5e10, totalBytes: 1e11 },
+      disk: { freeBytes: 5e10, totalBytes: 1e11, reserveBytes: 5e8, isLow: false },
     };
     const cases: readonly (readonly [Partial<NodeFacts>, string])[] = [
       [{}, ''],
@@ -163,8 +163,8 @@ describe('sub-commands of kahuna-cli', () => {
       [{ settings: texts({ ...secret, 'protected-mode': 'no', bind: '*' }) }, 'warning security'],
       [{ settings: texts({ ...secret, 'protected-mode': 'no', bind: '127.0.0.1' }) }, ''],
       [{ settings: texts({}) }, 'warning security'],
-      [{ disk: { freeBytes: 5e9, totalBytes: 1e11 } }, 'warning disks'],
-      [{ disk: { freeBytes: 1e6, totalBytes: 1e11 } }, 'fault disks'],
+      [{ disk: { freeBytes: 5e9, totalBytes: 1e11, reserveBytes: 5e8, isLow: false } }, 'warning disks'],
+      [{ disk: { freeBytes: 1e6, totalBytes: 1e11, reserveBytes: 5e8, isLow: true } }, 'fault disks'],
       [{ disk: null }, 'skipped disks'],
     ];
     const names = ['a', 'b', 'c'];

@@ -113,6 +113,16 @@ export function diskContract(name: string, createEnvironment: () => Promise<Disk
       await file.close();
     });
 
+    it('tells the size of a file, and removes one within the call', async () => {
+      const path = `${directory}/file`;
+      await disk.writeFileAtomically(path, Buffer.from('four'));
+      assert.equal(disk.fileBytes(path), 4);
+      disk.removeNow(path);
+      disk.removeNow(path);
+      assert.equal(disk.fileBytes(path), 0);
+      assert.deepEqual(await disk.list(directory), []);
+    });
+
     it('a lock has one holder at a time', async () => {
       const path = `${directory}/LOCK`;
       const lock = await disk.lock(path);

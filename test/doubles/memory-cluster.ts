@@ -7,6 +7,7 @@ import type { Slot, Timestamp } from '../../src/base/ids.ts';
 import { silentLogger } from '../../src/base/log.ts';
 import type { Timers } from '../../src/base/platform.ts';
 import type {
+  DiskStatus,
   EphemeralStatus,
   HistoryReport,
   Call,
@@ -72,6 +73,7 @@ export class MemoryCluster implements Cluster {
   nodeList: NodeDescription[];
   partitionList: PartitionDescription[];
 
+  disk: DiskStatus = { level: 'ok', totalBytes: 0, freeBytes: 0, reserveBytes: 0, ballastBytes: 0 };
   ephemeral: EphemeralStatus = { generation: 0, voters: [], leader: 0, usedBytes: 0, isRestoring: false };
 
   readonly scrub: { readonly report: ScrubReport } = {

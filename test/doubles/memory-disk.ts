@@ -7,7 +7,7 @@
  * nothing, locks are free, and the same object is the disk of the next start.
  *
  * Faults: `failNext` and `holdNext` affect the n-th operation of a kind; `isFull` refuses operations that need new
- * space; `flip`, `zero` and `lose` damage stored data.
+ * space, and so does a disk with a `capacityBytes` that they would exceed; `flip`, `zero` and `lose` damage stored data.
  *
  * The seed and the order of the calls decide everything; `schedule` decides when an operation completes.
  */
@@ -77,6 +77,12 @@ export class MemoryDisk implements Disk {
   readonly counts = new Map<DiskOperation, number>();
   /** There is no free space: files cannot be created. Preallocated ones can be written. */
   isFull = false;
+  /** Null: the disk is unlimited, and reports no size. */
+  capacityBytes: number | null = null;
+  /** Space that the ordered store takes on the same disk. */
+  storeBytes: () => number = () => 0;
+  /** Space that another program has taken. */
+  foreignBytes = 0;
   /** Number of planned failures, and of refusals for lack of space, that occurred. */
   failureCount = 0;
   /** Operations that `holdNext` has held. */
@@ -113,10 +119,7 @@ export class MemoryDisk implements Disk {
   }
 
   remove(path: string): Promise<void> {
-    return this.#operate('remove', path, {}, () => {
-      this.#rename(path);
-      this.#files.delete(path);
-    });
+    return this.#operate('remove', path, {}, () => this.removeNow(path));
   }
 
   openForWriting(path: string, sizeBytes: number): Promise<WritableFile> {
@@ -146,6 +149,28 @@ export class MemoryDisk implements Disk {
     return this.#operate('syncDirectory', path, {}, () => {
       for (const name of this.#unsyncedNames.keys()) if (directoryOf(name) === path) this.#unsyncedNames.delete(name);
     });
+  }
+
+  space(): ReturnType<Disk['space']> {
+    const totalBytes = this.capacityBytes;
+    return totalBytes === null ? null : { totalBytes, freeBytes: Math.max(0, this.freeBytes) };
+  }
+
+  fileBytes(path: string): number {
+    return this.#files.get(path)?.size ?? 0;
+  }
+
+  removeNow(path: string): void {
+    this.#rename(path);
+    this.#files.delete(path);
+  }
+
+  /** Negative if a write under way has exceeded the capacity. */
+  get freeBytes(): number {
+    if (this.capacityBytes === null) return Number.POSITIVE_INFINITY;
+    let bytes = this.capacityBytes - this.foreignBytes - this.storeBytes();
+    for (const { size } of this.#files.values()) bytes -= size;
+    return bytes;
   }
 
   lock(path: string): Promise<{ release(): Promise<void> }> {
@@ -323,7 +348,8 @@ export class MemoryDisk implements Disk {
   #begin(kind: DiskOperation, path: string, pending: Pending, report: (error: Error | null) => void): void {
     this.counts.set(kind, (this.counts.get(kind) ?? 0) + 1);
     const plan = this.#planFor(kind);
-    const isRefused = this.isFull && TAKES_SPACE.has(kind);
+    // Directories take no space of the capacity.
+    const isRefused = TAKES_SPACE.has(kind) && (this.isFull || (kind !== 'makeDirectory' && this.freeBytes <= 0));
     const life = this.#life;
     this.#pending.add(pending);
     const complete = (): void => {

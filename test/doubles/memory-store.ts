@@ -91,6 +91,8 @@ export class MemoryDevice {
   readonly #unreadable = new Set<string>();
   /** There is no free space: every write fails, and so does opening. */
   isFull = false;
+  /** False if a batch of this size does not fit on the disk. */
+  hasSpaceFor: (bytes: number) => boolean = () => true;
   /** Number of failures that occurred. */
   failureCount = 0;
   /** Stalls that have not ended, and the callbacks that wait for the last one's end. */
@@ -100,6 +102,8 @@ export class MemoryDevice {
   openIteratorCount = 0;
   /** Number of received batches, over all openings. */
   writeCount = 0;
+  /** Number of those that readers see. */
+  completedCount = 0;
 
   constructor(options: MemoryDeviceOptions) {
     this.#random = options.random;
@@ -112,7 +116,7 @@ export class MemoryDevice {
   /** Opens the device like a process. Like LevelDB, it turns existing files into tables. */
   open(): KeyValueStore {
     assert.equal(this.#store, null, 'the device is open already');
-    if (this.isFull) {
+    if (this.isFull || !this.hasSpaceFor(1)) {
       this.failureCount++;
       throw new KahunaError('DATA_OPEN_FAILED', 'ENOSPC: the data store cannot be opened');
     }
@@ -312,7 +316,11 @@ export class MemoryDevice {
     let bytes = 0;
     for (const { key, value } of operations) bytes += key.length + (value?.length ?? 0);
     this.writeCount++;
-    const isFailing = store.hasFailed || this.isFull || (this.#failWriteIn > 0 && --this.#failWriteIn === 0);
+    const isFailing =
+      store.hasFailed ||
+      this.isFull ||
+      !this.hasSpaceFor(bytes) ||
+      (this.#failWriteIn > 0 && --this.#failWriteIn === 0);
     if (isFailing) {
       store.hasFailed = true;
       this.failureCount++;
@@ -325,6 +333,7 @@ export class MemoryDevice {
     const complete = (): void => {
       if (isDelayed) this.#append({ operations, bytes });
       store.absorb(operations);
+      this.completedCount++;
       done(null);
     };
     store.later(complete, isDelayed ? this.#delayTurns : 0);

@@ -27,6 +27,7 @@ import type {
   WritableFile,
 } from '../../src/base/platform.ts';
 import type { KeyValueStore } from '../../src/storage/data/key-value-store.ts';
+import { limitSpace } from './limited-space.ts';
 import { type CrashMode, MemoryDisk } from './memory-disk.ts';
 import type { MemoryNetwork } from './memory-network.ts';
 import { ProcessEnded } from './memory-process.ts';
@@ -41,6 +42,8 @@ export interface SimMachineOptions {
   readonly random: SeededRandom;
   /** The directory of the node's ordered store: `openStore` of this directory opens that of the machine. */
   readonly storeDirectory: string;
+  /** Capacity of the disk; absent = unlimited. */
+  readonly diskBytes?: number | undefined;
   readonly diskMs: () => number;
   readonly storeMs: () => number;
   /** From the first call of `endOfTurn` in a turn to the end of that turn. */
@@ -114,6 +117,7 @@ export class SimMachine {
     this.#rate = options.clockRate;
     this.disk = this.#newDisk();
     this.device = this.#newDevice();
+    if (options.diskBytes !== undefined) limitSpace(this, options.diskBytes);
   }
 
   #newDisk(): MemoryDisk {
@@ -145,6 +149,7 @@ export class SimMachine {
     this.#diskCount++;
     this.disk = this.#newDisk();
     this.device = this.#newDevice();
+    if (this.options.diskBytes !== undefined) limitSpace(this, this.options.diskBytes);
   }
 
   /** Calls back when this process's n-th operation of disk or store from now (0: the next) would complete, instead of that; null: never. */
@@ -497,6 +502,18 @@ class BootDisk implements Disk {
       (disk) => disk.syncDirectory(path),
       (store) => store.syncDirectory(path),
     );
+  }
+
+  space(): ReturnType<Disk['space']> {
+    return this.#boot.machine.disk.space();
+  }
+
+  fileBytes(path: string): number {
+    return this.#boot.machine.disk.fileBytes(path);
+  }
+
+  removeNow(path: string): void {
+    if (this.#boot.isAlive) this.#boot.machine.disk.removeNow(path);
   }
 
   lock(path: string): Promise<{ release(): Promise<void> }> {

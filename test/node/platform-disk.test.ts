@@ -30,6 +30,12 @@ describe('platform-disk', () => {
   });
   afterEach(() => rm(directory, { recursive: true, force: true }));
 
+  it('tells the free space of a file system, and null if it cannot', () => {
+    const space = nodeDisk.space(directory);
+    assert.ok(space !== null && space.freeBytes > 0 && space.freeBytes <= space.totalBytes);
+    assert.equal(nodeDisk.space(join(directory, 'absent')), null);
+  });
+
   it('directories are private', async () => {
     await nodeDisk.makeDirectory(join(directory, 'a', 'b'));
     for (const made of ['a', 'a/b']) assert.equal((await stat(join(directory, made))).mode & 0o777, 0o700);

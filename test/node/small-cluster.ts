@@ -219,6 +219,9 @@ export function joined({ disk, device, synced }: Machine): Disk {
     openForWriting: (path, sizeBytes) => disk.openForWriting(path, sizeBytes),
     syncFile: (path) => (isStore(path) ? timed(device.disk.syncFile(path)) : disk.syncFile(path)),
     syncDirectory: (path) => (isStore(path) ? timed(device.disk.syncDirectory(path)) : disk.syncDirectory(path)),
+    space: () => disk.space(),
+    fileBytes: (path) => disk.fileBytes(path),
+    removeNow: (path) => disk.removeNow(path),
     lock: (path) => disk.lock(path),
   };
 }

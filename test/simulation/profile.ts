@@ -43,6 +43,8 @@ export interface Profile {
   /** Probability that one write arrives in several chunks. */
   readonly cutChance: number;
   readonly diskMs: { readonly min: number; readonly max: number };
+  /** Capacity of each disk (faults/space.ts); absent = unlimited. */
+  readonly diskBytes?: number;
   readonly storeMs: { readonly min: number; readonly max: number };
   /** Maximum error of the speed of monotonic clocks, as a fraction. */
   readonly drift: number;

@@ -10,7 +10,7 @@ const MOVING = ['leave', 'move', 'drain', 'replicate', 'replace', 'balance', 'me
 /** Share of the fresh seeds whose clusters merge partitions. */
 const MERGING_SHARE = 0.1;
 /** Tests name seeds up to this one, and a replay of theirs must be the same run. */
-const TEST_SEED_MAX = 10_000;
+export const TEST_SEED_MAX = 10_000;
 
 /** The run of a seed, with merges for some seeds. */
 export function withSomeMerges(profile: Profile): Profile {

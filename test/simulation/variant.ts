@@ -1,4 +1,5 @@
 /** The options of `npm run simulate` that, together with the seed, determine a run. */
+import { withSomeSmallDisks } from './faults/space.ts';
 import type { Profile } from './profile.ts';
 import { withMerges, withSomeMerges, withSomeSlowSnapshots } from './shape.ts';
 import { SIZES } from './sizes.ts';
@@ -20,7 +21,7 @@ export function adjustmentOf({
   profile: size = '',
   with: changes,
 }: Variant): (drawn: Profile) => Profile {
-  const merging = merges ? withMerges : (drawn: Profile) => withSomeMerges(withSomeSlowSnapshots(drawn));
+  const merging = merges ? withMerges : (drawn: Profile) => withSomeMerges(withSomeSlowSnapshots(withSomeSmallDisks(drawn)));
   const idling = idle ? withIdlePhases : withSomeIdlePhases;
   return (drawn) => ({
     ...(size === '' ? withSomeUpgrades(idling(merging(drawn))) : { ...drawn, ...SIZES[size] }),

@@ -164,6 +164,7 @@ export class World {
       network: this.network,
       random,
       storeDirectory: `${DIRECTORY}/data`,
+      diskBytes: profile.diskBytes,
       diskMs: within(profile.diskMs),
       storeMs: within(profile.storeMs),
       turnMs: () => turn.float() * 0.1,
@@ -420,6 +421,7 @@ export class World {
       forgetFailures(machine);
       machine.atOperation(0, null);
       machine.disk.isFull = false;
+      machine.disk.foreignBytes = 0;
       machine.device.isFull = false;
     }
     this.#onSnapshotSent = [];

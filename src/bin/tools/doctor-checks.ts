@@ -7,8 +7,6 @@ const CLOCKS_APART_MAX_MS = 500;
 /** From here on the server's log warns too. */
 const PARTITION_CLOCK_MAX_MS = 2_000;
 const UNAPPLIED_ENTRIES_MAX = 10_000;
-/** The disk space that the log of a small cluster may take by default. */
-const FREE_BYTES_MIN = 512 << 20;
 const USED_SHARE_MAX = 0.9;
 
 const RECOVERY_ADVICE =
@@ -35,8 +33,13 @@ export interface NodeFacts {
   readonly clockAheadMs: { readonly min: number; readonly max: number };
   readonly needsNoPassword: boolean;
   readonly balancer: string;
-  /** Null if it cannot be seen from here. */
-  readonly disk: { readonly freeBytes: number; readonly totalBytes: number } | null;
+  /** Null if the node does not tell. `isLow`: it is below its reserve. */
+  readonly disk: {
+    readonly freeBytes: number;
+    readonly totalBytes: number;
+    readonly reserveBytes: number;
+    readonly isLow: boolean;
+  } | null;
 }
 
 export interface Finding {
@@ -224,16 +227,17 @@ function* capacity({ answers }: Cluster): Remarks {
 
 function* disks(cluster: Cluster): Remarks {
   for (const [name, { disk }] of cluster.answers) {
-    if (disk === null || disk.freeBytes >= Math.max(FREE_BYTES_MIN, (1 - USED_SHARE_MAX) * disk.totalBytes)) continue;
-    yield [
-      disk.freeBytes < FREE_BYTES_MIN ? 'fault' : 'warning',
-      `${name} has ${size(disk.freeBytes)} free of ${size(disk.totalBytes)}`,
-      'A full disk stops the node. Make room, shorten version-retention, or release holds.',
-    ];
+    if (disk === null) continue;
+    const { freeBytes, totalBytes, reserveBytes, isLow } = disk;
+    const text = `${name} has ${size(freeBytes)} free of ${size(totalBytes)}, and its reserve is ${size(reserveBytes)}`;
+    if (isLow) yield ['fault', text, 'Delete keys or add space: see "A full disk" in docs/operations.md.'];
+    else if (freeBytes - reserveBytes < (1 - USED_SHARE_MAX) * totalBytes) {
+      yield ['warning', text, 'Delete keys, shorten version-retention, release holds, or add space.'];
+    }
   }
   const unseen = namesWhere(cluster, ({ disk }) => disk === null);
   if (unseen !== '') {
-    yield ['skipped', `free space of ${unseen} cannot be seen from here`, "Run doctor there, as the server's user."];
+    yield ['skipped', `${unseen} did not report free space`, 'Check it with df on that machine.'];
   }
 }
 

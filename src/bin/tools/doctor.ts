@@ -1,14 +1,10 @@
 /** `doctor`: collects facts from all nodes, and prints what the checks make of them. It changes nothing. */
-import { readdir, readlink, realpath, statfs } from 'node:fs/promises';
-import { networkInterfaces } from 'node:os';
-import { isAbsolute } from 'node:path';
 import type { Command } from 'commander';
-import { rethrowIfBug } from '../../base/assert.ts';
 import { latin1, utf8 } from '../cli-connection.ts';
 import { fieldsOf, itemsOf, rawText } from '../cli-docs.ts';
 import type { ToolContext } from './context.ts';
 import { diagnose, type Finding, type NodeFacts } from './doctor-checks.ts';
-import { addSurveyTool, type Caller, readInfo, type SurveyFlags, survey } from './survey.ts';
+import { addSurveyTool, type Caller, type InfoFields, readInfo, type SurveyFlags, survey } from './survey.ts';
 import { cell, mapOf, rowOf } from './tables.ts';
 
 export function addDoctorCommand(program: Command, context: ToolContext): void {
@@ -30,8 +26,8 @@ function asLines({ level, check, text, advice }: Finding): string {
     : `${head}${cell(latin1(text))}\n${' '.repeat(head.length)}→ ${advice}\n`;
 }
 
-async function examine(node: Caller, host: string): Promise<NodeFacts> {
-  const fields = await readInfo(node, 'server', 'clients', 'memory', 'kahuna');
+async function examine(node: Caller): Promise<NodeFacts> {
+  const fields = await readInfo(node, 'server', 'clients', 'memory', 'persistence', 'kahuna');
   const settings = new Map(
     [...fieldsOf(await node.call('CONFIG', 'GET', '*'))].map(([name, value]) => [name, utf8(rawText(value))]),
   );
@@ -46,35 +42,14 @@ async function examine(node: Caller, host: string): Promise<NodeFacts> {
     clockAheadMs,
     needsNoPassword: defaultUser.includes('on') && defaultUser.includes('nopass'),
     balancer: cell(fieldsOf(await node.call('KAHUNA.CLUSTER', 'BALANCE', 'PLAN')).get('state')),
-    disk: isThisMachine(host) ? await readDisk(Number(fields.get('process_id')), settings.get('dir') ?? '') : null,
+    disk: diskOf(fields),
   };
 }
 
-function isThisMachine(host: string): boolean {
-  return (
-    host === 'localhost' ||
-    Object.values(networkInterfaces())
-      .flat()
-      .some((one) => one?.address === host)
-  );
-}
-
-/**
- * Null unless that process has a file of the directory open: a local port may be a tunnel or a container, whose paths
- * mean nothing here. Needs Linux, and the rights of the server's user.
- */
-async function readDisk(pid: number, dir: string): Promise<NodeFacts['disk']> {
-  try {
-    const path = await realpath(isAbsolute(dir) ? dir : `/proc/${pid}/cwd/${dir}`);
-    const open = await Promise.allSettled(
-      (await readdir(`/proc/${pid}/fd`)).map((fd) => readlink(`/proc/${pid}/fd/${fd}`)),
-    );
-    if (!open.some((file) => file.status === 'fulfilled' && file.value.startsWith(`${path}/`))) return null;
-    const { bavail, blocks, bsize } = await statfs(path);
-    return { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
-  } catch (error) {
-    rethrowIfBug(error);
-    // The check of disks reports the node as skipped.
-    return null;
-  }
+/** Null if the node is of an earlier release, or its file system reports no size. */
+function diskOf(fields: InfoFields): NodeFacts['disk'] {
+  const totalBytes = Number(fields.get('disk_total_bytes') ?? 0);
+  if (totalBytes === 0) return null;
+  const [freeBytes, reserveBytes] = [Number(fields.get('disk_free_bytes')), Number(fields.get('disk_reserve_bytes'))];
+  return { freeBytes, totalBytes, reserveBytes, isLow: fields.get('disk_status') !== 'ok' };
 }

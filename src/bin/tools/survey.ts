@@ -62,7 +62,7 @@ export function partOf(field: string | undefined, name: string): number {
 export async function survey<Answer>(
   context: ToolContext,
   { local }: SurveyFlags,
-  ask: (node: Caller, host: string) => Promise<Answer>,
+  ask: (node: Caller) => Promise<Answer>,
 ): Promise<Survey<Answer>> {
   const options = context.host.options();
   const shape = await visit(options, readShape);
@@ -73,7 +73,7 @@ export async function survey<Answer>(
       // Behind a tunnel or a load balancer, an address may lead elsewhere.
       const isMeant = (await readInfo(node, 'kahuna')).get('node_hex_id') === member.get('hex-id');
       if (!isMeant) throw new Error(`another server answers at ${address.host}:${address.port}`);
-      return ask(node, address.host);
+      return ask(node);
     });
   };
   const members = shape.nodes.filter((member) => !local || member.get('self') === 1);

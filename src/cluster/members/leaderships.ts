@@ -28,6 +28,8 @@ export interface LeadershipsHost {
   readonly partitions: readonly TopologyPartition[];
   readonly transport: Transport;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
+  /** False if the node's disk is below its reserve. */
+  hasSpace(node: NodeId): boolean;
   /** Those of groups that live in memory. */
   otherReplicas(): readonly Replica[];
 }
@@ -65,7 +67,7 @@ export class Leaderships {
     for (const partition of this.#host.partitions) {
       const preferred = partition.replicas[0] ?? 0;
       const replica = this.#host.replicas.get(partition.id);
-      if (replica?.isServing !== true || preferred === this.#host.node) continue;
+      if (replica?.isServing !== true || preferred === this.#host.node || !this.#host.hasSpace(preferred)) continue;
       // A node that has just joined gets its vote later.
       if (!replica.core.confState.voters.includes(preferred)) continue;
       // Long requests that make progress would have to begin again.

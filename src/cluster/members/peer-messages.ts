@@ -19,6 +19,7 @@ import type { Router } from '../requests/router.ts';
 import type { Scrub } from '../scrub/scrub.ts';
 import type { AppliedBarrier } from './applied-barrier.ts';
 import type { ClusterVersion } from './cluster-version.ts';
+import type { DiskReports } from './disk-reports.ts';
 import type { EarlyPreVote } from './early-pre-vote.ts';
 import type { Founding } from './founding.ts';
 import type { Members } from './members.ts';
@@ -41,6 +42,7 @@ export interface Listeners {
   readonly appliedBarrier: AppliedBarrier;
   readonly quarantine: Quarantine;
   readonly founding: Founding;
+  readonly disks: DiskReports;
   readonly version: ClusterVersion;
   readonly members: Members;
   readonly shape: {
@@ -160,6 +162,9 @@ export class PeerMessages {
       case MESSAGE_KINDS.ephemeralAnswer:
         this.#parts.ephemeral.rollCall.answered(payload);
         return;
+      case MESSAGE_KINDS.diskSpace:
+        this.#parts.disks.received(from, payload);
+        return;
       case MESSAGE_KINDS.shuttingDown:
         this.#parts.leaderships.linkDown(from);
         return;
@@ -182,6 +187,7 @@ export class PeerMessages {
     this.#parts.peers.sendAddress(node);
     this.#parts.founding.linkUp(node);
     this.#parts.members.linkUp(node);
+    this.#parts.disks.linkUp(node);
     this.#parts.pubsub.linkUp(node);
     for (const replica of this.#parts.engine.replicas.values())
       if (replica.isServing) this.#parts.peers.sendServing(node, replica);
@@ -202,6 +208,7 @@ export class PeerMessages {
     this.#parts.engine.nodeLost(node);
     this.#parts.ephemeral.replica?.nodeLost(node);
     this.#parts.transactions.nodeLost(node);
+    this.#parts.disks.linkDown(node);
     this.#parts.pubsub.linkDown(node);
     this.#parts.changes.linkDown(node);
   }

@@ -122,6 +122,10 @@ export class ClusterNode implements Cluster, WholeNode {
     await this.#parts.transport.start();
     this.#parts.version.start();
     this.engine.start();
+    this.#options.space.onChange = () => {
+      this.engine.spaceChanged();
+      this.#parts.diskRelief.look();
+    };
     this.scrub.start();
     this.users.start();
     this.#parts.functionText.start();
@@ -156,6 +160,7 @@ export class ClusterNode implements Cluster, WholeNode {
     this.#parts.founding.tick();
     this.#parts.version.tick();
     this.#parts.quarantine.tick();
+    this.#parts.diskRelief.look();
     this.leaderships.moveToPreferred();
     this.#parts.clockCheck.compare();
     this.#parts.timeLag.update();
@@ -256,6 +261,10 @@ export class ClusterNode implements Cluster, WholeNode {
 
   get residentBytes(): number {
     return this.budget.usedBytes;
+  }
+
+  get disk(): Cluster['disk'] {
+    return this.#options.space;
   }
 
   get ephemeral(): EphemeralStatus {

@@ -10,6 +10,7 @@ import type { MemoryBudget } from '../../partition/evaluate/resident.ts';
 import type { HistorySettings } from '../../partition/replica/history-keeper.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import type { RaftLog } from '../../storage/log/types.ts';
+import type { DiskSpace } from '../../storage/space/disk-space.ts';
 import type { Identity } from '../../transport/handshake.ts';
 import type { ScriptCatalog } from '../api.ts';
 import type { StartingVersion } from '../members/cluster-version.ts';
@@ -27,6 +28,7 @@ export interface ClusterNodeOptions {
   readonly secret: string;
   readonly raftLog: RaftLog;
   readonly data: DataStore;
+  readonly space: DiskSpace;
   readonly dataDirectory: string;
   readonly log: Logger;
   readonly listen: { readonly host: string; readonly port: number };

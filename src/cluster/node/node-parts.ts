@@ -29,6 +29,7 @@ import { holdRows, Holds, readHolds } from '../holds.ts';
 import { AppliedBarrier } from '../members/applied-barrier.ts';
 import { ClockCheck } from '../members/clock-check.ts';
 import { ClusterVersion } from '../members/cluster-version.ts';
+import { DiskReports } from '../members/disk-reports.ts';
 import { EarlyPreVote } from '../members/early-pre-vote.ts';
 import { Founding } from '../members/founding.ts';
 import { Leaderships } from '../members/leaderships.ts';
@@ -54,6 +55,7 @@ import { GroupReads } from '../requests/group-reads.ts';
 import { AsOfRequests } from '../requests/as-of-requests.ts';
 import { Router } from '../requests/router.ts';
 import { Scrub } from '../scrub/scrub.ts';
+import { DiskRelief } from '../shape/disk-relief.ts';
 import type { MergeStage } from '../shape/merge-stages.ts';
 import { SnapshotInstaller } from '../snapshots/snapshot-installer.ts';
 import { SnapshotSender } from '../snapshots/snapshot-sender.ts';
@@ -85,6 +87,8 @@ export class NodeParts {
   readonly alarm: Alarm;
   readonly engine: Engine;
   readonly transport: Transport;
+  readonly disks: DiskReports;
+  readonly diskRelief: DiskRelief;
   readonly leaderships: Leaderships;
   readonly peers: Peers;
   readonly snapshotSender: SnapshotSender;
@@ -138,6 +142,7 @@ export class NodeParts {
       raftLog,
       data,
       log,
+      space: options.space,
       tickMs: options.heartbeatMs,
       checkpointIntervalMs: options.checkpointIntervalMs,
       history: options.history,
@@ -201,7 +206,9 @@ export class NodeParts {
         },
       },
     });
+    this.disks = new DiskReports(options.space, this.transport);
     this.leaderships = new Leaderships({
+      hasSpace: (id) => this.disks.hasSpace(id),
       node: topology.self.id,
       platform,
       get partitions() {
@@ -230,6 +237,14 @@ export class NodeParts {
       transport: () => this.transport,
       bytesPerSecond: options.snapshotBytesPerSecond,
     });
+    this.diskRelief = new DiskRelief({
+      clock: platform.clock,
+      log,
+      disks: this.disks,
+      replicas: this.engine.replicas,
+      snapshots: this.snapshotSender,
+    });
+    options.space.pendingBytes = () => this.engine.unappliedBytes;
     this.snapshotInstaller = new SnapshotInstaller({
       platform,
       data,

@@ -47,6 +47,7 @@ export class NodeReplicas implements ReplicaHost {
   readonly log: Logger;
   readonly raftLog: RaftLog;
   readonly data: DataStore;
+  readonly disks: NodeParts['disks'];
   readonly budget: MemoryBudget;
   readonly applyPace: ApplyPace;
   readonly keyspaceStats: KeyspaceStats;
@@ -74,6 +75,7 @@ export class NodeReplicas implements ReplicaHost {
     this.log = options.log;
     this.raftLog = options.raftLog;
     this.data = options.data;
+    this.disks = parts.disks;
     this.budget = options.budget;
     this.applyPace = new ApplyPace(clock, timers);
     this.keyspaceStats = parts.keyspaceStats;

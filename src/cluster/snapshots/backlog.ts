@@ -116,6 +116,8 @@ export class Backlog {
       const bytesMax = memories * replica.keepBytes + 2 * this.snapshotBytes;
       if (this.#files.reduce((sum, { bytes }) => sum + bytes, content.length) > bytesMax)
         throw new Error(`clients have written more than ${bytesMax} bytes; raise snapshot-rate or log-memory-size`);
+      if (replica.disks !== undefined && replica.disks.space.level !== 'ok')
+        throw new Error('the disk is below its reserve');
       const file = { name: `backlog-${this.#to}-${last}`, last, bytes: content.length };
       await stage.addFile(file.name, content);
       this.#files.push(file);

@@ -38,6 +38,9 @@ const REBUILD_POLL_MS = 50;
 /** Longest time that a staged snapshot waits for the decision of Raft's core, in ms. */
 const DECISION_MS = 1_000;
 
+/** Space that an installation takes for each staged byte: compactions keep some records twice for a while. */
+const INSTALLED_PER_STAGED = 1.25;
+
 export interface SnapshotInstallerOptions {
   readonly platform: StagePlatform;
   readonly data: DataStore;
@@ -121,6 +124,30 @@ export class SnapshotInstaller {
     if (replica.isMuted || this.#options.isFrozen(replica) || slots.last > replica.slots.last) return null;
     this.#receiving.add(group);
     return { stage: this.#stage(group), slots: replica.slots };
+  }
+
+  /**
+   * Throws, and deletes what is staged, if the disk cannot take a further part and then the installation of all parts. An
+   * installation cannot be given up, so one that does not fit would end the node again at each start.
+   */
+  async mustHaveSpace(
+    group: GroupId,
+    { partBytes, stagedBytes }: { readonly partBytes: number; readonly stagedBytes: number },
+  ): Promise<void> {
+    const replica = this.#options.engine().replicas.get(group);
+    const disks = replica?.disks;
+    if (replica === undefined || disks === undefined) return;
+    const { space } = disks;
+    space.refresh();
+    space.spend(partBytes);
+    const installedBytes = INSTALLED_PER_STAGED * (stagedBytes + partBytes);
+    if (partBytes + installedBytes <= space.usableBytes) return;
+    // The space of the old data is freed before the new data is written.
+    const oldBytes = await this.#options.data.sizeOf(replica.range);
+    if (2 * partBytes + Math.max(0, installedBytes - oldBytes) <= space.usableBytes) return;
+    disks.pause();
+    await this.#stage(group).clear();
+    throw new Error(`the disk has too little free space for a snapshot of more than ${stagedBytes} bytes`);
   }
 
   release(group: GroupId): void {

@@ -117,7 +117,12 @@ export class SnapshotReception {
       this.#content = new IncomingSnapshot(claimed.stage, header, claimed.slots);
       await this.#content.begin();
     } else if (kind === MESSAGE_KINDS.snapshotRecords && this.#content !== null) {
-      await this.#content.add(payload);
+      const content = this.#content;
+      await this.#installer.mustHaveSpace(content.header.group, {
+        partBytes: payload.length,
+        stagedBytes: content.bytes,
+      });
+      await content.add(payload);
     } else if (kind === MESSAGE_KINDS.snapshotEnd && this.#content !== null) {
       const { group, message, purpose } = this.#content.header;
       await this.#content.complete(payload);
@@ -169,6 +174,8 @@ class IncomingSnapshot {
   readonly header: CheckedHeader;
   readonly #stage: SnapshotStage;
   readonly #range: RecordRange;
+  /** Size of the staged parts. */
+  bytes = 0;
   #partCount = 0;
   #recordCount = 0;
 
@@ -190,6 +197,7 @@ class IncomingSnapshot {
       if (!isWithin(record.key, this.#range)) throw malformed('it holds a record of another partition');
     }
     await this.#stage.addPart(this.#partCount, payload);
+    this.bytes += payload.length;
     this.#partCount++;
     this.#recordCount += records.length;
   }

@@ -31,7 +31,7 @@ import {
 const WHOLE = 'whole';
 const CHECKSUM_BYTES = 4;
 
-type StageDisk = Omit<Disk, 'openForWriting' | 'lock'>;
+type StageDisk = Omit<Disk, 'openForWriting' | 'lock' | 'space' | 'fileBytes' | 'removeNow'>;
 /** The files of the ephemeral class are in memory. */
 export type StagePlatform = Omit<Platform, 'disk'> & { readonly disk: StageDisk };
 

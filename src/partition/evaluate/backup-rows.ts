@@ -24,7 +24,7 @@ export const backupChangesRow = row('%BACKUP-CHANGES', 'readonly', decodeChangeR
 );
 
 /** Adds entries to a new cluster. Parts follow their head; if a key takes several requests, each repeats the head. */
-export const backupLoadRow = row('%BACKUP-LOAD', 'write', decodeLoadedKeys, (view, keys) => {
+export const backupLoadRow = row('%BACKUP-LOAD', ['write', 'denyoom'], decodeLoadedKeys, (view, keys) => {
   for (const key of keys) load(view, key);
   return OK;
 });

@@ -2,7 +2,8 @@ import type { GroupId, LogIndex, Slot, Term } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Clock, Random } from '../../base/platform.ts';
 import type { EncodingLimits } from '../../commands/encoding-limits.ts';
-import type { EphemeralView, PastView, ScanPage, ScanRequest } from '../../commands/view.ts';
+import type { DiskView, EphemeralView, PastView, ScanPage, ScanRequest } from '../../commands/view.ts';
+import type { ErrorReply } from '../../resp/reply.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import type { LargeCollection } from '../../values/collections/large.ts';
 import type { Space } from '../../values/value.ts';
@@ -15,6 +16,14 @@ import type { EventDemand } from './event-demand.ts';
 import type { KeyspaceStats } from './keyspace-stats.ts';
 import type { elementRecords } from './record-writer.ts';
 import type { ResidentKey } from './resident.ts';
+
+/** The disks of the replicas, as their leader sees them (replica/replica-disk.ts). */
+export interface PartitionDisks extends DiskView {
+  /** True while no data may be added. */
+  readonly isLow: boolean;
+  /** The error for changes of this size if they do not fit; else null. */
+  refusalOfSize(bytes: number): ErrorReply | null;
+}
 
 /** The replica, as evaluations use it. */
 export interface EvaluationHost {
@@ -29,6 +38,8 @@ export interface EvaluationHost {
   readonly encodingLimits: () => EncodingLimits;
   /** Set for the group of the ephemeral class. */
   readonly ephemeral?: EphemeralView | undefined;
+  /** Set for all other groups. */
+  readonly disks?: PartitionDisks | undefined;
   readonly data: Pick<DataStore, 'hasHistory' | 'trimsVersions'>;
   readonly log: Logger;
   readonly transactionTag: string;

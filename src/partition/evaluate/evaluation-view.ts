@@ -90,6 +90,7 @@ export class EvaluationView implements View {
 
   readonly random: Random;
   readonly ephemeral: View['ephemeral'];
+  readonly disks: EvaluationContext['host']['disks'];
   readonly residents: ResidentTable;
   readonly spaces: Spaces;
   readonly clock: CommitClock;
@@ -108,6 +109,7 @@ export class EvaluationView implements View {
     this.#batch = context.batch;
     this.random = context.host.random;
     this.ephemeral = context.host.ephemeral;
+    this.disks = context.host.disks;
     const residents = new ResidentTable(budget, context.locks, this.random.fork('resident keys').u32());
     const spaces = new Spaces(context.batch, residents);
     const clock = new CommitClock(context.host, context.batch);

@@ -4,7 +4,7 @@
 import type { InSteps } from '../../base/in-steps.ts';
 import { AnswerSize } from '../../commands/answer-size.ts';
 import type { Args } from '../../commands/args.ts';
-import { mustHaveRoom } from '../../commands/ephemeral.ts';
+import { mustHaveRoom } from '../../commands/capacity.ts';
 import { concernsAllKeys } from '../../commands/scans.ts';
 import { takeSteps, Unfinished } from '../../commands/steps.ts';
 import type { Savepoint, View } from '../../commands/view.ts';

@@ -120,7 +120,11 @@ export class LongStores {
       const { view, reply } = outcome;
       if (!view.hasChanged || reply instanceof ErrorReply) this.#answer(job, view, reply);
       else if (view.changedBytes > AHEAD_BYTES_MAX) this.#answer(job, view, TOO_LARGE);
-      else this.#store({ job, view, reply });
+      else {
+        const refusal = this.#host.disks?.refusalOfSize(view.changedBytes) ?? null;
+        if (refusal === null) this.#store({ job, view, reply });
+        else this.#answer(job, view, refusal);
+      }
     }
   }
 

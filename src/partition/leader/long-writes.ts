@@ -7,6 +7,7 @@
  */
 import type { LogIndex } from '../../base/ids.ts';
 import { tryAgain } from '../../resp/errors.ts';
+import type { ErrorReply } from '../../resp/reply.ts';
 import { PAGE_BYTES } from '../../values/string.ts';
 import type { Batch } from '../evaluate/batch.ts';
 import type { Job } from '../evaluate/job.ts';
@@ -20,6 +21,7 @@ import {
   ROOM_RETRY_MS,
 } from '../limits.ts';
 import type { AheadWrites } from './ahead-writes.ts';
+import { isStep } from './job-answers.ts';
 import type { Loads } from './loads.ts';
 import { LongStrings } from './long-strings.ts';
 import type { PendingAnswers } from './pending-answers.ts';
@@ -110,6 +112,12 @@ export class LongWrites {
       this.#next();
       return true;
     }
+    const refusal = this.#diskRefusalOf(job);
+    if (refusal !== null) {
+      this.#next();
+      this.#tenure.refuse(job, refusal);
+      return true;
+    }
     if (this.#answers.isLogFull) return this.#retryLater(startedMs);
     if (this.#strings.of(job).length > 0) {
       this.#next();
@@ -130,6 +138,13 @@ export class LongWrites {
     this.#batch.pageSums = null;
     this.#admitted = null;
     return true;
+  }
+
+  /** Asked before anything is written for the job. Steps of transactions decide by themselves. */
+  #diskRefusalOf(job: Job): ErrorReply | null {
+    const { disks } = this.#host;
+    if (disks === undefined || isStep(job) || this.#strings.of(job).length > 0) return null;
+    return (job.call === null ? null : disks.refusalOf(job.call.command)) ?? disks.refusalOfSize(job.argumentBytes);
   }
 
   /** A commit brings a turn earlier, but perhaps none comes. */

@@ -45,6 +45,8 @@ export class StoredOrders {
     if (this.#isStoring || zset.count < LISTPACKS_MIN * encodingLimits()['zset-max-listpack-entries']) return;
     // Where versions are kept, each change would keep those of the order, too.
     if (!readsNewFormat || data.hasHistory || zset.id === '') return;
+    const { disks } = this.#host;
+    if (disks !== undefined && (disks.isLow || disks.refusalOfSize(zset.bytes) !== null)) return;
     this.#isStoring = true;
     zset.storedOrder = { id: '', reached: 0, isComplete: false };
     resident.pinCount++;

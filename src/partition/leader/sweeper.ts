@@ -79,6 +79,7 @@ export class Sweeper {
   #position: Uint8Array;
   #nextMs: number;
   #isRunning = false;
+  #hasMissedFlush = false;
   /** By id, in the order in which they were deleted. */
   readonly #dead = new Map<string, DeadCollection>();
 
@@ -104,8 +105,13 @@ export class Sweeper {
     return this.#isRunning ? Number.POSITIVE_INFINITY : this.#nextMs;
   }
 
-  /** A space was flushed: the next walk begins soon. */
+  /** A space was flushed: a walk begins soon, and another one if the present walk has passed some records. */
   hurry(nowMs: number): void {
+    this.#hasMissedFlush = this.#isRunning || this.#position !== this.#range.start;
+    this.#stepSoon(nowMs);
+  }
+
+  #stepSoon(nowMs: number): void {
     this.#lastingAt = null;
     this.#nextMs = Math.min(this.#nextMs, nowMs + STEP_PAUSE_MS);
     this.#target.wakeAt(this.nextMs);
@@ -118,7 +124,7 @@ export class Sweeper {
   ): void {
     this.#dead.delete(id);
     if (this.#dead.size < DEAD_MAX) this.#dead.set(id, { id, range: elementRange(slot, id), index });
-    this.hurry(nowMs);
+    this.#stepSoon(nowMs);
   }
 
   /** Starts a step if it is time. `failed` is told when the store cannot be read. */
@@ -181,7 +187,8 @@ export class Sweeper {
     if (last === undefined) {
       this.#position = this.#range.start;
       this.#walkedMs = nowMs;
-      this.#nextMs = nowMs + WALK_PAUSE_MS;
+      this.#nextMs = nowMs + (this.#hasMissedFlush ? STEP_PAUSE_MS : WALK_PAUSE_MS);
+      this.#hasMissedFlush = false;
       return;
     }
     this.#position = startAfter(last.key);

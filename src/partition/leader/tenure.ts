@@ -23,7 +23,7 @@
 import { AssertionFailure, assert, mustExist } from '../../base/assert.ts';
 import type { LogIndex, NodeId, Slot } from '../../base/ids.ts';
 import { Args } from '../../commands/args.ts';
-import { mustHaveRoom } from '../../commands/ephemeral.ts';
+import { mustHaveRoom } from '../../commands/capacity.ts';
 import { type Steps, takeSteps, Unfinished } from '../../commands/steps.ts';
 import { NotResident } from '../../commands/view.ts';
 import { encodeReply } from '../../resp/encode.ts';
@@ -302,6 +302,7 @@ export class Tenure implements EvaluationContext {
       else reply = runTransaction(view, this.#args, mustExist(job.transaction, 'a job holds a call or a transaction'));
       if (view.outbox.count !== 0 && !isInternal(job)) reply = this.#carrying(job, reply);
       this.#countAnswer(reply);
+      this.#mustFitOnDisk(job);
     } catch (thrown) {
       if (thrown instanceof Unfinished) this.#pause(job, thrown.steps);
       else this.#undo(job, thrown);
@@ -353,6 +354,13 @@ export class Tenure implements EvaluationContext {
     const bytes = bulkBytes(reply);
     this.batch.mustTakeAnswer(bytes);
     if (bytes > LONG_ANSWER_BYTES) this.#order.spendBytes(bytes);
+  }
+
+  /** A short request may make long changes. Steps of transactions are checked before they are decided. */
+  #mustFitOnDisk(job: Job): void {
+    if (!job.mayWrite || !this.view.hasChanged) return;
+    const refusal = this.host.disks?.refusalOfSize(this.batch.sizeBytes + this.view.changes.unsavedBytes) ?? null;
+    if (refusal !== null && !isStep(job)) throw new RequestAborted(refusal);
   }
 
   #countLookups(): void {
@@ -453,6 +461,7 @@ export class Tenure implements EvaluationContext {
       reply = takeSteps(this.view, steps);
       if (this.view.outbox.count !== 0 && !isInternal(job)) reply = this.#carrying(job, reply);
       this.batch.mustTakeAnswer(bulkBytes(reply));
+      this.#mustFitOnDisk(job);
     } catch (thrown) {
       if (thrown instanceof Unfinished) {
         if (this.view.script?.isSlow === true) this.#order.refuseWaiting(this.view.script.busyReply);

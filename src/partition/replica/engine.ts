@@ -17,6 +17,7 @@ import type { Message, Ready } from '../../raft/types.ts';
 import { StoredDamage } from '../../storage/data/damage.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import type { LogCheckpoint, RaftLog } from '../../storage/log/types.ts';
+import type { DiskSpace } from '../../storage/space/disk-space.ts';
 import { isDamage } from '../damage.ts';
 import {
   CHECKPOINT_LOG_BYTES,
@@ -42,6 +43,8 @@ export interface EngineOptions {
   readonly platform: Platform;
   readonly raftLog: RaftLog;
   readonly data: DataStore;
+  /** Absent if nothing is stored on a disk. */
+  readonly space?: DiskSpace;
   readonly log: Logger;
   readonly events: EngineEvents;
   /** Length of one Raft tick in ms. */
@@ -61,6 +64,14 @@ const COMPACT_AGAIN_MS = 1_000;
 const NOWHERE = { index: Number.POSITIVE_INFINITY, term: Number.POSITIVE_INFINITY };
 /** Least time between two rounds of collecting old versions, in ms, if the last one has finished its work. */
 const COLLECT_GAP_MS = 250;
+
+/** Longest time between two checkpoints on a tight disk, in ms. Only a checkpoint lets the log free its files. */
+const TIGHT_CHECKPOINT_MS = 1_000;
+/**
+ * While older versions are kept, deleting a key frees nothing. So a disk that has been low for `afterMs` keeps them only
+ * for `retentionMs`. A compaction that takes space for a moment does not last that long.
+ */
+const LOW_DISK_HISTORY = { afterMs: 10_000, retentionMs: 1_000 } as const;
 
 interface Pending {
   readonly replica: Replica;
@@ -187,9 +198,32 @@ export class Engine {
   /** LevelDB holds more of a replica's entries: a checkpoint may be due, and versions may have become old. */
   appliedTo(replica: Replica): void {
     this.history.applied(replica.group, replica.applier.index, replica.applier.term);
-    const isLong = replica.window.uncheckpointedBytes > CHECKPOINT_LOG_BYTES;
-    this.#alarm.at(isLong ? 0 : this.#lastCheckpointMs + this.#options.checkpointIntervalMs);
+    const isLong = replica.window.uncheckpointedBytes > this.#checkpointBytes;
+    this.#alarm.at(isLong ? 0 : this.#checkpointDueMs);
     this.#collectLater(COLLECT_GAP_MS);
+  }
+
+  get #checkpointBytes(): number {
+    const { space } = this.#options;
+    return space?.isTight === true ? Math.min(CHECKPOINT_LOG_BYTES, space.sizes.segmentBytes) : CHECKPOINT_LOG_BYTES;
+  }
+
+  get #checkpointDueMs(): number {
+    const { space, checkpointIntervalMs } = this.#options;
+    return this.#lastCheckpointMs + (space?.isTight === true ? TIGHT_CHECKPOINT_MS : checkpointIntervalMs);
+  }
+
+  /** Size of the entries that LevelDB does not hold yet. A replica that sleeps has none. */
+  get unappliedBytes(): number {
+    let bytes = 0;
+    for (const replica of this.#ticking) bytes += replica.unappliedBytes;
+    return bytes;
+  }
+
+  /** The disk has become fuller or emptier, which changes what the log and the history may keep. */
+  spaceChanged(): void {
+    this.#alarm.at(0);
+    this.#collectLater(0);
   }
 
   step(group: GroupId, message: Message): void {
@@ -315,7 +349,7 @@ export class Engine {
   /** Returns when it must run next (monotonic ms). */
   #maybeCheckpoint(): number {
     const now = this.#options.platform.clock.monotonicMs();
-    const dueMs = this.#lastCheckpointMs + this.#options.checkpointIntervalMs;
+    const dueMs = this.#checkpointDueMs;
     let nextMs = Number.POSITIVE_INFINITY;
     let isDue = false;
     // One busy partition asks for due work fifty times a second.
@@ -332,7 +366,7 @@ export class Engine {
         if (replica.window.awaitsCompaction) nextMs = Math.min(nextMs, now + COMPACT_AGAIN_MS);
       } else {
         nextMs = Math.min(nextMs, dueMs);
-        if (now >= dueMs || replica.window.uncheckpointedBytes > CHECKPOINT_LOG_BYTES) isDue = true;
+        if (now >= dueMs || replica.window.uncheckpointedBytes > this.#checkpointBytes) isDue = true;
       }
     }
     if (!isDue) return nextMs;
@@ -363,11 +397,14 @@ export class Engine {
     if (this.#isCollecting || this.replicas.size === 0) return Number.POSITIVE_INFINITY;
     const nowMs = this.#options.platform.clock.monotonicMs();
     if (nowMs < this.#collectAtMs) return this.#collectAtMs;
-    const { lagMs } = this.history;
+    const { space } = this.#options;
+    const { afterMs, retentionMs } = LOW_DISK_HISTORY;
+    const isLow = space !== undefined && space.level !== 'ok';
+    const lagMs = isLow ? Math.min(this.history.lagMs, retentionMs) : this.history.lagMs;
     for (const replica of this.replicas.values()) replica.writeTime(lagMs);
     this.#collectAtMs = nowMs + lagMs;
     const times = [...this.replicas.values()].map((replica) => replica.applier.state.timeMs).filter((time) => time > 0);
-    const floor = this.history.collectFloor(times);
+    const floor = this.history.collectFloor(times, isLow && space.lowForMs >= afterMs ? retentionMs : undefined);
     if (floor === null) return Number.POSITIVE_INFINITY;
     this.#isCollecting = true;
     this.#options.data.collect(floor, COLLECT_STEPS_MAX).then(

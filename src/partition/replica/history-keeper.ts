@@ -125,11 +125,11 @@ export class HistoryKeeper {
 
   /**
    * Timestamp below which versions may be collected, if the partitions have applied entries of these times. Null if
-   * nothing may be collected.
+   * nothing may be collected. `retentionMsMax` shortens the retention, but no hold.
    */
-  collectFloor(timesMs: readonly number[]): Timestamp | null {
+  collectFloor(timesMs: readonly number[], retentionMsMax = Number.POSITIVE_INFINITY): Timestamp | null {
     if (!this.#data.hasHistory) return null;
-    const retentionMs = this.#settings.retentionMs();
+    const retentionMs = Math.min(this.#settings.retentionMs(), retentionMsMax);
     const oldMs =
       retentionMs === 0 || timesMs.length === 0 ? Number.POSITIVE_INFINITY : Math.min(...timesMs) - retentionMs;
     const old = oldMs === Number.POSITIVE_INFINITY ? oldMs : timestampFromMs(Math.max(0, oldMs));

@@ -240,7 +240,13 @@ export class LogWindow {
 
   /** True while `compact` will find work later, without a new entry. */
   get awaitsCompaction(): boolean {
-    return this.isLong || !this.#shed.isEmpty;
+    return this.isLong || !this.#shed.isEmpty || this.#keepsFiles;
+  }
+
+  /** True if the entries keep more files of the log than they may. */
+  get #keepsFiles(): boolean {
+    const { raftLog, group, keepFileBytes } = this.#host;
+    return raftLog.heldBytes(group) > keepFileBytes;
   }
 
   /** As `excessBytes`, with the young entries that are on the disk only: a start reads all of them into memory. */
@@ -283,8 +289,8 @@ export class LogWindow {
   }
 
   #dropOld(): boolean {
-    const { core, raftLog, group, keepFileBytes } = this.#host;
-    const keepsFiles = raftLog.heldBytes(group) > keepFileBytes;
+    const { core } = this.#host;
+    const keepsFiles = this.#keepsFiles;
     if (!this.isLong && !keepsFiles) return false;
     const upTo = Math.min(this.#checkpoint.index, this.#host.appliedIndex, this.#start() - 1);
     const last = this.isLong ? this.#endOfExcess(Math.min(upTo, this.#lastUnwanted)) : 0;

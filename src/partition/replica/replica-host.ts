@@ -16,6 +16,7 @@ import type { RecordReader } from '../records/record-reader.ts';
 import type { Scanner } from '../records/scanner.ts';
 import type { Split, SplitEntry } from '../records/splits.ts';
 import type { ApplyPace } from './apply-pace.ts';
+import type { ClusterDisks } from './replica-disk.ts';
 import type { Replica } from './replica.ts';
 
 /** The node around a replica, as the replica uses it. */
@@ -25,6 +26,8 @@ export interface ReplicaHost {
   readonly log: Logger;
   readonly raftLog: RaftLog;
   readonly data: DataStore;
+  /** Absent for the group of the ephemeral class. */
+  readonly disks?: ClusterDisks;
   readonly budget: MemoryBudget;
   readonly applyPace: ApplyPace;
   readonly keyspaceStats: KeyspaceStats;

@@ -65,6 +65,7 @@ import { DataReplacement } from './data-replacement.ts';
 import { AnnouncementsOfEntries } from './entry-announcements.ts';
 import { LogWindow, type LogWindowHost } from './log-window.ts';
 import { MissedChanges } from './missed-changes.ts';
+import { ReplicaDisk } from './replica-disk.ts';
 import type { ReplicaHost, ReplicaOptions } from './replica-host.ts';
 import { RequestSample } from './request-sample.ts';
 import { Sleep } from './sleep.ts';
@@ -92,6 +93,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
   readonly eventDemand: EventDemand;
   readonly encodingLimits: () => EncodingLimits;
   readonly ephemeral: ReplicaOptions['ephemeral'];
+  readonly disks: ReplicaDisk | undefined;
   readonly clock: Clock;
   readonly time: PartitionTime;
   readonly wallTime: WallTime;
@@ -142,6 +144,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
     this.encodingLimits = host.encodingLimits;
     this.ephemeral = options.ephemeral;
     this.clock = host.clock;
+    this.disks = host.disks === undefined ? undefined : new ReplicaDisk(host.disks, this);
     this.time = new PartitionTime(host.clock, host.timeLagMs);
     this.wallTime = new WallTime(host.clock, this.time);
     this.time.logged(applied.state.timeMs);
@@ -202,8 +205,17 @@ export class Replica implements LeadingReplica, LogWindowHost {
     return this.applier.state;
   }
 
+  /** Size of the entries in the log that LevelDB does not hold yet. */
+  get unappliedBytes(): number {
+    let bytes = this.applier.pendingBytes;
+    for (let index = this.handedIndex + 1; index <= this.lastIndex; index++)
+      bytes += this.core.entry(index)?.data.length ?? 0;
+    return bytes;
+  }
+
   get isBackedUp(): boolean {
     return (
+      this.disks?.space.isExhausted === true ||
       this.applier.pendingBytes > this.budget.waitingBytesMax(UNAPPLIED_BYTES_MAX) ||
       this.window.excessWithShedBytes > LOG_BYTES_MAX
     );
@@ -255,7 +267,9 @@ export class Replica implements LeadingReplica, LogWindowHost {
 
   propose(entry: Uint8Array): LogIndex {
     this.sleep.used();
-    return this.core.propose(entry);
+    const index = this.core.propose(entry);
+    this.disks?.space.spend(entry.length);
+    return index;
   }
 
   announce(announcements: readonly Announcement[]): void {
@@ -290,7 +304,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
   }
 
   get keepFileBytes(): number {
-    return this.#options.logFileBytes;
+    return this.disks?.space.isTight === true ? 0 : this.#options.logFileBytes;
   }
 
   flushed(done: () => void): void {
@@ -548,8 +562,8 @@ export class Replica implements LeadingReplica, LogWindowHost {
     if (message.type === MESSAGE_TYPES.heartbeat) {
       const { applier, window, core } = this;
       const isBehind = applier.pendingBytes - window.longBytes(applier.index, core.commitIndex) > FOLLOWED_BYTES_MAX;
-      core.full(isBehind || this.replacement.isLogFull);
-    }
+      core.full(isBehind || this.replacement.isLogFull || this.disks?.isPaused === true);
+    } else if (message.type === MESSAGE_TYPES.append && this.disks?.takes(message.entries) === false) return;
     this.core.step(message);
     this.#wakeIfDue();
   }

@@ -150,6 +150,7 @@ function memory(context: ServerContext): InfoFields {
 /** Every acknowledged write is in the synced log of a majority: nothing is ever unsaved. No copy is ever made either: as in Redis, the start counts. */
 function persistence(context: ServerParts): InfoFields {
   const { backupJobs } = context;
+  const { disk } = context.cluster;
   const { clock } = context.platform;
   const startedMs = clock.wallMs() - (clock.monotonicMs() - context.startedMs);
   return [
@@ -185,6 +186,11 @@ function persistence(context: ServerParts): InfoFields {
     ['module_fork_last_cow_size', 0],
     ['aof_current_size', memoryReport(context).logBytes],
     ['aof_pending_rewrite', 0],
+    ['disk_status', disk.level],
+    ['disk_total_bytes', disk.totalBytes],
+    ['disk_free_bytes', disk.freeBytes],
+    ['disk_reserve_bytes', disk.reserveBytes],
+    ['disk_ballast_bytes', disk.ballastBytes],
     ['backup_in_progress', backupJobs.running?.action === 'create' ? 1 : 0],
     [
       'backup_last_status',

@@ -71,6 +71,30 @@ const METRICS: readonly Metric[] = [
     read: ({ cluster }) => cluster.ephemeral.usedBytes,
   },
   {
+    name: 'kahuna_disk_low',
+    type: 'gauge',
+    help: '1 while the free space of the disk is below disk-reserve.',
+    read: ({ cluster }) => (cluster.disk.level === 'ok' ? 0 : 1),
+  },
+  {
+    name: 'kahuna_disk_free_bytes',
+    type: 'gauge',
+    help: 'Free space of the disk with the data directory.',
+    read: ({ cluster }) => cluster.disk.freeBytes,
+  },
+  {
+    name: 'kahuna_disk_total_bytes',
+    type: 'gauge',
+    help: 'Size of that disk; 0 if its file system reports none.',
+    read: ({ cluster }) => cluster.disk.totalBytes,
+  },
+  {
+    name: 'kahuna_disk_reserve_bytes',
+    type: 'gauge',
+    help: 'Free space below which writes that add data are refused.',
+    read: ({ cluster }) => cluster.disk.reserveBytes,
+  },
+  {
     name: 'kahuna_info',
     type: 'gauge',
     help: 'Always 1; the labels tell versions and names.',

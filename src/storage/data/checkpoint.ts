@@ -9,6 +9,9 @@
  * Why that covers every batch that was complete before: LevelDB removes a write-ahead file only after it has fsynced
  * the table made from it and the manifest that names the table. So a batch is either in a file that still exists, which
  * is fsynced here, or already durable in a table. A file that vanishes between the listing and the fsync is no error.
+ *
+ * On macOS LevelDB's own fsync leaves tables in the drive's cache. The syncs here flush that whole cache
+ * (node/platform-disk.ts), and the one of the directory comes last, so it covers the tables too.
  */
 import type { Disk } from '../../base/platform.ts';
 

@@ -38,6 +38,8 @@ export interface OpenRaftLogOptions {
   readonly random: Random;
   /** Size of a segment file, a multiple of 512, at least 4096. May differ from one start to the next. */
   readonly segmentBytes?: number;
+  /** Returns the size for a segment that is allocated now: `segmentBytes`, or less if space is short. */
+  readonly nextSegmentBytes?: () => number;
   /** Long entries are written in parts of this size, a multiple of 512. */
   readonly partBytes?: number;
 }

@@ -30,6 +30,8 @@ export interface SegmentedLogOptions {
   readonly process: ProcessControl;
   readonly log: Logger;
   readonly segmentBytes: number;
+  /** See SegmentFilesOptions. */
+  readonly nextSegmentBytes?: () => number;
   /** Entries of this size or more are written in parts of this size, a multiple of the sector size. */
   readonly partBytes: number;
 }
@@ -294,9 +296,9 @@ export class SegmentedLog implements RaftLog {
    */
   #place(): { readonly header: SegmentHeader | null; readonly start: number } {
     if (!this.#beginsSegment) return { header: null, start: this.#position };
+    this.#currentBytes = this.#segments.nextBytes;
     this.#segments.advance();
     this.#position = SECTOR_BYTES;
-    this.#currentBytes = this.#segmentBytes;
     this.#mayFree = true;
     const header = {
       ...this.#identity,
@@ -326,8 +328,9 @@ export class SegmentedLog implements RaftLog {
    */
   #stageGroups(): void {
     for (const [group, state] of this.#groups) this.#staging.putGroup(group, state);
-    const eighth = this.#segmentBytes >>> 3;
-    this.#fullAt = Math.max(this.#segmentBytes - eighth, SECTOR_BYTES + this.#staging.flushBytes + eighth);
+    const { nextBytes } = this.#segments;
+    const eighth = nextBytes >>> 3;
+    this.#fullAt = Math.max(nextBytes - eighth, SECTOR_BYTES + this.#staging.flushBytes + eighth);
   }
 
   #finish(end: number, freeBelow: number): void {

@@ -13,6 +13,8 @@ import { segmentName } from './damage.ts';
 export interface SegmentFile {
   readonly number: number;
   readonly file: WritableFile;
+  /** Size with which it was allocated; absent if that was before this start. */
+  readonly bytes?: number;
 }
 
 export interface SegmentFilesState {
@@ -27,6 +29,8 @@ export interface SegmentFilesOptions {
   readonly disk: Disk;
   readonly directory: string;
   readonly segmentBytes: number;
+  /** The size for a segment that is allocated now, if it depends on the free space. */
+  readonly nextSegmentBytes?: () => number;
   readonly log: Logger;
   /** Ends the process, because a failed preparation is as bad as a failed write. Does not return. */
   readonly fail: (what: string, cause: unknown) => never;
@@ -64,6 +68,11 @@ export class SegmentFiles {
 
   get isNextPrepared(): boolean {
     return this.#next !== null;
+  }
+
+  /** Allocated size of the prepared segment. */
+  get nextBytes(): number {
+    return this.#next?.bytes ?? this.#options.segmentBytes;
   }
 
   /** Bytes used in this segment and in later ones. */
@@ -129,11 +138,12 @@ export class SegmentFiles {
   }
 
   async #create(number: number): Promise<void> {
-    const { disk, directory, segmentBytes } = this.#options;
-    const file = await disk.openForWriting(`${directory}/${segmentName(number)}`, segmentBytes);
+    const { disk, directory, segmentBytes, nextSegmentBytes } = this.#options;
+    const bytes = nextSegmentBytes?.() ?? segmentBytes;
+    const file = await disk.openForWriting(`${directory}/${segmentName(number)}`, bytes);
     await disk.syncDirectory(directory);
     this.#preparing = false;
-    this.#next = { number, file };
+    this.#next = { number, file, bytes };
     const then = this.#whenPrepared;
     this.#whenPrepared = null;
     then?.();

@@ -2,7 +2,7 @@ import { mustExist } from '../../base/assert.ts';
 import type { Disk, Timers } from '../../base/platform.ts';
 
 /** Whole files in memory, for the snapshots that a replica of the ephemeral class receives. */
-export class MemoryFiles implements Omit<Disk, 'openForWriting' | 'lock'> {
+export class MemoryFiles implements Omit<Disk, 'openForWriting' | 'lock' | 'space' | 'fileBytes' | 'removeNow'> {
   readonly #files = new Map<string, Buffer>();
   readonly #timers: Pick<Timers, 'endOfTurn'>;
 

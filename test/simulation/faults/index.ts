@@ -7,6 +7,7 @@ import { POINT_FAULTS } from './points.ts';
 import { PROCESS_FAULTS } from './processes.ts';
 import { SHAPE_FAULTS } from './shape.ts';
 import { SNAPSHOT_FAULTS } from './snapshots.ts';
+import { SPACE_FAULTS } from './space.ts';
 import { UPGRADE_FAULTS } from './upgrades.ts';
 
 const ROWS = [...NETWORK_FAULTS, ...PROCESS_FAULTS, ...DISK_FAULTS, ...POINT_FAULTS, ...SHAPE_FAULTS] as const;
@@ -14,12 +15,13 @@ export type FaultName = (
   | typeof ROWS
   | typeof MERGE_FAULTS
   | typeof SNAPSHOT_FAULTS
+  | typeof SPACE_FAULTS
   | typeof UPGRADE_FAULTS
 )[number]['name'];
 export const FAULTS: readonly Fault<FaultName>[] = ROWS;
 
 const BY_NAME: ReadonlyMap<string, Fault<FaultName>> = new Map(
-  [...FAULTS, ...MERGE_FAULTS, ...SNAPSHOT_FAULTS, ...UPGRADE_FAULTS].map((fault) => [fault.name, fault]),
+  [...FAULTS, ...MERGE_FAULTS, ...SNAPSHOT_FAULTS, ...SPACE_FAULTS, ...UPGRADE_FAULTS].map((fault) => [fault.name, fault]),
 );
 
 export function faultNamed(name: string): Fault<FaultName> {

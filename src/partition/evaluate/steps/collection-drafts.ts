@@ -6,6 +6,7 @@
  * A draft belongs to the transaction's part, and is dropped with it. Only the leader that has taken it can give it to the
  * key: another one refuses the commit, and the coordinator begins anew.
  */
+import { DISK_LOW, fail } from '../../../resp/errors.ts';
 import type { Reply } from '../../../resp/reply.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
 import { COPY_LEASE_MS, DRAFTS_BYTES_MAX } from '../../limits.ts';
@@ -31,6 +32,8 @@ export const draftRow = row('%TXDRAFT', 'readonly', decodeDraft, (view, request)
   if (draft.isComplete) return collection.id === '' ? DRAFT_STATES.open : DRAFT_STATES.written;
   for (const [name, payload] of request.elements?.entries() ?? []) collection.set(name, payload);
   if (request.isLast) {
+    const refusal = view.disks?.refusalOfSize(collection.bytes) ?? null;
+    if (refusal !== null) fail(refusal);
     draft.isComplete = true;
     view.parts.writeAhead(part, draft);
   }
@@ -43,6 +46,8 @@ function partOf(view: EvaluationView, { id, name, place, elements }: DraftReques
   const present = locks.part(id);
   if (present !== undefined && (present.draft !== null || present.isPrepared)) return present;
   if (place > 0 || elements === null) return null;
+  // The coordinator then sends the collection with the commit, which is refused with this error.
+  if (view.disks?.isLow === true) fail(DISK_LOW);
   let bytes = 0;
   for (const { draft } of locks.parts) bytes += draft?.collection.bytes ?? 0;
   if (bytes > DRAFTS_BYTES_MAX) return null;

@@ -65,6 +65,7 @@ import type { EvaluationView } from '../evaluation-view.ts';
 import { callRow } from './transaction-calls.ts';
 import { copyRow } from './collection-copies.ts';
 import { draftRow } from './collection-drafts.ts';
+import { mustFitOnDisk } from './disk-check.ts';
 import { apply, everyFew, everyOf, located, mustBeWritable, row } from './transaction-steps.ts';
 import type { TransactionParts } from '../transaction-parts.ts';
 import { awaitRow, findRow } from './turns.ts';
@@ -166,7 +167,7 @@ function* prepare(view: EvaluationView, named: Intent, payload: Uint8Array): InS
   const { parts } = view;
   // A coordinator asks only once, and a repetition is answered from the log, so this request is neither.
   if (parts.locks.part(intent.id)?.isPrepared === true) return REFUSED;
-  const part = yield* admit(view, intent);
+  const part = yield* admit(view, intent, payload.length);
   if (part === null || !(yield* takeAll(parts, part, intent))) return REFUSED;
   parts.own = part;
   // The record is the message, unless a swap has changed the meaning of the numbers in it.
@@ -177,18 +178,18 @@ function* prepare(view: EvaluationView, named: Intent, payload: Uint8Array): InS
 }
 
 /** At the anchor: decides to commit, and makes the anchor's own changes in the same entry. */
-export const commitRow = row('%TXCOMMIT', 'write', decodeCommit, (view, request) =>
-  takeSteps(view, commit(view, request)),
+export const commitRow = row('%TXCOMMIT', 'write', decodeCommit, (view, request, payload) =>
+  takeSteps(view, commit(view, request, payload.length)),
 );
 
-function* commit(view: EvaluationView, request: CommitRequest): InSteps<Reply> {
+function* commit(view: EvaluationView, request: CommitRequest, bytes: number): InSteps<Reply> {
   const { participants } = request;
   const intent = locatedIntent(view, request.intent);
   const { parts } = view;
   if (parts.isAnchorGone(intent)) return REFUSED;
   const known = decisionOf(view, intent.id);
   if (known !== null) return encodeOutcome({ isDone: known.timestamp !== 0, timestamp: known.timestamp });
-  const part = view.nowMs > intent.decideByMs ? refuse(view, intent.id) : yield* admit(view, intent);
+  const part = view.nowMs > intent.decideByMs ? refuse(view, intent.id) : yield* admit(view, intent, bytes);
   if (part === null) return REFUSED;
   view.clock.advance(request.timestampMin);
   parts.own = part;
@@ -310,7 +311,7 @@ function headOf(view: EvaluationView, isGranted: boolean): Parameters<typeof beg
  * Returns the part with all its locks, if nothing that it has read has changed and all its keys are free. Otherwise
  * null, and no lock is held.
  */
-function* admit(view: EvaluationView, intent: Intent): InSteps<TransactionPart | null> {
+function* admit(view: EvaluationView, intent: Intent, bytes: number): InSteps<TransactionPart | null> {
   mustBeWritable(intent.writes);
   const { parts } = view;
   const { locks } = parts;
@@ -328,6 +329,7 @@ function* admit(view: EvaluationView, intent: Intent): InSteps<TransactionPart |
     (yield* everyOf(checks, isUnchanged));
   if (!isRight) return refuse(view, intent.id);
   if (isHalting) yield* loadAll(view, writes);
+  mustFitOnDisk(view, writes, bytes);
   // It may have lost its locks meanwhile, but nobody else has taken them.
   return locks.part(intent.id) ?? locks.open(intent.id, view.nowMs);
 }

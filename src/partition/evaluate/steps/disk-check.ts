@@ -1,0 +1,30 @@
+/**
+ * Refuses the part of a transaction for which this partition has no disk space. A participant sees the finished writes,
+ * not the commands, so it compares each with the key's present value. It refuses before it prepares: a transaction that is
+ * decided is always carried out.
+ */
+import { DISK_LOW, fail } from '../../../resp/errors.ts';
+import { wholeSize } from '../../../values/whole.ts';
+import type { KeyWrite } from '../../records/transaction-messages.ts';
+import type { EvaluationView } from '../evaluation-view.ts';
+
+/** Throws ReplyError. The keys must be free, or held by this transaction. `bytes`: the size of the encoded writes. */
+export function mustFitOnDisk(view: EvaluationView, writes: readonly KeyWrite[], bytes: number): void {
+  const { disks } = view;
+  if (disks === undefined) return;
+  // The writes are logged twice: when they are prepared, and when they are carried out.
+  const refusal = disks.refusalOfSize(2 * bytes);
+  if (refusal !== null) fail(refusal);
+  if (disks.isLow && writes.some((write) => addsData(view, write))) fail(DISK_LOW);
+}
+
+/** False if the write deletes the key, shrinks it, or only changes its expiry. */
+function addsData(view: EvaluationView, { space, key, object, elements, isDrafted }: KeyWrite): boolean {
+  if (object === null) return false;
+  if (isDrafted === true) return true;
+  if (elements !== undefined) return [...elements.values()].some((payload) => payload !== undefined);
+  const present = view.peek(space, key);
+  if (present === undefined) return true;
+  const growth = wholeSize(object) - wholeSize(present);
+  return growth > 0 || (growth === 0 && object.expiresAtMs === present.expiresAtMs);
+}

@@ -1,0 +1,247 @@
+/**
+ * Gives the space of deleted records back to the file system.
+ *
+ * Problem. LevelDB removes a deleted record only when a compaction meets it together with its tombstone, and it compacts
+ * only when a level has grown. Tombstones are small, so after a mass deletion the data stays on disk indefinitely.
+ *
+ * Idea. The key space is divided into regions of 64 slots, each with an estimate of its deleted bytes
+ * (reclaiming-store.ts). A region is compacted when these are a large share of its size. So the work is proportional to
+ * what was deleted, and a few deletions in a large store cause none. The estimates are lost with the process; after a
+ * start, a sample of each region shows whether its files are much larger than its live records.
+ *
+ * One compaction runs at a time, over a bounded range, and is followed by a rest unless the disk is tight.
+ */
+import { messageOf } from '../../base/errors.ts';
+import type { Logger } from '../../base/log.ts';
+import type { Platform, TimerHandle } from '../../base/platform.ts';
+import { isEndOfRange, type KeyValueStore, type StoreRange } from '../data/key-value-store.ts';
+import { allRecords, METADATA_SLOT, slotRange } from '../data/keys.ts';
+import type { DiskSpace } from './disk-space.ts';
+
+const KB = 1024;
+const MB = 1024 * KB;
+const REGION_SLOTS = 64;
+const REGIONS: readonly StoreRange[] = Array.from({ length: METADATA_SLOT / REGION_SLOTS + 1 }, (_, region) =>
+  slotRange(region * REGION_SLOTS, Math.min(METADATA_SLOT, (region + 1) * REGION_SLOTS - 1)),
+);
+/**
+ * `roundMs`: time between two rounds. `share`: deleted share of a region from which it is compacted. `bytesMin`: deleted
+ * bytes that are worth a round, since each compaction also rewrites the newest files. `rest`: pause after a compaction,
+ * as a multiple of its duration.
+ */
+const PACES = {
+  ample: { roundMs: 10_000, share: 1 / 4, bytesMin: 4 * MB, rest: 3 },
+  tight: { roundMs: 1_000, share: 1 / 8, bytesMin: 256 * KB, rest: 1 },
+  low: { roundMs: 500, share: 1 / 32, bytesMin: 16 * KB, rest: 0 },
+} as const;
+/** Size of the range of one compaction, which a shutdown has to wait for. */
+const STEP_BYTES_MAX = 64 * MB;
+/** A range is halved by so many leading bytes of its keys. */
+const HALVED_KEY_BYTES = 48;
+const SAMPLE_RECORDS = 256;
+/** Sizes in files are exact only to some blocks. */
+const SIZE_ERROR_BYTES = 32 * KB;
+/**
+ * LevelDB keeps the input of a compaction while an iterator uses it, and looks at it again only after the next
+ * compaction. So this many later rounds compact an empty range.
+ */
+const FOLLOW_UP_ROUNDS = 2;
+const NO_KEYS: StoreRange = { start: Buffer.of(0xff, 0xfe), end: Buffer.of(0xff, 0xff) };
+
+export interface CompactorOptions {
+  readonly store: KeyValueStore;
+  readonly space: Pick<DiskSpace, 'level' | 'isTight' | 'beforeWrite' | 'mayCompact'>;
+  readonly platform: Pick<Platform, 'clock' | 'timers'>;
+  readonly log: Logger;
+}
+
+export class Compactor {
+  readonly #options: CompactorOptions;
+  /** By region. */
+  readonly #deletedBytes = new Float64Array(REGIONS.length);
+  #isSampled = false;
+  #followUps = 0;
+  #lastRoundMs: number;
+  #timer: TimerHandle | null = null;
+  #round: Promise<void> = Promise.resolve();
+  #endRest: (() => void) | null = null;
+  #isClosed = false;
+
+  constructor(options: CompactorOptions) {
+    this.#options = options;
+    this.#lastRoundMs = options.platform.clock.monotonicMs();
+    this.#lookLater();
+  }
+
+  deleted(key: Uint8Array, bytes: number): void {
+    const region = Math.floor((((key[0] ?? 0) << 8) | (key[1] ?? 0)) / REGION_SLOTS);
+    if (region < REGIONS.length) this.#note(region, bytes);
+  }
+
+  /** Deletes a range. On a tight disk its space is free afterwards, because the caller may be about to fill it again. */
+  async clear(range: StoreRange): Promise<void> {
+    const { store, space } = this.#options;
+    const sizes = await Promise.all(REGIONS.map((region) => this.#sizeOf(intersection(region, range))));
+    await store.clear(range);
+    for (const [region, bytes] of sizes.entries()) this.#note(region, bytes);
+    if (!space.isTight || !sizes.some((bytes) => bytes > 0) || !(await this.#compact(range, false))) return;
+    for (const [region, bytes] of sizes.entries()) this.#note(region, -bytes);
+  }
+
+  /** Resolves when the store is not used any more. */
+  close(): Promise<void> {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+    this.#endRest?.();
+    return this.#round;
+  }
+
+  #note(region: number, bytes: number): void {
+    this.#deletedBytes[region] = Math.max(0, (this.#deletedBytes[region] ?? 0) + bytes);
+  }
+
+  get #pace(): (typeof PACES)[keyof typeof PACES] {
+    const { level, isTight } = this.#options.space;
+    if (level !== 'ok') return PACES.low;
+    return isTight ? PACES.tight : PACES.ample;
+  }
+
+  /** A compaction may rewrite any of the live records, because the newest files span all keys. */
+  async #mayCompact(): Promise<boolean> {
+    const liveBytes = (await this.#sizeOf(allRecords())) - this.#deletedTotal;
+    return !this.#isClosed && this.#options.space.mayCompact(Math.max(0, liveBytes));
+  }
+
+  get #deletedTotal(): number {
+    return this.#deletedBytes.reduce((sum, bytes) => sum + bytes, 0);
+  }
+
+  #lookLater(): void {
+    if (this.#isClosed) return;
+    const { platform, log } = this.#options;
+    this.#timer = platform.timers.after(PACES.low.roundMs, () => {
+      this.#round = this.#maybeRunRound()
+        .catch((error: unknown) => {
+          // Damage is reported by the reads of its replica, and a failed write by the next batch.
+          log.warn('the space of deleted data could not be freed', { error: messageOf(error) });
+        })
+        .finally(() => {
+          this.#lookLater();
+        });
+    });
+  }
+
+  async #maybeRunRound(): Promise<void> {
+    const { clock } = this.#options.platform;
+    if (this.#isClosed || clock.monotonicMs() - this.#lastRoundMs < this.#pace.roundMs) return;
+    this.#lastRoundMs = clock.monotonicMs();
+    if (!this.#isSampled) await this.#sample();
+    if (this.#followUps > 0 && (await this.#mayCompact())) {
+      this.#followUps--;
+      await this.#options.store.compactRange(NO_KEYS);
+    }
+    for (const { first, last } of await this.#dueRuns()) {
+      const noted = this.#deletedBytes.slice(first, last + 1);
+      const { start } = REGIONS[first] ?? NO_KEYS;
+      const { end } = REGIONS[last] ?? NO_KEYS;
+      if (!(await this.#compact({ start, end }, true))) return;
+      // What was deleted meanwhile still counts.
+      for (const [i, bytes] of noted.entries()) this.#note(first + i, -bytes);
+    }
+  }
+
+  /** The regions to compact. Neighbours are joined, because they share files. */
+  async #dueRuns(): Promise<readonly { readonly first: number; readonly last: number }[]> {
+    const { share, bytesMin } = this.#pace;
+    if (this.#deletedTotal < bytesMin) return [];
+    const runs: { readonly first: number; last: number }[] = [];
+    let dueBytes = 0;
+    /** Size of the regions since the last run. A short gap costs less to compact than a further call does. */
+    let gapBytes = 0;
+    for (const [region, range] of REGIONS.entries()) {
+      const sizeBytes = await this.#sizeOf(range);
+      const deletedBytes = this.#deletedBytes[region] ?? 0;
+      if (deletedBytes === 0 || deletedBytes < share * sizeBytes) {
+        gapBytes += sizeBytes;
+        continue;
+      }
+      dueBytes += deletedBytes;
+      const run = runs.at(-1);
+      if (run !== undefined && gapBytes < 2 * MB) run.last = region;
+      else runs.push({ first: region, last: region });
+      gapBytes = 0;
+    }
+    return dueBytes < bytesMin ? [] : runs;
+  }
+
+  async #sample(): Promise<void> {
+    this.#isSampled = true;
+    for (const [region, range] of REGIONS.entries()) {
+      const sizeBytes = await this.#sizeOf(range);
+      if (sizeBytes < SIZE_ERROR_BYTES || this.#isClosed) continue;
+      const iterator = this.#options.store.iterator(range);
+      const live = await iterator.nextv(SAMPLE_RECORDS).finally(() => iterator.close());
+      const liveBytes = live.reduce((sum, [key, value]) => sum + key.length + value.length, 0);
+      const end = isEndOfRange(live, SAMPLE_RECORDS) ? range.end : (live.at(-1)?.[0] ?? range.end);
+      const fileBytes = await this.#sizeOf({ start: range.start, end });
+      if (fileBytes > 2 * liveBytes + SIZE_ERROR_BYTES) this.#note(region, sizeBytes * (1 - liveBytes / fileBytes));
+    }
+  }
+
+  /** False if it had to stop before the end of the range. */
+  async #compact(range: StoreRange, mayRest: boolean): Promise<boolean> {
+    const { store, platform } = this.#options;
+    for (let { start } = range; Buffer.compare(start, range.end) < 0; ) {
+      const step = await this.#firstStep({ start, end: range.end });
+      if (!(await this.#mayCompact())) return false;
+      const startedMs = platform.clock.monotonicMs();
+      await store.compactRange(step);
+      this.#followUps = FOLLOW_UP_ROUNDS;
+      if (mayRest) await this.#rest(this.#pace.rest * (platform.clock.monotonicMs() - startedMs));
+      start = step.end;
+    }
+    return true;
+  }
+
+  /** A beginning of the range that is small enough for one compaction, as far as its keys allow to divide it. */
+  async #firstStep(range: StoreRange): Promise<StoreRange> {
+    const { start } = range;
+    if ((await this.#sizeOf(range)) <= STEP_BYTES_MAX) return range;
+    let [below, above] = [start, range.end];
+    for (let end = middleOf(below, above); end !== null; end = middleOf(below, above)) {
+      const bytes = await this.#sizeOf({ start, end });
+      if (bytes > STEP_BYTES_MAX) above = end;
+      else if (bytes < STEP_BYTES_MAX / 2) below = end;
+      else return { start, end };
+    }
+    return { start, end: above };
+  }
+
+  #sizeOf(range: StoreRange): Promise<number> {
+    const isEmpty = this.#isClosed || Buffer.compare(range.start, range.end) >= 0;
+    return isEmpty ? Promise.resolve(0) : this.#options.store.approximateSize(range);
+  }
+
+  #rest(ms: number): Promise<void> {
+    if (this.#isClosed) return Promise.resolve();
+    return new Promise((resolve) => {
+      this.#endRest = resolve;
+      this.#timer = this.#options.platform.timers.after(ms, resolve);
+    });
+  }
+}
+
+function intersection(a: StoreRange, b: StoreRange): StoreRange {
+  return {
+    start: Buffer.compare(a.start, b.start) > 0 ? a.start : b.start,
+    end: Buffer.compare(a.end, b.end) < 0 ? a.end : b.end,
+  };
+}
+
+/** The key halfway between two others; null if their leading bytes leave no key between them. */
+function middleOf(below: Uint8Array, above: Uint8Array): Uint8Array | null {
+  const numberOf = (key: Uint8Array): bigint => BigInt(`0x${Buffer.concat([key], HALVED_KEY_BYTES).toString('hex')}`);
+  const middle = (numberOf(below) + numberOf(above)) / 2n;
+  if (middle === numberOf(below)) return null;
+  return Buffer.from(middle.toString(16).padStart(2 * HALVED_KEY_BYTES, '0'), 'hex');
+}

@@ -1,0 +1,113 @@
+/**
+ * A store that frees the space of what is deleted in it, and makes room before it writes. (Hot path: one more call for
+ * each record.) Every deletion passes here, whether it comes from a command, an expiry, the sweep after a flush, the
+ * collector of old versions, or the removal of a replica.
+ *
+ * A deletion does not tell the size of its record, so a sample of the records is read before they go.
+ */
+import { isDataDamage } from '../data/damage.ts';
+import type {
+  KeyValueStore,
+  StoreBatch,
+  StoreIterator,
+  StoreIteratorOptions,
+  StoreRange,
+  StoreSnapshot,
+} from '../data/key-value-store.ts';
+import { Compactor, type CompactorOptions } from './compactor.ts';
+
+/** So many deletions of a batch are measured, and then one in SAMPLE_GAP: a prime, since records come in patterns. */
+const SAMPLED_FIRST = 4;
+const SAMPLE_GAP = 127;
+
+export class ReclaimingStore implements KeyValueStore {
+  readonly #options: CompactorOptions;
+  readonly #store: KeyValueStore;
+  readonly #compactor: Compactor;
+
+  constructor(options: CompactorOptions) {
+    this.#options = options;
+    this.#store = options.store;
+    this.#compactor = new Compactor(options);
+  }
+
+  getSync(key: Uint8Array): Uint8Array | undefined {
+    return this.#store.getSync(key);
+  }
+
+  batch(): StoreBatch {
+    return new CountingBatch(this.#options, this.#compactor);
+  }
+
+  snapshot(range: StoreRange): StoreSnapshot {
+    return this.#store.snapshot(range);
+  }
+
+  iterator(options: StoreIteratorOptions): StoreIterator {
+    return this.#store.iterator(options);
+  }
+
+  clear(range: StoreRange): Promise<void> {
+    this.#options.space.beforeWrite();
+    return this.#compactor.clear(range);
+  }
+
+  compactRange(range: StoreRange): Promise<void> {
+    return this.#store.compactRange(range);
+  }
+
+  approximateSize(range: StoreRange): Promise<number> {
+    return this.#store.approximateSize(range);
+  }
+
+  async close(): Promise<void> {
+    await this.#compactor.close();
+    await this.#store.close();
+  }
+}
+
+class CountingBatch implements StoreBatch {
+  readonly #options: CompactorOptions;
+  readonly #compactor: Compactor;
+  readonly #batch: StoreBatch;
+  #deletedCount = 0;
+  #sampledCount = 0;
+  #sampledBytes = 0;
+
+  constructor(options: CompactorOptions, compactor: Compactor) {
+    this.#options = options;
+    this.#compactor = compactor;
+    this.#batch = options.store.batch();
+  }
+
+  put(key: Uint8Array, value: Uint8Array): void {
+    this.#batch.put(key, value);
+  }
+
+  delete(key: Uint8Array): void {
+    const isSampled = this.#deletedCount < SAMPLED_FIRST || this.#deletedCount % SAMPLE_GAP === 0;
+    this.#deletedCount++;
+    const valueBytes = isSampled ? this.#measure(key) : this.#sampledBytes / this.#sampledCount;
+    // The tombstone holds the key once more.
+    this.#compactor.deleted(key, 2 * key.length + valueBytes);
+    this.#batch.delete(key);
+  }
+
+  write(done: (error: Error | null) => void): void {
+    this.#options.space.beforeWrite();
+    this.#batch.write(done);
+  }
+
+  #measure(key: Uint8Array): number {
+    this.#sampledCount++;
+    try {
+      const bytes = this.#options.store.getSync(key)?.length ?? 0;
+      this.#sampledBytes += bytes;
+      return bytes;
+    } catch (error) {
+      // A record that cannot be read can still be deleted.
+      if (isDataDamage(error)) return 0;
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,45 @@
+/**
+ * The sizes that follow from the capacity of a node's disk. The reserve must hold what is written while no client adds
+ * data: further segments of the log, LevelDB's write-ahead files, and the output of a compaction, which exists beside
+ * its input until it is complete. On a small disk, segments and write buffer shrink, and the reserve with them.
+ */
+const KB = 1024;
+const MB = 1024 * KB;
+
+/** The largest shares of the disk. */
+const SEGMENT_SHARE = 1 / 64;
+const WRITE_BUFFER_SHARE = 1 / 128;
+const RESERVE_SHARE = 1 / 3;
+const BALLAST_SHARE = 1 / 5;
+/** LevelDB's smallest write buffer; also a multiple of the log's sector. */
+const UNIT_BYTES = 64 * KB;
+
+export interface FileSizes {
+  readonly segmentBytes: number;
+  readonly writeBufferBytes: number;
+}
+
+/** The largest part of `bytes` that is a whole number of units; at least one unit. */
+export function inUnits(bytes: number): number {
+  return Math.max(1, Math.floor(bytes / UNIT_BYTES)) * UNIT_BYTES;
+}
+
+export function fileSizesFor(totalBytes: number, wanted: FileSizes): FileSizes {
+  return {
+    segmentBytes: Math.min(wanted.segmentBytes, inUnits(totalBytes * SEGMENT_SHARE)),
+    writeBufferBytes: Math.min(wanted.writeBufferBytes, inUnits(totalBytes * WRITE_BUFFER_SHARE)),
+  };
+}
+
+/**
+ * The default of `disk-reserve`. Level 0 of LevelDB has up to twelve files of the write buffer's size, and two more are
+ * write-ahead files. A compaction of the other levels reads some 30 MB.
+ */
+export function reserveFor(totalBytes: number, { segmentBytes, writeBufferBytes }: FileSizes): number {
+  return Math.min(inUnits(totalBytes * RESERVE_SHARE), 32 * MB + 4 * segmentBytes + 16 * writeBufferBytes);
+}
+
+/** Enough for LevelDB to turn its write-ahead files into tables, and for an ordinary compaction of level 0. */
+export function ballastFor(totalBytes: number, { writeBufferBytes }: FileSizes): number {
+  return Math.min(inUnits(totalBytes * BALLAST_SHARE), 16 * MB + 6 * writeBufferBytes);
+}

@@ -1,0 +1,26 @@
+/** Puts the files and the ordered store of a machine on one disk of a fixed size. */
+import type { MemoryDisk } from './memory-disk.ts';
+import type { MemoryDevice } from './memory-store.ts';
+
+export interface Storage {
+  readonly disk: MemoryDisk;
+  readonly device: MemoryDevice;
+}
+
+/** The store takes the size of its live records: deleted ones are gone at once, as if every write were compacted. */
+export function limitSpace({ disk, device }: Storage, capacityBytes: number): void {
+  let [writeCount, bytes] = [-1, 0];
+  disk.capacityBytes = capacityBytes;
+  disk.storeBytes = () => {
+    // Counting takes long, so it is done again only after a write has been received or completed.
+    const count = device.writeCount + device.completedCount;
+    if (count !== writeCount) [writeCount, bytes] = [count, device.volume().bytes];
+    return bytes;
+  };
+  device.hasSpaceFor = (batchBytes) => batchBytes <= disk.freeBytes;
+}
+
+/** Another program takes all free space but so many bytes. */
+export function fillDisk({ disk }: Storage, leftBytes = 0): void {
+  disk.foreignBytes += Math.max(0, disk.freeBytes - leftBytes);
+}

@@ -1,0 +1,140 @@
+/** The space of deleted records comes back from the real LevelDB. Only the timers are virtual. */
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { SLOT_COUNT } from '../../../src/base/ids.ts';
+import { nodeDisk } from '../../../src/node/platform-disk.ts';
+import { openPlatformStore } from '../../../src/node/platform-store.ts';
+import { type KeyValueStore, type StoreRange, writeBatch } from '../../../src/storage/data/key-value-store.ts';
+import { allRecords, encodeRecordKey } from '../../../src/storage/data/keys.ts';
+import { ReclaimingStore } from '../../../src/storage/space/reclaiming-store.ts';
+import { tellingLogger } from '../../doubles/telling-logger.ts';
+import { VirtualTime } from '../../doubles/virtual-time.ts';
+
+const MB = 1024 * 1024;
+const VALUE_BYTES = 4_000;
+const COUNT = 6_000;
+const TIMEOUT_MS = 60_000;
+
+const spread = (i: number): Uint8Array => encodeRecordKey((i * 7919) % SLOT_COUNT, 0, `key:${i}`);
+
+describe('a reclaiming store', () => {
+  let directory: string;
+  let time: VirtualTime;
+  let store: KeyValueStore;
+  /** Sizes of the ranges that were compacted. */
+  let compacted: number[];
+
+  async function open(): Promise<void> {
+    const log = tellingLogger((level, event) => {
+      assert.notEqual(level, 'warn', event);
+    });
+    const process = { machineBootId: '', fatal: (_: string, message: string): never => assert.fail(message) };
+    const { store: inner } = await openPlatformStore({
+      directory,
+      disk: nodeDisk,
+      process,
+      log,
+      writeBufferBytes: 4 * MB,
+    });
+    const compactRange = inner.compactRange.bind(inner);
+    inner.compactRange = async (range: StoreRange) => {
+      compacted.push(await inner.approximateSize(range));
+      await compactRange(range);
+    };
+    const space = { level: 'ok', isTight: false, beforeWrite: () => undefined, mayCompact: () => true } as const;
+    store = new ReclaimingStore({ store: inner, space, platform: { clock: time, timers: time }, log });
+  }
+
+  async function write(count: number, keyOf: (i: number) => Uint8Array, how: 'put' | 'delete'): Promise<void> {
+    for (let from = 0; from < count; from += 500) {
+      const batch = store.batch();
+      for (let i = from; i < Math.min(count, from + 500); i++) {
+        if (how === 'put') batch.put(keyOf(i), randomBytes(VALUE_BYTES));
+        else batch.delete(keyOf(i));
+      }
+      await writeBatch(batch);
+    }
+  }
+
+  function fileBytes(): number {
+    const sizes = readdirSync(directory).map(
+      (name) => statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0,
+    );
+    return sizes.reduce((sum, size) => sum + size, 0);
+  }
+
+  /** LevelDB works in real time. */
+  async function until(condition: () => boolean): Promise<void> {
+    const deadlineMs = Date.now() + TIMEOUT_MS;
+    while (!condition()) {
+      assert.ok(Date.now() < deadlineMs, `${fileBytes()} bytes stay`);
+      await time.pass(1_000);
+      await new Promise((resolve) => setTimeout(resolve, 1));
+    }
+  }
+
+  /** Lets the compactor run so many rounds: each one ends by setting the only timer. */
+  async function passRounds(count: number): Promise<void> {
+    const endMs = time.monotonicMs() + count * 10_000;
+    while (time.monotonicMs() < endMs) {
+      await time.pass(500);
+      while (time.size === 0) await new Promise((resolve) => setTimeout(resolve, 1));
+    }
+  }
+
+  beforeEach(async () => {
+    directory = mkdtempSync(join(tmpdir(), 'kahuna-reclaim-'));
+    time = new VirtualTime();
+    compacted = [];
+    await open();
+    // The sample after the start must not do the work of the counters.
+    await passRounds(2);
+  });
+  afterEach(async () => {
+    await store.close();
+    rmSync(directory, { recursive: true, force: true });
+  });
+
+  it('frees the space of deleted records, and keeps the others', async () => {
+    await write(COUNT, spread, 'put');
+    await write(COUNT - 100, spread, 'delete');
+    assert.ok(fileBytes() > 20 * MB);
+    await until(() => fileBytes() < 2 * MB);
+    for (let i = COUNT - 100; i < COUNT; i++) assert.equal(store.getSync(spread(i))?.length, VALUE_BYTES);
+  });
+
+  it('frees the space of a cleared range', async () => {
+    await write(COUNT, spread, 'put');
+    await store.clear(allRecords());
+    await until(() => fileBytes() < 5 * MB);
+  });
+
+  it('finds what was deleted before a restart', async () => {
+    await write(COUNT, spread, 'put');
+    await write(COUNT, spread, 'delete');
+    await store.close();
+    await open();
+    await until(() => fileBytes() < 5 * MB);
+  });
+
+  it('compacts nothing for a few deletions', async () => {
+    await write(COUNT, spread, 'put');
+    await write(COUNT / 20, spread, 'delete');
+    await store.close();
+    await open();
+    await write(COUNT / 10, spread, 'delete');
+    await passRounds(3);
+    assert.deepEqual(compacted, []);
+  });
+
+  it('divides a large range, also within one slot', async () => {
+    const inOneSlot = (i: number): Uint8Array => encodeRecordKey(7, 0, `{tag}:${i}`);
+    await write(4 * COUNT, inOneSlot, 'put');
+    await write(4 * COUNT, inOneSlot, 'delete');
+    await until(() => fileBytes() < 5 * MB);
+    assert.ok(Math.max(...compacted) <= 64 * MB && Math.max(...compacted) > 16 * MB, compacted.join());
+  });
+});
