@@ -327,8 +327,7 @@ function brokenRules({
       ({ client, node, what, outcome, error, startMs, endMs }) =>
         `a client of a living node saw an error: ${client} at ${node}, ${(startMs / 1000).toFixed(2)}-${(endMs / 1000).toFixed(2)} s, ${what}: ${outcome}: ${error}`,
     ),
-    // A full disk is logged as an error, as it should be.
-    ...(scenario.hasSmallDisk === true ? [] : timeline.errorLines.map((line) => `a node logged an error: ${line}`)),
+    ...timeline.errorLines.map((line) => `a node logged an error: ${line}`),
   ];
 }
 

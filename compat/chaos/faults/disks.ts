@@ -1,25 +1,25 @@
 /**
  * Faults of disks: a full disk, and a disk that was replaced by an empty one.
  */
-import { FATAL_EXIT_CODES } from '../../../src/base/platform.ts';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+
 import { RespClient } from '../../harness/client.ts';
 import type { KahunaNode } from '../../harness/kahuna.ts';
-import { describeEnd, folderSize } from '../../harness/process.ts';
+import { folderSize } from '../../harness/process.ts';
+import { textOf } from '../../harness/resp.ts';
 import { waitFor } from '../../harness/wait.ts';
 import { DATA_GROUP, replicasOf } from '../status.ts';
 import { type FaultContext, type FaultPlan, type FaultRow, followers } from './fault.ts';
 
-/**
- * Data that is written while the disk is full, so that the node needs room soon. It goes to a database of its own,
- * which no workload reads.
- */
-const BALLAST_DATABASE = 7;
-const BALLAST_BYTES = 200_000;
-const BALLAST_TIMEOUT_MS = 20_000;
+/** Data that is written while the disk is full goes to a database of its own, which no workload reads. */
+const FILL_DATABASE = 7;
+const FILL_BYTES = 200_000;
+const FILL_COUNT = 100;
+const FILL_TIMEOUT_MS = 20_000;
 const RESTORE_TIMEOUT_MS = 30_000;
 /** Time for a start on a slow machine. */
 const START_TIMEOUT_MS = 30_000;
-const HONEST_ENDS: readonly number[] = [FATAL_EXIT_CODES.logWrite, FATAL_EXIT_CODES.dataWrite];
 
 export const DISK_FAULTS: readonly FaultRow[] = [
   {
@@ -40,8 +40,8 @@ export const DISK_FAULTS: readonly FaultRow[] = [
 ];
 
 /**
- * The node must stop by itself with the exit code for a full disk, must report the same when it is started again, and
- * must recover once there is room.
+ * The node must start with the space of its ballast, stay up while the others take writes, and recover once there is
+ * space.
  */
 function fullDisk({ cluster, disk }: FaultContext): FaultPlan {
   const node = cluster.nodes.find((candidate) => disk?.isOf(candidate) === true);
@@ -51,56 +51,53 @@ function fullDisk({ cluster, disk }: FaultContext): FaultPlan {
     nodes: [node],
     keepsQuorum: true,
     async act() {
+      await node.untilReady(START_TIMEOUT_MS);
+      await untilDisk(node, 'space and its ballast', (info) => /disk_status:ok/.test(info) && hasBallast(node));
+      // A write that has begun when the last byte goes would fail, and end the node as any failed write does.
+      await node.kill();
       const taken = disk.fill();
-      const others = cluster.nodes.filter((other) => other !== node);
-      await writeBallast(others, () => !node.isRunning);
-      const { end } = node.process;
-      if (end === null) throw new Error(`${node.name} neither stopped nor refused with ${disk.freeBytes} bytes free`);
-      if (end.code === null || !HONEST_ENDS.includes(end.code)) {
-        throw new Error(`${node.name} ended with ${describeEnd(end)} on a full disk\n${node.process.logTail()}`);
-      }
-      const again = await startOnFullDisk(node);
+      node.start();
+      await node.untilReady(START_TIMEOUT_MS);
+      await untilDisk(node, 'a full disk', (info) => !/disk_status:ok/.test(info));
+      await writeThrough(node);
+      if (!node.isRunning) throw new Error(`${node.name} ended on a full disk\n${node.process.logTail()}`);
       disk.free();
-      if (!node.isRunning) node.start();
-      return `${taken} bytes taken; it ended with code ${end.code}, ${again}; ${disk.freeBytes} bytes free again`;
+      return `${taken} bytes taken; it started and served; ${disk.freeBytes} bytes free again`;
     },
   };
 }
 
-async function writeBallast(nodes: readonly KahunaNode[], isEnough: () => boolean): Promise<void> {
-  const [node] = nodes;
-  if (node === undefined) throw new Error('nobody to write to');
+/** The smaller file is written first. */
+function hasBallast(node: KahunaNode): boolean {
+  return existsSync(join(node.dataFolder, 'ballast-1'));
+}
+
+async function untilDisk(node: KahunaNode, what: string, holds: (info: string) => boolean): Promise<void> {
   const client = await RespClient.connect(node.endpoint);
   try {
-    await client.must('SELECT', BALLAST_DATABASE);
-    const bytes = Buffer.alloc(BALLAST_BYTES, 'b');
-    await waitFor(
-      { what: 'the node to notice its full disk', timeoutMs: BALLAST_TIMEOUT_MS, everyMs: 50 },
-      async () => {
-        await client.outcome('SET', 'chaos:ballast', bytes);
-        return isEnough();
-      },
+    await waitFor({ what: `${node.name} to have ${what}`, timeoutMs: FILL_TIMEOUT_MS, everyMs: 50 }, async () =>
+      holds(textOf(await client.must('INFO', 'persistence'))),
     );
-    await client.outcome('DEL', 'chaos:ballast');
   } finally {
     client.close();
   }
 }
 
-/** The node either serves, or ends with an exit code that names the reason. */
-async function startOnFullDisk(node: KahunaNode): Promise<string> {
-  node.start();
-  const started = node.process;
-  const serving = node.untilReady(START_TIMEOUT_MS).then(
-    () => null,
-    () => started.end,
-  );
-  const end = await serving;
-  if (end === null) return 'it had room enough to start again';
-  if (end.code === null || end.code === 0 || end.code === FATAL_EXIT_CODES.invariant) {
-    throw new Error(`${node.name} ended with ${describeEnd(end)} when started on a full disk\n${started.logTail()}`);
+/** Clients of the full node can still write, because the other nodes have space. */
+async function writeThrough(node: KahunaNode): Promise<void> {
+  const client = await RespClient.connect(node.endpoint);
+  try {
+    await client.must('SELECT', FILL_DATABASE);
+    const bytes = Buffer.alloc(FILL_BYTES, 'b');
+    for (let i = 0; i < FILL_COUNT; i++) {
+      await waitFor({ what: 'the majority to take a write', timeoutMs: FILL_TIMEOUT_MS, everyMs: 50 }, async () => {
+        return (await client.outcome('SET', 'chaos:fill', bytes)).class === 'ok';
+      });
+    }
+    await client.outcome('DEL', 'chaos:fill');
+  } finally {
+    client.close();
   }
-  return `with code ${end.code} when started again`;
 }
 
 /**
