@@ -1,6 +1,6 @@
 /**
  * Kinds of messages between nodes, in addition to those of the link itself. On the wire: append-only. Each belongs
- * to a version of the cluster (versions.ts), and never changes its layout.
+ * to a version of the cluster or is advisory (versions.ts), and never changes its layout.
  */
 export const MESSAGE_KINDS = {
   raft: 16,

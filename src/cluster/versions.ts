@@ -61,6 +61,12 @@ export const VERSIONS: KnownVersions = [
   },
 ];
 
+/**
+ * Messages that need no version, because the cluster is correct if a receiver ignores them, as every release does with
+ * kinds that it does not know. Their layouts never change either.
+ */
+export const ADVISORY_MESSAGES: readonly MessageName[] = ['diskSpace'];
+
 export function newestOf(known: KnownVersions): Version {
   return known.at(-1) ?? known[0];
 }
@@ -72,10 +78,11 @@ export function versionNumbered(known: KnownVersions, number: number): Version {
   );
 }
 
-/** By kind of message, the version that brings it; 0 for the kinds of the link itself. */
+/** By kind of message, the version that brings it; 0 for the kinds of the link itself, and for advisory ones. */
 export function versionsByKind(known: KnownVersions): Uint16Array {
   const byKind = new Uint16Array(256);
   for (const kind of Object.values(MESSAGE_KINDS)) byKind[kind] = newestOf(known).number + 1;
   for (const { number, messages } of known) for (const name of messages) byKind[MESSAGE_KINDS[name]] = number;
+  for (const name of ADVISORY_MESSAGES) byKind[MESSAGE_KINDS[name]] = 0;
   return byKind;
 }

@@ -117,7 +117,7 @@ describe('kahuna-cli backup and restore', () => {
       version: '0.0.0',
       facts: unknownProcess,
       configPath: '',
-      openStore: storeOpener(platform, { 'data-cache-size': 2 ** 23, 'data-write-buffer-size': 2 ** 23 }, log),
+      openStore: storeOpener(platform, { 'data-cache-size': 2 ** 23 }, log),
       onShutdown: () => undefined,
     });
     const redis = new Redis({ host: '127.0.0.1', port: node.server.port });

@@ -41,7 +41,8 @@ import { MERGE_STAGES, MergeStages } from '../../src/cluster/shape/merge-stages.
 import { encodeEnd, encodeHeader, writeRecords } from '../../src/cluster/snapshots/snapshot-format.ts';
 import { SnapshotReception } from '../../src/cluster/snapshots/snapshot-reception.ts';
 import { firstMembers } from '../../src/cluster/topology.ts';
-import { newestOf, VERSIONS } from '../../src/cluster/versions.ts';
+import { DiskReports } from '../../src/cluster/members/disk-reports.ts';
+import { ADVISORY_MESSAGES, newestOf, VERSIONS } from '../../src/cluster/versions.ts';
 import { dataCommands } from '../../src/commands/index.ts';
 import { floorRow, holdRow } from '../../src/partition/evaluate/hold-rows.ts';
 import { momentRows } from '../../src/partition/evaluate/moment-rows.ts';
@@ -228,6 +229,7 @@ function partExamples(): void {
   peers.sendServing(2, replica as never);
   peers.sendCancel(2, 7, 5);
   sendGreeting(channelOver(link), VERSIONS);
+  new DiskReports({ level: 'low', writeBytesMax: 70_000 } as never, link as never).linkUp(2);
   new Members({ text: { revision: 7, text: 'list' }, topology: {}, transport } as never).linkUp(2);
   new Founding({ clock: time, transport, replicas: () => [replica] } as never).linkUp(2);
   const barrier = new AppliedBarrier({ timers: time, transport, nodes: [2], appliedIndexOf: () => 9, wake });
@@ -448,7 +450,10 @@ describe('messages between nodes', () => {
   });
 
   it('belong to one version of the cluster each', () => {
-    assert.deepEqual(VERSIONS.flatMap(({ messages }) => messages).sort(), Object.keys(MESSAGE_KINDS).sort());
+    assert.deepEqual(
+      [...VERSIONS.flatMap(({ messages }) => messages), ...ADVISORY_MESSAGES].sort(),
+      Object.keys(MESSAGE_KINDS).sort(),
+    );
   });
 
   it('have the layouts with which their version was defined', () => {

@@ -21,7 +21,9 @@ export function adjustmentOf({
   profile: size = '',
   with: changes,
 }: Variant): (drawn: Profile) => Profile {
-  const merging = merges ? withMerges : (drawn: Profile) => withSomeMerges(withSomeSlowSnapshots(withSomeSmallDisks(drawn)));
+  const merging = merges
+    ? withMerges
+    : (drawn: Profile) => withSomeMerges(withSomeSlowSnapshots(withSomeSmallDisks(drawn)));
   const idling = idle ? withIdlePhases : withSomeIdlePhases;
   return (drawn) => ({
     ...(size === '' ? withSomeUpgrades(idling(merging(drawn))) : { ...drawn, ...SIZES[size] }),

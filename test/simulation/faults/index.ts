@@ -21,7 +21,10 @@ export type FaultName = (
 export const FAULTS: readonly Fault<FaultName>[] = ROWS;
 
 const BY_NAME: ReadonlyMap<string, Fault<FaultName>> = new Map(
-  [...FAULTS, ...MERGE_FAULTS, ...SNAPSHOT_FAULTS, ...SPACE_FAULTS, ...UPGRADE_FAULTS].map((fault) => [fault.name, fault]),
+  [...FAULTS, ...MERGE_FAULTS, ...SNAPSHOT_FAULTS, ...SPACE_FAULTS, ...UPGRADE_FAULTS].map((fault) => [
+    fault.name,
+    fault,
+  ]),
 );
 
 export function faultNamed(name: string): Fault<FaultName> {
