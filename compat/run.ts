@@ -26,6 +26,7 @@ const STEPS: readonly Step[] = [
   { name: 'migrate', program: 'migrate/run.ts', args: [] },
   { name: 'chaos', program: 'chaos/run.ts', args: ['--minutes', '3', '--seed', '1'] },
   { name: 'store-soak', program: 'store-soak/run.ts', args: ['--seconds', '60', '--seed', '1'] },
+  { name: 'full-disk', program: 'full-disk/run.ts', args: [] },
   { name: 'powercut', program: 'powercut/run.ts', args: [] },
   { name: 'blackout', program: 'powercut/servers.ts', args: ['--seed', '1'] },
 ];
