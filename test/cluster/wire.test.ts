@@ -229,7 +229,8 @@ function partExamples(): void {
   peers.sendServing(2, replica as never);
   peers.sendCancel(2, 7, 5);
   sendGreeting(channelOver(link), VERSIONS);
-  new DiskReports({ level: 'low', writeBytesMax: 70_000 } as never, link as never).linkUp(2);
+  const flushing = { begin: link.begin.bind(link), end: link.end.bind(link), flush: () => undefined };
+  new DiskReports({ level: 'low', writeBytesMax: 70_000 } as never, flushing as never).linkUp(2);
   new Members({ text: { revision: 7, text: 'list' }, topology: {}, transport } as never).linkUp(2);
   new Founding({ clock: time, transport, replicas: () => [replica] } as never).linkUp(2);
   const barrier = new AppliedBarrier({ timers: time, transport, nodes: [2], appliedIndexOf: () => 9, wake });
