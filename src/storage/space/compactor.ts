@@ -40,7 +40,7 @@ const STEP_BYTES_MAX = 64 * MB;
 const HALVED_KEY_BYTES = 48;
 const SAMPLE_RECORDS = 256;
 /** Sizes in files are exact only to some blocks. */
-const SIZE_ERROR_BYTES = 32 * KB;
+const SIZE_ERROR_BYTES = 8 * KB;
 /**
  * LevelDB keeps the input of a compaction while an iterator uses it, and looks at it again only after the next
  * compaction. So this many later rounds compact an empty range.
