@@ -12,6 +12,7 @@
  * and by its open database afterwards.
  */
 import { randomBytes } from 'node:crypto';
+import { readFileSync, rmSync } from 'node:fs';
 import { link, open, readFile, rename, rm } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
@@ -29,6 +30,21 @@ interface Holder {
   /** The holder also has the kernel lock: a process that now gets that lock knows that the holder has ended. */
   readonly hasKernelLock: boolean;
 }
+
+/** The files with the holder's name that this process has written, with their content. */
+const written = new Map<string, string>();
+
+// A start that is refused or stopped releases nothing, and the build that ran here before must be able to start again.
+process.once('exit', () => {
+  for (const [name, content] of written) {
+    try {
+      if (readFileSync(name, 'utf8') === content) rmSync(name);
+    } catch (error) {
+      // On a failing disk the file stays, as after a kill.
+      if (codeOf(error) === undefined) throw error;
+    }
+  }
+});
 
 /** Rejects with KahunaError 'LOCKED' if a live process, including this one, holds the directory. */
 export async function lockDirectory(directory: string): Promise<{ release(): Promise<void> }> {
@@ -70,14 +86,13 @@ const heldBy = (path: string, { pid, host }: Holder): string =>
   `${path} is held by process ${pid} on ${host}: is another node running there?`;
 
 async function writeNames(names: readonly string[], content: string): Promise<void> {
-  const written: string[] = [];
   try {
     for (const name of names) {
       await writeName(name, content);
-      written.push(name);
+      written.set(name, content);
     }
   } catch (error) {
-    await removeNames(written, content);
+    await removeNames(names, content);
     throw error;
   }
 }
@@ -97,7 +112,9 @@ async function writeName(path: string, content: string): Promise<void> {
 }
 
 async function removeNames(names: readonly string[], content: string): Promise<void> {
-  for (const name of names) if ((await maybeRead(name)) === content) await rm(name, { force: true });
+  for (const name of names) {
+    if (written.delete(name) && (await maybeRead(name)) === content) await rm(name, { force: true });
+  }
 }
 
 async function isAlive(holder: Holder): Promise<boolean> {
