@@ -17,7 +17,7 @@ export function libraryKinds(): { readonly queues: Kind; readonly clusterClients
   return { queues: nodeProgram('bullmq'), clusterClients };
 }
 
-function nodeProgram(name: string): Kind {
+export function nodeProgram(name: string): Kind {
   const cwd = join(CLIENTS, name);
   if (!existsSync(join(cwd, 'node_modules'))) execFileSync('npm', ['ci', '--ignore-scripts'], { cwd });
   return program(name, process.execPath, 'reshape.mjs');

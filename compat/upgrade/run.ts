@@ -1,0 +1,63 @@
+/**
+ * `npm run compat -- --only upgrade`: builds the releases from the git history, and upgrades real nodes from them to this
+ * build. Fails if a client gets an error, or if an acknowledged write is missing at the end.
+ */
+import assert from 'node:assert/strict';
+import { kahunaServer } from '../harness/kahuna.ts';
+import { readOptions } from '../harness/options.ts';
+import { keepEvidence } from '../harness/process.ts';
+import { stepLine, type StepResult } from '../harness/report.ts';
+import { stopAndUpgrade, upgradeSingleNode } from './full-stop.ts';
+import { createNodes } from './nodes.ts';
+import { adviceIfMissing, buildRelease, FIRST_RELEASE, LAST_RELEASE } from './releases.ts';
+import { rollThrough } from './rolling.ts';
+
+/** A node of each build joins a node of the other. */
+async function joinAcrossBuilds(builds: readonly string[]): Promise<void> {
+  for (const order of [builds, builds.toReversed()]) {
+    const nodes = await createNodes(2, [], 'join');
+    for (const [i, node] of nodes.entries()) {
+      node.startWith(order[i] ?? '');
+      await node.untilVoting();
+      assert.equal(await node.withClient((client) => client.incr('members')), i + 1);
+    }
+    await Promise.all(nodes.map((node) => node.kill()));
+  }
+}
+
+const OPTIONS = { only: { default: '', doc: 'runs only the checks whose names contain this text' } } as const;
+const { only } = readOptions('npx tsx compat/upgrade/run.ts', OPTIONS, process.argv.slice(2));
+const advice = adviceIfMissing(LAST_RELEASE) ?? adviceIfMissing(FIRST_RELEASE);
+if (advice !== null) {
+  console.log(`FAILED upgrade: ${advice}`);
+  process.exit(1);
+}
+const current = kahunaServer();
+console.log(`building ${LAST_RELEASE} and ${FIRST_RELEASE} …`);
+const [released, first] = await Promise.all([buildRelease(LAST_RELEASE), buildRelease(FIRST_RELEASE)]);
+
+const CHECKS: Readonly<Record<string, () => Promise<void>>> = {
+  [`rolling upgrade from ${LAST_RELEASE}`]: async () => {
+    console.log(await rollThrough({ released, current }));
+  },
+  [`joining across ${LAST_RELEASE}`]: () => joinAcrossBuilds([released, current]),
+  [`refusal and full stop from ${FIRST_RELEASE}`]: () => stopAndUpgrade(first, current),
+  [`single node from ${FIRST_RELEASE}`]: () => upgradeSingleNode(first, current),
+};
+
+const results: StepResult[] = [];
+for (const [name, check] of Object.entries(CHECKS)) {
+  if (!name.includes(only)) continue;
+  const startMs = performance.now();
+  const verdict = await check().then(
+    () => 'passed' as const,
+    (error: unknown) => {
+      console.log(`ERROR ${name}:`, error);
+      keepEvidence();
+      return 'failed' as const;
+    },
+  );
+  results.push({ name, verdict, tookMs: performance.now() - startMs, summary: '' });
+}
+console.log(`\n${results.map(stepLine).join('\n')}`);
+process.exit(results.every(({ verdict }) => verdict === 'passed') ? 0 : 1);
