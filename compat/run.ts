@@ -24,6 +24,7 @@ const STEPS: readonly Step[] = [
   { name: 'cli', program: 'cli/run.ts', args: [] },
   { name: 'console', program: 'console/run.ts', args: [] },
   { name: 'migrate', program: 'migrate/run.ts', args: [] },
+  { name: 'upgrade', program: 'upgrade/run.ts', args: [] },
   { name: 'chaos', program: 'chaos/run.ts', args: ['--minutes', '3', '--seed', '1'] },
   { name: 'store-soak', program: 'store-soak/run.ts', args: ['--seconds', '60', '--seed', '1'] },
   { name: 'full-disk', program: 'full-disk/run.ts', args: [] },
