@@ -100,6 +100,17 @@ describe('rounds of the scrub', () => {
     );
   });
 
+  it('begin as soon as a lowered interval has passed', async () => {
+    const bench = new Bench(1, [0, 0]);
+    await bench.time.pass(bench.waitMs());
+    const round = bench.next();
+    bench.advance(round, rangeLeft(round).end);
+    await bench.time.pass(MINUTE);
+    assert.equal(bench.waitMs(), DAY - MINUTE);
+    bench.intervalMs = 3 * MINUTE;
+    assert.equal(bench.waitMs(), 2 * MINUTE);
+  });
+
   it('begin three seconds apart if a node leads more than 32 partitions', async () => {
     const bench = new Bench(1, ...Array.from({ length: 40 }, (_, slot) => [slot, slot] as const));
     const finishOne = (): void => {

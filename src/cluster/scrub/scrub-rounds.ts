@@ -64,6 +64,8 @@ export interface ScrubRound {
   cursor: Uint8Array;
   /** True once it has passed the end of the partition and continues from its beginning. */
   hasWrapped: boolean;
+  /** When it was planned, monotonic ms. */
+  readonly plannedMs: number;
   /** Earliest time of the next comparison, monotonic ms. */
   dueMs: number;
   /** Null if it has not begun. */
@@ -107,6 +109,10 @@ export class ScrubRounds {
     this.#follow();
     const now = this.#nowMs;
     const rounds = [...this.#rounds.values()].sort((a, b) => a.replica.group - b.replica.group);
+    // An operator who lowers the interval does not want to wait for the end of the old one.
+    const intervalMs = this.#host.settings.intervalMs();
+    for (const round of rounds)
+      if (round.startedMs === null) round.dueMs = Math.min(round.dueMs, round.plannedMs + intervalMs);
     const due = rounds.filter(({ dueMs }) => dueMs <= now);
     const round = due.find(({ replica }) => replica.group > this.#lastGroup) ?? due[0];
     if (round === undefined) return { inMs: Math.min(...rounds.map(({ dueMs }) => dueMs - now)) };
@@ -135,6 +141,7 @@ export class ScrubRounds {
       from,
       cursor: from,
       hasWrapped: false,
+      plannedMs: this.#nowMs,
       dueMs: this.#nowMs + Math.min(afterMs, this.#host.settings.intervalMs()),
       startedMs: null,
       ranges: 0,
