@@ -5,13 +5,12 @@
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as pause } from 'node:timers/promises';
 import { freePorts } from '../../compat/harness/ports.ts';
-import { splitQuotedWords } from '../../src/base/quoted-words.ts';
 import { formatForPeople } from '../../src/bin/cli-format.ts';
 import { CommandClient } from '../../src/node/command-client.ts';
 import { bundlePrograms } from '../support/programs.ts';
@@ -181,25 +180,6 @@ describe('the programs', function () {
     const { code, err } = await run('kahuna-cli', ['-p', String(port)], input);
     assert.deepEqual([code, err], [2, 'kahuna-cli: the server closed the connection\n']);
     assert.equal((await run('kahuna-cli', ['-p', String(port), 'EXISTS', 'late'])).out, '0\n');
-  });
-
-  it('the server answers the sessions that the manual shows as the manual says', async () => {
-    const pages = ['README', 'docs/transactions', 'docs/locks-and-sequences', 'docs/history'];
-    const manual = pages.map((page) => readFileSync(new URL(`../../${page}.md`, import.meta.url), 'utf8')).join('\n');
-    const client = await CommandClient.connect({ host: '127.0.0.1', port, connectTimeoutMs: 5_000 });
-    /** Names of transactions, and timestamps: the manual's, and those of this run. */
-    const names = new Map<string, string>();
-    const NAME = /\b\d{16}\b|\b\d+\.\d+\.\d+\b(?=")/g;
-    const ofThisRun = (text: string): string => text.replace(NAME, (name) => names.get(name) ?? name);
-    const steps = [...manual.matchAll(/^ {4}127\.0\.0\.1:6379\S*> (.*)\n((?: {4}(?!127\.).*\n)+)/gm)];
-    assert.ok(steps.length >= 42, `${steps.length} commands were found`);
-    for (const [, command = '', expected = ''] of steps) {
-      const shown = formatForPeople(await client.call(splitQuotedWords(ofThisRun(command)) ?? []));
-      const mine = shown.match(NAME) ?? [];
-      for (const [i, name] of (expected.match(NAME) ?? []).entries()) names.set(name, mine[i] ?? 'none');
-      assert.equal(shown, ofThisRun(expected.replace(/^ {4}/gm, '')), command);
-    }
-    client.close();
   });
 
   it('a second server on a directory is refused by name', async () => {
