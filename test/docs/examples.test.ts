@@ -14,11 +14,12 @@
  *
  *   varies VALUE...   These values of the block may differ in the run.
  *   connection NAME   The block uses another connection, which stays open for later blocks with that name.
- *   continued         The block has no prompt. It shows what has arrived on its connection since the last command:
+ *   continued [PORT]  The block has no prompt. It shows what has arrived on its connection since the last command:
  *                     messages, or the reply to a command that blocked.
  *   wait MS           This much time passes before the block.
  *   start [FLAG...]   This block and the following ones use a fresh node with these settings (`--partitions 4`).
  *                     `--nodes 3` starts a cluster, whose prompts are `127.0.0.1:7001> ` to `127.0.0.1:7003> `.
+ *   stop PORT         That node of the cluster is stopped before the block.
  *   skip REASON       The block is not run.
  *
  * Programs. If the first `js` block of a page has the directive `prelude`, each later one is appended to it and run as

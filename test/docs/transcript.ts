@@ -4,6 +4,7 @@ import { splitQuotedWords } from '../../src/base/quoted-words.ts';
 import { formatForPeople } from '../../src/bin/cli-format.ts';
 import { defaultValues, findSetting, withText } from '../../src/config/live.ts';
 import type { SettingValues } from '../../src/config/settings.ts';
+import type { RunningNode } from '../../src/node/compose.ts';
 import { SmallCluster, type TestClient } from '../node/small-cluster.ts';
 import { type CodeBlock, parseMarkdown } from './markdown.ts';
 
@@ -15,7 +16,7 @@ const SETTLE_MS = 50;
 
 function isTranscript({ lines, directives }: CodeBlock): boolean {
   if (directives.some((directive) => /^skip\b/.test(directive))) return false;
-  return directives.includes('continued') || lines.some((line) => PROMPT.test(line));
+  return directives.some((directive) => /^continued\b/.test(directive)) || lines.some((line) => PROMPT.test(line));
 }
 
 export function transcriptsIn(page: string): CodeBlock[] {
@@ -35,21 +36,30 @@ export async function replay(path: string, blocks: readonly CodeBlock[]): Promis
 interface Options {
   start: string[] | null;
   connection: string;
+  /** For a block without a prompt. */
+  port: string;
+  readonly stoppedPorts: string[];
   waitMs: number;
   readonly varying: string[];
 }
 
 function optionsOf({ directives, line }: CodeBlock, path: string): Options {
-  const options: Options = { start: null, connection: '', waitMs: 0, varying: [] };
+  const options: Options = { start: null, connection: '', port: '6379', stoppedPorts: [], waitMs: 0, varying: [] };
   for (const directive of directives) {
     const [name, ...words] = splitQuotedWords(directive) ?? [];
     if (name === 'start') options.start = words;
     else if (name === 'connection') options.connection = words[0];
     else if (name === 'wait') options.waitMs = Number(words[0]);
     else if (name === 'varies') options.varying.push(...words);
-    else assert.equal(name, 'continued', `${path}:${line} has an unknown directive: ${directive}`);
+    else if (name === 'stop') options.stoppedPorts.push(...words);
+    else if (name === 'continued') options.port = words[0] ?? options.port;
+    else assert.fail(`${path}:${line} has an unknown directive: ${directive}`);
   }
   return options;
+}
+
+function nodeIndexOf(port: string): number {
+  return port === '6379' ? 0 : Number(port) - 7001;
 }
 
 function escaped(text: string): string {
@@ -59,12 +69,14 @@ function escaped(text: string): string {
 /** One cluster, and the connections that a page has opened to it. */
 class Session {
   readonly #cluster: SmallCluster;
+  readonly #nodes: readonly RunningNode[];
   readonly #clients = new Map<string, TestClient>();
   /** The actual value for each varying value of the page. */
   readonly #actual = new Map<string, string>();
 
-  private constructor(cluster: SmallCluster) {
+  private constructor(cluster: SmallCluster, nodes: readonly RunningNode[]) {
     this.#cluster = cluster;
+    this.#nodes = nodes;
   }
 
   /** `words` are pairs such as `--partitions 4`. */
@@ -85,16 +97,17 @@ class Session {
     const nodes = [];
     for (const name of members) nodes.push(await cluster.start(name));
     await cluster.ready(...nodes);
-    return new Session(cluster);
+    return new Session(cluster, nodes);
   }
 
   async run({ lines, line: firstLine }: CodeBlock, options: Options, path: string): Promise<void> {
     const { time } = this.#cluster;
+    for (const port of options.stoppedPorts) await this.#cluster.finished(this.#nodes[nodeIndexOf(port)].close(0));
     await time.pass(options.waitMs);
     const varying = new RegExp(`(?<!\\w)(${[...options.varying.map(escaped), ALWAYS_VARYING].join('|')})(?!\\w)`, 'g');
     const starts = [...lines.keys()].filter((i) => i === 0 || PROMPT.test(lines[i]));
     for (const [n, start] of starts.entries()) {
-      const [, port = '6379', command] = PROMPT.exec(lines[start]) ?? [];
+      const [, port = options.port, command] = PROMPT.exec(lines[start]) ?? [];
       const shown = lines.slice(command === undefined ? start : start + 1, starts[n + 1]).filter((line) => line !== '');
       const where = `${path}:${firstLine + 1 + start} ${lines[start]}`;
       const client = await this.#client(options.connection, port);
@@ -109,7 +122,7 @@ class Session {
   }
 
   async #client(connection: string, port: string): Promise<TestClient> {
-    const node = port === '6379' ? 'n1' : `n${Number(port) - 7000}`;
+    const node = `n${nodeIndexOf(port) + 1}`;
     assert.ok(this.#cluster.members.includes(node), `port ${port} needs the directive "start --nodes 3"`);
     const client = this.#clients.get(`${node} ${connection}`) ?? (await this.#cluster.client(node));
     this.#clients.set(`${node} ${connection}`, client);
