@@ -186,7 +186,7 @@ async function untilCommitted(tx: Redis, key: string): Promise<void> {
   }
 }
 
-/** Each transaction has a connection of its own that does not come back, as docs/transactions.md says. */
+/** Each transaction has a connection of its own that does not come back, as docs/guides/transactions.md says. */
 function transactions(setup: Setup): Promise<void> {
   const { findings, id } = setup;
   const base = single(setup);

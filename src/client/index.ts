@@ -1,4 +1,6 @@
-/** The package entry `kahuna/client` (docs/recipes.md). It loads neither ioredis nor any part of the server. */
+/**
+ * The package entry `kahuna/client` (docs/guides/node-client.md). It loads neither ioredis nor any part of the server.
+ */
 import type { Redis } from 'ioredis';
 import { nullIfBusy } from './acquire.ts';
 import { Election } from './election.ts';

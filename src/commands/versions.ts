@@ -1,5 +1,5 @@
 /**
- * Versions of keys, for WATCH and for reads of the past (docs/history.md).
+ * Versions of keys, for WATCH and for reads of the past (docs/guides/historical-reads.md).
  *
  * A *revision* is the commit timestamp of a change. It rises with each change of a key, also over deletion and
  * re-creation, and needs no counter; changes of one key within one transaction share it. So REVISION and ASOF take the

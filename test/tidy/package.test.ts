@@ -39,7 +39,12 @@ it('npx builds nothing: a program that is not built yet says what to do', () => 
 
 it('the files of the package can be reached by their paths', () => {
   const { resolve } = createRequire(import.meta.url);
-  for (const path of ['package.json', 'docs/recipes.md', 'dist/bin/kahuna-server.js', 'dist/bin/kahuna-server']) {
+  for (const path of [
+    'package.json',
+    'docs/guides/node-client.md',
+    'dist/bin/kahuna-server.js',
+    'dist/bin/kahuna-server',
+  ]) {
     assert.equal(resolve(`kahuna/${path}`), resolve(`../../${path}`));
   }
 });
