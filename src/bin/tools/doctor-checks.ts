@@ -156,13 +156,13 @@ function* replicas({ answers }: Cluster): Remarks {
 
 function* versions(cluster: Cluster): Remarks {
   const found = differences(cluster, ({ fields }) => fields.get('kahuna_version'));
-  if (found !== null) yield ['warning', `versions differ: ${found}`, 'Finish the upgrade: docs/upgrading.md.'];
+  if (found !== null) yield ['warning', `versions differ: ${found}`, 'Finish the upgrade: docs/operations/upgrades.md.'];
   const known = cluster.nodes.filter((node) => typeof node.get('newest-version') === 'number');
   const newest = Math.max(...known.map((node) => Number(node.get('newest-version'))));
   const behind = known.filter((node) => node.get('newest-version') !== newest).map((node) => cell(node.get('name')));
   if (behind.length > 0) {
     const text = `the cluster cannot reach version ${newest} with the build of ${behind.join(', ')}`;
-    yield ['warning', text, 'Finish the upgrade: docs/upgrading.md.'];
+    yield ['warning', text, 'Finish the upgrade: docs/operations/upgrades.md.'];
   }
 }
 

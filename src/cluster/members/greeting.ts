@@ -63,7 +63,7 @@ export function incompatibilityOf(known: KnownVersions, current: number, other: 
   if (other.newestVersion < oldest.number || other.dataFormat < oldest.dataFormat) {
     const reason =
       'the other node runs a build that is too old to run beside this one, such as release 0.1.0: ' +
-      'stop all nodes, then start them with the new build (docs/upgrading.md)';
+      'stop all nodes, then start them with the new build (docs/operations/upgrades.md)';
     return { outdated: 'other', reason };
   }
   if (other.newestVersion >= current) return null;
