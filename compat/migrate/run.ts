@@ -25,7 +25,7 @@ const OPTIONS = {
 } as const;
 const SKIPPED_CODE = 3;
 const PASSWORD = 'pass-of-the-test';
-/** As docs/moving.md lists them. */
+/** As docs/guides/migrating-from-redis.md lists them. */
 const RIGHTS = '+psync +replconf +ping +info';
 
 const options = readOptions('tsx compat/migrate/run.ts', OPTIONS, process.argv.slice(2));

@@ -12,10 +12,10 @@ export function noticeDataOfRedis(values: SettingValues, log: Logger): void {
   const names = [dbfilename, join(appenddirname, `${appendfilename}.manifest`), appendfilename];
   const files = names.filter((name) => isFile(join(dir, name)));
   if (files.length === 0) return;
-  log.warn('the data of Redis in this directory are not read; copy the keys over (docs/moving.md)', {
-    directory: dir,
-    files: files.join(' '),
-  });
+  log.warn(
+    'the data of Redis in this directory are not read; copy the keys over (docs/guides/migrating-from-redis.md)',
+    { directory: dir, files: files.join(' ') },
+  );
 }
 
 const isFile = (path: string): boolean => existsSync(path) && statSync(path).isFile();

@@ -1,4 +1,4 @@
-/** `kahuna-cli import` and `export` (docs/moving.md). */
+/** `kahuna-cli import` and `export` (docs/guides/migrating-from-redis.md). */
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { RedisOptions } from 'ioredis';
 import type { ExportOptions } from '../../migrate/export.ts';
