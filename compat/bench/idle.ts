@@ -1,7 +1,7 @@
 /**
  * `npx tsx compat/bench/idle.ts`: what many partitions cost three nodes that have no clients, and how long these nodes take to
  * start. Processor time comes from /proc, so other work on the machine changes it much less than the time on the clock.
- * docs/scaling.md has the figures.
+ * docs/reference/benchmarks.md has the figures.
  */
 import { readFileSync } from 'node:fs';
 import { type KahunaCluster, type KahunaNode, startKahuna } from '../harness/kahuna.ts';

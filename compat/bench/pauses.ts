@@ -2,7 +2,7 @@
  * `npx tsx compat/bench/pauses.ts`: for how long splits and merges stop the service of their slots, on three real nodes. One partition is
  * split and merged in turn. Each node has one client for each half of the slots, which writes, waits for the reply, and rests a moment.
  * The pause of a change is the longest wait of any of them, from the command until the preferred nodes lead again. So it includes the
- * transfers of leadership that belong to the change. docs/scaling.md has the figures.
+ * transfers of leadership that belong to the change. docs/reference/benchmarks.md has the figures.
  */
 import { tagOfSlot } from '../../src/base/slots.ts';
 import { RespClient } from '../harness/client.ts';
