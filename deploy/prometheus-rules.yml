@@ -1,4 +1,4 @@
-# Alerts for Kahuna; see docs/console.md. Each cluster is one scrape job, whose name begins with "kahuna".
+# Alerts for Kahuna; see docs/operations/monitoring.md. Each cluster is one scrape job, whose name begins with "kahuna".
 groups:
   - name: kahuna
     rules:
@@ -154,7 +154,7 @@ groups:
           severity: warning
         annotations:
           summary: "The clock of {{ $labels.instance }} differs from that of its partitions"
-          description: "Check NTP. If all nodes report it, read about clocks in docs/operations.md."
+          description: "Check NTP. If all nodes report it, see docs/operations/troubleshooting.md#clocks-differ."
 
       - alert: KahunaSlowCommands
         expr: |

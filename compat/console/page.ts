@@ -1,4 +1,4 @@
-/** Uses the console of the built server as an operator does, with the user that docs/console.md creates. */
+/** Uses the console of the built server as an operator does, with the user from docs/operations/monitoring.md. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -85,8 +85,8 @@ function watchProblems(page: Page, address: string): readonly string[] {
 }
 
 async function fill({ run }: Visit): Promise<void> {
-  const text = readFileSync(join(PROJECT_FOLDER, 'docs/console.md'), 'utf8');
-  const [command] = /ACL SETUSER viewer.+?\n\n/s.exec(text);
+  const text = readFileSync(join(PROJECT_FOLDER, 'docs/operations/monitoring.md'), 'utf8');
+  const [command] = /ACL SETUSER viewer.+?(?=\n```)/s.exec(text);
   await run(command.replace(/['\\]/g, '').replace(/\s+/g, ' ').trim().replace('PASSWORD', PASSWORD));
   await run('CONFIG SET slowlog-log-slower-than 0');
   await run(`SET ${MARKUP} v EX 7200`);

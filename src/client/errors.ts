@@ -24,7 +24,7 @@ export function replyCode(error: unknown): string | null {
   return error instanceof Error && error.name === 'ReplyError' ? (error.message.split(' ', 1)[0] ?? '') : null;
 }
 
-/** The server has applied nothing, and another attempt may succeed (docs/guarantees.md, section 5). */
+/** The server has applied nothing, and another attempt may succeed (docs/reference/guarantees.md, section 5). */
 export function isRefusedForNow(error: unknown): boolean {
   return ['CONFLICT', 'TRYAGAIN', 'CLUSTERDOWN', 'LOADING'].includes(replyCode(error) ?? '');
 }

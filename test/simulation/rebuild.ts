@@ -1,7 +1,7 @@
 /**
- * The procedure of docs/operations.md for a damaged or lost replica: the node starts with an empty directory, and
- * nothing else is done. Leaders restore it, even if other faults strike meanwhile, as long as no other node loses its
- * disk before this one votes again.
+ * The procedure of docs/operations/troubleshooting.md for a damaged or lost replica: the node starts with an empty
+ * directory, and nothing else is done. Leaders restore it, even if other faults strike meanwhile, as long as no other
+ * node loses its disk before this one votes again.
  */
 import type { SimMachine } from '../doubles/sim-platform.ts';
 import type { World } from './world.ts';

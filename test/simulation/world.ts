@@ -535,7 +535,7 @@ export class World {
     return this.isGrowing && isAlone ? [] : founders;
   }
 
-  /** As docs/operations.md says: also the first node gets contacts, once there are others. */
+  /** As docs/operations/topology.md says: also the first node gets contacts, once there are others. */
   #contactsOf(machine: SimMachine): readonly SimMachine[] {
     const { founders } = this;
     const isFounder = founders.includes(machine) && founders.length > 1 && !this.#returned.has(machine);

@@ -29,7 +29,7 @@ export const DISK_FAULTS: readonly FaultRow[] = [
   },
   {
     name: 'wipe-follower',
-    doc: 'a follower loses its disk and is restored as docs/operations.md says',
+    doc: 'a follower loses its disk and is restored as docs/operations/troubleshooting.md says',
     draw: (context) => wipe(context, followers(context)[0]),
   },
   {
@@ -101,9 +101,9 @@ async function writeThrough(node: KahunaNode): Promise<void> {
 }
 
 /**
- * The procedure of docs/operations.md ("A damaged or lost replica"), under full load: the node is stopped, its
- * directory deleted, and the node started again. It must serve its clients, and vote again once its leaders have
- * restored it.
+ * The procedure of docs/operations/troubleshooting.md ("A damaged or lost replica"), under full load: the node is
+ * stopped, its directory deleted, and the node started again. It must serve its clients, and vote again once its
+ * leaders have restored it.
  */
 function wipe({ cluster }: FaultContext, node: KahunaNode | undefined): FaultPlan {
   if (node === undefined) throw new Error('a cluster without followers');

@@ -99,7 +99,7 @@ function rollingRestart({ cluster }: FaultContext): readonly FaultPlan[] {
 }
 
 /**
- * Restarts a node as operations.md describes. @returns the time that it was away, ms. @throws if it does not end by
+ * Restarts a node as clusters.md describes. @returns the time that it was away, ms. @throws if it does not end by
  * itself with code 0
  */
 export async function restartPolitely(node: KahunaNode): Promise<number> {

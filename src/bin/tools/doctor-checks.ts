@@ -10,7 +10,7 @@ const UNAPPLIED_ENTRIES_MAX = 10_000;
 const USED_SHARE_MAX = 0.9;
 
 const RECOVERY_ADVICE =
-  'Bring the others back. If they are lost for good, stop all nodes and follow docs/disaster-recovery.md: ' +
+  'Bring the others back. If they are lost for good, stop all nodes and follow docs/operations/disaster-recovery.md: ' +
   'kahuna-cli recover DIRECTORY… NEW-DIRECTORY';
 
 /** If these differ, the cluster's behaviour depends on which node leads. */
@@ -129,7 +129,8 @@ function* partitions(cluster: Cluster): Remarks {
     else if ((upCount - 1) * 2 <= all.length) fragile.push(cell(partition.get('id')));
   }
   if (leaderless.length > 0) {
-    const advice = 'Bring back a majority of the replicas. If their data is lost, follow docs/disaster-recovery.md.';
+    const advice =
+      'Bring back a majority of the replicas. If their data is lost, follow docs/operations/disaster-recovery.md.';
     yield ['fault', `no leader: partition ${leaderless.join(', ')}`, advice];
   }
   if (fragile.length > 0) {
@@ -144,7 +145,11 @@ function* replicas({ answers }: Cluster): Remarks {
       yield ['fault', `${name} has a damaged replica`, "Read the node's log, and check its disk."];
     }
     if (Number(fields.get('scrub_undecided')) > 0) {
-      yield ['fault', `${name} has found replicas that differ`, 'Follow "Comparing replicas" in docs/operations.md.'];
+      yield [
+        'fault',
+        `${name} has found replicas that differ`,
+        'Follow "Comparing replicas" in docs/operations/monitoring.md.',
+      ];
     }
     const groups = [...fields].flatMap(([field, value]) => (/^replica\d+$/.test(field) ? [value] : []));
     const behind = Math.max(...groups.map((group) => partOf(group, 'commit') - partOf(group, 'applied')));
@@ -177,7 +182,11 @@ function* clocks({ answers }: Cluster): Remarks {
     }
     const offMs = Math.abs(Number(fields.get('clock_difference_ms')));
     if (offMs > PARTITION_CLOCK_MAX_MS) {
-      yield ['warning', `${name} is ${offMs} ms off the time of a partition`, 'Follow "Clocks" in docs/operations.md.'];
+      yield [
+        'warning',
+        `${name} is ${offMs} ms off the time of a partition`,
+        'Follow "Clocks differ" in docs/operations/troubleshooting.md.',
+      ];
     }
   }
 }
@@ -230,7 +239,8 @@ function* disks(cluster: Cluster): Remarks {
     if (disk === null) continue;
     const { freeBytes, totalBytes, reserveBytes, isLow } = disk;
     const text = `${name} has ${size(freeBytes)} free of ${size(totalBytes)}, and its reserve is ${size(reserveBytes)}`;
-    if (isLow) yield ['fault', text, 'Delete keys or add space: see "A full disk" in docs/operations.md.'];
+    if (isLow)
+      yield ['fault', text, 'Delete keys or add space: see "A full disk" in docs/operations/troubleshooting.md.'];
     else if (freeBytes - reserveBytes < (1 - USED_SHARE_MAX) * totalBytes) {
       yield ['warning', text, 'Delete keys, shorten version-retention, release holds, or add space.'];
     }
