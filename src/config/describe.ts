@@ -1,6 +1,6 @@
 /**
- * Descriptions of the settings: `--help`, and the page docs/configuration.md (a test checks that the page is up to
- * date).
+ * Descriptions of the settings: `--help`, and the page docs/reference/settings.md (a test checks that the page is up
+ * to date).
  */
 import { showDuration, showMemory } from './kinds.ts';
 import { rowOf, SETTING_NAMES, textOf, defaultValues } from './live.ts';
@@ -11,13 +11,13 @@ const GROUPS: readonly (readonly [group: SettingGroup, title: string])[] = [
   ['network', 'Network and clients'],
   ['tls', 'TLS'],
   ['memory', 'Memory'],
-  ['values', 'Values'],
+  ['values', 'Encodings and streams'],
   ['cluster', 'Cluster'],
   ['storage', 'Storage'],
   ['scripts', 'Scripts'],
   ['monitoring', 'Monitoring'],
-  ['fixed', 'Settings of Redis with one value'],
-  ['inert', 'Settings of Redis without effect'],
+  ['fixed', 'Redis settings with a fixed value'],
+  ['inert', 'Redis settings without effect'],
 ];
 
 const namesIn = (group: SettingGroup): SettingName[] => SETTING_NAMES.filter((name) => rowOf(name).group === group);
@@ -33,46 +33,95 @@ function shownDefault(name: SettingName): string {
   return textOf(defaultValues(), name);
 }
 
+const HELP_COLUMNS = 100;
+const HELP_INDENT = '      ';
+
+/** Breaks `text` between words into lines of at most `columns` characters. */
+function wrap(text: string, columns: number): string[] {
+  const lines: string[] = [];
+  let line = '';
+  for (const word of text.split(' ')) {
+    if (line !== '' && line.length + 1 + word.length > columns) {
+      lines.push(line);
+      line = word;
+    } else {
+      line = line === '' ? word : `${line} ${word}`;
+    }
+  }
+  return [...lines, line];
+}
+
+/** A description for the terminal: a link becomes the path of its page, and code loses its backticks. */
+function withoutMarkdown(text: string): string {
+  return text.replace(/\[[^\]]*\]\(\.\.\/([^)]*)\)/g, 'docs/$1').replaceAll('`', '');
+}
+
 export function helpText(): string {
   const lines = [
     'Usage: kahuna-server [file] [--name value]…',
     '',
-    'A file in the style of redis.conf, then environment variables (KAHUNA_NODE_ID=n1), then flags (--node-id n1).',
-    'docs/configuration.md says more about each setting.',
+    'Runs one Kahuna node. Settings come from a file in the format of redis.conf, then from environment',
+    'variables (KAHUNA_NODE_ID=n1), then from flags (--node-id n1). A later source overrides an earlier',
+    'one. docs/reference/settings.md also lists the Redis settings that are accepted without effect.',
+    '',
+    '  -h, --help   Print this text.',
+    '  --version    Print the version.',
   ];
   for (const [group, title] of GROUPS) {
     if (group === 'fixed' || group === 'inert') continue;
     lines.push('', `${title}:`);
     for (const name of namesIn(group)) {
+      const { doc, kind } = rowOf(name);
       const shown = shownDefault(name);
-      lines.push(`  --${name}`.padEnd(38) + `${rowOf(name).kind.description} [${shown === '' ? '-' : shown}]`);
+      const text = `${withoutMarkdown(doc)}${shown === '' ? '' : ` Default: ${shown}`}`;
+      lines.push(`  --${name} <${kind.description}>`);
+      lines.push(...wrap(text, HELP_COLUMNS - HELP_INDENT.length).map((line) => HELP_INDENT + line));
     }
   }
-  lines.push('', '  --help, --version', '');
+  lines.push('');
   return lines.join('\n');
 }
 
 export function configurationPage(): string {
   const lines = [
-    '# Configuration',
+    '# Settings',
     '',
-    '<!-- Generated from src/config/settings.ts. To renew: REWRITE=1 npx mocha test/config/page.test.ts -->',
+    '<!-- Generated from src/config/settings.ts. To regenerate: REWRITE=1 npx mocha test/config/page.test.ts -->',
     '',
-    '`kahuna-server [file] [--name value]…` reads defaults, then the file, then the environment, then flags; the later',
-    'one wins, and what it overrides is not looked at. Unknown and invalid settings stop the start, and are all named with the reason.',
+    'This page lists every setting of `kahuna-server`. `kahuna-server --help` prints the same descriptions.',
     '',
-    '- **File**: in the style of `redis.conf`. One setting a line, `#` begins a comment line, words may be quoted',
-    '  (`"a b"`, `"\\x00"`, `\'a b\'`), `include path` reads another file. An existing `redis.conf` will do: the log names the',
-    '  settings in it that have no effect, and tells what Kahuna does instead where that matters.',
-    '- **Environment**: `KAHUNA_` and the name in capitals, with underscores: `KAHUNA_NODE_ID=n1`. What Kubernetes and Docker set for a',
-    '  service named `kahuna` (`KAHUNA_PORT=tcp://…`, `KAHUNA_SERVICE_HOST` …) is left alone.',
-    '- **Flags**: `--node-id n1` or `--node-id=n1`.',
+    '## Sources',
     '',
-    'Sizes are bytes, or `64kb`, `100mb`, `1gb` (powers of 1024; `k`, `m`, `g` are powers of 1000). Durations are',
-    'milliseconds, or `500ms`, `5s`, `10m`, `1h`, `7d`; settings of Redis keep the unit of Redis.',
+    '```sh',
+    'kahuna-server [file] [--name value]…',
+    '```',
     '',
-    '`CONFIG SET` changes what is marked *live*, several settings at once or none; `CONFIG REWRITE` writes the settings in',
-    'force back into the file. `CONFIG GET` shows stars in place of secrets.',
+    'The server reads three sources in the following order. A later source overrides an earlier one, and an overridden',
+    'value is not validated. Unknown or invalid settings abort startup, and the error lists each of them with its reason.',
+    '',
+    '1. **The configuration file** has the format of `redis.conf`, with one setting per line. A line that begins with `#` is',
+    '   a comment, words may be quoted (`"a b"`, `"\\x00"`, `\'a b\'`), and `include path` reads another file. You can use an',
+    '   existing `redis.conf`: the log names the settings that have no effect and, where it matters, says what Kahuna does',
+    '   instead.',
+    '2. **Environment variables** are named `KAHUNA_` followed by the setting in upper case with underscores, for example',
+    '   `KAHUNA_NODE_ID=n1`. The variables that Kubernetes and Docker define for a service named `kahuna`, such as',
+    '   `KAHUNA_PORT=tcp://…` and `KAHUNA_SERVICE_HOST`, are ignored.',
+    '3. **Flags** are written as `--node-id n1` or `--node-id=n1`.',
+    '',
+    '## Units',
+    '',
+    '- A **size** is a number of bytes, or has a suffix: `kb`, `mb` and `gb` are powers of 1024, and `k`, `m` and `g` are',
+    '  powers of 1000.',
+    '- A **duration** is a number of milliseconds, or has a suffix, as in `500ms`, `5s`, `10m`, `1h` and `7d`.',
+    '- Settings that also exist in Redis keep the unit that they have there.',
+    '',
+    '## Changing settings at run time',
+    '',
+    '`CONFIG SET` changes the settings that are marked *live* below. If one call names several settings, it changes either',
+    'all of them or none. `CONFIG REWRITE` writes the current settings back to the configuration file. `CONFIG GET` shows',
+    'asterisks in place of secrets.',
+    '',
+    'The mark *Redis* means that Redis has a setting of the same name. Further names in the first column are aliases.',
   ];
   for (const [group, title] of GROUPS) {
     lines.push('', `## ${title}`, '');
@@ -85,11 +134,11 @@ export function configurationPage(): string {
 }
 
 function settingTable(group: SettingGroup): string[] {
-  const lines = ['| setting | value | default | | |', '|---|---|---|---|---|'];
+  const lines = ['| Setting | Value | Default | Marks | Description |', '|---|---|---|---|---|'];
   for (const name of namesIn(group)) {
     const { aliases, kind, isLive, isRedis, doc } = rowOf(name);
     const names = [name, ...aliases].map((alias) => `\`${alias}\``).join(', ');
-    const marks = [isLive ? 'live' : '', isRedis ? 'as Redis' : ''].filter((mark) => mark !== '').join(', ');
+    const marks = [isLive ? 'live' : '', isRedis ? 'Redis' : ''].filter((mark) => mark !== '').join(', ');
     const shown = shownDefault(name);
     lines.push(`| ${names} | ${kind.description} | ${shown === '' ? '' : `\`${shown}\``} | ${marks} | ${doc} |`);
   }
@@ -98,9 +147,10 @@ function settingTable(group: SettingGroup): string[] {
 
 function factTable(): string[] {
   const lines = [
-    'Somebody would rely on any other value, so it is refused. The same goes for `user`, `rename-command` and `loadmodule` in a file.',
+    'Kahuna rejects any other value of these settings, because ignoring it would silently break a deployment that relies on',
+    'it. For the same reason, it rejects the directives `user`, `rename-command`, `loadmodule` and `sentinel` in a file.',
     '',
-    '| setting | value | |',
+    '| Setting | Value | Reason |',
     '|---|---|---|',
   ];
   for (const name of namesIn('fixed')) lines.push(`| \`${name}\` | \`"${shownDefault(name)}"\` | ${rowOf(name).doc} |`);
@@ -112,14 +162,16 @@ function inertTable(): string[] {
   const byReason = new Map<string, string[]>();
   for (const name of namesIn('inert')) {
     const { aliases, doc, instead } = rowOf(name);
-    const reason = instead === '' ? doc : `${doc} Whoever sets it reads in the log what Kahuna does instead.`;
+    const reason =
+      instead === '' ? doc : `${doc} Changing the value logs a warning that says what Kahuna does instead.`;
     const names = [name, ...aliases].map((alias) => `\`${alias}\``);
     byReason.set(reason, [...(byReason.get(reason) ?? []), ...names]);
   }
   return [
-    'They are checked, taken and read back as in Redis 7.2, so that files and clients that set them work. None of them changes anything.',
+    'These settings are validated, stored and returned as in Redis 7.2, so that configuration files and clients that set them',
+    'keep working. None of them changes the behavior of the server.',
     '',
-    '| setting | why |',
+    '| Settings | Why they have no effect |',
     '|---|---|',
     ...[...byReason].map(([reason, names]) => `| ${names.join(', ')} | ${reason} |`),
   ];

@@ -29,11 +29,11 @@ export const isIgnored = (name: string): boolean => IGNORED.has(name.toLowerCase
 
 /** Directives that users rely on, with an alternative. */
 const REFUSED: ReadonlyMap<string, string> = new Map([
-  ['user', 'the cluster keeps its users itself; make them with ACL SETUSER'],
-  ['rename-command', 'commands keep their names; set requirepass, and keep the port away from whom you do not trust'],
-  ['loadmodule', 'modules of Redis cannot be loaded'],
-  ['loadmodule-ex', 'modules of Redis cannot be loaded'],
-  ['sentinel', 'there is no Sentinel: a cluster of Kahuna elects its leaders by itself'],
+  ['user', 'users are stored in the cluster; create them with ACL SETUSER'],
+  ['rename-command', 'commands cannot be renamed; set requirepass, and do not expose the port to untrusted clients'],
+  ['loadmodule', 'Redis modules are not supported'],
+  ['loadmodule-ex', 'Redis modules are not supported'],
+  ['sentinel', 'Sentinel is not supported: a Kahuna cluster elects its own leaders'],
 ]);
 
 /** Undefined if the name is not a directive of Redis either. */

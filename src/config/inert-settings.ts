@@ -22,31 +22,31 @@ const upTo = (max: number, min = 0): ValueKind<number> => integer({ min, max });
 const size = memory({ min: 0, max: LONG });
 const port = upTo(65_535);
 
-const NO_FILES = 'There are no RDB and AOF files: every write is in the log.';
-const STORAGE = 'How values are stored does not depend on it.';
-const REPLICATION = 'Nodes replicate by Raft, with the settings under Cluster.';
-const LAZY = 'Deleting never holds up a client for long.';
-const NO_DEFRAG = 'There is nothing to defragment.';
-const NO_EVICTION = 'Nothing is ever evicted from the database.';
-const SYSTEM = 'How the process runs is left to the system.';
+const NO_FILES = 'Kahuna writes no RDB or AOF files. Every write is stored in the Raft log.';
+const STORAGE = 'The storage format of values is fixed.';
+const REPLICATION = 'Nodes replicate with Raft, which the cluster settings configure.';
+const LAZY = 'Deletions never block clients for long.';
+const NO_DEFRAG = 'Kahuna needs no memory defragmentation.';
+const NO_EVICTION = 'Keys are never evicted from the database.';
+const SYSTEM = 'Process management is left to the operating system.';
 const OUTPUT = 'The log goes to standard output.';
 const SLOTS = 'Any node serves any key.';
 
 export const INERT_SETTINGS = {
   // Durability
   appendonly: live(yesNo, true, NO_FILES, {
-    instead: 'every write is in the log on disk before its reply',
+    instead: 'every write is in the Raft log on disk before it is acknowledged',
   }),
   appendfsync: live(oneOf(['everysec', 'always', 'no']), 'always', NO_FILES, {
-    instead: 'every write is synced to disk, on a majority of its replicas, before its reply',
+    instead: 'every write is synced to disk, on a majority of its replicas, before it is acknowledged',
   }),
   save: live(saveRules, '', NO_FILES, {
-    instead: 'no dump.rdb is written: every write is in the log on disk, and kahuna-cli backup makes copies',
+    instead: 'no dump.rdb is written: every write is in the Raft log on disk, and kahuna-cli backup creates backups',
   }),
-  'stop-writes-on-bgsave-error': live(yesNo, true, 'A disk that fails stops the node.'),
+  'stop-writes-on-bgsave-error': live(yesNo, true, 'A node always stops when its disk fails.'),
   'min-replicas-to-write': live(upTo(INT), 0, 'A write always needs a majority of its replicas.', {
     aliases: ['min-slaves-to-write'],
-    instead: 'a write needs a majority of its replicas, as replication-factor says',
+    instead: 'a write needs a majority of its replicas, whose number replication-factor sets',
   }),
   'min-replicas-max-lag': live(upTo(INT), 10, REPLICATION, { aliases: ['min-slaves-max-lag'] }),
 
@@ -64,7 +64,7 @@ export const INERT_SETTINGS = {
   rdbchecksum: atStart(yesNo, true, NO_FILES),
   'rdb-del-sync-files': live(yesNo, false, NO_FILES),
   'rdb-save-incremental-fsync': live(yesNo, true, NO_FILES),
-  'sanitize-dump-payload': live(oneOf(['no', 'yes', 'clients']), 'no', 'What RESTORE is given is always checked.'),
+  'sanitize-dump-payload': live(oneOf(['no', 'yes', 'clients']), 'no', 'The payload of `RESTORE` is always validated.'),
 
   // Memory
   'maxmemory-policy': live(
@@ -79,13 +79,13 @@ export const INERT_SETTINGS = {
       'noeviction',
     ]),
     'noeviction',
-    'Values leave memory, never the database.',
+    'Values are dropped from memory, but never evicted from the database.',
     {
       instead:
-        'no key is ever evicted: values beyond maxmemory stay on disk, so give keys a time to live, and watch the disk',
+        'no key is ever evicted: values beyond maxmemory stay on disk, so set TTLs and monitor the free disk space',
     },
   ),
-  'maxmemory-samples': live(upTo(INT, 1), 5, 'Values leave memory in exact order.'),
+  'maxmemory-samples': live(upTo(INT, 1), 5, 'Values are dropped from memory in exact order, without sampling.'),
   'maxmemory-eviction-tenacity': live(upTo(100), 10, NO_EVICTION),
   'lfu-log-factor': live(upTo(INT), 10, NO_EVICTION),
   'lfu-decay-time': live(upTo(INT), 1, NO_EVICTION),
@@ -94,7 +94,7 @@ export const INERT_SETTINGS = {
   'lazyfree-lazy-server-del': live(yesNo, true, LAZY),
   'lazyfree-lazy-user-del': live(yesNo, true, LAZY),
   'lazyfree-lazy-user-flush': live(yesNo, true, LAZY),
-  'active-expire-effort': live(upTo(10, 1), 1, 'Keys expire on time without it.'),
+  'active-expire-effort': live(upTo(10, 1), 1, 'Keys expire on time without tuning.'),
   activedefrag: live(yesNo, false, NO_DEFRAG),
   'active-defrag-ignore-bytes': live(size, 100 * MB, NO_DEFRAG),
   'active-defrag-threshold-lower': live(upTo(1000), 10, NO_DEFRAG),
@@ -106,7 +106,7 @@ export const INERT_SETTINGS = {
   activerehashing: live(yesNo, true, STORAGE),
 
   // Values
-  databases: atStart(databaseCount, 16, 'SELECT takes 0 to 15.'),
+  databases: atStart(databaseCount, 16, 'The durable databases are always numbered 0 to 15.'),
   'list-compress-depth': live(upTo(INT), 0, STORAGE),
   'hll-sparse-max-bytes': live(size, 3000, STORAGE),
   'stream-node-max-bytes': live(size, 4 * KB, STORAGE),
@@ -114,8 +114,8 @@ export const INERT_SETTINGS = {
   // Replication and cluster
   masterauth: live(text(), '', REPLICATION, { isSecret: true }),
   masteruser: live(text(), '', REPLICATION),
-  'replica-read-only': live(yesNo, true, 'All nodes take writes.', { aliases: ['slave-read-only'] }),
-  'replica-serve-stale-data': live(yesNo, false, 'No read is stale unless it asks for the past.', {
+  'replica-read-only': live(yesNo, true, 'All nodes accept writes.', { aliases: ['slave-read-only'] }),
+  'replica-serve-stale-data': live(yesNo, false, 'Only historical reads return old data.', {
     aliases: ['slave-serve-stale-data'],
   }),
   'replica-priority': live(upTo(INT), 100, REPLICATION, { aliases: ['slave-priority'] }),
@@ -124,7 +124,7 @@ export const INERT_SETTINGS = {
   'replica-announced': live(yesNo, true, REPLICATION),
   'replica-ignore-maxmemory': live(yesNo, true, NO_EVICTION, { aliases: ['slave-ignore-maxmemory'] }),
   'replica-lazy-flush': live(yesNo, false, LAZY, { aliases: ['slave-lazy-flush'] }),
-  'replica-ignore-disk-write-errors': live(yesNo, false, 'A disk that fails stops the node.'),
+  'replica-ignore-disk-write-errors': live(yesNo, false, 'A node always stops when its disk fails.'),
   'propagation-error-behavior': live(oneOf(['ignore', 'panic', 'panic-on-replicas']), 'ignore', REPLICATION),
   'repl-backlog-size': live(size, MB, REPLICATION),
   'repl-backlog-ttl': live(upTo(LONG), 3600, REPLICATION),
@@ -135,29 +135,29 @@ export const INERT_SETTINGS = {
   'repl-diskless-sync-max-replicas': live(upTo(INT), 0, REPLICATION),
   'repl-ping-replica-period': live(upTo(INT, 1), 10, REPLICATION, { aliases: ['repl-ping-slave-period'] }),
   'repl-timeout': live(upTo(INT, 1), 60, REPLICATION),
-  'cluster-require-full-coverage': live(yesNo, false, 'Partitions that have a majority serve.'),
-  'cluster-allow-reads-when-down': live(yesNo, false, 'A partition without a majority does not serve.'),
+  'cluster-require-full-coverage': live(yesNo, false, 'Every partition that has a quorum serves requests.'),
+  'cluster-allow-reads-when-down': live(yesNo, false, 'A partition without a quorum serves no requests.'),
   'cluster-allow-pubsubshard-when-down': live(yesNo, true, SLOTS),
   'cluster-allow-replica-migration': live(yesNo, true, REPLICATION),
   'cluster-migration-barrier': live(upTo(INT), 1, REPLICATION),
   'cluster-replica-no-failover': live(yesNo, false, REPLICATION, { aliases: ['cluster-slave-no-failover'] }),
   'cluster-replica-validity-factor': live(upTo(INT), 10, REPLICATION, { aliases: ['cluster-slave-validity-factor'] }),
-  'cluster-node-timeout': live(upTo(LONG), 15_000, 'A node is taken for dead after election-timeout.'),
-  'cluster-config-file': atStart(text(), 'nodes.conf', 'The members are in initial-cluster.'),
+  'cluster-node-timeout': live(upTo(LONG), 15_000, 'Failure detection uses `election-timeout`.'),
+  'cluster-config-file': atStart(text(), 'nodes.conf', 'The members are listed in `initial-cluster`.'),
   'cluster-link-sendbuf-limit': live(size, 0, REPLICATION),
-  'cluster-announce-bus-port': live(port, 0, 'The ports of the members are in initial-cluster.'),
+  'cluster-announce-bus-port': live(port, 0, 'The ports of the members are listed in `initial-cluster`.'),
   'cluster-announce-human-nodename': live(
     text({ pattern: /^[^!#$%&()*+:;<>?@[\]^{|}~]*$/, reason: 'Announced human node name contained invalid character' }),
     '',
-    'The name of a node is node-id.',
+    'A node is named by `node-id`.',
   ),
 
   // Process and connections
-  daemonize: atStart(yesNo, false, 'The server stays in the foreground; a supervisor starts it.', {
+  daemonize: atStart(yesNo, false, 'The server always runs in the foreground. Use a process supervisor.', {
     instead: 'the server stays in the foreground',
   }),
-  supervised: atStart(oneOf(['upstart', 'systemd', 'auto', 'no']), 'no', 'A supervisor is not notified.', {
-    instead: 'the supervisor is not told when the server is ready: a unit of systemd needs Type=exec',
+  supervised: atStart(oneOf(['upstart', 'systemd', 'auto', 'no']), 'no', 'The server does not notify its supervisor.', {
+    instead: 'the supervisor is not notified when the server is ready: a systemd unit needs Type=exec',
   }),
   pidfile: atStart(text({ description: 'path' }), '', SYSTEM),
   logfile: atStart(text({ description: 'path' }), '', OUTPUT, { instead: 'the log goes to standard output' }),
@@ -169,7 +169,7 @@ export const INERT_SETTINGS = {
     OUTPUT,
   ),
   'always-show-logo': atStart(yesNo, false, OUTPUT),
-  'crash-log-enabled': live(yesNo, true, 'The log has the reason of every stop.'),
+  'crash-log-enabled': live(yesNo, true, 'The reason for every stop is always logged.'),
   'crash-memcheck-enabled': live(yesNo, true, SYSTEM),
   'set-proc-title': atStart(yesNo, true, SYSTEM),
   'proc-title-template': live(titleTemplate, '{title} {listen-addr} {server-mode}', SYSTEM),
@@ -177,29 +177,33 @@ export const INERT_SETTINGS = {
   'oom-score-adj-values': live(oomScores, '0 200 800', SYSTEM),
   'disable-thp': atStart(yesNo, true, SYSTEM),
   'ignore-warnings': live(text(), '', SYSTEM),
-  'locale-collate': live(locale, '', 'Text is compared by its bytes.'),
+  'locale-collate': live(locale, '', 'Strings are compared byte by byte.'),
   server_cpulist: atStart(text(), '', SYSTEM),
   bio_cpulist: atStart(text(), '', SYSTEM),
   aof_rewrite_cpulist: atStart(text(), '', SYSTEM),
   bgsave_cpulist: atStart(text(), '', SYSTEM),
   'socket-mark-id': atStart(upTo(2 ** 32 - 1), 0, SYSTEM),
-  'io-threads': atStart(upTo(128, 1), 1, 'One thread handles commands.'),
-  'io-threads-do-reads': atStart(yesNo, false, 'One thread handles commands.'),
-  hz: live(upTo(INT), 10, 'Nothing waits for a tick.'),
-  'dynamic-hz': live(yesNo, true, 'Nothing waits for a tick.'),
-  'tcp-backlog': atStart(upTo(INT), 511, 'Always 511, as far as the system allows.'),
+  'io-threads': atStart(upTo(128, 1), 1, 'A single thread handles commands.'),
+  'io-threads-do-reads': atStart(yesNo, false, 'A single thread handles commands.'),
+  hz: live(upTo(INT), 10, 'There is no periodic server timer to tune.'),
+  'dynamic-hz': live(yesNo, true, 'There is no periodic server timer to tune.'),
+  'tcp-backlog': atStart(upTo(INT), 511, 'The backlog is always 511, or less if the system limits it.'),
   'bind-source-addr': live(text({ description: 'address' }), '', REPLICATION),
-  unixsocketperm: atStart(fileMode, '0', 'There is no socket file.'),
-  'shutdown-on-sigint': live(shutdownWays, 'default', 'SIGINT closes the node in order.'),
-  'shutdown-on-sigterm': live(shutdownWays, 'default', 'SIGTERM closes the node in order.'),
+  unixsocketperm: atStart(fileMode, '0', 'Unix domain sockets are not supported.'),
+  'shutdown-on-sigint': live(shutdownWays, 'default', 'SIGINT always shuts the node down gracefully.'),
+  'shutdown-on-sigterm': live(shutdownWays, 'default', 'SIGTERM always shuts the node down gracefully.'),
   'enable-protected-configs': atStart(
     oneOf(['no', 'yes', 'local']),
     'no',
-    'The data directory is fixed while the node runs.',
+    'The data directory cannot be changed while the node runs.',
   ),
-  'enable-module-command': atStart(oneOf(['no', 'yes', 'local']), 'no', 'There are no modules.'),
+  'enable-module-command': atStart(oneOf(['no', 'yes', 'local']), 'no', 'Modules are not supported.'),
   dbfilename: atStart(text(), 'dump.rdb', NO_FILES),
 
   // TLS
-  'tls-session-cache-size': live(upTo(INT), 20_480, 'Clients keep their TLS sessions, as tickets.'),
+  'tls-session-cache-size': live(
+    upTo(INT),
+    20_480,
+    'The server has no session cache: clients store TLS sessions as tickets.',
+  ),
 } as const;

@@ -191,7 +191,7 @@ function hasControlCharacter(value: string): boolean {
 /** Words separated by blanks. */
 export const addressList: ValueKind<readonly string[]> = {
   isList: true,
-  description: 'addresses, separated by blanks; * = all, a leading - = no error if the address is not there',
+  description: 'addresses, separated by spaces',
   read: (value) => {
     const words = value.split(/\s+/).filter((word) => word !== '');
     for (const word of words) {
@@ -284,7 +284,7 @@ const OUTPUT_CLASSES: ReadonlyMap<string, keyof OutputLimits> = new Map([
 export const outputLimits: ValueKind<OutputLimits> = {
   isList: true,
   isPartial: true,
-  description: 'groups of: class (normal, replica, pubsub), hard limit, soft limit, seconds',
+  description: 'groups of: normal/replica/pubsub, hard limit, soft limit, seconds',
   read: (value, current) => {
     const words = value.split(/\s+/).filter((word) => word !== '');
     if (words.length === 0 || words.length % 4 !== 0) {

@@ -1,6 +1,6 @@
 /**
  * All settings. The command line, the environment, the configuration file, CONFIG GET/SET/REWRITE, `--help` and
- * docs/configuration.md are derived from these rows. A new setting is a new row.
+ * docs/reference/settings.md are derived from these rows. A new setting is a new row.
  *
  * Settings that exist in Redis keep their name, unit and meaning. Times of Kahuna's own settings are in milliseconds.
  */
@@ -36,65 +36,76 @@ const DAY = 24 * HOUR;
 const INT32_MAX = 2 ** 31 - 1;
 /** Redis accepts up to 2^63; the difference has no practical effect. */
 const LONG_MAX = Number.MAX_SAFE_INTEGER;
-const ENCODING = 'OBJECT ENCODING';
 
 export const SETTINGS = {
   // Network
   port: redisLive('network', {
     kind: integer({ min: 0, max: 65_535 }),
     default: 6379,
-    doc: 'Port for clients. 0 takes any free port, and the log says which; with a tls-port, 0 = no port without TLS.',
+    doc:
+      'TCP port for clients. With 0, the node picks a free port and logs it; if `tls-port` is set, 0 disables ' +
+      'the unencrypted port instead.',
   }),
   bind: redisLive('network', {
     kind: addressList,
     default: ['*', '-::*'],
-    doc: 'Addresses on which clients are accepted.',
+    doc:
+      'Addresses on which the node accepts clients. `*` means all addresses. A leading `-` makes an address ' +
+      'optional: the node starts even if it is unavailable.',
   }),
   'protected-mode': redisLive('network', {
     kind: yesNo,
     default: true,
-    doc: 'Without a password, only clients on this machine are served.',
+    doc: 'If enabled and no password is set, the node serves only clients on the same machine.',
   }),
   requirepass: redisLive('network', {
     kind: text(),
     default: '',
     isSecret: true,
-    doc: 'Password of the user `default`, until `ACL SETUSER` gives it another one; empty = none is needed.',
+    doc:
+      'Password of the user `default`. It applies until `ACL SETUSER` changes that password. If empty, no ' +
+      'password is required.',
   }),
   aclfile: redis('network', {
     kind: text({ description: 'path' }),
     default: '',
-    doc: 'File of users in Redis’s form: read at the first start of the cluster and by `ACL LOAD`, written by `ACL SAVE`.',
+    doc:
+      'File of users in the Redis ACL format. It is read at the first start of the cluster and by `ACL LOAD`, ' +
+      'and written by `ACL SAVE`.',
   }),
   maxclients: redisLive('network', {
     kind: integer({ min: 1, max: 2 ** 32 - 1 }),
     default: 10_000,
-    doc: 'Clients connected at the same time; one more is told so and closed.',
+    doc: 'Maximum number of connected clients. Further clients receive an error and are disconnected.',
   }),
   'user-limits': ownLive<ReadonlyMap<string, UserLimit>>('network', {
     kind: userLimits,
     default: new Map(),
-    doc: 'What all connections of a user may take of this node; 0 = no limit ([security.md](security.md#limits-per-user)).',
+    doc:
+      'Limits on the connections, memory and command rate of each user on this node. 0 means no limit. See ' +
+      '[limits per user](../operations/security.md#limits-per-user).',
   }),
   timeout: redisLive('network', {
     kind: integer({ min: 0, max: INT32_MAX }, 's'),
     default: 0,
-    doc: 'A client that is idle for this long is closed; 0 = never.',
+    doc: 'The node closes a client connection that has been idle for this many seconds. 0 disables the timeout.',
   }),
   'tcp-keepalive': redisLive('network', {
     kind: integer({ min: 0, max: INT32_MAX }, 's'),
     default: 300,
-    doc: 'Silence after which TCP asks whether a client is still there; for clients that connect from now on. 0 = never.',
+    doc:
+      'Idle time after which TCP keepalive probes are sent to a client. A change applies to new connections ' +
+      'only. 0 disables the probes.',
   }),
   'proto-max-bulk-len': redisLive('network', {
     kind: memory({ min: MB, max: 512 * MB }),
     default: 512 * MB,
-    doc: 'Largest argument of a request, and largest string value.',
+    doc: 'Maximum size of one argument of a request, and of a string value.',
   }),
   'client-query-buffer-limit': redisLive('network', {
     kind: memory({ min: MB, max: LONG_MAX }),
     default: GB,
-    doc: 'A client with more unhandled input than this is closed.',
+    doc: 'The node disconnects a client whose unprocessed input exceeds this size.',
   }),
   'client-output-buffer-limit': redisLive('network', {
     kind: outputLimits,
@@ -104,20 +115,23 @@ export const SETTINGS = {
       pubsub: { hardBytes: 32 * MB, softBytes: 8 * MB, softSeconds: 60 },
     },
     doc:
-      'A client whose unread output passes the hard limit, or the soft limit for so many seconds, is closed. Whatever ' +
-      'the limits, no more requests are read from a client that does not read its replies.',
+      'The node disconnects a client whose unread output exceeds the hard limit, or stays above the soft limit ' +
+      'for the given number of seconds. Regardless of these limits, it stops reading requests from a client ' +
+      'that does not read its replies.',
   }),
   'notify-keyspace-events': redisLive('network', {
     kind: eventClasses,
     default: '',
     doc:
-      'Which events of keys the subscribers of this node hear, whichever node makes the change ' +
-      '([publish-subscribe.md](publish-subscribe.md#keyspace-events)).',
+      'Classes of keyspace events that subscribers on this node receive, regardless of which node makes the ' +
+      'change. See [keyspace events](../guides/publish-subscribe.md#keyspace-events).',
   }),
   'shutdown-timeout': redisLive('network', {
     kind: integer({ min: 0, max: INT32_MAX }, 's'),
     default: 10,
-    doc: 'SIGTERM waits at most this long for leaderships to be handed over and clients to finish.',
+    doc:
+      'Maximum time that the node waits after SIGTERM for leadership transfers to complete and for clients to ' +
+      'finish.',
   }),
 
   // Memory
@@ -125,20 +139,24 @@ export const SETTINGS = {
     kind: memory({ min: 0, max: LONG_MAX }),
     default: 256 * MB,
     doc:
-      'Memory for resident values. From seven eighths of it on, what is used least leaves memory, and stays on disk. 0 = the default. ' +
-      'Data may be larger than memory: nothing is ever evicted from the database.',
+      'Memory for cached values. Above seven eighths of this size, the least used values are dropped from ' +
+      'memory and remain on disk. No key is ever evicted from the database, so the data may be larger than ' +
+      'memory. 0 selects the default, and values below 8 MB count as 8 MB.',
   }),
   'ephemeral-memory': ownLive('memory', {
     kind: memory({ min: 0, max: GB }),
     default: 128 * MB,
-    doc: 'Memory for ephemeral keys and locks, above which commands that need more are refused; with 0 the class does not begin. To be the same on all nodes.',
+    doc:
+      'Memory for ephemeral keys and locks. Above it, commands that need more memory are rejected. With 0, ' +
+      'ephemeral storage is not started. Use the same value on all nodes.',
   }),
   'maxmemory-clients': redisLive('memory', {
     kind: memoryOrPercent,
     default: 0,
     doc:
-      'What all clients together may hold: input, queued commands, unread replies; a percentage is one of maxmemory. Beyond a quarter of it ' +
-      'clients that do not read their replies wait; beyond all of it those that hold most are closed. 0 = 1 GB.',
+      'Memory that all clients together may use for input, queued commands and unread replies. A percentage ' +
+      'refers to `maxmemory`. Above a quarter of the limit, clients that do not read their replies must wait. ' +
+      'Above the limit, the clients that use the most memory are disconnected. 0 means 1 GB.',
   }),
 
   // Values
@@ -146,51 +164,60 @@ export const SETTINGS = {
     kind: integer({ min: 0, max: LONG_MAX }),
     default: 512,
     aliases: ['hash-max-ziplist-entries'],
-    doc: `${ENCODING} of a hash says listpack up to so many fields, else hashtable.`,
+    doc:
+      'OBJECT ENCODING reports `listpack` for a hash with at most this many fields, and otherwise ' + '`hashtable`.',
   }),
   'hash-max-listpack-value': redisLive('values', {
     kind: memory({ min: 0, max: LONG_MAX }),
     default: 64,
     aliases: ['hash-max-ziplist-value'],
-    doc: 'The same for the length of its fields and values.',
+    doc: 'Maximum length of the fields and values of a hash that is reported as `listpack`.',
   }),
   'list-max-listpack-size': redisLive('values', {
     kind: integer({ min: -INT32_MAX - 1, max: INT32_MAX }),
     default: -2,
     aliases: ['list-max-ziplist-size'],
-    doc: `${ENCODING} of a list says listpack up to so many elements, else quicklist; -1 to -5 = up to 4, 8, 16, 32 or 64 KiB.`,
+    doc:
+      'OBJECT ENCODING reports `listpack` for a list with at most this many elements, and otherwise ' +
+      '`quicklist`. The values -1 to -5 set a size limit of 4, 8, 16, 32 or 64 KiB instead.',
   }),
   'set-max-intset-entries': redisLive('values', {
     kind: integer({ min: 0, max: LONG_MAX }),
     default: 512,
-    doc: `${ENCODING} of a set of integers says intset up to so many members.`,
+    doc: 'OBJECT ENCODING reports `intset` for a set of integers with at most this many members.',
   }),
   'set-max-listpack-entries': redisLive('values', {
     kind: integer({ min: 0, max: LONG_MAX }),
     default: 128,
-    doc: 'Of another set it says listpack up to so many members, else hashtable.',
+    doc:
+      'OBJECT ENCODING reports `listpack` for any other set with at most this many members, and otherwise ' +
+      '`hashtable`.',
   }),
   'set-max-listpack-value': redisLive('values', {
     kind: integer({ min: 0, max: LONG_MAX }),
     default: 64,
-    doc: 'The same for the length of its members.',
+    doc: 'Maximum length of the members of a set that is reported as `listpack`.',
   }),
   'zset-max-listpack-entries': redisLive('values', {
     kind: integer({ min: 0, max: LONG_MAX }),
     default: 128,
     aliases: ['zset-max-ziplist-entries'],
-    doc: `${ENCODING} of a sorted set says listpack up to so many members, else skiplist.`,
+    doc:
+      'OBJECT ENCODING reports `listpack` for a sorted set with at most this many members, and otherwise ' +
+      '`skiplist`.',
   }),
   'zset-max-listpack-value': redisLive('values', {
     kind: memory({ min: 0, max: LONG_MAX }),
     default: 64,
     aliases: ['zset-max-ziplist-value'],
-    doc: 'The same for the length of its members.',
+    doc: 'Maximum length of the members of a sorted set that is reported as `listpack`.',
   }),
   'stream-node-max-entries': redisLive('values', {
     kind: integer({ min: 0, max: LONG_MAX }),
     default: 100,
-    doc: 'XADD and XTRIM with ~ remove so many entries at a time; 0 = 100.',
+    doc:
+      'Approximate trimming (`XADD` and `XTRIM` with `~`) removes entries in multiples of this number. 0 means ' +
+      '100.',
   }),
 
   // Cluster
@@ -201,17 +228,21 @@ export const SETTINGS = {
       reason: 'argument must be 1 to 64 letters, digits, points, dashes or underscores',
     }),
     default: 'n1',
-    doc: 'Name of this node, unique in its cluster. The data directory remembers it.',
+    doc: 'Name of this node, which must be unique in the cluster. It is recorded in the data directory.',
   }),
   'cluster-port': own('cluster', {
     kind: integer({ min: 0, max: 65_535 }),
     default: 0,
-    doc: 'Port for the other nodes; 0 = the one in initial-cluster, else port + 10000. A single node accepts others only if it is set.',
+    doc:
+      'Port on which the node accepts other nodes. With 0, it uses its port in `initial-cluster`, or else ' +
+      '`port` + 10000. A single node accepts other nodes only if this is set.',
   }),
   'cluster-host': own('cluster', {
     kind: text({ description: 'address' }),
     default: '',
-    doc: 'Address on which other nodes are accepted; empty = the one in initial-cluster, else as bind.',
+    doc:
+      'Address on which the node accepts other nodes. If empty, it uses its address in `initial-cluster`, or ' +
+      'else `bind`.',
   }),
   'cluster-announce-ip': redisLive('cluster', {
     kind: text({
@@ -221,13 +252,14 @@ export const SETTINGS = {
     }),
     default: '',
     doc:
-      'Address of this node in CLUSTER SLOTS and its like. Empty = for a client of this node the address that it came to, ' +
-      'for clients of the others the one in initial-cluster.',
+      'Address of this node in the cluster map (`CLUSTER SLOTS`, `SHARDS` and `NODES`). If empty, clients of ' +
+      'this node see the address that they connected to, and clients of other nodes see the address in ' +
+      '`initial-cluster`.',
   }),
   'cluster-announce-port': redisLive('cluster', {
     kind: integer({ min: 0, max: 65_535 }),
     default: 0,
-    doc: 'Client port of this node in CLUSTER SLOTS and its like; 0 = port.',
+    doc: 'Client port of this node in the cluster map. With 0, `port` is announced.',
   }),
   'cluster-announce-hostname': redisLive('cluster', {
     kind: text({
@@ -237,60 +269,70 @@ export const SETTINGS = {
       max: 255,
     }),
     default: '',
-    doc: 'Host name of this node in CLUSTER SLOTS and its like, beside its address; empty = none.',
+    doc: 'Host name that the cluster map shows for this node in addition to its address. If empty, none is shown.',
   }),
   'cluster-preferred-endpoint-type': redisLive('cluster', {
     kind: oneOf(['ip', 'hostname', 'unknown-endpoint']),
     default: 'ip',
     doc:
-      'By what CLUSTER SLOTS and SHARDS tell clients to reach nodes: address, host name, or unknown-endpoint (the address ' +
-      'that they use already, with the port of the node).',
+      'How `CLUSTER SLOTS` and `CLUSTER SHARDS` tell clients to reach a node: by address or by host name. With ' +
+      '`unknown-endpoint`, clients combine the address that they already use with the port of the node.',
   }),
   'initial-cluster': own('cluster', {
     kind: memberList,
     default: [],
     doc:
-      'All members of the cluster, this node among them, as name=address:cluster-port; the same names on all of them, at ' +
-      'every start. Empty = a cluster of this node alone.',
+      'The initial members of the cluster, including this node, each as `name=address:cluster-port`. Use the ' +
+      'same names on all of them and at every start. If empty, the node forms a cluster by itself.',
   }),
   join: own('cluster', {
     kind: hostPortList,
     default: [],
-    doc: 'Addresses (host:cluster-port) of members of a cluster that this node joins at its first start; later it is ignored.',
+    doc:
+      'Addresses (`host:cluster-port`) of members of an existing cluster, which this node joins at its first ' +
+      'start. Later starts ignore the setting.',
   }),
   'cluster-secret': own('cluster', {
     kind: text({ max: 256 }),
     default: '',
     isSecret: true,
-    doc: 'Secret that nodes prove to each other; the same on all of them.',
+    doc: 'Shared secret with which nodes authenticate each other. Use the same value on all nodes.',
   }),
   'cluster-secret-file': own('cluster', {
     kind: text({ description: 'path' }),
     default: '',
-    doc: 'File whose first line is cluster-secret.',
+    doc: 'File whose first line is used as `cluster-secret`.',
   }),
   'cluster-enabled': redis('cluster', {
     kind: yesNo,
     default: false,
-    doc: 'What INFO says about cluster mode. CLUSTER commands work either way, and any node serves any key.',
+    doc:
+      'Whether `INFO` reports cluster mode. With either value, the `CLUSTER` commands work and any node serves ' +
+      'any key.',
   }),
   'cluster-clients': own<number | 'no' | 'all'>('cluster', {
     kind: clusterClients,
     default: 'no',
     doc:
-      'Who is answered as a master of Redis Cluster answers: DBSIZE, KEYS, SCAN, RANDOMKEY and the keyspace in INFO speak of its own slots, ' +
-      'since clients of Redis Cluster ask every master and join the answers. A port = who comes to this second port for clients, ' +
-      'which CLUSTER SLOTS and its like then tell; all = everybody; no = nobody: each node speaks of all keys. With a tls-port, the second port speaks TLS.',
+      'Selects the clients for which this node acts as a Redis Cluster master: `DBSIZE`, `KEYS`, `SCAN`, ' +
+      '`RANDOMKEY` and `INFO keyspace` then cover only its own slots, because cluster clients query every ' +
+      'master and combine the replies. A port number opens a second client port with this behavior, which the ' +
+      'cluster map announces and which uses TLS if `tls-port` is set. `all` applies it to every client. With ' +
+      '`no`, these commands cover all keys on every node.',
   }),
   partitions: own('cluster', {
     kind: integer({ min: 1, max: 1024 }),
     default: 1,
-    doc: 'Partitions with which the cluster begins; the same on all nodes. KAHUNA.CLUSTER SPLIT makes more, MERGE fewer.',
+    doc:
+      'Initial number of partitions. Use the same value on all nodes. `KAHUNA.CLUSTER SPLIT` and `MERGE` change ' +
+      'the number later.',
   }),
   'replication-factor': own('cluster', {
     kind: integer({ min: 1, max: 9 }),
     default: 3,
-    doc: 'Replicas of each partition with which the cluster begins, as far as there are nodes; the same on all nodes. KAHUNA.CLUSTER REPLICATION changes it.',
+    doc:
+      'Initial number of replicas of each partition, limited by the number of nodes. Use the same value on all ' +
+      'nodes. `KAHUNA.CLUSTER REPLICATION` changes the number later.',
   }),
   zone: ownLive('cluster', {
     kind: text({
@@ -299,136 +341,158 @@ export const SETTINGS = {
       reason: 'argument must be up to 64 letters, digits, points, dashes or underscores',
     }),
     default: '',
-    doc: 'The rack or data centre of this node. The replicas of a partition are spread over as many zones as possible.',
+    doc: 'Rack or data center of this node. The replicas of a partition are spread over as many zones as possible.',
   }),
   'balance-interval': ownLive('cluster', {
     kind: duration({ min: 0, max: DAY }),
     default: 10 * SECOND,
-    doc: 'Time between two rounds of the balancer, which measures the partitions and takes one step; 0 = no balancer. To be the same on all nodes.',
+    doc:
+      'Interval at which the balancer measures the partitions and takes one step. 0 disables the balancer. Use ' +
+      'the same value on all nodes.',
   }),
   'repair-after': ownLive('cluster', {
     kind: duration({ min: 0, max: 365 * DAY }),
     default: 300 * SECOND,
-    doc: 'How long a node may be away before the balancer gives its replicas to others; 0 = for ever. To be the same on all nodes.',
+    doc:
+      'How long a node may be unreachable before the balancer moves its replicas to other nodes. 0 disables ' +
+      'these repairs. Use the same value on all nodes.',
   }),
   'split-size': ownLive('cluster', {
     kind: memory({ min: 0, max: 1024 * GB }),
     default: 0,
-    doc: 'Size on disk above which the balancer splits a partition; 0 = never. To be the same on all nodes.',
+    doc:
+      'The balancer splits a partition whose size on disk exceeds this value. 0 disables splitting by size. Use ' +
+      'the same value on all nodes.',
   }),
   'split-load': ownLive('cluster', {
     kind: integer({ min: 0, max: 100_000_000 }),
     default: 0,
-    doc: 'Requests a second above which the balancer splits a partition; 0 = never. To be the same on all nodes.',
+    doc:
+      'The balancer splits a partition that receives more than this many requests per second. 0 disables ' +
+      'splitting by load. Use the same value on all nodes.',
   }),
   'merge-size': ownLive('cluster', {
     kind: memory({ min: 0, max: 1024 * GB }),
     default: 0,
-    doc: 'Size on disk below which the balancer merges two neighbouring partitions with few requests, both counted together; 0 = never. To be the same on all nodes.',
+    doc:
+      'The balancer merges two adjacent, lightly loaded partitions whose combined size on disk is below this ' +
+      'value. 0 disables merging. Use the same value on all nodes.',
   }),
   'snapshot-rate': ownLive('cluster', {
     kind: memory({ min: 0, max: 1024 * GB }),
     default: 64 * MB,
-    doc: 'Bytes a second that a node sends to all replicas that it fills with a copy of a partition; 0 = no limit.',
+    doc: 'Maximum bytes per second that this node sends for all Raft snapshots together. 0 means no limit.',
   }),
   'read-consistency': own('cluster', {
     kind: oneOf(['quorum', 'lease']),
     default: 'quorum',
     doc:
-      'How a leader makes sure that it still leads before it answers a read: by asking a majority, or by a lease. ' +
-      'Both are linearizable; the lease trusts clocks not to run apart too fast, and the wall clock to show how long a machine was suspended.',
+      'How a leader confirms its leadership before it answers a read: `quorum` asks a majority, and `lease` ' +
+      'relies on a leader lease. Both are linearizable, but `lease` assumes that clock drift is bounded and ' +
+      'that the wall clock shows how long a machine was suspended.',
   }),
   'command-timeout': ownLive('cluster', {
     kind: duration({ min: 100, max: 10 * MINUTE }),
     default: 5 * SECOND,
-    doc: 'Longest time that a command is retried inside the cluster before its client gets an error.',
+    doc: 'Maximum time for which the cluster retries a command before the client receives an error.',
   }),
   'election-timeout': own('cluster', {
     kind: duration({ min: 50, max: MINUTE }),
     default: 1_000,
-    doc: 'Silence of a leader after which the others vote (each waits this long, and up to twice as long).',
+    doc:
+      'Time without contact from the leader after which a follower starts an election. Each follower waits ' +
+      'between this time and twice this time.',
   }),
   'heartbeat-interval': own('cluster', {
     kind: duration({ min: 10, max: 10 * SECOND }),
     default: 100,
-    doc: 'Interval of a leader’s signs of life; at most a third of election-timeout.',
+    doc: 'Interval between the heartbeats of a leader. It must be at most a third of `election-timeout`.',
   }),
 
   // Storage
   dir: redis('storage', {
     kind: text({ description: 'path' }),
     default: './data',
-    doc: 'Data directory; created if absent.',
+    doc: 'Data directory. It is created if it does not exist.',
   }),
   'log-segment-size': own('storage', {
     kind: memory({ min: MB, max: GB }),
     default: 64 * MB,
-    doc: 'Size of one file of the log; at most 1/64 of the disk.',
+    doc: 'Size of one segment file of the Raft log. It is capped at 1/64 of the size of the disk.',
   }),
   'log-memory-size': own('storage', {
     kind: memory({ min: MB, max: 16 * GB }),
     default: 64 * MB,
-    doc: 'Log of a partition that is kept, in memory and on disk, for nodes that come back; one that missed more gets a snapshot.',
+    doc:
+      'Amount of Raft log that each partition retains, in memory and on disk, so that followers can catch up. A ' +
+      'follower that is further behind receives a snapshot.',
   }),
   'checkpoint-interval': own('storage', {
     kind: duration({ min: SECOND, max: HOUR }),
     default: MINUTE,
-    doc: 'Longest time between checkpoints: what the log must replay after a power cut.',
+    doc: 'Maximum time between checkpoints. It bounds how much of the log must be replayed after a power failure.',
   }),
   'data-cache-size': own('storage', {
     kind: memory({ min: MB, max: 64 * GB }),
     default: 32 * MB,
-    doc: 'Cache of the database for blocks of its files.',
+    doc: 'Size of the LevelDB block cache.',
   }),
   'data-write-buffer-size': own('storage', {
     kind: memory({ min: MB, max: GB }),
     default: 16 * MB,
-    doc: 'Size at which the database writes its memory table to a file; at most 1/128 of the disk.',
+    doc: 'Size at which LevelDB writes its memtable to a file. It is capped at 1/128 of the size of the disk.',
   }),
   'disk-reserve': ownLive('storage', {
     kind: memory({ min: 0, max: LONG_MAX }),
     default: 0,
     doc:
-      'Free disk space below which writes that add data are refused. 0 = by the size of the disk: 544 MB with the default ' +
-      'sizes of files, less on a disk below 4 GB ([operations.md](operations.md#a-full-disk)).',
+      'Free disk space below which writes that add data are rejected. With 0, the reserve is chosen ' +
+      'automatically: 544 MB with the default file sizes, or less on a disk smaller than 4 GB. See ' +
+      '[troubleshooting](../operations/troubleshooting.md).',
   }),
   'version-retention': ownLive('storage', {
     kind: duration({ min: 0, max: 365 * DAY }),
     default: 0,
     doc:
-      'How long older versions of a value are kept after it changed, for KAHUNA.ASOF and the like; 0 = none are, besides ' +
-      'what is held (KAHUNA.HOLD). To be the same on all nodes.',
+      'How long a version of a value is retained after it was overwritten or deleted, for historical reads such ' +
+      'as `KAHUNA.ASOF`. With 0, only the versions that a hold (`KAHUNA.HOLD`) needs are retained. Use the same ' +
+      'value on all nodes.',
   }),
   'version-retention-count': ownLive('storage', {
     kind: integer({ min: 0, max: 1_000_000 }),
     default: 0,
     doc:
-      'Older versions that are kept of each key at most, besides what is held; 0 = no bound. Old pages of strings longer than ' +
-      '16 KiB go with the versions that they belong to.',
+      'Maximum number of old versions retained for each key, apart from those that a hold needs. 0 means no ' +
+      'limit. Strings longer than 16 KiB are stored in pages, and their old pages are removed with the versions ' +
+      'that they belong to.',
   }),
 
   'scrub-rate': ownLive('storage', {
     kind: memory({ min: 0, max: GB }),
     default: 256 * KB,
     doc:
-      'How fast replicas are compared: bytes a second that a node reads as leader of its partitions; the other replicas read ' +
-      'as much for it. A replica that differs from most is rebuilt. 0 = nothing is compared.',
+      'Bytes per second that this node reads to compare the replicas of the partitions that it leads. The other ' +
+      'replicas read the same amount. A replica that differs from the majority is rebuilt. 0 disables the ' +
+      'scrub.',
   }),
   'scrub-interval': ownLive('storage', {
     kind: duration({ min: SECOND, max: 365 * DAY }),
     default: DAY,
-    doc: 'Pause after a partition was compared from end to end, before it is compared again.',
+    doc: 'Pause between the end of one complete scrub of a partition and the start of the next.',
   }),
 
   'backup-place': own('storage', {
     kind: backupPlaces,
     default: new Map<string, string>(),
-    doc: 'The only places in which KAHUNA.BACKUP stores backups, and their names ([backup.md](backup.md#from-any-client)); empty = none.',
+    doc:
+      'Named backup locations. `KAHUNA.BACKUP` can store backups only in these, and in none if the list is ' +
+      'empty. See [backup](../operations/backup.md#back-up-from-any-client).',
   }),
   'backup-rate': ownLive('storage', {
     kind: memory({ min: 0, max: 1024 * GB }),
     default: 32 * MB,
-    doc: 'Bytes a second that KAHUNA.BACKUP CREATE reads unless it has a RATE; 0 = no limit.',
+    doc:
+      'Bytes per second that `KAHUNA.BACKUP CREATE` reads if the command has no `RATE` option. 0 means no ' + 'limit.',
   }),
 
   // Scripts
@@ -437,18 +501,20 @@ export const SETTINGS = {
     default: 5000,
     aliases: ['busy-reply-threshold'],
     doc:
-      'When a script has run for longer, other clients that need its partition get the error BUSY, and SCRIPT KILL ends it if it has ' +
-      'written nothing; 0 = they wait.',
+      'Once a script has run for this long, other clients that need its partition receive a `BUSY` error, and ' +
+      '`SCRIPT KILL` can stop the script if it has not written. With 0, those clients wait instead.',
   }),
   'lua-time-max': ownLive('scripts', {
     kind: duration({ min: 0, max: DAY }),
     default: MINUTE,
-    doc: 'A script that runs longer is stopped, also if it has written, and nothing of it is applied; 0 = no limit.',
+    doc:
+      'A script that runs longer than this is aborted, even if it has written, and none of its writes are ' +
+      'applied. 0 means no limit.',
   }),
   'lua-memory-limit': own('scripts', {
     kind: memory({ min: MB, max: GB }),
     default: 64 * MB,
-    doc: 'Memory of one script; beyond it the script fails, and nothing of it is applied.',
+    doc: 'Maximum memory of one script. A script that exceeds it fails, and none of its writes are applied.',
   }),
 
   // Monitoring
@@ -461,74 +527,82 @@ export const SETTINGS = {
     }),
     default: 'notice',
     aliases: ['log-level'],
-    doc: 'What goes to the log; info and warn are understood as notice and warning.',
+    doc: 'Verbosity of the log. `info` and `warn` are accepted as synonyms of `notice` and `warning`.',
   }),
   'audit-log': own('monitoring', {
     kind: text({ description: 'path' }),
     default: '',
-    doc: 'File that records administrative commands and refused logins ([security.md](security.md#audit-log)); empty = none.',
+    doc:
+      'File that records administrative commands and failed logins. If empty, there is no audit log. See [audit ' +
+      'log](../operations/security.md#audit-log).',
   }),
   'admin-port': own('monitoring', {
     kind: integer({ min: 0, max: 65_535 }),
     default: 0,
-    doc: 'Port of the HTTP service for the console, metrics and health; 0 = none.',
+    doc: 'Port of the HTTP service for the web console, metrics and health checks. 0 disables the service.',
   }),
   'admin-bind': own('monitoring', {
     kind: addressList,
     default: ['127.0.0.1'],
-    doc: 'Addresses of the HTTP service.',
+    doc: 'Addresses on which the HTTP service listens, in the notation of `bind`.',
   }),
   'slowlog-log-slower-than': redisLive('monitoring', {
     kind: integer({ min: -1, max: LONG_MAX }, 'µs'),
     default: 10_000,
-    doc: 'Commands that take longer are kept for SLOWLOG; 0 = all, -1 = none.',
+    doc:
+      'Commands that take longer than this are recorded in the slow log (`SLOWLOG`). 0 records all commands, ' +
+      'and -1 records none.',
   }),
   'slowlog-max-len': redisLive('monitoring', {
     kind: integer({ min: 0, max: LONG_MAX }),
     default: 128,
-    doc: 'Entries that SLOWLOG keeps, up to 100,000.',
+    doc: 'Number of entries that the slow log retains. Values above 100,000 count as 100,000.',
   }),
   'latency-monitor-threshold': redisLive('monitoring', {
     kind: integer({ min: 0, max: LONG_MAX }, 'ms'),
     default: 0,
-    doc: 'Events that take longer are kept for LATENCY; 0 = none.',
+    doc: 'Events that take longer than this are recorded for `LATENCY`. 0 disables the latency monitor.',
   }),
   'latency-tracking': redisLive('monitoring', {
     kind: yesNo,
     default: true,
-    doc: 'INFO latencystats shows how long each command takes.',
+    doc: 'Whether `INFO latencystats` reports the latency of each command.',
   }),
   'latency-tracking-info-percentiles': redisLive('monitoring', {
     kind: percentiles,
     default: [50, 99, 99.9],
-    doc: 'The percentiles that it shows.',
+    doc: 'The percentiles that `INFO latencystats` reports.',
   }),
   'acllog-max-len': redisLive('monitoring', {
     kind: integer({ min: 0, max: LONG_MAX }),
     default: 128,
-    doc: 'Entries that ACL LOG keeps, up to 10,000.',
+    doc: 'Number of entries that `ACL LOG` retains. Values above 10,000 count as 10,000.',
   }),
   'tracking-table-max-keys': redisLive('network', {
     kind: integer({ min: 0, max: LONG_MAX }),
     default: 1_000_000,
-    doc: 'Keys that this node remembers for CLIENT TRACKING. Clients are told that those beyond it are outdated. 0 = 10 million.',
+    doc:
+      'Maximum number of keys that this node tracks for `CLIENT TRACKING`. Clients receive invalidations for ' +
+      'the keys that do not fit. 0 means 10 million.',
   }),
   'acl-pubsub-default': redisLive('network', {
     kind: oneOf(['allchannels', 'resetchannels']),
     default: 'resetchannels',
-    doc: 'The channels that a new user may use: all or none.',
+    doc: 'Whether a new user may use all channels (`allchannels`) or none (`resetchannels`).',
   }),
   'enable-debug-command': redis('monitoring', {
     kind: oneOf(['no', 'yes', 'local']),
     default: 'yes',
-    doc: 'Who may call DEBUG, which does no harm here: nobody, everybody, or clients on this machine.',
+    doc:
+      'Who may call `DEBUG`, which is harmless in Kahuna: nobody (`no`), all clients (`yes`), or clients on the ' +
+      'same machine (`local`).',
   }),
 
   // Settings that would promise something that Kahuna does not do
   unixsocket: redis('fixed', {
     kind: fixed('', 'there is no socket file; clients connect to port'),
     default: '',
-    doc: 'There is no socket file.',
+    doc: 'Unix domain sockets are not supported.',
   }),
   replicaof: redis('fixed', {
     kind: fixed('', 'a node does not follow another server; nodes that start with the same initial-cluster replicate', [
@@ -536,7 +610,7 @@ export const SETTINGS = {
     ]),
     default: '',
     aliases: ['slaveof'],
-    doc: 'Replication follows initial-cluster.',
+    doc: 'A node cannot replicate from another server. Use `initial-cluster` to form a cluster.',
   }),
 
   ...TLS_SETTINGS,

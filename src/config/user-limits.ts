@@ -20,7 +20,7 @@ const size = memory({ min: 0, max: Number.MAX_SAFE_INTEGER });
 export const userLimits: ValueKind<ReadonlyMap<string, UserLimit>> = {
   isList: true,
   addsUp: true,
-  description: 'groups of: user, connections, memory, commands a second',
+  description: 'groups of: user, connections, memory, commands per second',
   read: (value) => {
     const words = line.read(value, '').match(/[^ ]+/g) ?? [];
     if (words.length % 4 !== 0) throw new InvalidValue(`argument must be ${userLimits.description}`);
