@@ -1,4 +1,4 @@
-/** The page docs/commands.md, from the rows. */
+/** The page docs/reference/commands.md, from the rows. */
 import type { CommandSpec } from '../../src/commands/define.ts';
 import { syntaxOf } from '../../src/commands/syntax.ts';
 import {
@@ -14,16 +14,16 @@ const HEADINGS: Readonly<Record<string, string>> = {
   list: 'Lists',
   set: 'Sets',
   'sorted-set': 'Sorted sets',
-  geo: 'Places',
+  geo: 'Geospatial indexes',
   stream: 'Streams',
   hyperloglog: 'HyperLogLog',
   generic: 'Keys',
   server: 'Databases and memory',
   locks: 'Locks and sequences',
-  past: 'The past',
+  past: 'Historical reads',
   backups: 'Backups',
   interactive: 'Transactions',
-  cluster: 'The cluster',
+  cluster: 'Cluster',
 };
 
 /** Kahuna's own commands, by the beginning of their names. */
@@ -52,44 +52,66 @@ function sectionOf({ name, group }: CommandSpec): string {
 /** Notes about a whole group. */
 const NOTES: Readonly<Record<string, readonly string[]>> = {
   hash: [
-    'A hash may have any size, and each field and value up to 256 MB. Transactions and scripts use it together with keys of any ' +
-      'partitions. COPY and RENAME to a key of another partition take up to 512 MB of memory. Keys with the same hash tag lie in one partition.',
+    'A hash can have any size, and each field and value can have up to 256 MB. Transactions and scripts can ' +
+      'use a hash together with keys of any partition. `COPY` and `RENAME` to a key in another partition can ' +
+      'use up to 512 MB of memory. Keys with the same hash tag are always in the same partition.',
   ],
   set: [
-    'What is said of the sizes of hashes holds for sets too. Unions, intersections and differences of sets in several partitions ' +
-      'use up to 512 MB of memory on the node that the client called. SMOVE has no limit.',
+    'The size limits of [hashes](#hashes) also apply to sets. Unions, intersections and differences of sets ' +
+      'in several partitions can use up to 512 MB of memory on the node that the client is connected to. ' +
+      '`SMOVE` has no such limit.',
   ],
-  'sorted-set': ['What is said of the sizes of hashes and sets holds for sorted sets too.'],
+  'sorted-set': ['The size limits of [hashes](#hashes) and [sets](#sets) also apply to sorted sets.'],
   hyperloglog: [
-    'A HyperLogLog is a string in the bytes of Redis. PFCOUNT only reads: in Redis it also keeps the count in the string.',
+    'A HyperLogLog is a string in the same binary format as in Redis. `PFCOUNT` only reads it, whereas Redis ' +
+      'also caches the count in the string.',
   ],
   generic: [
-    'Times of expiry are kept in milliseconds up to 2^53 - 1; later ones (beyond the year 287,000) count as that bound.',
-    "EXPIRE and its family, and everything that asks for a time, go by the partition's time, which never steps back.",
+    'Expiry times are stored in milliseconds, up to 2^53 - 1. A later time (beyond the year 287,000) is ' +
+      'treated as that maximum.',
+    '`EXPIRE`, its variants and all commands that ask for a time use the clock of the partition, which never ' +
+      'goes backward.',
   ],
   past: [
-    '[history.md](history.md) tells how they belong together. A timestamp is what KAHUNA.TIME answers, a revision is the ' +
-      'timestamp at which a change was committed.',
+    'The guide to [historical reads](../guides/historical-reads.md) shows how these commands work together. A ' +
+      '*timestamp* is a point in time as returned by `KAHUNA.TIME`. A *revision* is the timestamp at which a ' +
+      'change was committed.',
   ],
-  backups: ['[backup.md](backup.md#from-any-client) describes places, rights and replies.'],
-  interactive: ['[transactions.md](transactions.md) tells what they promise.'],
+  backups: [
+    'The page on [backups](../operations/backup.md#back-up-from-any-client) describes backup locations, the required permissions and ' +
+      'the replies. With `PAGE` and `CHANGES`, start at cursor 0 and continue until the returned cursor is 0 ' +
+      'again.',
+  ],
+  interactive: [
+    'The guide to [transactions](../guides/transactions.md) explains how to use these commands and what they ' +
+      'guarantee.',
+  ],
+  cluster: ['The page on [topology changes](../operations/topology.md) shows how to use these commands.'],
   locks: [
-    'Names of locks and of sequences have namespaces of their own: they never collide with keys, databases do not part ' +
-      'them, and FLUSHALL leaves them alone. They hash to slots like keys, hash tags included.',
-    'A grant is live while its time to live has not passed. ACQUIRE by the present owner renews it and returns its token; ' +
-      'every new grant has a greater token than all grants of that resource before it, whatever happened in between. With ' +
-      'WAIT, requests queue first come first served; one that arrives while others queue does not overtake them, and without ' +
-      'WAIT gets nil. Inside MULTI and scripts nothing waits. The lock of a resource is remembered for ever, so that its ' +
-      'token never falls; LIST shows those that are held.',
-    'KAHUNA.FENCE inside MULTI or KAHUNA.TX ends the whole transaction with the error FENCED, nothing applied, if a newer ' +
-      'token than the given one was granted.',
-    `The first value of a sequence is START + INCREMENT. INCREMENT may be negative, but not 0; MAX goes with positive ones. ` +
-      `An idempotency id has 1 to ${IDEMPOTENCY_ID_BYTES_MAX} bytes and gets the same answer for at least ` +
-      `${IDEMPOTENCY_RETENTION_MS / 60_000} minutes; with other arguments it is an error. A sequence keeps up to ` +
-      `${IDEMPOTENCY_IDS_MAX.toLocaleString('en')} ids: when all of them are younger than that, further ids are refused ` +
-      `rather than old ones forgotten. Calls without an id are never refused for that reason.`,
+    'The guides to [locks](../guides/locks.md) and [sequences](../guides/sequences.md) show how to use these ' +
+      'commands.',
+    'Locks and sequences have their own namespaces. Their names never collide with keys and do not depend on ' +
+      'the selected database, and `FLUSHALL` does not delete them. The names hash to slots as keys do, ' +
+      'including hash tags.',
+    'A lock is held until it is released or its TTL expires. `ACQUIRE` by the current owner renews the lock ' +
+      'and returns the same token. Every new grant has a higher token than all earlier grants of that resource. ' +
+      'To ensure this, Kahuna keeps a permanent record of each resource; `LIST` shows only the locks that are ' +
+      'held.',
+    'With `WAIT`, requests queue in order of arrival. A new request never overtakes the queue: without ' +
+      '`WAIT`, it returns nil while others are waiting. Requests inside `MULTI` or a script never wait.',
+    '`KAHUNA.FENCE` inside `MULTI` or `KAHUNA.TX` aborts the whole transaction with a `FENCED` error if a ' +
+      'token newer than the given one has been granted. None of the transaction is applied.',
+    'The first value of a sequence is `START` + `INCREMENT`. `INCREMENT` may be negative, but not 0. `MAX` ' +
+      'requires a positive increment.',
+    `An idempotency id has 1 to ${IDEMPOTENCY_ID_BYTES_MAX} bytes. A call that repeats an id gets the same reply for at ` +
+      `least ${IDEMPOTENCY_RETENTION_MS / 60_000} minutes, or an error if its other arguments differ. A sequence remembers ` +
+      `up to ${IDEMPOTENCY_IDS_MAX.toLocaleString('en')} ids. If none of them is old enough to be forgotten, calls with new ids ` +
+      'are rejected. Calls without an id are never rejected for this reason.',
   ],
 };
+
+/** Breaks a paragraph between words into lines of at most 120 columns. */
+const wrap = (text: string): string => text.replace(/(.{1,120})(?: |$)/g, '$1\n').trimEnd();
 
 /** `redisTable`: the lines of the last section. */
 export function renderCommandsPage(commands: readonly CommandSpec[], redisTable: readonly string[]): string {
@@ -98,18 +120,30 @@ export function renderCommandsPage(commands: readonly CommandSpec[], redisTable:
     .filter((command) => !command.name.startsWith('%'));
   const sections = Object.entries(HEADINGS).flatMap(([group, heading]) => {
     const members = rows.filter((row) => sectionOf(row) === group).sort((a, b) => (a.name < b.name ? -1 : 1));
-    const notes = (NOTES[group] ?? []).flatMap((note) => [note, '']);
+    const notes = (NOTES[group] ?? []).flatMap((note) => [wrap(note), '']);
     return members.length === 0 ? [] : [`## ${heading}`, '', ...notes, ...members.flatMap(renderCommand)].join('\n');
   });
   const unknown = rows.find((row) => HEADINGS[sectionOf(row)] === undefined);
   if (unknown !== undefined) throw new Error(`${unknown.name}: no heading for the group ${unknown.group}`);
   return [
-    '# Commands on keys, locks, sequences, transactions and the past',
+    '# Commands',
     '',
-    'The last section tells of [every command of Redis 7.2](#all-commands-of-redis-72) whether Kahuna has it.',
+    '<!-- Generated from src/commands/ and src/server/families/. To regenerate: REWRITE=1 npx mocha test/commands/docs.test.ts -->',
     '',
-    "Generated from the rows in `src/commands/` and of Kahuna's own in `src/server/families/`; do not edit. `DOCS=rewrite npx mocha` " +
-      'writes it anew.',
+    wrap(
+      "This page gives the syntax of the commands that work on data, and of Kahuna's own commands, whose names " +
+        'begin with `KAHUNA.`. The last section lists [every command of Redis 7.2](#all-commands-of-redis-72), ' +
+        'including those for connections, scripts and administration, and says whether Kahuna supports it. See ' +
+        'also the [differences from Redis](differences.md), the [limits](limits.md) and the [error ' +
+        'replies](errors.md).',
+    ),
+    '',
+    wrap(
+      'Each entry ends with the version that introduced the command, its time complexity, its flags and its ACL ' +
+        'categories.',
+    ),
+    '',
+    ...Object.values(HEADINGS).map((heading) => `- [${heading}](#${heading.toLowerCase().replaceAll(' ', '-')})`),
     '',
     ...sections,
     ...redisTable,
@@ -126,11 +160,13 @@ function renderCommand(row: CommandSpec): string[] {
   return [
     `### ${row.name.replace('|', ' ')}`,
     '',
-    `    ${syntaxOf(row)}`,
+    '```text',
+    syntaxOf(row),
+    '```',
     '',
-    row.summary,
+    wrap(row.summary),
     '',
-    `*${facts.join('; ')}*`,
+    wrap(`*${facts.join('; ')}*`),
     '',
   ];
 }

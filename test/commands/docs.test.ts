@@ -15,16 +15,16 @@ const notHere = (): never => {
   throw new Error('the page runs no scripts');
 };
 const NO_HOST: ScriptHost = { run: notHere, setTimeLimit: notHere, compile: notHere, loadLibrary: notHere };
-const PAGE = new URL('../../docs/commands.md', import.meta.url);
+const PAGE = new URL('../../docs/reference/commands.md', import.meta.url);
 
-describe('docs/commands.md', () => {
-  it('is generated from the rows (DOCS=rewrite writes it)', () => {
+describe('docs/reference/commands.md', () => {
+  it('is generated from the rows (REWRITE=1 writes it)', () => {
     const own = sessionCommands.filter(({ group }) => group === 'kahuna');
     // They are shown, not run.
     const scripts = createScriptCommands({ host: NO_HOST, bodyOf: () => undefined, commandOf: () => undefined });
     const table = new CommandTable([...dataCommands, ...scripts], sessionCommands);
     const page = renderCommandsPage([...dataCommands, ...own], renderRedisTable(table));
-    if (process.env['DOCS'] === 'rewrite') writeFileSync(PAGE, page);
+    if (process.env['REWRITE'] === '1') writeFileSync(PAGE, page);
     assert.equal(readFileSync(PAGE, 'utf8'), page);
   });
 });

@@ -2,7 +2,7 @@
  * Commands without keys that concern every partition: sends them to all partitions and joins the answers.
  *
  * With one partition they are ordinary requests and exact. With several, each partition answers as of its own time, as
- * docs/commands.md says. Changes of whole databases are distributed transactions, and so is EXEC with any of these commands.
+ * docs/reference/commands.md says. Changes of whole databases are distributed transactions, and so is EXEC with any of these commands.
  */
 import type { GroupId, Slot } from '../../base/ids.ts';
 import type { Random } from '../../base/platform.ts';

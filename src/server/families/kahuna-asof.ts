@@ -12,8 +12,7 @@ const asof = sessionCommand({
   name: 'KAHUNA.ASOF',
   group: 'kahuna',
   since: '0.1.0',
-  summary:
-    'Lets the commands of this connection read a moment of the past, of all keys alike; OFF returns to the present',
+  summary: 'Makes this connection read a snapshot of all keys at a timestamp. OFF returns to current data.',
   complexity: 'O(1), and one round trip inside the cluster',
   flags: ['noscript', 'no_multi'],
   arity: 2,

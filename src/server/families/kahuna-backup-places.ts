@@ -33,7 +33,7 @@ const ROW = {
 const create = sessionCommand({
   ...ROW,
   name: 'KAHUNA.BACKUP|CREATE',
-  summary: 'Stores one moment of the whole cluster in a place of backup-place, and answers when that is done',
+  summary: 'Backs up the whole cluster to a location named in backup-place, and replies when it is done.',
   complexity: 'O(N) where N is the size of all data',
   arity: -3,
   args: [text('place'), optional(token('INCREMENTAL')), optional(after('RATE', text('bytes-per-second')))],
@@ -56,7 +56,7 @@ const create = sessionCommand({
 const list = sessionCommand({
   ...ROW,
   name: 'KAHUNA.BACKUP|LIST',
-  summary: 'Lists the backups and archives in a place',
+  summary: 'Lists the backups and archives in a backup location.',
   complexity: 'O(N) where N is the number of backups and segments',
   arity: 3,
   args: [text('place')],
@@ -66,7 +66,7 @@ const list = sessionCommand({
 const verify = sessionCommand({
   ...ROW,
   name: 'KAHUNA.BACKUP|VERIFY',
-  summary: 'Checks every byte of a backup and its bases; without an id, of the newest backup and the archive',
+  summary: 'Verifies a backup and its base backups. Without an id, verifies the newest backup and the archive.',
   complexity: 'O(N) where N is the size of the files',
   arity: -3,
   args: [text('place'), optional(text('id'))],
@@ -80,7 +80,7 @@ const verify = sessionCommand({
 const remove = sessionCommand({
   ...ROW,
   name: 'KAHUNA.BACKUP|DELETE',
-  summary: 'Deletes a backup that is not the base of another',
+  summary: 'Deletes a backup, unless another backup is based on it.',
   complexity: 'O(N) where N is the number of backups and of its files',
   arity: 4,
   args: [text('place'), text('id')],
@@ -94,7 +94,7 @@ const remove = sessionCommand({
 const status = sessionCommand({
   ...ROW,
   name: 'KAHUNA.BACKUP|STATUS',
-  summary: 'Shows the CREATE, VERIFY or DELETE that runs on this node, and the last one that has ended',
+  summary: 'Shows the CREATE, VERIFY or DELETE running on this node, and the last one that finished.',
   complexity: 'O(1)',
   arity: 2,
   args: [],
@@ -105,7 +105,7 @@ const status = sessionCommand({
 const cancel = sessionCommand({
   ...ROW,
   name: 'KAHUNA.BACKUP|CANCEL',
-  summary: 'Stops the CREATE, VERIFY or DELETE that runs on this node; returns 1, or 0 if none does',
+  summary: 'Cancels the CREATE, VERIFY or DELETE running on this node. Returns 1, or 0 if none is running.',
   complexity: 'O(1)',
   arity: 2,
   args: [],

@@ -18,7 +18,7 @@ const FAMILY = { group: 'kahuna', since: '0.1.0' } as const;
 const moment = sessionCommand({
   ...FAMILY,
   name: 'KAHUNA.BACKUP|MOMENT',
-  summary: 'Returns the present timestamp of all keys, users, functions and scripts; take a hold before',
+  summary: 'Returns the current timestamp of all keys, users, functions and scripts. Acquire a hold first.',
   complexity: 'O(N) where N is the number of partitions',
   flags: ['admin', 'noscript', 'no_multi'],
   arity: 2,
@@ -30,7 +30,7 @@ const moment = sessionCommand({
 const page = sessionCommand({
   ...FAMILY,
   name: 'KAHUNA.BACKUP|PAGE',
-  summary: 'Returns the next cursor and a page of all that existed at a held moment; the first and last cursor are 0',
+  summary: 'Returns the next cursor and a page of all data that existed at a held timestamp.',
   complexity: 'O(N) where N is the size of the page, about 512 KiB',
   flags: ['admin', 'noscript', 'no_multi'],
   arity: 4,
@@ -51,8 +51,7 @@ const page = sessionCommand({
 const changes = sessionCommand({
   ...FAMILY,
   name: 'KAHUNA.BACKUP|CHANGES',
-  summary:
-    'Returns the next cursor and a page of all changes after a held moment and up to a later one; the first and last cursor are 0',
+  summary: 'Returns the next cursor and a page of the changes after a held timestamp, up to a later one.',
   complexity: 'O(N) for all pages, where N is the number of keys and of the elements of changed keys',
   flags: ['admin', 'noscript', 'no_multi'],
   arity: 5,
@@ -79,11 +78,8 @@ function momentAt(argv: readonly Buffer[], index: number): Timestamp {
 }
 
 export const kahunaBackupCommands = [
-  sessionContainer({ ...FAMILY, name: 'KAHUNA.BACKUP', summary: 'Commands that make and manage backups' }, [
-    ...backupPlaceCommands,
-    changes,
-    helpCommand('KAHUNA.BACKUP', FAMILY),
-    moment,
-    page,
-  ]),
+  sessionContainer(
+    { ...FAMILY, name: 'KAHUNA.BACKUP', summary: 'A container for commands that create and manage backups.' },
+    [...backupPlaceCommands, changes, helpCommand('KAHUNA.BACKUP', FAMILY), moment, page],
+  ),
 ] as const;

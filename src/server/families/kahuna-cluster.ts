@@ -20,8 +20,7 @@ const time = sessionCommand({
   name: 'KAHUNA.TIME',
   group: 'kahuna',
   since: '0.1.0',
-  summary:
-    "The cluster's timestamp: what was acknowledged before is seen at it, and nothing that is asked for after the answer",
+  summary: 'Returns a timestamp that covers all writes acknowledged before the call and none sent after it.',
   complexity: 'O(N) where N is the number of partitions: two round trips, and a small write in each',
   flags: ['noscript', 'fast'],
   arity: 1,
@@ -34,7 +33,7 @@ const explain = sessionCommand({
   name: 'KAHUNA.EXPLAIN',
   group: 'kahuna',
   since: '0.1.0',
-  summary: 'Tells where a command would run, without running it',
+  summary: 'Shows where a command would run, without running it.',
   complexity: 'O(N) where N is the number of keys',
   flags: ['loading', 'stale'],
   arity: -2,
@@ -86,7 +85,7 @@ const nodes = sessionCommand({
   name: 'KAHUNA.CLUSTER|NODES',
   group: 'kahuna',
   since: '0.1.0',
-  summary: 'The members of the cluster, as maps',
+  summary: 'Returns the members of the cluster, one map for each.',
   complexity: 'O(N) where N is the number of nodes',
   flags: ['loading', 'stale'],
   arity: 2,
@@ -119,7 +118,7 @@ const partitions = sessionCommand({
   name: 'KAHUNA.CLUSTER|PARTITIONS',
   group: 'kahuna',
   since: '0.1.0',
-  summary: 'The partitions, their slots, replicas and leaders, as maps',
+  summary: 'Returns the partitions with their slots, replicas and leaders, one map for each.',
   complexity: 'O(N) where N is the number of partitions',
   flags: ['loading', 'stale'],
   arity: 2,
@@ -158,10 +157,13 @@ const help = helpCommand('KAHUNA.CLUSTER', { group: 'kahuna', since: '0.1.0' });
 export const kahunaClusterCommands = [
   explain,
   time,
-  sessionContainer({ name: 'KAHUNA.CLUSTER', group: 'kahuna', since: '0.1.0', summary: 'Commands about the cluster' }, [
-    help,
-    nodes,
-    partitions,
-    ...shapeCommands,
-  ]),
+  sessionContainer(
+    {
+      name: 'KAHUNA.CLUSTER',
+      group: 'kahuna',
+      since: '0.1.0',
+      summary: 'A container for commands that inspect and change the cluster.',
+    },
+    [help, nodes, partitions, ...shapeCommands],
+  ),
 ] as const;

@@ -18,7 +18,7 @@ const acquire = sessionCommand({
   name: 'KAHUNA.HOLD|ACQUIRE',
   group: 'kahuna',
   since: '0.1.0',
-  summary: 'Keeps what was there at a moment and later readable for as long as the lease is renewed; 0 is the present',
+  summary: 'Retains history from a timestamp onward while the lease is renewed. Timestamp 0 means now.',
   complexity: 'O(N) where N is the number of partitions: a small write in each',
   flags: ['noscript', 'no_multi'],
   arity: 6,
@@ -46,7 +46,7 @@ const renew = sessionCommand({
   name: 'KAHUNA.HOLD|RENEW',
   group: 'kahuna',
   since: '0.1.0',
-  summary: 'Renews the lease of a hold; returns 1, or 0 if it is gone',
+  summary: 'Renews the lease of a hold. Returns 1, or 0 if it no longer exists.',
   complexity: 'O(1)',
   flags: ['noscript', 'no_multi'],
   arity: 5,
@@ -62,7 +62,7 @@ const release = sessionCommand({
   name: 'KAHUNA.HOLD|RELEASE',
   group: 'kahuna',
   since: '0.1.0',
-  summary: 'Ends a hold; returns 1, or 0 if it is gone already',
+  summary: 'Releases a hold. Returns 1, or 0 if it no longer exists.',
   complexity: 'O(1)',
   flags: ['noscript', 'no_multi'],
   arity: 3,
@@ -75,7 +75,7 @@ const list = sessionCommand({
   name: 'KAHUNA.HOLD|LIST',
   group: 'kahuna',
   since: '0.1.0',
-  summary: 'Lists the holds: who holds which moment, and for how long',
+  summary: 'Lists the holds with their holders, timestamps and leases.',
   complexity: 'O(N) where N is the number of holds',
   flags: ['noscript', 'no_multi'],
   arity: 2,
@@ -98,7 +98,7 @@ const floor = sessionCommand({
   name: 'KAHUNA.HOLD|FLOOR',
   group: 'kahuna',
   since: '0.1.0',
-  summary: 'Returns the oldest timestamp that can be read of all keys',
+  summary: 'Returns the oldest timestamp at which all keys can be read.',
   complexity: 'O(N) where N is the number of partitions',
   flags: ['noscript', 'no_multi'],
   arity: 2,
@@ -128,7 +128,12 @@ function deadlineOf(session: Session): number {
 
 export const kahunaHoldsCommands = [
   sessionContainer(
-    { name: 'KAHUNA.HOLD', group: 'kahuna', since: '0.1.0', summary: 'Commands about holds of the past' },
+    {
+      name: 'KAHUNA.HOLD',
+      group: 'kahuna',
+      since: '0.1.0',
+      summary: 'A container for commands on holds, which retain history.',
+    },
     [acquire, floor, help, list, release, renew],
   ),
 ] as const;

@@ -13,10 +13,10 @@ const CHANGE = {
 } as const;
 
 const NODE_CHANGES = [
-  ['remove', 'Has a node hand over its leaderships and replicas, and leave the cluster'],
-  ['drain', 'Has a node hand over its leaderships and replicas, and stay a member'],
-  ['replace', 'Lets a new machine join under the name of a lost node, and take its replicas'],
-  ['activate', 'Takes DRAIN or REPLACE back: the node may have replicas again'],
+  ['remove', 'Moves all leaders and replicas off a node, and removes it from the cluster.'],
+  ['drain', 'Moves all leaders and replicas off a node. The node remains a member.'],
+  ['replace', 'Lets a new machine join under the name of a lost node and take over its replicas.'],
+  ['activate', 'Cancels DRAIN or REPLACE, so that the node can host replicas again.'],
 ] as const;
 
 const nodeCommands = NODE_CHANGES.map(([change, summary]) =>
@@ -33,7 +33,7 @@ const nodeCommands = NODE_CHANGES.map(([change, summary]) =>
 const move = sessionCommand({
   ...CHANGE,
   name: 'KAHUNA.CLUSTER|MOVE',
-  summary: 'Moves a replica of a partition to another node, where the balancer leaves it',
+  summary: 'Moves a replica of a partition to another node and pins it there, so the balancer does not move it.',
   arity: 7,
   args: [integer('partition'), after('FROM', text('source')), after('TO', text('target'))],
   run: ({ context: { cluster } }, argv) => {
@@ -45,7 +45,7 @@ const move = sessionCommand({
 const replication = sessionCommand({
   ...CHANGE,
   name: 'KAHUNA.CLUSTER|REPLICATION',
-  summary: 'Sets the number of replicas of all partitions, or of one',
+  summary: 'Sets the replication factor of all partitions, or of one.',
   arity: -3,
   args: [integer('factor'), optional(after('PARTITION', integer('partition')))],
   run: ({ context: { cluster } }, argv) => {
@@ -58,7 +58,7 @@ const replication = sessionCommand({
 const split = sessionCommand({
   ...CHANGE,
   name: 'KAHUNA.CLUSTER|SPLIT',
-  summary: 'Splits a partition in two, before a slot or in the middle of its slots',
+  summary: 'Splits a partition in two, before the given slot or in the middle of its slot range.',
   complexity: 'O(N) where N is the number of keys that get a new partition',
   arity: -3,
   args: [integer('partition'), optional(integer('slot'))],
@@ -71,7 +71,7 @@ const split = sessionCommand({
 const merge = sessionCommand({
   ...CHANGE,
   name: 'KAHUNA.CLUSTER|MERGE',
-  summary: 'Makes one new partition of two whose slots are neighbours, on the nodes of the first',
+  summary: 'Merges two partitions with adjacent slots into a new one, on the nodes of the first.',
   complexity: 'O(1), plus a move of the other partition if it is on other nodes',
   arity: 4,
   args: [integer('partition'), integer('other')],
@@ -81,7 +81,7 @@ const merge = sessionCommand({
 const transfer = sessionCommand({
   ...CHANGE,
   name: 'KAHUNA.CLUSTER|TRANSFER',
-  summary: 'Has a node lead a partition, from now on and after each restart',
+  summary: 'Transfers the leadership of a partition to a node, which remains the preferred leader after restarts.',
   arity: 4,
   args: [integer('partition'), text('node')],
   run: (session, argv) => {
@@ -93,8 +93,7 @@ const transfer = sessionCommand({
 const balance = sessionCommand({
   ...CHANGE,
   name: 'KAHUNA.CLUSTER|BALANCE',
-  summary:
-    "Shows the balancer's next steps and their reasons, pauses or resumes it, or gives it back what MOVE and TRANSFER have pinned",
+  summary: 'Shows the plan of the balancer, pauses or resumes it, or removes the pins set by MOVE and TRANSFER.',
   arity: 3,
   args: [oneOf('action', token('PLAN'), token('PAUSE'), token('RESUME'), token('UNPIN'))],
   run: ({ context: { cluster } }, argv) => {

@@ -27,7 +27,7 @@ const begin = sessionCommand({
   name: 'KAHUNA.TX|BEGIN',
   group: 'kahuna',
   since: '0.1.0',
-  summary: 'Begins a transaction: the commands of this connection run inside it until COMMIT or ROLLBACK',
+  summary: 'Begins a transaction. The commands of this connection run inside it until COMMIT or ROLLBACK.',
   complexity: 'O(1)',
   flags: ['noscript', 'no_multi'],
   arity: -2,
@@ -60,8 +60,7 @@ const commit = sessionCommand({
   name: 'KAHUNA.TX|COMMIT',
   group: 'kahuna',
   since: '0.1.0',
-  summary:
-    'Applies the transaction, all of it at one moment, and answers with its commit timestamp; or CONFLICT, and nothing of it',
+  summary: 'Commits the transaction atomically and returns its timestamp, or fails with CONFLICT without effect.',
   complexity: 'O(N) where N is the number of keys, and two round trips inside the cluster',
   flags: ['noscript', 'no_multi'],
   arity: 2,
@@ -79,7 +78,7 @@ const rollback = sessionCommand({
   name: 'KAHUNA.TX|ROLLBACK',
   group: 'kahuna',
   since: '0.1.0',
-  summary: 'Ends the transaction; nothing of it is applied',
+  summary: 'Rolls back the transaction and discards its writes.',
   complexity: 'O(1)',
   flags: ['noscript', 'no_multi'],
   arity: 2,
@@ -95,7 +94,7 @@ const status = sessionCommand({
   name: 'KAHUNA.TX|STATUS',
   group: 'kahuna',
   since: '0.1.0',
-  summary: 'Shows the transaction of this connection',
+  summary: 'Shows the state of the transaction on this connection.',
   complexity: 'O(N) where N is the number of keys',
   flags: ['noscript', 'no_multi'],
   arity: 2,
@@ -193,7 +192,12 @@ function readTimeout(bytes: Buffer): number {
 
 export const kahunaTxCommands = [
   sessionContainer(
-    { name: 'KAHUNA.TX', group: 'kahuna', since: '0.1.0', summary: 'Commands of interactive transactions' },
+    {
+      name: 'KAHUNA.TX',
+      group: 'kahuna',
+      since: '0.1.0',
+      summary: 'A container for commands on interactive transactions.',
+    },
     [begin, commit, rollback, status, help],
   ),
 ] as const;

@@ -32,8 +32,7 @@ const watch = sessionCommand({
   name: 'KAHUNA.WATCH',
   group: 'kahuna',
   since: '0.1.0',
-  summary:
-    'Returns the changes of one key, or of all with a prefix, after a revision, and the revision from which to go on; $ is the present',
+  summary: 'Returns the changes to a key or prefix after a revision ($ means now), and the revision to resume at.',
   complexity: 'O(N) where N is the number of changes; O(N) in all keys if the changes are not in memory any more',
   flags: ['readonly', 'blocking', 'noscript', 'no_multi'],
   categories: ['read'],
