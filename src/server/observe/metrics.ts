@@ -49,25 +49,25 @@ const METRICS: readonly Metric[] = [
   {
     name: 'kahuna_up_seconds',
     type: 'gauge',
-    help: 'Time since the server was built.',
+    help: 'Time since the server started.',
     read: ({ platform, startedMs }) => (platform.clock.monotonicMs() - startedMs) / 1000,
   },
   {
     name: 'kahuna_ready',
     type: 'gauge',
-    help: '1 if every partition on this node knows a leader.',
+    help: '1 if every partition on this node has a known leader.',
     read: ({ cluster }) => (cluster.isReady ? 1 : 0),
   },
   {
     name: 'kahuna_ephemeral_generation',
     type: 'gauge',
-    help: 'Rises when the ephemeral keys and locks begin anew, empty; 0 if they were never used.',
+    help: 'Increases each time ephemeral storage starts empty; 0 if it has never been used.',
     read: ({ cluster }) => cluster.ephemeral.generation,
   },
   {
     name: 'kahuna_ephemeral_bytes',
     type: 'gauge',
-    help: 'Memory of the ephemeral keys and locks on this node, as ephemeral-memory counts it.',
+    help: 'Memory of the ephemeral keys and locks on this node, as counted against ephemeral-memory.',
     read: ({ cluster }) => cluster.ephemeral.usedBytes,
   },
   {
@@ -79,25 +79,25 @@ const METRICS: readonly Metric[] = [
   {
     name: 'kahuna_disk_free_bytes',
     type: 'gauge',
-    help: 'Free space of the disk with the data directory.',
+    help: 'Free space on the disk that holds the data directory.',
     read: ({ cluster }) => cluster.disk.freeBytes,
   },
   {
     name: 'kahuna_disk_total_bytes',
     type: 'gauge',
-    help: 'Size of that disk; 0 if its file system reports none.',
+    help: 'Size of the disk that holds the data directory; 0 if its file system reports none.',
     read: ({ cluster }) => cluster.disk.totalBytes,
   },
   {
     name: 'kahuna_disk_reserve_bytes',
     type: 'gauge',
-    help: 'Free space below which writes that add data are refused.',
+    help: 'Free space below which writes that add data are rejected.',
     read: ({ cluster }) => cluster.disk.reserveBytes,
   },
   {
     name: 'kahuna_info',
     type: 'gauge',
-    help: 'Always 1; the labels tell versions and names.',
+    help: 'Always 1. The labels give the software version, the node name and the cluster id.',
     read: ({ cluster, version }) => [
       { labels: { version, node: cluster.self.name, cluster: cluster.clusterId }, value: 1 },
     ],
@@ -106,25 +106,25 @@ const METRICS: readonly Metric[] = [
   {
     name: 'kahuna_clients_blocked',
     type: 'gauge',
-    help: 'Clients in a blocking command.',
+    help: 'Clients that are waiting in a blocking command.',
     read: ({ clients }) => clients.blockedCount(),
   },
   {
     name: 'kahuna_connections_total',
     type: 'counter',
-    help: 'Client connections accepted or refused.',
+    help: 'Client connections received, whether accepted or refused.',
     read: ({ stats }) => stats.connectionsReceived,
   },
   {
     name: 'kahuna_connections_refused_total',
     type: 'counter',
-    help: 'Refused by maxclients or protected mode.',
+    help: 'Client connections refused because of maxclients, protected mode or user-limits.',
     read: ({ stats }) => stats.connectionsRejected,
   },
   {
     name: 'kahuna_disconnections_total',
     type: 'counter',
-    help: 'Connections that the server closed, by reason.',
+    help: 'Connections closed by the server, by reason: output-limit, idle, protocol or failure.',
     read: ({ stats }) => [
       { labels: { reason: 'output-limit' }, value: stats.outputLimitDisconnects },
       { labels: { reason: 'idle' }, value: stats.idleDisconnects },
@@ -135,7 +135,7 @@ const METRICS: readonly Metric[] = [
   {
     name: 'kahuna_authentication_failures_total',
     type: 'counter',
-    help: 'Failed AUTH and HELLO AUTH.',
+    help: 'Failed logins with AUTH or HELLO AUTH.',
     read: ({ stats }) => stats.authFailures,
   },
   {
@@ -165,25 +165,27 @@ const METRICS: readonly Metric[] = [
   {
     name: 'kahuna_commands_rejected_total',
     type: 'counter',
-    help: 'Commands refused before they ran, by command.',
+    help: 'Commands rejected before execution, by command.',
     read: perCommand((entry) => entry.stats.rejected),
   },
   {
     name: 'kahuna_command_blocking',
     type: 'gauge',
-    help: '1 for each command in kahuna_command_seconds whose time may include a wait that the client asked for.',
+    help: '1 for each command in kahuna_command_seconds whose latency may include a wait requested by the client.',
     read: perCommand((entry) => (entry.stats.histogram !== null && mayWait(entry) ? 1 : 0)),
   },
   {
     name: 'kahuna_errors_total',
     type: 'counter',
-    help: 'Error replies, by the first word.',
+    help: 'Error replies, by error prefix.',
     read: ({ stats }) => [...stats.errorsByPrefix].map(([prefix, value]) => ({ labels: { prefix }, value })),
   },
   {
     name: 'kahuna_memory_bytes',
     type: 'gauge',
-    help: 'Memory, by kind.',
+    help:
+      'Memory, by kind: process (resident set), used (JavaScript heap and buffers), values (cached keys and ' +
+      'values), values-max (their limit, maxmemory) or clients.',
     read: (server) => {
       const report = memoryReport(server);
       return [
@@ -198,7 +200,7 @@ const METRICS: readonly Metric[] = [
   {
     name: 'kahuna_cpu_seconds_total',
     type: 'counter',
-    help: 'Processor time of the process.',
+    help: 'CPU time of the process, by mode: user or system.',
     read: ({ facts }) => {
       const { systemSeconds, userSeconds } = facts.cpu();
       return [
@@ -210,7 +212,7 @@ const METRICS: readonly Metric[] = [
   {
     name: 'kahuna_lookups_total',
     type: 'counter',
-    help: 'Keys that commands looked up to read them, at leaders on this node, by result.',
+    help: 'Keys looked up for reading by leaders on this node, by result: hit (the key exists) or miss.',
     read: ({ cluster: { keyspaceStats } }) => [
       { labels: { result: 'hit' }, value: keyspaceStats.hits },
       { labels: { result: 'miss' }, value: keyspaceStats.misses },
@@ -219,37 +221,39 @@ const METRICS: readonly Metric[] = [
   {
     name: 'kahuna_expired_keys_total',
     type: 'counter',
-    help: 'Keys deleted because their time had come, at leaders on this node.',
+    help: 'Expired keys deleted by leaders on this node.',
     read: ({ cluster }) => cluster.keyspaceStats.expiredKeys,
   },
   {
     name: 'kahuna_transactions_committed_total',
     type: 'counter',
-    help: 'Transactions across partitions that this node has committed.',
+    help: 'Cross-partition transactions committed by this node.',
     read: ({ cluster }) => cluster.transactionStats.committed,
   },
   {
     name: 'kahuna_transactions_conflicts_total',
     type: 'counter',
-    help: 'Attempts at them that were given up because of other work.',
+    help: 'Attempts at cross-partition transactions that were aborted by a conflict. Most are retried.',
     read: ({ cluster }) => cluster.transactionStats.conflicts,
   },
   {
     name: 'kahuna_transactions_settled_total',
     type: 'counter',
-    help: 'Transactions of silent coordinators that leaders on this node have settled.',
+    help: 'Transactions resolved by leaders on this node because the coordinator did not respond.',
     read: ({ cluster }) => cluster.transactionStats.settled,
   },
   {
     name: 'kahuna_timestamps_refused_total',
     type: 'counter',
-    help: 'Commit timestamps that were too far ahead of the time here: a clock is wrong.',
+    help:
+      'Commit timestamps rejected for being too far ahead of the time on this node, which indicates a wrong ' +
+      'clock.',
     read: ({ cluster }) => cluster.keyspaceStats.refusedTimestamps,
   },
   {
     name: 'kahuna_resident_evictions_total',
     type: 'counter',
-    help: 'Values that left memory for others, at leaders on this node; they stay in the database.',
+    help: 'Values dropped from memory by leaders on this node to make room for others. They remain on disk.',
     read: ({ cluster }) => cluster.keyspaceStats.residentEvictions,
   },
   {
@@ -261,19 +265,19 @@ const METRICS: readonly Metric[] = [
   {
     name: 'kahuna_cluster_version',
     type: 'gauge',
-    help: 'Version of the cluster, which decides the data format and the messages in use.',
+    help: 'Cluster version, which determines the data format and the messages in use.',
     read: ({ cluster }) => cluster.version,
   },
   {
     name: 'kahuna_node_newest_version',
     type: 'gauge',
-    help: 'Newest version of the cluster that the build of this node knows.',
+    help: 'Highest cluster version that the software on this node supports.',
     read: ({ cluster }) => cluster.self.newestVersion,
   },
   {
     name: 'kahuna_node_connected',
     type: 'gauge',
-    help: '1 if this node has a link to the peer.',
+    help: '1 if this node is connected to the peer.',
     read: ({ cluster }) =>
       cluster
         .nodes()
@@ -282,74 +286,81 @@ const METRICS: readonly Metric[] = [
   {
     name: 'kahuna_partition_replicas_connected',
     type: 'gauge',
-    help: 'Replicas of the partition on this node and on those that it has a link to.',
+    help: 'Replicas of the partition that are on this node or on nodes connected to it.',
     read: perPartition(({ connected }) => connected),
   },
   {
     name: 'kahuna_partition_replicas_missing',
     type: 'gauge',
-    help: 'Connected replicas that the partition lacks to its replication factor, or to the number of nodes.',
+    help:
+      'How many connected replicas the partition is short of its replication factor, or of the number of nodes ' +
+      'if that is lower.',
     read: perPartition(missingReplicas),
   },
   {
     name: 'kahuna_partition_moving',
     type: 'gauge',
-    help: '1 while a replica of the partition is added, moved or removed.',
+    help: '1 while a replica of the partition is being added, moved or removed.',
     read: perPartition(({ state }) => (state === 'moving' ? 1 : 0)),
   },
   {
     name: 'kahuna_partition_splitting',
     type: 'gauge',
-    help: '1 while the partition is split.',
+    help: '1 while the partition is being split.',
     read: perPartition(({ state }) => (state === 'splitting' ? 1 : 0)),
   },
   {
     name: 'kahuna_partition_merging',
     type: 'gauge',
-    help: '1 while the partition is merged with another.',
+    help: '1 while the partition is being merged with another.',
     read: perPartition(({ state }) => (state === 'merging' ? 1 : 0)),
   },
   {
     name: 'kahuna_replica_leader',
     type: 'gauge',
-    help: '1 if the replica leads its partition.',
+    help: '1 if the replica is the leader of its partition.',
     read: perReplica((replica) => (replica.role === 'leader' ? 1 : 0)),
   },
-  { name: 'kahuna_replica_term', type: 'gauge', help: 'Raft term.', read: perReplica((replica) => replica.term) },
+  {
+    name: 'kahuna_replica_term',
+    type: 'gauge',
+    help: 'Current Raft term of the replica.',
+    read: perReplica((replica) => replica.term),
+  },
   {
     name: 'kahuna_replica_commit_index',
     type: 'gauge',
-    help: 'Last log index known to be committed.',
+    help: 'Highest Raft log index known to be committed.',
     read: perReplica((replica) => replica.commitIndex),
   },
   {
     name: 'kahuna_replica_applied_index',
     type: 'gauge',
-    help: 'Last log index applied.',
+    help: 'Highest Raft log index applied to the database.',
     read: perReplica((replica) => replica.appliedIndex),
   },
   {
     name: 'kahuna_replica_last_index',
     type: 'gauge',
-    help: 'Last log index.',
+    help: 'Index of the last entry in the Raft log.',
     read: perReplica((replica) => replica.lastIndex),
   },
   {
     name: 'kahuna_replica_log_bytes',
     type: 'gauge',
-    help: 'Size of the log in memory.',
+    help: 'Size of the Raft log held in memory.',
     read: perReplica((replica) => replica.logBytes),
   },
   {
     name: 'kahuna_replica_resident_keys',
     type: 'gauge',
-    help: 'Keys in memory.',
+    help: 'Keys of the replica that are cached in memory.',
     read: perReplica((replica) => replica.residentKeys),
   },
   {
     name: 'kahuna_replica_quarantined',
     type: 'gauge',
-    help: '1 if the data of the replica is damaged and waits to be rebuilt.',
+    help: '1 if the replica is damaged and is waiting to be rebuilt.',
     read: perReplica((replica) => (replica.isQuarantined ? 1 : 0)),
   },
   {
@@ -361,19 +372,21 @@ const METRICS: readonly Metric[] = [
   {
     name: 'kahuna_backup_running',
     type: 'gauge',
-    help: '1 while KAHUNA.BACKUP CREATE, VERIFY or DELETE runs on this node.',
+    help: '1 while KAHUNA.BACKUP CREATE, VERIFY or DELETE is running on this node.',
     read: ({ backupJobs }) => (backupJobs.running === null ? 0 : 1),
   },
   {
     name: 'kahuna_backup_failures_total',
     type: 'counter',
-    help: 'KAHUNA.BACKUP CREATE and VERIFY that failed or were stopped.',
+    help: 'KAHUNA.BACKUP CREATE and VERIFY commands that failed or were canceled.',
     read: ({ backupJobs }) => backupJobs.failureCount,
   },
   {
     name: 'kahuna_backup_last_success_seconds',
     type: 'gauge',
-    help: 'Start of the last good KAHUNA.BACKUP CREATE of this process, in seconds since 1970; 0 = there was none.',
+    help:
+      'Unix time at which the last successful KAHUNA.BACKUP CREATE of this process started, by backup location; ' +
+      '0 if there was none.',
     read: ({ backupJobs, settings }) =>
       [...settings.values['backup-place'].keys()].map((place) => ({
         labels: { place },
@@ -383,31 +396,31 @@ const METRICS: readonly Metric[] = [
   {
     name: 'kahuna_history_kept',
     type: 'gauge',
-    help: '1 if older versions of values are kept on this node.',
+    help: '1 if this node retains old versions of values.',
     read: ({ cluster }) => (cluster.historyReport.isKept ? 1 : 0),
   },
   {
     name: 'kahuna_history_floor_seconds',
     type: 'gauge',
-    help: 'Oldest moment that the data of this node is whole of, in seconds since 1970.',
+    help: 'Oldest point in time at which all data on this node can be read, as Unix time.',
     read: ({ cluster }) => msOfTimestamp(cluster.historyReport.floor) / 1000,
   },
   {
     name: 'kahuna_history_held_floor_seconds',
     type: 'gauge',
-    help: 'Oldest moment that is held (KAHUNA.HOLD), in seconds since 1970; 0 = none is.',
+    help: 'Oldest point in time protected by a hold (KAHUNA.HOLD), as Unix time; 0 if there is no hold.',
     read: ({ cluster }) => msOfTimestamp(cluster.historyReport.heldFloor) / 1000,
   },
   {
     name: 'kahuna_scrub_rounds_total',
     type: 'counter',
-    help: 'Partitions led here that were compared with their other replicas from end to end.',
+    help: 'Complete comparisons of a partition led by this node with its other replicas.',
     read: ({ cluster }) => cluster.scrub.report.rounds,
   },
   {
     name: 'kahuna_scrub_ranges_total',
     type: 'counter',
-    help: 'Ranges compared; incomplete ones lacked some replica.',
+    help: 'Key ranges compared, by result: complete, or incomplete if a replica did not take part.',
     read: ({ cluster: { scrub } }) => [
       { labels: { result: 'complete' }, value: scrub.report.ranges - scrub.report.incompleteRanges },
       { labels: { result: 'incomplete' }, value: scrub.report.incompleteRanges },
@@ -416,33 +429,45 @@ const METRICS: readonly Metric[] = [
   {
     name: 'kahuna_scrub_records_total',
     type: 'counter',
-    help: 'Records compared.',
+    help: 'Records compared between replicas.',
     read: ({ cluster }) => cluster.scrub.report.records,
   },
   {
     name: 'kahuna_scrub_mismatches_total',
     type: 'counter',
-    help: 'Ranges in which replicas differed.',
+    help: 'Key ranges in which replicas differed.',
     read: ({ cluster }) => cluster.scrub.report.mismatches,
   },
   {
     name: 'kahuna_scrub_undecided_total',
     type: 'counter',
-    help: 'Ranges in which replicas differed and no majority could say which is right.',
+    help: 'Key ranges in which replicas differed and no majority agreed.',
     read: ({ cluster }) => cluster.scrub.report.undecided,
   },
   {
     name: 'kahuna_scrub_condemned_total',
     type: 'counter',
-    help: 'Replicas that differed from most others and were told to rebuild themselves.',
+    help: 'Replicas that differed from the majority and were told to rebuild.',
     read: ({ cluster }) => cluster.scrub.report.condemned,
   },
   {
     name: 'kahuna_scrub_last_round_seconds',
     type: 'gauge',
-    help: 'When the last round ended, in seconds since 1970; 0 = none has.',
+    help: 'Unix time at which the last scrub round ended; 0 if none has.',
     read: ({ cluster }) => cluster.scrub.report.lastRoundAtMs / 1000,
   },
+];
+
+const COMMAND_LATENCY = {
+  name: 'kahuna_command_seconds',
+  type: 'histogram',
+  help: 'Time from the dispatch of a command to its reply, including replication.',
+} as const;
+
+/** Every metric, for docs/reference/metrics.md. */
+export const METRIC_DESCRIPTIONS: readonly Readonly<Record<'name' | 'type' | 'help', string>>[] = [
+  ...METRICS,
+  COMMAND_LATENCY,
 ];
 
 export function renderMetrics(server: ServerParts): string {
@@ -459,7 +484,7 @@ export function renderMetrics(server: ServerParts): string {
 
 /** All buckets of each command that was called, filled or not: quantiles are computed from rates of each bucket. */
 function commandLatencies(server: ServerParts): string {
-  const name = 'kahuna_command_seconds';
+  const { name, type, help } = COMMAND_LATENCY;
   let lines = '';
   for (const { fullName: command, stats } of server.table.all()) {
     if (stats.histogram === null) continue;
@@ -472,7 +497,7 @@ function commandLatencies(server: ServerParts): string {
     lines += line(`${name}_sum`, { labels: { command }, value: stats.usec / 1e6 });
     lines += line(`${name}_count`, { labels: { command }, value: total });
   }
-  return lines === '' ? '' : header(name, 'histogram', 'Time from dispatch to answer, replication included.') + lines;
+  return lines === '' ? '' : header(name, type, help) + lines;
 }
 
 function header(name: string, type: string, help: string): string {
