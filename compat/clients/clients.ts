@@ -11,7 +11,7 @@ import { findTool, findToolOrSay } from '../harness/tools.ts';
 
 export interface Client {
   readonly folder: string;
-  /** Its name in docs/compatibility.md. */
+  /** Its name in docs/reference/compatibility.md. */
   readonly title: string;
   /** Its npm package. */
   readonly npm?: string;
@@ -23,7 +23,7 @@ export interface Client {
   readonly cluster: boolean;
   /** Of three nodes; default: one. */
   readonly partitions?: 8;
-  /** Runs for docs/compatibility.md only. */
+  /** Runs for docs/reference/compatibility.md only. */
   readonly isForTable?: true;
 }
 

@@ -20,7 +20,7 @@ const OPTIONS = {
   only: { default: '', doc: 'clients to run, separated by commas' },
   target: { default: '', doc: 'host:port,host:port of servers that run already; only the first two columns' },
   'no-install': { default: false, doc: 'do not run npm ci' },
-  table: { default: false, doc: 'try all of them, also frameworks, and write docs/compatibility.md' },
+  table: { default: false, doc: 'try all of them, also frameworks, and write docs/reference/compatibility.md' },
 } as const;
 
 const PROGRAM_TIMEOUT_MS = 90_000;

@@ -1,4 +1,4 @@
-/** Writes the table of docs/compatibility.md from the results of a run. */
+/** Writes the table of docs/reference/compatibility.md from the results of a run. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
@@ -8,7 +8,7 @@ import { CLIENTS, versionOf } from './clients.ts';
 /** 'ok', 'skipped', '' where a column does not apply, or the failure. */
 export type Cell = string;
 
-const PAGE = join(PROJECT_FOLDER, 'docs/compatibility.md');
+const PAGE = join(PROJECT_FOLDER, 'docs/reference/compatibility.md');
 const BEGIN = '<!-- clients: begin (generated: npm run compat -- --clients) -->\n';
 const END = '<!-- clients: end -->\n';
 const HEAD = '| client or framework | version | one node | three nodes, eight partitions | leader killed | as a cluster client |\n|---|---|---|---|---|---|\n';

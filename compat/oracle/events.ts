@@ -13,7 +13,7 @@ import { itemsOf, printable } from '../harness/resp.ts';
 import { waitFor } from '../harness/wait.ts';
 
 const TIMEOUT_MS = 15_000;
-/** Without `new` and `keymiss`, which differ (docs/differences.md). */
+/** Without `new` and `keymiss`, which differ (docs/reference/differences.md). */
 const CLASSES = 'AKE';
 const MARK = 'end of the events';
 
