@@ -448,7 +448,7 @@ export const SETTINGS = {
     doc:
       'Free disk space below which writes that add data are rejected. With 0, the reserve is chosen ' +
       'automatically: 544 MB with the default file sizes, or less on a disk smaller than 4 GB. See ' +
-      '[troubleshooting](../operations/troubleshooting.md).',
+      '[troubleshooting](../operations/troubleshooting.md#a-full-disk).',
   }),
   'version-retention': ownLive('storage', {
     kind: duration({ min: 0, max: 365 * DAY }),
