@@ -6,7 +6,7 @@ import { AssertionFailure, rethrowIfBug } from '../../src/base/assert.ts';
 import { KahunaError } from '../../src/base/errors.ts';
 import { whenSettled } from '../../src/base/when-settled.ts';
 
-const RULES = new URL('../../eslint-rules.js', import.meta.url).href;
+const RULES = new URL('../../tools/eslint-rules.js', import.meta.url).href;
 
 async function complaints(code: string): Promise<readonly (string | null)[]> {
   const { noIgnoredError } = (await import(RULES)) as { noIgnoredError: Rule.RuleModule };

@@ -1,4 +1,4 @@
-/** Mocha loads this file before the tests, in each of its processes (.mocharc.json). */
+/** Mocha loads this file before the tests, in each of its processes (see "mocha" in package.json). */
 import fc from 'fast-check';
 import type { Context } from 'mocha';
 import { TEST_SEED } from './seed.ts';

@@ -1,20 +1,20 @@
 /**
- * Proves that the diagram in docs/architecture.md shows the actual imports between rooms. REWRITE=1 renews it. Imports
- * of base/, config/ and resp/ are left out: every room may have them, and they would hide the rest.
+ * Proves that the diagram in docs/architecture.md shows the actual imports between layers. REWRITE=1 renews it. Imports
+ * of base/, config/ and resp/ are left out: every layer may have them, and they would hide the rest.
  */
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
-import { ROOMS } from '../../rooms.cjs';
+import { LAYERS } from '../../tools/layers.js';
 import { filesUnder, projectUrl, readProjectFile } from './tree.ts';
 
 const PAGE = 'docs/architecture.md';
-const BEGIN = '<!-- rooms: begin (generated: REWRITE=1 npx mocha test/tidy/diagram.test.ts) -->';
-const END = '<!-- rooms: end -->';
+const BEGIN = '<!-- layers: begin (generated: REWRITE=1 npx mocha test/tidy/diagram.test.ts) -->';
+const END = '<!-- layers: end -->';
 const COMMON = new Set(['base', 'config', 'resp']);
 
-/** `from --> to` for each pair of rooms with an import, type imports too, in the order of rooms.cjs. */
-function roomEdges(): string[] {
-  const rooms = Object.keys(ROOMS);
+/** `from --> to` for each pair of layers with an import, type imports too, in the order of tools/layers.js. */
+function layerEdges(): string[] {
+  const layers = Object.keys(LAYERS);
   const edges = new Set<string>();
   for (const { path, text } of filesUnder('src', ['.ts'])) {
     const [, from = ''] = path.split('/');
@@ -25,17 +25,17 @@ function roomEdges(): string[] {
   }
   const rank = (edge: string): number => {
     const [from = '', to = ''] = edge.split(' --> ');
-    return rooms.indexOf(from) * 100 + rooms.indexOf(to);
+    return layers.indexOf(from) * 100 + layers.indexOf(to);
   };
   return [...edges].sort((a, b) => rank(b) - rank(a));
 }
 
 function diagram(): string {
-  return [BEGIN, '```mermaid', 'graph TD', ...roomEdges().map((edge) => `  ${edge}`), '```', END].join('\n');
+  return [BEGIN, '```mermaid', 'graph TD', ...layerEdges().map((edge) => `  ${edge}`), '```', END].join('\n');
 }
 
 describe('docs/architecture.md', () => {
-  it('shows the imports between rooms', () => {
+  it('shows the imports between layers', () => {
     const page = readProjectFile(PAGE);
     const begin = page.indexOf(BEGIN);
     const end = page.indexOf(END);

@@ -1,6 +1,6 @@
 /** House rules that no compiler checks, so that they cannot rot: each test reads the tree and lists what breaks one. */
 import assert from 'node:assert/strict';
-import { ROOMS } from '../../rooms.cjs';
+import { LAYERS } from '../../tools/layers.js';
 import { filesUnder, foldersIn, readProjectFile, type SourceFile } from './tree.ts';
 
 const LINES_MAX = 800;
@@ -55,22 +55,22 @@ describe('house rules', () => {
     assert.deepEqual(linesThat(source, /^import '/), []);
   });
 
-  it('every folder of src is a room of rooms.cjs, and test mirrors them', () => {
-    const rooms = Object.keys(ROOMS);
+  it('every folder of src is a layer of tools/layers.js, and test mirrors them', () => {
+    const layers = Object.keys(LAYERS);
     assert.deepEqual(
-      foldersIn('src').filter((name) => !rooms.includes(name)),
+      foldersIn('src').filter((name) => !layers.includes(name)),
       [],
     );
     const others = ['compat', 'contracts', 'docs', 'doubles', 'fuzz', 'scenarios', 'simulation', 'tidy', 'support'];
     assert.deepEqual(
-      foldersIn('test').filter((name) => !rooms.includes(name) && !others.includes(name)),
+      foldersIn('test').filter((name) => !layers.includes(name) && !others.includes(name)),
       [],
     );
   });
 
-  it('every folder of a room with floors is one of them', () => {
-    for (const [room, { floors }] of Object.entries(ROOMS)) {
-      if (floors !== undefined) assert.deepEqual(foldersIn(`src/${room}`).sort(), [...floors].sort());
+  it('every folder of a layer with sublayers is one of them', () => {
+    for (const [layer, { sublayers }] of Object.entries(LAYERS)) {
+      if (sublayers !== undefined) assert.deepEqual(foldersIn(`src/${layer}`).sort(), [...sublayers].sort());
     }
   });
 

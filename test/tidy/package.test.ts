@@ -21,14 +21,15 @@ it('each program of src/bin is in package.json', () => {
 it('npx builds nothing: a program that is not built yet says what to do', () => {
   const folder = mkdtempSync(join(tmpdir(), 'kahuna-npx-'));
   try {
-    for (const file of ['package.json', 'prepare.js']) {
+    mkdirSync(join(folder, 'tools'));
+    for (const file of ['package.json', 'tools/prepare.js']) {
       copyFileSync(fileURLToPath(new URL(`../../${file}`, import.meta.url)), join(folder, file));
     }
     mkdirSync(join(folder, 'dist/bin'), { recursive: true });
     writeFileSync(join(folder, 'dist/bin/kahuna-server.js'), 'built');
     const run = (file: string): ReturnType<typeof spawnSync> =>
       spawnSync(process.execPath, [file], { cwd: folder, env: { ...process.env, npm_command: 'exec' } });
-    assert.equal(run('prepare.js').status, 0);
+    assert.equal(run('tools/prepare.js').status, 0);
     assert.equal(readFileSync(join(folder, 'dist/bin/kahuna-server.js'), 'utf8'), 'built');
     const { status, stderr } = run('dist/bin/kahuna-cluster.js');
     assert.deepEqual([status, String(stderr)], [1, 'Kahuna is not built yet. Run: npm ci\n']);

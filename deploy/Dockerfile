@@ -1,7 +1,8 @@
-# One node: docker build -t kahuna . && docker run -p 6379:6379 -v kahuna:/data kahuna
+# An image for one node. Build it from the root of a checkout: docker build -f deploy/Dockerfile -t kahuna .
 FROM node:20-slim AS build
 WORKDIR /kahuna
-COPY package.json package-lock.json prepare.js tsconfig.json ./
+COPY package.json package-lock.json tsconfig.json ./
+COPY tools/prepare.js tools/
 COPY src src
 RUN npm ci && npm prune --omit=dev
 

@@ -1,56 +1,17 @@
 /**
- * Rules that find mistakes, in src/ with types: no promise left to itself, no ignored error, no `any`, exhaustive switches,
- * and no way to the world (clock, timers, chance, process, disk, network) except through src/base/platform.ts.
- * Layout is biome's work, directions between rooms are dependency-cruiser's.
+ * Lint rules that find mistakes: unhandled promises, ignored errors, `any` and incomplete switches. The rules that depend
+ * on the layer of a file come from layers.js, and Biome does the formatting. Patterns are relative to the project's root.
  */
-import { builtinModules } from 'node:module';
+import { dirname } from 'node:path';
 import tseslint from 'typescript-eslint';
 import { noIgnoredError } from './eslint-rules.js';
-import { ROOMS } from './rooms.cjs';
-
-const PLATFORM =
-  'Only src/node and the programs above it touch the world; take it from the interfaces of src/base/platform.ts.';
-
-const WORLD_GLOBALS = [
-  'Date',
-  'performance',
-  'process',
-  'setTimeout',
-  'setInterval',
-  'setImmediate',
-  'clearTimeout',
-  'clearInterval',
-  'clearImmediate',
-  'queueMicrotask',
-  'crypto',
-  'fetch',
-  'WebSocket',
-  'console',
-].map((name) => ({ name, message: PLATFORM }));
-
-const NODE_MODULES = builtinModules.filter((name) => !name.startsWith('_') && !name.includes('/')).join('|');
-
-const nodeModuleRules = Object.entries(ROOMS)
-  .filter(([, { node }]) => node !== null)
-  .map(([room, { node, advice }]) => {
-    const allowed = node.map((name) => `(?!${name.slice('node:'.length)}$)`).join('');
-    const message = `${room}/ may import ${node.length === 0 ? 'no node: module' : node.join(', ')}. ${advice}`;
-    return {
-      files: [`src/${room}/**/*.ts`],
-      rules: {
-        'no-restricted-imports': [
-          'error',
-          { patterns: [{ regex: `^(?:node:)?${allowed}(?:${NODE_MODULES})(?:/.*)?$`, message }] },
-        ],
-      },
-    };
-  });
+import { layerLintConfigs } from './layers.js';
 
 export default tseslint.config(
   { ignores: ['dist/', 'node_modules/', 'coverage/', 'compat/clients/', '**/*.js', '**/*.cjs', '**/*.mjs'] },
   ...tseslint.configs.strictTypeChecked,
   {
-    languageOptions: { parserOptions: { projectService: true, tsconfigRootDir: import.meta.dirname } },
+    languageOptions: { parserOptions: { projectService: true, tsconfigRootDir: dirname(import.meta.dirname) } },
     linterOptions: { reportUnusedDisableDirectives: 'error' },
     rules: {
       eqeqeq: 'error',
@@ -79,18 +40,10 @@ export default tseslint.config(
   },
   {
     files: ['src/**/*.ts'],
-    ignores: Object.keys(ROOMS).flatMap((room) => (ROOMS[room].node === null ? [`src/${room}/**`] : [])),
-    rules: {
-      'no-restricted-globals': ['error', ...WORLD_GLOBALS],
-      'no-restricted-properties': ['error', { object: 'Math', property: 'random', message: PLATFORM }],
-    },
-  },
-  {
-    files: ['src/**/*.ts'],
     plugins: { kahuna: { rules: { 'no-ignored-error': noIgnoredError } } },
     rules: { 'kahuna/no-ignored-error': 'error' },
   },
-  ...nodeModuleRules,
+  ...layerLintConfigs,
   // Tests are written quickly and read often: no types are asked of them. A promise left to itself would make one pass unseen.
   {
     files: ['test/**/*.ts', 'compat/**/*.ts'],
