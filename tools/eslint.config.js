@@ -1,6 +1,7 @@
 /**
- * Lint rules that find mistakes: unhandled promises, ignored errors, `any` and incomplete switches. The rules that depend
- * on the layer of a file come from layers.js, and Biome does the formatting. Patterns are relative to the project's root.
+ * Lint rules that find mistakes: unhandled promises, ignored errors, `any` and incomplete switches. The rules that
+ * depend on the layer of a file come from layers.js, and Biome does the formatting. Patterns are relative to the
+ * project's root.
  */
 import { dirname } from 'node:path';
 import tseslint from 'typescript-eslint';
@@ -44,7 +45,7 @@ export default tseslint.config(
     rules: { 'kahuna/no-ignored-error': 'error' },
   },
   ...layerLintConfigs,
-  // Tests are written quickly and read often: no types are asked of them. A promise left to itself would make one pass unseen.
+  // Tests skip most rules that need types, but an unawaited promise could make a failing test pass.
   {
     files: ['test/**/*.ts', 'compat/**/*.ts'],
     rules: {
