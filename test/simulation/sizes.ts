@@ -1,4 +1,4 @@
-/** The sizes for measuring the simulator's speed; see docs/testing.md. */
+/** The sizes for measuring the simulator's speed; see docs/internals/testing.md. */
 import type { Profile } from './profile.ts';
 
 const COMMON: Partial<Profile> = {
