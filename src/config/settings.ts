@@ -164,8 +164,7 @@ export const SETTINGS = {
     kind: integer({ min: 0, max: LONG_MAX }),
     default: 512,
     aliases: ['hash-max-ziplist-entries'],
-    doc:
-      'OBJECT ENCODING reports `listpack` for a hash with at most this many fields, and otherwise ' + '`hashtable`.',
+    doc: 'OBJECT ENCODING reports `listpack` for a hash with at most this many fields, and otherwise ' + '`hashtable`.',
   }),
   'hash-max-listpack-value': redisLive('values', {
     kind: memory({ min: 0, max: LONG_MAX }),
