@@ -63,13 +63,13 @@ class Bench {
       term: TERM,
       core: { isTransferring: false as boolean },
       submit: (job: Parameters<Replica['submit']>[0]) => {
-        leader.tenure.submit(job);
+        leader.leaderState.submit(job);
       },
       cancel: (job: Parameters<Replica['cancel']>[0]) => {
         this.cancelled.push(job.counter);
-        leader.tenure.cancel(job);
+        leader.leaderState.cancel(job);
       },
-      unblock: (...asked: Parameters<Replica['unblock']>) => leader.tenure.unblock(...asked),
+      unblock: (...asked: Parameters<Replica['unblock']>) => leader.leaderState.unblock(...asked),
     };
     this.replica = replica;
     this.#remote = this.nodes.transport(2, {

@@ -103,13 +103,13 @@ class Bench {
         isServing: true,
         term: TERM,
         submit: (job) => {
-          leader.tenure.submit(job);
+          leader.leaderState.submit(job);
         },
-        answerAtOnce: (call, supporter) => leader.tenure.answerAtOnce(call, supporter),
+        answerAtOnce: (call, supporter) => leader.leaderState.answerAtOnce(call, supporter),
         isQuorumWith: (node) => leader.isQuorumWith(node),
         cancel: (job) => {
           this.cancelled.push(group);
-          leader.tenure.cancel(job);
+          leader.leaderState.cancel(job);
         },
       });
     }

@@ -81,11 +81,11 @@ class World {
         const held = this.held.get(group);
         const answer = this.answer(job);
         if (held !== undefined) held.push(job);
-        else if (answer === undefined) this.leader(group).tenure.submit(job);
+        else if (answer === undefined) this.leader(group).leaderState.submit(job);
         else job.owner.complete(job, answer, 0);
       },
       cancelHere: (group, job) => {
-        this.leader(group).tenure.cancel(job);
+        this.leader(group).leaderState.cancel(job);
       },
       giveBack: () => undefined,
       unblockHere: () => false,
@@ -184,7 +184,7 @@ class World {
   async letGo(group: GroupId): Promise<void> {
     const jobs = this.held.get(group) ?? [];
     this.held.delete(group);
-    for (const job of jobs) this.leader(group).tenure.submit(job);
+    for (const job of jobs) this.leader(group).leaderState.submit(job);
     await this.settle();
   }
 
@@ -333,7 +333,7 @@ describe('work of a session across partitions', () => {
     second.submit('lock', ['%TXLOCK', lock.toString('latin1')], { strand: STRANGER });
     world.sendFor(new WriteMark(), 'other', ['INCR', A], ['INCR', B], ['INCR', D]);
     await world.settle();
-    assert.equal(world.leader(1).tenure.locks.partCount, 1, 'it has A and waits for B');
+    assert.equal(world.leader(1).leaderState.locks.partCount, 1, 'it has A and waits for B');
     world.send('append', ['APPEND', A, '0']);
     world.send('exec', ['INCR', C], ['INCR', D]);
     await world.settle();

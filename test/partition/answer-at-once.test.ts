@@ -17,7 +17,7 @@ const SUPPORTER = 2;
 
 function atOnce(leader: TestLeader, key: string, supporter = SUPPORTER): Reply | undefined {
   const argv = [Buffer.from('%'), encodeKeys([{ space: 0, key }])];
-  return leader.tenure.answerAtOnce({ command: readRow, argv, database: 0 }, supporter);
+  return leader.leaderState.answerAtOnce({ command: readRow, argv, database: 0 }, supporter);
 }
 
 async function holding(value: string, ...options: readonly string[]): Promise<World> {
@@ -63,7 +63,7 @@ describe('a read is answered at once', () => {
     const { leader } = await holding('v', 'PX', '100');
     const { length } = leader.entries;
     leader.nowMs += 101;
-    leader.tenure.nextSlice();
+    leader.leaderState.nextSlice();
     assert.equal(atOnce(leader, 'k'), undefined);
     leader.endTurn();
     assert.equal(leader.entries.length, length);
@@ -82,8 +82,8 @@ describe('a read is answered at once', () => {
 });
 
 describe("a client's quick read is answered at once", () => {
-  const get = ({ tenure }: TestLeader, isNoTouch = false): Reply | undefined =>
-    tenure.readAtOnce({
+  const get = ({ leaderState }: TestLeader, isNoTouch = false): Reply | undefined =>
+    leaderState.readAtOnce({
       command: rowOf(['GET']),
       argv: [Buffer.from('GET'), Buffer.from('k')],
       database: 0,
@@ -113,7 +113,7 @@ describe("a client's quick read is answered at once", () => {
     const command = rowOf(words);
     assert.ok(command.isQuickRead);
     const argv = words.map((word) => Buffer.from(word));
-    const rank = () => leader.tenure.readAtOnce({ command, argv, database: 0, protocol: 2, isNoTouch: false });
+    const rank = () => leader.leaderState.readAtOnce({ command, argv, database: 0, protocol: 2, isNoTouch: false });
     assert.equal(rank(), undefined);
     assert.equal(await leader.ask(...words), ':1500');
     assert.equal(rank(), 1_500);
@@ -124,7 +124,7 @@ describe("a client's quick read is answered at once", () => {
     leader.isLeaseValid = true;
     const { hits } = leader.keyspaceStats;
     leader.nowMs += 5_000;
-    leader.tenure.nextSlice();
+    leader.leaderState.nextSlice();
     get(leader, true);
     assert.equal(leader.keyspaceStats.hits, hits + 1);
     assert.equal(await leader.ask('OBJECT', 'IDLETIME', 'k'), ':5');

@@ -14,7 +14,7 @@ async function reported(): Promise<TestLeader> {
 
 /** The strands of the authors in the last entry; 0 = nobody. */
 function strands(leader: TestLeader): Record<string, number> {
-  const authors = leader.tenure.authors.take(leader.entries.length) ?? [];
+  const authors = leader.leaderState.authors.take(leader.entries.length) ?? [];
   return Object.fromEntries(
     [...authors].map(([key, author]) => [key, author === 0 ? 0 : author - authorNumber(NODE, 0)]),
   );
@@ -47,7 +47,7 @@ describe('the author of a change', () => {
     const leader = await TestLeader.create();
     leader.submit('a', ['HSET', 'h', 'f', '1'], { strand: 7 });
     leader.isReported = true;
-    leader.tenure.authors.begin(leader.lastIndex + 2);
+    leader.leaderState.authors.begin(leader.lastIndex + 2);
     leader.submit('b', ['HSET', 'h', 'g', '1'], { strand: 8 });
     await leader.settle();
     assert.deepEqual(strands(leader), {});

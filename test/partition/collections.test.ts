@@ -147,7 +147,7 @@ describe('large collections', () => {
     assert.equal(await leader.ask('HDEL', 'h', 'field:1', 'absent'), ':1');
     assert.equal(await leader.ask('HINCRBY', 'h', 'field:2', '5'), ':7');
     assert.equal(await leader.ask('HLEN', 'h'), ':1000');
-    const resident = leader.tenure.view.residents.get(0, 'h');
+    const resident = leader.leaderState.view.residents.get(0, 'h');
     assert.ok(resident?.value instanceof LargeCollection && !resident.value.isWhole);
     assert.equal((await contentOf(leader, 'h')).length, 1_000);
     assert.ok(resident.value.isWhole);
@@ -173,7 +173,7 @@ describe('large collections', () => {
         if (random.u32() % 4 === 0) leader.begin();
       } while (cursor !== '0');
       for (let i = 0; i < 1_000; i++) assert.equal(met.get(`field:${i}`), 1, `seed ${seed}, field ${i}`);
-      const value = leader.tenure.view.residents.get(0, 'h')?.value;
+      const value = leader.leaderState.view.residents.get(0, 'h')?.value;
       assert.ok(!(value instanceof LargeCollection && value.isWhole), 'nothing needed all of it');
     }
   });

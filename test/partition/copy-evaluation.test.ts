@@ -24,7 +24,7 @@ async function run(leader: TestLeader, argv: readonly string[]): Promise<unknown
   leader.submit('long', argv);
   for (let turns = 0; !leader.replies.has('long'); turns++) {
     assert.ok(turns < 1_000, 'the request is answered');
-    leader.tenure.nextSlice();
+    leader.leaderState.nextSlice();
     leader.endTurn();
     leader.commit();
     await drainPromises();

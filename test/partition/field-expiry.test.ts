@@ -151,7 +151,7 @@ async function pass(leader: TestLeader, ms: number, stepMs = 100): Promise<void>
 }
 
 function valueIn(leader: TestLeader, key: string): LargeCollection {
-  const value = leader.tenure.view.residents.get(0, key)?.value;
+  const value = leader.leaderState.view.residents.get(0, key)?.value;
   assert.ok(value instanceof LargeCollection);
   return value;
 }
@@ -352,7 +352,7 @@ describe('fields that expire', () => {
     leader.nowMs += 500;
     leader.pauses = () => true;
     const turn = (): void => {
-      leader.tenure.nextSlice();
+      leader.leaderState.nextSlice();
       leader.endTurn();
       leader.commit();
     };
@@ -371,7 +371,7 @@ describe('fields that expire', () => {
     const leader = await TestLeader.create();
     await leader.ask('HSET', 'h', 'a', '1', 'b', '2');
     await leader.ask('HPEXPIRE', 'h', '500', 'FIELDS', '1', 'a');
-    const version = leader.tenure.view.residents.get(0, 'h')?.version ?? 0;
+    const version = leader.leaderState.view.residents.get(0, 'h')?.version ?? 0;
     const exec = async (): Promise<string> => {
       leader.submitTransaction('exec', [['HLEN', 'h']], [{ key: 'h', version }]);
       await leader.settle();

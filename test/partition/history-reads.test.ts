@@ -355,7 +355,7 @@ describe('reads of the past', () => {
       throw new KahunaError('DATA_DAMAGED', 'the data store is closed');
     };
     leader.submit('ask', ['KAHUNA.GET', 'k', 'ASOF', String(at)]);
-    leader.tenure.end();
+    leader.leaderState.end();
     await new Promise<void>((resolve) => void setImmediate(resolve));
     assert.equal(reported, undefined);
   });

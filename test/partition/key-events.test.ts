@@ -118,7 +118,7 @@ describe('a key that expires', () => {
       const leader = await leaderFor(ALL);
       leader.submit('set', ['SET', 'k', 'v', 'PX', '2']);
       leader.nowMs += 5;
-      leader.tenure.time.pass();
+      leader.leaderState.time.pass();
       find(leader);
       await leader.settle();
       const [setIndex] = leader.indices.filter((index) => index !== 0);
@@ -130,7 +130,7 @@ describe('a key that expires', () => {
     const leader = await leaderFor('Kx$');
     await leader.ask('SET', 'k', 'v', 'PX', '100');
     leader.nowMs += 101;
-    leader.tenure.nextSlice();
+    leader.leaderState.nextSlice();
     leader.submit('append', ['APPEND', 'k', 'w']);
     await leader.settle();
     assert.deepEqual(eventsWith(leader, 'append'), ['expired k', 'append k']);

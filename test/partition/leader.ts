@@ -18,8 +18,8 @@ import { KeyspaceStats } from '../../src/partition/evaluate/keyspace-stats.ts';
 import { momentRows } from '../../src/partition/evaluate/moment-rows.ts';
 import { participantRows } from '../../src/partition/evaluate/steps/participant.ts';
 import { MemoryBudget } from '../../src/partition/evaluate/resident.ts';
-import type { TenureHost } from '../../src/partition/leader/tenure-host.ts';
-import { Tenure } from '../../src/partition/leader/tenure.ts';
+import type { LeaderHost } from '../../src/partition/leader/leader-host.ts';
+import { LeaderState } from '../../src/partition/leader/leader-state.ts';
 import { PartitionTime } from '../../src/partition/partition-time.ts';
 import { answersOf } from '../../src/partition/records/entry-format.ts';
 import { NO_TRANSACTIONS, readOpenTransactions } from '../../src/partition/records/open-transactions.ts';
@@ -69,7 +69,7 @@ export interface JobFields {
   readonly supporter?: number;
 }
 
-export class TestLeader implements TenureHost {
+export class TestLeader implements LeaderHost {
   readonly group = GROUP;
   readonly node = 1;
   readonly commandTimeoutMs = 5_000;
@@ -124,7 +124,7 @@ export class TestLeader implements TenureHost {
   readonly replies = new Map<string, Reply>();
   onAnswer: ((name: string, reply: Reply, index: LogIndex) => void) | null = null;
   readonly retried: Job[] = [];
-  tenure: Tenure;
+  leaderState: LeaderState;
   #counter = 0;
   /** Log index of the write behind each of `answers`; 0 = none. */
   readonly indices: number[] = [];
@@ -190,7 +190,7 @@ export class TestLeader implements TenureHost {
       state,
       events: {
         applied: (index) => {
-          this.tenure.applied(index);
+          this.leaderState.applied(index);
         },
         damaged: (error) => {
           throw error;
@@ -199,11 +199,11 @@ export class TestLeader implements TenureHost {
         confStateAfter: () => state.confState,
       },
     });
-    this.tenure = new Tenure(this, state, NO_TRANSACTIONS);
+    this.leaderState = new LeaderState(this, state, NO_TRANSACTIONS);
   }
 
   // -------------------------------------------------------------------------------------------------------------
-  // TenureHost
+  // LeaderHost
 
   get lastIndex(): LogIndex {
     return this.entries.length;
@@ -314,16 +314,16 @@ export class TestLeader implements TenureHost {
     job.waitedMs = fields.waitedMs ?? 0;
     job.supporter = fields.supporter ?? 0;
     this.#names.set(job, name);
-    this.tenure.submit(job);
+    this.leaderState.submit(job);
     return job;
   }
 
   /** Ends the turn; confirms leadership for the reads of the round that starts. */
   endTurn(): void {
-    this.tenure.closeBatch();
-    const context = this.tenure.answers.reads.startRound(this.nowMs, false);
-    if (context !== 0) this.tenure.answers.reads.confirm(context);
-    this.tenure.answers.releaseReads();
+    this.leaderState.closeBatch();
+    const context = this.leaderState.answers.reads.startRound(this.nowMs, false);
+    if (context !== 0) this.leaderState.answers.reads.confirm(context);
+    this.leaderState.answers.releaseReads();
   }
 
   /** Commits everything in the log; the answers leave. */
@@ -331,16 +331,16 @@ export class TestLeader implements TenureHost {
     for (let index = this.commitIndex + 1; index <= upTo; index++) {
       this.commitIndex = index;
       this.applier.enqueue({ type: 0, term: 1, index, data: this.entries[index - 1] as Uint8Array });
-      this.tenure.answers.committed(index);
+      this.leaderState.answers.committed(index);
     }
-    this.tenure.answers.releaseReads();
+    this.leaderState.answers.releaseReads();
   }
 
   /** Ends turns, commits and applies until nothing is left to do. */
   async settle(): Promise<void> {
     for (let rounds = 0, last = 40; rounds < Math.min(last, 10_000); rounds++) {
       const before = this.entries.length;
-      this.tenure.nextSlice();
+      this.leaderState.nextSlice();
       this.endTurn();
       this.commit();
       await drainPromises();
@@ -366,27 +366,27 @@ export class TestLeader implements TenureHost {
 
   /** Ends the tenure, and begins another one with the applied state. */
   begin(): readonly Job[] {
-    const jobs = this.tenure.end();
+    const jobs = this.leaderState.end();
     this.time.logged(this.applier.state.timeMs);
-    this.tenure = new Tenure(this, this.applier.state, NO_TRANSACTIONS);
+    this.leaderState = new LeaderState(this, this.applier.state, NO_TRANSACTIONS);
     return jobs;
   }
 
   /** Another leader, in another term, takes over the open transactions. */
   async takeOver(): Promise<readonly Job[]> {
-    const jobs = this.tenure.end();
+    const jobs = this.leaderState.end();
     this.term++;
     this.time.logged(this.applier.state.timeMs);
     const open = await readOpenTransactions(this.data, this.reader, SLOTS.first);
-    this.tenure = new Tenure(this, this.applier.state, open);
+    this.leaderState = new LeaderState(this, this.applier.state, open);
     return jobs;
   }
 
   /** Drops all clean keys from memory. */
   evictAll(): void {
     this.budget.limitBytes = 1;
-    this.tenure.applied(this.appliedIndex);
-    this.tenure.applied(this.appliedIndex);
+    this.leaderState.applied(this.appliedIndex);
+    this.leaderState.applied(this.appliedIndex);
     this.budget.limitBytes = 0;
   }
 
@@ -400,7 +400,7 @@ export class TestLeader implements TenureHost {
     while (this.#wakeAtMs <= untilMs) {
       this.nowMs = Math.max(this.nowMs, this.#wakeAtMs);
       this.#wakeAtMs = Number.POSITIVE_INFINITY;
-      this.wakeAt(Math.max(this.tenure.runDue(), this.nowMs + WAKE_GAP_MS));
+      this.wakeAt(Math.max(this.leaderState.runDue(), this.nowMs + WAKE_GAP_MS));
     }
     this.nowMs = untilMs;
   }

@@ -116,7 +116,7 @@ describe('lists at a leader', () => {
     assert.equal(await leader.ask('LSET', 'queue', '-1', 'y'), '+OK');
     await leader.ask('LRANGE', 'queue', '-2', '-1');
     assert.deepEqual(leader.replies.get('ask'), ['2998', 'y']);
-    const value = leader.tenure.view.residents.get(0, 'queue')?.value;
+    const value = leader.leaderState.view.residents.get(0, 'queue')?.value;
     assert.ok(value instanceof LargeCollection && !value.isWhole);
   });
 
@@ -126,7 +126,7 @@ describe('lists at a leader', () => {
     for (let at = 0; at < all.length; at += 1_000) await leader.ask('RPUSH', 'queue', ...all.slice(at, at + 1_000));
     leader.begin();
     for (let i = 0; i < 28; i++) await leader.ask('LPOP', 'queue', '1000');
-    const value = leader.tenure.view.residents.get(0, 'queue')?.value;
+    const value = leader.leaderState.view.residents.get(0, 'queue')?.value;
     assert.ok(value instanceof LargeCollection && !value.isWhole);
     // It has gaps from now on.
     assert.equal(await leader.ask('LREM', 'queue', '1', '29000'), ':1');

@@ -24,7 +24,7 @@ async function filled(): Promise<TestLeader> {
 }
 
 async function turn(leader: TestLeader): Promise<void> {
-  leader.tenure.nextSlice();
+  leader.leaderState.nextSlice();
   leader.endTurn();
   leader.commit();
   await drainPromises();

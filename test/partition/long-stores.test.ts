@@ -32,7 +32,7 @@ async function filled(seed = 1): Promise<TestLeader> {
 }
 
 async function turn(leader: TestLeader): Promise<void> {
-  leader.tenure.nextSlice();
+  leader.leaderState.nextSlice();
   leader.endTurn();
   leader.commit();
   leader.pass(10);
@@ -168,7 +168,7 @@ describe('a long write of a collection', () => {
   });
 
   for (const [how, end] of [
-    ['its client is gone', (leader, job) => void leader.tenure.cancel(job)],
+    ['its client is gone', (leader, job) => void leader.leaderState.cancel(job)],
     ['the leader changes', (leader) => void leader.begin()],
   ] as const satisfies readonly (readonly [
     string,
@@ -224,7 +224,7 @@ describe('a long write of a collection', () => {
           if (pick(4) === 0) leader.submit('move', ['SMOVE', 'a', 'c', members[pick(500)] ?? '']);
           if (pick(4) === 0) leader.submit('move', ['SMOVE', 'c', 'a', members[pick(500)] ?? '']);
           if (pick(90) === 0) leader.evictAll();
-          if (pick(90) === 0) for (const job of leader.begin()) leader.tenure.submit(job);
+          if (pick(90) === 0) for (const job of leader.begin()) leader.leaderState.submit(job);
           await turn(leader);
         }
         assert.equal(leader.replies.get('store'), 500, `seed ${seed}, round ${round}`);

@@ -49,7 +49,7 @@ describe('a long string that is written ahead', () => {
     for (let i = 0; leader.answers.length === 0 || !leader.answers.some((answer) => answer.startsWith('long')); i++) {
       assert.ok(i < 1_000);
       leader.submit(`short${i}`, ['SET', `short${i}`, '1']);
-      leader.tenure.nextSlice();
+      leader.leaderState.nextSlice();
       leader.endTurn();
       leader.commit();
       await drainPromises();
@@ -66,7 +66,7 @@ describe('a long string that is written ahead', () => {
       const leader = await TestLeader.create();
       leader.submit('long', ['SET', 'k', valueOf('a')]);
       for (let i = 0; i < 100 && leader.answers.length === 0; i++) {
-        leader.tenure.nextSlice();
+        leader.leaderState.nextSlice();
         leader.endTurn();
         leader.pass(commitMs);
         leader.commit();
@@ -144,14 +144,14 @@ describe('a long string that is written ahead', () => {
     const begin = async (): Promise<ReturnType<TestLeader['submit']>> => {
       const job = leader.submit('gone', ['SET', 'k', valueOf('a')]);
       for (let i = 0; i < 3; i++) {
-        leader.tenure.nextSlice();
+        leader.leaderState.nextSlice();
         leader.endTurn();
         leader.commit();
         await drainPromises();
       }
       return job;
     };
-    leader.tenure.cancel(await begin());
+    leader.leaderState.cancel(await begin());
     await leader.settle();
     await begin();
     assert.ok((await recordsUnderIds(leader)) > 0);
@@ -167,9 +167,9 @@ describe('a long string that is written ahead', () => {
     leader.submit('long', ['SET', 'k', valueOf('a')]);
     let seen = 0;
     for (let i = 0; i < 100 && leader.answers.length === 0; i++) {
-      leader.tenure.nextSlice();
+      leader.leaderState.nextSlice();
       const found = (await keysUnderIds(leader)).map(elementAt);
-      assert.equal(leader.tenure.swept.sweep(found).count, 0, `after ${i} slices`);
+      assert.equal(leader.leaderState.swept.sweep(found).count, 0, `after ${i} slices`);
       seen = found.length;
       leader.endTurn();
       leader.commit();

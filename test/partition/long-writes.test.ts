@@ -33,7 +33,7 @@ describe('a write of a long value', () => {
   it('goes into the log only while few bytes of others are uncommitted there, and short ones pass', async () => {
     const leader = await TestLeader.create();
     const turn = (): void => {
-      leader.tenure.nextSlice();
+      leader.leaderState.nextSlice();
       leader.endTurn();
     };
     const value = 'x'.repeat(2 * LONG_WRITE_BYTES);
@@ -60,7 +60,7 @@ describe('a write of a long value', () => {
     leader.submit('first', ['SET', 'a', value]);
     leader.submit('second', ['SET', 'b', value], { deadlineMs: 2 * leader.commandTimeoutMs });
     for (let turn = 0; turn < 20; turn++) {
-      leader.tenure.nextSlice();
+      leader.leaderState.nextSlice();
       leader.endTurn();
       leader.pass(leader.commandTimeoutMs / 8);
     }
@@ -111,7 +111,7 @@ describe('a write of a long value', () => {
   it('is refused once, also if it was woken while it waited', async () => {
     const leader = await TestLeader.create();
     leader.isBackedUp = true;
-    leader.tenure.evaluate(leader.submit('long', ['SET', 'k', LONG]));
+    leader.leaderState.evaluate(leader.submit('long', ['SET', 'k', LONG]));
     leader.pass(2 * leader.commandTimeoutMs);
     assert.equal(leader.answers.length, 1);
   });

@@ -20,7 +20,7 @@ async function pausing(): Promise<TestLeader> {
 /** Runs turns until no work is left. */
 async function turn(leader: TestLeader, count = 40): Promise<void> {
   for (let i = 0; i < count; i++) {
-    leader.tenure.nextSlice();
+    leader.leaderState.nextSlice();
     leader.endTurn();
     leader.commit();
     await drainPromises();
@@ -42,11 +42,11 @@ describe('an evaluation that spans turns', () => {
     leader.submit('set', ['SET', 'a', '2']);
     leader.submit('then', ['GET', 'a']);
     leader.endTurn();
-    assert.equal(leader.tenure.isOpen, true);
+    assert.equal(leader.leaderState.isOpen, true);
     assert.deepEqual(leader.answers, []);
     assert.equal(leader.entries.length, 0, 'a part of it is in the log');
     assert.equal(
-      leader.tenure.answerAtOnce({ command: rowOf(['GET']), argv: bytes('GET', 'a'), database: 0 }, 2),
+      leader.leaderState.answerAtOnce({ command: rowOf(['GET']), argv: bytes('GET', 'a'), database: 0 }, 2),
       undefined,
     );
     await turn(leader);
@@ -58,10 +58,10 @@ describe('an evaluation that spans turns', () => {
   it('may begin between two slices: nothing else is evaluated meanwhile then, either', async () => {
     const leader = await pausing();
     leader.submit('mset', ['MSET', ...manyKeys(100), 'long', 'x'.repeat(LONG_WRITE_BYTES)]);
-    leader.tenure.nextSlice();
-    assert.equal(leader.tenure.isOpen, true);
+    leader.leaderState.nextSlice();
+    assert.equal(leader.leaderState.isOpen, true);
     assert.equal(
-      leader.tenure.answerAtOnce({ command: rowOf(['GET']), argv: bytes('GET', 'a'), database: 0 }, 2),
+      leader.leaderState.answerAtOnce({ command: rowOf(['GET']), argv: bytes('GET', 'a'), database: 0 }, 2),
       undefined,
     );
     await turn(leader, 300);
@@ -98,7 +98,7 @@ describe('an evaluation that spans turns', () => {
     await leader.ask('SET', 'n', '7');
     const exec = leader.submitTransaction('exec', EXEC);
     const get = leader.submit('get', ['GET', 'n']);
-    leader.tenure.nextSlice();
+    leader.leaderState.nextSlice();
     assert.deepEqual(leader.begin(), [exec, get]);
     leader.pauses = () => false;
     assert.equal(await leader.ask('MGET', 'a', 'n', 'b'), '*3 $-1 $1 7 $-1');
@@ -108,11 +108,11 @@ describe('an evaluation that spans turns', () => {
     const leader = await pausing();
     leader.submitTransaction('exec', EXEC);
     leader.submit('get', ['GET', 'n']);
-    leader.tenure.nextSlice();
-    leader.tenure.interrupt();
+    leader.leaderState.nextSlice();
+    leader.leaderState.interrupt();
     leader.endTurn();
     assert.equal(leader.entries.length, 0);
-    leader.tenure.goOn();
+    leader.leaderState.goOn();
     await turn(leader);
     assert.deepEqual(leader.answers, ['exec: *3 +OK :1 +OK', 'get: $1 1']);
   });
@@ -121,7 +121,7 @@ describe('an evaluation that spans turns', () => {
     const leader = await pausing();
     const exec = leader.submitTransaction('exec', EXEC);
     leader.submit('get', ['GET', 'a']);
-    leader.tenure.cancel(exec);
+    leader.leaderState.cancel(exec);
     await turn(leader);
     assert.deepEqual(leader.answers, ['get: $-1']);
   });
@@ -154,7 +154,7 @@ describe('an evaluation that spans turns', () => {
     leader.submit('get', ['GET', 'a']);
     for (let i = 0; i < 2; i++) {
       leader.pass(leader.commandTimeoutMs - 1);
-      leader.tenure.nextSlice();
+      leader.leaderState.nextSlice();
     }
     await turn(leader);
     assert.deepEqual(leader.answers, ['exec: *3 +OK :1 +OK', 'get: $1 1']);
@@ -201,7 +201,7 @@ describe('an evaluation that spans turns', () => {
       ['INCR', 'n'],
       ['INCR', 'n'],
     ]);
-    assert.equal(leader.tenure.unblock(late, 'timeout'), true);
+    assert.equal(leader.leaderState.unblock(late, 'timeout'), true);
     assert.equal(leader.answers.length, 0, 'evaluated while another evaluation had the view');
     await turn(leader);
     assert.deepEqual(
@@ -234,7 +234,7 @@ describe('a script that spans turns', () => {
     const { leader, run } = await scripted();
     run('script', `redis.call('set', 'a', '1') ${LOOP} redis.call('incr', 'a') ${LOOP} return redis.call('get', 'a')`);
     leader.submit('get', ['GET', 'a']);
-    assert.equal(leader.tenure.isOpen, true);
+    assert.equal(leader.leaderState.isOpen, true);
     await turn(leader);
     assert.deepEqual(leader.answers, ['script: $1 2', 'get: $1 2']);
   });
@@ -242,7 +242,7 @@ describe('a script that spans turns', () => {
   it('leaves nothing if the tenure ends, and may run again at once', async () => {
     const { leader, run } = await scripted();
     run('script', `redis.call('set', 'a', '1') ${LOOP} return 1`);
-    leader.tenure.nextSlice();
+    leader.leaderState.nextSlice();
     assert.equal(leader.begin().length, 1);
     run('again', `local n = redis.call('incr', 'a') ${LOOP} return n`);
     await turn(leader);
@@ -254,10 +254,10 @@ describe('a script that spans turns', () => {
     run('script', 'while true do end');
     leader.submit('early', ['GET', 'a']);
     leader.submit('repeated', ['SET', 'a', '1'], { isRetry: true });
-    leader.tenure.nextSlice();
+    leader.leaderState.nextSlice();
     assert.deepEqual(leader.answers, []);
     leader.nowMs += 101;
-    leader.tenure.nextSlice();
+    leader.leaderState.nextSlice();
     leader.submit('late', ['SET', 'a', '2']);
     const busy = '-BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.';
     assert.deepEqual(leader.answers.splice(0), [`early: ${busy}`, `late: ${busy}`]);
@@ -287,7 +287,7 @@ describe('a script that spans turns', () => {
     const { leader, run } = await scripted();
     run('script', 'while true do end');
     leader.nowMs += 101;
-    leader.tenure.interrupt();
+    leader.leaderState.interrupt();
     assert.match(leader.answers[0] ?? '', /^script: -TRYAGAIN .*nothing was applied/);
   });
 });

@@ -15,7 +15,7 @@ describe('an anchor', () => {
   it('notes which entry decides', async () => {
     const world = await World.create();
     await world.commit(A, { writes: [put('k', 'v')] });
-    const [decision] = [...world.leader.tenure.decisions.values()];
+    const [decision] = [...world.leader.leaderState.decisions.values()];
     assert.equal(decision?.index, world.leader.entries.length);
   });
 
@@ -36,7 +36,7 @@ describe('an anchor', () => {
   it('leaves no record of a transaction without other participants', async () => {
     const world = await World.create();
     assert.ok((await world.commit(A, { writes: [put('k', 'v')] }, { participants: [] })).isDone);
-    assert.deepEqual([world.recordCount, world.leader.tenure.decisions.size], [0, 0]);
+    assert.deepEqual([world.recordCount, world.leader.leaderState.decisions.size], [0, 0]);
   });
 
   it('decides later than every preparation, and than every change of its own', async () => {
@@ -65,7 +65,7 @@ describe('an anchor', () => {
     );
     world.leader.pass(1_100);
     assert.equal(await world.ask('SET', 'k', 'w'), 'OK');
-    assert.equal(world.leader.tenure.locks.partCount, 0);
+    assert.equal(world.leader.leaderState.locks.partCount, 0);
   });
 
   it('refuses what has changed or is held, and then holds nothing for it', async () => {
@@ -143,7 +143,7 @@ describe('an anchor', () => {
     const a = await world.commit(A, { writes: [put('k', '1')] }, { participants: [2, 3] });
     const b = await world.commit(B, { writes: [put('k', '2')] }, { participants: [4] });
     assert.deepEqual(
-      [...world.leader.tenure.decisions.values()].map(({ id, participants, timestamp }) => ({
+      [...world.leader.leaderState.decisions.values()].map(({ id, participants, timestamp }) => ({
         id,
         participants,
         timestamp,
@@ -156,7 +156,7 @@ describe('an anchor', () => {
     assert.ok((await world.commit(C, { writes: [put('k', '3')] }, { participants: [], settled: [A] })).isDone);
     assert.equal(world.recordCount, 1);
     assert.equal(await world.send('%TXFORGET', encodeIds([B, C]))(), 1);
-    assert.deepEqual([world.recordCount, world.leader.tenure.decisions.size], [0, 0]);
+    assert.deepEqual([world.recordCount, world.leader.leaderState.decisions.size], [0, 0]);
   });
 
   it('keeps no decision in memory that all participants know', async () => {
@@ -164,11 +164,15 @@ describe('an anchor', () => {
     await world.commit(A, { writes: [put('k', '1')] });
     await world.prepare(B, { writes: [put('j', '2')] });
     await world.leader.settle();
-    assert.equal(world.leader.tenure.residentKeys, 3, 'the key that is written, the decision and what is prepared');
+    assert.equal(
+      world.leader.leaderState.residentKeys,
+      3,
+      'the key that is written, the decision and what is prepared',
+    );
     await world.resolve(B, world.laterTimestamp);
     await world.send('%TXFORGET', encodeIds([A]))();
     await world.leader.settle();
-    assert.equal(world.leader.tenure.residentKeys, 2);
+    assert.equal(world.leader.leaderState.residentKeys, 2);
   });
 
   it('keeps a prepared part if its coordinator is refused another key', async () => {
@@ -245,9 +249,9 @@ describe('a command about all keys', () => {
       const job = world.leader.submit('size', ['DBSIZE'], { deadlineMs: world.leader.nowMs + 300 });
       const lock = world.lock(B, ['b'], { waits: true });
       assert.equal(await lock(), WAITING);
-      if (how === 'cancelled') world.leader.tenure.cancel(job);
+      if (how === 'cancelled') world.leader.leaderState.cancel(job);
       else world.leader.pass(310);
-      world.leader.tenure.nextSlice();
+      world.leader.leaderState.nextSlice();
       assert.deepEqual(valuesOf(await lock()), [null], how);
     }
   });
@@ -272,7 +276,7 @@ describe('a command about all keys', () => {
     await world.lock(A, ['k'])();
     const checks = await world.checksOf('k');
     assert.equal(await world.ask('FLUSHALL'), 'OK');
-    assert.equal(world.leader.tenure.locks.partCount, 0);
+    assert.equal(world.leader.leaderState.locks.partCount, 0);
     assert.equal((await world.prepare(A, { checks, writes: [put('k', 'w')] })).isDone, false);
     assert.equal(await world.ask('DBSIZE'), '0');
   });
@@ -336,7 +340,7 @@ describe('a new leader', () => {
     await world.prepare(A, { checks, writes: [put('k', 'v')] });
     await world.prepare(B, { writes: [put('j', 'v')] });
     await world.leader.takeOver();
-    assert.equal(world.leader.tenure.locks.preparedCount, 2);
+    assert.equal(world.leader.leaderState.locks.preparedCount, 2);
     const waiting = [world.plain('GET', 'k'), world.plain('SET', 'read', '2'), world.plain('GET', 'j')];
     for (const answer of waiting) assert.equal(await answer(), WAITING);
     assert.equal(await world.ask('GET', 'read'), '1');
@@ -353,9 +357,9 @@ describe('a new leader', () => {
     const opened = world.leader.transactionsOpened;
     await world.leader.takeOver();
     assert.equal(world.leader.transactionsOpened, opened + 1, 'whoever settles is told');
-    const [decision] = world.leader.tenure.decisions.values();
+    const [decision] = world.leader.leaderState.decisions.values();
     assert.deepEqual([decision?.id, decision?.participants, decision?.timestamp], [A, [2, 3], timestamp]);
-    assert.equal(world.leader.tenure.decisions.size, 1);
+    assert.equal(world.leader.leaderState.decisions.size, 1);
     assert.deepEqual(await world.status(A), { isDone: true, timestamp });
     assert.equal((await world.commit(B, { writes: [put('k', 'w')] })).isDone, false);
   });
@@ -403,6 +407,6 @@ describe('a new leader', () => {
     await world.leader.settle();
     assert.equal(world.recordCount, 1_001);
     await world.leader.takeOver();
-    assert.equal(world.leader.tenure.locks.preparedCount, 1_001);
+    assert.equal(world.leader.leaderState.locks.preparedCount, 1_001);
   });
 });

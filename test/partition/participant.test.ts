@@ -112,7 +112,7 @@ describe('a lock of a transaction', () => {
     await world.lock(A, ['k'])();
     assert.equal(await world.exec(['SET', 'k', 'v'], ['GET', 'long'])(), WAITING);
     void world.release(A);
-    assert.equal(leader.tenure.end().filter(({ transaction }) => transaction !== null).length, 1);
+    assert.equal(leader.leaderState.end().filter(({ transaction }) => transaction !== null).length, 1);
   });
 
   it('has who waited for it, and is woken twice while a long value is read, keep nothing in memory when it is done', async () => {
@@ -128,7 +128,7 @@ describe('a lock of a transaction', () => {
     leader.submit('other', ['SET', 'k', '5']);
     assert.equal(await answer(), '6,3145728');
     leader.evictAll();
-    assert.equal(leader.tenure.residentKeys, 0);
+    assert.equal(leader.leaderState.residentKeys, 0);
   });
 
   it('that is shared has others wait who would change the key, not others who share it', async () => {
@@ -148,7 +148,7 @@ describe('a lock of a transaction', () => {
     assert.equal(valuesOf(await world.lock(B, ['a', 'b', 'c'])()), '(taken)');
     assert.equal(await world.ask('SET', 'a', '1'), 'OK');
     assert.equal(await world.ask('SET', 'c', '1'), 'OK');
-    assert.equal(world.leader.tenure.locks.partCount, 1);
+    assert.equal(world.leader.leaderState.locks.partCount, 1);
   });
 
   it('may be added to, and what was held is let go if another key is taken', async () => {
@@ -206,7 +206,7 @@ describe('a lock of a transaction', () => {
     assert.match(shown(await lock()), /^TRYAGAIN a transaction holds its keys/);
     world.leader.pass(600);
     assert.equal(await set(), WAITING);
-    assert.equal(world.leader.tenure.locks.partCount, 1, 'the lease of the other is over');
+    assert.equal(world.leader.leaderState.locks.partCount, 1, 'the lease of the other is over');
     await world.release(A);
     assert.equal(await set(), 'OK');
   });
@@ -238,7 +238,7 @@ describe('a lock of a transaction', () => {
     assert.equal(await set(), WAITING, 'it was renewed');
     world.leader.pass(200);
     assert.equal(await set(), 'OK');
-    assert.equal(world.leader.tenure.locks.partCount, 0);
+    assert.equal(world.leader.leaderState.locks.partCount, 0);
     assert.equal(await world.release(A), 1, 'what is gone may be released');
   });
 
@@ -256,7 +256,7 @@ describe('a lock of a transaction', () => {
     await world.lock(C, ['c'])();
     assert.ok((await world.prepare(B, { writes: [put('b', '1')] })).isDone);
     const waiting = ['a', 'b', 'c'].map((key) => world.plain('SET', key, 'v'));
-    world.leader.tenure.dropParts(({ id }) => id.node === 5);
+    world.leader.leaderState.dropParts(({ id }) => id.node === 5);
     assert.deepEqual(await Promise.all(waiting.map((answer) => answer())), ['OK', WAITING, WAITING]);
   });
 
@@ -426,7 +426,7 @@ describe('a part that is prepared', () => {
     await world.lock(B, ['w'], { mode: 'read' })();
     assert.equal((await world.prepare(A, { checks: present, writes })).isDone, false, 'somebody reads what it writes');
     await world.release(B);
-    assert.deepEqual([world.leader.tenure.locks.partCount, world.recordCount], [0, 0]);
+    assert.deepEqual([world.leader.leaderState.locks.partCount, world.recordCount], [0, 0]);
     assert.ok((await world.prepare(A, { checks: present, writes })).isDone);
   });
 
@@ -548,8 +548,8 @@ describe('a part that is prepared', () => {
     await world.prepare(A, { writes: [put('k', 'v')] });
     await world.release(A);
     world.leader.pass(LOCK_LEASE_MAX_MS * 2);
-    world.leader.tenure.dropParts(() => true);
-    assert.equal(world.leader.tenure.locks.preparedCount, 1);
+    world.leader.leaderState.dropParts(() => true);
+    assert.equal(world.leader.leaderState.locks.preparedCount, 1);
   });
 
   it('does not keep the time out of the log', async () => {
@@ -557,14 +557,14 @@ describe('a part that is prepared', () => {
     await world.prepare(A, { writes: [put('k', 'v')] });
     const { leader } = world;
     leader.pass(60_000);
-    leader.tenure.writeTime(1_000);
+    leader.leaderState.writeTime(1_000);
     await leader.settle();
     assert.equal(leader.appliedState.timeMs, world.nowMs);
     const { length } = leader.entries;
-    leader.tenure.writeTime(1_000);
+    leader.leaderState.writeTime(1_000);
     await leader.settle();
     assert.equal(leader.entries.length, length, 'it is told already');
-    assert.equal(leader.tenure.locks.preparedCount, 1);
+    assert.equal(leader.leaderState.locks.preparedCount, 1);
     assert.equal(await world.resolve(A, world.laterTimestamp), 1);
   });
 

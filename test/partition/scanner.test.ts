@@ -101,7 +101,7 @@ describe('scanner', () => {
     await leader.ask('SET', 'soon', 'v', 'PX', '50');
     leader.evictAll();
     leader.nowMs += 50;
-    leader.tenure.closeBatch();
+    leader.leaderState.closeBatch();
     assert.deepEqual(list(await leader.ask('KEYS', '*')), ['after']);
     assert.equal(await leader.ask('RANDOMKEY'), '$5 after');
   });

@@ -71,7 +71,7 @@ describe('the keys that leave', () => {
     leader.submit('large', ['HSET', 'h', ...Array.from({ length: 400 }, (_, i) => `f${i}`)]);
     leader.submit('gone', ['DEL', 'k3', 'k4']);
     await leader.settle();
-    const leaving = leader.tenure.countLeaving(MIDDLE);
+    const leaving = leader.leaderState.countLeaving(MIDDLE);
     assert.ok(leaving !== null);
     const snapshot = leader.data.snapshot();
     const before = await countKeys(snapshot, leader.appliedState, { first: MIDDLE, last: 16_383 });

@@ -79,7 +79,7 @@ async function namesIn({ data }: TestLeader, range: RecordRange): Promise<readon
 }
 
 function largeAt(leader: TestLeader, key: string): LargeCollection | null {
-  const value = leader.tenure.view.residents.get(0, key)?.value;
+  const value = leader.leaderState.view.residents.get(0, key)?.value;
   return value instanceof LargeCollection ? value : null;
 }
 
@@ -157,7 +157,7 @@ describe('sorted sets with a stored order', () => {
       await leader.ask('ZADD', 'z', ...members);
       leader.submit('range', ['ZRANGE', 'z', '0', '9']);
       for (let i = 0; i < turns; i++) {
-        leader.tenure.nextSlice();
+        leader.leaderState.nextSlice();
         leader.endTurn();
         leader.commit();
         await drainPromises();

@@ -14,7 +14,7 @@ const MINUTE_MS = 60_000;
 
 /** The number of minutes in which the sweeper reads something. */
 async function minutesOfWalking(leader: TestLeader, minutes: number): Promise<number> {
-  const { swept } = leader.tenure;
+  const { swept } = leader.leaderState;
   const walked = new Set<number>();
   let minute = 0;
   swept.sweep = (records) => {

@@ -53,7 +53,7 @@ describe('the turn of a client that waits in several partitions', () => {
     const taken = world.exec(['BLPOP', 'k', '0'], ['%TXRELEASE', encodeIds([A]).toString('latin1')]);
     assert.equal(await taken(), 'k,x,1');
     assert.deepEqual([await second(), await third(), await fourth()], ['k,y', 'z', WAITING]);
-    assert.equal(world.leader.tenure.locks.isEmpty, true);
+    assert.equal(world.leader.leaderState.locks.isEmpty, true);
     await world.ask('RPUSH', 'j', 'w');
     assert.equal(await fourth(), 'j,w');
   });
@@ -98,10 +98,10 @@ describe('the turn of a client that waits in several partitions', () => {
     const others = Array.from({ length: 20 }, () => world.plain('BLPOP', 'k', '0'));
     await world.ask('RPUSH', 'k', 'x');
     assert.equal(await called(), 0);
-    const { tenure } = world.leader;
-    const evaluate = tenure.evaluate.bind(tenure);
+    const { leaderState } = world.leader;
+    const evaluate = leaderState.evaluate.bind(leaderState);
     let count = 0;
-    tenure.evaluate = (job) => {
+    leaderState.evaluate = (job) => {
       count++;
       evaluate(job);
     };
@@ -120,7 +120,7 @@ describe('the turn of a client that waits in several partitions', () => {
     assert.equal(await second(), WAITING);
     world.leader.pass(200);
     assert.deepEqual([await second(), await third()], [0, WAITING]);
-    world.leader.tenure.dropParts(({ id }) => id.node === B.node);
+    world.leader.leaderState.dropParts(({ id }) => id.node === B.node);
     assert.equal(await third(), 'k,x');
   });
 
@@ -136,7 +136,7 @@ describe('the turn of a client that waits in several partitions', () => {
       job.waitedMs += 100;
       job.firstRunMs = 0;
       job.waits = 0;
-      world.leader.tenure.submit(job);
+      world.leader.leaderState.submit(job);
     }
     await world.ask('RPUSH', 'k', 'x');
     assert.deepEqual([await old(), await young(), await plain()], [0, WAITING, WAITING]);
@@ -150,7 +150,7 @@ describe('the turn of a client that waits in several partitions', () => {
     await world.ask('RPUSH', 'k', 'x');
     assert.deepEqual([await stand(A, ['k'])(), await stand(A, ['k'])()], [0, 0]);
     await world.release(A);
-    assert.equal(world.leader.tenure.locks.isEmpty, true);
+    assert.equal(world.leader.leaderState.locks.isEmpty, true);
   });
 
   it('waits for transactions that hold the key, and they wait for it', async () => {

@@ -17,7 +17,7 @@ import { SnapshotInstaller } from '../../src/cluster/snapshots/snapshot-installe
 import { SnapshotSender } from '../../src/cluster/snapshots/snapshot-sender.ts';
 import { EvaluationView } from '../../src/partition/evaluate/evaluation-view.ts';
 import { TransactionParts } from '../../src/partition/evaluate/transaction-parts.ts';
-import { Tenure } from '../../src/partition/leader/tenure.ts';
+import { LeaderState } from '../../src/partition/leader/leader-state.ts';
 import { Applier } from '../../src/partition/replica/applier.ts';
 import { DataReplacement } from '../../src/partition/replica/data-replacement.ts';
 import { Engine } from '../../src/partition/replica/engine.ts';
@@ -63,7 +63,7 @@ function isNamed(value: unknown): value is { readonly name: unknown } {
 const POINTS = {
   'a leader proposes a batch': before(Replica.prototype, 'propose'),
   'a leadership is handed over': before(RaftCore.prototype, 'transferLeadership'),
-  'a leadership ends': before(Tenure.prototype, 'end'),
+  'a leadership ends': before(LeaderState.prototype, 'end'),
   'a flush of the log begins': before(SegmentedLog.prototype, 'flush'),
   'a flush of the log is durable': before(Replica.prototype, 'persisted'),
   'the log goes on in its next file': before(SegmentFiles.prototype, 'advance'),

@@ -9,7 +9,7 @@ import { KeepAlive } from '../../src/cluster/members/keep-alive.ts';
 import { ClusterNode } from '../../src/cluster/node/cluster-node.ts';
 import { SnapshotReception } from '../../src/cluster/snapshots/snapshot-reception.ts';
 import { Job } from '../../src/partition/evaluate/job.ts';
-import { Tenure } from '../../src/partition/leader/tenure.ts';
+import { LeaderState } from '../../src/partition/leader/leader-state.ts';
 import { KeyLock, TransactionPart } from '../../src/partition/records/key-locks.ts';
 import { RequestLedger } from '../../src/partition/records/request-ledger.ts';
 import { Replica } from '../../src/partition/replica/replica.ts';
@@ -62,7 +62,7 @@ function bounds(clients: number): readonly (readonly [kind: Kind, most: number])
     [ClusterNode, NODES],
     [Replica, NODES * GROUPS],
     // One for each present leadership.
-    [Tenure, GROUPS],
+    [LeaderState, GROUPS],
     [RequestLedger, GROUPS],
     [Alarm, NODES * 2],
     [Channel, LINKS],

@@ -293,7 +293,7 @@ describe('a transaction with a large collection elsewhere', () => {
     const read = world.settled(world.submit(2, ['HMGET', '2hash', 'f1', 'f2', 'f3']));
     world.interfere = () => undefined;
     const recovery = new Recovery(world, () => true);
-    const { locks, decisions } = world.leader(2).tenure;
+    const { locks, decisions } = world.leader(2).leaderState;
     assert.equal(locks.preparedCount, 1);
     recovery.settleDue([
       { group: 2, nowMs: 0, commitIndex: 0, preparedParts: [...locks.parts], openDecisions: [...decisions.values()] },
@@ -325,7 +325,7 @@ describe('a transaction with a large collection elsewhere', () => {
       const world = await withLarge();
       const moments = new MomentReads(world, () => 1);
       const begin = (): InteractiveTransaction => {
-        const moment = isolation === 'snapshot' ? world.leader(2).tenure.view.clock.last : 0;
+        const moment = isolation === 'snapshot' ? world.leader(2).leaderState.view.clock.last : 0;
         const options = { mode, isolation, moment, isReadOnly: false, timeoutMs: 60_000 };
         return new InteractiveTransaction(
           { participants: world, steps: world.steps, moments },

@@ -43,7 +43,7 @@ describe('a transaction over thousands of keys', () => {
   it('is repeated if a partition gives up its part while the keys are locked', async () => {
     let lossesLeft = 3;
     const { world } = await withPauses(() => {
-      if (lossesLeft-- > 0) world.leader(2).tenure.dropParts(() => true);
+      if (lossesLeft-- > 0) world.leader(2).leaderState.dropParts(() => true);
     });
     assert.equal(await world.run(['MSET', ...PAIRS], ['GET', '2key1']), '*2 +OK $1 v');
     await all(world, '$1 v');
@@ -55,8 +55,8 @@ describe('a transaction over thousands of keys', () => {
     const { world } = await withPauses(() => {
       if (interruptionsLeft-- > 0 && interruptionsLeft % 3 === 0) {
         setImmediate(() => {
-          if (world.leader(2).tenure.isOpen) interruptedCount++;
-          world.leader(2).tenure.interrupt();
+          if (world.leader(2).leaderState.isOpen) interruptedCount++;
+          world.leader(2).leaderState.interrupt();
         });
       }
     });

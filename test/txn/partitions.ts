@@ -191,7 +191,7 @@ export class Partitions implements Participants {
     return () => {
       this.lines.push(`${group} withdrawn`);
       this.#waiting.delete(name);
-      leader.tenure.cancel(job);
+      leader.leaderState.cancel(job);
     };
   }
 
@@ -316,10 +316,10 @@ export class Partitions implements Participants {
     for (let quiet = 0, before = -1; quiet < 4; ) {
       let isOpen = false;
       for (const leader of this.leaders.values()) {
-        leader.tenure.nextSlice();
+        leader.leaderState.nextSlice();
         leader.endTurn();
         leader.commit();
-        isOpen ||= leader.tenure.isOpen;
+        isOpen ||= leader.leaderState.isOpen;
       }
       await drainPromises();
       const moved =
@@ -362,9 +362,9 @@ export class Partitions implements Participants {
 
   /** Remaining parts and records, by partition. */
   get leftovers(): readonly string[] {
-    return [...this.leaders].flatMap(([group, { tenure, applier }]) => {
+    return [...this.leaders].flatMap(([group, { leaderState, applier }]) => {
       const records = applier.state.keyCounts[TRANSACTION_SPACE] ?? 0;
-      const parts = [...tenure.locks.parts].map(
+      const parts = [...leaderState.locks.parts].map(
         ({ name, isPrepared }) => `${group}: ${name}${isPrepared ? ' prepared' : ''}`,
       );
       return records === 0 ? parts : [...parts, `${group}: ${records} records`];

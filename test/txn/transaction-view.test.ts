@@ -111,7 +111,7 @@ class Whole {
     if (others.length === 0) this.#leader.submit('one', first);
     else this.#leader.submitTransaction('one', calls);
     for (let rounds = 0; rounds < 3 || !this.#leader.replies.has('one'); rounds++) {
-      this.#leader.tenure.nextSlice();
+      this.#leader.leaderState.nextSlice();
       this.#leader.endTurn();
       this.#leader.commit();
       await new Promise<void>((resolve) => void setImmediate(resolve));

@@ -23,9 +23,9 @@ import { isPauseDue } from '../../base/pause.ts';
 import { newCollectionId } from '../../values/collections/large.ts';
 import type { Batch } from '../evaluate/batch.ts';
 import { AHEAD_UNAPPLIED_BYTES, AHEAD_UNCOMMITTED, ROOM_RETRY_MS } from '../limits.ts';
-import type { TenureHost } from './tenure-host.ts';
-import type { Tenure } from './tenure.ts';
-import type { TenureTime } from './tenure-time.ts';
+import type { LeaderHost } from './leader-host.ts';
+import type { LeaderState } from './leader-state.ts';
+import type { LeaderTime } from './leader-time.ts';
 
 /** Length of a slice in ms, as that of other work between evaluations. */
 const SLICE_MS = 3;
@@ -57,9 +57,9 @@ interface AheadWrite extends AheadContent {
 }
 
 export class AheadWrites {
-  readonly #host: TenureHost;
-  readonly #tenure: Tenure;
-  readonly #time: TenureTime;
+  readonly #host: LeaderHost;
+  readonly #leaderState: LeaderState;
+  readonly #time: LeaderTime;
   /** The first one is being written. */
   readonly #writes: AheadWrite[] = [];
   /** Ids that the sweeper must leave alone until LevelDB holds the entry; Infinity: before `release`. */
@@ -75,9 +75,9 @@ export class AheadWrites {
   /** Bytes since LevelDB was waited for. */
   #bytes = 0;
 
-  constructor(host: TenureHost, tenure: Tenure, time: TenureTime) {
+  constructor(host: LeaderHost, leaderState: LeaderState, time: LeaderTime) {
     this.#host = host;
-    this.#tenure = tenure;
+    this.#leaderState = leaderState;
     this.#time = time;
   }
 
@@ -97,7 +97,7 @@ export class AheadWrites {
 
   /** The id was attached by the present evaluation or an earlier one, or will never be. */
   release(slot: Slot, id: string): void {
-    const { batch, sweeper } = this.#tenure;
+    const { batch, sweeper } = this.#leaderState;
     const index = batch.isEmpty ? this.#host.lastIndex : batch.index;
     for (const kept of this.#kept.keys()) this.keeps(kept);
     this.#kept.set(id, index);
@@ -159,10 +159,10 @@ export class AheadWrites {
 
   /** Writes `room` bytes or a little more. True if all is written. */
   #writeSlice({ slot, id, next, isPatient = false }: AheadWrite, room: number): boolean {
-    const { batch, view } = this.#tenure;
+    const { batch, view } = this.#leaderState;
     const { clock } = this.#host;
     if (!isPatient) this.#host.noteProgress();
-    this.#tenure.beginAside();
+    this.#leaderState.beginAside();
     const target: AheadTarget = { slot, id, timestamp: view.timestamp };
     const sinceMs = clock.monotonicMs();
     const start = batch.position;
@@ -179,7 +179,7 @@ export class AheadWrites {
       this.#bytes += bytes;
       this.#lastIndex = batch.index;
       this.#open.push({ index: batch.index, bytes, sinceMs });
-      this.#tenure.keepChanges();
+      this.#leaderState.keepChanges();
     }
     return !isMore;
   }

@@ -4,7 +4,7 @@
  */
 import type { InSteps } from '../../base/in-steps.ts';
 import { isPauseDue } from '../../base/pause.ts';
-import type { TenureHost } from './tenure-host.ts';
+import type { LeaderHost } from './leader-host.ts';
 
 /** Length of a slice in ms. The write of another client takes several turns until its reply, and waits in each of them. */
 const SLICE_MS = 3;
@@ -12,10 +12,10 @@ const SLICE_MS = 3;
 const OPEN_MAX = 4;
 
 export class Asides {
-  readonly #host: Pick<TenureHost, 'clock' | 'wake' | 'noteProgress'>;
+  readonly #host: Pick<LeaderHost, 'clock' | 'wake' | 'noteProgress'>;
   readonly #works: InSteps<void>[] = [];
 
-  constructor(host: Pick<TenureHost, 'clock' | 'wake' | 'noteProgress'>) {
+  constructor(host: Pick<LeaderHost, 'clock' | 'wake' | 'noteProgress'>) {
     this.#host = host;
   }
 

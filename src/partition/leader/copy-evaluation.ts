@@ -16,7 +16,7 @@ import { RequestAborted } from '../evaluate/evaluation-ends.ts';
 import type { EvaluationView } from '../evaluate/evaluation-view.ts';
 import type { FrozenView } from '../evaluate/frozen-view.ts';
 import type { Job, JobCall } from '../evaluate/job.ts';
-import type { Tenure } from './tenure.ts';
+import type { LeaderState } from './leader-state.ts';
 
 /** Items of an answer that are encoded between two places at which the work may pause. */
 const ITEMS_PER_STEP = 500;
@@ -39,13 +39,13 @@ export interface CopyEvaluation<T extends FrozenView> {
 export type CopyOutcome<T> = { readonly view: T; readonly reply: Reply } | 'unavailable' | 'unfit' | 'failed';
 
 export function* evaluateOnCopies<T extends FrozenView>(
-  tenure: Tenure,
+  leaderState: LeaderState,
   job: Job,
   { call, copy, prepare }: CopyEvaluation<T>,
 ): InSteps<CopyOutcome<T>> {
   let view: T | null = null;
   try {
-    view = copyKeys(tenure, job, copy);
+    view = copyKeys(leaderState, job, copy);
     yield;
     const reply = yield* encoded(yield* evaluated(view, call), job.protocol);
     if (prepare !== undefined) yield* prepare(view);
@@ -53,7 +53,7 @@ export function* evaluateOnCopies<T extends FrozenView>(
   } catch (thrown) {
     if (isExpected(thrown)) return view === null ? 'unavailable' : 'unfit';
     if (thrown instanceof AssertionFailure) throw thrown;
-    const { log, group } = tenure.host;
+    const { log, group } = leaderState.host;
     log.error('evaluation failed', { group, command: call.command.name, error: thrown });
     return 'failed';
   }
@@ -64,9 +64,9 @@ function isExpected(thrown: unknown): boolean {
   return [NotResident, ReplyError, RequestAborted, ReplicaDamaged].some((kind) => thrown instanceof kind);
 }
 
-function copyKeys<T extends FrozenView>(tenure: Tenure, job: Job, copy: (present: EvaluationView) => T): T {
-  const { view } = tenure;
-  tenure.beginAside();
+function copyKeys<T extends FrozenView>(leaderState: LeaderState, job: Job, copy: (present: EvaluationView) => T): T {
+  const { view } = leaderState;
+  leaderState.beginAside();
   view.isNoTouch = job.isNoTouch;
   let copies: T;
   try {
@@ -77,7 +77,7 @@ function copyKeys<T extends FrozenView>(tenure: Tenure, job: Job, copy: (present
   }
   job.observedIndex = view.observedIndex;
   // The look-ups have deleted keys that had expired.
-  if (view.hasChanged) tenure.keepChanges();
+  if (view.hasChanged) leaderState.keepChanges();
   return copies;
 }
 

@@ -13,21 +13,21 @@ import type { EvaluationView } from '../evaluate/evaluation-view.ts';
 import type { ResidentKey } from '../evaluate/resident.ts';
 import { EXPIRED_PER_CYCLE_MAX } from '../limits.ts';
 import { ExpiryHeap } from './expiry-heap.ts';
-import type { TenureTime } from './tenure-time.ts';
-import type { Tenure } from './tenure.ts';
+import type { LeaderTime } from './leader-time.ts';
+import type { LeaderState } from './leader-state.ts';
 
 /** Pause before elements of a key are looked at again, in ms. */
 const BACKED_UP_PAUSE_MS = 100;
 
 export class Expiries {
-  readonly #tenure: Tenure;
-  readonly #time: TenureTime;
+  readonly #leaderState: LeaderState;
+  readonly #time: LeaderTime;
   readonly #heap: ExpiryHeap;
 
-  constructor(tenure: Tenure, time: TenureTime) {
-    this.#tenure = tenure;
+  constructor(leaderState: LeaderState, time: LeaderTime) {
+    this.#leaderState = leaderState;
     this.#time = time;
-    const { residents } = tenure.view;
+    const { residents } = leaderState.view;
     this.#heap = new ExpiryHeap((resident) => residents.get(resident.space, resident.key) === resident);
   }
 
@@ -53,7 +53,7 @@ export class Expiries {
    * deletes them again.
    */
   deleteAgain(): void {
-    const { view } = this.#tenure;
+    const { view } = this.#leaderState;
     view.countsLookups = false;
     this.#deleteEach([...view.expired]);
   }
@@ -64,7 +64,7 @@ export class Expiries {
    * no expired key.
    */
   deleteSeen(): LogIndex {
-    const { view } = this.#tenure;
+    const { view } = this.#leaderState;
     const { expired } = view;
     const { own } = view.parts;
     if (expired.length === 0) return 0;
@@ -73,25 +73,25 @@ export class Expiries {
     view.parts.own = own;
     this.#deleteEach(expired);
     const index = view.evaluatedIndex;
-    if (view.hasChanged) this.#tenure.keepChanges();
+    if (view.hasChanged) this.#leaderState.keepChanges();
     return index;
   }
 
   /** The events of an entry leave before its answers, which carry those of earlier changes: these need an earlier entry. */
   #begin(): void {
-    const { batch, host } = this.#tenure;
-    if (host.eventDemand.classes !== 0 && batch.jobs.length > 0) this.#tenure.closeBatch();
-    this.#tenure.beginAside();
+    const { batch, host } = this.#leaderState;
+    if (host.eventDemand.classes !== 0 && batch.jobs.length > 0) this.#leaderState.closeBatch();
+    this.#leaderState.beginAside();
   }
 
   #deleteEach(expired: EvaluationView['expired']): void {
-    const { view } = this.#tenure;
+    const { view } = this.#leaderState;
     for (const { space, key } of expired) if (view.residents.get(space, key) !== undefined) view.peek(space, key);
   }
 
   /** Deletes the keys whose time has come, and the elements. */
   deleteDue(): void {
-    const { view, host, locks } = this.#tenure;
+    const { view, host, locks } = this.#leaderState;
     this.#begin();
     for (let count = 0; count < EXPIRED_PER_CYCLE_MAX; ) {
       const resident = this.#heap.takeDue(view.nowMs);
@@ -103,7 +103,7 @@ export class Expiries {
       else view.peek(resident.space, resident.key);
       count += resident.value === undefined ? 1 : Math.max(1, before - elementCount(resident));
     }
-    if (view.hasChanged) this.#tenure.keepChanges();
+    if (view.hasChanged) this.#leaderState.keepChanges();
   }
 
   /** Average time to live of a space's keys, in ms, from an even sample of those in memory. */

@@ -13,7 +13,7 @@ import type { Job } from '../evaluate/job.ts';
 import type { ResidentKey } from '../evaluate/resident.ts';
 import { recordKeyOf } from '../records/record-reader.ts';
 import { isSameRequest, isWithin, type ScannedRange } from '../records/scanner.ts';
-import type { TenureHost } from './tenure-host.ts';
+import type { LeaderHost } from './leader-host.ts';
 
 /** Number of keys among which RANDOMKEY chooses. */
 const RANDOM_PAGE_KEYS = 64;
@@ -35,7 +35,7 @@ interface Touched {
 }
 
 export class JobScans {
-  readonly #host: TenureHost;
+  readonly #host: LeaderHost;
   readonly #view: EvaluationView;
   readonly #byJob = new Map<Job, Pages>();
   /** Pages of the job that is being evaluated. */
@@ -45,7 +45,7 @@ export class JobScans {
   #touchedInBatch: ResidentKey[] = [];
   #touched: Touched[] = [];
 
-  constructor(host: TenureHost, view: EvaluationView) {
+  constructor(host: LeaderHost, view: EvaluationView) {
     this.#host = host;
     this.#view = view;
   }

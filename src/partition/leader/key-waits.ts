@@ -18,9 +18,9 @@ import type { Expiries } from './expiries.ts';
 import { refusalOf } from './job-answers.ts';
 import { Parked } from './parked.ts';
 import type { Strands } from './strands.ts';
-import type { TenureTime } from './tenure-time.ts';
-import type { Tenure } from './tenure.ts';
-import type { TenureHost } from './tenure-host.ts';
+import type { LeaderTime } from './leader-time.ts';
+import type { LeaderState } from './leader-state.ts';
+import type { LeaderHost } from './leader-host.ts';
 
 interface Woken extends KeyName {
   /** The name may stand for another key now: whoever waits for it must look. */
@@ -29,9 +29,9 @@ interface Woken extends KeyName {
 
 export class KeyWaits {
   readonly parked = new Parked();
-  readonly #host: TenureHost;
-  readonly #tenure: Tenure;
-  readonly #time: TenureTime;
+  readonly #host: LeaderHost;
+  readonly #leaderState: LeaderState;
+  readonly #time: LeaderTime;
   readonly #strands: Strands;
   readonly #expiries: Expiries;
   readonly #toWake: Woken[] = [];
@@ -40,12 +40,12 @@ export class KeyWaits {
   #job: Job | null = null;
 
   constructor(
-    host: TenureHost,
-    tenure: Tenure,
-    around: { readonly time: TenureTime; readonly strands: Strands; readonly expiries: Expiries },
+    host: LeaderHost,
+    leaderState: LeaderState,
+    around: { readonly time: LeaderTime; readonly strands: Strands; readonly expiries: Expiries },
   ) {
     this.#host = host;
-    this.#tenure = tenure;
+    this.#leaderState = leaderState;
     this.#time = around.time;
     this.#strands = around.strands;
     this.#expiries = around.expiries;
@@ -87,7 +87,7 @@ export class KeyWaits {
 
   /** A transaction has released the key. The deletion of expired keys may have waited for that, too. */
   released(name: KeyName, isTurn = false): void {
-    const { residents } = this.#tenure.view;
+    const { residents } = this.#leaderState.view;
     // Its type is not known if it has left memory since.
     if (isTurn && residents.get(name.space, name.key) === undefined) this.touched({ ...name, isMoved: true });
     else this.touched(name);
@@ -100,14 +100,14 @@ export class KeyWaits {
     for (let next = this.#toWake.shift(); next !== undefined; next = this.#toWake.shift()) {
       for (const job of this.parked.jobsOf(next.space, next.key)) {
         // An earlier request of the queue may have ended the tenure or, through its strand, this job.
-        if (this.#tenure.isOver) break;
+        if (this.#leaderState.isOver) break;
         // An earlier one may have taken what this one waits for. Very many may wait for it.
         const type = this.#typeOf(next);
         if (next.isMoved !== true && !this.parked.isAnyAwaited(type)) break;
         // Requests that only read a stream need not wait for those that take from it.
         if (type !== 'stream' && this.#isTurn(next)) break;
         const isAwaited = next.isMoved === true || this.parked.isAwaited(job, type);
-        if (isAwaited && this.parked.isParked(job) && !job.isCancelled) this.#tenure.evaluate(job);
+        if (isAwaited && this.parked.isParked(job) && !job.isCancelled) this.#leaderState.evaluate(job);
       }
     }
     this.#isWaking = false;
@@ -115,13 +115,13 @@ export class KeyWaits {
 
   /** A request was called to take something from the key: the others are woken when it has done so, or does not want to. */
   #isTurn({ space, key }: KeyName): boolean {
-    const { locks } = this.#tenure;
+    const { locks } = this.#leaderState;
     return !locks.isEmpty && (locks.find(space, key)?.taker ?? null) !== null;
   }
 
   /** Type of the collection at a key that has just changed. */
   #typeOf({ space, key }: KeyName): CollectionType | null {
-    const value = this.#tenure.view.residents.get(space, key)?.value;
+    const value = this.#leaderState.view.residents.get(space, key)?.value;
     return value !== undefined && isCollection(value) ? value.type : null;
   }
 
@@ -129,9 +129,9 @@ export class KeyWaits {
   endDue(): void {
     if (this.parked.count === 0) return;
     for (const job of this.parked.due(this.#host.time.now())) {
-      if (this.#tenure.isOver) return;
+      if (this.#leaderState.isOver) return;
       // An earlier request may have woken this one.
-      if (this.parked.isParked(job)) this.#tenure.evaluate(job);
+      if (this.parked.isParked(job)) this.#leaderState.evaluate(job);
     }
   }
 
@@ -147,7 +147,7 @@ export class KeyWaits {
     const latestMs = job.deadlineMs + LOCK_PATIENCE_TIMEOUTS * commandTimeoutMs;
     const leftMs = Math.max(job.deadlineMs, Math.min(patientUntilMs, latestMs)) - clock.monotonicMs();
     if (leftMs <= 0) {
-      this.#tenure.refuse(job, refusalOf(job, 'a transaction holds its keys'));
+      this.#leaderState.refuse(job, refusalOf(job, 'a transaction holds its keys'));
       this.wake();
       return;
     }
@@ -160,11 +160,11 @@ export class KeyWaits {
   /** `deadlineMs`: partition time at which it is evaluated again even if no key changes. */
   park(job: Job, { keys, deadlineMs, type }: Pick<WaitForKeys, 'keys' | 'deadlineMs' | 'type'>): void {
     if (job.isCancelled) {
-      this.#tenure.finish(job);
+      this.#leaderState.finish(job);
       return;
     }
     if (!this.parked.isParked(job) && this.isFull) {
-      this.#tenure.refuse(job, refusalOf(job, 'too many requests are waiting'));
+      this.#leaderState.refuse(job, refusalOf(job, 'too many requests are waiting'));
       return;
     }
     this.parked.park(job, keys, deadlineMs, type);

@@ -10,7 +10,7 @@
  *   lack changes that an earlier leader committed (thesis §6.4 asks only for the commit, but evaluation reads from
  *   LevelDB).
  * - The core may have stepped down since its last Ready, so callers that want to change something ask for
- *   `activeTenure`.
+ *   `activeLeaderState`.
  */
 import { assert } from '../../base/assert.ts';
 import type { LogIndex, NodeId, Term } from '../../base/ids.ts';
@@ -21,11 +21,11 @@ import { isDamage } from '../damage.ts';
 import { NO_TRANSACTIONS, readOpenTransactions, type StoredTransactions } from '../records/open-transactions.ts';
 import type { Split } from '../records/splits.ts';
 import { Lease } from './lease.ts';
-import type { TenureHost } from './tenure-host.ts';
-import { Tenure } from './tenure.ts';
+import type { LeaderHost } from './leader-host.ts';
+import { LeaderState } from './leader-state.ts';
 
 /** The replica, as its leadership uses it. */
-export interface LeadingReplica extends TenureHost {
+export interface LeadingReplica extends LeaderHost {
   readonly core: RaftCore;
   readonly isQuarantined: boolean;
   /** The members of the cluster know that the partition has these slots, and no merge keeps it frozen. */
@@ -43,7 +43,7 @@ export interface LeaseOptions {
 export class Leadership {
   readonly #replica: LeadingReplica;
   readonly #options: LeaseOptions;
-  #tenure: Tenure | null = null;
+  #leaderState: LeaderState | null = null;
   /** Index of the first entry of this leader's term. */
   #ownTermIndex: LogIndex = 0;
   #role: string = 'follower';
@@ -70,7 +70,7 @@ export class Leadership {
 
   /** True while requests may be submitted here. */
   get isServing(): boolean {
-    return this.#tenure !== null && !this.#isTransferring;
+    return this.#leaderState !== null && !this.#isTransferring;
   }
 
   get leader(): NodeId {
@@ -78,14 +78,14 @@ export class Leadership {
   }
 
   /** Also set while leadership is handed over, or was lost and the replica has not noticed. */
-  get tenure(): Tenure | null {
-    return this.#tenure;
+  get leaderState(): LeaderState | null {
+    return this.#leaderState;
   }
 
   /** The tenure, if it may take work; null if the core has stepped down since the last turn, or hands over. */
-  activeTenure(): Tenure | null {
-    if (this.#tenure !== null && this.#isOver) this.#end();
-    return this.#isTransferring ? null : this.#tenure;
+  activeLeaderState(): LeaderState | null {
+    if (this.#leaderState !== null && this.#isOver) this.#end();
+    return this.#isTransferring ? null : this.#leaderState;
   }
 
   get isActive(): boolean {
@@ -145,7 +145,7 @@ export class Leadership {
 
   get #mayServe(): boolean {
     const { core, appliedIndex, isQuarantined } = this.#replica;
-    if (isQuarantined || this.#tenure !== null || this.#isClosed) return false;
+    if (isQuarantined || this.#leaderState !== null || this.#isClosed) return false;
     if (this.#role !== 'leader' || appliedIndex < this.#ownTermIndex) return false;
     // The core may have stepped down since its last Ready. Whether it is listed comes last, because that takes a search.
     return core.role === 'leader' && core.term === this.#term && this.#replica.isListed;
@@ -154,22 +154,22 @@ export class Leadership {
   #serve(open: StoredTransactions): void {
     const { core, log, group, time, appliedState } = this.#replica;
     time.anchor(core.term);
-    this.#tenure = new Tenure(this.#replica, appliedState, open);
+    this.#leaderState = new LeaderState(this.#replica, appliedState, open);
     log.info('serves as leader', { group, term: core.term });
     this.#replica.servingChanged(true);
   }
 
   #end(): void {
-    const tenure = this.#tenure;
-    this.#tenure = null;
+    const leaderState = this.#leaderState;
+    this.#leaderState = null;
     this.#lease.end();
     this.#isTransferring = false;
     this.#hasWrittenLast = false;
     this.#untoldIndex = 0;
-    if (tenure === null) return;
+    if (leaderState === null) return;
     const { core, log, group } = this.#replica;
     log.info('no longer leader', { group, term: core.term });
-    const jobs = tenure.end();
+    const jobs = leaderState.end();
     this.#replica.servingChanged(false);
     for (const job of jobs) job.owner.retry(job);
   }
@@ -182,10 +182,10 @@ export class Leadership {
 
   /** Hands leadership to another voter; requests wait meanwhile. */
   transfer(to: NodeId): boolean {
-    const tenure = this.activeTenure();
-    if (tenure === null) return false;
-    tenure.interrupt();
-    tenure.closeBatch();
+    const leaderState = this.activeLeaderState();
+    if (leaderState === null) return false;
+    leaderState.interrupt();
+    leaderState.closeBatch();
     if (!this.#replica.core.transferLeadership(to)) return false;
     this.#leave();
     return true;
@@ -203,13 +203,13 @@ export class Leadership {
    * term, which begins when the entry is applied.
    */
   split(split: () => Split | null): boolean {
-    return this.endTerm((tenure) => tenure.split(split));
+    return this.endTerm((leaderState) => leaderState.split(split));
   }
 
   /** Takes no more requests in this term, if `writeLast` writes an entry. */
-  endTerm(writeLast: (tenure: Tenure) => boolean): boolean {
-    const tenure = this.activeTenure();
-    if (tenure === null || !writeLast(tenure)) return false;
+  endTerm(writeLast: (leaderState: LeaderState) => boolean): boolean {
+    const leaderState = this.activeLeaderState();
+    if (leaderState === null || !writeLast(leaderState)) return false;
     this.#hasWrittenLast = true;
     this.#untoldIndex = this.#replica.core.lastIndex;
     this.#leave();
@@ -227,7 +227,7 @@ export class Leadership {
   lastApplied(): boolean {
     if (!this.#hasWrittenLast) return false;
     this.#replica.core.standAgain();
-    this.activeTenure();
+    this.activeLeaderState();
     return true;
   }
 
@@ -237,7 +237,7 @@ export class Leadership {
     if (!this.#isTransferring || this.#hasWrittenLast || this.#replica.core.isTransferring || this.#isOver) return;
     this.#isTransferring = false;
     this.#replica.servingChanged(true);
-    this.activeTenure()?.goOn();
+    this.activeLeaderState()?.goOn();
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -248,7 +248,7 @@ export class Leadership {
   }
 
   /** Starts a round that confirms leadership, if reads wait for one or a lease must be renewed. */
-  startRound({ answers }: Tenure, keepsLease = true): void {
+  startRound({ answers }: LeaderState, keepsLease = true): void {
     const { clock, core } = this.#replica;
     const now = clock.monotonicMs();
     const isLease = this.#options.readConsistency === 'lease' && !this.#replica.isSoleMember;
@@ -261,7 +261,7 @@ export class Leadership {
 
   /** A majority has answered a round. */
   confirmed(context: number): void {
-    const startedMs = this.#tenure?.answers.reads.confirm(context) ?? -1;
+    const startedMs = this.#leaderState?.answers.reads.confirm(context) ?? -1;
     if (startedMs >= 0 && this.#options.readConsistency === 'lease' && this.#replica.core.isLeaseAllowed) {
       this.#lease.renew(startedMs, this.#roundWallMs, this.#options.leaseMs);
     }

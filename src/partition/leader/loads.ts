@@ -25,9 +25,9 @@ import { refusalOf } from './job-answers.ts';
 import type { Asides } from './asides.ts';
 import type { JobScans } from './job-scans.ts';
 import type { Strands } from './strands.ts';
-import type { TenureHost } from './tenure-host.ts';
-import type { Tenure } from './tenure.ts';
-import type { TenureTime } from './tenure-time.ts';
+import type { LeaderHost } from './leader-host.ts';
+import type { LeaderState } from './leader-state.ts';
+import type { LeaderTime } from './leader-time.ts';
 
 type Missing = KeyNotResident | ElementsNotResident | RangeNotResident | PastNotRead;
 
@@ -35,13 +35,13 @@ export interface LoadsSurroundings {
   readonly asides: Asides;
   readonly scans: JobScans;
   readonly past: HistoryReads;
-  readonly time: TenureTime;
+  readonly time: LeaderTime;
   readonly strands: Strands;
 }
 
 export class Loads {
-  readonly #host: TenureHost;
-  readonly #tenure: Tenure;
+  readonly #host: LeaderHost;
+  readonly #leaderState: LeaderState;
   readonly #around: LoadsSurroundings;
   readonly #jobs = new Set<Job>();
   /** Jobs whose data is loaded, but that cannot be evaluated now. */
@@ -49,9 +49,9 @@ export class Loads {
   readonly #pins = new Pins();
   readonly #shared = new Map<LargeCollection, Promise<void>>();
 
-  constructor(host: TenureHost, tenure: Tenure, around: LoadsSurroundings) {
+  constructor(host: LeaderHost, leaderState: LeaderState, around: LoadsSurroundings) {
     this.#host = host;
-    this.#tenure = tenure;
+    this.#leaderState = leaderState;
     this.#around = around;
   }
 
@@ -66,11 +66,11 @@ export class Loads {
   load(job: Job, missing: Missing): void {
     job.loads++;
     if (job.loads > LOAD_ROUNDS_MAX) {
-      this.#tenure.refuse(job, tryAgain('its keys did not stay in memory; raise maxmemory'));
+      this.#leaderState.refuse(job, tryAgain('its keys did not stay in memory; raise maxmemory'));
       return;
     }
     if (job.deadlineMs <= this.#host.clock.monotonicMs()) {
-      this.#tenure.refuse(job, refusalOf(job, 'its keys could not be loaded in time'));
+      this.#leaderState.refuse(job, refusalOf(job, 'its keys could not be loaded in time'));
       return;
     }
     this.#jobs.add(job);
@@ -80,7 +80,7 @@ export class Loads {
         this.#loaded(job);
       },
       (error: unknown) => {
-        this.#tenure.storeFailed(error, this.#jobs.has(job) ? job : null);
+        this.#leaderState.storeFailed(error, this.#jobs.has(job) ? job : null);
       },
     );
   }
@@ -97,18 +97,18 @@ export class Loads {
   }
 
   #loaded(job: Job): void {
-    if (this.#tenure.isOver || !this.#jobs.has(job)) return;
+    if (this.#leaderState.isOver || !this.#jobs.has(job)) return;
     if (!this.#host.isActive) {
       this.#ready.push(job);
       return;
     }
     this.#jobs.delete(job);
     if (job.isCancelled) {
-      this.#tenure.finish(job);
+      this.#leaderState.finish(job);
       return;
     }
     this.#around.time.pass();
-    this.#tenure.evaluate(job);
+    this.#leaderState.evaluate(job);
   }
 
   /** Evaluates the jobs in `#ready`. */
@@ -128,15 +128,15 @@ export class Loads {
   /** Loads a long value that no request waits for. */
   loadAside(missing: KeyNotResident): void {
     this.#loadKey(missing, null).catch((error: unknown) => {
-      this.#tenure.storeFailed(error);
+      this.#leaderState.storeFailed(error);
     });
   }
 
   /** Loads a long value. If there is a `job`, the value stays in memory until the job is done. */
   async #loadKey({ space, key }: KeyNotResident, job: Job | null): Promise<void> {
-    const loaded = await this.#host.reader.readLongKey(space, key, () => this.#tenure.isOver);
-    if (this.#tenure.isOver) return;
-    const { residents, spaces, stored } = this.#tenure.view;
+    const loaded = await this.#host.reader.readLongKey(space, key, () => this.#leaderState.isOver);
+    if (this.#leaderState.isOver) return;
+    const { residents, spaces, stored } = this.#leaderState.view;
     // The key may have been changed during the read.
     if (residents.get(space, key) === undefined) {
       if (loaded === undefined || loaded.timestamp <= spaces.flushedAt(space)) return;
@@ -150,12 +150,12 @@ export class Loads {
 
   /** Brings all elements of a collection into memory, or what else is wanted. */
   async #loadElements({ space, key, wanted }: ElementsNotResident, job: Job): Promise<void> {
-    const { residents } = this.#tenure.view;
+    const { residents } = this.#leaderState.view;
     const resident = residents.get(space, key);
     const collection = resident?.value;
     if (resident === undefined || !(collection instanceof LargeCollection)) return;
     const isOver = (): boolean =>
-      this.#tenure.isOver || residents.get(space, key) !== resident || resident.value !== collection;
+      this.#leaderState.isOver || residents.get(space, key) !== resident || resident.value !== collection;
     resident.pinCount++;
     try {
       if (!collection.isWhole) {
@@ -177,7 +177,7 @@ export class Loads {
     // Meanwhile the key may have been deleted, or set anew.
     if (isOver()) return;
     residents.charge(resident);
-    this.#tenure.view.changes.schedule(resident);
+    this.#leaderState.view.changes.schedule(resident);
     if (!this.#jobs.has(job)) return;
     this.#pins.pin(job, resident, this.#host.budget.limitBytes);
     // Large collections take long: what else a read needs has its own time. A write must not outlive its deadline.

@@ -14,20 +14,24 @@ import type { Asides } from './asides.ts';
 import { evaluateOnCopies } from './copy-evaluation.ts';
 import { isStep } from './job-answers.ts';
 import type { Loads } from './loads.ts';
-import type { TenureHost } from './tenure-host.ts';
-import type { Tenure } from './tenure.ts';
+import type { LeaderHost } from './leader-host.ts';
+import type { LeaderState } from './leader-state.ts';
 
 export class LongReads {
-  readonly #host: TenureHost;
-  readonly #tenure: Tenure;
+  readonly #host: LeaderHost;
+  readonly #leaderState: LeaderState;
   readonly #loads: Loads;
   readonly #asides: Asides;
   /** They need more than their collections. */
   readonly #unfit = new WeakSet<Job>();
 
-  constructor(host: TenureHost, tenure: Tenure, { loads, asides }: { readonly loads: Loads; readonly asides: Asides }) {
+  constructor(
+    host: LeaderHost,
+    leaderState: LeaderState,
+    { loads, asides }: { readonly loads: Loads; readonly asides: Asides },
+  ) {
     this.#host = host;
-    this.#tenure = tenure;
+    this.#leaderState = leaderState;
     this.#loads = loads;
     this.#asides = asides;
   }
@@ -37,7 +41,7 @@ export class LongReads {
     const { call } = job;
     if (call === null || this.#unfit.has(job) || isStep(job)) return false;
     if (!call.command.flags.includes('readonly') || call.command.flags.includes('blocking')) return false;
-    const large = largeOf(this.#tenure, call);
+    const large = largeOf(this.#leaderState, call);
     if (!large.some(({ isWhole }) => isWhole)) return false;
     const partial = large.find(({ isWhole }) => !isWhole);
     if (partial === undefined) {
@@ -48,13 +52,13 @@ export class LongReads {
   }
 
   *#read(job: Job, call: JobCall): InSteps<void> {
-    const outcome = yield* evaluateOnCopies(this.#tenure, job, {
+    const outcome = yield* evaluateOnCopies(this.#leaderState, job, {
       call,
       copy: (present) => new FrozenView(present, call, job.protocol),
     });
     if (!this.#loads.isLoading(job)) return;
     if (outcome === 'failed') {
-      this.#tenure.refuse(job, INTERNAL_ERROR);
+      this.#leaderState.refuse(job, INTERNAL_ERROR);
       return;
     }
     if (outcome === 'unavailable' || outcome === 'unfit') {
@@ -67,14 +71,14 @@ export class LongReads {
     keyspaceStats.hits += view.hits;
     keyspaceStats.misses += view.misses;
     job.deadlineMs = Math.max(job.deadlineMs, clock.monotonicMs() + commandTimeoutMs);
-    this.#tenure.finish(job);
-    this.#tenure.answerRead(job, reply);
+    this.#leaderState.finish(job);
+    this.#leaderState.answerRead(job, reply);
   }
 }
 
 /** Large collections that the call reads and that are in memory, all or in part. */
 export function largeOf(
-  { view }: Tenure,
+  { view }: LeaderState,
   { command, argv, database }: JobCall,
 ): readonly { readonly resident: ResidentKey; readonly isWhole: boolean }[] {
   const space = keySpace(command, view.spaceOf(database));

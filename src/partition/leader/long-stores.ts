@@ -22,8 +22,8 @@ import { evaluateOnCopies } from './copy-evaluation.ts';
 import { isStep } from './job-answers.ts';
 import type { Loads } from './loads.ts';
 import { largeOf } from './long-reads.ts';
-import type { TenureHost } from './tenure-host.ts';
-import type { Tenure } from './tenure.ts';
+import type { LeaderHost } from './leader-host.ts';
+import type { LeaderState } from './leader-state.ts';
 
 /** Evaluations on copies, before the request holds up others. */
 const TRIES_MAX = 3;
@@ -50,8 +50,8 @@ export interface LongStoresSurroundings {
 }
 
 export class LongStores {
-  readonly #host: TenureHost;
-  readonly #tenure: Tenure;
+  readonly #host: LeaderHost;
+  readonly #leaderState: LeaderState;
   readonly #loads: Loads;
   readonly #asides: Asides;
   readonly #ahead: AheadWrites;
@@ -61,9 +61,9 @@ export class LongStores {
   /** Of the first job, once all of it is written ahead. */
   #draft: Draft | null = null;
 
-  constructor(host: TenureHost, tenure: Tenure, { loads, asides, ahead }: LongStoresSurroundings) {
+  constructor(host: LeaderHost, leaderState: LeaderState, { loads, asides, ahead }: LongStoresSurroundings) {
     this.#host = host;
-    this.#tenure = tenure;
+    this.#leaderState = leaderState;
     this.#loads = loads;
     this.#asides = asides;
     this.#ahead = ahead;
@@ -80,7 +80,7 @@ export class LongStores {
     if (call === null || isStep(job) || !isStore(call)) return false;
     const tries = (this.#tries.get(job) ?? 0) + 1;
     if (tries > TRIES_MAX) return false;
-    const large = largeOf(this.#tenure, call);
+    const large = largeOf(this.#leaderState, call);
     const partial = large.find(({ isWhole }) => !isWhole);
     if (partial !== undefined) {
       // It does without the other elements.
@@ -105,7 +105,7 @@ export class LongStores {
       this.#next();
       return;
     }
-    const outcome = yield* evaluateOnCopies(this.#tenure, job, {
+    const outcome = yield* evaluateOnCopies(this.#leaderState, job, {
       call,
       copy: (present) => new DraftView(present, call, job.protocol),
       prepare: (view) => view.prepare((key) => this.#host.slotOf(key)),
@@ -114,7 +114,7 @@ export class LongStores {
     else if (typeof outcome === 'string') {
       if (outcome === 'unfit') this.#tries.set(job, TRIES_MAX);
       this.#next();
-      if (outcome === 'failed') this.#tenure.refuse(job, INTERNAL_ERROR);
+      if (outcome === 'failed') this.#leaderState.refuse(job, INTERNAL_ERROR);
       else this.#loads.resume(job);
     } else {
       const { view, reply } = outcome;
@@ -135,8 +135,8 @@ export class LongStores {
     keyspaceStats.misses += misses;
     job.deadlineMs = Math.max(job.deadlineMs, clock.monotonicMs() + commandTimeoutMs);
     this.#next();
-    this.#tenure.finish(job);
-    this.#tenure.answerRead(job, reply);
+    this.#leaderState.finish(job);
+    this.#leaderState.answerRead(job, reply);
   }
 
   /** Writes the elements ahead. Then the job is evaluated again. */
@@ -162,7 +162,7 @@ export class LongStores {
   /** Makes the changes of the ready job. Undefined: a key has changed, and the job must be evaluated anew. */
   attach(job: Job): Reply | undefined {
     const draft = mustExist(this.#draft, 'the job is ready');
-    const { view } = this.#tenure;
+    const { view } = this.#leaderState;
     try {
       if (!draft.view.makeIn(view)) return undefined;
       view.hits = draft.view.hits;

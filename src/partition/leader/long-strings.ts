@@ -15,7 +15,7 @@ import { latin1, mayShare, PAGE_BYTES } from '../../values/string.ts';
 import { CHANGES_BYTES_MAX, PREPARED_BYTES_MIN } from '../limits.ts';
 import { hasSlot } from '../records/splits.ts';
 import type { AheadContent, AheadWrites } from './ahead-writes.ts';
-import type { TenureHost } from './tenure-host.ts';
+import type { LeaderHost } from './leader-host.ts';
 
 /** Commands whose longest argument becomes the value of the key that they name first. */
 const SETTERS: ReadonlySet<string> = new Set(['SET', 'SETNX', 'SETEX', 'PSETEX', 'GETSET', 'MSET', 'MSETNX']);
@@ -30,12 +30,12 @@ interface LongString {
 }
 
 export class LongStrings {
-  readonly #host: TenureHost;
+  readonly #host: LeaderHost;
   readonly #ahead: AheadWrites;
   /** By the job that may set them. */
   readonly #written = new Map<Job, readonly WrittenString[]>();
 
-  constructor(host: TenureHost, ahead: AheadWrites) {
+  constructor(host: LeaderHost, ahead: AheadWrites) {
     this.#host = host;
     this.#ahead = ahead;
   }

@@ -25,9 +25,9 @@ import { isStep } from './job-answers.ts';
 import type { Loads } from './loads.ts';
 import { LongStrings } from './long-strings.ts';
 import type { PendingAnswers } from './pending-answers.ts';
-import type { TenureHost } from './tenure-host.ts';
-import type { Tenure } from './tenure.ts';
-import type { TenureTime } from './tenure-time.ts';
+import type { LeaderHost } from './leader-host.ts';
+import type { LeaderState } from './leader-state.ts';
+import type { LeaderTime } from './leader-time.ts';
 
 const LOG_FULL = tryAgain('the log is full of writes that wait; nothing was applied');
 const STEP_BYTES = 256 * 1024;
@@ -42,7 +42,7 @@ interface Preparation {
 }
 
 export interface LongWritesSurroundings {
-  readonly time: TenureTime;
+  readonly time: LeaderTime;
   readonly loads: Loads;
   readonly answers: PendingAnswers;
   readonly batch: Batch;
@@ -50,9 +50,9 @@ export interface LongWritesSurroundings {
 }
 
 export class LongWrites {
-  readonly #host: TenureHost;
-  readonly #tenure: Tenure;
-  readonly #time: TenureTime;
+  readonly #host: LeaderHost;
+  readonly #leaderState: LeaderState;
+  readonly #time: LeaderTime;
   readonly #loads: Loads;
   readonly #answers: PendingAnswers;
   readonly #batch: Batch;
@@ -67,9 +67,13 @@ export class LongWrites {
   /** Strings of the first waiting job are being written ahead. */
   #isWriting = false;
 
-  constructor(host: TenureHost, tenure: Tenure, { time, loads, answers, batch, ahead }: LongWritesSurroundings) {
+  constructor(
+    host: LeaderHost,
+    leaderState: LeaderState,
+    { time, loads, answers, batch, ahead }: LongWritesSurroundings,
+  ) {
     this.#host = host;
-    this.#tenure = tenure;
+    this.#leaderState = leaderState;
     this.#time = time;
     this.#loads = loads;
     this.#answers = answers;
@@ -91,7 +95,7 @@ export class LongWrites {
       return false;
     }
     if (!isFull || !answers.isLogFullOfShort) return true;
-    this.#tenure.refuse(job, LOG_FULL);
+    this.#leaderState.refuse(job, LOG_FULL);
     return false;
   }
 
@@ -100,7 +104,7 @@ export class LongWrites {
     if (this.#waiting.length === 0) return;
     const startedMs = this.#host.clock.monotonicMs();
     while (this.#stepFirst(startedMs)) {
-      if (this.#tenure.isOpen || this.#host.clock.monotonicMs() - startedMs >= PREPARE_SLICE_MS) return;
+      if (this.#leaderState.isOpen || this.#host.clock.monotonicMs() - startedMs >= PREPARE_SLICE_MS) return;
     }
   }
 
@@ -115,7 +119,7 @@ export class LongWrites {
     const refusal = this.#diskRefusalOf(job);
     if (refusal !== null) {
       this.#next();
-      this.#tenure.refuse(job, refusal);
+      this.#leaderState.refuse(job, refusal);
       return true;
     }
     if (this.#answers.isLogFull) return this.#retryLater(startedMs);
@@ -207,7 +211,7 @@ export class LongWrites {
     if (this.#host.patientUntilMs <= nowMs) {
       // A job that was woken while it waited here is in the list twice.
       const late = this.#waiting.filter((job) => job.deadlineMs <= nowMs);
-      for (const job of late) if (this.#loads.isLoading(job)) this.#tenure.refuse(job, LOG_FULL);
+      for (const job of late) if (this.#loads.isLoading(job)) this.#leaderState.refuse(job, LOG_FULL);
     }
     this.#host.wake();
   }

@@ -19,23 +19,23 @@ import { Inflight } from './inflight.ts';
 import { completeRead, refusalOf } from './job-answers.ts';
 import { ReadRounds } from './read-rounds.ts';
 import { Repetitions } from './repetitions.ts';
-import type { TenureHost } from './tenure-host.ts';
-import type { TenureTime } from './tenure-time.ts';
+import type { LeaderHost } from './leader-host.ts';
+import type { LeaderTime } from './leader-time.ts';
 
 /** The answer to most writes. */
 const ENCODED_OK: Uint8Array = encodeReply(OK, 2);
 
 export class PendingAnswers {
   readonly reads = new ReadRounds();
-  readonly #host: TenureHost;
-  readonly #time: TenureTime;
+  readonly #host: LeaderHost;
+  readonly #time: LeaderTime;
   readonly #batch: Batch;
   readonly #inflight = new Inflight();
   readonly #repetitions: Repetitions;
   /** No request here has an earlier deadline (monotonic ms), so that they need not all be looked at every few ms. */
   #firstDeadlineMs = Number.POSITIVE_INFINITY;
 
-  constructor(host: TenureHost, time: TenureTime, batch: Batch) {
+  constructor(host: LeaderHost, time: LeaderTime, batch: Batch) {
     this.#host = host;
     this.#time = time;
     this.#batch = batch;

@@ -6,16 +6,16 @@ import type { LogIndex } from '../../base/ids.ts';
 import { LEDGER_AGE_MAX_MS, LEDGER_KEPT_MS } from '../limits.ts';
 import type { RequestId } from '../records/entry-format.ts';
 import { RequestLedger } from '../records/request-ledger.ts';
-import type { TenureHost } from './tenure-host.ts';
+import type { LeaderHost } from './leader-host.ts';
 
 export class Repetitions {
-  readonly #host: TenureHost;
+  readonly #host: LeaderHost;
   #ledger: RequestLedger | null = null;
   /** Monotonic ms at which the ledger was built, and at which the last repetition came. */
   #madeMs = 0;
   #usedMs = 0;
 
-  constructor(host: TenureHost) {
+  constructor(host: LeaderHost) {
     this.#host = host;
   }
 

@@ -12,30 +12,30 @@ import type { KeyWaits } from './key-waits.ts';
 import type { Loads } from './loads.ts';
 import { Slices } from './slices.ts';
 import type { Strands } from './strands.ts';
-import type { TenureHost } from './tenure-host.ts';
-import type { Tenure } from './tenure.ts';
-import type { TenureTime } from './tenure-time.ts';
+import type { LeaderHost } from './leader-host.ts';
+import type { LeaderState } from './leader-state.ts';
+import type { LeaderTime } from './leader-time.ts';
 
 /** The parts of a tenure in which requests wait. */
 export interface Waits {
-  readonly time: TenureTime;
+  readonly time: LeaderTime;
   readonly strands: Strands;
   readonly waits: KeyWaits;
   readonly loads: Loads;
 }
 
 export class RequestOrder {
-  readonly #host: TenureHost;
-  readonly #tenure: Tenure;
-  readonly #time: TenureTime;
+  readonly #host: LeaderHost;
+  readonly #leaderState: LeaderState;
+  readonly #time: LeaderTime;
   readonly #strands: Strands;
   readonly #waits: KeyWaits;
   readonly #loads: Loads;
   readonly #slices: Slices;
 
-  constructor(host: TenureHost, tenure: Tenure, { time, strands, waits, loads }: Waits) {
+  constructor(host: LeaderHost, leaderState: LeaderState, { time, strands, waits, loads }: Waits) {
     this.#host = host;
-    this.#tenure = tenure;
+    this.#leaderState = leaderState;
     this.#time = time;
     this.#strands = strands;
     this.#waits = waits;
@@ -59,13 +59,13 @@ export class RequestOrder {
       else this.#strands.enqueue(job);
       return;
     }
-    if (job.isRetry && this.#tenure.answerRecorded(job)) return;
+    if (job.isRetry && this.#leaderState.answerRecorded(job)) return;
     if (job.call !== null && job.call.argv.length < job.call.command.mayRunLongFrom) {
-      this.#tenure.evaluate(job);
+      this.#leaderState.evaluate(job);
       return;
     }
     const startedMs = this.#host.clock.monotonicMs();
-    this.#tenure.evaluate(job);
+    this.#leaderState.evaluate(job);
     this.spend(startedMs);
   }
 
@@ -107,12 +107,12 @@ export class RequestOrder {
   release(job: Job): void {
     if (!this.#strands.isHeld(job.strand)) return;
     const released = this.#strands.release(job.strand);
-    if (this.#slices.isBlocked && !this.#tenure.isOver) {
+    if (this.#slices.isBlocked && !this.#leaderState.isOver) {
       this.#slices.deferFirst(released);
       return;
     }
     for (const held of released) {
-      if (this.#tenure.isOver) held.owner.retry(held);
+      if (this.#leaderState.isOver) held.owner.retry(held);
       else if (!held.isCancelled) this.#start(held);
     }
   }

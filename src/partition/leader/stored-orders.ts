@@ -11,8 +11,8 @@ import { moveMember } from '../evaluate/record-writer.ts';
 import type { ResidentKey } from '../evaluate/resident.ts';
 import type { AheadTarget, AheadWrites } from './ahead-writes.ts';
 import type { Asides } from './asides.ts';
-import type { TenureHost } from './tenure-host.ts';
-import type { Tenure } from './tenure.ts';
+import type { LeaderHost } from './leader-host.ts';
+import type { LeaderState } from './leader-state.ts';
 
 /**
  * So many times more members than a listpack holds at most: 16,384, unless `zset-max-listpack-entries` is changed. Fewer
@@ -22,20 +22,20 @@ const LISTPACKS_MIN = 128;
 const MEMBERS_PER_STEP = 16;
 
 export class StoredOrders {
-  readonly #host: TenureHost;
-  readonly #tenure: Tenure;
+  readonly #host: LeaderHost;
+  readonly #leaderState: LeaderState;
   readonly #ahead: AheadWrites;
   readonly #asides: Asides;
   /** One at a time, since its sorted set stays in memory. The next command that needs another one begins that. */
   #isStoring = false;
 
   constructor(
-    host: TenureHost,
-    tenure: Tenure,
+    host: LeaderHost,
+    leaderState: LeaderState,
     { ahead, asides }: { readonly ahead: AheadWrites; readonly asides: Asides },
   ) {
     this.#host = host;
-    this.#tenure = tenure;
+    this.#leaderState = leaderState;
     this.#ahead = ahead;
     this.#asides = asides;
   }
@@ -51,7 +51,7 @@ export class StoredOrders {
     zset.storedOrder = { id: '', reached: 0, isComplete: false };
     resident.pinCount++;
     this.#store(resident, zset).catch((error: unknown) => {
-      this.#tenure.storeFailed(error);
+      this.#leaderState.storeFailed(error);
     });
   }
 
@@ -80,9 +80,9 @@ export class StoredOrders {
     const order = zset.storedOrder;
     zset.storedOrder = null;
     if (order === null || !isWanted()) return;
-    this.#tenure.beginAside();
-    this.#tenure.view.changes.keepOrder(resident, zset, order);
-    this.#tenure.keepChanges();
+    this.#leaderState.beginAside();
+    this.#leaderState.view.changes.keepOrder(resident, zset, order);
+    this.#leaderState.keepChanges();
   }
 }
 

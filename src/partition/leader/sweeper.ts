@@ -25,7 +25,7 @@ import {
   startAfter,
   startAfterCollection,
 } from '../records/record-reader.ts';
-import type { TenureHost } from './tenure-host.ts';
+import type { LeaderHost } from './leader-host.ts';
 
 /** Records read in one step. */
 const RECORDS_PER_STEP = 500;
@@ -89,7 +89,7 @@ export class Sweeper {
   #walkedMs: number | null = null;
 
   constructor(
-    { data, range, group, clock }: Pick<TenureHost, 'data' | 'range' | 'group' | 'clock'>,
+    { data, range, group, clock }: Pick<LeaderHost, 'data' | 'range' | 'group' | 'clock'>,
     target: SweepTarget,
   ) {
     this.#data = data;

@@ -13,9 +13,9 @@ import type { KeyName } from '../records/key-locks.ts';
 import { isElement, type ScannedRecord } from '../records/record-reader.ts';
 import type { Loads } from './loads.ts';
 import type { Swept, SweepTarget } from './sweeper.ts';
-import type { TenureHost } from './tenure-host.ts';
-import type { Tenure } from './tenure.ts';
-import type { TenureTime } from './tenure-time.ts';
+import type { LeaderHost } from './leader-host.ts';
+import type { LeaderState } from './leader-state.ts';
+import type { LeaderTime } from './leader-time.ts';
 
 interface Owner extends KeyName {
   /** Elements that are not in memory may have ended. */
@@ -30,28 +30,28 @@ interface FoundCollection {
 }
 
 export class SweptKeys implements SweepTarget {
-  readonly #host: Pick<TenureHost, 'appliedIndex' | 'isActive' | 'isBackedUp' | 'reader'>;
-  readonly #tenure: Tenure;
-  readonly #time: TenureTime;
+  readonly #host: Pick<LeaderHost, 'appliedIndex' | 'isActive' | 'isBackedUp' | 'reader'>;
+  readonly #leaderState: LeaderState;
+  readonly #time: LeaderTime;
   readonly #loads: Loads;
 
   constructor(
-    host: Pick<TenureHost, 'appliedIndex' | 'isActive' | 'isBackedUp' | 'reader'>,
-    tenure: Tenure,
-    { time, loads }: { readonly time: TenureTime; readonly loads: Loads },
+    host: Pick<LeaderHost, 'appliedIndex' | 'isActive' | 'isBackedUp' | 'reader'>,
+    leaderState: LeaderState,
+    { time, loads }: { readonly time: LeaderTime; readonly loads: Loads },
   ) {
     this.#host = host;
-    this.#tenure = tenure;
+    this.#leaderState = leaderState;
     this.#time = time;
     this.#loads = loads;
   }
 
   get isOver(): boolean {
-    return this.#tenure.isOver;
+    return this.#leaderState.isOver;
   }
 
   get isBusy(): boolean {
-    const { isOpen, locks } = this.#tenure;
+    const { isOpen, locks } = this.#leaderState;
     return this.#host.isBackedUp || !this.#host.isActive || isOpen || locks.stopper !== null;
   }
 
@@ -64,8 +64,8 @@ export class SweptKeys implements SweepTarget {
   }
 
   sweep(records: readonly ScannedRecord[]): Swept {
-    const { view } = this.#tenure;
-    this.#tenure.beginAside();
+    const { view } = this.#leaderState;
+    this.#leaderState.beginAside();
     let swept = 0;
     let areLasting = true;
     let collection: FoundCollection = { id: '', owner: null };
@@ -73,7 +73,7 @@ export class SweptKeys implements SweepTarget {
       const { space, key } = record;
       if (record.dueAtMs !== 0) areLasting = false;
       if (isElement(record.recordKey)) {
-        if (this.#tenure.ahead.keeps(key)) {
+        if (this.#leaderState.ahead.keeps(key)) {
           areLasting = false;
           continue;
         }
@@ -102,7 +102,7 @@ export class SweptKeys implements SweepTarget {
         swept++;
       }
     }
-    if (view.hasChanged) this.#tenure.keepChanges();
+    if (view.hasChanged) this.#leaderState.keepChanges();
     return {
       count: swept,
       mayHoldEnded: collection.owner?.mayHoldEnded === true,
@@ -120,7 +120,7 @@ export class SweptKeys implements SweepTarget {
     if (owner === undefined) return null;
     const space = owner.charCodeAt(0);
     const key = owner.slice(1);
-    const { residents, spaces, nowMs } = this.#tenure.view;
+    const { residents, spaces, nowMs } = this.#leaderState.view;
     const resident = residents.get(space, key);
     const stored = resident === undefined ? reader.readKey(space, key) : undefined;
     const value = stored !== undefined && stored.timestamp > spaces.flushedAt(space) ? stored.value : resident?.value;
@@ -143,7 +143,7 @@ export class SweptKeys implements SweepTarget {
   /** Deletes an element that has ended; false if that is impossible now, or if the element was changed since. */
   #endStored({ space, key, mayHoldEnded }: Owner, { recordKey }: ScannedRecord): boolean {
     if (!mayHoldEnded) return false;
-    const { view } = this.#tenure;
+    const { view } = this.#leaderState;
     this.#forgetAbsent(space, key);
     const before = view.expired.length;
     try {
@@ -161,7 +161,7 @@ export class SweptKeys implements SweepTarget {
 
   /** A collection that remembers many absent elements leaves memory, if the store knows them too. */
   #forgetAbsent(space: Space, key: string): void {
-    const { residents } = this.#tenure.view;
+    const { residents } = this.#leaderState.view;
     const resident = residents.get(space, key);
     if (resident === undefined || !(resident.value instanceof LargeCollection) || !resident.value.isForgetful) return;
     if (resident.changedIndex <= this.#host.appliedIndex && resident.pinCount === 0) residents.drop(resident);
@@ -169,7 +169,7 @@ export class SweptKeys implements SweepTarget {
 
   #expireStored(space: Space, key: string): void {
     try {
-      this.#tenure.view.peek(space, key);
+      this.#leaderState.view.peek(space, key);
     } catch (thrown) {
       // A transaction holds the key. It is in memory, so the expiry heap deletes it when it is released.
       if (thrown instanceof KeyLocked) return;

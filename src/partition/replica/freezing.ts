@@ -7,7 +7,7 @@
  */
 import type { GroupId } from '../../base/ids.ts';
 import type { Timers } from '../../base/platform.ts';
-import type { Tenure } from '../leader/tenure.ts';
+import type { LeaderState } from '../leader/leader-state.ts';
 import { databasesSignature } from '../records/merges.ts';
 import { whileDraining } from './draining.ts';
 import type { Replica } from './replica.ts';
@@ -50,7 +50,7 @@ export async function freezePartitions(
   { timers, carryOutDecisions }: FreezingHost,
 ): Promise<Freezing> {
   const outcome = await whileDraining(pair, timers, (): Freezing | null => {
-    const [left, right] = pair.map(({ activeTenure }) => activeTenure);
+    const [left, right] = pair.map(({ activeLeaderState }) => activeLeaderState);
     if (!left || !right || !pair.every(areVotersReady)) return 'later';
     if (!isDrained(left) || !isDrained(right)) {
       for (const replica of pair) carryOutDecisions(replica);
@@ -58,28 +58,28 @@ export async function freezePartitions(
     }
     const obstacle = obstacleTo(factsOf(left), factsOf(right));
     if (obstacle !== null) return { obstacle };
-    return pair.every((replica) => replica.endTerm((tenure) => freeze(tenure, into))) ? 'frozen' : 'later';
+    return pair.every((replica) => replica.endTerm((leaderState) => freeze(leaderState, into))) ? 'frozen' : 'later';
   });
   return outcome ?? 'later';
 }
 
-function isDrained({ locks, decisions }: Tenure): boolean {
+function isDrained({ locks, decisions }: LeaderState): boolean {
   return locks.preparedCount === 0 && decisions.size === 0;
 }
 
-function factsOf({ host, view }: Tenure): MergeFacts {
+function factsOf({ host, view }: LeaderState): MergeFacts {
   return { nowMs: host.time.now(), databases: databasesSignature(view.spaces.whole) };
 }
 
-function freeze(tenure: Tenure, into: GroupId): boolean {
-  const { batch, view, host } = tenure;
-  tenure.interrupt();
-  tenure.closeBatch();
-  if (tenure.isOpen || !isDrained(tenure)) return false;
-  tenure.beginAside();
+function freeze(leaderState: LeaderState, into: GroupId): boolean {
+  const { batch, view, host } = leaderState;
+  leaderState.interrupt();
+  leaderState.closeBatch();
+  if (leaderState.isOpen || !isDrained(leaderState)) return false;
+  leaderState.beginAside();
   batch.freeze({ into, term: host.term });
   // The new group begins behind every time and timestamp that this leader has shown.
   batch.promise(view.clock.last, host.time.now());
-  tenure.closeBatch();
+  leaderState.closeBatch();
   return true;
 }

@@ -46,7 +46,7 @@ import type { LeavingKeys } from '../evaluate/leaving-keys.ts';
 import type { MemoryBudget } from '../evaluate/resident.ts';
 import type { Authors } from '../leader/change-authors.ts';
 import { Leadership, type LeadingReplica } from '../leader/leadership.ts';
-import type { Tenure } from '../leader/tenure.ts';
+import type { LeaderState } from '../leader/leader-state.ts';
 import { FOLLOWED_BYTES_MAX, LOG_BYTES_MAX, UNAPPLIED_BYTES_MAX } from '../limits.ts';
 import { PartitionTime } from '../partition-time.ts';
 import { CommittedChanges } from '../records/committed-changes.ts';
@@ -349,15 +349,15 @@ export class Replica implements LeadingReplica, LogWindowHost {
 
   /** By database; empty if this replica does not lead. */
   get residentKeyCounts(): readonly number[] {
-    return this.#leadership.tenure?.residentKeyCounts ?? [];
+    return this.#leadership.leaderState?.residentKeyCounts ?? [];
   }
 
   get residentKeys(): number {
-    return this.#leadership.tenure?.residentKeys ?? 0;
+    return this.#leadership.leaderState?.residentKeys ?? 0;
   }
 
   get residentBytes(): number {
-    return this.#leadership.tenure?.residentBytes ?? 0;
+    return this.#leadership.leaderState?.residentBytes ?? 0;
   }
 
   /** Memory of the entries in the log. */
@@ -389,15 +389,15 @@ export class Replica implements LeadingReplica, LogWindowHost {
   submit(job: Job): void {
     this.sleep.used();
     this.requests.note(job.call ?? job.transaction?.calls[0]);
-    const tenure = this.#leadership.activeTenure();
-    if (tenure === null) job.owner.retry(job);
-    else tenure.submit(job);
+    const leaderState = this.#leadership.activeLeaderState();
+    if (leaderState === null) job.owner.retry(job);
+    else leaderState.submit(job);
   }
 
   /** See Tenure.answerAtOnce. */
   answerAtOnce(call: JobCall, supporter: NodeId): Reply | undefined {
     this.sleep.used();
-    const reply = this.#leadership.activeTenure()?.answerAtOnce(call, supporter);
+    const reply = this.#leadership.activeLeaderState()?.answerAtOnce(call, supporter);
     if (reply !== undefined) this.requests.note(call);
     return reply;
   }
@@ -405,7 +405,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
   /** See Tenure.readAtOnce. */
   readAtOnce(call: DirectCall): Reply | undefined {
     this.sleep.used();
-    const reply = this.#leadership.activeTenure()?.readAtOnce(call);
+    const reply = this.#leadership.activeLeaderState()?.readAtOnce(call);
     if (reply !== undefined) this.requests.note(call);
     return reply;
   }
@@ -417,9 +417,9 @@ export class Replica implements LeadingReplica, LogWindowHost {
 
   /** Reads the changes of the entries that `onCommit` gets from now on. */
   nextChanges(): CommittedChanges {
-    const { tenure } = this.#leadership;
+    const { leaderState } = this.#leadership;
     // The open batch may hold changes whose authors were not noted.
-    tenure?.authors.begin(this.lastIndex + (tenure.batch.isEmpty ? 1 : 2));
+    leaderState?.authors.begin(this.lastIndex + (leaderState.batch.isEmpty ? 1 : 2));
     const changes = new CommittedChanges(this.applier.state);
     for (let index = this.applier.index + 1; index <= this.handedIndex; index++) {
       const { type, data } = mustExist(this.core.entry(index), `entry ${index} is in memory`);
@@ -435,35 +435,35 @@ export class Replica implements LeadingReplica, LogWindowHost {
 
   /** Writes the partition time to the log if this replica leads and the log has not had it for `lagMs`. */
   writeTime(lagMs: number): void {
-    this.#leadership.activeTenure()?.writeTime(lagMs);
+    this.#leadership.activeLeaderState()?.writeTime(lagMs);
   }
 
   cancel(job: Job): void {
     job.isCancelled = true;
-    this.#leadership.activeTenure()?.cancel(job);
+    this.#leadership.activeLeaderState()?.cancel(job);
   }
 
   // Distributed transactions
 
   /** Prepared parts that wait for a decision; empty if this replica does not lead. */
   get preparedParts(): readonly TransactionPart[] {
-    const locks = this.#leadership.activeTenure()?.locks;
+    const locks = this.#leadership.activeLeaderState()?.locks;
     return locks === undefined || locks.preparedCount === 0 ? [] : [...locks.parts].filter((part) => part.isPrepared);
   }
 
   /** Commits that were decided here and that some participant may not know. */
   get openDecisions(): readonly OpenDecision[] {
-    return [...(this.#leadership.activeTenure()?.decisions.values() ?? [])];
+    return [...(this.#leadership.activeLeaderState()?.decisions.values() ?? [])];
   }
 
   /** Drops unprepared parts of lost coordinators. True if others are left. */
   dropParts(isLost: (part: TransactionPart) => boolean): boolean {
-    return this.#leadership.activeTenure()?.dropParts(isLost) ?? false;
+    return this.#leadership.activeLeaderState()?.dropParts(isLost) ?? false;
   }
 
   /** Ends the wait of a job for a key; false if it does not wait for one here. */
   unblock(job: Job, how: Unblocking): boolean {
-    return this.#leadership.activeTenure()?.unblock(job, how) ?? false;
+    return this.#leadership.activeLeaderState()?.unblock(job, how) ?? false;
   }
 
   /**
@@ -483,17 +483,17 @@ export class Replica implements LeadingReplica, LogWindowHost {
 
   /** See Tenure.countLeaving. */
   countLeaving(at: Slot): LeavingKeys | null {
-    return this.#leadership.activeTenure()?.countLeaving(at) ?? null;
+    return this.#leadership.activeLeaderState()?.countLeaving(at) ?? null;
   }
 
   /** True if this replica leads and has counted since then. */
   counts(leaving: LeavingKeys): boolean {
-    return this.#leadership.activeTenure()?.view.spaces.leaving === leaving;
+    return this.#leadership.activeLeaderState()?.view.spaces.leaving === leaving;
   }
 
   /** See Tenure.admitTransactions. */
   admitTransactions(isAdmitted: boolean): void {
-    this.#leadership.activeTenure()?.admitTransactions(isAdmitted);
+    this.#leadership.activeLeaderState()?.admitTransactions(isAdmitted);
   }
 
   /** See Leadership.split. */
@@ -501,13 +501,13 @@ export class Replica implements LeadingReplica, LogWindowHost {
     return this.#leadership.split(split);
   }
 
-  /** See Leadership.activeTenure. */
-  get activeTenure(): Tenure | null {
-    return this.#leadership.activeTenure();
+  /** See Leadership.activeLeaderState. */
+  get activeLeaderState(): LeaderState | null {
+    return this.#leadership.activeLeaderState();
   }
 
   /** See Leadership.endTerm. */
-  endTerm(writeLast: (tenure: Tenure) => boolean): boolean {
+  endTerm(writeLast: (leaderState: LeaderState) => boolean): boolean {
     return this.#leadership.endTerm(writeLast);
   }
 
@@ -532,7 +532,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
     if (this.isQuarantined) this.replacement.leaveOffice();
     this.#leadership.tick();
     // A lease is renewed in turns.
-    if (this.#leadership.tenure !== null && this.#options.readConsistency === 'lease') this.#host.wake(this);
+    if (this.#leadership.leaderState !== null && this.#options.readConsistency === 'lease') this.#host.wake(this);
     else this.#wakeIfDue();
   }
 
@@ -545,7 +545,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
   /** Does the work that is due by now. Returns when it must run next (monotonic ms), Infinity if nothing is to come. */
   runDue(): number {
     try {
-      return this.#leadership.activeTenure()?.runDue() ?? Number.POSITIVE_INFINITY;
+      return this.#leadership.activeLeaderState()?.runDue() ?? Number.POSITIVE_INFINITY;
     } catch (error) {
       // The replica has left service.
       if (!(error instanceof ReplicaDamaged)) throw error;
@@ -599,16 +599,16 @@ export class Replica implements LeadingReplica, LogWindowHost {
    * the Ready whose persistence the engine must report with `persisted`, or null if there was nothing.
    */
   turn(isLogBusy: boolean): Ready | null {
-    const tenure = this.#leadership.activeTenure();
+    const leaderState = this.#leadership.activeLeaderState();
     if (this.isQuarantined) this.replacement.leaveOffice();
-    let isBatchClosed = tenure === null;
-    if (tenure !== null) {
-      tenure.nextSlice();
-      if (!isLogBusy && (this.isSoleMember || tenure.answers.mayCloseBatch)) {
-        tenure.closeBatch();
-        isBatchClosed = !tenure.isOpen;
+    let isBatchClosed = leaderState === null;
+    if (leaderState !== null) {
+      leaderState.nextSlice();
+      if (!isLogBusy && (this.isSoleMember || leaderState.answers.mayCloseBatch)) {
+        leaderState.closeBatch();
+        isBatchClosed = !leaderState.isOpen;
       }
-      this.#leadership.startRound(tenure, !this.sleep.isAsleep);
+      this.#leadership.startRound(leaderState, !this.sleep.isAsleep);
     }
     // An open batch knows its index, so no other entry may come before it. It may look empty while it has changes that are
     // not encoded yet.
@@ -664,7 +664,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
         continue;
       }
       if (message.type === MESSAGE_TYPES.append || message.type === MESSAGE_TYPES.heartbeat) {
-        message.senderTimeMs = this.#leadership.tenure === null ? 0 : this.time.now();
+        message.senderTimeMs = this.#leadership.leaderState === null ? 0 : this.time.now();
       } else if (isResponse(message.type)) {
         message.senderTimeMs = Math.max(0, this.clock.wallMs());
       }
@@ -673,23 +673,23 @@ export class Replica implements LeadingReplica, LogWindowHost {
   }
 
   #take(ready: Ready): void {
-    const { tenure } = this.#leadership;
+    const { leaderState } = this.#leadership;
     for (const entry of ready.committed) {
       // A new leader serves once its first entry is applied, and a new group begins with the last one of a term.
       if (entry.data.length === 0 || (entry.type === ENTRY_TYPES.normal && isLastOfTerm(entry.data)))
         this.applier.hurryTo(entry.index);
       this.applier.enqueue(entry);
-      if (this.onCommit !== null) this.onCommit(entry, tenure?.authors.take(entry.index) ?? null);
+      if (this.onCommit !== null) this.onCommit(entry, leaderState?.authors.take(entry.index) ?? null);
       this.#announcements.committed(entry);
-      tenure?.answers.committed(entry.index);
+      leaderState?.answers.committed(entry.index);
       this.replacement.handed(entry.index);
     }
     for (const { context } of ready.readStates) this.#leadership.confirmed(context);
     // A committed batch makes room for the open one.
-    if (tenure !== null && ready.committed.length > 0) this.#host.wake(this);
-    tenure?.answers.releaseReads();
+    if (leaderState !== null && ready.committed.length > 0) this.#host.wake(this);
+    leaderState?.answers.releaseReads();
     // A finished round allows the next one.
-    if (ready.readStates.length > 0 && tenure?.answers.reads.hasWaiting === true) this.#host.wake(this);
+    if (ready.readStates.length > 0 && leaderState?.answers.reads.hasWaiting === true) this.#host.wake(this);
     if (ready.snapshot !== null) this.#host.installSnapshot(this);
   }
 
@@ -708,7 +708,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
     // After a rebuild, some entries are applied a second time.
     if (index > this.core.appliedIndex) this.core.applied(index);
     this.#leadership.maybeServe();
-    this.#leadership.tenure?.applied(index);
+    this.#leadership.leaderState?.applied(index);
     this.#host.appliedTo(this);
     this.#wakeIfDue();
   }

@@ -318,20 +318,22 @@ const leader: FuzzTarget = {
       world.pass(LONG_MS);
       await world.settle();
       // Some may wait without end.
-      const waiting = world.tenure.waits.parked.jobs.filter(({ call }) => call?.command.name === '%TXAWAIT').length;
+      const waiting = world.leaderState.waits.parked.jobs.filter(
+        ({ call }) => call?.command.name === '%TXAWAIT',
+      ).length;
       assert.equal(
         world.answers.length + waiting,
         steps.length + 1,
         'steps are answered, and so is who waited for keys',
       );
       await world.takeOver();
-      const prepared = [...world.tenure.locks.parts];
+      const prepared = [...world.leaderState.locks.parts];
       assert.ok(prepared.every(({ isPrepared }) => isPrepared));
       for (const part of prepared) {
         const { node, epoch, counter } = part.id;
         await world.ask('%TXRESOLVE', encodeResolve({ node, epoch, counter }, 0).toString('latin1'));
       }
-      assert.equal(world.tenure.locks.partCount, 0);
+      assert.equal(world.leaderState.locks.partCount, 0);
       assert.equal(await world.ask('SET', 'k', 'x'), '+OK');
     },
   }),

@@ -6,7 +6,7 @@ import { EvaluationView } from '../../../src/partition/evaluate/evaluation-view.
 import { KeyChanges } from '../../../src/partition/evaluate/key-changes.ts';
 import { ResidentTable } from '../../../src/partition/evaluate/resident.ts';
 import { TransactionParts } from '../../../src/partition/evaluate/transaction-parts.ts';
-import { Tenure } from '../../../src/partition/leader/tenure.ts';
+import { LeaderState } from '../../../src/partition/leader/leader-state.ts';
 import type { TransactionPart } from '../../../src/partition/records/key-locks.ts';
 import { ElementTable, ORDER_END } from '../../../src/values/collections/element-table.ts';
 import { LargeCollection } from '../../../src/values/collections/large.ts';
@@ -130,8 +130,8 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
   {
     name: 'a request that has waited is not looked up in the log when it is repeated',
     plant: () =>
-      method(Tenure.prototype, 'answerRecorded', (answerRecorded) => {
-        return function (this: Tenure, job) {
+      method(LeaderState.prototype, 'answerRecorded', (answerRecorded) => {
+        return function (this: LeaderState, job) {
           return job.waitedMs === 0 && answerRecorded.call(this, job);
         };
       }),

@@ -51,8 +51,9 @@ export const MERGE_BUGS: readonly PlantedBug[] = [
     plant: () =>
       method(Replica.prototype, 'admitTransactions', () => {
         return function (this: Replica) {
-          this.activeTenure?.decisions.clear();
-          if (this.activeTenure !== null) Object.defineProperty(this.activeTenure.locks, 'preparedCount', { value: 0 });
+          this.activeLeaderState?.decisions.clear();
+          if (this.activeLeaderState !== null)
+            Object.defineProperty(this.activeLeaderState.locks, 'preparedCount', { value: 0 });
         };
       }),
     options: aimed({ ...merging, workloads: ['transaction'], thinkMs: 5 }),

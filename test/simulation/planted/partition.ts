@@ -8,8 +8,8 @@ import { Job } from '../../../src/partition/evaluate/job.ts';
 import { type ResidentKey, ResidentTable } from '../../../src/partition/evaluate/resident.ts';
 import { Lease } from '../../../src/partition/leader/lease.ts';
 import { ReadRounds } from '../../../src/partition/leader/read-rounds.ts';
-import { TenureTime } from '../../../src/partition/leader/tenure-time.ts';
-import { Tenure } from '../../../src/partition/leader/tenure.ts';
+import { LeaderTime } from '../../../src/partition/leader/leader-time.ts';
+import { LeaderState } from '../../../src/partition/leader/leader-state.ts';
 import { PartitionTime } from '../../../src/partition/partition-time.ts';
 import { RequestLedger } from '../../../src/partition/records/request-ledger.ts';
 import { Applier } from '../../../src/partition/replica/applier.ts';
@@ -48,8 +48,8 @@ function keepsResidents(): Undo {
     }, () => {
       replica = null;
     }, ['turn', 'applied', 'submit', 'cancel', 'runDue']),
-    method(Tenure.prototype, 'end', (end) => {
-      return function (this: Tenure) {
+    method(LeaderState.prototype, 'end', (end) => {
+      return function (this: LeaderState) {
         isEnding = true;
         const jobs = end.call(this);
         isEnding = false;
@@ -79,8 +79,8 @@ function keepsResidents(): Undo {
 function keepsTheMiddle(): Undo {
   let isInterrupted = false;
   return all(
-    method(Tenure.prototype, 'interrupt', (interrupt) => {
-      return function (this: Tenure) {
+    method(LeaderState.prototype, 'interrupt', (interrupt) => {
+      return function (this: LeaderState) {
         isInterrupted = true;
         interrupt.call(this);
         isInterrupted = false;
@@ -114,8 +114,8 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
   {
     name: 'a write is answered before it has committed',
     plant: () =>
-      method(Tenure.prototype, 'closeBatch', (closeBatch) => {
-        return function (this: Tenure) {
+      method(LeaderState.prototype, 'closeBatch', (closeBatch) => {
+        return function (this: LeaderState) {
           const { index } = this.batch;
           closeBatch.call(this);
           if (index > 0) this.answers.committed(index);
@@ -245,7 +245,7 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'times of the wall clock are taken for those of the partition',
-    plant: () => getter(TenureTime.prototype, 'wallAheadMs', () => () => 0),
+    plant: () => getter(LeaderTime.prototype, 'wallAheadMs', () => () => 0),
     options: aimed({ ...sleeping, nodeCount: 1, replicationFactor: 1, workloads: ['expiry'] }),
     firstSeed: 1,
   },
@@ -347,8 +347,8 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
   {
     name: 'a request sees what an evaluation that spans turns has changed so far',
     plant: () =>
-      method(Tenure.prototype, 'submit', (submit) => {
-        return function (this: Tenure, job) {
+      method(LeaderState.prototype, 'submit', (submit) => {
+        return function (this: LeaderState, job) {
           const key = job.call?.command.name === 'GET' ? job.call.argv[1] : undefined;
           const value =
             this.isOpen && key !== undefined ? this.view.residents.get(0, key.toString('latin1'))?.value : undefined;

@@ -13,7 +13,7 @@ export const SPLIT_BUGS: readonly PlantedBug[] = [
     plant: () =>
       method(Leadership.prototype, 'split', () => {
         return function (this: Leadership, split) {
-          return this.activeTenure()?.split(split) === true;
+          return this.activeLeaderState()?.split(split) === true;
         };
       }),
     options: aimed(splitting),

@@ -6,7 +6,7 @@ import { checkRow, prepareRow, resolveRow, statusRow } from '../../../src/partit
 import { Spaces } from '../../../src/partition/evaluate/spaces.ts';
 import { callRow } from '../../../src/partition/evaluate/steps/transaction-calls.ts';
 import { TransactionParts } from '../../../src/partition/evaluate/transaction-parts.ts';
-import { Tenure } from '../../../src/partition/leader/tenure.ts';
+import { LeaderState } from '../../../src/partition/leader/leader-state.ts';
 import { UNSWAPPED } from '../../../src/partition/records/databases.ts';
 import { KeyLock, KeyLocks, TransactionPart } from '../../../src/partition/records/key-locks.ts';
 import {
@@ -154,8 +154,8 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     plant: () => {
       let isDropping = false;
       return all(
-        method(Tenure.prototype, 'dropParts', (dropParts) => {
-          return function (this: Tenure, isLost) {
+        method(LeaderState.prototype, 'dropParts', (dropParts) => {
+          return function (this: LeaderState, isLost) {
             isDropping = true;
             const areLeft = dropParts.call(this, isLost);
             isDropping = false;

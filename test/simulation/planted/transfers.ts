@@ -16,10 +16,10 @@ export const TRANSFER_BUGS: readonly PlantedBug[] = [
     plant: () =>
       method(Replica.prototype, 'transferLeadership', (transferLeadership) => {
         return function (this: Replica, to) {
-          const tenure = this.activeTenure;
-          if (tenure === null || !transferLeadership.call(this, to)) return false;
-          const end = tenure.end.bind(tenure);
-          tenure.end = () => end().slice(0, 0);
+          const leaderState = this.activeLeaderState;
+          if (leaderState === null || !transferLeadership.call(this, to)) return false;
+          const end = leaderState.end.bind(leaderState);
+          leaderState.end = () => end().slice(0, 0);
           return true;
         };
       }),

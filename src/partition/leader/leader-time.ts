@@ -7,10 +7,10 @@
  * earlier moment has nearly always been asked for.
  */
 import { TIME_HELD_MS } from '../limits.ts';
-import type { TenureHost } from './tenure-host.ts';
+import type { LeaderHost } from './leader-host.ts';
 
-export class TenureTime {
-  readonly #host: TenureHost;
+export class LeaderTime {
+  readonly #host: LeaderHost;
   /** Partition time of the present evaluations; 0 = not read yet. */
   #nowMs = 0;
   /** By how much the wall clock is ahead of `#nowMs`, ms; null = not measured yet. */
@@ -19,7 +19,7 @@ export class TenureTime {
   #wakeAtMs = Number.POSITIVE_INFINITY;
   #isRunningDue = false;
 
-  constructor(host: TenureHost) {
+  constructor(host: LeaderHost) {
     this.#host = host;
   }
 

@@ -171,7 +171,7 @@ describe('tenure', () => {
     await leader.ask('SETRANGE', 'long', '399999', 'x');
     await leader.ask('SET', 'short', 's');
     leader.evictAll();
-    assert.equal(leader.tenure.residentKeys, 0);
+    assert.equal(leader.leaderState.residentKeys, 0);
     assert.equal(await leader.ask('GET', 'short'), '$1 s');
     assert.equal(await leader.ask('STRLEN', 'long'), ':400000');
     leader.evictAll();
@@ -193,8 +193,8 @@ describe('tenure', () => {
       loads++;
       const loaded = await loadKey(space, key);
       // Memory is checked while another key is being loaded.
-      leader.tenure.runDue();
-      leader.tenure.runDue();
+      leader.leaderState.runDue();
+      leader.leaderState.runDue();
       return loaded;
     };
     leader.submit('one', ['DEL', 'a', 'b', 'c']);
@@ -203,9 +203,9 @@ describe('tenure', () => {
     await leader.settle();
     assert.deepEqual([...leader.answers].sort(), ['one: :3', 'two: :0']);
     assert.ok(loads < 20, `${loads} loads`);
-    leader.tenure.runDue();
-    leader.tenure.runDue();
-    assert.ok(leader.tenure.residentBytes <= 500_000, 'nothing stays pinned');
+    leader.leaderState.runDue();
+    leader.leaderState.runDue();
+    assert.ok(leader.leaderState.residentBytes <= 500_000, 'nothing stays pinned');
   });
 
   it('does not load for a request beyond its deadline', async () => {
@@ -224,7 +224,7 @@ describe('tenure', () => {
     leader.evictAll();
     const job = leader.submit('append', ['APPEND', 'long', 'y'], { strand: 7 });
     leader.submit('behind', ['STRLEN', 'long'], { strand: 7 });
-    leader.tenure.cancel(job);
+    leader.leaderState.cancel(job);
     await leader.settle();
     assert.deepEqual(leader.answers, ['behind: :400000']);
   });
@@ -265,7 +265,7 @@ describe('tenure', () => {
       leader.submit('holder', HOLD);
       const gone = leader.submit('gone', wait('gone'));
       leader.submit('next', wait('next'));
-      leader.tenure.cancel(gone);
+      leader.leaderState.cancel(gone);
       leader.submit('release', release('holder'));
       await leader.settle();
       assert.deepEqual(leader.answers, ['holder: :1', 'release: :1', 'next: :2']);
@@ -278,7 +278,7 @@ describe('tenure', () => {
       leader.submit('behind', ['SET', 'k', 'v'], { strand: 5 });
       await leader.settle();
       assert.deepEqual(leader.answers, ['holder: :1']);
-      leader.tenure.cancel(gone);
+      leader.leaderState.cancel(gone);
       await leader.settle();
       assert.deepEqual(leader.answers, ['holder: :1', 'behind: +OK']);
     });
@@ -323,9 +323,9 @@ describe('tenure', () => {
       const a = leader.submit('a', wait('a'), { strand: 5 });
       leader.submit('behind', ['SET', 'k', 'v'], { strand: 5 });
       await leader.settle();
-      assert.equal(leader.tenure.unblock(a, 'timeout'), true);
+      assert.equal(leader.leaderState.unblock(a, 'timeout'), true);
       await leader.settle();
-      assert.equal(leader.tenure.unblock(a, 'timeout'), false, 'it waits no more');
+      assert.equal(leader.leaderState.unblock(a, 'timeout'), false, 'it waits no more');
       leader.submit('release', release('holder'));
       await leader.settle();
       assert.deepEqual(leader.answers, ['holder: :1', 'a: $-1', 'behind: +OK', 'release: :1']);
@@ -337,7 +337,7 @@ describe('tenure', () => {
       const a = leader.submit('a', wait('a'), { strand: 5 });
       leader.submit('behind', ['SET', 'k', 'v'], { strand: 5 });
       await leader.settle();
-      assert.equal(leader.tenure.unblock(a, 'error'), true);
+      assert.equal(leader.leaderState.unblock(a, 'error'), true);
       leader.submit('release', release('holder'));
       await leader.settle();
       assert.deepEqual(leader.answers, [
@@ -390,7 +390,7 @@ describe('tenure', () => {
     /** Minutes for which the key is idle, a minute later. */
     const idle = async (leader: TestLeader): Promise<number> => {
       leader.nowMs += 60_000;
-      leader.tenure.closeBatch();
+      leader.leaderState.closeBatch();
       const seconds = await leader.ask('OBJECT', 'IDLETIME', 'k');
       return Math.round(Number(seconds.slice(1)) / 60);
     };
@@ -431,7 +431,7 @@ describe('tenure', () => {
       leader.commit();
       assert.ok(leader.answers.length > 0 && leader.answers.length <= 20, `${leader.answers.length}`);
       for (let turn = 0; turn < 100 && leader.answers.length < 100; turn++) {
-        leader.tenure.nextSlice();
+        leader.leaderState.nextSlice();
         leader.endTurn();
       }
       assert.equal(leader.answers.length, 100);
@@ -451,7 +451,7 @@ describe('tenure', () => {
       leader.submit('e', ['GET', 'k']);
       assert.ok(leader.wakes > 0);
       for (let turn = 0; turn < 6; turn++) {
-        leader.tenure.nextSlice();
+        leader.leaderState.nextSlice();
         leader.endTurn();
         leader.commit();
       }
@@ -464,8 +464,8 @@ describe('tenure', () => {
       leader.submit('late', ['SET', 'k', '2'], { deadlineMs: leader.nowMs + 1 });
       const gone = leader.submit('gone', ['SET', 'k', '3']);
       const rest = leader.submit('rest', ['GET', 'k']);
-      leader.tenure.cancel(gone);
-      leader.tenure.runDue();
+      leader.leaderState.cancel(gone);
+      leader.leaderState.runDue();
       assert.match(leader.answers[0] ?? '', /^late: -TRYAGAIN/);
       const [a, ...returned] = leader.begin();
       assert.ok(a !== undefined);
@@ -481,7 +481,7 @@ describe('tenure', () => {
       leader.submit('long', ['MSET', 'x', '1']);
       leader.submit('second', ['GET', 'k'], { strand: 5 });
       for (let turn = 0; turn < 6; turn++) {
-        leader.tenure.nextSlice();
+        leader.leaderState.nextSlice();
         leader.endTurn();
         leader.commit();
       }
@@ -542,7 +542,7 @@ describe('tenure', () => {
       const leader = await TestLeader.create();
       for (const key of ['a', 'b', 'c', 'd']) await leader.ask('SET', key, 'v', 'PX', '100');
       leader.nowMs += 100;
-      leader.tenure.closeBatch();
+      leader.leaderState.closeBatch();
       leader.submitTransaction('exec', [
         ['RENAME', 'a', 'x'],
         ['GET', 'a'],
@@ -583,7 +583,7 @@ describe('tenure', () => {
       await leader.settle();
       assert.deepEqual(leader.answers, ['first: :1']);
       leader.fillLedger = fill;
-      leader.tenure.nextSlice();
+      leader.leaderState.nextSlice();
       await leader.settle();
       assert.deepEqual(leader.answers, ['first: :1', 'again: :1']);
     });
@@ -609,7 +609,7 @@ describe('tenure', () => {
     await leader.ask('SETRANGE', 'long', '399999', 'x');
     leader.evictAll();
     const jobs = [leader.submit('in flight', ['SET', 'k', 'new']), leader.submit('holder', HOLD)];
-    leader.tenure.closeBatch();
+    leader.leaderState.closeBatch();
     jobs.push(
       leader.submit('in the batch', ['INCR', 'n']),
       leader.submit('read', ['GET', 'k']),
@@ -631,7 +631,7 @@ describe('tenure', () => {
     const leader = await TestLeader.create();
     leader.submit('write', ['SET', 'k', 'v']);
     leader.submit('read', ['GET', 'k']);
-    leader.tenure.closeBatch();
+    leader.leaderState.closeBatch();
     leader.pass(leader.commandTimeoutMs);
     assert.deepEqual(
       leader.answers.map((answer) => answer.split(' ').slice(0, 2).join(' ')),
@@ -707,7 +707,7 @@ describe('tenure', () => {
       leader.submit('waits', wait('waiter', 50_000));
       assert.ok(leader.wakes > wakes);
       leader.pass(5_000);
-      leader.tenure.nextSlice();
+      leader.leaderState.nextSlice();
       assert.match(await leader.ask('PTTL', 'k'), /^:50..$/);
     });
   });
@@ -718,7 +718,7 @@ describe('tenure', () => {
       await leader.ask('SET', 'k', 'v', 'PX', '100');
       leader.nowMs += 100;
       const before = leader.entries.length;
-      leader.tenure.closeBatch();
+      leader.leaderState.closeBatch();
       leader.submit('get', ['GET', 'k']);
       leader.endTurn();
       assert.deepEqual(leader.answers, []);
@@ -732,7 +732,7 @@ describe('tenure', () => {
       await leader.ask('SET', 'gone', 'v', 'PX', '100');
       await leader.ask('SET', 'there', 'text');
       leader.nowMs += 100;
-      leader.tenure.closeBatch();
+      leader.leaderState.closeBatch();
       leader.submitTransaction('exec', [
         ['GET', 'gone'],
         ['INCR', 'there'],
@@ -752,7 +752,7 @@ describe('tenure', () => {
       const leader = await TestLeader.create();
       await leader.ask('SET', 'gone', 'v', 'PX', '100');
       leader.nowMs += 100;
-      leader.tenure.closeBatch();
+      leader.leaderState.closeBatch();
       leader.submitTransaction('exec', [['RENAME', 'gone', 'x']]);
       await leader.settle();
       assert.deepEqual(leader.answers, ['exec: *1 -ERR no such key']);
@@ -767,7 +767,7 @@ describe('tenure', () => {
       await leader.ask('SET', 'gone', long, 'PX', '100');
       leader.evictAll();
       leader.nowMs += 100;
-      leader.tenure.closeBatch();
+      leader.leaderState.closeBatch();
       leader.submit('rename', ['RENAME', 'gone', 'x'], { strand: 7 });
       leader.submit('behind', ['GET', 'other'], { strand: 7 });
       await leader.settle();
@@ -781,8 +781,8 @@ describe('tenure', () => {
       const leader = await TestLeader.create();
       await leader.ask('SET', 'gone', 'v', 'PX', '100');
       leader.nowMs += 100;
-      leader.tenure.closeBatch();
-      const { batch } = leader.tenure;
+      leader.leaderState.closeBatch();
+      const { batch } = leader.leaderState;
       const set = (bytes: number): unknown => leader.submit('set', ['SET', 'k', 'x'.repeat(bytes)]);
       set(0);
       const least = batch.sizeBytes;
@@ -802,7 +802,7 @@ describe('tenure', () => {
       await leader.ask('MSET', ...Array.from({ length: 10_001 }, (_, i) => [`k${i}`, 'v']).flat());
       await leader.ask('SET', 'gone', 'v', 'PX', '100');
       leader.nowMs += 100;
-      leader.tenure.closeBatch();
+      leader.leaderState.closeBatch();
       leader.reader.readKey = () => {
         throw new ReplicaDamaged();
       };
@@ -826,7 +826,7 @@ describe('tenure', () => {
       await leader.ask('SET', 'k', 'v', 'PX', '1000');
       await leader.ask('FLUSHALL');
       await leader.ask('SET', 'j', 'v', 'PX', '3000');
-      assert.equal(leader.tenure.expiries.averageTtlMs(0, leader.time.now()), 3_000);
+      assert.equal(leader.leaderState.expiries.averageTtlMs(0, leader.time.now()), 3_000);
     });
 
     it('deletes expired keys without any access', async () => {
@@ -929,9 +929,9 @@ describe('tenure', () => {
     leader.onAnswer = (name) => {
       if (name !== 'behind') return;
       leader.isLeaseValid = false;
-      leader.tenure.end();
+      leader.leaderState.end();
     };
-    leader.tenure.unblock(waiter, 'timeout');
+    leader.leaderState.unblock(waiter, 'timeout');
     assert.deepEqual(leader.retried, [waiter]);
   });
 
@@ -977,7 +977,7 @@ describe('tenure', () => {
     // Meanwhile one of them is set again, reaches the data store and leaves memory.
     await leader.ask('SET', 'comes back', 'new');
     leader.evictAll();
-    leader.tenure.swept.sweep(page);
+    leader.leaderState.swept.sweep(page);
     await leader.settle();
     leader.evictAll();
     assert.equal(await leader.ask('GET', 'comes back'), '$3 new');

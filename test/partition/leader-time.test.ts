@@ -36,7 +36,7 @@ async function holdingTime(): Promise<TestLeader> {
   leader.isSoleMember = true;
   await leader.ask('SET', 'k', '1');
   await leader.ask('KAHUNA.LOCK', 'ACQUIRE', 'k', 'me', 'PX', '5000');
-  leader.tenure.nextSlice();
+  leader.leaderState.nextSlice();
   leader.submit('held', ['GET', 'k']);
   leader.nowMs += LATER_MS;
   return leader;

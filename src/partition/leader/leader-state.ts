@@ -70,8 +70,8 @@ import { Strands } from './strands.ts';
 import { StoredOrders } from './stored-orders.ts';
 import { Sweeper } from './sweeper.ts';
 import { SweptKeys } from './swept-keys.ts';
-import type { TenureHost } from './tenure-host.ts';
-import { TenureTime } from './tenure-time.ts';
+import type { LeaderHost } from './leader-host.ts';
+import { LeaderTime } from './leader-time.ts';
 
 /** An evaluation that spans turns of the event loop. */
 interface OpenEvaluation {
@@ -79,12 +79,12 @@ interface OpenEvaluation {
   readonly steps: Steps;
 }
 
-export class Tenure implements EvaluationContext {
-  readonly host: TenureHost;
+export class LeaderState implements EvaluationContext {
+  readonly host: LeaderHost;
   readonly batch = new Batch();
   readonly locks = new KeyLocks();
   readonly decisions = new Map<string, OpenDecision>();
-  readonly time: TenureTime;
+  readonly time: LeaderTime;
   readonly view: EvaluationView;
   readonly answers: PendingAnswers;
   readonly authors = new ChangeAuthors();
@@ -111,9 +111,9 @@ export class Tenure implements EvaluationContext {
   readonly #postponed = new Set<Job>();
   #isOver = false;
 
-  constructor(host: TenureHost, state: PartitionState, open: StoredTransactions) {
+  constructor(host: LeaderHost, state: PartitionState, open: StoredTransactions) {
     this.host = host;
-    const time = new TenureTime(host);
+    const time = new LeaderTime(host);
     this.time = time;
     this.view = new EvaluationView(this, host.budget);
     this.view.reset(state);

@@ -9,7 +9,7 @@ import type { Scanner } from '../records/scanner.ts';
 import type { WallTime } from '../wall-time.ts';
 
 /** The replica, as the tenure of its leader uses it. */
-export interface TenureHost extends EvaluationHost {
+export interface LeaderHost extends EvaluationHost {
   readonly node: NodeId;
   readonly commandTimeoutMs: number;
   readonly time: PartitionTime;
