@@ -17,7 +17,7 @@
  *   arrive late.
  * - Before e. A replica that has not applied e has collected at most up to the time in its log minus the retention.
  *   Time in a log never falls, so that is at most e's time minus the retention, and the leader accepts f only if it is
- *   not earlier (partition/evaluate/hold-rows.ts). Without a retention, only earlier holds kept history. Then a replica
+ *   not earlier (partition/evaluate/hold-specs.ts). Without a retention, only earlier holds kept history. Then a replica
  *   has collected at most up to the timestamp that entries before e have released, which is part of the partition's
  *   state (`passed`).
  * - If there was no history before, it begins on each replica with the first such entry that it applies, before any
@@ -46,7 +46,7 @@ import type { Args } from '../commands/args.ts';
 import { type DataCommand, defineCommand } from '../commands/define.ts';
 import type { View } from '../commands/view.ts';
 import { ReplicaDamaged } from '../partition/damage.ts';
-import { evaluationOf, hold, holdRow } from '../partition/evaluate/hold-rows.ts';
+import { evaluationOf, hold, holdSpec } from '../partition/evaluate/hold-specs.ts';
 import type { RecordReader } from '../partition/records/record-reader.ts';
 import type { Replica } from '../partition/replica/replica.ts';
 import { fail, HOLD_LAPSED, historyGone, stepMalformed, TOO_MANY_HOLDS } from '../resp/errors.ts';
@@ -90,7 +90,7 @@ interface Changed {
  * Arguments: holder, timestamp, lease in ms. The same holder and timestamp renew an existing hold. The id of a new one
  * is its revision.
  */
-const acquireRow = row('%HOLD-ACQUIRE', 'write', (view, args) => {
+const acquireSpec = spec('%HOLD-ACQUIRE', 'write', (view, args) => {
   const holder = args.text();
   const at = numberOf(args);
   const expiresAtMs = view.nowMs + numberOf(args);
@@ -107,7 +107,7 @@ function otherThan(present: Hold | undefined, expiresAtMs: number): number {
 }
 
 /** Arguments: id, lease in ms. */
-const renewRow = row('%HOLD-RENEW', 'write', (view, args) => {
+const renewSpec = spec('%HOLD-RENEW', 'write', (view, args) => {
   const id = numberOf(args);
   const expiresAtMs = view.nowMs + numberOf(args);
   const holds = liveHolds(view);
@@ -118,7 +118,7 @@ const renewRow = row('%HOLD-RENEW', 'write', (view, args) => {
 });
 
 /** A hold of the present begins when all partitions keep it. Arguments: id, timestamp. */
-const moveRow = row('%HOLD-MOVE', 'write', (view, args) => {
+const moveSpec = spec('%HOLD-MOVE', 'write', (view, args) => {
   const id = numberOf(args);
   const at = numberOf(args);
   const holds = liveHolds(view);
@@ -129,7 +129,7 @@ const moveRow = row('%HOLD-MOVE', 'write', (view, args) => {
 });
 
 /** Arguments: id; optionally the end of its lease in ms, to release it only if it was not renewed since. */
-const releaseRow = row('%HOLD-RELEASE', 'write', (view, args) => {
+const releaseSpec = spec('%HOLD-RELEASE', 'write', (view, args) => {
   const id = numberOf(args);
   const expiresAtMs = args.remaining === 0 ? null : numberOf(args);
   const holds = liveHolds(view);
@@ -143,20 +143,20 @@ const releaseRow = row('%HOLD-RELEASE', 'write', (view, args) => {
 });
 
 /** Removes holds whose lease has ended. */
-const expireRow = row('%HOLD-EXPIRE', 'write', (view) => {
+const expireSpec = spec('%HOLD-EXPIRE', 'write', (view) => {
   const holds = liveHolds(view);
   if (holds.length === storedHolds(view).length) return NO_HOLD;
   return store(view, holds, { id: 0, at: 0, expiresAtMs: 0 });
 });
 
 /** Answers with id, holder, timestamp and remaining lease of each hold. */
-const listRow = row('%HOLD-LIST', 'readonly', (view) =>
+const listSpec = spec('%HOLD-LIST', 'readonly', (view) =>
   liveHolds(view).map(({ id, holder, at, expiresAtMs }) => [id, holder, at, expiresAtMs - view.nowMs]),
 );
 
-export const holdRows: readonly DataCommand[] = [acquireRow, renewRow, moveRow, releaseRow, expireRow, listRow];
+export const holdSpecs: readonly DataCommand[] = [acquireSpec, renewSpec, moveSpec, releaseSpec, expireSpec, listSpec];
 
-function row(name: string, flag: 'readonly' | 'write', run: (view: View, args: Args) => Reply): DataCommand {
+function spec(name: string, flag: 'readonly' | 'write', run: (view: View, args: Args) => Reply): DataCommand {
   return defineCommand({
     name,
     group: 'kahuna',
@@ -296,7 +296,7 @@ export class Holds implements HoldsApi {
   ): Promise<{ readonly id: number; readonly at: Timestamp }> {
     const wanted = at === 0 ? await this.#host.latest(deadlineMs) : at;
     const args = [Buffer.from(holder, 'latin1'), numeral(wanted), numeral(leaseMs)];
-    const acquired = await this.#change(acquireRow, args, deadlineMs);
+    const acquired = await this.#change(acquireSpec, args, deadlineMs);
     try {
       const kept = await this.#tellAll(acquired, deadlineMs);
       if (at !== 0) {
@@ -304,7 +304,7 @@ export class Holds implements HoldsApi {
         return { id: acquired.id, at };
       }
       const present = Math.max(kept, await this.#host.latest(deadlineMs));
-      const moved = await this.#change(moveRow, [numeral(acquired.id), numeral(present)], deadlineMs);
+      const moved = await this.#change(moveSpec, [numeral(acquired.id), numeral(present)], deadlineMs);
       if (moved.id === 0) throw new ReplyError(HOLD_LAPSED);
       // Changes that are requested after the answer must get a later timestamp.
       await this.#host.pass(present, deadlineMs);
@@ -316,17 +316,17 @@ export class Holds implements HoldsApi {
   }
 
   async renew(id: number, leaseMs: number, deadlineMs: number): Promise<boolean> {
-    return (await this.#change(renewRow, [numeral(id), numeral(leaseMs)], deadlineMs)).id !== 0;
+    return (await this.#change(renewSpec, [numeral(id), numeral(leaseMs)], deadlineMs)).id !== 0;
   }
 
   /** Partitions are informed later. */
   async release(id: number, deadlineMs: number): Promise<boolean> {
-    return (await this.#change(releaseRow, [numeral(id)], deadlineMs)).id !== 0;
+    return (await this.#change(releaseSpec, [numeral(id)], deadlineMs)).id !== 0;
   }
 
   async list(deadlineMs: number): ReturnType<HoldsApi['list']> {
-    const reply = await this.#host.call(METADATA_GROUP, listRow, [], { deadlineMs });
-    return rowsOf(reply).map(([id, holder, at, ttlMs]) => ({
+    const reply = await this.#host.call(METADATA_GROUP, listSpec, [], { deadlineMs });
+    return specsOf(reply).map(([id, holder, at, ttlMs]) => ({
       id: Number(id),
       holder: textOf(holder ?? null),
       at: Number(at),
@@ -340,13 +340,13 @@ export class Holds implements HoldsApi {
    */
   #undo({ id, revision, expiresAtMs }: Changed, deadlineMs: number): void {
     if (id !== revision) return;
-    this.#change(releaseRow, [numeral(id), numeral(expiresAtMs)], deadlineMs).catch(rethrowIfBug);
+    this.#change(releaseSpec, [numeral(id), numeral(expiresAtMs)], deadlineMs).catch(rethrowIfBug);
   }
 
   async #change(command: DataCommand, args: readonly Buffer[], deadlineMs?: number): Promise<Changed> {
     const options = deadlineMs === undefined ? {} : { deadlineMs };
     const reply = await this.#host.call(METADATA_GROUP, command, args, options);
-    const [id = 0, at = 0, revision = 0, floor = 0, expiresAtMs = 0, passed = 0] = rowOf(reply).map(Number);
+    const [id = 0, at = 0, revision = 0, floor = 0, expiresAtMs = 0, passed = 0] = specOf(reply).map(Number);
     return { id, at, revision, floor, expiresAtMs, passed };
   }
 
@@ -373,7 +373,7 @@ export class Holds implements HoldsApi {
     deadlineMs?: number,
   ): Promise<Timestamp> {
     const args = [numeral(revision), numeral(floor), numeral(this.#host.retentionMs())];
-    const reply = await this.#host.call(group, holdRow, args, deadlineMs === undefined ? {} : { deadlineMs });
+    const reply = await this.#host.call(group, holdSpec, args, deadlineMs === undefined ? {} : { deadlineMs });
     if (reply instanceof ErrorReply) throw new ReplyError(reply);
     return Number(reply);
   }
@@ -413,7 +413,7 @@ export class Holds implements HoldsApi {
     untold: readonly GroupId[],
     held: { readonly revision: Timestamp; readonly floor: Timestamp },
   ): Promise<void> {
-    if (isOver) await this.#change(expireRow, []);
+    if (isOver) await this.#change(expireSpec, []);
     await Promise.all(
       untold.map(async (group) => {
         await this.#tell(group, held);
@@ -427,13 +427,13 @@ function numeral(number: number): Buffer {
   return Buffer.from(String(number));
 }
 
-function rowOf(reply: Reply): readonly Reply[] {
+function specOf(reply: Reply): readonly Reply[] {
   if (reply instanceof ErrorReply) throw new ReplyError(reply);
   return Array.isArray(reply) ? (reply as readonly Reply[]) : [];
 }
 
-function rowsOf(reply: Reply): readonly (readonly Reply[])[] {
-  return rowOf(reply).map(rowOf);
+function specsOf(reply: Reply): readonly (readonly Reply[])[] {
+  return specOf(reply).map(specOf);
 }
 
 function textOf(reply: Reply): string {

@@ -529,9 +529,9 @@ function checkNames(command: string, args: readonly ArgSpec[]): void {
 export function commandsByName(commands: readonly DataCommand[]): ReadonlyMap<string, DataCommand> {
   const byName = new Map<string, DataCommand>();
   for (const command of commands) {
-    for (const row of [command, ...command.subcommands]) {
-      assert(!byName.has(row.name), `two commands are named ${row.name}`);
-      byName.set(row.name, row);
+    for (const spec of [command, ...command.subcommands]) {
+      assert(!byName.has(spec.name), `two commands are named ${spec.name}`);
+      byName.set(spec.name, spec);
     }
   }
   return byName;

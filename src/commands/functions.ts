@@ -49,7 +49,7 @@ export function createFunctionCommands(
     args: [text('function'), integer('numkeys'), optional(many(key())), optional(many(text('arg')))],
   } as const;
   const flags = ['noscript', 'stale', 'skip_monitor', 'no_mandatory_keys'] as const;
-  const rows = [
+  const specs = [
     defineCommand({
       ...shared,
       name: 'FCALL',
@@ -68,11 +68,11 @@ export function createFunctionCommands(
       run: (view, args) => run(view, args, true, null),
     }),
   ];
-  const sent = rows.map((row): DataCommand => {
-    const isReadOnly = row.name.endsWith('_RO');
+  const sent = specs.map((spec): DataCommand => {
+    const isReadOnly = spec.name.endsWith('_RO');
     return {
-      ...row,
-      name: `%${row.name}`,
+      ...spec,
+      name: `%${spec.name}`,
       origin: 'node for client',
       run: (view, args) => {
         const { revision, rights } = decodeSender(args.argv[0] ?? NO_BYTES);
@@ -81,7 +81,7 @@ export function createFunctionCommands(
       },
     };
   });
-  return [...rows, ...sent];
+  return [...specs, ...sent];
 }
 
 const BEHIND = tryAgain('the leader of the keys does not have the latest functions yet; nothing was applied');

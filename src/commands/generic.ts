@@ -29,19 +29,19 @@ import type { KeyObject, View } from './view.ts';
 
 const INT32_MAX = 2_147_483_647;
 
-function defineDelete(row: {
+function defineDelete(spec: {
   readonly name: string;
   readonly since: string;
   readonly summary: string;
   readonly isFast: boolean;
 }): DataCommand {
   return defineCommand({
-    name: row.name,
+    name: spec.name,
     group: 'generic',
-    since: row.since,
-    summary: row.summary,
+    since: spec.since,
+    summary: spec.summary,
     complexity: 'O(N) where N is the number of keys that will be removed.',
-    flags: row.isFast ? ['write', 'fast'] : ['write'],
+    flags: spec.isFast ? ['write', 'fast'] : ['write'],
     keyUses: [REMOVES],
     args: [many(key())],
     run: (view, args): Reply => {

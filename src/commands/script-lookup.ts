@@ -19,7 +19,7 @@ export interface ScriptEntry {
   readonly name: string;
   readonly arity: number;
   /** Both are null for commands that scripts.ts answers itself, and for forbidden ones. */
-  readonly row: DataCommand | null;
+  readonly spec: DataCommand | null;
   readonly node: NodeCommand | null;
   readonly hasSubcommands: boolean;
   readonly isWrite: boolean;
@@ -156,14 +156,14 @@ export class CommandLookup {
   }
 
   #entryOf(name: string): ScriptEntry | undefined {
-    const row = this.#commandOf(name);
-    if (row !== undefined) {
+    const spec = this.#commandOf(name);
+    if (spec !== undefined) {
       return {
-        ...{ name, arity: row.arity, row, node: null, hasSubcommands: row.subcommands.length > 0 },
-        ...{ isWrite: row.flags.includes('write'), isForbidden: row.flags.includes('noscript') },
+        ...{ name, arity: spec.arity, spec, node: null, hasSubcommands: spec.subcommands.length > 0 },
+        ...{ isWrite: spec.flags.includes('write'), isForbidden: spec.flags.includes('noscript') },
       };
     }
-    const rest = { name, row: null, node: null, hasSubcommands: false, isWrite: false };
+    const rest = { name, spec: null, node: null, hasSubcommands: false, isWrite: false };
     const node = this.#nodeCommandOf(name);
     if (node !== undefined) {
       const { arity, hasSubcommands, isWrite } = node;

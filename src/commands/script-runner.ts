@@ -292,11 +292,11 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
   #callEntry(entry: ScriptEntry, argv: Buffer[], mode: CallMode): Reply {
     this.#view.protocol = mode.protocol;
     if (entry.node !== null) return entry.node.run(this.#view, argv);
-    if (entry.row === null) return this.#callOwn(entry.name, argv);
-    if (isOfOtherClass(this.#view, entry.row, argv)) return CROSS_CLASS;
-    this.#view.countsLookups = entry.row.countsLookups;
-    if (!entry.isWrite) return this.#view.run(entry.row, this.#args.reset(argv, this.#view.spaceOf(this.#database)));
-    return this.#callWrite(entry.row, argv);
+    if (entry.spec === null) return this.#callOwn(entry.name, argv);
+    if (isOfOtherClass(this.#view, entry.spec, argv)) return CROSS_CLASS;
+    this.#view.countsLookups = entry.spec.countsLookups;
+    if (!entry.isWrite) return this.#view.run(entry.spec, this.#args.reset(argv, this.#view.spaceOf(this.#database)));
+    return this.#callWrite(entry.spec, argv);
   }
 
   checkCommand(argv: Buffer[]): boolean | undefined {
@@ -323,13 +323,13 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
   }
 
   /** A command that answers an error has changed nothing. */
-  #callWrite(row: DataCommand, argv: Buffer[]): Reply {
-    if (this.#hasWritten) mustHaveRoomToGoOn(this.#view, row);
-    else mustHaveRoom(this.#view, row);
+  #callWrite(spec: DataCommand, argv: Buffer[]): Reply {
+    if (this.#hasWritten) mustHaveRoomToGoOn(this.#view, spec);
+    else mustHaveRoom(this.#view, spec);
     this.#hasWritten = true;
     const savepoint = this.#view.savepoint();
     try {
-      const reply = this.#view.run(row, this.#args.reset(argv, this.#view.spaceOf(this.#database)));
+      const reply = this.#view.run(spec, this.#args.reset(argv, this.#view.spaceOf(this.#database)));
       if (reply instanceof ErrorReply) this.#view.rollback(savepoint);
       return reply;
     } catch (error) {
@@ -368,7 +368,7 @@ function refusalOf(
   { readOnly }: CallMode,
   caller: ScriptCaller | null,
 ): ErrorReply | null {
-  if (!acceptsCount(entry.arity, argv.length) || entry.row?.hasExtraWords?.(argv) === true) return SCRIPT_WRONG_ARITY;
+  if (!acceptsCount(entry.arity, argv.length) || entry.spec?.hasExtraWords?.(argv) === true) return SCRIPT_WRONG_ARITY;
   if (entry.isForbidden) return SCRIPT_NOT_ALLOWED;
   const denied = caller === null ? null : caller.refusal(entry.name, argv);
   if (denied !== null) return denied;

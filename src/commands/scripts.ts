@@ -31,7 +31,7 @@ export function createScriptCommands(options: ScriptCommandOptions): readonly Da
   const complexity = 'Depends on the script that is executed.';
   const flags = ['noscript', 'stale', 'skip_monitor', 'no_mandatory_keys'] as const;
   const rest = [integer('numkeys'), optional(many(key())), optional(many(text('arg')))];
-  const rows = [
+  const specs = [
     defineCommand({
       name: 'EVAL',
       group,
@@ -79,23 +79,23 @@ export function createScriptCommands(options: ScriptCommandOptions): readonly Da
   ];
   const callerOf = options.callerOf ?? (() => fail(SCRIPT_NOT_ALLOWED));
   return [
-    ...rows,
-    ...rows.map((row) => forUsers(row, runner, callerOf)),
+    ...specs,
+    ...specs.map((spec) => forUsers(spec, runner, callerOf)),
     ...createFunctionCommands(runners, options.functions ?? NO_FUNCTIONS, callerOf),
   ];
 }
 
 /** `%EVAL`: the same row for a user with limited rights. */
 function forUsers(
-  row: DataCommand,
+  spec: DataCommand,
   runner: StoredScripts,
   callerOf: NonNullable<ScriptCommandOptions['callerOf']>,
 ): DataCommand {
-  const isReadOnly = row.name.endsWith('_RO');
-  const run: DataCommand['run'] = row.name.startsWith('EVALSHA')
+  const isReadOnly = spec.name.endsWith('_RO');
+  const run: DataCommand['run'] = spec.name.startsWith('EVALSHA')
     ? (view, args) => runner.runDigest(view, args, isReadOnly, callerOf(args.argv[0] ?? NO_BYTES))
     : (view, args) => runner.runBody(view, args, isReadOnly, callerOf(args.argv[0] ?? NO_BYTES));
-  return { ...row, name: `%${row.name}`, origin: 'node for client', run };
+  return { ...spec, name: `%${spec.name}`, origin: 'node for client', run };
 }
 
 const NO_FUNCTIONS: FunctionSource = { revision: 0, find: () => undefined };

@@ -26,7 +26,7 @@ function contentOf(arg: ArgSpec): string {
 export function helpLines(container: string, subcommands: readonly CommandSpec[]): Reply {
   return [
     `${container} has these subcommands:`,
-    ...subcommands.flatMap((row) => [syntaxOf(row).slice(container.length + 1), `    ${row.summary}`]),
+    ...subcommands.flatMap((spec) => [syntaxOf(spec).slice(container.length + 1), `    ${spec.summary}`]),
   ].map((line) => new Status(line));
 }
 

@@ -3,8 +3,8 @@
  * to date).
  */
 import { showDuration, showMemory } from './kinds.ts';
-import { rowOf, SETTING_NAMES, textOf, defaultValues } from './live.ts';
-import type { SettingGroup } from './rows.ts';
+import { specOf, SETTING_NAMES, textOf, defaultValues } from './live.ts';
+import type { SettingGroup } from './specs.ts';
 import type { SettingName } from './settings.ts';
 
 const GROUPS: readonly (readonly [group: SettingGroup, title: string])[] = [
@@ -20,12 +20,12 @@ const GROUPS: readonly (readonly [group: SettingGroup, title: string])[] = [
   ['inert', 'Redis settings without effect'],
 ];
 
-const namesIn = (group: SettingGroup): SettingName[] => SETTING_NAMES.filter((name) => rowOf(name).group === group);
+const namesIn = (group: SettingGroup): SettingName[] => SETTING_NAMES.filter((name) => specOf(name).group === group);
 
 /** The default in its usual notation. */
 function shownDefault(name: SettingName): string {
-  const value = rowOf(name).default;
-  const { description } = rowOf(name).kind;
+  const value = specOf(name).default;
+  const { description } = specOf(name).kind;
   if (typeof value === 'number' && value > 0) {
     if (description.startsWith('size')) return showMemory(value);
     if (description.startsWith('duration')) return showDuration(value);
@@ -71,7 +71,7 @@ export function helpText(): string {
     if (group === 'fixed' || group === 'inert') continue;
     lines.push('', `${title}:`);
     for (const name of namesIn(group)) {
-      const { doc, kind } = rowOf(name);
+      const { doc, kind } = specOf(name);
       const shown = shownDefault(name);
       const text = `${withoutMarkdown(doc)}${shown === '' ? '' : ` Default: ${shown}`}`;
       lines.push(`  --${name} <${kind.description}>`);
@@ -136,7 +136,7 @@ export function configurationPage(): string {
 function settingTable(group: SettingGroup): string[] {
   const lines = ['| Setting | Value | Default | Marks | Description |', '|---|---|---|---|---|'];
   for (const name of namesIn(group)) {
-    const { aliases, kind, isLive, isRedis, doc } = rowOf(name);
+    const { aliases, kind, isLive, isRedis, doc } = specOf(name);
     const names = [name, ...aliases].map((alias) => `\`${alias}\``).join(', ');
     const marks = [isLive ? 'live' : '', isRedis ? 'Redis' : ''].filter((mark) => mark !== '').join(', ');
     const shown = shownDefault(name);
@@ -153,7 +153,8 @@ function factTable(): string[] {
     '| Setting | Value | Reason |',
     '|---|---|---|',
   ];
-  for (const name of namesIn('fixed')) lines.push(`| \`${name}\` | \`"${shownDefault(name)}"\` | ${rowOf(name).doc} |`);
+  for (const name of namesIn('fixed'))
+    lines.push(`| \`${name}\` | \`"${shownDefault(name)}"\` | ${specOf(name).doc} |`);
   return lines;
 }
 
@@ -161,7 +162,7 @@ function factTable(): string[] {
 function inertTable(): string[] {
   const byReason = new Map<string, string[]>();
   for (const name of namesIn('inert')) {
-    const { aliases, doc, instead } = rowOf(name);
+    const { aliases, doc, instead } = specOf(name);
     const reason =
       instead === '' ? doc : `${doc} Changing the value logs a warning that says what Kahuna does instead.`;
     const names = [name, ...aliases].map((alias) => `\`${alias}\``);

@@ -4,7 +4,16 @@
  * CONFIG REWRITE.
  */
 import { quoteWord, splitQuotedWords } from '../base/quoted-words.ts';
-import { defaultValues, findSetting, joinWords, rowOf, SettingError, SETTING_NAMES, textOf, withText } from './live.ts';
+import {
+  defaultValues,
+  findSetting,
+  joinWords,
+  specOf,
+  SettingError,
+  SETTING_NAMES,
+  textOf,
+  withText,
+} from './live.ts';
 import { isIgnored, refusalOf } from './foreign.ts';
 import type { Problems } from './problems.ts';
 import { SETTINGS, type SettingName, type SettingValues } from './settings.ts';
@@ -152,7 +161,7 @@ function saysAll(name: SettingName, text: string, values: SettingValues): boolea
 function mustBeWritten(name: SettingName, values: SettingValues): boolean {
   // The secret came from a file of its own, and stays there.
   if (name === 'cluster-secret' && values['cluster-secret-file'] !== '') return false;
-  return textOf(values, name) !== rowOf(name).kind.write(SETTINGS[name].default);
+  return textOf(values, name) !== specOf(name).kind.write(SETTINGS[name].default);
 }
 
 /** The setting as one line of latin1 text, without line ends for any value. */

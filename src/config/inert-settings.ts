@@ -5,13 +5,13 @@
  */
 import { integer, memory, oneOf, text, type ValueKind, yesNo } from './kinds.ts';
 import { databaseCount, fileMode, locale, oomScores, saveRules, shutdownWays, titleTemplate } from './redis-kinds.ts';
-import { redis, redisLive, type Row, type SettingRow } from './rows.ts';
+import { redis, redisLive, type Spec, type SettingSpec } from './specs.ts';
 
-type Extras = Partial<Pick<Row<unknown>, 'aliases' | 'isSecret' | 'instead'>>;
+type Extras = Partial<Pick<Spec<unknown>, 'aliases' | 'isSecret' | 'instead'>>;
 
-const live = <T>(kind: ValueKind<T>, value: T, doc: string, extras: Extras = {}): SettingRow<T> =>
+const live = <T>(kind: ValueKind<T>, value: T, doc: string, extras: Extras = {}): SettingSpec<T> =>
   redisLive('inert', { kind, default: value, doc, ...extras });
-const atStart = <T>(kind: ValueKind<T>, value: T, doc: string, extras: Extras = {}): SettingRow<T> =>
+const atStart = <T>(kind: ValueKind<T>, value: T, doc: string, extras: Extras = {}): SettingSpec<T> =>
   redis('inert', { kind, default: value, doc, ...extras });
 
 const KB = 1024;

@@ -4,7 +4,7 @@
  */
 import { KahunaError } from '../base/errors.ts';
 import { InvalidValue } from './kinds.ts';
-import type { SettingRow } from './rows.ts';
+import type { SettingSpec } from './specs.ts';
 import { SETTINGS, type SettingName, type SettingValues } from './settings.ts';
 
 export type SettingErrorCode =
@@ -34,19 +34,19 @@ export class SettingError extends KahunaError<SettingErrorCode> {
 export const SECRET_STARS = '********';
 
 /** A row of any type. Its own kind reads and writes its values, so the value type does not matter here. */
-type AnyRow = SettingRow<unknown>;
+type AnySpec = SettingSpec<unknown>;
 
 export const SETTING_NAMES: readonly SettingName[] = Object.keys(SETTINGS).filter(isSettingName);
 
 const NAMES_BY_ALIAS = new Map<string, SettingName>(
-  SETTING_NAMES.flatMap((name) => [name, ...rowOf(name).aliases].map((alias) => [alias, name] as const)),
+  SETTING_NAMES.flatMap((name) => [name, ...specOf(name).aliases].map((alias) => [alias, name] as const)),
 );
 
 function isSettingName(name: string): name is SettingName {
   return Object.hasOwn(SETTINGS, name);
 }
 
-export function rowOf(name: SettingName): AnyRow {
+export function specOf(name: SettingName): AnySpec {
   // Each row pairs a kind with values of its own type; the table's type keeps them together (see SettingValues).
   return SETTINGS[name];
 }
@@ -57,7 +57,7 @@ export function findSetting(given: string): SettingName | undefined {
 }
 
 export function defaultValues(): SettingValues {
-  const entries = SETTING_NAMES.map((name) => [name, rowOf(name).default] as const);
+  const entries = SETTING_NAMES.map((name) => [name, specOf(name).default] as const);
   return Object.fromEntries(entries) as unknown as SettingValues;
 }
 
@@ -66,7 +66,7 @@ export function defaultValues(): SettingValues {
  * words for a setting that takes one: `dir data # comment` is not a directory.
  */
 export function joinWords(name: SettingName, words: readonly string[], place: string): string {
-  if (words.length > 1 && rowOf(name).kind.isList !== true) {
+  if (words.length > 1 && specOf(name).kind.isList !== true) {
     throw new SettingError('invalid', name, `takes one value, quoted if it has blanks (${place})`);
   }
   return words.join(' ');
@@ -75,7 +75,7 @@ export function joinWords(name: SettingName, words: readonly string[], place: st
 /** `values` with one setting read from text. Throws SettingError ('invalid'). */
 export function withText(values: SettingValues, name: SettingName, text: string): SettingValues {
   try {
-    return { ...values, [name]: rowOf(name).kind.read(text, values[name]) };
+    return { ...values, [name]: specOf(name).kind.read(text, values[name]) };
   } catch (error) {
     if (error instanceof InvalidValue) throw new SettingError('invalid', name, error.message);
     throw error;
@@ -84,7 +84,7 @@ export function withText(values: SettingValues, name: SettingName, text: string)
 
 /** The value as text, even for secrets: for files, not for display. */
 export function textOf(values: SettingValues, name: SettingName): string {
-  return rowOf(name).kind.write(values[name]);
+  return specOf(name).kind.write(values[name]);
 }
 
 interface Contradiction {
@@ -148,7 +148,7 @@ export class Settings {
       const [given] = change;
       const name = findSetting(given);
       if (name === undefined) throw new SettingError('unknown', given, 'no such setting');
-      if (!rowOf(name).isLive) {
+      if (!specOf(name).isLive) {
         const kind = PROTECTED.has(name) ? 'protected' : 'immutable';
         throw new SettingError('immutable', given, `can't set ${kind} config`);
       }
@@ -198,7 +198,7 @@ export class Settings {
     for (const [alias, name] of NAMES_BY_ALIAS) {
       if (!matches(alias)) continue;
       const text = textOf(this.current, name);
-      shown.push([alias, rowOf(name).isSecret && text !== '' ? SECRET_STARS : text]);
+      shown.push([alias, specOf(name).isSecret && text !== '' ? SECRET_STARS : text]);
     }
     return shown;
   }

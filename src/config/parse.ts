@@ -10,7 +10,7 @@ import {
   defaultValues,
   findSetting,
   joinWords,
-  rowOf,
+  specOf,
   SettingError,
   textOf,
   withText,
@@ -76,7 +76,7 @@ function merged(bySource: readonly (readonly Given[])[], problems: Problems): Se
     const seen = new Set<SettingName>();
     for (const given of source) {
       const { name } = given;
-      const { addsUp, isPartial } = rowOf(name).kind;
+      const { addsUp, isPartial } = specOf(name).kind;
       if (lastSource.get(name) !== i && isPartial !== true) continue;
       const before = addsUp === true && seen.has(name) && given.text !== '' ? `${textOf(values, name)} ` : '';
       seen.add(name);

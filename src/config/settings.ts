@@ -22,7 +22,7 @@ import {
   yesNo,
 } from './kinds.ts';
 import { eventClasses, memoryOrPercent, percentiles } from './redis-kinds.ts';
-import { own, ownLive, redis, redisLive, type SettingRow } from './rows.ts';
+import { own, ownLive, redis, redisLive, type SettingSpec } from './specs.ts';
 import { TLS_SETTINGS } from './tls-settings.ts';
 import { type UserLimit, userLimits } from './user-limits.ts';
 
@@ -618,7 +618,7 @@ export const SETTINGS = {
 
 export type SettingName = keyof typeof SETTINGS;
 
-type ValueOf<R> = R extends SettingRow<infer T> ? T : never;
+type ValueOf<R> = R extends SettingSpec<infer T> ? T : never;
 
 /** All values in force, by name; replaced as a whole when one changes. */
 export type SettingValues = { readonly [Name in SettingName]: ValueOf<(typeof SETTINGS)[Name]> };

@@ -1,6 +1,6 @@
 /** The settings of TLS. As in Redis, files and lists are checked only when something uses TLS (node/tls/credentials.ts). */
 import { duration, integer, oneOf, text, yesNo } from './kinds.ts';
-import { own, ownLive, redisLive } from './rows.ts';
+import { own, ownLive, redisLive } from './specs.ts';
 
 const port = integer({ min: 0, max: 65_535 });
 const path = { kind: text({ description: 'path' }), default: '' };

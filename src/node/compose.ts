@@ -221,8 +221,8 @@ async function buildNode(options: NodeOptions): Promise<RunningNode> {
     cluster,
     server,
     rehearse: () => {
-      const row = cluster.dataCommands.find(({ name }) => name === REHEARSAL);
-      rehearse(cluster, mustExist(row, 'every node knows how to rehearse'), platform);
+      const spec = cluster.dataCommands.find(({ name }) => name === REHEARSAL);
+      rehearse(cluster, mustExist(spec, 'every node knows how to rehearse'), platform);
     },
     close: async (handOverMs) => {
       await Promise.all([cluster.leaderships.handOver(handOverMs), server.finish(handOverMs)]);
@@ -455,9 +455,9 @@ function withScripts(
     },
   );
   all.push(...scriptCommands, rehearsal);
-  for (const row of all) {
-    byName.set(row.name, row);
-    for (const sub of row.subcommands) byName.set(sub.name, sub);
+  for (const spec of all) {
+    byName.set(spec.name, spec);
+    for (const sub of spec.subcommands) byName.set(sub.name, sub);
   }
   return all;
 }

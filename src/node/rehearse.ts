@@ -13,7 +13,7 @@ const TIMEOUT_MS = 1_000;
  * Rehearses one request after the other, so that a client that comes meanwhile waits for one of them only. Does nothing
  * if this node leads no partition, because a leader of another version might not know the row.
  */
-export function rehearse(cluster: Cluster, row: DataCommand, { clock, timers }: Platform): void {
+export function rehearse(cluster: Cluster, spec: DataCommand, { clock, timers }: Platform): void {
   const own = cluster.partitions().find(({ leader }) => leader === cluster.self.id);
   if (own === undefined) return;
   const key = `{${tagOfSlot(own.firstSlot)}}`;
@@ -27,7 +27,7 @@ export function rehearse(cluster: Cluster, row: DataCommand, { clock, timers }: 
     const request = requests.shift();
     if (request === undefined) return;
     cluster.submit({
-      call: { command: row, argv: [row.name, key, ...request].map((word) => Buffer.from(word)), database: 0 },
+      call: { command: spec, argv: [spec.name, key, ...request].map((word) => Buffer.from(word)), database: 0 },
       transaction: null,
       protocol: 2,
       isNoTouch: true,

@@ -2,7 +2,7 @@
 import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Logger } from '../base/log.ts';
-import { rowOf, SETTING_NAMES, type Settings, textOf } from '../config/live.ts';
+import { specOf, SETTING_NAMES, type Settings, textOf } from '../config/live.ts';
 import { SETTINGS, type SettingName, type SettingValues } from '../config/settings.ts';
 
 /** Warns at a node's first start in `dir` if a Redis has its files there, as with an existing redis.conf: the node is empty. */
@@ -28,11 +28,11 @@ export interface GivenSettings {
 
 /** Reports the settings given at the start, and later changes by CONFIG SET. */
 export function noticeSettings(settings: Settings, { given, ignored }: GivenSettings, log: Logger): void {
-  const idle = [...given].filter((name) => rowOf(name).group === 'inert' && rowOf(name).instead === '');
+  const idle = [...given].filter((name) => specOf(name).group === 'inert' && specOf(name).instead === '');
   const names = [...idle, ...ignored].sort();
   if (names.length > 0) log.info('settings without effect here', { settings: names.join(' ') });
   for (const name of SETTING_NAMES) {
-    const { instead, kind } = rowOf(name);
+    const { instead, kind } = specOf(name);
     if (instead === '') continue;
     const harmless = kind.write(SETTINGS[name].default);
     let isTold = false;

@@ -12,7 +12,7 @@ import { KahunaError } from '../base/errors.ts';
 import { type GroupId, METADATA_GROUP, type NodeId, SLOT_COUNT } from '../base/ids.ts';
 import type { Timers } from '../base/platform.ts';
 import { decodeMembers, PARTITIONS_MAX } from '../cluster/metadata/member-list.ts';
-import { memberRows } from '../cluster/metadata/shared-text.ts';
+import { memberSpecs } from '../cluster/metadata/shared-text.ts';
 import { firstMembers, type MemberList, spansOf } from '../cluster/topology.ts';
 import { decodeEntry } from '../partition/records/entry-format.ts';
 import { decodePartitionState } from '../partition/records/partition-state.ts';
@@ -66,7 +66,7 @@ export async function outlineOf(survivor: Survivor, logs: Logs, timers: Timers):
 async function loggedMembers(survivor: Survivor, logs: Logs, timers: Timers): Promise<MemberList | null> {
   const replay = new Replay(survivor, () => undefined);
   await replay.run(new Map([...logs].filter(([group]) => group === METADATA_GROUP)));
-  const { text, revision } = readSharedText(replay.replicas[0] ?? null, memberRows, timers);
+  const { text, revision } = readSharedText(replay.replicas[0] ?? null, memberSpecs, timers);
   return revision === 0 ? null : { ...decodeMembers(text), epoch: revision };
 }
 

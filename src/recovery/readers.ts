@@ -2,7 +2,7 @@
 import { METADATA_GROUP } from '../base/ids.ts';
 import type { Timers } from '../base/platform.ts';
 import { slotOfKey } from '../base/slots.ts';
-import { SharedText, type TextRows } from '../cluster/metadata/shared-text.ts';
+import { SharedText, type TextSpecs } from '../cluster/metadata/shared-text.ts';
 import { RecordReader } from '../partition/records/record-reader.ts';
 import { METADATA_SLOT } from '../storage/data/keys.ts';
 import type { Replayed } from './replay.ts';
@@ -16,7 +16,7 @@ export function readerOf({ survivor, group }: Replayed, timers: Timers): RecordR
 /** A text of the metadata group; empty, at revision 0, if there is none. */
 export function readSharedText(
   metadata: Replayed | null,
-  rows: TextRows,
+  rows: TextSpecs,
   timers: Timers,
 ): Pick<SharedText, 'text' | 'revision'> {
   if (metadata === null) return { text: '', revision: 0 };

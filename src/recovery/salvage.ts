@@ -18,7 +18,7 @@ import { mustExist } from '../base/assert.ts';
 import { KahunaError } from '../base/errors.ts';
 import { METADATA_GROUP } from '../base/ids.ts';
 import type { Platform } from '../base/platform.ts';
-import { generationRows } from '../cluster/metadata/shared-text.ts';
+import { generationSpecs } from '../cluster/metadata/shared-text.ts';
 import { LiveTopology, type MemberList } from '../cluster/topology.ts';
 import { decodeContent, type Entry } from '../partition/records/backup/entries.ts';
 import { readOpenTransactions } from '../partition/records/open-transactions.ts';
@@ -123,7 +123,7 @@ async function copyRanges({ members, ranges, unusable }: Found, options: Salvage
   const newest = Math.max(...ranges.map(({ replica }) => replica?.state.lastTimestamp ?? 0));
   const tokens = {
     durable: durableTokenFloor(clock.wallMs(), newest),
-    ephemeral: ephemeralTokenFloor(readSharedText(metadata.replica, generationRows, timers).text),
+    ephemeral: ephemeralTokenFloor(readSharedText(metadata.replica, generationSpecs, timers).text),
   };
 
   const damaged: Report['damaged'] = new Listing();

@@ -12,7 +12,7 @@
 import { timestampFromMs } from '../base/hlc.ts';
 import type { Timestamp } from '../base/ids.ts';
 import { decodeGeneration, type Generation, TOKEN_BLOCK } from '../cluster/ephemeral/generation.ts';
-import { generationRows } from '../cluster/metadata/shared-text.ts';
+import { generationSpecs } from '../cluster/metadata/shared-text.ts';
 import { CLOCK_AHEAD_MAX_MS } from '../partition/limits.ts';
 import { type Entry, encodeContent } from '../partition/records/backup/entries.ts';
 import { METADATA_SLOT } from '../storage/data/keys.ts';
@@ -21,7 +21,7 @@ import { METADATA_SLOT } from '../storage/data/keys.ts';
 const BLOCKS_SKIPPED = 1_000;
 /** Where cluster/metadata/shared-text.ts keeps the generation, which fits into one piece. */
 const TEXT_SPACE = 1;
-const PIECE_KEY = `${generationRows.name}/0`;
+const PIECE_KEY = `${generationSpecs.name}/0`;
 
 /** `newest`: the greatest timestamp that a survivor has. */
 export function durableTokenFloor(nowMs: number, newest: Timestamp): number {
@@ -41,5 +41,5 @@ export function generationEntries(floor: number): readonly Entry[] {
     return { slot: METADATA_SLOT, space: TEXT_SPACE, key, part: '', body };
   };
   // Revision 1, of one piece. A node reads the pieces as soon as it sees the revision, so that comes last.
-  return [entryOf(PIECE_KEY, JSON.stringify(generation)), entryOf(generationRows.name, '1 1')];
+  return [entryOf(PIECE_KEY, JSON.stringify(generation)), entryOf(generationSpecs.name, '1 1')];
 }

@@ -22,11 +22,11 @@ export class CommandTable {
   #lastEntry: CommandEntry | undefined = undefined;
 
   constructor(dataCommands: readonly DataCommand[], sessionCommands: readonly (OwnCommand | CommandSpec)[]) {
-    for (const row of sessionCommands) this.#addRow(row, { data: null, session: runnerOf(row) });
-    const hidden = new Map(dataCommands.filter(({ origin }) => origin !== 'client').map((row) => [row.name, row]));
-    for (const row of dataCommands) {
-      if (row.origin !== 'client') continue;
-      this.#addRow(row, { data: row, session: null, forUsers: hidden.get(`%${row.name}`) ?? null });
+    for (const spec of sessionCommands) this.#addSpec(spec, { data: null, session: runnerOf(spec) });
+    const hidden = new Map(dataCommands.filter(({ origin }) => origin !== 'client').map((spec) => [spec.name, spec]));
+    for (const spec of dataCommands) {
+      if (spec.origin !== 'client') continue;
+      this.#addSpec(spec, { data: spec, session: null, forUsers: hidden.get(`%${spec.name}`) ?? null });
     }
     for (const [name, entry] of this.#byName) {
       this.#bySpelling.set(name, entry);
@@ -92,58 +92,60 @@ export class CommandTable {
     return entry;
   }
 
-  #addRow(row: CommandSpec, runner: CommandRunner): void {
-    const bar = row.name.indexOf('|');
+  #addSpec(spec: CommandSpec, runner: CommandRunner): void {
+    const bar = spec.name.indexOf('|');
     if (bar !== -1) {
-      this.#addSubcommand(this.#container(row, row.name.slice(0, bar)), row, runner);
+      this.#addSubcommand(this.#container(spec, spec.name.slice(0, bar)), spec, runner);
       return;
     }
-    const known = this.#byName.get(row.name);
+    const known = this.#byName.get(spec.name);
     if (known !== undefined) {
       // The container exists from the other side: only what it lacks is added.
-      assert(known.subcommands !== null && row.subcommands.length > 0, `the command ${row.name} is declared twice`);
-      for (const subcommand of row.subcommands) this.#addSubcommand(known, subcommand, subRunner(subcommand, runner));
+      assert(known.subcommands !== null && spec.subcommands.length > 0, `the command ${spec.name} is declared twice`);
+      for (const subcommand of spec.subcommands) this.#addSubcommand(known, subcommand, subRunner(subcommand, runner));
       return;
     }
-    const entry = new CommandEntry(row, runner, row.subcommands.length > 0);
-    this.#byName.set(row.name, entry);
-    for (const subcommand of row.subcommands) this.#addSubcommand(entry, subcommand, subRunner(subcommand, runner));
+    const entry = new CommandEntry(spec, runner, spec.subcommands.length > 0);
+    this.#byName.set(spec.name, entry);
+    for (const subcommand of spec.subcommands) this.#addSubcommand(entry, subcommand, subRunner(subcommand, runner));
   }
 
-  #container(row: CommandSpec, name: string): CommandEntry {
+  #container(definition: CommandSpec, name: string): CommandEntry {
     const known = this.#byName.get(name);
     if (known !== undefined) {
-      assert(known.subcommands !== null, `${row.name} needs ${name} to be a container`);
+      assert(known.subcommands !== null, `${definition.name} needs ${name} to be a container`);
       return known;
     }
-    const { group, since } = row;
+    const { group, since } = definition;
     const spec = sessionContainer({ name, group, since, summary: `A container for ${name} commands.` }, []);
     const entry = new CommandEntry(spec, { data: null, session: null }, true);
     this.#byName.set(name, entry);
     return entry;
   }
 
-  #addSubcommand(container: CommandEntry, row: CommandSpec, runner: CommandRunner): void {
-    const name = row.name.slice(row.name.indexOf('|') + 1);
-    assert(row.name.includes('|') && name === name.toUpperCase(), `${row.name} is no name of a subcommand`);
+  #addSubcommand(container: CommandEntry, spec: CommandSpec, runner: CommandRunner): void {
+    const name = spec.name.slice(spec.name.indexOf('|') + 1);
+    assert(spec.name.includes('|') && name === name.toUpperCase(), `${spec.name} is no name of a subcommand`);
     const subcommands = container.subcommands;
-    assert(subcommands !== null && !subcommands.has(name), `the command ${row.name} is declared twice`);
-    subcommands.set(name, new CommandEntry(row, runner, false));
+    assert(subcommands !== null && !subcommands.has(name), `the command ${spec.name} is declared twice`);
+    subcommands.set(name, new CommandEntry(spec, runner, false));
   }
 }
 
 /** A subcommand runs by its own function, or by that of its container (which then looks at argv[1] itself). */
-function subRunner(row: CommandSpec, container: CommandRunner): CommandRunner {
-  const own: unknown = 'run' in row ? row.run : undefined;
+function subRunner(spec: CommandSpec, container: CommandRunner): CommandRunner {
+  const own: unknown = 'run' in spec ? spec.run : undefined;
   if (typeof own !== 'function') return container;
-  return container.data === null ? { data: null, session: runnerOf(row) } : { data: asDataCommand(row), session: null };
+  return container.data === null
+    ? { data: null, session: runnerOf(spec) }
+    : { data: asDataCommand(spec), session: null };
 }
 
-function runnerOf(row: OwnCommand | CommandSpec): OwnCommand | null {
-  return 'run' in row ? row : null;
+function runnerOf(spec: OwnCommand | CommandSpec): OwnCommand | null {
+  return 'run' in spec ? spec : null;
 }
 
-function asDataCommand(row: CommandSpec | DataCommand): DataCommand {
-  assert('run' in row, `${row.name} has no function`);
-  return row;
+function asDataCommand(spec: CommandSpec | DataCommand): DataCommand {
+  assert('run' in spec, `${spec.name} has no function`);
+  return spec;
 }

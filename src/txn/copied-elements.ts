@@ -7,7 +7,7 @@ import { mustExist } from '../base/assert.ts';
 import type { InSteps } from '../base/in-steps.ts';
 import { isPauseDue } from '../base/pause.ts';
 import { whenSettled } from '../base/when-settled.ts';
-import { copyRow } from '../partition/evaluate/steps/collection-copies.ts';
+import { copySpec } from '../partition/evaluate/steps/collection-copies.ts';
 import { encodeCopy } from '../partition/records/transaction-codec.ts';
 import type { CopyAnswer } from '../partition/records/transaction-messages.ts';
 import type { KeyName, TransactionId } from '../partition/records/key-locks.ts';
@@ -107,7 +107,7 @@ export class CopiedElements {
     const check = mustExist(view.checksOf([this.#name])[0], 'the key was fetched');
     const payload = encodeCopy({ id: this.#id, isConfirmed, term, check, place });
     const deadlineMs = this.#participants.clock.monotonicMs() + this.#participants.commandTimeoutMs;
-    const reply = await this.#participants.step(group, copyRow, payload, { deadlineMs, mark: this.#mark });
+    const reply = await this.#participants.step(group, copySpec, payload, { deadlineMs, mark: this.#mark });
     if (reply instanceof ErrorReply) throw new ReplyError(reply);
     return copiedOf(reply);
   }

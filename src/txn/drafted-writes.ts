@@ -3,7 +3,7 @@
  * (partition/evaluate/steps/collection-drafts.ts). Of several such collections this is done with the longest; the transaction is
  * decided in its partition.
  */
-import { DRAFT_STATES, draftRow } from '../partition/evaluate/steps/collection-drafts.ts';
+import { DRAFT_STATES, draftSpec } from '../partition/evaluate/steps/collection-drafts.ts';
 import { DRAFTED_ELEMENTS_MAX, DRAFTS_BYTES_MAX, PAGE_ELEMENT_BYTES_MAX } from '../partition/limits.ts';
 import { encodeDraft } from '../partition/records/transaction-codec.ts';
 import type { KeyWrite } from '../partition/records/transaction-messages.ts';
@@ -44,7 +44,7 @@ export async function withDraft(
   ): Promise<number | ErrorReply> => {
     const payload = encodeDraft({ id, name: write, place, elements, isLast });
     const deadlineMs = clock.monotonicMs() + participants.commandTimeoutMs;
-    const reply = await participants.step(group, draftRow, payload, { deadlineMs, mark });
+    const reply = await participants.step(group, draftSpec, payload, { deadlineMs, mark });
     goesOn();
     return reply instanceof ErrorReply ? reply : Number(reply);
   };

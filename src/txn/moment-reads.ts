@@ -13,7 +13,7 @@ import type { GroupId, Timestamp } from '../base/ids.ts';
 import { Args } from '../commands/args.ts';
 import type { ScanPage } from '../commands/view.ts';
 import { RequestAborted } from '../partition/evaluate/evaluation-ends.ts';
-import { keysAtRow, pageAtRow } from '../partition/evaluate/moment-rows.ts';
+import { keysAtSpec, pageAtSpec } from '../partition/evaluate/as-of-specs.ts';
 import { runTransaction } from '../partition/evaluate/multi-exec.ts';
 import type { KeyName } from '../partition/records/key-locks.ts';
 import {
@@ -120,7 +120,7 @@ export class MomentReads {
     const fetched = Promise.all(
       [...groups].map(async ([group, names]) => {
         const payload = encodeKeysAt({ at: view.timestamp, keys: names });
-        const objects = answered(await this.#participants.step(group, keysAtRow, payload, options), decodeObjects);
+        const objects = answered(await this.#participants.step(group, keysAtSpec, payload, options), decodeObjects);
         if (objects.length !== names.length) throw new ReplyError(UNREADABLE);
         names.forEach((name, i) => {
           view.fetched(name, objects[i] ?? null);
@@ -143,7 +143,7 @@ export class MomentReads {
       const looked = Math.min(left, PAGE_KEYS_MAX);
       const payload = encodePageAt({ at, space, type: type ?? 0, count: looked, cursor: next });
       const group = this.#groupOfCursor(next);
-      const page = answered(await this.#participants.step(group, pageAtRow, payload, options), decodeFound);
+      const page = answered(await this.#participants.step(group, pageAtSpec, payload, options), decodeFound);
       keys.push(...page.keys);
       next = page.next;
       left -= looked;

@@ -5,7 +5,7 @@
  * The elements that all requests of this node have fetched take a limited amount of memory.
  */
 import { mustExist } from '../base/assert.ts';
-import { callRow } from '../partition/evaluate/steps/transaction-calls.ts';
+import { callSpec } from '../partition/evaluate/steps/transaction-calls.ts';
 import type { KeyName, TransactionId } from '../partition/records/key-locks.ts';
 import { encodeCalls } from '../partition/records/transaction-codec.ts';
 import { collectionElsewhere, tryAgain } from '../resp/errors.ts';
@@ -86,7 +86,7 @@ export class Questions {
       return change === null ? [] : [writeOf(name, change)];
     });
     const payload = encodeCalls({ id, isConfirmed, term, protocol, checks: view.checksOf(names), writes, calls });
-    const reply = await this.#participants.step(group, callRow, payload, { deadlineMs, mark });
+    const reply = await this.#participants.step(group, callSpec, payload, { deadlineMs, mark });
     if (reply instanceof ErrorReply) throw new ReplyError(reply);
     return calledOf(reply, calls.length);
   }

@@ -11,7 +11,7 @@
  * second.
  */
 import type { GroupId, LogIndex } from '../base/ids.ts';
-import { forgetRow, resolveRow, statusRow } from '../partition/evaluate/steps/participant.ts';
+import { forgetSpec, resolveSpec, statusSpec } from '../partition/evaluate/steps/participant.ts';
 import type { TransactionId, TransactionPart } from '../partition/records/key-locks.ts';
 import { transactionName } from '../partition/records/key-locks.ts';
 import type { OpenDecision } from '../partition/records/open-transactions.ts';
@@ -94,7 +94,7 @@ export class Recovery {
   async #settle(group: GroupId, part: TransactionPart): Promise<void> {
     const { intent } = part;
     if (intent === null) return;
-    const status = outcomeOf(await this.#step(intent.anchor, statusRow, encodeStatus(part.id, intent.decideByMs)));
+    const status = outcomeOf(await this.#step(intent.anchor, statusSpec, encodeStatus(part.id, intent.decideByMs)));
     if (status instanceof ErrorReply) return;
     const { isDone, timestamp } = status;
     this.#participants.stats.settled++;
@@ -103,18 +103,18 @@ export class Recovery {
       transaction: part.name,
       outcome: isDone ? 'committed' : 'aborted',
     });
-    await this.#step(group, resolveRow, encodeResolve(part.id, isDone ? timestamp : 0));
+    await this.#step(group, resolveSpec, encodeResolve(part.id, isDone ? timestamp : 0));
   }
 
   async #carryOut(anchor: GroupId, { id, timestamp, participants }: OpenDecision): Promise<void> {
     const replies = await Promise.all(
-      participants.map((group) => this.#step(group, resolveRow, encodeResolve(id, timestamp))),
+      participants.map((group) => this.#step(group, resolveSpec, encodeResolve(id, timestamp))),
     );
-    if (!replies.some((reply) => reply instanceof ErrorReply)) await this.#step(anchor, forgetRow, encodeIds([id]));
+    if (!replies.some((reply) => reply instanceof ErrorReply)) await this.#step(anchor, forgetSpec, encodeIds([id]));
   }
 
-  #step(group: GroupId, row: Parameters<Participants['step']>[1], payload: Buffer): Promise<Reply> {
+  #step(group: GroupId, spec: Parameters<Participants['step']>[1], payload: Buffer): Promise<Reply> {
     const deadlineMs = this.#participants.clock.monotonicMs() + this.#participants.commandTimeoutMs;
-    return this.#participants.step(group, row, payload, { deadlineMs, mark: this.#participants.newMark() });
+    return this.#participants.step(group, spec, payload, { deadlineMs, mark: this.#participants.newMark() });
   }
 }

@@ -6,16 +6,16 @@ import { assert, mustExist } from '../base/assert.ts';
 import type { GroupId, Timestamp } from '../base/ids.ts';
 import type { DataCommand } from '../commands/define.ts';
 import {
-  checkRow,
-  commitRow,
-  forgetRow,
-  lockRow,
-  prepareRow,
-  readRow,
-  releaseRow,
-  renewRow,
-  resolveRow,
-  statusRow,
+  checkSpec,
+  commitSpec,
+  forgetSpec,
+  lockSpec,
+  prepareSpec,
+  readSpec,
+  releaseSpec,
+  renewSpec,
+  resolveSpec,
+  statusSpec,
 } from '../partition/evaluate/steps/participant.ts';
 import type { KeyName, TransactionId } from '../partition/records/key-locks.ts';
 import {
@@ -118,7 +118,7 @@ export class Steps {
     const shares = this.#byGroup(names);
     if (attempt.parts.size === 0) for (const { group } of shares) this.#noteClosed(attempt, group);
     const parts = shares.map(({ group, names: own }) => ({ group, payload: encodeKeys(own) }));
-    await this.#readEach(readRow, parts, attempt, (position, reply) => {
+    await this.#readEach(readSpec, parts, attempt, (position, reply) => {
       const { group, names: own } = shares[position] as NamesOfGroup<KeyName>;
       const fetched = fetchedOf(reply, own.length, false);
       this.#closed.heard(group, fetched);
@@ -147,7 +147,7 @@ export class Steps {
       payload: encodeChecks(attempt.part(group).term, checks),
     }));
     let isUnchanged = true;
-    await this.#readEach(checkRow, parts, attempt, (_position, reply) => {
+    await this.#readEach(checkSpec, parts, attempt, (_position, reply) => {
       if (Number(reply) !== 1) isUnchanged = false;
     });
     return isUnchanged;
@@ -194,7 +194,7 @@ export class Steps {
     const payload = encodeLock({ id, waits, isConfirmed, leaseMs, keys });
     // The attempt's mark orders its steps: a release arrives after the lock request.
     const { deadlineMs, mark, sinceMs } = attempt;
-    const reply = await this.#participants.step(group, lockRow, payload, { deadlineMs, mark, sinceMs });
+    const reply = await this.#participants.step(group, lockSpec, payload, { deadlineMs, mark, sinceMs });
     part.isWaiting = false;
     if (reply instanceof ErrorReply) throw new ReplyError(reply);
     const fetched = fetchedOf(reply, names.length, true);
@@ -221,7 +221,7 @@ export class Steps {
     const payload = encodeRenewal(id, 2 * commandTimeoutMs);
     for (const [group, part] of attempt.parts) {
       // If it is lost, and the lock with it, the preparation finds that out.
-      if (part.isLocked) void this.#participants.step(group, renewRow, payload, { deadlineMs: this.#laterMs, mark });
+      if (part.isLocked) void this.#participants.step(group, renewSpec, payload, { deadlineMs: this.#laterMs, mark });
     }
   }
 
@@ -235,7 +235,7 @@ export class Steps {
       const marks = part.isWaiting ? [this.#participants.newMark(), mark] : [mark];
       for (const one of marks) {
         // If the release is lost, the lease ends the lock.
-        void this.#participants.step(group, releaseRow, encodeIds([id]), { deadlineMs: this.#laterMs, mark: one });
+        void this.#participants.step(group, releaseSpec, encodeIds([id]), { deadlineMs: this.#laterMs, mark: one });
       }
     }
   }
@@ -282,7 +282,7 @@ export class Steps {
       return { id, anchor, term, decideByMs, checks, writes: own };
     };
     const prepared = await Promise.all(
-      others.map((group) => this.#stepOnce(group, prepareRow, encodeIntent(intentOf(group)), attempt, mark)),
+      others.map((group) => this.#stepOnce(group, prepareSpec, encodeIntent(intentOf(group)), attempt, mark)),
     );
     const refusal = prepared.find((outcome) => outcome instanceof ErrorReply || !outcome.isDone);
     if (refusal !== undefined) return this.#abort(attempt, others, refusal);
@@ -290,7 +290,7 @@ export class Steps {
     const commitMark = this.#participants.newMark();
     const settled = this.#takeSettled(anchor);
     const payload = encodeCommit({ timestampMin, participants: others, settled, intent: intentOf(anchor) });
-    const decided = await this.#stepOnce(anchor, commitRow, payload, attempt, commitMark);
+    const decided = await this.#stepOnce(anchor, commitSpec, payload, attempt, commitMark);
     if (decided instanceof ErrorReply || !decided.isDone) {
       this.#remember(anchor, settled);
       if (decided instanceof ErrorReply && isUncertain(decided)) {
@@ -363,7 +363,7 @@ export class Steps {
   ): Promise<void> {
     const { id } = attempt;
     const to = { deadlineMs: this.#laterMs, mark: this.#participants.newMark() };
-    const status = outcomeOf(await this.#participants.step(anchor, statusRow, encodeStatus(id, decideByMs), to));
+    const status = outcomeOf(await this.#participants.step(anchor, statusSpec, encodeStatus(id, decideByMs), to));
     this.release(attempt, others);
     if (status instanceof ErrorReply) return;
     if (status.isDone) this.#settle(id, anchor, { others, timestamp: status.timestamp });
@@ -373,7 +373,7 @@ export class Steps {
   async #resolve(group: GroupId, id: TransactionId, timestamp: Timestamp): Promise<boolean> {
     for (let tries = 0; tries < RESOLVE_TRIES_MAX; tries++) {
       const to = { deadlineMs: this.#laterMs, mark: this.#participants.newMark() };
-      const reply = await this.#participants.step(group, resolveRow, encodeResolve(id, timestamp), to);
+      const reply = await this.#participants.step(group, resolveSpec, encodeResolve(id, timestamp), to);
       if (!(reply instanceof ErrorReply)) return true;
     }
     return false;
@@ -402,7 +402,7 @@ export class Steps {
     for (const [anchor, ids] of this.#settled) {
       // If this fails, recovery repeats the decision and then has it forgotten.
       const to = { deadlineMs: this.#laterMs, mark: this.#participants.newMark() };
-      void this.#participants.step(anchor, forgetRow, encodeIds(ids), to);
+      void this.#participants.step(anchor, forgetSpec, encodeIds(ids), to);
     }
     this.#settled.clear();
   }
@@ -458,13 +458,13 @@ export class Steps {
    * any.
    */
   async #readEach(
-    row: DataCommand,
+    spec: DataCommand,
     parts: readonly StepPart[],
     { deadlineMs }: Attempt,
     take: (position: number, reply: Reply) => void,
   ): Promise<void> {
     const failures: ReplyError[] = [];
-    await this.#participants.readEach(row, parts, deadlineMs, (position, reply) => {
+    await this.#participants.readEach(spec, parts, deadlineMs, (position, reply) => {
       try {
         if (reply instanceof ErrorReply) failures.push(new ReplyError(reply));
         else take(position, reply);
@@ -478,12 +478,12 @@ export class Steps {
 
   async #stepOnce(
     group: GroupId,
-    row: DataCommand,
+    spec: DataCommand,
     payload: Buffer,
     { deadlineMs }: Attempt,
     mark: Mark,
   ): Promise<Outcome | ErrorReply> {
-    return outcomeOf(await this.#participants.step(group, row, payload, { deadlineMs, mark }));
+    return outcomeOf(await this.#participants.step(group, spec, payload, { deadlineMs, mark }));
   }
 }
 

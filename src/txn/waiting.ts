@@ -13,8 +13,8 @@ import { assert, mustExist } from '../base/assert.ts';
 import type { GroupId } from '../base/ids.ts';
 import { keyIndices } from '../commands/key-indices.ts';
 import type { JobCall } from '../partition/evaluate/job.ts';
-import { releaseRow } from '../partition/evaluate/steps/participant.ts';
-import { awaitRow, findRow } from '../partition/evaluate/steps/turns.ts';
+import { releaseSpec } from '../partition/evaluate/steps/participant.ts';
+import { awaitSpec, findSpec } from '../partition/evaluate/steps/turns.ts';
 import type { KeyName } from '../partition/records/key-locks.ts';
 import { encodeAwait, encodeIds, encodeKeys } from '../partition/records/transaction-codec.ts';
 import type { KeyCheck } from '../partition/records/transaction-messages.ts';
@@ -72,7 +72,7 @@ export async function waitInTurn(
       attempt.part(group).isLocked = true;
       return { turn: attempt };
     }
-    const release = { command: releaseRow, argv: [STEP_NAME, encodeIds([attempt.id])], database: 0 };
+    const release = { command: releaseSpec, argv: [STEP_NAME, encodeIds([attempt.id])], database: 0 };
     const reply = firstOf(await participants.runIn(group, [alone, release], request));
     if (!isNothing(reply) && !isElsewhere(reply)) return { reply };
     keys = keys.map((one) => (one.key === key.key && one.space === key.space ? key : one));
@@ -112,7 +112,7 @@ async function findFirst(
   const deadlineMs = Math.min(lastMs, participants.clock.monotonicMs() + participants.commandTimeoutMs);
   const found = new Set<KeyName | undefined>();
   const errors: ErrorReply[] = [];
-  await participants.readEach(findRow, parts, deadlineMs, (position, reply) => {
+  await participants.readEach(findSpec, parts, deadlineMs, (position, reply) => {
     if (reply instanceof ErrorReply) errors.push(reply);
     else found.add(groups[position]?.[1][Number(reply)]);
   });
@@ -143,14 +143,14 @@ function nextCall(
         // It may have been called there meanwhile. The mark lets this arrive last.
         if (takes) {
           const laterMs = participants.clock.monotonicMs() + participants.commandTimeoutMs;
-          void participants.step(group, releaseRow, encodeIds([id]), { deadlineMs: laterMs, mark });
+          void participants.step(group, releaseSpec, encodeIds([id]), { deadlineMs: laterMs, mark });
         }
       }
       resolve(how);
     };
     for (const [group, own] of keysByGroup(keys, (key) => participants.groupOf(key))) {
       const payload = encodeAwait({ id, takes, type, group: consumers, waitMs, keys: own });
-      const withdraw = participants.await(group, awaitRow, payload, { deadlineMs, mark, sinceMs }, (reply) => {
+      const withdraw = participants.await(group, awaitSpec, payload, { deadlineMs, mark, sinceMs }, (reply) => {
         if (reply === null) end('timeout', group);
         else if (reply instanceof ErrorReply) end(reply, group);
         else end({ group, key: calledKey(reply, own) }, group);

@@ -13,7 +13,7 @@ import { encodeReply } from '../../src/resp/encode.ts';
 import { EncodedReply, ErrorReply, type Reply } from '../../src/resp/reply.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 
-function row(name: string): DataCommand {
+function spec(name: string): DataCommand {
   for (const one of dataCommands) for (const found of [one, ...one.subcommands]) if (found.name === name) return found;
   throw new Error(`no command ${name}`);
 }
@@ -59,7 +59,7 @@ function workOf(calls: readonly { name: string; argv: readonly string[] }[], com
     call: null,
     transaction: {
       calls: calls.map(({ name, argv }) => ({
-        command: row(name),
+        command: spec(name),
         argv: argv.map((word) => Buffer.from(word)),
         database: 0,
       })),

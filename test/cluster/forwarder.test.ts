@@ -24,8 +24,8 @@ import { TwoNodes } from './two-nodes.ts';
 const GROUP = 1;
 const TERM = 1;
 
-const rows = new Map<string, DataCommand>();
-for (const row of dataCommands) for (const one of [row, ...row.subcommands]) rows.set(one.name, one);
+const specs = new Map<string, DataCommand>();
+for (const spec of dataCommands) for (const one of [spec, ...spec.subcommands]) specs.set(one.name, one);
 
 class Bench {
   readonly time = new VirtualTime();
@@ -86,7 +86,7 @@ class Bench {
       transport: this.#remote,
       bootEpochOf: () => 7,
       replicaOf: () => replica as unknown as Replica,
-      commandOf: (name) => (this.unknownCommands.has(name) ? undefined : rows.get(name)),
+      commandOf: (name) => (this.unknownCommands.has(name) ? undefined : specs.get(name)),
       nowMs: () => this.time.monotonicMs(),
       wake: () => {
         this.#remote.flush();
@@ -150,7 +150,7 @@ class Bench {
 
   submit(name: string, argv: readonly string[], { isNoTouch = false, mark = new WriteMark() } = {}): Work {
     const words = argv.map((word) => word.toUpperCase());
-    const command = rows.get(`${words[0] ?? ''}|${words[1] ?? ''}`) ?? rows.get(words[0] ?? '');
+    const command = specs.get(`${words[0] ?? ''}|${words[1] ?? ''}`) ?? specs.get(words[0] ?? '');
     if (command === undefined) throw new Error(`no command ${argv.join(' ')}`);
     const work: Work = {
       call: { command, argv: argv.map((word) => Buffer.from(word)), database: 0 },

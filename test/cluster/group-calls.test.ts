@@ -4,7 +4,7 @@
 import { strict as assert } from 'node:assert';
 import type { GroupId } from '../../src/base/ids.ts';
 import type { Work } from '../../src/cluster/api.ts';
-import { timestampRow } from '../../src/cluster/metadata/internal-rows.ts';
+import { timestampSpec } from '../../src/cluster/metadata/internal-specs.ts';
 import { GroupCalls } from '../../src/cluster/requests/group-calls.ts';
 import { decodeKeysAt } from '../../src/partition/records/moment-codec.ts';
 import { encodeReply } from '../../src/resp/encode.ts';
@@ -44,14 +44,14 @@ describe('SCRIPT KILL', () => {
 describe('a call of a partition', () => {
   it('is answered with the same value from here and from another node', async () => {
     for (const reply of [7, null, 'text', new ErrorReply('ERR no'), [1, [2, null]]]) {
-      assert.deepEqual(await callsTo(() => reply).call(1, timestampRow, []), reply);
-      assert.deepEqual(await callsTo(() => encoded(reply)).call(1, timestampRow, []), reply);
+      assert.deepEqual(await callsTo(() => reply).call(1, timestampSpec, []), reply);
+      assert.deepEqual(await callsTo(() => encoded(reply)).call(1, timestampSpec, []), reply);
     }
   });
 
   it('ends with an error if the answer of another node is not exactly one reply', async () => {
     for (const text of ['', ':1', ':1\r\n:2\r\n', '?\r\n']) {
-      const reply = await callsTo(() => new EncodedReply(Buffer.from(text))).call(1, timestampRow, []);
+      const reply = await callsTo(() => new EncodedReply(Buffer.from(text))).call(1, timestampSpec, []);
       assert.deepEqual(reply, new ErrorReply('UNCERTAIN what another node answered cannot be read'), text);
     }
   });
@@ -59,8 +59,8 @@ describe('a call of a partition', () => {
   it('has the time of a command, if it is not told how much', async () => {
     const deadlines: number[] = [];
     const calls = callsTo((_group, { deadlineMs }) => deadlines.push(deadlineMs));
-    await calls.call(1, timestampRow, []);
-    await calls.call(1, timestampRow, [], { deadlineMs: 3 });
+    await calls.call(1, timestampSpec, []);
+    await calls.call(1, timestampSpec, [], { deadlineMs: 3 });
     assert.deepEqual(deadlines, [NOW_MS + 5_000, 3]);
   });
 });

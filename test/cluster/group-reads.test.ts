@@ -13,7 +13,7 @@ import { Route } from '../../src/cluster/route.ts';
 import type { DataCommand } from '../../src/commands/define.ts';
 import { dataCommands } from '../../src/commands/index.ts';
 import type { Job } from '../../src/partition/evaluate/job.ts';
-import { participantRows, readRow } from '../../src/partition/evaluate/steps/participant.ts';
+import { participantSpecs, readSpec } from '../../src/partition/evaluate/steps/participant.ts';
 import { encodeFetched, encodeKeys } from '../../src/partition/records/transaction-codec.ts';
 import type { Replica } from '../../src/partition/replica/replica.ts';
 import type { Reply } from '../../src/resp/reply.ts';
@@ -32,7 +32,7 @@ const LEADERS: ReadonlyMap<GroupId, NodeId> = new Map([
   [4, 0],
 ]);
 
-const rows = new Map<string, DataCommand>([...dataCommands, ...participantRows].map((row) => [row.name, row]));
+const specs = new Map<string, DataCommand>([...dataCommands, ...participantSpecs].map((spec) => [spec.name, spec]));
 
 /** The state of a partition's replica as its node reports it, and the calls that it received. */
 interface TestReplica {
@@ -150,7 +150,7 @@ class Bench {
       bootEpochOf: (other) => other,
       replicaOf: (group) =>
         LEADERS.get(group) === node ? (this.replicas.get(group) as unknown as Replica) : undefined,
-      commandOf: (name) => (this.isOld && node === 2 ? undefined : rows.get(name)),
+      commandOf: (name) => (this.isOld && node === 2 ? undefined : specs.get(name)),
       supports: (group, term) => {
         this.supportAsked.push(`${group}: ${term}`);
         return this.isSupported;
@@ -186,7 +186,7 @@ class Bench {
       assert.ok(!asked.isDone, 'nothing is taken after the end');
       asked.answers.push(`${String(groups[position])}: ${String(valuesOf(fetchedOf(reply)))}`);
     };
-    void this.asking.read(readRow, parts, this.time.monotonicMs() + TIMEOUT_MS, take).then(() => {
+    void this.asking.read(readSpec, parts, this.time.monotonicMs() + TIMEOUT_MS, take).then(() => {
       asked.isDone = true;
     });
     return asked;
@@ -275,7 +275,7 @@ describe('reads of several partitions', () => {
 
   it('of nothing are done', async () => {
     const bench = await Bench.create();
-    await bench.asking.read(readRow, [], 0, () => assert.fail('there is nothing to take'));
+    await bench.asking.read(readSpec, [], 0, () => assert.fail('there is nothing to take'));
   });
 
   it('delay no other request on either node while they wait for a key', async () => {

@@ -14,7 +14,7 @@ import { VirtualTime } from '../doubles/virtual-time.ts';
  */
 class Cluster {
   readonly asked: string[] = [];
-  row: readonly number[] = [];
+  spec: readonly number[] = [];
   keptFrom = 0;
   latest = 0;
   retentionMs = 1_000;
@@ -28,7 +28,7 @@ class Cluster {
     call: (group, { name }, args): Promise<Reply> => {
       this.asked.push(`${group} ${name} ${args.map(String).join(' ')}`);
       if (group !== 0) this.told();
-      return Promise.resolve(group === 0 ? this.row : this.keptFrom);
+      return Promise.resolve(group === 0 ? this.spec : this.keptFrom);
     },
     latest: () => {
       this.asked.push('latest');
@@ -49,7 +49,7 @@ describe('acquiring a hold', () => {
   it('of the present holds a moment at which every partition kept everything already', async () => {
     const cluster = new Cluster();
     cluster.latest = 70;
-    cluster.row = [55, 70, 55, 70];
+    cluster.spec = [55, 70, 55, 70];
     cluster.keptFrom = 70;
     cluster.told = () => {
       cluster.latest = 80;
@@ -62,14 +62,14 @@ describe('acquiring a hold', () => {
   it('of the present begins where history does', async () => {
     const cluster = new Cluster();
     cluster.latest = 70;
-    cluster.row = [55, 70, 55, 70];
+    cluster.spec = [55, 70, 55, 70];
     cluster.keptFrom = 90;
     assert.deepEqual(await cluster.holds.acquire('me', { at: 0, leaseMs: 1_000 }, 9), { id: 55, at: 90 });
   });
 
   it('of the past is given up if some partition keeps only what is later', async () => {
     const cluster = new Cluster();
-    cluster.row = [55, 40, 55, 40, 900];
+    cluster.spec = [55, 40, 55, 40, 900];
     cluster.keptFrom = 41;
     await assert.rejects(cluster.holds.acquire('me', { at: 40, leaseMs: 1_000 }, 9), refusal(/HISTORYGONE 40 /));
     assert.equal(cluster.asked.at(-1), '0 %HOLD-RELEASE 55 900', 'unless somebody has acquired it too since');
@@ -79,7 +79,7 @@ describe('acquiring a hold', () => {
     const cluster = new Cluster();
     // An earlier hold began at that moment: the partition, whose time was behind, answers that it keeps all requested
     // versions.
-    cluster.row = [55, 40, 55, 40, 900, 41];
+    cluster.spec = [55, 40, 55, 40, 900, 41];
     cluster.keptFrom = 40;
     assert.deepEqual(await cluster.holds.acquire('me', { at: 40, leaseMs: 1_000 }, 9), { id: 55, at: 40 });
     cluster.retentionMs = 0;
@@ -89,7 +89,7 @@ describe('acquiring a hold', () => {
   it('does not take away a hold that was there before', async () => {
     const cluster = new Cluster();
     // The id of a hold is the revision of the list that first contained it.
-    cluster.row = [31, 40, 55, 40];
+    cluster.spec = [31, 40, 55, 40];
     cluster.keptFrom = 41;
     await assert.rejects(cluster.holds.acquire('me', { at: 40, leaseMs: 1_000 }, 9), refusal(/HISTORYGONE/));
     assert.ok(!cluster.asked.some((one) => one.includes('RELEASE')));

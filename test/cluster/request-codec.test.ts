@@ -11,19 +11,19 @@ import type { DataCommand } from '../../src/commands/define.ts';
 import { dataCommands } from '../../src/commands/index.ts';
 import { Job } from '../../src/partition/evaluate/job.ts';
 
-const rows = new Map<string, DataCommand>();
-for (const row of dataCommands) for (const one of [row, ...row.subcommands]) rows.set(one.name, one);
-const commandOf = (name: string): DataCommand | undefined => rows.get(name);
+const specs = new Map<string, DataCommand>();
+for (const spec of dataCommands) for (const one of [spec, ...spec.subcommands]) specs.set(one.name, one);
+const commandOf = (name: string): DataCommand | undefined => specs.get(name);
 
-function row(name: string): DataCommand {
-  const found = rows.get(name);
+function spec(name: string): DataCommand {
+  const found = specs.get(name);
   if (found === undefined) throw new Error(`no command ${name}`);
   return found;
 }
 
 const argument = fc.uint8Array({ maxLength: 30 }).map((bytes) => Buffer.from(bytes));
 const call = fc
-  .tuple(fc.constantFrom(...rows.values()), fc.integer({ min: 0, max: 15 }), fc.array(argument, { maxLength: 12 }))
+  .tuple(fc.constantFrom(...specs.values()), fc.integer({ min: 0, max: 15 }), fc.array(argument, { maxLength: 12 }))
   .map(([command, database, rest]) => {
     const least = Math.abs(command.arity);
     const argv = [...rest, ...Array.from({ length: least }, () => Buffer.from('x'))];
@@ -109,7 +109,7 @@ describe('request between nodes', () => {
     const bytes = encode({
       header: PLAIN,
       what: {
-        call: { command: row('GET'), database: 0, argv: [Buffer.from('GET'), Buffer.from('k')] },
+        call: { command: spec('GET'), database: 0, argv: [Buffer.from('GET'), Buffer.from('k')] },
         transaction: null,
       },
     });
@@ -155,9 +155,9 @@ describe('request between nodes', () => {
         code: 'REQUEST_MALFORMED',
       });
     };
-    refused({ command: row('GET'), database: 0, argv: [Buffer.from('GET')] });
-    refused({ command: row('GET'), database: 0, argv: [] });
-    refused({ command: row('GET'), database: 16, argv: [Buffer.from('GET'), Buffer.from('k')] });
+    refused({ command: spec('GET'), database: 0, argv: [Buffer.from('GET')] });
+    refused({ command: spec('GET'), database: 0, argv: [] });
+    refused({ command: spec('GET'), database: 16, argv: [Buffer.from('GET'), Buffer.from('k')] });
     const bytes = encode({ header: PLAIN, what: { call: null, transaction: { calls: [], watched: [] } } });
     bytes[24] = 0;
     assert.throws(() => readRequest(bytes.slice(0, -4), commandOf), { code: 'REQUEST_MALFORMED' });
@@ -170,8 +170,8 @@ describe('request between nodes', () => {
   });
 
   it('tells the name of a command that this version does not know, and who asked', () => {
-    const get = { command: row('GET'), database: 0, argv: [Buffer.from('GET'), Buffer.from('k')] };
-    const set = { command: row('SET'), database: 0, argv: [Buffer.from('SET'), Buffer.from('k'), Buffer.from('v')] };
+    const get = { command: spec('GET'), database: 0, argv: [Buffer.from('GET'), Buffer.from('k')] };
+    const set = { command: spec('SET'), database: 0, argv: [Buffer.from('SET'), Buffer.from('k'), Buffer.from('v')] };
     const withoutSet = (name: string): DataCommand | undefined => (name === 'SET' ? undefined : commandOf(name));
     for (const what of [
       { call: set, transaction: null },

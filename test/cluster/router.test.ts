@@ -15,7 +15,7 @@ const SELF = 1;
 const GROUP = 1;
 const TIMEOUT_MS = 1_000;
 
-function row(name: string): DataCommand {
+function spec(name: string): DataCommand {
   for (const command of dataCommands) {
     for (const one of [command, ...command.subcommands]) if (one.name === name) return one;
   }
@@ -90,7 +90,7 @@ class World {
 
   submit(name: string, text = name, more: Pick<Work, 'sinceMs'> = {}): Work {
     const work: Work = {
-      call: { command: row(name), argv: (CALLS[name] ?? []).map((word) => Buffer.from(word)), database: 0 },
+      call: { command: spec(name), argv: (CALLS[name] ?? []).map((word) => Buffer.from(word)), database: 0 },
       transaction: null,
       protocol: 2,
       isNoTouch: false,
@@ -154,7 +154,7 @@ describe('router', () => {
     const { mark } = world;
     const argv = [Buffer.from('GET'), Buffer.from('k')];
     const read = (of = mark): Reply | undefined =>
-      world.router.answerAtOnce({ command: row('GET'), argv, database: 0, protocol: 2, isNoTouch: false, mark: of });
+      world.router.answerAtOnce({ command: spec('GET'), argv, database: 0, protocol: 2, isNoTouch: false, mark: of });
     assert.equal(read(), undefined, 'no leader is known');
     world.router.leaderServes(GROUP, 2, 1);
     assert.equal(read(), undefined, 'another node leads');
@@ -179,7 +179,7 @@ describe('router', () => {
     const read = (name: string, ...keys: readonly string[]): Reply | undefined => {
       const argv = [name, ...keys].map((word) => Buffer.from(word));
       const { mark } = world;
-      return world.router.answerAtOnce({ command: row(name), argv, database: 0, protocol: 2, isNoTouch: false, mark });
+      return world.router.answerAtOnce({ command: spec(name), argv, database: 0, protocol: 2, isNoTouch: false, mark });
     };
     // Their slots are 3300 and 15495.
     assert.equal(read('GET', 'b'), 'read b');
@@ -486,7 +486,7 @@ describe('router', () => {
     });
     const argv = ['MGET', 'a', 'b', 'c'].map((word) => Buffer.from(word));
     const work: Work = {
-      call: { command: row('MGET'), argv, database: 0 },
+      call: { command: spec('MGET'), argv, database: 0 },
       transaction: null,
       protocol: 2,
       isNoTouch: false,

@@ -1,6 +1,6 @@
 /** The users of the cluster at one node, with a metadata group whose answers the test chooses. */
 import { strict as assert } from 'node:assert';
-import { SharedText, type TextGroup, userRows } from '../../src/cluster/metadata/shared-text.ts';
+import { SharedText, type TextGroup, userSpecs } from '../../src/cluster/metadata/shared-text.ts';
 import type { DataCommand } from '../../src/commands/define.ts';
 import type { RecordReader } from '../../src/partition/records/record-reader.ts';
 import { ErrorReply, type Reply, ReplyError } from '../../src/resp/reply.ts';
@@ -32,7 +32,7 @@ function create(stored: Readonly<Record<string, string>> = {}): {
   const records = { ...stored };
   const readKey = (_space: number, key: string): unknown =>
     records[key] === undefined ? undefined : { timestamp: 1, expiresAtMs: 0, value: records[key] };
-  return { group, users: new SharedText(userRows, { readKey } as unknown as RecordReader, group), stored: records };
+  return { group, users: new SharedText(userSpecs, { readKey } as unknown as RecordReader, group), stored: records };
 }
 
 describe('the catalogue of users', () => {
@@ -42,7 +42,7 @@ describe('the catalogue of users', () => {
     users.onChange = () => changes++;
     group.replies.push(1);
     assert.equal(await users.replace(0, `${'a'.repeat(65_536)}b\xff`), true);
-    assert.deepEqual(group.asked, [[userRows.replace, '0', 'a'.repeat(65_536), 'b\xff']]);
+    assert.deepEqual(group.asked, [[userSpecs.replace, '0', 'a'.repeat(65_536), 'b\xff']]);
     assert.deepEqual([users.revision, users.text.length, changes, group.barriers], [1, 65_538, 1, 1]);
   });
 

@@ -9,7 +9,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { ByteWriter } from '../../src/base/bytes.ts';
 import { writeContent, writeFence, writeReport, writeWanted } from '../../src/cluster/changes/changes-codec.ts';
 import { ClusterChanges } from '../../src/cluster/changes/changes.ts';
-import { holdRows } from '../../src/cluster/holds.ts';
+import { holdSpecs } from '../../src/cluster/holds.ts';
 import { RollCall } from '../../src/cluster/ephemeral/roll-call.ts';
 import { AppliedBarrier } from '../../src/cluster/members/applied-barrier.ts';
 import { Founding } from '../../src/cluster/members/founding.ts';
@@ -24,7 +24,7 @@ import { ReplicaWait } from '../../src/cluster/members/replica-wait.ts';
 import { writeAsleep, writeAwake, writePulse } from '../../src/cluster/members/sleep-codec.ts';
 import { WorkProgress } from '../../src/cluster/members/work-progress.ts';
 import { MESSAGE_KINDS } from '../../src/cluster/message-kinds.ts';
-import { internalRows } from '../../src/cluster/metadata/internal-rows.ts';
+import { internalSpecs } from '../../src/cluster/metadata/internal-specs.ts';
 import { encodeMembers } from '../../src/cluster/metadata/member-list.ts';
 import { writeDemand, writeNumbered, writeQuery, writeTaken } from '../../src/cluster/pubsub/pubsub-codec.ts';
 import { SubscriptionQueries } from '../../src/cluster/pubsub/subscription-queries.ts';
@@ -44,9 +44,9 @@ import { firstMembers } from '../../src/cluster/topology.ts';
 import { DiskReports } from '../../src/cluster/members/disk-reports.ts';
 import { ADVISORY_MESSAGES, newestOf, VERSIONS } from '../../src/cluster/versions.ts';
 import { dataCommands } from '../../src/commands/index.ts';
-import { floorRow, holdRow } from '../../src/partition/evaluate/hold-rows.ts';
-import { momentRows } from '../../src/partition/evaluate/moment-rows.ts';
-import { participantRows } from '../../src/partition/evaluate/steps/participant.ts';
+import { floorSpec, holdSpec } from '../../src/partition/evaluate/hold-specs.ts';
+import { momentSpecs } from '../../src/partition/evaluate/as-of-specs.ts';
+import { participantSpecs } from '../../src/partition/evaluate/steps/participant.ts';
 import { encodeCarriedAnswers } from '../../src/partition/records/carried-answers.ts';
 import { emptyPartitionState, encodePartitionState } from '../../src/partition/records/partition-state.ts';
 import { encodeMessage } from '../../src/raft/codec.ts';
@@ -479,7 +479,7 @@ describe('messages between nodes', () => {
   });
 
   it('may be each internal command that released nodes know', () => {
-    const own = [...internalRows, ...holdRows, ...participantRows, ...momentRows, holdRow, floorRow];
+    const own = [...internalSpecs, ...holdSpecs, ...participantSpecs, ...momentSpecs, holdSpec, floorSpec];
     const names = new Set(own.map(({ name }) => name));
     assert.deepEqual(
       RELEASED_COMMANDS.filter((name) => !names.has(name)),

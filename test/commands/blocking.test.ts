@@ -28,8 +28,8 @@ describe('a command that waits for several keys', () => {
   for (const [request, aboutThird] of CASES) {
     const argv = request.split(' ').map((word) => Buffer.from(word));
     it(`can be about one of them: ${aboutThird}`, () => {
-      const row = dataCommands.find(({ name }) => name === String(argv[0])) ?? assert.fail('there is such a command');
-      const alone = row.aboutOne?.(argv, keyIndices(row, argv)[2] ?? 0) ?? [];
+      const spec = dataCommands.find(({ name }) => name === String(argv[0])) ?? assert.fail('there is such a command');
+      const alone = spec.aboutOne?.(argv, keyIndices(spec, argv)[2] ?? 0) ?? [];
       assert.equal(alone.map(String).join(' '), aboutThird);
     });
   }

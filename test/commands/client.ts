@@ -50,17 +50,17 @@ export class Client {
   /** The reply itself; throws Parked if the command waits. */
   call(...words: readonly Word[]): Reply {
     const argv = words.map((word) => (typeof word === 'string' ? Buffer.from(word, 'latin1') : word));
-    const row = findRow(argv);
-    if (row.arity >= 0 ? argv.length !== row.arity : argv.length < -row.arity) return wrongArity(row.name);
-    if (row.hasExtraWords?.(argv) === true) return wrongArity(row.name);
-    this.onRun?.(row.name);
+    const spec = findSpec(argv);
+    if (spec.arity >= 0 ? argv.length !== spec.arity : argv.length < -spec.arity) return wrongArity(spec.name);
+    if (spec.hasExtraWords?.(argv) === true) return wrongArity(spec.name);
+    this.onRun?.(spec.name);
     const savepoint = this.view.savepoint();
     const changes = this.view.changeCount;
     try {
-      const reply = row.run(this.view, this.#args.reset(argv, this.database));
+      const reply = spec.run(this.view, this.#args.reset(argv, this.database));
       assert.ok(
-        row.flags.includes('write') || this.view.changeCount === changes,
-        `${row.name} is not a write, but wrote`,
+        spec.flags.includes('write') || this.view.changeCount === changes,
+        `${spec.name} is not a write, but wrote`,
       );
       return reply;
     } catch (error) {
@@ -79,13 +79,13 @@ export class Client {
 }
 
 /** The row that a dispatcher finds for these words. */
-function findRow(argv: readonly Buffer[]): DataCommand {
+function findSpec(argv: readonly Buffer[]): DataCommand {
   const name = (argv[0] ?? Buffer.alloc(0)).toString('latin1').toUpperCase();
   const subcommand =
     argv[1] === undefined ? undefined : dataCommandsByName.get(`${name}|${argv[1].toString('latin1').toUpperCase()}`);
-  const row = subcommand ?? dataCommandsByName.get(name);
-  assert.ok(row !== undefined, `no row for ${name}`);
-  return row;
+  const spec = subcommand ?? dataCommandsByName.get(name);
+  assert.ok(spec !== undefined, `no row for ${name}`);
+  return spec;
 }
 
 export function showReply(reply: Reply): string {

@@ -8,7 +8,7 @@ import { after, block, integer, key, many, oneOf, optional, text, token } from '
 import { dataCommandsByName } from '../../src/commands/index.ts';
 import { syntaxOf } from '../../src/commands/syntax.ts';
 
-function row(changes: Partial<CommandDefinition>): CommandDefinition {
+function spec(changes: Partial<CommandDefinition>): CommandDefinition {
   return {
     name: 'TEST',
     group: 'string',
@@ -54,7 +54,7 @@ describe('rows', () => {
     assert.deepEqual(keysOf('MSETEX', 'MSETEX', 'x', 'a', '1'), []);
     assert.deepEqual(keysOf('MSETEX', 'MSETEX', '-1', 'a', '1'), []);
     const script = deriveSpec(
-      row({ args: [text('script'), integer('numkeys'), optional(many(key())), optional(many(text('arg')))] }),
+      spec({ args: [text('script'), integer('numkeys'), optional(many(key())), optional(many(text('arg')))] }),
     );
     assert.deepEqual(script.keysOf?.(['EVAL', 'x', '2', 'a', 'b', 'c'].map((word) => Buffer.from(word))), [3, 4]);
     assert.equal(dataCommandsByName.get('MSETEX')?.flags.includes('movablekeys'), true);
@@ -71,7 +71,7 @@ describe('rows', () => {
       'blocking',
       'slow',
     ]);
-    assert.deepEqual(deriveSpec(row({ flags: ['admin'] })).categories, ['string', 'admin', 'dangerous', 'slow']);
+    assert.deepEqual(deriveSpec(spec({ flags: ['admin'] })).categories, ['string', 'admin', 'dangerous', 'slow']);
   });
 
   it('are refused if they contradict themselves', () => {
@@ -97,11 +97,11 @@ describe('rows', () => {
       [/no token/, { args: [{ name: 'x', type: 'pure-token' }] }],
       [/wrong type/, { args: [{ name: 'x', type: 'oneof' }] }],
     ];
-    for (const [reason, changes] of refused) assert.throws(() => deriveSpec(row(changes)), reason);
+    for (const [reason, changes] of refused) assert.throws(() => deriveSpec(spec(changes)), reason);
   });
 
   it('are refused if two have one name', () => {
-    const one = defineCommand({ ...row({}), run: () => null });
+    const one = defineCommand({ ...spec({}), run: () => null });
     assert.throws(() => commandsByName([one, one]), /two commands are named TEST/);
   });
 
@@ -113,7 +113,7 @@ describe('rows', () => {
     assert.ok(lines.includes('BITCOUNT key [start end [BYTE | BIT]]'));
     assert.ok(lines.includes('KAHUNA.LOCK ACQUIRE resource owner PX ttl [WAIT milliseconds] [EPHEMERAL]'));
     assert.equal(
-      syntaxOf(deriveSpec(row({ args: [optional(many(oneOf('x', token('A'), after('B', integer('n')))))] }))),
+      syntaxOf(deriveSpec(spec({ args: [optional(many(oneOf('x', token('A'), after('B', integer('n')))))] }))),
       'TEST [<A | B n> [<A | B n> ...]]',
     );
   });

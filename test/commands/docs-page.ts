@@ -115,15 +115,15 @@ const wrap = (text: string): string => text.replace(/(.{1,120})(?: |$)/g, '$1\n'
 
 /** `redisTable`: the lines of the last section. */
 export function renderCommandsPage(commands: readonly CommandSpec[], redisTable: readonly string[]): string {
-  const rows = commands
+  const specs = commands
     .flatMap((command) => (command.subcommands.length > 0 ? command.subcommands : [command]))
     .filter((command) => !command.name.startsWith('%'));
   const sections = Object.entries(HEADINGS).flatMap(([group, heading]) => {
-    const members = rows.filter((row) => sectionOf(row) === group).sort((a, b) => (a.name < b.name ? -1 : 1));
+    const members = specs.filter((spec) => sectionOf(spec) === group).sort((a, b) => (a.name < b.name ? -1 : 1));
     const notes = (NOTES[group] ?? []).flatMap((note) => [wrap(note), '']);
     return members.length === 0 ? [] : [`## ${heading}`, '', ...notes, ...members.flatMap(renderCommand)].join('\n');
   });
-  const unknown = rows.find((row) => HEADINGS[sectionOf(row)] === undefined);
+  const unknown = specs.find((spec) => HEADINGS[sectionOf(spec)] === undefined);
   if (unknown !== undefined) throw new Error(`${unknown.name}: no heading for the group ${unknown.group}`);
   return [
     '# Commands',
@@ -150,21 +150,21 @@ export function renderCommandsPage(commands: readonly CommandSpec[], redisTable:
   ].join('\n');
 }
 
-function renderCommand(row: CommandSpec): string[] {
+function renderCommand(spec: CommandSpec): string[] {
   const facts = [
-    `since ${row.since}`,
-    `complexity ${row.complexity.replace(/\.$/, '')}`,
-    row.flags.length === 0 ? null : `flags ${row.flags.join(' ')}`,
-    `ACL ${row.categories.map((category) => `@${category}`).join(' ')}`,
+    `since ${spec.since}`,
+    `complexity ${spec.complexity.replace(/\.$/, '')}`,
+    spec.flags.length === 0 ? null : `flags ${spec.flags.join(' ')}`,
+    `ACL ${spec.categories.map((category) => `@${category}`).join(' ')}`,
   ].filter((fact) => fact !== null);
   return [
-    `### ${row.name.replace('|', ' ')}`,
+    `### ${spec.name.replace('|', ' ')}`,
     '',
     '```text',
-    syntaxOf(row),
+    syntaxOf(spec),
     '```',
     '',
-    wrap(row.summary),
+    wrap(spec.summary),
     '',
     wrap(`*${facts.join('; ')}*`),
     '',

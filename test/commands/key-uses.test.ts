@@ -3,14 +3,14 @@
  */
 import assert from 'node:assert/strict';
 
-import { dataCommandsByName as rows } from '../../src/commands/index.ts';
+import { dataCommandsByName as specs } from '../../src/commands/index.ts';
 import type { KeyUse } from '../../src/commands/key-uses.ts';
 
 function useOf(request: string): KeyUse {
   const words = request.split(' ');
-  const row = rows.get(words[0] ?? '');
-  assert.ok(row !== undefined, request);
-  return row.keyUseOf?.(words.map((word) => Buffer.from(word))) ?? row.keyUses[0];
+  const spec = specs.get(words[0] ?? '');
+  assert.ok(spec !== undefined, request);
+  return spec.keyUseOf?.(words.map((word) => Buffer.from(word))) ?? spec.keyUses[0];
 }
 
 describe('how keys are used', () => {
@@ -26,7 +26,7 @@ describe('how keys are used', () => {
   });
 
   it('differs between the first key and the others where one is a destination', () => {
-    const usesOf = (name: string): unknown => rows.get(name)?.keyUses;
+    const usesOf = (name: string): unknown => specs.get(name)?.keyUses;
     assert.deepEqual(usesOf('COPY'), [
       ['RO', 'access'],
       ['OW', 'update'],

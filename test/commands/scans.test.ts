@@ -11,7 +11,7 @@ const read = (text: string): bigint => readScanCursor(new Args().reset([Buffer.f
 
 describe('a cursor', () => {
   it('is any integer of 64 bits, as strtoul reads it', () => {
-    const rows: readonly [text: string, cursor: bigint][] = [
+    const specs: readonly [text: string, cursor: bigint][] = [
       ['', 0n],
       ['0', 0n],
       ['+5', 5n],
@@ -20,7 +20,7 @@ describe('a cursor', () => {
       [`${'0'.repeat(100)}7`, 7n],
       [`-${'0'.repeat(100)}`, 0n],
     ];
-    for (const [text, cursor] of rows) assert.equal(read(text), cursor, text);
+    for (const [text, cursor] of specs) assert.equal(read(text), cursor, text);
     for (const text of ['+', '-', 'x', '5x', ' 5', '18446744073709551616', '9'.repeat(21)]) {
       assert.throws(() => read(text), ReplyError, text);
     }

@@ -89,9 +89,9 @@ describe('script commands', () => {
   });
 
   it('have the rows that COMMAND and routing read', () => {
-    const rows = createScriptCommands({ host, bodyOf: () => undefined, commandOf: () => undefined });
+    const specs = createScriptCommands({ host, bodyOf: () => undefined, commandOf: () => undefined });
     assert.deepEqual(
-      rows.map(({ name, arity, keyUses, keyCount, flags }) => [
+      specs.map(({ name, arity, keyUses, keyCount, flags }) => [
         name,
         arity,
         keyUses[0][0],
@@ -117,7 +117,7 @@ describe('script commands', () => {
       ],
     );
     const words = (line: string): Buffer[] => line.split(' ').map((word) => Buffer.from(word));
-    const keysOf = rows[0]?.keysOf ?? (() => null);
+    const keysOf = specs[0]?.keysOf ?? (() => null);
     assert.deepEqual(keysOf(words('EVAL body 2 a b c')), [3, 4]);
     assert.deepEqual(keysOf(words('EVAL body 0 a')), []);
   });
@@ -320,7 +320,7 @@ describe('script commands', () => {
 
   it('redis.log is heard once, however often the script is evaluated, and not without end', () => {
     let isMissing = true;
-    const row = defineCommand({
+    const spec = defineCommand({
       name: 'LOADS',
       group: 'generic',
       since: '1.0.0',
@@ -333,7 +333,7 @@ describe('script commands', () => {
         return OK;
       },
     });
-    client.add(row);
+    client.add(spec);
     const script = "redis.log(2, 'one') redis.call('loads') redis.log(2, 'two')";
     assert.throws(() => client.eval(script), Missing);
     assert.deepEqual(client.logged, []);

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { configurationPage, helpText } from '../../src/config/describe.ts';
-import { rowOf, SETTING_NAMES } from '../../src/config/live.ts';
+import { specOf, SETTING_NAMES } from '../../src/config/live.ts';
 
 const page = new URL('../../docs/reference/settings.md', import.meta.url);
 
@@ -23,7 +23,7 @@ describe('kahuna-server --help', () => {
 
   it('describes each setting that has an effect', () => {
     for (const name of SETTING_NAMES) {
-      const { doc, group, kind } = rowOf(name);
+      const { doc, group, kind } = specOf(name);
       if (group === 'fixed' || group === 'inert') continue;
       const beforeLink = doc.replaceAll('`', '').replace(/\[.*/, '');
       assert.ok(entryOf(name).startsWith(`--${name} <${kind.description}> ${beforeLink}`), name);

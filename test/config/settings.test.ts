@@ -6,7 +6,7 @@ import { helpText } from '../../src/config/describe.ts';
 import {
   defaultValues,
   findSetting,
-  rowOf,
+  specOf,
   SECRET_STARS,
   SettingError,
   Settings,
@@ -60,13 +60,13 @@ describe('config: the table', () => {
       const values = defaultValues();
       const text = textOf(values, name);
       assert.deepEqual(withText(values, name, text)[name], values[name]);
-      assert.match(rowOf(name).doc, /^[A-Z0-9].*\.$/);
+      assert.match(specOf(name).doc, /^[A-Z0-9].*\.$/);
       assert.match(name, /^[a-z0-9]+([-_][a-z0-9]+)*$/);
     });
   }
 
   it('no name or alias is given twice', () => {
-    const names = SETTING_NAMES.flatMap((name) => [name, ...rowOf(name).aliases]);
+    const names = SETTING_NAMES.flatMap((name) => [name, ...specOf(name).aliases]);
     assert.equal(new Set(names).size, names.length);
   });
 
@@ -370,7 +370,7 @@ describe('config: sources', () => {
     assert.equal(read('--port', '1', '-h'), 'help');
     assert.equal(read('--version'), 'version');
     for (const name of SETTING_NAMES) {
-      if (!['fixed', 'inert'].includes(rowOf(name).group)) assert.ok(helpText().includes(`--${name} `), name);
+      if (!['fixed', 'inert'].includes(specOf(name).group)) assert.ok(helpText().includes(`--${name} `), name);
     }
   });
 

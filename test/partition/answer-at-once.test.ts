@@ -4,20 +4,20 @@
  */
 import { strict as assert } from 'node:assert';
 import { atOnce } from '../../src/base/in-steps.ts';
-import { readRow } from '../../src/partition/evaluate/steps/participant.ts';
+import { readSpec } from '../../src/partition/evaluate/steps/participant.ts';
 import { SLICE_MS } from '../../src/partition/limits.ts';
 import { wholeKey } from '../../src/partition/records/open-transactions.ts';
 import { encodeKeys } from '../../src/partition/records/transaction-codec.ts';
 import type { Reply } from '../../src/resp/reply.ts';
 import { TRANSACTION_SPACE } from '../../src/values/value.ts';
-import { rowOf, type TestLeader } from './leader.ts';
+import { specOf, type TestLeader } from './leader.ts';
 import { A, fetchedOf, put, valuesOf, World } from './transaction-world.ts';
 
 const SUPPORTER = 2;
 
 function atOnce(leader: TestLeader, key: string, supporter = SUPPORTER): Reply | undefined {
   const argv = [Buffer.from('%'), encodeKeys([{ space: 0, key }])];
-  return leader.leaderState.answerAtOnce({ command: readRow, argv, database: 0 }, supporter);
+  return leader.leaderState.answerAtOnce({ command: readSpec, argv, database: 0 }, supporter);
 }
 
 async function holding(value: string, ...options: readonly string[]): Promise<World> {
@@ -84,7 +84,7 @@ describe('a read is answered at once', () => {
 describe("a client's quick read is answered at once", () => {
   const get = ({ leaderState }: TestLeader, isNoTouch = false): Reply | undefined =>
     leaderState.readAtOnce({
-      command: rowOf(['GET']),
+      command: specOf(['GET']),
       argv: [Buffer.from('GET'), Buffer.from('k')],
       database: 0,
       protocol: 2,
@@ -110,7 +110,7 @@ describe("a client's quick read is answered at once", () => {
     await leader.ask('ZADD', 'z', ...members);
     leader.isLeaseValid = true;
     const words = ['ZRANK', 'z', 'm1500'];
-    const command = rowOf(words);
+    const command = specOf(words);
     assert.ok(command.isQuickRead);
     const argv = words.map((word) => Buffer.from(word));
     const rank = () => leader.leaderState.readAtOnce({ command, argv, database: 0, protocol: 2, isNoTouch: false });

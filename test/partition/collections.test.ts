@@ -15,7 +15,7 @@ import type { RawRecord } from '../../src/storage/data/types.ts';
 import { LargeCollection } from '../../src/values/collections/large.ts';
 import { PackedCollection } from '../../src/values/collections/packed.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
-import { rowOf, TestLeader } from './leader.ts';
+import { specOf, TestLeader } from './leader.ts';
 
 type Hashes = Map<string, Map<string, string>>;
 
@@ -92,7 +92,7 @@ function randomCommand(random: SeededRandom): { readonly argv: string[]; readonl
 function run(view: View, argv: readonly string[]): void {
   const words = argv.map((word) => Buffer.from(word, 'latin1'));
   try {
-    rowOf(argv).run(view, new Args().reset(words, 0));
+    specOf(argv).run(view, new Args().reset(words, 0));
   } catch (thrown) {
     if (!(thrown instanceof ReplyError)) throw thrown;
   }

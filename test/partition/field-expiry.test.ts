@@ -13,7 +13,7 @@ import { allRecords } from '../../src/storage/data/keys.ts';
 import { LargeCollection } from '../../src/values/collections/large.ts';
 import { PackedCollection } from '../../src/values/collections/packed.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
-import { rowOf, TestLeader } from './leader.ts';
+import { specOf, TestLeader } from './leader.ts';
 
 interface Field {
   readonly value: string;
@@ -124,7 +124,7 @@ function randomCommand(random: SeededRandom, fieldCount: number): Command {
 function run(view: View, argv: readonly string[]): void {
   const words = argv.map((word) => Buffer.from(word, 'latin1'));
   try {
-    rowOf(argv).run(view, new Args().reset(words, 0));
+    specOf(argv).run(view, new Args().reset(words, 0));
   } catch (thrown) {
     if (!(thrown instanceof ReplyError)) throw thrown;
   }

@@ -25,8 +25,8 @@ function writeOf({ leader: { transactionTag } }: World, change: WholeChange): Ke
   return { space: TRANSACTION_SPACE, key: wholeKey({ transactionTag, lastSlot: null }, change), object: null };
 }
 
-async function step(world: World, row: string, payload = encodeIds([A])): Promise<HaltedAnswer | null> {
-  const reply = await world.send(row, payload)();
+async function step(world: World, spec: string, payload = encodeIds([A])): Promise<HaltedAnswer | null> {
+  const reply = await world.send(spec, payload)();
   return decodeHalted(typeof reply === 'string' ? Buffer.from(reply, 'latin1') : (reply as Uint8Array));
 }
 

@@ -10,13 +10,13 @@ import { tagOfSlot } from '../../src/base/slots.ts';
 import { slotOfKey } from '../../src/base/slots.ts';
 import type { DataCommand } from '../../src/commands/define.ts';
 import { dataCommands } from '../../src/commands/index.ts';
-import { floorRow, holdRow } from '../../src/partition/evaluate/hold-rows.ts';
+import { floorSpec, holdSpec } from '../../src/partition/evaluate/hold-specs.ts';
 import { Job, type JobOwner } from '../../src/partition/evaluate/job.ts';
 import type { Announcement } from '../../src/commands/publication.ts';
 import { EventDemand } from '../../src/partition/evaluate/event-demand.ts';
 import { KeyspaceStats } from '../../src/partition/evaluate/keyspace-stats.ts';
-import { momentRows } from '../../src/partition/evaluate/moment-rows.ts';
-import { participantRows } from '../../src/partition/evaluate/steps/participant.ts';
+import { momentSpecs } from '../../src/partition/evaluate/as-of-specs.ts';
+import { participantSpecs } from '../../src/partition/evaluate/steps/participant.ts';
 import { MemoryBudget } from '../../src/partition/evaluate/resident.ts';
 import type { LeaderHost } from '../../src/partition/leader/leader-host.ts';
 import { LeaderState } from '../../src/partition/leader/leader-state.ts';
@@ -44,18 +44,18 @@ export const GROUP = 1;
 const SLOTS = { first: 0, last: 16_383 };
 const WAKE_GAP_MS = 20;
 
-const rows = new Map<string, DataCommand>();
-for (const row of [...dataCommands, ...participantRows, ...momentRows, holdRow, floorRow]) {
-  rows.set(row.name, row);
-  for (const sub of row.subcommands) rows.set(sub.name, sub);
+const specs = new Map<string, DataCommand>();
+for (const spec of [...dataCommands, ...participantSpecs, ...momentSpecs, holdSpec, floorSpec]) {
+  specs.set(spec.name, spec);
+  for (const sub of spec.subcommands) specs.set(sub.name, sub);
 }
 
 /** The row of a request: containers by their second word. */
-export function rowOf(argv: readonly string[]): DataCommand {
+export function specOf(argv: readonly string[]): DataCommand {
   const [name = '', sub = ''] = argv.map((word) => word.toUpperCase());
-  const row = rows.get(`${name}|${sub}`) ?? rows.get(name);
-  if (row === undefined) throw new Error(`no command ${name}`);
-  return row;
+  const spec = specs.get(`${name}|${sub}`) ?? specs.get(name);
+  if (spec === undefined) throw new Error(`no command ${name}`);
+  return spec;
 }
 
 export interface JobFields {
@@ -257,19 +257,19 @@ export class TestLeader implements LeaderHost {
   /** Submits one request; its answer appears under `name`. */
   submit(name: string, argv: readonly string[], fields: JobFields = {}): Job {
     return this.#submit(name, fields, {
-      call: { command: rowOf(argv), argv: argv.map((word) => Buffer.from(word, 'latin1')), database: 0 },
+      call: { command: specOf(argv), argv: argv.map((word) => Buffer.from(word, 'latin1')), database: 0 },
       transaction: null,
     });
   }
 
   /** Submits a command of the test's own. */
   submitOwn(name: string, run: DataCommand['run']): Job {
-    const command = { ...rowOf(['GET']), run };
+    const command = { ...specOf(['GET']), run };
     return this.#submit(name, {}, { call: { command, argv: [], database: 0 }, transaction: null });
   }
 
   /** Submits a command of another table. */
-  submitRow(name: string, command: DataCommand, argv: readonly string[]): Job {
+  submitSpec(name: string, command: DataCommand, argv: readonly string[]): Job {
     const call = { command, argv: argv.map((word) => Buffer.from(word, 'latin1')), database: 0 };
     return this.#submit(name, {}, { call, transaction: null });
   }
@@ -286,7 +286,7 @@ export class TestLeader implements LeaderHost {
         call: null,
         transaction: {
           calls: calls.map((argv) => ({
-            command: rowOf(argv),
+            command: specOf(argv),
             argv: argv.map((word) => Buffer.from(word, 'latin1')),
             database: 0,
           })),

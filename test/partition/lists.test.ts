@@ -8,7 +8,7 @@ import type { View } from '../../src/commands/view.ts';
 import { ReplyError } from '../../src/resp/reply.ts';
 import { ABSENT_MAX, LargeCollection } from '../../src/values/collections/large.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
-import { rowOf, TestLeader } from './leader.ts';
+import { specOf, TestLeader } from './leader.ts';
 
 type Lists = Map<string, string[]>;
 
@@ -57,7 +57,7 @@ function randomCommand(random: SeededRandom): { readonly argv: string[]; readonl
 function run(view: View, argv: readonly string[]): void {
   const words = argv.map((word) => Buffer.from(word, 'latin1'));
   try {
-    rowOf(argv).run(view, new Args().reset(words, 0));
+    specOf(argv).run(view, new Args().reset(words, 0));
   } catch (thrown) {
     if (!(thrown instanceof ReplyError)) throw thrown;
   }

@@ -4,12 +4,12 @@
  */
 import { strict as assert } from 'node:assert';
 import { mustExist } from '../../src/base/assert.ts';
-import { killRow } from '../../src/cluster/metadata/internal-rows.ts';
+import { killSpec } from '../../src/cluster/metadata/internal-specs.ts';
 import { createScriptCommands } from '../../src/commands/scripts.ts';
 import { LONG_WRITE_BYTES } from '../../src/partition/limits.ts';
 import { drainPromises } from '../doubles/stepping.ts';
 import { createTestHost } from '../scripting/script-client.ts';
-import { rowOf, TestLeader } from './leader.ts';
+import { specOf, TestLeader } from './leader.ts';
 
 async function pausing(): Promise<TestLeader> {
   const leader = await TestLeader.create();
@@ -46,7 +46,7 @@ describe('an evaluation that spans turns', () => {
     assert.deepEqual(leader.answers, []);
     assert.equal(leader.entries.length, 0, 'a part of it is in the log');
     assert.equal(
-      leader.leaderState.answerAtOnce({ command: rowOf(['GET']), argv: bytes('GET', 'a'), database: 0 }, 2),
+      leader.leaderState.answerAtOnce({ command: specOf(['GET']), argv: bytes('GET', 'a'), database: 0 }, 2),
       undefined,
     );
     await turn(leader);
@@ -61,7 +61,7 @@ describe('an evaluation that spans turns', () => {
     leader.leaderState.nextSlice();
     assert.equal(leader.leaderState.isOpen, true);
     assert.equal(
-      leader.leaderState.answerAtOnce({ command: rowOf(['GET']), argv: bytes('GET', 'a'), database: 0 }, 2),
+      leader.leaderState.answerAtOnce({ command: specOf(['GET']), argv: bytes('GET', 'a'), database: 0 }, 2),
       undefined,
     );
     await turn(leader, 300);
@@ -216,15 +216,15 @@ describe('a script that spans turns', () => {
   const scripted = async (): Promise<{ leader: TestLeader; run: (name: string, script: string) => void }> => {
     const leader = await pausing();
     const host = await createTestHost({ instructionsPerCheck: 10 });
-    const rows = createScriptCommands({
+    const specs = createScriptCommands({
       host,
       bodyOf: () => undefined,
-      commandOf: (name) => rowOf([name]),
+      commandOf: (name) => specOf([name]),
       slow: { clock: leader.clock, limitMs: () => 100 },
     });
-    const row = mustExist(rows[0], 'EVAL is the first');
+    const spec = mustExist(specs[0], 'EVAL is the first');
     const run = (name: string, script: string): void => {
-      leader.submitRow(name, row, ['EVAL', script, '0']);
+      leader.submitSpec(name, spec, ['EVAL', script, '0']);
     };
     return { leader, run };
   };
@@ -261,7 +261,7 @@ describe('a script that spans turns', () => {
     leader.submit('late', ['SET', 'a', '2']);
     const busy = '-BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.';
     assert.deepEqual(leader.answers.splice(0), [`early: ${busy}`, `late: ${busy}`]);
-    leader.submitRow('kill', killRow, ['%KILL']);
+    leader.submitSpec('kill', killSpec, ['%KILL']);
     await turn(leader);
     assert.deepEqual(leader.answers, [
       'kill: +OK',
@@ -273,9 +273,9 @@ describe('a script that spans turns', () => {
   it('goes on in spite of SCRIPT KILL if it has written', async () => {
     const { leader, run } = await scripted();
     run('script', `redis.call('set', 'a', '1') ${LOOP} return 1`);
-    leader.submitRow('kill', killRow, ['%KILL']);
+    leader.submitSpec('kill', killSpec, ['%KILL']);
     await turn(leader);
-    leader.submitRow('none', killRow, ['%KILL']);
+    leader.submitSpec('none', killSpec, ['%KILL']);
     await turn(leader);
     assert.deepEqual(
       leader.answers.map((answer) => answer.split(' ', 2).join(' ')),

@@ -22,7 +22,7 @@ import type { Message } from '../../src/raft/types.ts';
 import type { RaftLog } from '../../src/storage/log/types.ts';
 import { drainPromises } from '../doubles/stepping.ts';
 import { DEFAULT_CONFIG } from '../raft/scenario-group.ts';
-import { rowOf, TestLeader, told } from './leader.ts';
+import { specOf, TestLeader, told } from './leader.ts';
 import { A, lockPayload } from './transaction-world.ts';
 
 const GROUP = 1;
@@ -140,7 +140,7 @@ class Group {
     this.#counter++;
     const job = new Job({
       owner: this.#owner,
-      call: { command: rowOf(argv), argv: argv.map((word) => Buffer.from(word, 'latin1')), database: 0 },
+      call: { command: specOf(argv), argv: argv.map((word) => Buffer.from(word, 'latin1')), database: 0 },
       transaction: null,
       protocol: 2,
       deadlineMs: this.nowMs + 5_000,

@@ -7,7 +7,7 @@ import { Args } from '../../src/commands/args.ts';
 import type { View } from '../../src/commands/view.ts';
 import { DoubleReply, type Reply, ReplyError } from '../../src/resp/reply.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
-import { rowOf, TestLeader } from './leader.ts';
+import { specOf, TestLeader } from './leader.ts';
 
 type SortedSets = Map<string, Map<string, number>>;
 
@@ -83,7 +83,7 @@ function randomCommand(random: SeededRandom): Command {
 }
 
 function run(view: View, argv: readonly string[]): void {
-  rowOf(argv).run(
+  specOf(argv).run(
     view,
     new Args().reset(
       argv.map((word) => Buffer.from(word)),

@@ -44,9 +44,9 @@ export class World {
   /**
    * Sends a step. The returned function completes all work and returns the answer, or the fact that there is none yet.
    */
-  send(row: string, payload: Buffer, fields: JobFields = {}): () => Promise<Reply> {
-    const name = `${row} ${this.#asked++}`;
-    this.leader.submit(name, [row, payload.toString('latin1')], fields);
+  send(spec: string, payload: Buffer, fields: JobFields = {}): () => Promise<Reply> {
+    const name = `${spec} ${this.#asked++}`;
+    this.leader.submit(name, [spec, payload.toString('latin1')], fields);
     return async () => {
       await this.leader.settle();
       const { replies } = this.leader;

@@ -12,7 +12,7 @@ import { InteractiveTransaction } from '../../src/txn/interactive.ts';
 import { MomentReads } from '../../src/txn/moment-reads.ts';
 import { Recovery } from '../../src/txn/recovery.ts';
 import { createTestHost } from '../scripting/script-client.ts';
-import { addRows, callOf, Partitions } from './partitions.ts';
+import { addSpecs, callOf, Partitions } from './partitions.ts';
 
 const MANY = 200;
 const names = (prefix: string): readonly string[] => Array.from({ length: MANY }, (_, i) => `${prefix}${i}`);
@@ -30,7 +30,7 @@ async function withLarge(): Promise<Partitions> {
 
 async function addScripts(): Promise<void> {
   const host = await createTestHost();
-  addRows(createScriptCommands({ host, bodyOf: () => undefined, commandOf: (name) => dataCommandsByName.get(name) }));
+  addSpecs(createScriptCommands({ host, bodyOf: () => undefined, commandOf: (name) => dataCommandsByName.get(name) }));
 }
 
 describe('a transaction with a large collection elsewhere', () => {

@@ -6,7 +6,7 @@
 import { strict as assert } from 'node:assert';
 import type { View } from '../../src/commands/view.ts';
 import type { JobWatch } from '../../src/partition/evaluate/job.ts';
-import { lockRow, releaseRow } from '../../src/partition/evaluate/steps/participant.ts';
+import { lockSpec, releaseSpec } from '../../src/partition/evaluate/steps/participant.ts';
 import { encodeIds, encodeLock } from '../../src/partition/records/transaction-codec.ts';
 import { clusterDown, tryAgain, uncertain } from '../../src/resp/errors.ts';
 import type { Reply } from '../../src/resp/reply.ts';
@@ -19,11 +19,11 @@ const OTHER = { node: 9, epoch: 1, counter: 1 };
 function otherLocks(world: Partitions, ...keys: readonly string[]): Promise<string> {
   const named = keys.map((key) => ({ space: 0, key, mode: 'write' as const }));
   const payload = encodeLock({ id: OTHER, waits: false, isConfirmed: false, leaseMs: 60_000, keys: named });
-  return world.settled(world.submit(world.groupOf(keys[0] ?? ''), [lockRow.name, payload.toString('latin1')]));
+  return world.settled(world.submit(world.groupOf(keys[0] ?? ''), [lockSpec.name, payload.toString('latin1')]));
 }
 
 function otherReleases(world: Partitions, group: number): Promise<string> {
-  return world.settled(world.submit(group, [releaseRow.name, encodeIds([OTHER]).toString('latin1')]));
+  return world.settled(world.submit(group, [releaseSpec.name, encodeIds([OTHER]).toString('latin1')]));
 }
 
 /** The test answers the first steps whose line matches. */

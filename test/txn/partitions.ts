@@ -42,18 +42,18 @@ import { drainPromises } from '../doubles/stepping.ts';
 import { TestLeader } from '../partition/leader.ts';
 
 const TAG_PREFIX = 'tag';
-const rows = new Map<string, DataCommand>();
-for (const row of dataCommands) for (const one of [row, ...row.subcommands]) rows.set(one.name, one);
+const specs = new Map<string, DataCommand>();
+for (const spec of dataCommands) for (const one of [spec, ...spec.subcommands]) specs.set(one.name, one);
 
 /** Commands that only some tests need. */
-export function addRows(more: readonly DataCommand[]): void {
-  for (const row of more) rows.set(row.name, row);
+export function addSpecs(more: readonly DataCommand[]): void {
+  for (const spec of more) specs.set(spec.name, spec);
 }
 
 /** `argv` as a call of the first database, or of another one. */
 export function callOf(argv: readonly string[], database = 0): JobCall {
   const [name = '', sub = ''] = argv.map((word) => word.toUpperCase());
-  const command = rows.get(`${name}|${sub}`) ?? rows.get(name);
+  const command = specs.get(`${name}|${sub}`) ?? specs.get(name);
   if (command === undefined) throw new Error(`no command ${name}`);
   return { command, argv: argv.map((word) => Buffer.from(word, 'latin1')), database };
 }

@@ -65,10 +65,10 @@ type Step =
   | { readonly kind: 'run'; readonly calls: readonly (readonly string[])[] }
   | { readonly kind: 'pass'; readonly ms: number };
 
-const rows = [...stringCommands, ...bitmapCommands, ...genericCommands, ...kahunaCommands].filter(
+const specs = [...stringCommands, ...bitmapCommands, ...genericCommands, ...kahunaCommands].filter(
   ({ name }) => !OF_ALL_KEYS.has(name),
 );
-const command: Words = weighted(rows.map(({ name, weight, args }) => [weight, words(name, args)] as const)).filter(
+const command: Words = weighted(specs.map(({ name, weight, args }) => [weight, words(name, args)] as const)).filter(
   isWhole,
 );
 const step: fc.Arbitrary<Step> = fc.oneof(

@@ -34,7 +34,7 @@ const internal = {
   arity: -1,
 } as const;
 
-export const scriptRows = {
+export const scriptSpecs = {
   load: defineCommand({
     ...internal,
     name: '%SCRIPT-LOAD',
@@ -159,7 +159,7 @@ export class ReplicatedScripts implements ScriptCatalog {
     const here = this.get(sha);
     if (here !== undefined) return here;
     const flushedAt = this.#flushedAt;
-    const { replies } = await this.#ask(scriptRows.find, [Buffer.from(sha)]);
+    const { replies } = await this.#ask(scriptSpecs.find, [Buffer.from(sha)]);
     const [found] = replies;
     // A reply from another node is decoded, with one character per byte.
     const body = typeof found === 'string' ? Buffer.from(found, 'latin1') : found;
@@ -182,7 +182,7 @@ export class ReplicatedScripts implements ScriptCatalog {
     const own = Buffer.from(body);
     const sha = createHash('sha1').update(own).digest('hex');
     const flushedAt = this.#flushedAt;
-    const { index } = await this.#ask(scriptRows.load, [Buffer.from(sha), own]);
+    const { index } = await this.#ask(scriptSpecs.load, [Buffer.from(sha), own]);
     // A flush may have come after the script was read.
     if (flushedAt === this.#flushedAt) this.#remember(sha, own);
     return { sha, index };
@@ -190,14 +190,14 @@ export class ReplicatedScripts implements ScriptCatalog {
 
   async exists(shas: readonly string[]): Promise<readonly boolean[]> {
     const { replies } = await this.#ask(
-      scriptRows.find,
+      scriptSpecs.find,
       shas.map((sha) => Buffer.from(sha.toLowerCase(), 'latin1')),
     );
     return replies.map((body) => body !== null);
   }
 
   async flush(): Promise<void> {
-    const { index } = await this.#ask(scriptRows.flush, []);
+    const { index } = await this.#ask(scriptSpecs.flush, []);
     this.#forget();
     await this.#group.appliedEverywhere(index);
   }

@@ -34,7 +34,7 @@ const internal = {
 
 const pieceName = (name: string, i: number): string => `${name}/${i}`;
 
-export interface TextRows {
+export interface TextSpecs {
   /** The key that holds the revision; those of the pieces begin with it. */
   readonly name: string;
   /** The revision that the change is based on, then the pieces. Answers 1, or 0 if another change came first. */
@@ -42,7 +42,7 @@ export interface TextRows {
   readonly read: DataCommand;
 }
 
-function textRows(name: string): TextRows {
+function textSpecs(name: string): TextSpecs {
   return {
     name,
     replace: defineCommand({
@@ -76,12 +76,12 @@ function textRows(name: string): TextRows {
   };
 }
 
-export const userRows = textRows('users');
-export const functionRows = textRows('functions');
+export const userSpecs = textSpecs('users');
+export const functionSpecs = textSpecs('functions');
 /** See member-list.ts. */
-export const memberRows = textRows('members');
+export const memberSpecs = textSpecs('members');
 /** See ephemeral/generation.ts. */
-export const generationRows = textRows('generation');
+export const generationSpecs = textSpecs('generation');
 
 function bytesOf(value: Value | null | undefined): Buffer {
   assert(value !== undefined && value !== null && isStringValue(value), 'a piece of a shared text is missing');
@@ -116,7 +116,7 @@ export interface TextGroup {
 }
 
 export class SharedText implements TextCatalog {
-  readonly #rows: TextRows;
+  readonly #specs: TextSpecs;
   readonly #group: TextGroup;
   readonly #reader: RecordReader;
   #revision = 0;
@@ -125,8 +125,8 @@ export class SharedText implements TextCatalog {
   #retry: TimerHandle | null = null;
   onChange: () => void = () => undefined;
 
-  constructor(rows: TextRows, reader: RecordReader, group: TextGroup) {
-    this.#rows = rows;
+  constructor(specs: TextSpecs, reader: RecordReader, group: TextGroup) {
+    this.#specs = specs;
     this.#reader = reader;
     this.#group = group;
   }
@@ -172,7 +172,7 @@ export class SharedText implements TextCatalog {
   /** The metadata group was applied further on this node. */
   applied(): void {
     try {
-      const { name } = this.#rows;
+      const { name } = this.#specs;
       const { revision, count } = headOf(this.#reader.readKey(SPACE, name)?.value);
       if (revision <= this.#revision) return;
       const pieces = Array.from({ length: count }, (_, i) =>
@@ -194,7 +194,7 @@ export class SharedText implements TextCatalog {
     const bytes = Buffer.from(text, 'latin1');
     const pieces: Buffer[] = [];
     for (let at = 0; at < bytes.length; at += PIECE) pieces.push(bytes.subarray(at, at + PIECE));
-    const { reply, index } = await this.#ask(this.#rows.replace, [Buffer.from(String(revision)), ...pieces]);
+    const { reply, index } = await this.#ask(this.#specs.replace, [Buffer.from(String(revision)), ...pieces]);
     if (reply !== 1) {
       await this.#refresh();
       return false;
@@ -205,7 +205,7 @@ export class SharedText implements TextCatalog {
   }
 
   async #refresh(): Promise<void> {
-    const { reply } = await this.#ask(this.#rows.read, [Buffer.from(String(this.#revision))]);
+    const { reply } = await this.#ask(this.#specs.read, [Buffer.from(String(this.#revision))]);
     assert(Array.isArray(reply), 'a shared text comes as a list');
     const [revision, ...pieces] = reply as readonly Reply[];
     this.#adopt(Number(revision), pieces.map(textOf).join(''));

@@ -8,11 +8,11 @@ import { EPHEMERAL_GROUP, type GroupId, METADATA_GROUP, SLOT_COUNT, type Term } 
 import { slotOfKey, slotOfPrefix, tagOfSlot } from '../../base/slots.ts';
 import type { DataCommand } from '../../commands/define.ts';
 import type { Job } from '../../partition/evaluate/job.ts';
-import { floorRow, holdRow } from '../../partition/evaluate/hold-rows.ts';
+import { floorSpec, holdSpec } from '../../partition/evaluate/hold-specs.ts';
 import { EventDemand } from '../../partition/evaluate/event-demand.ts';
 import { KeyspaceStats } from '../../partition/evaluate/keyspace-stats.ts';
-import { momentRows } from '../../partition/evaluate/moment-rows.ts';
-import { participantRows } from '../../partition/evaluate/steps/participant.ts';
+import { momentSpecs } from '../../partition/evaluate/as-of-specs.ts';
+import { participantSpecs } from '../../partition/evaluate/steps/participant.ts';
 import type { WholePartition } from '../../partition/records/open-transactions.ts';
 import { RecordReader } from '../../partition/records/record-reader.ts';
 import { slotOfCursor } from '../../partition/records/scanner.ts';
@@ -25,7 +25,7 @@ import { type Work, WriteMark } from '../api.ts';
 import { ClusterChangeFeed } from '../changes/change-feed.ts';
 import { ClusterChanges } from '../changes/changes.ts';
 import { EphemeralClass, type OpenedReplica, type Opening } from '../ephemeral/ephemeral-class.ts';
-import { holdRows, Holds, readHolds } from '../holds.ts';
+import { holdSpecs, Holds, readHolds } from '../holds.ts';
 import { AppliedBarrier } from '../members/applied-barrier.ts';
 import { ClockCheck } from '../members/clock-check.ts';
 import { ClusterVersion } from '../members/cluster-version.ts';
@@ -41,11 +41,11 @@ import { Quarantine } from '../members/quarantine.ts';
 import { ReplicaWait } from '../members/replica-wait.ts';
 import { Sleepers } from '../members/sleepers.ts';
 import { TimeLag } from '../members/time-lag.ts';
-import { internalRows } from '../metadata/internal-rows.ts';
+import { internalSpecs } from '../metadata/internal-specs.ts';
 import { ReplicatedFunctions } from '../metadata/function-catalog.ts';
 import { successorOf } from '../metadata/merge-list.ts';
 import { type MetadataGroup, ReplicatedScripts } from '../metadata/script-catalog.ts';
-import { functionRows, generationRows, memberRows, SharedText, userRows } from '../metadata/shared-text.ts';
+import { functionSpecs, generationSpecs, memberSpecs, SharedText, userSpecs } from '../metadata/shared-text.ts';
 import { SnapshotHolds } from '../metadata/snapshot-holds.ts';
 import { ClusterPubSub } from '../pubsub/pubsub.ts';
 import { DistributedTransactions } from '../requests/distributed-transactions.ts';
@@ -535,10 +535,10 @@ export class NodeParts {
       ...metadata,
       state: () => this.engine.replicas.get(METADATA_GROUP)?.applier.state,
     });
-    this.users = new SharedText(userRows, reader, { ...metadata, timers: platform.timers });
-    this.functionText = new SharedText(functionRows, reader, { ...metadata, timers: platform.timers });
+    this.users = new SharedText(userSpecs, reader, { ...metadata, timers: platform.timers });
+    this.functionText = new SharedText(functionSpecs, reader, { ...metadata, timers: platform.timers });
     this.functions = new ReplicatedFunctions(this.functionText);
-    this.memberText = new SharedText(memberRows, reader, { ...metadata, timers: platform.timers });
+    this.memberText = new SharedText(memberSpecs, reader, { ...metadata, timers: platform.timers });
     let reshaped: readonly GroupId[] = [];
     this.members = new Members({
       topology,
@@ -571,7 +571,7 @@ export class NodeParts {
         this.alarm.at(0);
       },
     });
-    this.generationText = new SharedText(generationRows, reader, { ...metadata, timers: platform.timers });
+    this.generationText = new SharedText(generationSpecs, reader, { ...metadata, timers: platform.timers });
     this.ephemeral = this.#createEphemeral(options, node);
     this.shape = new ShapeParts(options, this, (merge) => node.mergeStageOf(merge));
     this.holds = new Holds({
@@ -590,17 +590,17 @@ export class NodeParts {
     const holder = `snapshots of ${topology.self.name}`;
     this.snapshotHolds = new SnapshotHolds({ clock: platform.clock, holds: this.holds, holder });
     this.dataCommands = options.dataCommands(this.scripts, this.functions);
-    for (const row of [
+    for (const spec of [
       ...this.dataCommands,
-      ...internalRows,
-      ...holdRows,
-      ...participantRows,
-      ...momentRows,
-      holdRow,
-      floorRow,
+      ...internalSpecs,
+      ...holdSpecs,
+      ...participantSpecs,
+      ...momentSpecs,
+      holdSpec,
+      floorSpec,
     ]) {
-      this.commands.set(row.name, row);
-      for (const sub of row.subcommands) this.commands.set(sub.name, sub);
+      this.commands.set(spec.name, spec);
+      for (const sub of spec.subcommands) this.commands.set(sub.name, sub);
     }
   }
 

@@ -6,7 +6,7 @@ import type { Transport } from '../../transport/transport.ts';
 import type { ClusterVersion } from '../members/cluster-version.ts';
 import type { Members } from '../members/members.ts';
 import type { Peers } from '../members/peers.ts';
-import { confirmRow, mergeFactsOf, mergeFactsRow } from '../metadata/internal-rows.ts';
+import { confirmSpec, mergeFactsOf, mergeFactsSpec } from '../metadata/internal-specs.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
 import type { DistributedTransactions } from '../requests/distributed-transactions.ts';
 import type { GroupCalls } from '../requests/group-calls.ts';
@@ -67,7 +67,7 @@ export class ShapeParts {
       holdsEphemeral: (node) => parts.ephemeral.needs(node),
       termOf: (group) => router.route(group).term,
       read: async (group) => {
-        const reply = await parts.calls.call(group, confirmRow, []);
+        const reply = await parts.calls.call(group, confirmSpec, []);
         if (reply instanceof ErrorReply) throw new ReplyError(reply);
       },
     });
@@ -84,7 +84,7 @@ export class ShapeParts {
         parts.peers.wake();
       },
     });
-    const factsOf = (group: GroupId) => parts.calls.call(group, mergeFactsRow, []).then(mergeFactsOf);
+    const factsOf = (group: GroupId) => parts.calls.call(group, mergeFactsSpec, []).then(mergeFactsOf);
     const merge = (pair: readonly [GroupId, GroupId]) =>
       requestMerge({ ...host, areAllReady: areAllReadyFor('merges'), factsOf }, pair);
     this.loads = new Loads({ ...host, ...balance, data, transport });

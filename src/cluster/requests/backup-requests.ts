@@ -3,8 +3,8 @@ import { KahunaError } from '../../base/errors.ts';
 import { timestampFromMs } from '../../base/hlc.ts';
 import { type GroupId, METADATA_GROUP, type Slot, type Timestamp } from '../../base/ids.ts';
 import type { DataCommand } from '../../commands/define.ts';
-import { backupChangesRow, backupLoadRow, backupPageRow } from '../../partition/evaluate/backup-rows.ts';
-import { keysAtRow } from '../../partition/evaluate/moment-rows.ts';
+import { backupChangesSpec, backupLoadSpec, backupPageSpec } from '../../partition/evaluate/backup-specs.ts';
+import { keysAtSpec } from '../../partition/evaluate/as-of-specs.ts';
 import {
   changeCursorAt,
   decodeChangeCursor,
@@ -17,7 +17,7 @@ import { fail, futureMoment, INVALID_CURSOR } from '../../resp/errors.ts';
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import { METADATA_SLOT } from '../../storage/data/keys.ts';
 import type { Backups } from '../api.ts';
-import { timestampRow } from '../metadata/internal-rows.ts';
+import { timestampSpec } from '../metadata/internal-specs.ts';
 import { type LiveTopology, partitionOfSlot } from '../topology.ts';
 import type { GroupCalls } from './group-calls.ts';
 
@@ -33,32 +33,32 @@ export class BackupRequests implements Backups {
   }
 
   async moment(deadlineMs: number): Promise<Timestamp> {
-    const ofMetadata = answered(await this.#calls.call(METADATA_GROUP, timestampRow, [], { deadlineMs }));
+    const ofMetadata = answered(await this.#calls.call(METADATA_GROUP, timestampSpec, [], { deadlineMs }));
     const at = Math.max(Number(ofMetadata), await this.#calls.latestTimestamp(deadlineMs));
     await this.#calls.pass(at, deadlineMs);
-    answered(await this.#calls.call(METADATA_GROUP, keysAtRow, [encodeKeysAt({ at, keys: [] })], { deadlineMs }));
+    answered(await this.#calls.call(METADATA_GROUP, keysAtSpec, [encodeKeysAt({ at, keys: [] })], { deadlineMs }));
     return at;
   }
 
   async page(at: Timestamp, from: string, deadlineMs: number): ReturnType<Backups['page']> {
     const cursor = from === '0' ? { slot: 0, after: null } : cursorOf(from, decodeCursor);
     await this.#mustBePast(at, deadlineMs);
-    return this.#read(cursor.slot, backupPageRow, encodeBackupRequest({ at, cursor }));
+    return this.#read(cursor.slot, backupPageSpec, encodeBackupRequest({ at, cursor }));
   }
 
   async changes(interval: Interval, from: string, deadlineMs: number): ReturnType<Backups['page']> {
     const cursor = from === '0' ? changeCursorAt(0) : cursorOf(from, decodeChangeCursor);
     await this.#mustBePast(interval.upTo, deadlineMs);
-    return this.#read(cursor.slot, backupChangesRow, encodeChangeRequest({ ...interval, cursor }));
+    return this.#read(cursor.slot, backupChangesSpec, encodeChangeRequest({ ...interval, cursor }));
   }
 
   groupOf(slot: Slot): GroupId {
     return slot === METADATA_SLOT ? METADATA_GROUP : partitionOfSlot(this.#topology.partitions, slot).id;
   }
 
-  /** See backupLoadRow. Keeps `entries`. Rejects with ReplyError. */
+  /** See backupLoadSpec. Keeps `entries`. Rejects with ReplyError. */
   async load(group: GroupId, entries: Buffer): Promise<void> {
-    answered(await this.#calls.call(group, backupLoadRow, [entries]));
+    answered(await this.#calls.call(group, backupLoadSpec, [entries]));
   }
 
   /** Reading a future timestamp would push the clock of a partition there. */

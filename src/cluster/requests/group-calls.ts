@@ -6,9 +6,9 @@ import { EPHEMERAL_GROUP, type GroupId, type Timestamp } from '../../base/ids.ts
 import type { Clock } from '../../base/platform.ts';
 import type { DataCommand } from '../../commands/define.ts';
 import type { ScriptKind } from '../../commands/view.ts';
-import { floorRow } from '../../partition/evaluate/hold-rows.ts';
+import { floorSpec } from '../../partition/evaluate/hold-specs.ts';
 import type { KeyspaceCounts } from '../../partition/evaluate/keyspace-stats.ts';
-import { changesRow, closeRow, keysAtRow, revisionsRow } from '../../partition/evaluate/moment-rows.ts';
+import { changesSpec, closeSpec, keysAtSpec, revisionsSpec } from '../../partition/evaluate/as-of-specs.ts';
 import { encodeKeysAt, encodeTimestamp } from '../../partition/records/moment-codec.ts';
 import type { ChangesPage } from '../../partition/records/past-changes.ts';
 import {
@@ -24,7 +24,7 @@ import { NOT_BUSY } from '../../resp/errors.ts';
 import { ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
 import { EPHEMERAL_DATABASE } from '../../values/value.ts';
 import { type Work, WriteMark } from '../api.ts';
-import { joinKeyspaces, keyspaceOf, keyspaceRow, killRow, timestampRow } from '../metadata/internal-rows.ts';
+import { joinKeyspaces, keyspaceOf, keyspaceSpec, killSpec, timestampSpec } from '../metadata/internal-specs.ts';
 import { decodedReply, UNREADABLE } from './decoded-reply.ts';
 
 export interface GroupCallsHost {
@@ -84,15 +84,15 @@ export class GroupCalls {
   /** SCRIPT KILL or FUNCTION KILL at every leader: OK if it ends a script anywhere, otherwise the reason why not. */
   async killScripts(kind: ScriptKind, deadlineMs: number): Promise<Reply> {
     const args = [Buffer.from(kind)];
-    const replies = this.#host.groups.map((group) => this.call(group, killRow, args, { deadlineMs }));
+    const replies = this.#host.groups.map((group) => this.call(group, killSpec, args, { deadlineMs }));
     // A request would begin the class if it does not run.
     if (this.#host.isEphemeralServed())
-      replies.push(this.call(EPHEMERAL_GROUP, killRow, args, { deadlineMs, database: EPHEMERAL_DATABASE }));
+      replies.push(this.call(EPHEMERAL_GROUP, killSpec, args, { deadlineMs, database: EPHEMERAL_DATABASE }));
     return mostTelling(await Promise.all(replies));
   }
 
   async keyspaceCounts(options: CallOptions): Promise<KeyspaceCounts> {
-    const counts = (await this.#each(keyspaceRow, [], options)).map(keyspaceOf);
+    const counts = (await this.#each(keyspaceSpec, [], options)).map(keyspaceOf);
     return counts.reduce(joinKeyspaces, { keys: 0, expiring: 0, averageTtlMs: 0 });
   }
 
@@ -108,12 +108,12 @@ export class GroupCalls {
 
   /** Resolves when no partition will commit anything at or below the timestamp. */
   async pass(at: Timestamp, deadlineMs: number): Promise<void> {
-    await this.#each(keysAtRow, [encodeKeysAt({ at, keys: [] })], { deadlineMs });
+    await this.#each(keysAtSpec, [encodeKeysAt({ at, keys: [] })], { deadlineMs });
   }
 
-  /** See closeRow. */
+  /** See closeSpec. */
   async close(group: GroupId, at: Timestamp): Promise<Timestamp> {
-    const reply = await this.call(group, closeRow, [encodeTimestamp(at)]);
+    const reply = await this.call(group, closeSpec, [encodeTimestamp(at)]);
     if (reply instanceof ErrorReply) throw new ReplyError(reply);
     return Number(reply);
   }
@@ -137,19 +137,19 @@ export class GroupCalls {
   }
 
   changes(group: GroupId, since: ChangesSince): Promise<ChangesPage> {
-    return this.payload(group, changesRow, encodeChangesSince(since), decodeChangesPage);
+    return this.payload(group, changesSpec, encodeChangesSince(since), decodeChangesPage);
   }
 
   revisions(group: GroupId, wanted: Revisions): Promise<RevisionValues> {
-    return this.payload(group, revisionsRow, encodeRevisions(wanted), decodeRevisionValues);
+    return this.payload(group, revisionsSpec, encodeRevisions(wanted), decodeRevisionValues);
   }
 
   async latestTimestamp(deadlineMs: number): Promise<Timestamp> {
-    return Math.max(...(await this.#each(timestampRow, [], { deadlineMs })).map(Number));
+    return Math.max(...(await this.#each(timestampSpec, [], { deadlineMs })).map(Number));
   }
 
   async historyFloor(deadlineMs: number): Promise<Timestamp> {
-    return Math.max(...(await this.#each(floorRow, [], { deadlineMs })).map(Number));
+    return Math.max(...(await this.#each(floorSpec, [], { deadlineMs })).map(Number));
   }
 }
 

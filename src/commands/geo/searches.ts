@@ -132,19 +132,19 @@ const geosearchstore = defineCommand({
 });
 
 /** The older searches for members in a circle; the form for reading alone ends in _RO. */
-function defineRadius(row: {
+function defineRadius(spec: {
   readonly name: string;
   readonly form: QueryForm;
   readonly center: readonly ArgSpec[];
   readonly summary: string;
 }): DataCommand {
-  const mayStore = !row.name.endsWith('_RO');
-  const mandatory = [key(), ...row.center, double('radius'), UNIT];
+  const mayStore = !spec.name.endsWith('_RO');
+  const mandatory = [key(), ...spec.center, double('radius'), UNIT];
   return defineCommand({
-    name: row.name,
+    name: spec.name,
     group: 'geo',
     since: mayStore ? '3.2.0' : '3.2.10',
-    summary: row.summary,
+    summary: spec.summary,
     complexity: SEARCHED,
     flags: mayStore ? ['write', 'denyoom'] : ['readonly'],
     args: [...mandatory, ...DETAILS, COUNT, ORDER, ...(mayStore ? [STORE] : [])],
@@ -155,7 +155,7 @@ function defineRadius(row: {
     }),
     run: (view, args): Reply => {
       const source = readPlace(args);
-      const query = readQuery(args, findSortedSet(view, source), { form: row.form, mayStore });
+      const query = readQuery(args, findSortedSet(view, source), { form: spec.form, mayStore });
       return takeSteps(view, searchSteps(view, source, query));
     },
   });

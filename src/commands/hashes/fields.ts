@@ -177,7 +177,7 @@ const hlen = defineCommand({
 // ---------------------------------------------------------------------------------------------------------------
 // All fields
 
-function defineAll(row: {
+function defineAll(spec: {
   readonly name: string;
   readonly summary: string;
   readonly shape: ListShape;
@@ -186,23 +186,23 @@ function defineAll(row: {
   readonly add: (reply: TextList, fields: ElementList, at: number) => void;
 }): DataCommand {
   return defineCommand({
-    name: row.name,
+    name: spec.name,
     group: 'hash',
     since: '2.0.0',
-    summary: row.summary,
+    summary: spec.summary,
     complexity: 'O(N) for a hash of N fields.',
     flags: ['readonly'],
     args: [key()],
     run: (view, args): Reply => {
       const fields = findHash(view, args)?.all();
       const count = fields?.count ?? 0;
-      const reply = new TextList(view, row.shape, count * row.textsPerField);
+      const reply = new TextList(view, spec.shape, count * spec.textsPerField);
       if (fields === undefined) return reply.end();
       return takeEach(
         view,
         count,
         (at) => {
-          row.add(reply, fields, at);
+          spec.add(reply, fields, at);
         },
         () => reply.end(),
       );

@@ -11,7 +11,7 @@ import { TextList } from '../text-list.ts';
 import type { View } from '../view.ts';
 import { findList, type List, openList, POPS, PUSHES, type Side } from './list.ts';
 
-function definePush(row: {
+function definePush(spec: {
   readonly name: string;
   readonly since: string;
   readonly summary: string;
@@ -20,10 +20,10 @@ function definePush(row: {
   readonly needsList: boolean;
 }): DataCommand {
   return defineCommand({
-    name: row.name,
+    name: spec.name,
     group: 'list',
-    since: row.since,
-    summary: row.summary,
+    since: spec.since,
+    summary: spec.summary,
     complexity: 'O(N) for N arguments.',
     ...NEEDS_NO_CLOCK,
     flags: ['write', 'denyoom', 'fast'],
@@ -31,16 +31,16 @@ function definePush(row: {
     args: [key(), many(text('element'))],
     run: (view, args): Reply => {
       const list = openList(view, readPlace(args));
-      if (row.needsList && list.count === 0) return 0;
+      if (spec.needsList && list.count === 0) return 0;
       const { remaining } = args;
       let bytes = 0;
       for (let i = args.argv.length - args.remaining; i < args.argv.length; i++) bytes += args.argv[i]?.length ?? 0;
       list.expect(remaining, bytes);
       const take = (): void => {
-        list.push(row.side, readElement(args));
+        list.push(spec.side, readElement(args));
       };
       return takeArguments(view, args, take, () => {
-        list.notify(PUSHES[row.side]);
+        list.notify(PUSHES[spec.side]);
         return list.count;
       });
     },

@@ -239,4 +239,7 @@ function* chosen(
   return found;
 }
 
-export const combinationCommands = [...combinations.flatMap((row) => [defineRead(row), defineStore(row)]), sintercard];
+export const combinationCommands = [
+  ...combinations.flatMap((spec) => [defineRead(spec), defineStore(spec)]),
+  sintercard,
+];

@@ -11,21 +11,21 @@ import type { View } from '../view.ts';
 import { parseRange, type Range, type RangeKind } from './ranges.ts';
 import { countIn, findSortedSet, rankOf, scoreIn } from './sorted-set.ts';
 
-function defineRank(row: {
+function defineRank(spec: {
   readonly name: string;
   readonly summary: string;
   readonly isReverse: boolean;
 }): DataCommand {
   return defineCommand({
-    name: row.name,
+    name: spec.name,
     group: 'sorted-set',
     since: '2.0.0',
-    summary: row.summary,
+    summary: spec.summary,
     complexity: 'O(log(N))',
     flags: ['readonly', 'fast'],
     isQuickRead: true,
     args: [key(), text('member'), optional(token('WITHSCORE'))],
-    run: (view, args): Reply => takeSteps(view, rankSteps(view, args, row)),
+    run: (view, args): Reply => takeSteps(view, rankSteps(view, args, spec)),
   });
 }
 
@@ -59,24 +59,24 @@ const zrevrank = defineRank({
   isReverse: true,
 });
 
-function defineCount(row: {
+function defineCount(spec: {
   readonly name: string;
   readonly since: string;
   readonly summary: string;
   readonly kind: RangeKind;
 }): DataCommand {
-  const limit = row.kind === 'score' ? double : text;
+  const limit = spec.kind === 'score' ? double : text;
   return defineCommand({
-    name: row.name,
+    name: spec.name,
     group: 'sorted-set',
-    since: row.since,
-    summary: row.summary,
+    since: spec.since,
+    summary: spec.summary,
     complexity: 'O(log(N)) in a sorted set of N members.',
     flags: ['readonly', 'fast'],
     args: [key(), limit('min'), limit('max')],
     run: (view, args): Reply => {
       const place = readPlace(args);
-      const range = parseRange(row.kind, args.text(), args.text());
+      const range = parseRange(spec.kind, args.text(), args.text());
       return takeSteps(view, countSteps(view, place, range));
     },
   });

@@ -35,12 +35,12 @@ export function* popMembers(view: View, place: KeyPlace, { isMax, count }: Pop):
   return members;
 }
 
-function definePop(row: { readonly name: string; readonly summary: string; readonly isMax: boolean }): DataCommand {
+function definePop(spec: { readonly name: string; readonly summary: string; readonly isMax: boolean }): DataCommand {
   return defineCommand({
-    name: row.name,
+    name: spec.name,
     group: 'sorted-set',
     since: '5.0.0',
-    summary: row.summary,
+    summary: spec.summary,
     complexity: 'O(M*log(N)) for M members of N.',
     flags: ['write', 'fast'],
     keyUses: [TAKES],
@@ -51,7 +51,7 @@ function definePop(row: { readonly name: string; readonly summary: string; reado
       const hasCount = args.remaining > 0;
       const count = hasCount ? Number(parseInt64Text(args.text()) ?? -1) : 1;
       if (count < 0) fail(MUST_BE_POSITIVE);
-      return takeSteps(view, popSteps(view, place, { isMax: row.isMax, count, hasCount }));
+      return takeSteps(view, popSteps(view, place, { isMax: spec.isMax, count, hasCount }));
     },
   });
 }
@@ -121,7 +121,7 @@ export function* popFromFirst(view: View, places: readonly KeyPlace[], pop: Pop)
 // ---------------------------------------------------------------------------------------------------------------
 // Ranges
 
-function defineRemoval(row: {
+function defineRemoval(spec: {
   readonly name: string;
   readonly since: string;
   readonly summary: string;
@@ -130,17 +130,17 @@ function defineRemoval(row: {
   readonly args: readonly ArgSpec[];
 }): DataCommand {
   return defineCommand({
-    name: row.name,
+    name: spec.name,
     group: 'sorted-set',
-    since: row.since,
-    summary: row.summary,
+    since: spec.since,
+    summary: spec.summary,
     complexity: 'O(M*log(N)) for M members of N.',
     flags: ['write'],
     keyUses: [REMOVES_FROM],
-    args: [key(), ...row.args],
+    args: [key(), ...spec.args],
     run: (view, args): Reply => {
-      const place = { ...readPlace(args), event: row.event };
-      const range = parseRange(row.kind, args.text(), args.text());
+      const place = { ...readPlace(args), event: spec.event };
+      const range = parseRange(spec.kind, args.text(), args.text());
       return takeSteps(view, removalSteps(view, place, range));
     },
   });

@@ -70,7 +70,7 @@ const SORT_BY = [optional(oneOf('sortby', token('BYSCORE'), token('BYLEX'))), op
 const RANKED = 'O(log(N)+M) for M members of N.';
 const LIMITED = 'O(log(N)+M) for M members of N; what LIMIT passes over costs nothing.';
 
-function defineSelection(row: {
+function defineSelection(spec: {
   readonly name: string;
   readonly since: string;
   readonly summary: string;
@@ -79,16 +79,16 @@ function defineSelection(row: {
   readonly fixed: Fixed;
 }): DataCommand {
   return defineCommand({
-    name: row.name,
+    name: spec.name,
     group: 'sorted-set',
-    since: row.since,
-    summary: row.summary,
-    complexity: row.complexity,
+    since: spec.since,
+    summary: spec.summary,
+    complexity: spec.complexity,
     flags: ['readonly'],
-    args: [key(), ...row.args],
+    args: [key(), ...spec.args],
     run: (view, args): Reply => {
       const place = readPlace(args);
-      const selection = readSelection(args, row.fixed);
+      const selection = readSelection(args, spec.fixed);
       return takeSteps(view, answerSteps(view, place, selection));
     },
   });

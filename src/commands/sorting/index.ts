@@ -35,26 +35,26 @@ const DESTINATION = {
   use: REPLACES,
 };
 
-function defineSort(row: {
+function defineSort(spec: {
   readonly name: string;
   readonly since: string;
   readonly summary: string;
   readonly isWrite: boolean;
 }): DataCommand {
   return defineCommand({
-    name: row.name,
+    name: spec.name,
     group: 'generic',
     groupCategory: null,
     categories: ['set', 'sortedset', 'list', 'dangerous'],
-    since: row.since,
-    summary: row.summary,
+    since: spec.since,
+    summary: spec.summary,
     complexity:
       'O(N+M*log(M)) where N is the number of elements to sort, and M the number of returned elements. O(N) without sorting.',
-    flags: row.isWrite ? ['write', 'denyoom'] : ['readonly'],
+    flags: spec.isWrite ? ['write', 'denyoom'] : ['readonly'],
     keys: { first: 1, last: 1, step: 1 },
-    keysOf: row.isWrite ? sortedKeys : () => [1],
-    keyUses: row.isWrite ? [READS, REPLACES] : [READS],
-    hiddenKeys: row.isWrite ? [PATTERN_KEYS, DESTINATION] : [PATTERN_KEYS],
+    keysOf: spec.isWrite ? sortedKeys : () => [1],
+    keyUses: spec.isWrite ? [READS, REPLACES] : [READS],
+    hiddenKeys: spec.isWrite ? [PATTERN_KEYS, DESTINATION] : [PATTERN_KEYS],
     args: [
       key(),
       optional(after('BY', pattern('by-pattern'))),
@@ -62,11 +62,11 @@ function defineSort(row: {
       optional(many(after('GET', pattern('get-pattern')))),
       optional(oneOf('order', token('ASC'), token('DESC'))),
       optional(token('ALPHA', 'sorting')),
-      ...(row.isWrite ? [optional(after('STORE', key('destination')))] : []),
+      ...(spec.isWrite ? [optional(after('STORE', key('destination')))] : []),
     ],
     run: (view, args): Reply => {
       const place = readPlace(args);
-      return takeSteps(view, sortSteps(view, place, readSortOptions(args, row.isWrite)));
+      return takeSteps(view, sortSteps(view, place, readSortOptions(args, spec.isWrite)));
     },
   });
 }

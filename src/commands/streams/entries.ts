@@ -115,10 +115,10 @@ const xlen = defineCommand({
   run: (view, args): Reply => findStream(view, readPlace(args))?.length ?? 0,
 });
 
-function defineRange(row: Pick<DataCommand, 'name' | 'summary' | 'complexity'>, isReverse: boolean): DataCommand {
+function defineRange(spec: Pick<DataCommand, 'name' | 'summary' | 'complexity'>, isReverse: boolean): DataCommand {
   const [first, second] = isReverse ? (['end', 'start'] as const) : (['start', 'end'] as const);
   return defineCommand({
-    ...row,
+    ...spec,
     group: 'stream',
     since: '5.0.0',
     flags: ['readonly'],

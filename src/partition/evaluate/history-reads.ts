@@ -1,6 +1,6 @@
 /**
  * Reads earlier versions of keys for evaluations at a partition's leader: KAHUNA.GET … ASOF, KAHUNA.HISTORY and the
- * like, and the reads that nodes make for sessions with KAHUNA.ASOF (moment-rows.ts).
+ * like, and the reads that nodes make for sessions with KAHUNA.ASOF (as-of-specs.ts).
  *
  * Problem. Older versions are in LevelDB and can only be read asynchronously; LevelDB lags behind what was evaluated;
  * and an answer about a timestamp T must stay true: no later leader may commit anything at or below T.

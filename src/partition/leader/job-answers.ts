@@ -9,7 +9,7 @@ import type { ErrorReply } from '../../resp/reply.ts';
 import type { ExpiredKey } from '../evaluate/evaluation-view.ts';
 import type { Job, JobCall } from '../evaluate/job.ts';
 import type { EventDemand } from '../evaluate/event-demand.ts';
-import { callRow } from '../evaluate/steps/transaction-calls.ts';
+import { callSpec } from '../evaluate/steps/transaction-calls.ts';
 
 /**
  * A write that is repeated may have been applied by an earlier attempt, so its refusal must not say that nothing was
@@ -42,7 +42,7 @@ export function isInternal(job: Job): boolean {
 export function eventsOf(job: Job | null, demand: EventDemand): number {
   const { classes } = demand;
   if (job === null) return classes;
-  if (isInternal(job) && nameOf(job) !== callRow.name) return classes & KEY_EVENTS.expired;
+  if (isInternal(job) && nameOf(job) !== callSpec.name) return classes & KEY_EVENTS.expired;
   return demand.takesEvents(job.node) ? classes : 0;
 }
 

@@ -10,7 +10,7 @@
  * A part may also lock the whole partition (for a flush). No other part can hold locks then, and once this one is
  * prepared, all other requests wait. It waits only a short time for the locks of unprepared parts
  * (`TransactionParts.hurryOthers`). If it reads all keys, it *halts* the partition first: others wait from then on
- * (evaluate/whole/halt-rows.ts).
+ * (evaluate/whole/global-lock-specs.ts).
  *
  * A part may also hold the *turn* of a key: a client that waits for keys of several partitions was called, because this
  * key has something for it (evaluate/steps/turns.ts). Until the part is closed, nobody else takes anything from the key; it can

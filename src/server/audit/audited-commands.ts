@@ -1,6 +1,6 @@
 /** Which commands the audit log records, and how much of their arguments. */
 import type { CommandSpec } from '../../commands/define.ts';
-import { findSetting, rowOf } from '../../config/live.ts';
+import { findSetting, specOf } from '../../config/live.ts';
 
 /** Without Redis's flag `admin`, but they concern all clients. */
 const SWEEPING = /^(FLUSHALL|FLUSHDB|SWAPDB|SCRIPT\|(FLUSH|KILL)|FUNCTION\|(LOAD|DELETE|FLUSH|RESTORE|KILL))$/;
@@ -51,7 +51,7 @@ function isShown(fullName: string, words: readonly string[], i: number): boolean
     case 'config|set': {
       // Only what is known to be harmless: after a typing error a secret may stand anywhere.
       const setting = findSetting(words[i - (i % 2)] ?? '');
-      return setting !== undefined && (i % 2 === 0 || !rowOf(setting).isSecret);
+      return setting !== undefined && (i % 2 === 0 || !specOf(setting).isSecret);
     }
     default:
       return undefined;

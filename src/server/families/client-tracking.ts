@@ -29,7 +29,7 @@ const TOO_MANY_PREFIXES = genericError(
   `too many or too long prefixes (at most ${TRACKED_PREFIXES_MAX} for a connection, of ${TRACKED_PREFIX_BYTES_MAX} bytes)`,
 );
 
-const trackingRow = sessionCommand({
+const trackingSpec = sessionCommand({
   name: 'CLIENT|TRACKING',
   group: 'connection',
   since: '6.0.0',
@@ -183,4 +183,4 @@ const getRedirection = sessionCommand({
   run: ({ tracking }) => tracking?.options.redirect ?? -1,
 });
 
-export const trackingCommands = [caching, getRedirection, trackingRow, trackingInfo] as const;
+export const trackingCommands = [caching, getRedirection, trackingSpec, trackingInfo] as const;

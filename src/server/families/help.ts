@@ -3,13 +3,13 @@ import type { CommandDefinition } from '../../commands/define.ts';
 import { helpLines } from '../../commands/syntax.ts';
 import { forScriptsToo, type SessionCommand, sessionCommand } from '../session/session-command.ts';
 
-type HelpRow = Pick<CommandDefinition, 'group' | 'since'> &
+type HelpSpec = Pick<CommandDefinition, 'group' | 'since'> &
   Partial<Pick<CommandDefinition, 'flags' | 'categories' | 'groupCategory'>>;
 
-export function helpCommand(container: string, row: HelpRow): SessionCommand {
+export function helpCommand(container: string, spec: HelpSpec): SessionCommand {
   return sessionCommand({
     flags: ['loading', 'stale'],
-    ...row,
+    ...spec,
     name: `${container}|HELP`,
     summary: 'Lists the subcommands with their arguments.',
     complexity: 'O(1)',

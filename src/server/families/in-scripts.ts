@@ -13,10 +13,10 @@ export class CommandsInScripts {
   #server: ServerParts | null = null;
 
   constructor() {
-    for (const row of sessionCommands) {
-      this.#add(row);
-      for (const subcommand of row.subcommands) this.#add(subcommand);
-      if (!('run' in row) && row.subcommands.every(({ name }) => this.#byName.has(name))) this.#addContainer(row);
+    for (const spec of sessionCommands) {
+      this.#add(spec);
+      for (const subcommand of spec.subcommands) this.#add(subcommand);
+      if (!('run' in spec) && spec.subcommands.every(({ name }) => this.#byName.has(name))) this.#addContainer(spec);
     }
   }
 
@@ -36,13 +36,13 @@ export class CommandsInScripts {
     return this.#byName.get(name);
   }
 
-  #add(row: SessionCommand | CommandSpec): void {
-    const runInScript = 'runInScript' in row ? row.runInScript : undefined;
+  #add(spec: SessionCommand | CommandSpec): void {
+    const runInScript = 'runInScript' in spec ? spec.runInScript : undefined;
     if (runInScript === undefined) return;
-    this.#byName.set(row.name, {
-      arity: row.arity,
-      hasSubcommands: row.subcommands.length > 0,
-      isWrite: 'isPublishing' in row && row.isPublishing,
+    this.#byName.set(spec.name, {
+      arity: spec.arity,
+      hasSubcommands: spec.subcommands.length > 0,
+      isWrite: 'isPublishing' in spec && spec.isPublishing,
       run: (view, argv) => {
         const server = this.#server ?? fail(LOADING);
         return runInScript({ context: server, isClusterClient: false, view }, argv, server);

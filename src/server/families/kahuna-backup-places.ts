@@ -23,7 +23,7 @@ import type { ServerParts } from '../server-parts.ts';
 import { sessionCommand } from '../session/session-command.ts';
 import type { Session } from '../session/session.ts';
 
-const ROW = {
+const SPEC = {
   group: 'kahuna',
   since: '0.1.0',
   flags: ['admin', 'noscript', 'no_multi'],
@@ -31,7 +31,7 @@ const ROW = {
 } as const;
 
 const create = sessionCommand({
-  ...ROW,
+  ...SPEC,
   name: 'KAHUNA.BACKUP|CREATE',
   summary: 'Backs up the whole cluster to a location named in backup-place, and replies when it is done.',
   complexity: 'O(N) where N is the size of all data',
@@ -54,7 +54,7 @@ const create = sessionCommand({
 });
 
 const list = sessionCommand({
-  ...ROW,
+  ...SPEC,
   name: 'KAHUNA.BACKUP|LIST',
   summary: 'Lists the backups and archives in a backup location.',
   complexity: 'O(N) where N is the number of backups and segments',
@@ -64,7 +64,7 @@ const list = sessionCommand({
 });
 
 const verify = sessionCommand({
-  ...ROW,
+  ...SPEC,
   name: 'KAHUNA.BACKUP|VERIFY',
   summary: 'Verifies a backup and its base backups. Without an id, verifies the newest backup and the archive.',
   complexity: 'O(N) where N is the size of the files',
@@ -78,7 +78,7 @@ const verify = sessionCommand({
 });
 
 const remove = sessionCommand({
-  ...ROW,
+  ...SPEC,
   name: 'KAHUNA.BACKUP|DELETE',
   summary: 'Deletes a backup, unless another backup is based on it.',
   complexity: 'O(N) where N is the number of backups and of its files',
@@ -92,7 +92,7 @@ const remove = sessionCommand({
 });
 
 const status = sessionCommand({
-  ...ROW,
+  ...SPEC,
   name: 'KAHUNA.BACKUP|STATUS',
   summary: 'Shows the CREATE, VERIFY or DELETE running on this node, and the last one that finished.',
   complexity: 'O(1)',
@@ -103,7 +103,7 @@ const status = sessionCommand({
 });
 
 const cancel = sessionCommand({
-  ...ROW,
+  ...SPEC,
   name: 'KAHUNA.BACKUP|CANCEL',
   summary: 'Cancels the CREATE, VERIFY or DELETE running on this node. Returns 1, or 0 if none is running.',
   complexity: 'O(1)',

@@ -16,7 +16,7 @@ import { NO_REPLY, type SessionReply } from '../session/session-reply.ts';
 import type { Session } from '../session/session.ts';
 import { helpCommand } from './help.ts';
 
-type Row = Pick<CommandDefinition, 'name' | 'since' | 'summary' | 'complexity' | 'args'>;
+type Spec = Pick<CommandDefinition, 'name' | 'since' | 'summary' | 'complexity' | 'args'>;
 
 /** Redis Cluster sends the commands of a shard channel to the node of its slot, so its name stands where a key would. */
 const SHARD_CHANNELS = { keys: { first: 1, last: -1, step: 1 }, keyUses: [NO_KEY] } as const;
@@ -24,18 +24,18 @@ const SHARD_CHANNELS = { keys: { first: 1, last: -1, step: 1 }, keyUses: [NO_KEY
 // ---------------------------------------------------------------------------------------------------------------
 // Subscribing
 
-function rowFor(of: Subscribed, row: Row): Row & Pick<CommandDefinition, 'group' | 'flags' | 'keys' | 'keyUses'> {
+function specFor(of: Subscribed, spec: Spec): Spec & Pick<CommandDefinition, 'group' | 'flags' | 'keys' | 'keyUses'> {
   const keys = of === 'shardChannels' ? SHARD_CHANNELS : {};
-  return { ...row, ...keys, group: 'pubsub', flags: ['pubsub', 'noscript', 'loading', 'stale'] };
+  return { ...spec, ...keys, group: 'pubsub', flags: ['pubsub', 'noscript', 'loading', 'stale'] };
 }
 
-function subscribing(of: Subscribed, row: Row): SessionCommand {
+function subscribing(of: Subscribed, spec: Spec): SessionCommand {
   return sessionCommand({
-    ...rowFor(of, row),
+    ...specFor(of, spec),
     run: (session, argv, { subscribers }) => {
       const names = argv.slice(1).map((_, i) => textAt(argv, i + 1));
       subscribers.mustTake(session, of, names);
-      return confirm(session, row.name, names, (name) => {
+      return confirm(session, spec.name, names, (name) => {
         subscribers.add(session, of, name);
         return session.subscriptions?.countWith(of) ?? 0;
       });
@@ -43,13 +43,13 @@ function subscribing(of: Subscribed, row: Row): SessionCommand {
   });
 }
 
-function unsubscribing(of: Subscribed, row: Row): SessionCommand {
+function unsubscribing(of: Subscribed, spec: Spec): SessionCommand {
   return sessionCommand({
-    ...rowFor(of, row),
+    ...specFor(of, spec),
     run: (session, argv, { subscribers }) => {
       const named = argv.slice(1).map((_, i) => textAt(argv, i + 1));
       const names = named.length > 0 ? named : [...(session.subscriptions?.[of] ?? [])];
-      return confirm(session, row.name, names.length > 0 ? names : [null], (name) => {
+      return confirm(session, spec.name, names.length > 0 ? names : [null], (name) => {
         if (name !== null) subscribers.delete(session, of, name);
         return session.subscriptions?.countWith(of) ?? 0;
       });
@@ -123,9 +123,9 @@ const sunsubscribe = unsubscribing('shardChannels', {
 // ---------------------------------------------------------------------------------------------------------------
 // Publishing
 
-function publishing(isSharded: boolean, row: Row): SessionCommand {
+function publishing(isSharded: boolean, spec: Spec): SessionCommand {
   return sessionCommand({
-    ...row,
+    ...spec,
     ...(isSharded ? { ...SHARD_CHANNELS, keys: { first: 1, last: 1, step: 1 } } : {}),
     group: 'pubsub',
     flags: ['pubsub', 'loading', 'stale', 'fast'],
@@ -140,7 +140,7 @@ function publishing(isSharded: boolean, row: Row): SessionCommand {
   });
 }
 
-const publishRow = publishing(false, {
+const publishSpec = publishing(false, {
   name: 'PUBLISH',
   since: '2.0.0',
   summary: 'Sends a message to all subscribers of a channel, and counts them.',
@@ -161,7 +161,7 @@ const spublish = publishing(true, {
 
 /** A client of Redis Cluster asks each node and adds up the answers; others, and no scripts, get those of all nodes. */
 function reporting(
-  row: Row,
+  spec: Spec,
   report: (
     argv: readonly Buffer[],
     source: Pick<ServerParts['cluster']['pubsub'], 'names' | 'counts'>,
@@ -169,7 +169,7 @@ function reporting(
   here: (argv: readonly Buffer[], server: ServerParts) => Reply,
 ): SessionCommand {
   return sessionCommand({
-    ...row,
+    ...spec,
     group: 'pubsub',
     flags: ['pubsub', 'loading', 'stale'],
     run: (session, argv, server) =>
@@ -183,20 +183,20 @@ function matching(argv: readonly Buffer[], names: Iterable<string>): Reply {
   return argv.length === 2 ? [...names] : [...names].filter(compileGlob(textAt(argv, 2)));
 }
 
-function listing(of: Subscribed, row: Row): SessionCommand {
+function listing(of: Subscribed, spec: Spec): SessionCommand {
   return reporting(
-    row,
+    spec,
     async (argv, pubsub) => matching(argv, await pubsub.names(of)),
     (argv, { subscribers }) => matching(argv, subscribers.names(of)),
   );
 }
 
-function counting(of: Subscribed, row: Row): SessionCommand {
+function counting(of: Subscribed, spec: Spec): SessionCommand {
   const namesIn = (argv: readonly Buffer[]): readonly string[] => argv.slice(2).map((_, i) => textAt(argv, i + 2));
   const pairs = (argv: readonly Buffer[], counts: readonly number[]): Reply =>
     counts.flatMap((count, i) => [argv[i + 2] ?? null, count]);
   return reporting(
-    row,
+    spec,
     async (argv, pubsub) => pairs(argv, await pubsub.counts(of, namesIn(argv))),
     (argv, { subscribers }) => pairs(argv, subscribers.counts(of, namesIn(argv))),
   );
@@ -250,7 +250,7 @@ const help = helpCommand('PUBSUB', { group: 'pubsub', since: '6.2.0', groupCateg
 
 export const pubsubCommands = [
   psubscribe,
-  publishRow,
+  publishSpec,
   sessionContainer({ name: 'PUBSUB', group: 'pubsub', since: '2.8.0', summary: 'Commands about subscriptions.' }, [
     channels,
     help,

@@ -45,7 +45,7 @@ const discard = sessionCommand({
   run: (session) => discardTransaction(session),
 });
 
-const watchRow = sessionCommand({
+const watchSpec = sessionCommand({
   name: 'WATCH',
   group: 'transactions',
   since: '2.2.0',
@@ -60,7 +60,7 @@ const watchRow = sessionCommand({
   run: (session, argv) => watch(session, argv),
 });
 
-const unwatchRow = sessionCommand({
+const unwatchSpec = sessionCommand({
   name: 'UNWATCH',
   group: 'transactions',
   since: '2.2.0',
@@ -72,4 +72,4 @@ const unwatchRow = sessionCommand({
   run: (session) => unwatch(session),
 });
 
-export const transactionCommands = [discard, exec, multi, unwatchRow, watchRow] as const;
+export const transactionCommands = [discard, exec, multi, unwatchSpec, watchSpec] as const;

@@ -45,16 +45,16 @@ export function runOf(command: OwnCommand): SessionRun {
 }
 
 /** The fields that a row states; the rest of CommandSpec follows from them. */
-export type SessionCommandRow = CommandDefinition &
+export type SessionCommandSpec = CommandDefinition &
   Pick<
     SessionCommand,
     'run' | 'runInScript' | 'secretsOf' | 'credentialsOf' | 'isImmediateInMulti' | 'isAfterEarlier' | 'isPublishing'
   >;
 
-export function sessionCommand(row: SessionCommandRow): SessionCommand {
-  const { run, runInScript, secretsOf, credentialsOf, isImmediateInMulti, isAfterEarlier, isPublishing } = row;
+export function sessionCommand(spec: SessionCommandSpec): SessionCommand {
+  const { run, runInScript, secretsOf, credentialsOf, isImmediateInMulti, isAfterEarlier, isPublishing } = spec;
   return {
-    ...deriveSpec(row),
+    ...deriveSpec(spec),
     run,
     ...(runInScript === undefined ? {} : { runInScript }),
     ...(secretsOf === undefined ? {} : { secretsOf }),
@@ -68,6 +68,6 @@ export function sessionCommand(row: SessionCommandRow): SessionCommand {
 /** The functions of a row whose command answers sessions and scripts alike. */
 export function forScriptsToo(
   run: (asker: Asker, argv: readonly Buffer[], server: ServerParts) => Reply,
-): Pick<SessionCommandRow, 'run' | 'runInScript'> {
+): Pick<SessionCommandSpec, 'run' | 'runInScript'> {
   return { run, runInScript: run };
 }

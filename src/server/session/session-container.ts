@@ -2,17 +2,17 @@
 import { deriveSpec } from '../../commands/define.ts';
 import type { CommandDefinition, CommandSpec } from '../../commands/define.ts';
 
-export type ContainerRow = Omit<CommandDefinition, 'args' | 'flags' | 'complexity'> & {
+export type ContainerSpec = Omit<CommandDefinition, 'args' | 'flags' | 'complexity'> & {
   readonly flags?: CommandDefinition['flags'];
 };
 
 /** A row that only holds subcommands: a request that names none of them is answered before the row would run. */
-export function sessionContainer(row: ContainerRow, subcommands: readonly CommandSpec[]): CommandSpec {
+export function sessionContainer(definition: ContainerSpec, subcommands: readonly CommandSpec[]): CommandSpec {
   const spec = deriveSpec({
     arity: -2,
     groupCategory: null,
-    ...row,
-    flags: row.flags ?? [],
+    ...definition,
+    flags: definition.flags ?? [],
     args: [],
     complexity: 'That of the subcommand.',
   });

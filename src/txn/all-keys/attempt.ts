@@ -7,7 +7,7 @@
  * Idea: do as Redis does, and let nothing else happen meanwhile.
  *   1. Lock each partition as a whole, as a flush does, and in the order of all other locks. That keeps out other
  *      transactions over partitions. Other requests go on.
- *   2. Halt all partitions, in parallel (partition/evaluate/whole/halt-rows.ts). Now all other requests wait.
+ *   2. Halt all partitions, in parallel (partition/evaluate/whole/global-lock-specs.ts). Now all other requests wait.
  *   3. Evaluate (view.ts). What is missing is listed or fetched, and the evaluation starts again.
  *   4. Without changes: ask each partition whether it is still halted, and release it. With changes: two-phase commit in all
  *      partitions, each of which checks the halt in place of the versions of keys.

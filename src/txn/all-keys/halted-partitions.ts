@@ -1,5 +1,5 @@
 /**
- * Sends the steps of one attempt to the partitions that it halts (partition/evaluate/whole/halt-rows.ts), and gives their
+ * Sends the steps of one attempt to the partitions that it halts (partition/evaluate/whole/global-lock-specs.ts), and gives their
  * answers to its view. All methods throw HaltLost, or ReplyError if a partition does not answer or a limit is passed.
  * They wait for all of their steps, also if one fails: no step may be sent once the attempt has ended.
  */
@@ -8,7 +8,7 @@ import { type GroupId, SLOT_COUNT, type Slot } from '../../base/ids.ts';
 import { allWhenSettled } from '../../base/when-settled.ts';
 import type { DataCommand } from '../../commands/define.ts';
 import type { ScanPage, ScanRequest } from '../../commands/view.ts';
-import { fetchRow, haltRow, listRow, stillRow } from '../../partition/evaluate/whole/halt-rows.ts';
+import { fetchSpec, haltSpec, listSpec, stillSpec } from '../../partition/evaluate/whole/global-lock-specs.ts';
 import { encodeFetch, encodeList } from '../../partition/records/halt-codec.ts';
 import type { KeyName } from '../../partition/records/key-locks.ts';
 import { cursorAtSlot, slotOfCursor } from '../../partition/records/scanner.ts';
@@ -65,7 +65,7 @@ export class HaltedPartitions {
     const { attempt, groups } = this.#options;
     await allWhenSettled(
       groups.map(async (group, index) => {
-        await this.#ask(index, haltRow, encodeIds([attempt.id]));
+        await this.#ask(index, haltSpec, encodeIds([attempt.id]));
         attempt.part(group).heardMs = this.#participants.clock.monotonicMs();
       }),
     );
@@ -74,7 +74,7 @@ export class HaltedPartitions {
   /** Resolves if each partition has been halted all the time. */
   async confirm(): Promise<void> {
     const { attempt, groups } = this.#options;
-    await allWhenSettled(groups.map((_, index) => this.#ask(index, stillRow, encodeIds([attempt.id]))));
+    await allWhenSettled(groups.map((_, index) => this.#ask(index, stillSpec, encodeIds([attempt.id]))));
   }
 
   /** Fetches the keys. A script that needs a listed key usually goes on with the next ones, so these come along. */
@@ -91,7 +91,7 @@ export class HaltedPartitions {
         const keys = [...own, ...(aheadIn.get(group) ?? [])];
         if (!groups.includes(group)) throw new HaltLost();
         const payload = encodeFetch({ id: attempt.id, keys, neededCount: own.length, bytes });
-        await this.#ask(groups.indexOf(group), fetchRow, payload, keys);
+        await this.#ask(groups.indexOf(group), fetchSpec, payload, keys);
       }),
     );
   }
@@ -141,7 +141,7 @@ export class HaltedPartitions {
       const count = Math.min(left, LISTED_PER_STEP);
       const page = await this.#ask(
         index,
-        listRow,
+        listSpec,
         encodeList({ ...request, id: this.#options.attempt.id, cursor, count }),
       );
       this.#count(page.keys.reduce((sum, key) => sum + key.length + LISTED_KEY_BYTES, 0));
@@ -160,12 +160,12 @@ export class HaltedPartitions {
   }
 
   /** `keys`: those whose objects were asked for. */
-  async #ask(index: number, row: DataCommand, payload: Buffer, keys: readonly KeyName[] = []): Promise<ScanPage> {
+  async #ask(index: number, spec: DataCommand, payload: Buffer, keys: readonly KeyName[] = []): Promise<ScanPage> {
     const { attempt, view, groups, goesOn } = this.#options;
     goesOn();
     const group = mustExist(groups[index], 'the partition is one of the attempt');
     const { deadlineMs, mark } = attempt;
-    const reply = await this.#participants.step(group, row, payload, { deadlineMs, mark });
+    const reply = await this.#participants.step(group, spec, payload, { deadlineMs, mark });
     if (reply instanceof ErrorReply) throw new ReplyError(reply);
     const answer = haltedOf(reply, keys.length);
     const names = keys.slice(0, answer?.fetched.objects.length);

@@ -3,7 +3,7 @@
  */
 import assert from 'node:assert/strict';
 import { ByteReader, ByteWriter } from '../../../src/base/bytes.ts';
-import { participantRows } from '../../../src/partition/evaluate/steps/participant.ts';
+import { participantSpecs } from '../../../src/partition/evaluate/steps/participant.ts';
 import {
   decodeFetch,
   decodeHalted,
@@ -234,7 +234,7 @@ function stepsOf(input: Buffer): readonly Step[] {
   const steps: Step[] = [];
   for (let at = 0; at + 3 <= input.length; ) {
     const end = Math.min(input.length, at + 3 + input.readUInt16LE(at + 1));
-    const { name } = participantRows[(input[at] ?? 0) % participantRows.length] ?? { name: '' };
+    const { name } = participantSpecs[(input[at] ?? 0) % participantSpecs.length] ?? { name: '' };
     steps.push({ name, payload: input.subarray(at + 3, end) });
     at = end;
   }
@@ -243,7 +243,7 @@ function stepsOf(input: Buffer): readonly Step[] {
 
 function step(name: string, payload: Buffer): Buffer {
   const head = Buffer.alloc(3);
-  head[0] = participantRows.findIndex((row) => row.name === name);
+  head[0] = participantSpecs.findIndex((row) => row.name === name);
   head.writeUInt16LE(payload.length, 1);
   return Buffer.concat([head, payload]);
 }

@@ -2,9 +2,9 @@
 import { timestampFromMs } from '../../../src/base/hlc.ts';
 import { Args } from '../../../src/commands/args.ts';
 import { EvaluationView } from '../../../src/partition/evaluate/evaluation-view.ts';
-import { checkRow, prepareRow, resolveRow, statusRow } from '../../../src/partition/evaluate/steps/participant.ts';
+import { checkSpec, prepareSpec, resolveSpec, statusSpec } from '../../../src/partition/evaluate/steps/participant.ts';
 import { Spaces } from '../../../src/partition/evaluate/spaces.ts';
-import { callRow } from '../../../src/partition/evaluate/steps/transaction-calls.ts';
+import { callSpec } from '../../../src/partition/evaluate/steps/transaction-calls.ts';
 import { TransactionParts } from '../../../src/partition/evaluate/transaction-parts.ts';
 import { LeaderState } from '../../../src/partition/leader/leader-state.ts';
 import { UNSWAPPED } from '../../../src/partition/records/databases.ts';
@@ -64,7 +64,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   {
     name: 'a command for a large collection elsewhere goes without the changes before it',
     plant: () =>
-      method(callRow, 'run', (run) => {
+      method(callSpec, 'run', (run) => {
         return (view, args) => {
           const payload = encodeCalls({ ...decodeCalls(args.bytes()), writes: [] });
           return run(view, new Args().reset([payload, payload], 0));
@@ -75,7 +75,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'reads of several partitions are not confirmed',
-    plant: () => method(checkRow, 'run', () => () => 1),
+    plant: () => method(checkSpec, 'run', () => () => 1),
     options: aimed({ ...across, faults: ['transfer'] }),
     firstSeed: 1,
   },
@@ -127,7 +127,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   {
     name: 'a participant that refuses to prepare says yes',
     plant: () =>
-      method(prepareRow, 'run', (run) => {
+      method(prepareSpec, 'run', (run) => {
         return (view, args) => {
           run(view, args);
           return encodeOutcome({ isDone: true, timestamp: 1 });
@@ -185,14 +185,14 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a transaction that nobody decided is taken for committed',
-    plant: () => method(statusRow, 'run', () => (view) => encodeOutcome({ isDone: true, timestamp: view.timestamp })),
+    plant: () => method(statusSpec, 'run', () => (view) => encodeOutcome({ isDone: true, timestamp: view.timestamp })),
     options: aimed({ ...across, faults: losses, faultGapMs: 400 }),
     firstSeed: 1,
   },
   {
     name: 'what was aborted is carried out',
     plant: () =>
-      method(resolveRow, 'run', (run) => {
+      method(resolveSpec, 'run', (run) => {
         return (view, args) => {
           const { id, timestamp } = decodeResolve(args.bytes());
           const payload = encodeResolve(id, timestamp === 0 ? timestampFromMs(view.nowMs) : timestamp);
@@ -205,7 +205,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   {
     name: 'a decision is not carried out',
     plant: () =>
-      method(resolveRow, 'run', (run) => {
+      method(resolveSpec, 'run', (run) => {
         return (view, args) => {
           const { id } = decodeResolve(args.bytes());
           const payload = encodeResolve(id, 0);

@@ -17,12 +17,12 @@ import type { CollectionCopy, KeyLocks, TransactionPart } from '../../records/ke
 import { decodeCopy, encodeCopied } from '../../records/transaction-codec.ts';
 import type { CopyRequest } from '../../records/transaction-messages.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
-import { located, row } from './transaction-steps.ts';
+import { located, spec } from './transaction-steps.ts';
 
 const GONE = encodeCopied(null);
 
 /** Answers with a page of a copy, which the request for the first page makes. */
-export const copyRow = row('%TXCOPY', 'readonly', decodeCopy, (view, request) => {
+export const copySpec = spec('%TXCOPY', 'readonly', decodeCopy, (view, request) => {
   const { parts } = view;
   const part = request.place === 0 ? begin(view, request) : parts.locks.part(request.id);
   const copy = part?.copy ?? null;

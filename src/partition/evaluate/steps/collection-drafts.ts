@@ -14,13 +14,13 @@ import type { TransactionPart } from '../../records/key-locks.ts';
 import { decodeDraft } from '../../records/transaction-codec.ts';
 import type { DraftRequest } from '../../records/transaction-messages.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
-import { located, row } from './transaction-steps.ts';
+import { located, spec } from './transaction-steps.ts';
 
 /** Answers: the draft is lost or has no room; more is to come; all is written. */
 export const DRAFT_STATES = { gone: 0, open: 1, written: 2 } as const;
 
 /** Takes elements of a draft, or tells how far it is. */
-export const draftRow = row('%TXDRAFT', 'readonly', decodeDraft, (view, request): Reply => {
+export const draftSpec = spec('%TXDRAFT', 'readonly', decodeDraft, (view, request): Reply => {
   view.isUnconfirmed = true;
   const part = partOf(view, request);
   const draft = part?.draft ?? null;

@@ -62,14 +62,14 @@ import type {
   LockRequest,
 } from '../../records/transaction-messages.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
-import { callRow } from './transaction-calls.ts';
-import { copyRow } from './collection-copies.ts';
-import { draftRow } from './collection-drafts.ts';
+import { callSpec } from './transaction-calls.ts';
+import { copySpec } from './collection-copies.ts';
+import { draftSpec } from './collection-drafts.ts';
 import { mustFitOnDisk } from './disk-check.ts';
-import { apply, everyFew, everyOf, located, mustBeWritable, row } from './transaction-steps.ts';
+import { apply, everyFew, everyOf, located, mustBeWritable, spec } from './transaction-steps.ts';
 import type { TransactionParts } from '../transaction-parts.ts';
-import { awaitRow, findRow } from './turns.ts';
-import { haltRows } from '../whole/halt-rows.ts';
+import { awaitSpec, findSpec } from './turns.ts';
+import { haltSpecs } from '../whole/global-lock-specs.ts';
 
 const REFUSED = encodeOutcome({ isDone: false, timestamp: 0 });
 
@@ -77,7 +77,9 @@ const REFUSED = encodeOutcome({ isDone: false, timestamp: 0 });
  * Locks keys for a transaction and answers with their objects. The objects may be uncommitted, unless the request asks
  * for committed ones.
  */
-export const lockRow = row('%TXLOCK', 'readonly', decodeLock, (view, request) => takeSteps(view, lock(view, request)));
+export const lockSpec = spec('%TXLOCK', 'readonly', decodeLock, (view, request) =>
+  takeSteps(view, lock(view, request)),
+);
 
 function* lock(view: EvaluationView, request: LockRequest): InSteps<Reply> {
   const { parts } = view;
@@ -119,13 +121,13 @@ function* lock(view: EvaluationView, request: LockRequest): InSteps<Reply> {
 }
 
 /** Reads committed objects of keys without locking them. */
-export const readRow = row('%TXGET', 'readonly', decodeKeys, (view, keys) => {
+export const readSpec = spec('%TXGET', 'readonly', decodeKeys, (view, keys) => {
   view.parts.passStopper();
   return takeSteps(view, fetch(view, located(view, keys), true));
 });
 
 /** Answers 1 if the objects that were read have not changed and have committed, otherwise 0. */
-export const checkRow = row('%TXCHECK', 'readonly', decodeChecks, (view, { term, checks }) => {
+export const checkSpec = spec('%TXCHECK', 'readonly', decodeChecks, (view, { term, checks }) => {
   // A prepared flush may have been acknowledged, and it locks no single keys.
   view.parts.passStopper();
   if (term !== 0 && term !== view.parts.term) return 0;
@@ -138,7 +140,7 @@ function* asNumber(answer: InSteps<boolean>): InSteps<Reply> {
 }
 
 /** A long evaluation continues: its keys stay locked, and the deadlines of requests that wait for them do not count. */
-export const renewRow = row('%TXRENEW', 'readonly', decodeRenewal, (view, { id, leaseMs }) => {
+export const renewSpec = spec('%TXRENEW', 'readonly', decodeRenewal, (view, { id, leaseMs }) => {
   const { parts } = view;
   const part = parts.locks.part(id);
   if (part !== undefined && !part.isPrepared) parts.renew(part, Math.min(leaseMs, LOCK_LEASE_MAX_MS));
@@ -147,7 +149,7 @@ export const renewRow = row('%TXRENEW', 'readonly', decodeRenewal, (view, { id, 
 });
 
 /** Releases the locks of an unprepared part. */
-export const releaseRow = row('%TXRELEASE', 'readonly', decodeIds, (view, ids) => {
+export const releaseSpec = spec('%TXRELEASE', 'readonly', decodeIds, (view, ids) => {
   const { parts } = view;
   for (const id of ids) {
     const part = parts.locks.part(id);
@@ -158,7 +160,7 @@ export const releaseRow = row('%TXRELEASE', 'readonly', decodeIds, (view, ids) =
 });
 
 /** Makes a part durable, with its locks and its changes. */
-export const prepareRow = row('%TXPREPARE', 'write', decodeIntent, (view, named, payload) =>
+export const prepareSpec = spec('%TXPREPARE', 'write', decodeIntent, (view, named, payload) =>
   takeSteps(view, prepare(view, named, payload)),
 );
 
@@ -178,7 +180,7 @@ function* prepare(view: EvaluationView, named: Intent, payload: Uint8Array): InS
 }
 
 /** At the anchor: decides to commit, and makes the anchor's own changes in the same entry. */
-export const commitRow = row('%TXCOMMIT', 'write', decodeCommit, (view, request, payload) =>
+export const commitSpec = spec('%TXCOMMIT', 'write', decodeCommit, (view, request, payload) =>
   takeSteps(view, commit(view, request, payload.length)),
 );
 
@@ -205,7 +207,7 @@ function* commit(view: EvaluationView, request: CommitRequest, bytes: number): I
 }
 
 /** Carries a decision out. If that has happened already, the answer is the same. */
-export const resolveRow = row('%TXRESOLVE', 'write', decodeResolve, (view, request) =>
+export const resolveSpec = spec('%TXRESOLVE', 'write', decodeResolve, (view, request) =>
   takeSteps(view, resolve(view, request)),
 );
 
@@ -234,7 +236,7 @@ function* resolve(
 }
 
 /** At the anchor: answers how the transaction was decided. If it was not, it is aborted now. */
-export const statusRow = row('%TXSTATUS', 'write', decodeStatus, (view, { id, decideByMs }) => {
+export const statusSpec = spec('%TXSTATUS', 'write', decodeStatus, (view, { id, decideByMs }) => {
   const known = decisionOf(view, id);
   if (known !== null) return encodeOutcome({ isDone: known.timestamp !== 0, timestamp: known.timestamp });
   const keptUntilMs = Math.max(view.nowMs, decideByMs) + ABORT_KEPT_MS;
@@ -244,28 +246,28 @@ export const statusRow = row('%TXSTATUS', 'write', decodeStatus, (view, { id, de
 });
 
 /** At the anchor: every participant has carried these decisions out, so their records can go. */
-export const forgetRow = row('%TXFORGET', 'write', decodeIds, (view, ids) => {
+export const forgetSpec = spec('%TXFORGET', 'write', decodeIds, (view, ids) => {
   for (const id of ids) forget(view, id);
   return 1;
 });
 
-export const participantRows: readonly DataCommand[] = [
-  lockRow,
-  readRow,
-  callRow,
-  copyRow,
-  draftRow,
-  checkRow,
-  renewRow,
-  releaseRow,
-  prepareRow,
-  commitRow,
-  resolveRow,
-  statusRow,
-  forgetRow,
-  awaitRow,
-  findRow,
-  ...haltRows,
+export const participantSpecs: readonly DataCommand[] = [
+  lockSpec,
+  readSpec,
+  callSpec,
+  copySpec,
+  draftSpec,
+  checkSpec,
+  renewSpec,
+  releaseSpec,
+  prepareSpec,
+  commitSpec,
+  resolveSpec,
+  statusSpec,
+  forgetSpec,
+  awaitSpec,
+  findSpec,
+  ...haltSpecs,
 ];
 
 // ---------------------------------------------------------------------------------------------------------------

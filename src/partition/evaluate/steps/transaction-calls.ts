@@ -27,11 +27,11 @@ import { withPublications } from '../../records/publications.ts';
 import { WaitForKeys } from '../evaluation-ends.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
 import type { ChangedKey } from '../key-changes.ts';
-import { apply, everyOf, located, mustBeWritable, row } from './transaction-steps.ts';
+import { apply, everyOf, located, mustBeWritable, spec } from './transaction-steps.ts';
 
 const CHANGED = encodeCalled({ isCurrent: false, replies: [], writes: [] });
 
-export const callRow = row('%TXCALL', 'readonly', decodeCalls, (view, request) =>
+export const callSpec = spec('%TXCALL', 'readonly', decodeCalls, (view, request) =>
   takeSteps(view, steps(view, request)),
 );
 

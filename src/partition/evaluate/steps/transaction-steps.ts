@@ -23,7 +23,7 @@ import { applyFlushes } from '../whole/flushes.ts';
 /**
  * A payload that cannot be read is answered with an error, because another version of this program may have sent it.
  */
-export function row<T>(
+export function spec<T>(
   name: string,
   flags: 'readonly' | 'write' | readonly CommandFlag[],
   decode: (payload: Uint8Array) => T,

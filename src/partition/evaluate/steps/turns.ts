@@ -19,13 +19,13 @@ import type { KeyName, TransactionId } from '../../records/key-locks.ts';
 import { decodeAwait, decodeKeys } from '../../records/transaction-codec.ts';
 import type { AwaitRequest, KeyCheck } from '../../records/transaction-messages.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
-import { located, row } from './transaction-steps.ts';
+import { located, spec } from './transaction-steps.ts';
 
 /**
  * Waits until one of the keys has something: answers with its position and version, and gives the turn to the caller if it
  * is to take something. Answers null when the time is over.
  */
-export const awaitRow = row('%TXAWAIT', ['readonly', 'blocking'], decodeAwait, (view, { id, takes, ...request }) => {
+export const awaitSpec = spec('%TXAWAIT', ['readonly', 'blocking'], decodeAwait, (view, { id, takes, ...request }) => {
   view.parts.passStopper();
   const keys = located(view, request.keys);
   const untilMs = view.firstRunMs + request.waitMs;
@@ -44,7 +44,7 @@ export const awaitRow = row('%TXAWAIT', ['readonly', 'blocking'], decodeAwait, (
 });
 
 /** Answers with the position of the first key that exists, or -1. */
-export const findRow = row('%TXFIND', 'readonly', decodeKeys, (view, keys) => {
+export const findSpec = spec('%TXFIND', 'readonly', decodeKeys, (view, keys) => {
   view.parts.passStopper();
   return located(view, keys).findIndex(({ space, key }) => view.peek(space, key) !== undefined);
 });

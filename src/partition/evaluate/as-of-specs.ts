@@ -22,10 +22,10 @@ import {
 } from '../records/past-changes-codec.ts';
 import type { EvaluationView } from './evaluation-view.ts';
 import { HistoryReads } from './history-reads.ts';
-import { row } from './steps/transaction-steps.ts';
+import { spec } from './steps/transaction-steps.ts';
 
 /** Answers with the objects of the keys as of a timestamp. */
-export const keysAtRow = row('%PASTKEYS', 'readonly', decodeKeysAt, (view, { at, keys }) => {
+export const keysAtSpec = spec('%PASTKEYS', 'readonly', decodeKeysAt, (view, { at, keys }) => {
   const named = keys.map(({ space, key }) => ({ space: view.spaceOf(space), key }));
   const found = pastOf(view)
     .keysAt(named, at)
@@ -37,7 +37,7 @@ export const keysAtRow = row('%PASTKEYS', 'readonly', decodeKeysAt, (view, { at,
 });
 
 /** Answers with a page of the keys that existed at a timestamp. */
-export const pageAtRow = row('%PASTPAGE', 'readonly', decodePageAt, (view, { at, space, type, count, cursor }) => {
+export const pageAtSpec = spec('%PASTPAGE', 'readonly', decodePageAt, (view, { at, space, type, count, cursor }) => {
   const request = {
     space: view.spaceOf(space),
     cursor,
@@ -53,7 +53,7 @@ export const pageAtRow = row('%PASTPAGE', 'readonly', decodePageAt, (view, { at,
  * Answers with a timestamp: everything up to it has committed, and nothing more will, whoever leads. It is no less than the
  * one that is asked for, unless a transaction that is prepared here may still commit below. Only where the past is kept.
  */
-export const closeRow = row('%CLOSE', 'readonly', decodeTimestamp, (view, at) => {
+export const closeSpec = spec('%CLOSE', 'readonly', decodeTimestamp, (view, at) => {
   // Without history, several changes of a collection may be one.
   if (!pastOf(view).isKept && view.holds.floor === 0) throw new ReplyError(NO_HISTORY);
   view.clock.promise(at);
@@ -62,7 +62,7 @@ export const closeRow = row('%CLOSE', 'readonly', decodeTimestamp, (view, at) =>
 });
 
 /** Answers with a page of the changes between two timestamps. */
-export const changesRow = row('%CHANGES', 'readonly', decodeChangesSince, (view, { database, ...since }) => {
+export const changesSpec = spec('%CHANGES', 'readonly', decodeChangesSince, (view, { database, ...since }) => {
   const space = view.spaceOf(database);
   // Before the last swap, the changes of another space counted as those of the database.
   const namedAt = view.spaces.namedAt(space);
@@ -74,14 +74,14 @@ export const changesRow = row('%CHANGES', 'readonly', decodeChangesSince, (view,
 });
 
 /** Answers with the strings that versions hold. */
-export const revisionsRow = row('%REVISIONS', 'readonly', decodeRevisions, (view, { database, names }) => {
+export const revisionsSpec = spec('%REVISIONS', 'readonly', decodeRevisions, (view, { database, names }) => {
   const space = view.spaceOf(database);
   const namedAt = view.spaces.namedAt(space);
   if (names.some(({ revision }) => revision < namedAt)) throw new ReplyError(databaseSwapped(database, namedAt));
   return encodeRevisionValues(pastOf(view).revisions(space, names));
 });
 
-export const momentRows: readonly DataCommand[] = [keysAtRow, pageAtRow, closeRow, changesRow, revisionsRow];
+export const momentSpecs: readonly DataCommand[] = [keysAtSpec, pageAtSpec, closeSpec, changesSpec, revisionsSpec];
 
 export function pastOf(view: EvaluationView): HistoryReads {
   assert(view.past instanceof HistoryReads, 'a leader reads the past from its own data');

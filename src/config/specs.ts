@@ -16,7 +16,7 @@ export type SettingGroup =
   /** Accepted and read back as in Redis, but without effect. */
   | 'inert';
 
-export interface SettingRow<T> {
+export interface SettingSpec<T> {
   readonly kind: ValueKind<T>;
   readonly default: T;
   readonly group: SettingGroup;
@@ -36,9 +36,9 @@ export interface SettingRow<T> {
   readonly instead: string;
 }
 
-export type Row<T> = Pick<SettingRow<T>, 'kind' | 'default' | 'doc'> & Partial<SettingRow<T>>;
+export type Spec<T> = Pick<SettingSpec<T>, 'kind' | 'default' | 'doc'> & Partial<SettingSpec<T>>;
 
-const row = <T>(group: SettingGroup, isRedis: boolean, isLive: boolean, given: Row<T>): SettingRow<T> => ({
+const spec = <T>(group: SettingGroup, isRedis: boolean, isLive: boolean, given: Spec<T>): SettingSpec<T> => ({
   aliases: [],
   isSecret: false,
   instead: '',
@@ -48,7 +48,7 @@ const row = <T>(group: SettingGroup, isRedis: boolean, isLive: boolean, given: R
   isLive,
 });
 
-export const redis = <T>(group: SettingGroup, given: Row<T>): SettingRow<T> => row(group, true, false, given);
-export const redisLive = <T>(group: SettingGroup, given: Row<T>): SettingRow<T> => row(group, true, true, given);
-export const own = <T>(group: SettingGroup, given: Row<T>): SettingRow<T> => row(group, false, false, given);
-export const ownLive = <T>(group: SettingGroup, given: Row<T>): SettingRow<T> => row(group, false, true, given);
+export const redis = <T>(group: SettingGroup, given: Spec<T>): SettingSpec<T> => spec(group, true, false, given);
+export const redisLive = <T>(group: SettingGroup, given: Spec<T>): SettingSpec<T> => spec(group, true, true, given);
+export const own = <T>(group: SettingGroup, given: Spec<T>): SettingSpec<T> => spec(group, false, false, given);
+export const ownLive = <T>(group: SettingGroup, given: Spec<T>): SettingSpec<T> => spec(group, false, true, given);

@@ -12,19 +12,19 @@ import { decodeBackupRequest, encodeBackupPage } from '../records/backup/cursor.
 import { decodeContent, entriesIn, type Head, type Part } from '../records/backup/entries.ts';
 import { shiftedTime, shiftedValue } from '../records/backup/times.ts';
 import { readBackupPage } from '../records/backup/walk.ts';
-import { pastOf } from './moment-rows.ts';
-import { row } from './steps/transaction-steps.ts';
+import { pastOf } from './as-of-specs.ts';
+import { spec } from './steps/transaction-steps.ts';
 
-export const backupPageRow = row('%BACKUP-PAGE', 'readonly', decodeBackupRequest, (view, request) =>
+export const backupPageSpec = spec('%BACKUP-PAGE', 'readonly', decodeBackupRequest, (view, request) =>
   encodeBackupPage(pastOf(view).backupPage(request.at, (source) => readBackupPage(source, request))),
 );
 
-export const backupChangesRow = row('%BACKUP-CHANGES', 'readonly', decodeChangeRequest, (view, request) =>
+export const backupChangesSpec = spec('%BACKUP-CHANGES', 'readonly', decodeChangeRequest, (view, request) =>
   encodeBackupPage(pastOf(view).backupPage(request.upTo, (source) => readChangePage(source, request))),
 );
 
 /** Adds entries to a new cluster. Parts follow their head; if a key takes several requests, each repeats the head. */
-export const backupLoadRow = row('%BACKUP-LOAD', ['write', 'denyoom'], decodeLoadedKeys, (view, keys) => {
+export const backupLoadSpec = spec('%BACKUP-LOAD', ['write', 'denyoom'], decodeLoadedKeys, (view, keys) => {
   for (const key of keys) load(view, key);
   return OK;
 });

@@ -28,7 +28,7 @@ export interface HeldFloor {
  * replica of this partition keeps all versions: `floor`, or a later one, which then stands in the log. Arguments:
  * revision, floor, retention in ms.
  */
-export const holdRow: DataCommand = defineCommand({
+export const holdSpec: DataCommand = defineCommand({
   name: '%HOLD',
   group: 'kahuna',
   since: '0.2.0',
@@ -48,7 +48,7 @@ export const holdRow: DataCommand = defineCommand({
 });
 
 /** Answers with the oldest timestamp as of which every key here can be read. */
-export const floorRow: DataCommand = defineCommand({
+export const floorSpec: DataCommand = defineCommand({
   name: '%PASTFLOOR',
   group: 'kahuna',
   since: '0.2.0',

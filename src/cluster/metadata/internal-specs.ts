@@ -3,19 +3,19 @@
  */
 import { timestampFromMs } from '../../base/hlc.ts';
 import { type DataCommand, defineCommand } from '../../commands/define.ts';
-import { backupChangesRow, backupLoadRow, backupPageRow } from '../../partition/evaluate/backup-rows.ts';
-import { evaluationOf } from '../../partition/evaluate/hold-rows.ts';
+import { backupChangesSpec, backupLoadSpec, backupPageSpec } from '../../partition/evaluate/backup-specs.ts';
+import { evaluationOf } from '../../partition/evaluate/hold-specs.ts';
 import type { KeyspaceCounts } from '../../partition/evaluate/keyspace-stats.ts';
 import { KILL_NAME } from '../../partition/leader/job-answers.ts';
 import { databasesSignature } from '../../partition/records/merges.ts';
 import type { MergeFacts } from '../../partition/replica/freezing.ts';
 import { NOT_BUSY } from '../../resp/errors.ts';
 import { ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
-import { scriptRows } from './script-catalog.ts';
-import { functionRows, generationRows, memberRows, userRows } from './shared-text.ts';
+import { scriptSpecs } from './script-catalog.ts';
+import { functionSpecs, generationSpecs, memberSpecs, userSpecs } from './shared-text.ts';
 
 /** Answers with the key counts of the session's database in a partition; `keyspaceOf` reads the answer. */
-export const keyspaceRow: DataCommand = defineCommand({
+export const keyspaceSpec: DataCommand = defineCommand({
   name: '%KEYSPACE',
   group: 'generic',
   since: '0.1.0',
@@ -45,7 +45,7 @@ export function joinKeyspaces(a: KeyspaceCounts, b: KeyspaceCounts): KeyspaceCou
 }
 
 /** Answers with a timestamp after everything that the partition has acknowledged. */
-export const timestampRow: DataCommand = defineCommand({
+export const timestampSpec: DataCommand = defineCommand({
   name: '%TIMESTAMP',
   group: 'kahuna',
   since: '0.1.0',
@@ -61,7 +61,7 @@ export const timestampRow: DataCommand = defineCommand({
  * SCRIPT KILL or FUNCTION KILL at one partition, as its argument says. While a script runs there, nothing else is evaluated, and the tenure answers this
  * command itself.
  */
-export const killRow: DataCommand = defineCommand({
+export const killSpec: DataCommand = defineCommand({
   name: KILL_NAME,
   group: 'scripting',
   since: '0.1.0',
@@ -74,7 +74,7 @@ export const killRow: DataCommand = defineCommand({
 });
 
 /** A read of nothing: its answer shows that the leader still leads. */
-export const confirmRow: DataCommand = defineCommand({
+export const confirmSpec: DataCommand = defineCommand({
   name: '%CONFIRM',
   group: 'server',
   since: '0.2.0',
@@ -87,7 +87,7 @@ export const confirmRow: DataCommand = defineCommand({
 });
 
 /** Answers with what two partitions must have in common to be merged; `mergeFactsOf` reads the answer. */
-export const mergeFactsRow: DataCommand = defineCommand({
+export const mergeFactsSpec: DataCommand = defineCommand({
   name: '%MERGEFACTS',
   group: 'kahuna',
   since: '0.2.0',
@@ -106,22 +106,22 @@ export function mergeFactsOf(reply: Reply): MergeFacts {
   return { nowMs, databases: databases.toString() };
 }
 
-export const internalRows: readonly DataCommand[] = [
-  mergeFactsRow,
-  confirmRow,
-  keyspaceRow,
-  timestampRow,
-  killRow,
-  ...Object.values(scriptRows),
-  userRows.replace,
-  userRows.read,
-  functionRows.replace,
-  functionRows.read,
-  memberRows.replace,
-  memberRows.read,
-  generationRows.replace,
-  generationRows.read,
-  backupPageRow,
-  backupChangesRow,
-  backupLoadRow,
+export const internalSpecs: readonly DataCommand[] = [
+  mergeFactsSpec,
+  confirmSpec,
+  keyspaceSpec,
+  timestampSpec,
+  killSpec,
+  ...Object.values(scriptSpecs),
+  userSpecs.replace,
+  userSpecs.read,
+  functionSpecs.replace,
+  functionSpecs.read,
+  memberSpecs.replace,
+  memberSpecs.read,
+  generationSpecs.replace,
+  generationSpecs.read,
+  backupPageSpec,
+  backupChangesSpec,
+  backupLoadSpec,
 ];

@@ -23,13 +23,13 @@ import { decodeFetch, decodeId, decodeList, encodeHalted, type FetchRequest } fr
 import type { TransactionId } from '../../records/key-locks.ts';
 import type { FetchedObject } from '../../records/transaction-messages.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
-import { everyFew, located, row } from '../steps/transaction-steps.ts';
+import { everyFew, located, spec } from '../steps/transaction-steps.ts';
 
 const LOST = encodeHalted(null);
 const NO_PAGE: ScanPage = { keys: [], next: 0n };
 
 /** Halts the partition for a transaction that has locked all of it. */
-export const haltRow = row('%TXHALT', 'readonly', decodeId, (view, id) => {
+export const haltSpec = spec('%TXHALT', 'readonly', decodeId, (view, id) => {
   const { locks } = view.parts;
   const part = locks.part(id);
   if (part !== undefined && locks.holdsWhole(part) && part.haltedAtMs === 0) part.haltedAtMs = view.nowMs;
@@ -37,25 +37,25 @@ export const haltRow = row('%TXHALT', 'readonly', decodeId, (view, id) => {
 });
 
 /** Answers with the objects of keys, which need no locks of their own. */
-export const fetchRow = row('%TXFETCH', 'readonly', decodeFetch, (view, request) =>
+export const fetchSpec = spec('%TXFETCH', 'readonly', decodeFetch, (view, request) =>
   enter(view, request.id) ? takeSteps(view, fetch(view, request)) : LOST,
 );
 
 /** Answers with a page of keys, as SCAN does. */
-export const listRow = row('%TXLIST', 'readonly', decodeList, (view, { id, space, ...request }) => {
+export const listSpec = spec('%TXLIST', 'readonly', decodeList, (view, { id, space, ...request }) => {
   if (!enter(view, id)) return LOST;
   return answer(view, { page: view.scan({ ...request, space: view.spaceOf(space), matches: globOf(request.filter) }) });
 });
 
 /** Answers once it is certain that the partition is still halted, and that all which the transaction has seen has committed. */
-export const stillRow = row('%TXSTILL', 'readonly', decodeId, (view, id) => {
+export const stillSpec = spec('%TXSTILL', 'readonly', decodeId, (view, id) => {
   if (!enter(view, id)) return LOST;
   view.isUnconfirmed = false;
   view.observeEvaluated();
   return answer(view, {});
 });
 
-export const haltRows: readonly DataCommand[] = [haltRow, fetchRow, listRow, stillRow];
+export const haltSpecs: readonly DataCommand[] = [haltSpec, fetchSpec, listSpec, stillSpec];
 
 /** Evaluates for the transaction, at the time of its halt. False if the partition is not halted for it. */
 function enter(view: EvaluationView, id: TransactionId): boolean {
