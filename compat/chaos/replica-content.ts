@@ -102,8 +102,8 @@ export function differencesOf(
   const differing = [...new Set([...one.keys(), ...other.keys()])].filter((key) => one.get(key) !== other.get(key));
   if (differing.length === 0) return [];
   const shown = differing.slice(0, SHOWN_MAX).map((key) => {
-    const { slot, space, key: name } = decodeRecordKey(Buffer.from(key, 'hex'));
-    return `\n    slot ${slot} database ${space} ${JSON.stringify(name)}: ${cut(one.get(key))} | ${cut(other.get(key))}`;
+    const { slot, namespace, key: name } = decodeRecordKey(Buffer.from(key, 'hex'));
+    return `\n    slot ${slot} database ${namespace} ${JSON.stringify(name)}: ${cut(one.get(key))} | ${cut(other.get(key))}`;
   });
   return [`${names} differ in ${differing.length} of ${one.size} records:${shown.join('')}`];
 }

@@ -9,7 +9,7 @@ import type { Entries } from './chunks.ts';
 /** `tokenFloor`: the highest token of each lock becomes at least this. */
 export async function* advanced(entries: Entries, count: number, tokenFloor = 0): Entries {
   for await (const entry of entries) {
-    const content = entry.space < DATABASE_COUNT ? null : decodeContent(entry.body);
+    const content = entry.namespace < DATABASE_COUNT ? null : decodeContent(entry.body);
     if (content?.kind !== 'whole') yield entry;
     else
       yield { ...entry, body: encodeContent({ ...content, value: advancedValue(content.value, count, tokenFloor) }) };

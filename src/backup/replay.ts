@@ -15,7 +15,7 @@ import { merged } from './differences.ts';
 import { keyChangeOf, type NewestChanges } from './newest-changes.ts';
 import type { Place } from './place.ts';
 import { readSegment } from './segments.ts';
-import { SpaceChanges } from './space-changes.ts';
+import { NamespaceChanges } from './namespace-changes.ts';
 
 /** The entry of a name in the backup, and its newest change. */
 interface Pair {
@@ -32,16 +32,16 @@ export async function openMoment(place: Place, plan: Plan, newest: NewestChanges
   const { at, backup, archived } = plan;
   const chain = await chainOf(place, backup);
   if (archived === null) return () => readBackup(place, chain);
-  const spaces = new SpaceChanges();
+  const namespaces = new NamespaceChanges();
   for (const segment of archived.segments) {
     for await (const entry of readSegment(place, archived.folder, segment)) {
       const change = decodeChange(entry.body);
       if (change.timestamp <= backup.timestamp || change.timestamp > at) continue;
-      if (change.kind === 'flush' || change.kind === 'swap') spaces.add(entry, change);
+      if (change.kind === 'flush' || change.kind === 'swap') namespaces.add(entry, change);
       else await newest.add(entry);
     }
   }
-  return () => replayed(merged([readBackup(place, chain), newest.read()], pairOf), spaces);
+  return () => replayed(merged([readBackup(place, chain), newest.read()], pairOf), namespaces);
 }
 
 function pairOf(old: Entry | null, changed: Entry | null): Pair | null {
@@ -49,7 +49,7 @@ function pairOf(old: Entry | null, changed: Entry | null): Pair | null {
   return name === null ? null : { name, old, change: changed === null ? null : keyChangeOf(changed) };
 }
 
-async function* replayed(pairs: AsyncIterable<Pair>, spaces: SpaceChanges): Entries {
+async function* replayed(pairs: AsyncIterable<Pair>, namespaces: NamespaceChanges): Entries {
   /** Parts of the present key count from this timestamp on, 0 = those of the backup too; null if the key is absent. */
   let begun: Timestamp | null = null;
   let sequence: PagedSequence | null = null;
@@ -65,11 +65,11 @@ async function* replayed(pairs: AsyncIterable<Pair>, spaces: SpaceChanges): Entr
     }
     if (sequence !== null) yield sequence.finish();
     sequence = null;
-    const flushedAt = spaces.flushedAt(name);
+    const flushedAt = namespaces.flushedAt(name);
     begun = body.length === 0 || (flushedAt !== 0 && timestamp <= flushedAt) ? null : (change?.begun ?? 0);
     if (begun === null) continue;
     if (begun === 0 && pair.old === null) throw misfit(name);
-    const database = spaces.databaseOf(name);
+    const database = namespaces.databaseOf(name);
     if (change?.kind === 'sequence') sequence = new PagedSequence({ ...name, body }, begun === 0 ? pair.old : null);
     else yield { ...name, body: database === null ? body : withDatabase(body, database) };
   }
@@ -104,7 +104,7 @@ class PagedSequence {
       return page;
     });
     const value = assembleValue(this.#record, pages);
-    const whole = { kind: 'whole', database: this.#head.space, expiresAtMs, value } as const;
+    const whole = { kind: 'whole', database: this.#head.namespace, expiresAtMs, value } as const;
     return { ...this.#head, body: encodeContent(whole) };
   }
 }

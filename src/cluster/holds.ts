@@ -54,7 +54,7 @@ import { ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';
 import { parseInt64 } from '../values/integer.ts';
 import { isStringValue, stringFromBytes, toBytes } from '../values/string.ts';
 
-const SPACE = 1;
+const NAMESPACE = 1;
 const KEY = 'holds';
 /** Maximum number of holds in the cluster. */
 const HOLDS_MAX = 1_000;
@@ -171,7 +171,7 @@ function spec(name: string, flag: 'readonly' | 'write', run: (view: View, args: 
 }
 
 function storedHolds(view: View): readonly Hold[] {
-  const value = view.peek(SPACE, KEY)?.value;
+  const value = view.peek(NAMESPACE, KEY)?.value;
   return value === undefined || !isStringValue(value) ? [] : decodeHolds(toBytes(value));
 }
 
@@ -186,7 +186,7 @@ function liveHolds(view: View): readonly Hold[] {
 function store(view: View, holds: readonly Hold[], { id, at, expiresAtMs }: Omit<Hold, 'holder'>): Reply {
   const revision = view.timestamp;
   const floor = holds.length === 0 ? 0 : Math.min(...holds.map((one) => one.at));
-  view.put(SPACE, KEY, stringFromBytes(encodeHolds(holds)), 0);
+  view.put(NAMESPACE, KEY, stringFromBytes(encodeHolds(holds)), 0);
   const passed = hold(evaluationOf(view), { revision, floor, retentionMs: 0 });
   return [id, at, revision, floor, expiresAtMs, passed];
 }
@@ -194,7 +194,7 @@ function store(view: View, holds: readonly Hold[], { id, at, expiresAtMs }: Omit
 /** The list as this node has applied it; empty if the record is damaged, which the reader reports. */
 export function readHolds(reader: RecordReader): readonly Hold[] {
   try {
-    const value = reader.readKey(SPACE, KEY)?.value;
+    const value = reader.readKey(NAMESPACE, KEY)?.value;
     return value === undefined || value === null || !isStringValue(value) ? [] : decodeHolds(toBytes(value));
   } catch (error) {
     if (error instanceof ReplicaDamaged) return [];

@@ -9,7 +9,7 @@ import { NOT_AN_INTEGER, NOT_A_FLOAT, SYNTAX_ERROR, fail } from '../resp/errors.
 import { type LongDouble, parseLongDouble } from '../values/float.ts';
 import { type Int64, parseInt64 } from '../values/integer.ts';
 import { stringFromBytes } from '../values/string.ts';
-import type { Space, StringValue } from '../values/value.ts';
+import type { Namespace, StringValue } from '../values/value.ts';
 
 const LOWER_CASE = 0x20;
 const UPPER_A = 0x41;
@@ -19,10 +19,10 @@ const NO_ARGUMENTS: readonly Buffer[] = [];
 export class Args {
   #argv: readonly Buffer[] = NO_ARGUMENTS;
   #next = 1;
-  #database: Space = 0;
+  #database: Namespace = 0;
 
   /** Starts over with another command. `argv[0]` is its name; the buffers are only read, and valid until the next reset. */
-  reset(argv: readonly Buffer[], database: Space): this {
+  reset(argv: readonly Buffer[], database: Namespace): this {
     this.#argv = argv;
     this.#next = 1;
     this.#database = database;
@@ -30,7 +30,7 @@ export class Args {
   }
 
   /** The database that the session selected. */
-  get database(): Space {
+  get database(): Namespace {
     return this.#database;
   }
 

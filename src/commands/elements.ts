@@ -21,7 +21,7 @@ import { NAMES_END, type WantedRange } from '../values/collections/name-ranges.t
 import type { OrderCounts } from '../values/collections/order-counts.ts';
 import { countsOf, mayOrderPart, partialOrderOf } from '../values/collections/stored-order.ts';
 import type { CollectionType } from '../values/collections/types.ts';
-import type { Collection, Space, Value } from '../values/value.ts';
+import type { Collection, Namespace, Value } from '../values/value.ts';
 import type { Args } from './args.ts';
 import type { EncodingLimits } from './encoding-limits.ts';
 import type { KeyEventName } from './key-events.ts';
@@ -34,7 +34,7 @@ const TEXT_BYTES_MAX = 256 * 1024 * 1024;
 const COPIED_PER_STEP = 128;
 
 export interface KeyPlace {
-  readonly space: Space;
+  readonly namespace: Namespace;
   readonly key: string;
 }
 
@@ -89,7 +89,7 @@ export class Elements {
   /** Elements that end up to this time may still be in the large collection; 0: there are none. */
   #endedUntil(value: LargeCollection): number {
     if (value.nextEndMs === 0) return 0;
-    const nowMs = this.#view.endedUntil(this.#place.space, this.#place.key);
+    const nowMs = this.#view.endedUntil(this.#place.namespace, this.#place.key);
     return value.nextEndMs <= nowMs ? nowMs : 0;
   }
 
@@ -118,7 +118,7 @@ export class Elements {
     const value = this.#value;
     if (!(value instanceof LargeCollection)) return value.get(name);
     const known = value.find(name);
-    if (known === null) return this.#view.element(this.#place.space, this.#place.key, name);
+    if (known === null) return this.#view.element(this.#place.namespace, this.#place.key, name);
     if (known === undefined || value.nextEndMs === 0) return known;
     return hasEnded(endOf(known), this.#endedUntil(value)) ? undefined : known;
   }
@@ -157,21 +157,21 @@ export class Elements {
   }
 
   #remove(): void {
-    this.#view.remove(this.#place.space, this.#place.key);
+    this.#view.remove(this.#place.namespace, this.#place.key);
     this.#value = emptyCollection(this.#value.type);
   }
 
   /** Tells what a command has done to the key, and that the key has gone if no element is left. */
   notify(event: KeyEventName): void {
-    const { space, key } = this.#place;
-    this.#view.notify(event, space, key);
-    if (this.heldCount === 0) this.#view.notify('del', space, key);
+    const { namespace, key } = this.#place;
+    this.#view.notify(event, namespace, key);
+    if (this.heldCount === 0) this.#view.notify('del', namespace, key);
   }
 
   /** An empty collection gets it with its first element. */
   setState(state: string): void {
     if (this.#value instanceof LargeCollection) {
-      this.#value = this.#view.setElementState(this.#place.space, this.#place.key, state);
+      this.#value = this.#view.setElementState(this.#place.namespace, this.#place.key, state);
     } else if (this.heldCount === 0) this.#value = this.#value.withState(state);
     else this.#replace(this.#value.withState(state));
   }
@@ -203,7 +203,7 @@ export class Elements {
     cursor: number,
     count: number,
   ): { readonly list: ElementList; readonly places: readonly number[]; readonly next: number } {
-    const list = this.#view.allElements(this.#place.space, this.#place.key, { cursor, count });
+    const list = this.#view.allElements(this.#place.namespace, this.#place.key, { cursor, count });
     const { places, next } = mustExist(list.page(cursor, count), 'the page was asked for');
     if (list.nextEndMs === 0) return { list, places, next };
     const nowMs = this.#endedUntil(list);
@@ -213,12 +213,12 @@ export class Elements {
 
   /** The collection with all of its elements in memory, if it is not small. */
   large(): LargeCollection {
-    return this.#view.allElements(this.#place.space, this.#place.key);
+    return this.#view.allElements(this.#place.namespace, this.#place.key);
   }
 
   /** The collection with a range of its elements in memory. Of a type that is sorted by name. */
   ranged(wanted: WantedRange): LargeCollection {
-    return this.#view.allElements(this.#place.space, this.#place.key, wanted);
+    return this.#view.allElements(this.#place.namespace, this.#place.key, wanted);
   }
 
   /** True if `partOfOrder` may answer. */
@@ -228,7 +228,7 @@ export class Elements {
 
   /** Members of a sorted set in a range of their stored order; null if all are in memory. */
   partOfOrder(members: WantedRange): readonly (readonly [name: string, payload: string])[] | null {
-    const zset = this.#view.allElements(this.#place.space, this.#place.key, { members });
+    const zset = this.#view.allElements(this.#place.namespace, this.#place.key, { members });
     return zset.isWhole ? null : partialOrderOf(zset).members(members);
   }
 
@@ -239,14 +239,14 @@ export class Elements {
 
   /** Counts the members of a sorted set in its stored order, for `countBelow` and `membersAt`. False if all are in memory. */
   countMembers(): boolean {
-    return this.isPartlyOrdered && !this.#view.allElements(this.#place.space, this.#place.key, 'counts').isWhole;
+    return this.isPartlyOrdered && !this.#view.allElements(this.#place.namespace, this.#place.key, 'counts').isWhole;
   }
 
   /** How many members come before a place of the order, which need not be that of a member. */
   countBelow(place: string): number {
     const block = this.#counts.blockAt(place);
-    const { space, key } = this.#place;
-    const zset = this.#view.allElements(space, key, { members: { ...block, isAll: true } });
+    const { namespace, key } = this.#place;
+    const zset = this.#view.allElements(namespace, key, { members: { ...block, isAll: true } });
     return partialOrderOf(zset).countBelow(place, block);
   }
 
@@ -264,17 +264,17 @@ export class Elements {
 
   /** The collection with all of its elements in memory, if its index will be asked for. */
   indexed(): LargeCollection {
-    return this.#view.allElements(this.#place.space, this.#place.key, 'index');
+    return this.#view.allElements(this.#place.namespace, this.#place.key, 'index');
   }
 
   #setElement(name: string, payload: string | undefined): void {
-    this.#value = this.#view.setElement(this.#place.space, this.#place.key, name, payload);
+    this.#value = this.#view.setElement(this.#place.namespace, this.#place.key, name, payload);
   }
 
   #replace(value: Exclude<Collection, LargeCollection>): void {
-    const { space, key } = this.#place;
-    this.#view.put(space, key, value, this.#expiresAtMs);
-    this.#value = value.isSmall ? value : asCollection(this.#view.peek(space, key)?.value ?? value, value.type);
+    const { namespace, key } = this.#place;
+    this.#view.put(namespace, key, value, this.#expiresAtMs);
+    this.#value = value.isSmall ? value : asCollection(this.#view.peek(namespace, key)?.value ?? value, value.type);
   }
 }
 
@@ -343,7 +343,7 @@ export function findElements(
   type: CollectionType,
   otherType = type,
 ): Elements | undefined {
-  const found = view.find(place.space, place.key);
+  const found = view.find(place.namespace, place.key);
   if (found === undefined) return undefined;
   const { value, expiresAtMs } = found;
   return new Elements(view, place, { value: asCollection(value, type, otherType), expiresAtMs });
@@ -361,7 +361,7 @@ function asCollection(value: Value, type: CollectionType, otherType = type): Col
 
 /** The next argument as a key. */
 export function readPlace(args: Args): KeyPlace {
-  return { space: args.database, key: args.key() };
+  return { namespace: args.database, key: args.key() };
 }
 
 /** The next argument as a name or a payload. */
@@ -382,7 +382,7 @@ export function copyKey(
 ): Reply {
   const { value, expiresAtMs } = from.object;
   if (value instanceof LargeCollection) return takeSteps(view, copySteps(view, { from, to, expiresAtMs }, end));
-  view.put(to.space, to.key, value, expiresAtMs);
+  view.put(to.namespace, to.key, value, expiresAtMs);
   return end();
 }
 
@@ -391,13 +391,13 @@ function* copySteps(
   { from, to, expiresAtMs }: { readonly from: KeyPlace; readonly to: KeyPlace; readonly expiresAtMs: number },
   end: () => Reply,
 ): InSteps<Reply> {
-  const source = view.allElements(from.space, from.key);
-  const nowMs = view.endedUntil(from.space, from.key);
+  const source = view.allElements(from.namespace, from.key);
+  const nowMs = view.endedUntil(from.namespace, from.key);
   const { type, seed, state } = source;
-  view.put(to.space, to.key, new LargeCollection(type, { id: '', seed, count: 0, bytes: 0, state }), expiresAtMs);
+  view.put(to.namespace, to.key, new LargeCollection(type, { id: '', seed, count: 0, bytes: 0, state }), expiresAtMs);
   for (let at = 0; at < source.count; at++) {
     const payload = source.payloadAt(at);
-    if (!hasEnded(endOf(payload), nowMs)) view.setElement(to.space, to.key, source.nameAt(at), payload);
+    if (!hasEnded(endOf(payload), nowMs)) view.setElement(to.namespace, to.key, source.nameAt(at), payload);
     if (at % COPIED_PER_STEP === 0) yield;
   }
   return end();

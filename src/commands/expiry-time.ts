@@ -5,7 +5,7 @@
  */
 import { NOT_AN_INTEGER, fail, invalidExpireTime } from '../resp/errors.ts';
 import { type Int64, addInt64, clampToSafe, multiplyInt64, parseInt64 } from '../values/integer.ts';
-import type { Space } from '../values/value.ts';
+import type { Namespace } from '../values/value.ts';
 import type { Args } from './args.ts';
 import type { View } from './view.ts';
 
@@ -32,38 +32,42 @@ export function isRelative({ unit }: ExpiryOption): boolean {
 
 /** The key that is to expire, and the command for the error's text. */
 export interface Expiring {
-  readonly space: Space;
+  readonly namespace: Namespace;
   readonly key: string;
   readonly command: string;
 }
 
 /** Tells that the key was set to expire at a partition time, ms. If that is over, `View.put` has deleted the key. */
-export function notifyExpiry(view: View, { space, key }: Pick<Expiring, 'space' | 'key'>, expiresAtMs: number): void {
-  view.notify('expire', space, key);
-  if (expiresAtMs <= view.nowOf(space, key)) view.notify('expired', space, key);
+export function notifyExpiry(
+  view: View,
+  { namespace, key }: Pick<Expiring, 'namespace' | 'key'>,
+  expiresAtMs: number,
+): void {
+  view.notify('expire', namespace, key);
+  if (expiresAtMs <= view.nowOf(namespace, key)) view.notify('expired', namespace, key);
 }
 
 /** Time of the key's partition in ms; the number must be positive. */
-export function expiryOf(view: View, option: ExpiryOption, { space, key, command }: Expiring): number {
+export function expiryOf(view: View, option: ExpiryOption, { namespace, key, command }: Expiring): number {
   const amount = parseInt64(option.argument) ?? fail(NOT_AN_INTEGER);
   if (amount <= 0) fail(invalidExpireTime(command));
   const inSeconds = option.unit === 'EX' || option.unit === 'EXAT';
   const atMs =
     absoluteMs(amount, { inSeconds, fromMs: isRelative(option) ? view.nowMs : 0 }) ?? fail(invalidExpireTime(command));
-  return isRelative(option) ? atMs : fromWall(view, atMs, { space, key });
+  return isRelative(option) ? atMs : fromWall(view, atMs, { namespace, key });
 }
 
 /**
  * The time of a key's partition at which wall clocks will show `atMs`, at least 1. The expiry then counts by the
  * partition's time, which does not change when the clocks are set.
  */
-export function fromWall(view: View, atMs: number, { space, key }: Pick<Expiring, 'space' | 'key'>): number {
-  return Math.max(1, Math.min(Number.MAX_SAFE_INTEGER, atMs - view.wallAheadOf(space, key)));
+export function fromWall(view: View, atMs: number, { namespace, key }: Pick<Expiring, 'namespace' | 'key'>): number {
+  return Math.max(1, Math.min(Number.MAX_SAFE_INTEGER, atMs - view.wallAheadOf(namespace, key)));
 }
 
 /** The wall-clock time at which the time of the key's partition is `atMs`. */
-export function toWall(view: View, atMs: number, { space, key }: Pick<Expiring, 'space' | 'key'>): number {
-  return Math.min(Number.MAX_SAFE_INTEGER, atMs + view.wallAheadOf(space, key));
+export function toWall(view: View, atMs: number, { namespace, key }: Pick<Expiring, 'namespace' | 'key'>): number {
+  return Math.min(Number.MAX_SAFE_INTEGER, atMs + view.wallAheadOf(namespace, key));
 }
 
 /** Undefined if the time leaves 64 bits on the way. May lie in the past, or be negative. */

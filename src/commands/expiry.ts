@@ -50,7 +50,7 @@ function expire(view: View, args: Args, form: ExpireForm): Reply {
   const atMs =
     absoluteMs(amount, { inSeconds: form.inSeconds, fromMs: form.isRelative ? view.nowMs : 0 }) ??
     fail(invalidExpireTime(form.name));
-  const expiresAtMs = form.isRelative ? atMs : fromWall(view, atMs, { space: args.database, key: name });
+  const expiresAtMs = form.isRelative ? atMs : fromWall(view, atMs, { namespace: args.database, key: name });
   const object = view.find(args.database, name);
   if (object === undefined || !passes(conditions, expiresAtMs, object.expiresAtMs)) return 0;
   if (expiresAtMs <= view.nowMs) view.remove(args.database, name);
@@ -149,7 +149,7 @@ function defineTtl(form: TtlForm): DataCommand {
       const { expiresAtMs } = object;
       const ms = form.isRelative
         ? Math.max(0, expiresAtMs - view.nowOf(args.database, name))
-        : toWall(view, expiresAtMs, { space: args.database, key: name });
+        : toWall(view, expiresAtMs, { namespace: args.database, key: name });
       return form.inSeconds ? Math.floor((ms + 500) / 1000) : ms;
     },
   });

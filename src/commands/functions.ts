@@ -23,7 +23,7 @@ export interface FunctionSource {
 }
 
 const NO_BYTES = Buffer.alloc(0);
-const SPACE = 0x20;
+const NAMESPACE = 0x20;
 
 type CallerOf = (rights: Uint8Array) => ScriptCaller;
 
@@ -97,6 +97,6 @@ export function encodeSender({ revision, rights }: Sender): Buffer {
 }
 
 export function decodeSender(bytes: Buffer): Sender {
-  const end = bytes.indexOf(SPACE);
+  const end = bytes.indexOf(NAMESPACE);
   return { revision: Number(bytes.toString('latin1', 0, end)), rights: bytes.subarray(end + 1) };
 }

@@ -16,7 +16,7 @@ import { type ErrorReply, OK, type Reply, Status } from '../resp/reply.ts';
 import { parseInt64, parseInt64Text } from '../values/integer.ts';
 import { typeOf } from '../values/codec.ts';
 import { absentBytes } from '../values/memory.ts';
-import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Space } from '../values/value.ts';
+import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Namespace } from '../values/value.ts';
 import type { Args } from './args.ts';
 import { type DataCommand, defineCommand, defineContainer } from './define.ts';
 import { copyKey } from './elements.ts';
@@ -150,7 +150,7 @@ function move(view: View, args: Args, options: { readonly onlyIfAbsent: boolean;
   const object = view.find(args.database, from) ?? fail(NO_SUCH_KEY);
   if (from === to) return onlyIfAbsent ? 0 : reply;
   if (onlyIfAbsent && view.find(args.database, to) !== undefined) return 0;
-  return copyKey(view, { space: args.database, key: from, object }, { space: args.database, key: to }, () => {
+  return copyKey(view, { namespace: args.database, key: from, object }, { namespace: args.database, key: to }, () => {
     view.remove(args.database, from);
     view.notify('rename_from', args.database, from);
     view.notify('rename_to', args.database, to);
@@ -182,32 +182,32 @@ const copy = defineCommand({
     view.countsLookups = false;
     if (source === undefined) return 0;
     if (!options.replaces && view.find(options.database, to) !== undefined) return 0;
-    const place = { space: args.database, key: from, object: source };
-    return copyKey(view, place, { space: options.database, key: to }, () => {
+    const place = { namespace: args.database, key: from, object: source };
+    return copyKey(view, place, { namespace: options.database, key: to }, () => {
       view.notify('copy_to', options.database, to);
       return 1;
     });
   },
 });
 
-function readCopyOptions(view: View, args: Args): { readonly database: Space; readonly replaces: boolean } {
+function readCopyOptions(view: View, args: Args): { readonly database: Namespace; readonly replaces: boolean } {
   let database = args.database;
   let replaces = false;
   while (args.remaining > 0) {
     if (args.maybeToken('REPLACE')) replaces = true;
-    else if (args.remaining >= 2 && args.maybeToken('DB')) database = readSpace(view, args);
+    else if (args.remaining >= 2 && args.maybeToken('DB')) database = readNamespace(view, args);
     else fail(SYNTAX_ERROR);
   }
   return { database, replaces };
 }
 
 /** Reads the number of a database. */
-function readSpace(view: View, args: Args): Space {
+function readNamespace(view: View, args: Args): Namespace {
   const number = parseInt64(args.bytes()) ?? fail(NOT_AN_INTEGER);
   if (number > INT32_MAX || number < -INT32_MAX - 1) fail(rangeError(-INT32_MAX - 1, INT32_MAX));
-  if (number === EPHEMERAL_DATABASE) return view.ephemeral === undefined ? fail(CROSS_CLASS) : view.spaceOf(number);
+  if (number === EPHEMERAL_DATABASE) return view.ephemeral === undefined ? fail(CROSS_CLASS) : view.namespaceOf(number);
   if (typeof number !== 'number' || number < 0 || number >= DATABASE_COUNT) fail(DB_OUT_OF_RANGE);
-  return view.spaceOf(number);
+  return view.namespaceOf(number);
 }
 
 const moveCommand = defineCommand({
@@ -220,11 +220,11 @@ const moveCommand = defineCommand({
   args: [key(), integer('db')],
   run: (view, args): Reply => {
     const name = args.key();
-    const database = readSpace(view, args);
+    const database = readNamespace(view, args);
     if (database === args.database) fail(SAME_OBJECT);
     const object = view.find(args.database, name);
     if (object === undefined || view.find(database, name) !== undefined) return 0;
-    return copyKey(view, { space: args.database, key: name, object }, { space: database, key: name }, () => {
+    return copyKey(view, { namespace: args.database, key: name, object }, { namespace: database, key: name }, () => {
       view.remove(args.database, name);
       view.notify('move_from', args.database, name);
       view.notify('move_to', database, name);
@@ -301,7 +301,7 @@ function readSwapped(args: Args, error: ErrorReply): number {
   return typeof number === 'number' && number <= INT32_MAX && number >= -INT32_MAX - 1 ? number : fail(error);
 }
 
-function flush(view: View, args: Args, target: Space | 'all'): Reply {
+function flush(view: View, args: Args, target: Namespace | 'all'): Reply {
   if (args.remaining > 1) fail(SYNTAX_ERROR);
   if (args.remaining === 1 && !args.maybeToken('ASYNC') && !args.maybeToken('SYNC')) fail(SYNTAX_ERROR);
   view.flush(target);

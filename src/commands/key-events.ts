@@ -2,7 +2,7 @@
  * Keyspace events: what commands tell about the keys that they change. A command names its events where it computes its
  * effect, in Redis's order, by `View.notify`. Names and classes are those of Redis 7.2 (notify.c, t_*.c).
  */
-import type { Space } from '../values/value.ts';
+import type { Namespace } from '../values/value.ts';
 
 /** The letters of `notify-keyspace-events`, one bit each. They travel between nodes: append-only. */
 const EVENT_LETTERS = 'KEg$lshzxetmdn';
@@ -95,7 +95,7 @@ export interface KeyEvent {
   /** The bit of its class. */
   readonly eventClass: number;
   readonly name: string;
-  readonly database: Space;
+  readonly database: Namespace;
   /** One character a byte. */
   readonly key: string;
 }

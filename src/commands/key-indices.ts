@@ -1,6 +1,6 @@
 /** Finds the keys of a request, for routing, COMMAND GETKEYS and KAHUNA.EXPLAIN. */
 import { ReplyError } from '../resp/reply.ts';
-import { LOCK_SPACE, SEQUENCE_SPACE, type Space } from '../values/value.ts';
+import { LOCK_NAMESPACE, SEQUENCE_NAMESPACE, type Namespace } from '../values/value.ts';
 import type { CommandSpec } from './define.ts';
 import type { KeyUse } from './key-uses.ts';
 
@@ -32,9 +32,9 @@ export function keyUse(spec: CommandSpec, argv: readonly Uint8Array[], i: number
 }
 
 /** The space of the keys that a command names, if the session has selected `database`. */
-export function keySpace({ name }: CommandSpec, database: Space): Space {
-  if (name.startsWith('KAHUNA.LOCK|') || name === 'KAHUNA.FENCE') return LOCK_SPACE;
-  return name.startsWith('KAHUNA.SEQ|') ? SEQUENCE_SPACE : database;
+export function keyNamespace({ name }: CommandSpec, database: Namespace): Namespace {
+  if (name.startsWith('KAHUNA.LOCK|') || name === 'KAHUNA.FENCE') return LOCK_NAMESPACE;
+  return name.startsWith('KAHUNA.SEQ|') ? SEQUENCE_NAMESPACE : database;
 }
 
 /** Undefined if the request has no key, or is malformed: its evaluation says so. */

@@ -18,7 +18,7 @@
  * Ephemeral locks take no memory while they are free. So all of them draw from one counter, and SET grants no tokens there.
  */
 import { Lock } from '../values/lock.ts';
-import { LOCK_SPACE } from '../values/value.ts';
+import { LOCK_NAMESPACE } from '../values/value.ts';
 import type { View } from './view.ts';
 
 const HOUR_MS = 3_600_000;
@@ -29,26 +29,26 @@ const TOKEN_KEPT_MS = 24 * HOUR_MS;
 const COUNTER = '';
 
 export function findLock(view: View, name: string): Lock | undefined {
-  const value = view.find(LOCK_SPACE, name)?.value;
+  const value = view.find(LOCK_NAMESPACE, name)?.value;
   return value instanceof Lock ? value : undefined;
 }
 
 /** Its lease lasts by the time of its own partition. */
 export function isHeld(view: View, name: string, lock: Lock): boolean {
-  return lock.owner !== null && lock.expiresAtMs > view.nowOf(LOCK_SPACE, name);
+  return lock.owner !== null && lock.expiresAtMs > view.nowOf(LOCK_NAMESPACE, name);
 }
 
 export function putLock(view: View, name: string, lock: Lock): void {
-  if (view.ephemeral === undefined) view.put(LOCK_SPACE, name, lock, 0);
-  else if (lock.owner === null) view.remove(LOCK_SPACE, name);
-  else view.put(LOCK_SPACE, name, lock, lock.expiresAtMs);
+  if (view.ephemeral === undefined) view.put(LOCK_NAMESPACE, name, lock, 0);
+  else if (lock.owner === null) view.remove(LOCK_NAMESPACE, name);
+  else view.put(LOCK_NAMESPACE, name, lock, lock.expiresAtMs);
 }
 
 /** The token of a new grant; `lock` is the present record of its name. */
 export function nextToken(view: View, lock: Lock | undefined): number {
   if (view.ephemeral === undefined) return (lock?.highestToken ?? 0) + 1;
   const token = view.ephemeral.tokenAfter(findLock(view, COUNTER)?.token ?? 0);
-  view.put(LOCK_SPACE, COUNTER, new Lock({ token, owner: null, expiresAtMs: 0, acquiredAt: 0 }), 0);
+  view.put(LOCK_NAMESPACE, COUNTER, new Lock({ token, owner: null, expiresAtMs: 0, acquiredAt: 0 }), 0);
   return token;
 }
 
@@ -58,7 +58,7 @@ export function grantByKey(view: View, name: string, expiresAtMs: number): void 
   if (name === '' || view.ephemeral !== undefined) return;
   const { countsLookups } = view;
   view.countsLookups = false;
-  const found = view.peek(LOCK_SPACE, name);
+  const found = view.peek(LOCK_NAMESPACE, name);
   const lock = found?.value instanceof Lock ? found.value : undefined;
   const token = Math.max((lock?.highestToken ?? 0) + 1, view.timestamp);
   const granted =
@@ -72,7 +72,7 @@ export function grantByKey(view: View, name: string, expiresAtMs: number): void 
         })
       : new Lock({ token, owner: null, expiresAtMs: 0, acquiredAt: 0 });
   view.put(
-    LOCK_SPACE,
+    LOCK_NAMESPACE,
     name,
     granted,
     found?.expiresAtMs === 0 ? 0 : keptUntil(view, found?.expiresAtMs ?? 0, expiresAtMs),

@@ -28,7 +28,7 @@ import {
 import { MapReply, NULL_ARRAY, OK, type Reply, ReplyError } from '../resp/reply.ts';
 import { clampToSafe, parseInt64 } from '../values/integer.ts';
 import { Lock } from '../values/lock.ts';
-import { LOCK_SPACE } from '../values/value.ts';
+import { LOCK_NAMESPACE } from '../values/value.ts';
 import { Args, isToken } from './args.ts';
 import { defineCommand, defineContainer } from './define.ts';
 import { toWall } from './expiry-time.ts';
@@ -69,7 +69,7 @@ const acquire = defineCommand({
     const claim = readClaim(args, 'KAHUNA.LOCK|ACQUIRE', view.nowMs);
     const obstacleUntilMs = obstacle(view, resource, claim.owner);
     if (obstacleUntilMs === null) return grant(view, resource, claim);
-    if (mayStillWait(view, claim)) view.waitFor(LOCK_SPACE, resource, wakeTime(view, claim, obstacleUntilMs));
+    if (mayStillWait(view, claim)) view.waitFor(LOCK_NAMESPACE, resource, wakeTime(view, claim, obstacleUntilMs));
     return null;
   },
 });
@@ -97,7 +97,7 @@ const macquire = defineCommand({
     for (const resource of resources) {
       const obstacleUntilMs = obstacle(view, resource, claim.owner);
       if (obstacleUntilMs === null) continue;
-      if (mayStillWait(view, claim)) view.waitFor(LOCK_SPACE, resource, wakeTime(view, claim, obstacleUntilMs));
+      if (mayStillWait(view, claim)) view.waitFor(LOCK_NAMESPACE, resource, wakeTime(view, claim, obstacleUntilMs));
       return NULL_ARRAY;
     }
     return resources.map((resource) => grant(view, resource, claim));
@@ -159,9 +159,9 @@ const info = defineCommand({
     return new MapReply([
       ['owner', lock.owner],
       ['token', lock.token],
-      ['ttl', lock.expiresAtMs - view.nowOf(LOCK_SPACE, resource)],
-      ['acquired-at', toWall(view, msOfTimestamp(lock.acquiredAt), { space: LOCK_SPACE, key: resource })],
-      ['waiters', view.waiterCount(LOCK_SPACE, resource)],
+      ['ttl', lock.expiresAtMs - view.nowOf(LOCK_NAMESPACE, resource)],
+      ['acquired-at', toWall(view, msOfTimestamp(lock.acquiredAt), { namespace: LOCK_NAMESPACE, key: resource })],
+      ['waiters', view.waiterCount(LOCK_NAMESPACE, resource)],
     ]);
   },
 });
@@ -194,7 +194,7 @@ const list = defineCommand({
   run: (view, args): Reply => {
     if (view.ephemeral !== undefined) args.reset(args.argv.slice(0, -1), args.database).skip(1);
     const { cursor, count, matches, filter } = readScanOptions(args, false);
-    const page = view.scan({ space: LOCK_SPACE, cursor, count, matches, filter });
+    const page = view.scan({ namespace: LOCK_NAMESPACE, cursor, count, matches, filter });
     const held = page.keys.filter((resource) => {
       const lock = findLock(view, resource);
       return lock !== undefined && isHeld(view, resource, lock);
@@ -290,7 +290,7 @@ function readWait(args: Args): number {
 /** See CommandSpec.waitMsOf. `readNames` reads the arguments before the owner. */
 function waitMsOf(argv: readonly Buffer[], readNames: (args: Args) => unknown): number {
   if (!hasWord(argv, -2, 'WAIT') && !hasWord(argv, -3, 'WAIT')) return 0;
-  const args = new Args().reset(argv, LOCK_SPACE);
+  const args = new Args().reset(argv, LOCK_NAMESPACE);
   args.skip(1);
   try {
     readNames(args);
@@ -319,9 +319,9 @@ function isHeldBy(
 function obstacle(view: View, resource: string, owner: string): number | null {
   const lock = findLock(view, resource);
   if (lock !== undefined && isHeld(view, resource, lock)) {
-    return lock.owner === owner ? null : view.nowMs + lock.expiresAtMs - view.nowOf(LOCK_SPACE, resource);
+    return lock.owner === owner ? null : view.nowMs + lock.expiresAtMs - view.nowOf(LOCK_NAMESPACE, resource);
   }
-  const wouldOvertake = view.waits === 0 && view.waiterCount(LOCK_SPACE, resource) > 0;
+  const wouldOvertake = view.waits === 0 && view.waiterCount(LOCK_NAMESPACE, resource) > 0;
   return wouldOvertake ? view.nowMs + QUEUE_RECHECK_MS : null;
 }
 

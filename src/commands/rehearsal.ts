@@ -3,7 +3,7 @@
  * client would wait for that: a node rehearses common commands after its start (node/rehearse.ts).
  */
 import { ReplyError } from '../resp/reply.ts';
-import { LOCK_SPACE } from '../values/value.ts';
+import { LOCK_NAMESPACE } from '../values/value.ts';
 import { Args } from './args.ts';
 import { type DataCommand, defineCommand } from './define.ts';
 import { key, many, text } from './grammar.ts';
@@ -40,7 +40,7 @@ export function createRehearsal(
       view.rollback(before);
       // An absent lock that has ended long ago stays absent. But this makes a log entry, without any record, so that the
       // way of writes is rehearsed too.
-      if (view.peek(LOCK_SPACE, name) === undefined) view.put(LOCK_SPACE, name, '', 1);
+      if (view.peek(LOCK_NAMESPACE, name) === undefined) view.put(LOCK_NAMESPACE, name, '', 1);
       return null;
     },
   });

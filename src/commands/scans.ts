@@ -127,7 +127,7 @@ const scan = defineCommand({
   ],
   run: (view, args): Reply => {
     const { type, ...options } = readScanOptions(args, true);
-    const page = view.scan({ space: args.database, ...options, ...(type === undefined ? {} : { type }) });
+    const page = view.scan({ namespace: args.database, ...options, ...(type === undefined ? {} : { type }) });
     return [String(page.next), page.keys];
   },
 });
@@ -143,7 +143,8 @@ const keys = defineCommand({
   args: [pattern()],
   run: (view, args): Reply => {
     const glob = args.text();
-    return view.scan({ space: args.database, cursor: 0n, count: Infinity, matches: globOf(glob), filter: glob }).keys;
+    return view.scan({ namespace: args.database, cursor: 0n, count: Infinity, matches: globOf(glob), filter: glob })
+      .keys;
   },
 });
 

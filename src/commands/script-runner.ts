@@ -32,7 +32,7 @@ import { PAUSED, type PausedScript, type ScriptHost } from '../scripting/host.ts
 import type { Library } from '../scripting/library.ts';
 import type { CallMode, ScriptLog, ScriptLogLevel, ScriptRun } from '../scripting/script-run.ts';
 import { parseInt64 } from '../values/integer.ts';
-import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Space } from '../values/value.ts';
+import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Namespace } from '../values/value.ts';
 import { Args } from './args.ts';
 import type { DataCommand } from './define.ts';
 import { mustHaveRoom, mustHaveRoomToGoOn } from './capacity.ts';
@@ -95,7 +95,7 @@ export class ScriptRunners {
     this.#entries = new CommandLookup(options.commandOf, options.nodeCommandOf ?? (() => undefined));
   }
 
-  run(view: View, database: Space, script: Script): Reply {
+  run(view: View, database: Namespace, script: Script): Reply {
     const runner = this.#free ?? new ScriptRunner(this.#options, this.#entries);
     this.#free = null;
     try {
@@ -155,7 +155,7 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
     this.#entries = entries;
   }
 
-  run(view: View, database: Space, script: Script): Reply {
+  run(view: View, database: Namespace, script: Script): Reply {
     const { argv, keyCount } = script;
     this.name = script.name;
     this.body = script.body;
@@ -295,7 +295,8 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
     if (entry.spec === null) return this.#callOwn(entry.name, argv);
     if (isOfOtherClass(this.#view, entry.spec, argv)) return CROSS_CLASS;
     this.#view.countsLookups = entry.spec.countsLookups;
-    if (!entry.isWrite) return this.#view.run(entry.spec, this.#args.reset(argv, this.#view.spaceOf(this.#database)));
+    if (!entry.isWrite)
+      return this.#view.run(entry.spec, this.#args.reset(argv, this.#view.namespaceOf(this.#database)));
     return this.#callWrite(entry.spec, argv);
   }
 
@@ -329,7 +330,7 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
     this.#hasWritten = true;
     const savepoint = this.#view.savepoint();
     try {
-      const reply = this.#view.run(spec, this.#args.reset(argv, this.#view.spaceOf(this.#database)));
+      const reply = this.#view.run(spec, this.#args.reset(argv, this.#view.namespaceOf(this.#database)));
       if (reply instanceof ErrorReply) this.#view.rollback(savepoint);
       return reply;
     } catch (error) {

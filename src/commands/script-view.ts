@@ -7,7 +7,7 @@ import type { Random } from '../base/platform.ts';
 import type { ErrorReply, Protocol, Reply } from '../resp/reply.ts';
 import type { LargeCollection } from '../values/collections/large.ts';
 import type { CollectionType } from '../values/collections/types.ts';
-import type { Space, Value } from '../values/value.ts';
+import type { Namespace, Value } from '../values/value.ts';
 import type { Args } from './args.ts';
 import type { DataCommand } from './define.ts';
 import type { EncodingLimits } from './encoding-limits.ts';
@@ -45,12 +45,12 @@ export class ScriptView implements View {
     return this.#view.nowMs;
   }
 
-  nowOf(space: Space, key: string): number {
-    return this.#view.nowOf(space, key);
+  nowOf(namespace: Namespace, key: string): number {
+    return this.#view.nowOf(namespace, key);
   }
 
-  endedUntil(space: Space, key: string): number {
-    return this.#view.endedUntil(space, key);
+  endedUntil(namespace: Namespace, key: string): number {
+    return this.#view.endedUntil(namespace, key);
   }
 
   get ephemeral(): View['ephemeral'] {
@@ -65,8 +65,8 @@ export class ScriptView implements View {
     return this.#view.wallMs;
   }
 
-  wallAheadOf(space: Space, key: string): number {
-    return this.#view.wallAheadOf(space, key);
+  wallAheadOf(namespace: Namespace, key: string): number {
+    return this.#view.wallAheadOf(namespace, key);
   }
 
   get timestamp(): Timestamp {
@@ -81,12 +81,12 @@ export class ScriptView implements View {
     return this.#view.past;
   }
 
-  version(space: Space, key: string): Timestamp {
-    return this.#view.version(space, key);
+  version(namespace: Namespace, key: string): Timestamp {
+    return this.#view.version(namespace, key);
   }
 
-  isUnchanged(space: Space, key: string, version: Timestamp): boolean {
-    return this.#view.isUnchanged(space, key, version);
+  isUnchanged(namespace: Namespace, key: string, version: Timestamp): boolean {
+    return this.#view.isUnchanged(namespace, key, version);
   }
 
   get encodingLimits(): EncodingLimits {
@@ -120,44 +120,44 @@ export class ScriptView implements View {
     return this.#view.firstRunMs;
   }
 
-  find(space: Space, name: string): KeyObject | undefined {
-    return this.#view.find(space, name);
+  find(namespace: Namespace, name: string): KeyObject | undefined {
+    return this.#view.find(namespace, name);
   }
 
-  touch(space: Space, name: string, secondsAgo?: number): boolean {
-    return this.#view.touch(space, name, secondsAgo);
+  touch(namespace: Namespace, name: string, secondsAgo?: number): boolean {
+    return this.#view.touch(namespace, name, secondsAgo);
   }
 
   expect(keys: Parameters<View['expect']>[0]): void {
     this.#view.expect(keys);
   }
 
-  peek(space: Space, name: string): KeyObject | undefined {
-    return this.#view.peek(space, name);
+  peek(namespace: Namespace, name: string): KeyObject | undefined {
+    return this.#view.peek(namespace, name);
   }
 
-  put(space: Space, name: string, value: Value, expiresAtMs: number, forgetsPast?: boolean): void {
-    this.#view.put(space, name, value, expiresAtMs, forgetsPast);
+  put(namespace: Namespace, name: string, value: Value, expiresAtMs: number, forgetsPast?: boolean): void {
+    this.#view.put(namespace, name, value, expiresAtMs, forgetsPast);
   }
 
-  remove(space: Space, name: string): boolean {
-    return this.#view.remove(space, name);
+  remove(namespace: Namespace, name: string): boolean {
+    return this.#view.remove(namespace, name);
   }
 
-  element(space: Space, name: string, element: string): string | undefined {
-    return this.#view.element(space, name, element);
+  element(namespace: Namespace, name: string, element: string): string | undefined {
+    return this.#view.element(namespace, name, element);
   }
 
-  allElements(space: Space, name: string, wanted?: WantedElements): LargeCollection {
-    return this.#view.allElements(space, name, wanted);
+  allElements(namespace: Namespace, name: string, wanted?: WantedElements): LargeCollection {
+    return this.#view.allElements(namespace, name, wanted);
   }
 
-  setElement(space: Space, name: string, element: string, payload: string | undefined): LargeCollection {
-    return this.#view.setElement(space, name, element, payload);
+  setElement(namespace: Namespace, name: string, element: string, payload: string | undefined): LargeCollection {
+    return this.#view.setElement(namespace, name, element, payload);
   }
 
-  setElementState(space: Space, name: string, state: string): LargeCollection {
-    return this.#view.setElementState(space, name, state);
+  setElementState(namespace: Namespace, name: string, state: string): LargeCollection {
+    return this.#view.setElementState(namespace, name, state);
   }
 
   run(command: DataCommand, args: Args): Reply {
@@ -168,17 +168,17 @@ export class ScriptView implements View {
     this.#view.beforeAllKeys();
   }
 
-  randomKey(space: Space): string | undefined {
+  randomKey(namespace: Namespace): string | undefined {
     this.beforeAllKeys();
-    return this.#view.randomKey(space);
+    return this.#view.randomKey(namespace);
   }
 
-  keyCount(space: Space): number {
+  keyCount(namespace: Namespace): number {
     this.beforeAllKeys();
-    return this.#view.keyCount(space);
+    return this.#view.keyCount(namespace);
   }
 
-  expiring(database: Space): { readonly count: number; readonly averageTtlMs: number } {
+  expiring(database: Namespace): { readonly count: number; readonly averageTtlMs: number } {
     this.beforeAllKeys();
     return this.#view.expiring(database);
   }
@@ -188,17 +188,17 @@ export class ScriptView implements View {
     return this.#view.scan(request);
   }
 
-  flush(space: Space | 'all'): void {
+  flush(namespace: Namespace | 'all'): void {
     this.beforeAllKeys();
-    this.#view.flush(space);
+    this.#view.flush(namespace);
   }
 
-  spaceOf(database: number): Space {
-    return this.#view.spaceOf(database);
+  namespaceOf(database: number): Namespace {
+    return this.#view.namespaceOf(database);
   }
 
-  databaseOf(space: Space): number {
-    return this.#view.databaseOf(space);
+  databaseOf(namespace: Namespace): number {
+    return this.#view.databaseOf(namespace);
   }
 
   swap(first: number, second: number): void {
@@ -218,23 +218,23 @@ export class ScriptView implements View {
     this.#view.publish(publication);
   }
 
-  notify(event: KeyEventName, space: Space, name: string): void {
-    this.#view.notify(event, space, name);
+  notify(event: KeyEventName, namespace: Namespace, name: string): void {
+    this.#view.notify(event, namespace, name);
   }
 
   abort(reply: ErrorReply): never {
     return this.#view.abort(reply);
   }
 
-  waitFor(space: Space, name: string, deadlineMs: number): never {
-    return this.#view.waitFor(space, name, deadlineMs);
+  waitFor(namespace: Namespace, name: string, deadlineMs: number): never {
+    return this.#view.waitFor(namespace, name, deadlineMs);
   }
 
   waitForAny(keys: Parameters<View['waitForAny']>[0], type: CollectionType | null, deadlineMs: number): never {
     return this.#view.waitForAny(keys, type, deadlineMs);
   }
 
-  waiterCount(space: Space, name: string): number {
-    return this.#view.waiterCount(space, name);
+  waiterCount(namespace: Namespace, name: string): number {
+    return this.#view.waiterCount(namespace, name);
   }
 }

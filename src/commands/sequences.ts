@@ -20,7 +20,7 @@ import { MapReply, OK, type Reply } from '../resp/reply.ts';
 import { int64 } from '../values/integer.ts';
 import { IDEMPOTENCY_IDS_MAX, IDEMPOTENCY_ID_BYTES_MAX } from '../values/idempotency.ts';
 import { Sequence, type SequenceParameters, allocate, createSequence, hasParameters } from '../values/sequence.ts';
-import { SEQUENCE_SPACE } from '../values/value.ts';
+import { SEQUENCE_NAMESPACE } from '../values/value.ts';
 import type { Args } from './args.ts';
 import { defineCommand, defineContainer } from './define.ts';
 import { after, integer, key, optional, pattern, text } from './grammar.ts';
@@ -50,7 +50,7 @@ const create = defineCommand({
     const parameters = readParameters(args);
     const present = findSequence(view, name);
     if (present !== undefined) return hasParameters(present, parameters) ? OK : fail(SEQUENCE_EXISTS);
-    view.put(SEQUENCE_SPACE, name, createSequence(parameters, view.nowMs), 0);
+    view.put(SEQUENCE_NAMESPACE, name, createSequence(parameters, view.nowMs), 0);
     return OK;
   },
 });
@@ -112,7 +112,7 @@ function take(
   request: { readonly count: bigint | null; readonly id: string | null },
 ): { readonly first: Reply; readonly last: Reply } {
   const sequence = findSequence(view, name) ?? fail(NO_SEQUENCE);
-  const allocation = allocate(sequence, { ...request, nowMs: view.nowOf(SEQUENCE_SPACE, name) });
+  const allocation = allocate(sequence, { ...request, nowMs: view.nowOf(SEQUENCE_NAMESPACE, name) });
   switch (allocation) {
     case 'exhausted':
       return fail(SEQUENCE_EXHAUSTED);
@@ -121,7 +121,7 @@ function take(
     case 'windowFull':
       return fail(idempotencyWindowFull(IDEMPOTENCY_IDS_MAX));
     default:
-      if (allocation.sequence !== sequence) view.put(SEQUENCE_SPACE, name, allocation.sequence, 0);
+      if (allocation.sequence !== sequence) view.put(SEQUENCE_NAMESPACE, name, allocation.sequence, 0);
       return { first: int64(allocation.first) ?? 0, last: int64(allocation.last) ?? 0 };
   }
 }
@@ -159,7 +159,7 @@ const deleteCommand = defineCommand({
   asksEphemeral: alwaysDurable,
   keyUses: [REMOVES],
   args: [key('name')],
-  run: (view, args): Reply => (view.remove(SEQUENCE_SPACE, readName(args)) ? 1 : 0),
+  run: (view, args): Reply => (view.remove(SEQUENCE_NAMESPACE, readName(args)) ? 1 : 0),
 });
 
 const list = defineCommand({
@@ -173,7 +173,7 @@ const list = defineCommand({
   args: [integer('cursor'), optional(after('MATCH', pattern())), optional(after('COUNT', integer('count')))],
   run: (view, args): Reply => {
     const { cursor, count, matches, filter } = readScanOptions(args, false);
-    const page = view.scan({ space: SEQUENCE_SPACE, cursor, count, matches, filter });
+    const page = view.scan({ namespace: SEQUENCE_NAMESPACE, cursor, count, matches, filter });
     return [String(page.next), page.keys];
   },
 });
@@ -193,7 +193,7 @@ function readId(args: Args): string | null {
 }
 
 function findSequence(view: View, name: string): Sequence | undefined {
-  const value = view.find(SEQUENCE_SPACE, name)?.value;
+  const value = view.find(SEQUENCE_NAMESPACE, name)?.value;
   return value instanceof Sequence ? value : undefined;
 }
 

@@ -106,13 +106,13 @@ const set = defineCommand({
     const name = args.key();
     const value = args.value();
     const options = readSetOptions(args);
-    const expiring = { space: args.database, key: name, command: 'KAHUNA.SET' };
+    const expiring = { namespace: args.database, key: name, command: 'KAHUNA.SET' };
     const expiresAtMs = options.ttl === null ? 0 : expiryOf(view, { unit: 'PX', argument: options.ttl }, expiring);
     if (!isAsExpected(view, args, { name, options })) return null;
     const { revision } = view;
     view.put(args.database, name, value, expiresAtMs, options.forgetsPast);
     view.notify('set', args.database, name);
-    if (options.ttl !== null) notifyExpiry(view, { space: args.database, key: name }, expiresAtMs);
+    if (options.ttl !== null) notifyExpiry(view, { namespace: args.database, key: name }, expiresAtMs);
     if (options.presence === 'NX' && options.ttl !== null) grantByKey(view, name, expiresAtMs);
     return revision;
   },
@@ -170,7 +170,7 @@ const history = defineCommand({
           ['timestamp', version],
           ['kind', value === undefined ? 'deleted' : 'value'],
           ['value', value === undefined ? null : toReply(asString(value))],
-          ['expires-at', expiresAtMs === 0 ? -1 : toWall(view, expiresAtMs, { space: args.database, key: name })],
+          ['expires-at', expiresAtMs === 0 ? -1 : toWall(view, expiresAtMs, { namespace: args.database, key: name })],
         ]),
     );
   },
@@ -204,7 +204,7 @@ const scan = defineCommand({
     const start: string = prefix;
     const matches = (name: string): boolean => name.startsWith(start);
     const filter = `${start.replace(/[*?[\\]/g, '\\$&')}*`;
-    const request = { space: args.database, cursor, count: count ?? HISTORY_COUNT_DEFAULT, matches, filter };
+    const request = { namespace: args.database, cursor, count: count ?? HISTORY_COUNT_DEFAULT, matches, filter };
     const page = at === null ? view.scan(request) : view.past.scanAt(request, at);
     return [String(page.next), page.keys];
   },

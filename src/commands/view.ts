@@ -10,7 +10,7 @@ import type { ErrorReply, Protocol, Reply } from '../resp/reply.ts';
 import type { LargeCollection } from '../values/collections/large.ts';
 import type { WantedRange } from '../values/collections/name-ranges.ts';
 import type { CollectionType } from '../values/collections/types.ts';
-import type { Space, Value } from '../values/value.ts';
+import type { Namespace, Value } from '../values/value.ts';
 import type { Args } from './args.ts';
 import type { DataCommand } from './define.ts';
 import type { EncodingLimits } from './encoding-limits.ts';
@@ -54,11 +54,11 @@ export interface View {
    * The same in the partition of this key, which was looked up before: for times that its value tells. Clocks differ, and `nowMs` of several
    * partitions is the latest.
    */
-  nowOf(space: Space, key: string): number;
+  nowOf(namespace: Namespace, key: string): number;
   /** Time since 1970 as clients know it, in ms. `nowMs` may differ from it by hours: it never steps. */
   readonly wallMs: number;
   /** `wallMs` less the time of the key's partition, by which the key expires (expiry-time.ts). */
-  wallAheadOf(space: Space, key: string): number;
+  wallAheadOf(namespace: Namespace, key: string): number;
   /** Commit timestamp that a change made now will carry; in a transaction across partitions only nearly. */
   readonly timestamp: Timestamp;
   /** The same, exactly; 0 if it is not known before the commit. */
@@ -80,48 +80,48 @@ export interface View {
    * The live key, or undefined if absent or expired (an expired one is deleted by this call). Counts as an access, unless
    * the client asked for CLIENT NO-TOUCH.
    */
-  find(space: Space, key: string): KeyObject | undefined;
+  find(namespace: Namespace, key: string): KeyObject | undefined;
   /** Like `find`, without counting as an access (TTL, OBJECT, TYPE …: Redis's LOOKUP_NOTOUCH). */
-  peek(space: Space, key: string): KeyObject | undefined;
+  peek(namespace: Namespace, key: string): KeyObject | undefined;
   /**
    * Counts as an access to the key, now or some seconds ago, whatever CLIENT NO-TOUCH says; false if there is no live
    * key.
    */
-  touch(space: Space, key: string, secondsAgo?: number): boolean;
+  touch(namespace: Namespace, key: string, secondsAgo?: number): boolean;
   /** These keys, all different, will be looked up: if they must be fetched from other nodes, they are fetched together. */
-  expect(keys: () => readonly { readonly space: Space; readonly key: string }[]): void;
+  expect(keys: () => readonly { readonly namespace: Namespace; readonly key: string }[]): void;
   /** The version that WATCH remembers, for `isUnchanged`: the last change of a live key, or a moment since which the key is absent. */
-  version(space: Space, key: string): Timestamp;
+  version(namespace: Namespace, key: string): Timestamp;
   /** False if the key has changed since `version` was asked for, also from absent over present to absent. */
-  isUnchanged(space: Space, key: string, version: Timestamp): boolean;
+  isUnchanged(namespace: Namespace, key: string, version: Timestamp): boolean;
   /**
    * Creates or replaces the key. A collection that is not small becomes a large one. `expiresAtMs` 0 = no expiry; a
    * time not after `nowMs` deletes the key at once. `forgetsPast`: what the key was before is not kept for readers of
    * the past, unless history is held.
    */
-  put(space: Space, key: string, value: Value, expiresAtMs: number, forgetsPast?: boolean): void;
+  put(namespace: Namespace, key: string, value: Value, expiresAtMs: number, forgetsPast?: boolean): void;
   /** Deletes the key; false if there was none. */
-  remove(space: Space, key: string): boolean;
+  remove(namespace: Namespace, key: string): boolean;
 
   // Large collections: commands use Elements (elements.ts), which treats small ones alike. The key must hold a large
   // one.
 
   /** The payload of an element; undefined if there is none, or if it has ended. */
-  element(space: Space, key: string, name: string): string | undefined;
+  element(namespace: Namespace, key: string, name: string): string | undefined;
   /** The collection with all of its elements in memory, or what else is wanted. Its index may still have to be built. */
-  allElements(space: Space, key: string, wanted?: WantedElements): LargeCollection;
+  allElements(namespace: Namespace, key: string, wanted?: WantedElements): LargeCollection;
   /**
    * Elements that end at or before this time may still be in a large collection: they count as absent. 0: there are
    * none. Time that passes within a transaction over partitions ends nothing.
    */
-  endedUntil(space: Space, key: string): number;
+  endedUntil(namespace: Namespace, key: string): number;
   /**
    * Sets an element, or removes it (undefined). Returns the collection as it is now. It may be left empty: then the
    * caller removes the key.
    */
-  setElement(space: Space, key: string, name: string, payload: string | undefined): LargeCollection;
+  setElement(namespace: Namespace, key: string, name: string, payload: string | undefined): LargeCollection;
   /** Sets the state of the collection. */
-  setElementState(space: Space, key: string, state: string): LargeCollection;
+  setElementState(namespace: Namespace, key: string, state: string): LargeCollection;
 
   /**
    * Scripts and EXEC call it before a command that reads or changes all keys. It ends the evaluation if the view does not cover
@@ -129,22 +129,22 @@ export interface View {
    */
   beforeAllKeys(): void;
   /** Some live key of the space, each about as likely as any other; undefined if there is none. */
-  randomKey(space: Space): string | undefined;
+  randomKey(namespace: Namespace): string | undefined;
 
   /** Live and not yet collected keys in the database, as DBSIZE counts. */
-  keyCount(space: Space): number;
+  keyCount(namespace: Namespace): number;
   /** The number of keys with an expiry, and their average time to live in ms, from a sample. */
-  expiring(database: Space): { readonly count: number; readonly averageTtlMs: number };
+  expiring(database: Namespace): { readonly count: number; readonly averageTtlMs: number };
   /** Keys of a space in scan order; see ScanRequest. */
   scan(request: ScanRequest): ScanPage;
   /** The space that holds the keys of a database, by the database's number. It stays the same during an evaluation until `swap`. */
-  spaceOf(database: number): Space;
+  namespaceOf(database: number): Namespace;
   /** The number of the database whose keys the space holds. */
-  databaseOf(space: Space): number;
+  databaseOf(namespace: Namespace): number;
   /** Exchanges what two database numbers mean. O(1). */
   swap(first: number, second: number): void;
   /** Deletes all keys of one database, or of all sixteen. O(1). Locks and sequences stay. */
-  flush(space: Space | 'all'): void;
+  flush(namespace: Namespace | 'all'): void;
 
   /**
    * Runs a command of EXEC or of a script; `through`: the view that the command sees. In a transaction across
@@ -169,18 +169,18 @@ export interface View {
    * Tells subscribers what has happened to a key (key-events.ts), as `publish` does. Costs one comparison while nobody
    * wants such events. The view itself names `new`, `expired` and `keymiss`.
    */
-  notify(event: KeyEventName, space: Space, key: string): void;
+  notify(event: KeyEventName, namespace: Namespace, key: string): void;
   /** Ends the whole request with this error, EXEC and scripts included: nothing of it is applied. */
   abort(reply: ErrorReply): never;
 
   /** Parks the command until `key` changes or `deadlineMs` (partition time) passes, then evaluates it again. */
-  waitFor(space: Space, key: string, deadlineMs: number): never;
+  waitFor(namespace: Namespace, key: string, deadlineMs: number): never;
   /**
    * The same until one of these keys, which are all different, holds a collection of this type; null: until any change.
    * `group`: see Wait. A view that evaluates the command again at each change needs no such hint.
    */
   waitForAny(
-    keys: readonly { readonly space: Space; readonly key: string }[],
+    keys: readonly { readonly namespace: Namespace; readonly key: string }[],
     type: CollectionType | null,
     deadlineMs: number,
     group?: string,
@@ -197,7 +197,7 @@ export interface View {
   /** `nowMs` of the first evaluation of this request; relative waits count from it. Equals `nowMs` while `waits` is 0. */
   readonly firstRunMs: number;
   /** Number of requests that wait for the key; of those that came before this one, if it has waited for it itself. */
-  waiterCount(space: Space, key: string): number;
+  waiterCount(namespace: Namespace, key: string): number;
 }
 
 export interface DiskView {
@@ -250,11 +250,11 @@ export interface PastKey {
  */
 export interface PastView {
   /** The key as it was at a moment: undefined if it was absent, or had expired by then. */
-  keyAt(space: Space, key: string, at: Timestamp): PastKey | undefined;
+  keyAt(namespace: Namespace, key: string, at: Timestamp): PastKey | undefined;
   /** The version that was committed at exactly this timestamp; undefined if none was. */
-  revision(space: Space, key: string, revision: Timestamp): PastKey | undefined;
+  revision(namespace: Namespace, key: string, revision: Timestamp): PastKey | undefined;
   /** Versions of the key that are kept, the newest first, deletions among them; at most `count`. */
-  history(space: Space, key: string, count: number): readonly PastKey[];
+  history(namespace: Namespace, key: string, count: number): readonly PastKey[];
   /** As `View.scan`, for the keys that existed at a moment. */
   scanAt(request: ScanRequest, at: Timestamp): ScanPage;
   /** Oldest moment that can be read of every key. */
@@ -264,7 +264,7 @@ export interface PastView {
 export type Savepoint = { readonly opaque: 'savepoint' };
 
 export interface ScanRequest {
-  readonly space: Space;
+  readonly namespace: Namespace;
   /** 0n starts; otherwise what an earlier page returned as `next`. */
   readonly cursor: bigint;
   /** Keys to look at, at least 1; Infinity for all. */

@@ -13,12 +13,12 @@ import type { Intent } from '../partition/records/transaction-messages.ts';
 import { decodeRecordKey, isKeyRecord } from '../storage/data/keys.ts';
 import { openRecord } from '../storage/data/records.ts';
 import { decodeKeyRecord } from '../values/codec.ts';
-import { TRANSACTION_SPACE } from '../values/value.ts';
+import { TRANSACTION_NAMESPACE } from '../values/value.ts';
 
 /** Keys that are kept of each transaction, so that an operator can recognise it. */
 export const KEYS_SHOWN = 5;
 /** In a record key (storage/data/keys.ts). */
-const SPACE_AT = 2;
+const NAMESPACE_AT = 2;
 
 export interface Commit {
   readonly timestamp: Timestamp;
@@ -41,7 +41,7 @@ export class LoggedOutcomes {
     let changed: Map<Timestamp, string[]> | undefined;
     const keysAt = (timestamp: Timestamp): readonly string[] => (changed ??= changedKeys(entry)).get(timestamp) ?? [];
     for (const { key, sealed, timestamp } of entry.records) {
-      if (key[SPACE_AT] !== TRANSACTION_SPACE || !isKeyRecord(key)) continue;
+      if (key[NAMESPACE_AT] !== TRANSACTION_NAMESPACE || !isKeyRecord(key)) continue;
       const [, kind, name = ''] = /^\{\d+\}([pd])(.+)$/.exec(decodeRecordKey(key).key) ?? [];
       if (sealed === null) {
         if (kind === 'p') this.#resolved(name, { entry, timestamp, keys: keysAt(timestamp) });
@@ -81,7 +81,7 @@ export class LoggedOutcomes {
 function changedKeys({ records }: DecodedEntry): Map<Timestamp, string[]> {
   const changed = new Map<Timestamp, string[]>();
   for (const { key, timestamp } of records) {
-    if ((key[SPACE_AT] ?? 0) >= TRANSACTION_SPACE || !isKeyRecord(key)) continue;
+    if ((key[NAMESPACE_AT] ?? 0) >= TRANSACTION_NAMESPACE || !isKeyRecord(key)) continue;
     const keys = changed.get(timestamp) ?? [];
     keys.push(decodeRecordKey(key).key);
     changed.set(timestamp, keys);

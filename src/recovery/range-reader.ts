@@ -27,7 +27,7 @@ import { decodeKeyRecord } from '../values/codec.ts';
 import { endOf, valueOf } from '../values/collections/ends.ts';
 import { LargeCollection } from '../values/collections/large.ts';
 import { PagedString } from '../values/string.ts';
-import { DATABASE_COUNT, SEQUENCE_SPACE, type Space } from '../values/value.ts';
+import { DATABASE_COUNT, SEQUENCE_NAMESPACE, type Namespace } from '../values/value.ts';
 import type { WholeObject } from '../values/whole.ts';
 
 const RECORDS_PER_READ = 256;
@@ -49,32 +49,32 @@ export class RangeReader {
   /** By space: records up to this timestamp are dead. */
   readonly #flushedAt: number[];
   /** By the number of the database. */
-  readonly #spaces: readonly Space[];
+  readonly #namespaces: readonly Namespace[];
   readonly #writes = new Map<string, KeyWrite>();
 
   constructor(source: RangeSource) {
     this.#source = source;
     this.#flushedAt = [...source.state.flushedAt];
-    let { spaces } = source.state.databases;
+    let { namespaces } = source.state.databases;
     for (const write of source.writes) {
       const change = isWhole(write) ? mustExist(wholeChangeOf(write.key), 'a prepared change was checked') : null;
       if (change === null) {
         if (hasSlot(source.slots, slotOfKey(write.key))) this.#writes.set(idOf(write), write);
-      } else if (change.kind === 'swap') spaces = exchanged(spaces, change);
+      } else if (change.kind === 'swap') namespaces = exchanged(namespaces, change);
       else {
-        const flushed = spaces.filter((_, database) => change.what === 'all' || change.what === database);
-        for (const space of flushed) this.#flushedAt[space] = Number.POSITIVE_INFINITY;
+        const flushed = namespaces.filter((_, database) => change.what === 'all' || change.what === database);
+        for (const namespace of flushed) this.#flushedAt[namespace] = Number.POSITIVE_INFINITY;
       }
     }
-    this.#spaces = spaces;
+    this.#namespaces = namespaces;
   }
 
   async *entries(): AsyncGenerator<Entry> {
     const { slots } = this.#source;
     for (let slot = slots.first; slot <= slots.last; ) slot = yield* this.#keysFrom(slot);
-    for (const { space, key, object, elements } of this.#writes.values()) {
+    for (const { namespace, key, object, elements } of this.#writes.values()) {
       if (object !== null && elements === undefined)
-        yield* this.#value({ slot: slotOfKey(key), space, key, part: '' }, object);
+        yield* this.#value({ slot: slotOfKey(key), namespace, key, part: '' }, object);
     }
   }
 
@@ -84,10 +84,10 @@ export class RangeReader {
     let slot = first;
     try {
       for await (const [recordKey, sealed] of this.#records({ start: slotStart(first), end: keysEnd(slots.last) })) {
-        const { space, key, kind } = decodeRecordKey(recordKey);
+        const { namespace, key, kind } = decodeRecordKey(recordKey);
         slot = slotOfRecord(recordKey);
-        if (space > SEQUENCE_SPACE) return slot + 1;
-        const name = { slot, space, key, part: '' };
+        if (namespace > SEQUENCE_NAMESPACE) return slot + 1;
+        const name = { slot, namespace, key, part: '' };
         if (kind === 'key' && isInBackup(name)) yield* this.#key(name, [recordKey, sealed]);
       }
       return slots.last + 1;
@@ -103,7 +103,7 @@ export class RangeReader {
     if (write !== undefined && write.elements === undefined) return;
     try {
       const { timestamp, payload } = openRecord(recordKey, sealed);
-      if (timestamp <= (this.#flushedAt[name.space] ?? 0)) return;
+      if (timestamp <= (this.#flushedAt[name.namespace] ?? 0)) return;
       const { expiresAtMs, value = await this.#longValue(name) } = decodeKeyRecord(payload);
       if (value instanceof LargeCollection) await this.#mustBeIntact(name.slot, value);
       yield* this.#value(name, write?.object ?? { value, expiresAtMs });
@@ -119,13 +119,13 @@ export class RangeReader {
     for await (const [recordKey, sealed] of this.#records(elementRange(slot, id))) openRecord(recordKey, sealed);
   }
 
-  async #longValue({ space, key }: EntryName): Promise<WholeObject['value']> {
-    return mustExist(await this.#source.reader.readLongKey(space, key), 'nothing changes the copy').value;
+  async #longValue({ namespace, key }: EntryName): Promise<WholeObject['value']> {
+    return mustExist(await this.#source.reader.readLongKey(namespace, key), 'nothing changes the copy').value;
   }
 
   /** The head of a key, and the pieces of a long string. */
   *#value(name: EntryName, { value, expiresAtMs }: WholeObject): Generator<Entry> {
-    const database = name.space < DATABASE_COUNT ? this.#spaces.indexOf(name.space) : name.space;
+    const database = name.namespace < DATABASE_COUNT ? this.#namespaces.indexOf(name.namespace) : name.namespace;
     const isLong = value instanceof PagedString;
     yield entryOf(name, headOf({ value: isLong ? undefined : value, expiresAtMs }, database, this.#source.wallAheadMs));
     if (isLong) for (const [i, page] of value.pages.entries()) yield entryOf(name, pieceOf(page), u32Text(i));
@@ -161,8 +161,8 @@ export class RangeReader {
   }
 }
 
-function idOf({ space, key }: Pick<EntryName, 'space' | 'key'>): string {
-  return `${space} ${key}`;
+function idOf({ namespace, key }: Pick<EntryName, 'namespace' | 'key'>): string {
+  return `${namespace} ${key}`;
 }
 
 function entryOf(name: EntryName, content: Content, part = ''): Entry {

@@ -25,7 +25,7 @@ import { readOpenTransactions } from '../partition/records/open-transactions.ts'
 import { METADATA_SLOT } from '../storage/data/keys.ts';
 import type { LogIdentity } from '../storage/log/types.ts';
 import { allocate, Sequence } from '../values/sequence.ts';
-import { SEQUENCE_SPACE } from '../values/value.ts';
+import { SEQUENCE_NAMESPACE } from '../values/value.ts';
 import { differentClusters, membersOf, mustShareHistory, type Outline, outlineOf } from './old-cluster.ts';
 import { RangeReader } from './range-reader.ts';
 import { chooseRanges, type Range } from './ranges.ts';
@@ -171,8 +171,8 @@ async function copyRanges({ members, ranges, unusable }: Found, options: Salvage
   };
 }
 
-function isExhaustedSequence({ space, body }: Entry): boolean {
-  const content = space === SEQUENCE_SPACE ? decodeContent(body) : null;
+function isExhaustedSequence({ namespace, body }: Entry): boolean {
+  const content = namespace === SEQUENCE_NAMESPACE ? decodeContent(body) : null;
   if (content?.kind !== 'whole' || !(content.value instanceof Sequence)) return false;
   return allocate(content.value, { count: null, id: null, nowMs: 0 }) === 'exhausted';
 }

@@ -20,7 +20,7 @@ import { METADATA_SLOT } from '../storage/data/keys.ts';
 /** Tokens stay exact for 9,000 recoveries. */
 const BLOCKS_SKIPPED = 1_000;
 /** Where cluster/metadata/shared-text.ts keeps the generation, which fits into one piece. */
-const TEXT_SPACE = 1;
+const TEXT_NAMESPACE = 1;
 const PIECE_KEY = `${generationSpecs.name}/0`;
 
 /** `newest`: the greatest timestamp that a survivor has. */
@@ -37,8 +37,8 @@ export function ephemeralTokenFloor(generation: string): number {
 export function generationEntries(floor: number): readonly Entry[] {
   const generation: Generation = { ...decodeGeneration(''), tokensAfter: floor, tokensUpTo: floor };
   const entryOf = (key: string, value: string): Entry => {
-    const body = encodeContent({ kind: 'whole', database: TEXT_SPACE, expiresAtMs: 0, value });
-    return { slot: METADATA_SLOT, space: TEXT_SPACE, key, part: '', body };
+    const body = encodeContent({ kind: 'whole', database: TEXT_NAMESPACE, expiresAtMs: 0, value });
+    return { slot: METADATA_SLOT, namespace: TEXT_NAMESPACE, key, part: '', body };
   };
   // Revision 1, of one piece. A node reads the pieces as soon as it sees the revision, so that comes last.
   return [entryOf(PIECE_KEY, JSON.stringify(generation)), entryOf(generationSpecs.name, '1 1')];

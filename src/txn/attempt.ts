@@ -121,15 +121,15 @@ export class KeySet {
     for (const name of names) this.add(name);
   }
 
-  add({ space, key }: KeyName): void {
-    if (this.#known.get(space, key) === true) return;
-    this.#known.set(space, key, true);
-    this.names.push({ space, key });
+  add({ namespace, key }: KeyName): void {
+    if (this.#known.get(namespace, key) === true) return;
+    this.#known.set(namespace, key, true);
+    this.names.push({ namespace, key });
   }
 }
 
 /** The order in which every transaction locks the keys of a partition. */
 export function byKey(a: KeyName, b: KeyName): number {
-  if (a.space !== b.space) return a.space - b.space;
+  if (a.namespace !== b.namespace) return a.namespace - b.namespace;
   return a.key < b.key ? -1 : Number(a.key > b.key);
 }

@@ -18,7 +18,7 @@ import type { InSteps } from '../base/in-steps.ts';
 import { Args } from '../commands/args.ts';
 import type { CommandGroup, DataCommand, PerKey } from '../commands/define.ts';
 import { dataCommandsByName } from '../commands/index.ts';
-import { keyIndices, keySpace, withOneKey } from '../commands/key-indices.ts';
+import { keyIndices, keyNamespace, withOneKey } from '../commands/key-indices.ts';
 import { isKeyEvent } from '../commands/publication.ts';
 import { takeSteps, Unfinished } from '../commands/steps.ts';
 import { NotResident, type View } from '../commands/view.ts';
@@ -145,10 +145,10 @@ export class CallsElsewhere implements Elsewhere {
       });
       return;
     }
-    const changes = writes.map(({ space, key, object, elements }) => {
-      const before = written[names.findIndex((name) => isSameName(name, { space, key }))];
+    const changes = writes.map(({ namespace, key, object, elements }) => {
+      const before = written[names.findIndex((name) => isSameName(name, { namespace, key }))];
       return {
-        space,
+        namespace,
         key,
         written: {
           object,
@@ -180,13 +180,13 @@ export class CallsElsewhere implements Elsewhere {
     if (!GROUPS.has(command.group) || HEAD_IS_ENOUGH.has(command.name) || command.hiddenKeys.length > 0) return [];
     // The key in the other database is not among those that are sent along, and a swap may have changed its number.
     if (command.name === 'MOVE' || (command.name === 'COPY' && argv.length > COPY_WORDS_WITHOUT_DB_MAX)) return [];
-    const space = keySpace(command, database);
+    const namespace = keyNamespace(command, database);
     const names: KeyName[] = [];
     for (const i of keyIndices(command, argv)) {
       const key = mustExist(argv[i], 'a key is an argument').toString('latin1');
-      if (!names.some((name) => name.key === key)) names.push({ space, key });
+      if (!names.some((name) => name.key === key)) names.push({ namespace, key });
     }
-    return names.some((name) => this.#view.holdsHead(name.space, name.key)) ? names : [];
+    return names.some((name) => this.#view.holdsHead(name.namespace, name.key)) ? names : [];
   }
 
   #isOfOnePartition(names: readonly KeyName[]): boolean {
@@ -240,7 +240,7 @@ export class CallsElsewhere implements Elsewhere {
     const calls = [copied(first)];
     for (let next = at + 1; at !== -1 && next < this.#calls.length && calls.length < CALLS_AT_ONCE_MAX; next++) {
       const { command, argv, database } = mustExist(this.#calls[next], 'a command is left');
-      const sent = { name: command.name, argv, database: this.#view.spaceOf(database) };
+      const sent = { name: command.name, argv, database: this.#view.namespaceOf(database) };
       const own = this.#elementKeys(command, sent);
       const isAlong =
         own.length > 0 && this.#isOfOnePartition([...names, ...own]) && own.every((name) => this.#view.has(name));
@@ -361,7 +361,7 @@ function isSameChange(name: KeyName, a: Written | null = null, b: Written | null
 }
 
 function isSameName(a: KeyName, b: KeyName): boolean {
-  return a.space === b.space && a.key === b.key;
+  return a.namespace === b.namespace && a.key === b.key;
 }
 
 /** The words of a script's call are valid during the call only. */

@@ -40,7 +40,7 @@ import { wholeKey } from '../partition/records/open-transactions.ts';
 import { INTERNAL_ERROR, tryAgain } from '../resp/errors.ts';
 import { isElsewhere } from '../resp/key-elsewhere.ts';
 import { ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';
-import { TRANSACTION_SPACE } from '../values/value.ts';
+import { TRANSACTION_NAMESPACE } from '../values/value.ts';
 import { AllKeysAttempt } from './all-keys/attempt.ts';
 import { AllKeysNeeded } from './all-keys/ends.ts';
 import { type Attempt, KeySet } from './attempt.ts';
@@ -73,7 +73,7 @@ interface Try {
 }
 
 /** The partition of this key gives the time to scripts that name no key. */
-const ANY_KEY: KeyName = { space: 0, key: '' };
+const ANY_KEY: KeyName = { namespace: 0, key: '' };
 
 /** Later attempts of a request that waits know this of the first one. */
 interface FirstAttempt {
@@ -190,7 +190,10 @@ export class Coordinator {
     try {
       const done = await this.#again(request, ({ count }) => {
         const { wholes } = this.#participants;
-        const names = wholes.map((partition) => ({ space: TRANSACTION_SPACE, key: wholeKey(partition, whole) }));
+        const names = wholes.map((partition) => ({
+          namespace: TRANSACTION_NAMESPACE,
+          key: wholeKey(partition, whole),
+        }));
         const attempt = this.#begin(request, new KeySet(names), { sinceMs });
         return this.#changeWhole(attempt, names, count > 0);
       });

@@ -3,7 +3,7 @@ import { mustExist, AssertionFailure } from '../base/assert.ts';
 import type { Logger } from '../base/log.ts';
 import { isPauseDue } from '../base/pause.ts';
 import { Args } from '../commands/args.ts';
-import { keyIndices, keySpace } from '../commands/key-indices.ts';
+import { keyIndices, keyNamespace } from '../commands/key-indices.ts';
 import { takeSteps, Unfinished } from '../commands/steps.ts';
 import type { View } from '../commands/view.ts';
 import { RequestAborted, WaitForKeys } from '../partition/evaluate/evaluation-ends.ts';
@@ -136,13 +136,13 @@ export function callsOf({ call, transaction }: Evaluated): readonly JobCall[] {
 export function declaredKeys(request: Evaluated): readonly KeyName[] {
   const names: KeyName[] = [];
   for (const { command, argv, database } of callsOf(request)) {
-    const space = keySpace(command, database);
+    const namespace = keyNamespace(command, database);
     for (const i of keyIndices(command, argv)) {
-      names.push({ space, key: mustExist(argv[i], 'a key is an argument').toString('latin1') });
+      names.push({ namespace, key: mustExist(argv[i], 'a key is an argument').toString('latin1') });
     }
   }
   for (const { database, key } of request.transaction?.watched ?? []) {
-    names.push({ space: database, key: key.toString('latin1') });
+    names.push({ namespace: database, key: key.toString('latin1') });
   }
   return names;
 }

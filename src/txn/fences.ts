@@ -10,7 +10,7 @@ import type { Logger } from '../base/log.ts';
 import type { JobCall } from '../partition/evaluate/job.ts';
 import type { KeyName } from '../partition/records/key-locks.ts';
 import { ErrorReply } from '../resp/reply.ts';
-import { LOCK_SPACE } from '../values/value.ts';
+import { LOCK_NAMESPACE } from '../values/value.ts';
 import { KeySet } from './attempt.ts';
 import { declaredKeys, evaluateAtOnce } from './evaluate.ts';
 import type { TransactionView } from './transaction-view.ts';
@@ -31,9 +31,9 @@ export class Fences {
   note(call: JobCall): void {
     const isFence = call.command.name === 'KAHUNA.FENCE';
     if (/^%?(EVAL|FCALL)/.test(call.command.name)) this.#hasScript = true;
-    for (const { space, key } of declaredKeys({ call, transaction: null })) {
+    for (const { namespace, key } of declaredKeys({ call, transaction: null })) {
       if (isFence) this.#noteFence(call, key);
-      else if (space === LOCK_SPACE) this.#shown.add(key);
+      else if (namespace === LOCK_NAMESPACE) this.#shown.add(key);
     }
   }
 
@@ -48,9 +48,9 @@ export class Fences {
    */
   renewable(writes: readonly KeyName[]): (name: KeyName) => boolean {
     if (this.#calls.size === 0 || this.#hasScript) return () => false;
-    const written = new Set(writes.filter(({ space }) => space === LOCK_SPACE).map(({ key }) => key));
-    return ({ space, key }) =>
-      space === LOCK_SPACE && this.#calls.has(key) && !this.#shown.has(key) && !written.has(key);
+    const written = new Set(writes.filter(({ namespace }) => namespace === LOCK_NAMESPACE).map(({ key }) => key));
+    return ({ namespace, key }) =>
+      namespace === LOCK_NAMESPACE && this.#calls.has(key) && !this.#shown.has(key) && !written.has(key);
   }
 
   /** The names of the fenced locks. */

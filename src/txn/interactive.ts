@@ -35,7 +35,7 @@ import { steady } from '../partition/wall-time.ts';
 import { conflict, genericError, TRANSACTION_READ_ONLY } from '../resp/errors.ts';
 import { isElsewhere } from '../resp/key-elsewhere.ts';
 import { ErrorReply, type Protocol, type Reply, ReplyError } from '../resp/reply.ts';
-import { LOCK_SPACE } from '../values/value.ts';
+import { LOCK_NAMESPACE } from '../values/value.ts';
 import { type Attempt, KeySet } from './attempt.ts';
 import { CallsElsewhere } from './calls-elsewhere.ts';
 import { declaredKeys, evaluate } from './evaluate.ts';
@@ -66,7 +66,7 @@ export interface TransactionStatus extends TransactionOptions {
 }
 
 const EXPIRED = conflict('the transaction has passed its deadline and was rolled back; begin a new one');
-const ANY_KEY: KeyName = { space: 0, key: '' };
+const ANY_KEY: KeyName = { namespace: 0, key: '' };
 
 export class InteractiveTransaction {
   readonly #participants: Participants;
@@ -176,7 +176,7 @@ export class InteractiveTransaction {
       }
       const names = new KeySet(declaredKeys({ call, transaction: null }).filter((name) => !view.has(name)));
       const [missing] = evaluation.missing;
-      if (missing?.space !== ANY_KEY.space || missing.key !== '' || names.names.length === 0) {
+      if (missing?.namespace !== ANY_KEY.namespace || missing.key !== '' || names.names.length === 0) {
         names.addAll(evaluation.missing);
       }
       if (!(await this.#fetch(names.names))) {
@@ -307,7 +307,7 @@ export class InteractiveTransaction {
     const attempt = this.#steps.begin(view, { sessionMark, deadlineMs, isConfirmed: true });
     const isRenewable = this.#fences.renewable(writes);
     const isUnchanged = (read: KeyCheck): boolean =>
-      isRenewable(read) || view.isUnchanged(read.space, read.key, read.version);
+      isRenewable(read) || view.isUnchanged(read.namespace, read.key, read.version);
     const isLocked = await this.#steps.lockInOrder(attempt, new KeySet([...reads, ...writes]).names);
     if (!isLocked || !reads.every(isUnchanged) || this.#fences.broken(view, this.#participants.log) !== null) {
       this.#steps.release(attempt);
@@ -338,8 +338,9 @@ export class InteractiveTransaction {
    * The present versions of locks that the transaction has read, for validation; or the error that prevents the commit.
    */
   async #guards(writes: readonly KeyWrite[]): Promise<readonly KeyCheck[] | ErrorReply> {
-    const isWritten = (name: string): boolean => writes.some(({ space, key }) => space === LOCK_SPACE && key === name);
-    const names = this.#view.reads().filter(({ space, key }) => space === LOCK_SPACE && !isWritten(key));
+    const isWritten = (name: string): boolean =>
+      writes.some(({ namespace, key }) => namespace === LOCK_NAMESPACE && key === name);
+    const names = this.#view.reads().filter(({ namespace, key }) => namespace === LOCK_NAMESPACE && !isWritten(key));
     if (names.length === 0) return [];
     const view = await this.#readAgain(names);
     const fenced = new Set(this.#fences.names.map(({ key }) => key));

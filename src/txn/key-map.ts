@@ -1,18 +1,18 @@
 /** A map by key. Each space has a map of its own, so a lookup does not have to build a combined name. */
-import type { Space } from '../values/value.ts';
+import type { Namespace } from '../values/value.ts';
 
 export class KeyMap<T> {
-  readonly #spaces: (Map<string, T> | undefined)[] = [];
+  readonly #namespaces: (Map<string, T> | undefined)[] = [];
 
-  get(space: Space, key: string): T | undefined {
-    return this.#spaces[space]?.get(key);
+  get(namespace: Namespace, key: string): T | undefined {
+    return this.#namespaces[namespace]?.get(key);
   }
 
-  set(space: Space, key: string, value: T): void {
-    let own = this.#spaces[space];
+  set(namespace: Namespace, key: string, value: T): void {
+    let own = this.#namespaces[namespace];
     if (own === undefined) {
       own = new Map();
-      this.#spaces[space] = own;
+      this.#namespaces[namespace] = own;
     }
     own.set(key, value);
   }

@@ -135,13 +135,13 @@ export class MomentReads {
   }
 
   /** As many keys as requested. If all are requested, the page continues into the next partitions. */
-  async #page(at: Timestamp, { space, cursor, count, type }: PageRequest, options: StepOptions): Promise<ScanPage> {
+  async #page(at: Timestamp, { namespace, cursor, count, type }: PageRequest, options: StepOptions): Promise<ScanPage> {
     const keys: string[] = [];
     let next = cursor;
     let left = count;
     do {
       const looked = Math.min(left, PAGE_KEYS_MAX);
-      const payload = encodePageAt({ at, space, type: type ?? 0, count: looked, cursor: next });
+      const payload = encodePageAt({ at, namespace, type: type ?? 0, count: looked, cursor: next });
       const group = this.#groupOfCursor(next);
       const page = answered(await this.#participants.step(group, pageAtSpec, payload, options), decodeFound);
       keys.push(...page.keys);

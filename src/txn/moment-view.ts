@@ -31,11 +31,11 @@ import { type ErrorReply, type Protocol, type Reply, ReplyError } from '../resp/
 import { fitted, LargeCollection } from '../values/collections/large.ts';
 import type { CollectionType } from '../values/collections/types.ts';
 import { residentBytes } from '../values/memory.ts';
-import type { Space, Value } from '../values/value.ts';
+import type { Namespace, Value } from '../values/value.ts';
 import { NotFetched } from './transaction-view.ts';
 
 /** A request for the keys that a space had at the moment, starting at a cursor. */
-export type PageRequest = Pick<ScanRequest, 'space' | 'cursor' | 'count' | 'type'>;
+export type PageRequest = Pick<ScanRequest, 'namespace' | 'cursor' | 'count' | 'type'>;
 
 export class PageNotFetched extends NotResident {
   override readonly kind = 'page';
@@ -81,9 +81,9 @@ export class MomentView implements View {
   // -------------------------------------------------------------------------------------------------------------
   // For MomentReads
 
-  fetched({ space, key }: KeyName, object: ObjectAt): void {
+  fetched({ namespace, key }: KeyName, object: ObjectAt): void {
     const held = object === null ? null : { ...object, value: fitted(object.value, this.random) };
-    this.#objects.set(nameOf(space, key), held);
+    this.#objects.set(nameOf(namespace, key), held);
   }
 
   fetchedPage(request: PageRequest, page: ScanPage): void {
@@ -132,9 +132,9 @@ export class MomentView implements View {
     return this.nowMs;
   }
 
-  find(space: Space, key: string): KeyObject | undefined {
-    const name = nameOf(space, key);
-    if (!this.#objects.has(name)) throw new NotFetched({ space, key });
+  find(namespace: Namespace, key: string): KeyObject | undefined {
+    const name = nameOf(namespace, key);
+    if (!this.#objects.has(name)) throw new NotFetched({ namespace, key });
     const found = this.#objects.get(name) ?? null;
     if (this.countsLookups) {
       if (found === null) this.misses++;
@@ -146,38 +146,38 @@ export class MomentView implements View {
     return { value, expiresAtMs, version, memoryBytes, accessedAtSeconds: Math.floor(this.nowMs / 1_000) };
   }
 
-  peek(space: Space, key: string): KeyObject | undefined {
-    return this.find(space, key);
+  peek(namespace: Namespace, key: string): KeyObject | undefined {
+    return this.find(namespace, key);
   }
 
-  touch(space: Space, key: string): boolean {
-    return this.find(space, key) !== undefined;
+  touch(namespace: Namespace, key: string): boolean {
+    return this.find(namespace, key) !== undefined;
   }
 
   expect(keys: () => readonly KeyName[]): void {
-    const missing = keys().filter(({ space, key }) => !this.#objects.has(nameOf(space, key)));
+    const missing = keys().filter(({ namespace, key }) => !this.#objects.has(nameOf(namespace, key)));
     if (missing.length > 0) throw new NotFetched(...missing);
   }
 
-  version(space: Space, key: string): Timestamp {
-    return this.find(space, key)?.version ?? 0;
+  version(namespace: Namespace, key: string): Timestamp {
+    return this.find(namespace, key)?.version ?? 0;
   }
 
-  isUnchanged(space: Space, key: string, version: Timestamp): boolean {
-    return this.version(space, key) === version;
+  isUnchanged(namespace: Namespace, key: string, version: Timestamp): boolean {
+    return this.version(namespace, key) === version;
   }
 
-  put(_space: Space, _key: string, _value: Value, _expiresAtMs: number): never {
+  put(_namespace: Namespace, _key: string, _value: Value, _expiresAtMs: number): never {
     return refuse();
   }
 
-  element(space: Space, key: string, name: string): string | undefined {
-    return this.allElements(space, key).find(name) ?? undefined;
+  element(namespace: Namespace, key: string, name: string): string | undefined {
+    return this.allElements(namespace, key).find(name) ?? undefined;
   }
 
   /** Fetched collections have all of their elements. */
-  allElements(space: Space, key: string): LargeCollection {
-    const value = this.#objects.get(nameOf(space, key))?.value;
+  allElements(namespace: Namespace, key: string): LargeCollection {
+    const value = this.#objects.get(nameOf(namespace, key))?.value;
     assert(value instanceof LargeCollection && value.isWhole, 'a large collection was fetched whole');
     return value;
   }
@@ -190,8 +190,8 @@ export class MomentView implements View {
     return refuse();
   }
 
-  remove(space: Space, key: string): false {
-    return this.find(space, key) === undefined ? false : refuse();
+  remove(namespace: Namespace, key: string): false {
+    return this.find(namespace, key) === undefined ? false : refuse();
   }
 
   flush(): never {
@@ -203,12 +203,12 @@ export class MomentView implements View {
   }
 
   /** The partitions translate the database number to its space at that moment. */
-  spaceOf(database: number): Space {
+  namespaceOf(database: number): Namespace {
     return database;
   }
 
-  databaseOf(space: Space): number {
-    return space;
+  databaseOf(namespace: Namespace): number {
+    return namespace;
   }
 
   run(command: DataCommand, args: Args, through: View = this): Reply {
@@ -219,10 +219,10 @@ export class MomentView implements View {
     // The view covers all partitions.
   }
 
-  randomKey(space: Space): string | undefined {
+  randomKey(namespace: Namespace): string | undefined {
     let cursor = this.#randomCursor;
     for (let hasWrapped = false; ; ) {
-      const { keys, next } = this.#page({ space, cursor, count: RANDOM_PAGE_KEYS });
+      const { keys, next } = this.#page({ namespace, cursor, count: RANDOM_PAGE_KEYS });
       if (keys.length > 0) return keys[this.random.u32() % keys.length];
       cursor = next;
       if (cursor !== 0n) continue;
@@ -231,8 +231,8 @@ export class MomentView implements View {
     }
   }
 
-  keyCount(space: Space): number {
-    return this.#page({ space, cursor: 0n, count: Number.POSITIVE_INFINITY }).keys.length;
+  keyCount(namespace: Namespace): number {
+    return this.#page({ namespace, cursor: 0n, count: Number.POSITIVE_INFINITY }).keys.length;
   }
 
   expiring(): { readonly count: number; readonly averageTtlMs: number } {
@@ -264,8 +264,8 @@ export class MomentView implements View {
     throw new RequestAborted(reply);
   }
 
-  waitFor(space: Space, key: string, deadlineMs: number): never {
-    throw new WaitForKeys([{ space, key }], deadlineMs);
+  waitFor(namespace: Namespace, key: string, deadlineMs: number): never {
+    throw new WaitForKeys([{ namespace, key }], deadlineMs);
   }
 
   waitForAny(keys: readonly KeyName[], type: CollectionType | null, deadlineMs: number): never {
@@ -279,8 +279,8 @@ export class MomentView implements View {
   // -------------------------------------------------------------------------------------------------------------
 
   /** All pages show the same moment, so a page that was fetched once can be used again. */
-  #page({ space, cursor, count, type }: PageRequest): ScanPage {
-    const request = { space, cursor, count, ...(type === undefined ? {} : { type }) };
+  #page({ namespace, cursor, count, type }: PageRequest): ScanPage {
+    const request = { namespace, cursor, count, ...(type === undefined ? {} : { type }) };
     const found = this.#pages.find(({ request: other }) => isSame(other, request));
     if (found === undefined) throw new PageNotFetched(request);
     return mustExist(found.page, 'a fetched page is kept');
@@ -299,7 +299,7 @@ const ITS_OWN_MOMENT: PastView = {
 };
 
 function isSame(a: PageRequest, b: PageRequest): boolean {
-  return a.space === b.space && a.cursor === b.cursor && a.count === b.count && a.type === b.type;
+  return a.namespace === b.namespace && a.cursor === b.cursor && a.count === b.count && a.type === b.type;
 }
 
 function refuse(): never {
@@ -310,6 +310,6 @@ function refuseNamed(): never {
   throw new ReplyError(MOMENT_NAMED);
 }
 
-function nameOf(space: Space, key: string): string {
-  return `${space}:${key}`;
+function nameOf(namespace: Namespace, key: string): string {
+  return `${namespace}:${key}`;
 }

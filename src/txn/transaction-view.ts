@@ -51,7 +51,7 @@ import { fitted, LargeCollection, packAll, unpack } from '../values/collections/
 import type { CollectionType } from '../values/collections/types.ts';
 import { Lock } from '../values/lock.ts';
 import { residentBytes } from '../values/memory.ts';
-import { DATABASE_COUNT, type Space, type Value } from '../values/value.ts';
+import { DATABASE_COUNT, type Namespace, type Value } from '../values/value.ts';
 import { type WholeObject, wholeSize } from '../values/whole.ts';
 import { AllKeysNeeded } from './all-keys/ends.ts';
 import type { Elsewhere, Written } from './elsewhere.ts';
@@ -179,9 +179,13 @@ export class TransactionView implements View {
   // For the coordinator
 
   /** Stores an object as its leader holds it; `answer` is the answer that contained it. */
-  fetched({ space, key }: KeyName, found: FetchedObject, answer?: Pick<Fetched, 'settled' | 'nowMs' | 'wallMs'>): void {
+  fetched(
+    { namespace, key }: KeyName,
+    found: FetchedObject,
+    answer?: Pick<Fetched, 'settled' | 'nowMs' | 'wallMs'>,
+  ): void {
     const { settled, nowMs, wallMs } = answer ?? { settled: 0, nowMs: this.#nowMs, wallMs: this.#wallMs };
-    const state = this.#state(space, key);
+    const state = this.#state(namespace, key);
     if (state.fetched === null) this.#fetched.push(state);
     state.fetched = found.object === null ? found : { ...found, object: this.#held(found.object) };
     state.baseMs = nowMs - this.#passedMs;
@@ -194,13 +198,13 @@ export class TransactionView implements View {
     return { value: fitted(value, this.random), expiresAtMs };
   }
 
-  has({ space, key }: KeyName): boolean {
-    return (this.#states.get(space, key)?.fetched ?? null) !== null;
+  has({ namespace, key }: KeyName): boolean {
+    return (this.#states.get(namespace, key)?.fetched ?? null) !== null;
   }
 
   /** Forgets keys that earlier steps fetched and no evaluation has read, so that later steps do not compare them. */
   forgetUnread(names: readonly KeyName[]): void {
-    const latest = new Set(names.map(({ space, key }) => this.#state(space, key)));
+    const latest = new Set(names.map(({ namespace, key }) => this.#state(namespace, key)));
     this.#fetched = this.#fetched.filter((state) => {
       if (state.isRead || latest.has(state)) return true;
       state.fetched = null;
@@ -218,8 +222,8 @@ export class TransactionView implements View {
   // Large collections of other partitions
 
   /** True if the key holds a collection whose elements lie elsewhere. */
-  holdsHead(space: Space, key: string): boolean {
-    const state = this.#states.get(space, key);
+  holdsHead(namespace: Namespace, key: string): boolean {
+    const state = this.#states.get(namespace, key);
     return (
       state !== undefined && isHead(state.written === null ? (state.fetched?.object ?? null) : state.written.object)
     );
@@ -227,8 +231,8 @@ export class TransactionView implements View {
 
   /** True if the elements of the key are missing, and may be fetched. */
   needsElements(name: KeyName): boolean {
-    const state = this.#states.get(name.space, name.key);
-    if (state === undefined || !this.holdsHead(name.space, name.key)) return false;
+    const state = this.#states.get(name.namespace, name.key);
+    if (state === undefined || !this.holdsHead(name.namespace, name.key)) return false;
     const isThere = state.whole !== null && state.whole.of === state.written;
     return !isThere;
   }
@@ -239,8 +243,8 @@ export class TransactionView implements View {
     return value === null || value.isWhole || value.bytes <= SENT_COLLECTION_BYTES_MAX;
   }
 
-  #largeAt({ space, key }: KeyName): LargeCollection | null {
-    const state = this.#states.get(space, key);
+  #largeAt({ namespace, key }: KeyName): LargeCollection | null {
+    const state = this.#states.get(namespace, key);
     const value = (state?.written ?? state?.fetched)?.object?.value;
     return value instanceof LargeCollection ? value : null;
   }
@@ -254,16 +258,16 @@ export class TransactionView implements View {
   readWritten(names: readonly KeyName[]): readonly (Written | null)[] {
     const missing = names.filter((name) => !this.has(name));
     if (missing.length > 0) throw new NotFetched(...missing);
-    return names.map(({ space, key }) => {
-      const state = this.#state(space, key);
-      this.#readFetched(state, space, key);
+    return names.map(({ namespace, key }) => {
+      const state = this.#state(namespace, key);
+      this.#readFetched(state, namespace, key);
       return state.written;
     });
   }
 
   /** The partition has made this change for the transaction. */
-  changed({ space, key }: KeyName, written: Written): void {
-    const state = this.#state(space, key);
+  changed({ namespace, key }: KeyName, written: Written): void {
+    const state = this.#state(namespace, key);
     this.#changes.push({ state, before: state.written, takeBack: null });
     if (state.written === null) this.#writtenCount++;
     this.#writtenBytes += Math.max(0, writtenSize(written) - (state.written === null ? 0 : writtenSize(state.written)));
@@ -274,12 +278,12 @@ export class TransactionView implements View {
   elementBytes = 0;
 
   /** Stores all that the key holds after the change `of`. */
-  fetchedWhole({ space, key }: KeyName, of: Written | null, object: WholeObject | null): void {
+  fetchedWhole({ namespace, key }: KeyName, of: Written | null, object: WholeObject | null): void {
     const value = object === null ? undefined : this.#held(object).value;
     if (value === undefined || typeof value === 'string' || !isCollection(value)) return;
     // It may have become small without losing its records.
     const collection = value instanceof LargeCollection ? value : unpack(value, this.random.u32());
-    this.#state(space, key).whole = { of, collection };
+    this.#state(namespace, key).whole = { of, collection };
     this.elementBytes += collection.bytes;
   }
 
@@ -290,13 +294,15 @@ export class TransactionView implements View {
 
   /** The given keys, which were fetched, with their versions. */
   checksOf(names: readonly KeyName[]): readonly (KeyName & { readonly version: Timestamp })[] {
-    return names.map(({ space, key }) => checkOf(mustExist(this.#states.get(space, key), 'the key was fetched')));
+    return names.map(({ namespace, key }) =>
+      checkOf(mustExist(this.#states.get(namespace, key), 'the key was fetched')),
+    );
   }
 
   /** True if one of the keys, which were fetched, may have changed since the moment. */
   hasChangedSince(moment: Timestamp, names: readonly KeyName[]): boolean {
-    return names.some(({ space, key }) => {
-      const { fetched } = mustExist(this.#states.get(space, key), 'the key was fetched');
+    return names.some(({ namespace, key }) => {
+      const { fetched } = mustExist(this.#states.get(namespace, key), 'the key was fetched');
       return changeOf(mustExist(fetched, 'the key was fetched')) > moment;
     });
   }
@@ -306,21 +312,21 @@ export class TransactionView implements View {
    * ended if it is absent at the transaction's moment; a lock, if it is free. Clocks differ.
    */
   hasSeenEndOf(names: readonly KeyName[], now: TransactionView): boolean {
-    return names.some(({ space, key }) => {
-      const seen = this.#states.get(space, key)?.fetched ?? null;
-      const object = now.#states.get(space, key)?.fetched?.object ?? null;
+    return names.some(({ namespace, key }) => {
+      const seen = this.#states.get(namespace, key)?.fetched ?? null;
+      const object = now.#states.get(namespace, key)?.fetched?.object ?? null;
       if (seen === null || object === null) return false;
       const { value } = object;
       if (seen.object === null || !(value instanceof Lock)) return seen.object === null;
       const endMs = value.owner === null ? 0 : value.expiresAtMs;
-      return endMs <= this.nowOf(space, key) && endMs > now.nowOf(space, key);
+      return endMs <= this.nowOf(namespace, key) && endMs > now.nowOf(namespace, key);
     });
   }
 
   /** Bytes fetched for these keys. */
   bytesOf(names: readonly KeyName[]): number {
-    return names.reduce((sum, { space, key }) => {
-      const object = this.#states.get(space, key)?.fetched?.object ?? null;
+    return names.reduce((sum, { namespace, key }) => {
+      const object = this.#states.get(namespace, key)?.fetched?.object ?? null;
       return sum + (object === null ? 0 : wholeSize(object));
     }, 0);
   }
@@ -384,8 +390,8 @@ export class TransactionView implements View {
     const writes: KeyWrite[] = [];
     for (const { state, before } of this.#changes) {
       if (before !== null) continue;
-      const { space, key, written } = state;
-      writes.push(writeOf({ space, key }, mustExist(written, 'what was changed is written')));
+      const { namespace, key, written } = state;
+      writes.push(writeOf({ namespace, key }, mustExist(written, 'what was changed is written')));
     }
     return writes;
   }
@@ -412,8 +418,8 @@ export class TransactionView implements View {
     return this.#nowMs;
   }
 
-  nowOf(space: Space, key: string): number {
-    const state = this.#states.get(space, key);
+  nowOf(namespace: Namespace, key: string): number {
+    const state = this.#states.get(namespace, key);
     return state === undefined || state.fetched === null ? this.nowMs : state.baseMs + this.#passedMs;
   }
 
@@ -434,9 +440,9 @@ export class TransactionView implements View {
     return this.#wallMs;
   }
 
-  wallAheadOf(space: Space, key: string): number {
-    const state = this.#states.get(space, key);
-    if (state === undefined || state.fetched === null) throw new NotFetched({ space, key });
+  wallAheadOf(namespace: Namespace, key: string): number {
+    const state = this.#states.get(namespace, key);
+    if (state === undefined || state.fetched === null) throw new NotFetched({ namespace, key });
     return state.wallAheadMs;
   }
 
@@ -444,54 +450,54 @@ export class TransactionView implements View {
     return this.firstAttemptMs === 0 ? this.nowMs : this.firstAttemptMs;
   }
 
-  find(space: Space, key: string): KeyObject | undefined {
-    const found = this.#live(space, key);
+  find(namespace: Namespace, key: string): KeyObject | undefined {
+    const found = this.#live(namespace, key);
     if (this.countsLookups) {
       if (found !== undefined) this.hits++;
       else {
         this.misses++;
-        this.notify('keymiss', space, key);
+        this.notify('keymiss', namespace, key);
       }
     }
     return found;
   }
 
-  peek(space: Space, key: string): KeyObject | undefined {
-    return this.find(space, key);
+  peek(namespace: Namespace, key: string): KeyObject | undefined {
+    return this.find(namespace, key);
   }
 
-  touch(space: Space, key: string): boolean {
-    return this.find(space, key) !== undefined;
+  touch(namespace: Namespace, key: string): boolean {
+    return this.find(namespace, key) !== undefined;
   }
 
   expect(keys: () => readonly KeyName[]): void {
-    const missing = keys().filter(({ space, key }) => {
-      const state = this.#states.get(space, key);
+    const missing = keys().filter(({ namespace, key }) => {
+      const state = this.#states.get(namespace, key);
       return state === undefined || (state.fetched === null && state.written === null);
     });
     if (missing.length > 0) throw new NotFetched(...missing);
   }
 
-  version(space: Space, key: string): Timestamp {
-    const state = this.#states.get(space, key);
+  version(namespace: Namespace, key: string): Timestamp {
+    const state = this.#states.get(namespace, key);
     if (state !== undefined && state.written !== null) return this.timestamp;
-    this.#readFetched(state, space, key);
-    return this.#state(space, key).checkedVersion;
+    this.#readFetched(state, namespace, key);
+    return this.#state(namespace, key).checkedVersion;
   }
 
-  isUnchanged(space: Space, key: string, version: Timestamp): boolean {
-    const state = this.#states.get(space, key);
+  isUnchanged(namespace: Namespace, key: string, version: Timestamp): boolean {
+    const state = this.#states.get(namespace, key);
     if (state !== undefined && state.written !== null) return false;
-    const found = this.#readFetched(state, space, key);
+    const found = this.#readFetched(state, namespace, key);
     return found.object === null ? found.version <= version : changeOf(found) === version;
   }
 
-  put(space: Space, key: string, value: Value, expiresAtMs: number, forgetsPast = false): void {
+  put(namespace: Namespace, key: string, value: Value, expiresAtMs: number, forgetsPast = false): void {
     if (value instanceof LargeCollection && !value.isWhole) refuseElements();
-    const isOver = expiresAtMs !== 0 && expiresAtMs <= this.nowOf(space, key);
-    const elements = isOver || forgetsPast ? null : this.#changedElements(this.#state(space, key), value);
-    if (this.#eventDemand.hasNew && this.#live(space, key) === undefined) this.notify('new', space, key);
-    this.#change(space, key, isOver ? null : this.#held({ value, expiresAtMs }), { forgetsPast, elements });
+    const isOver = expiresAtMs !== 0 && expiresAtMs <= this.nowOf(namespace, key);
+    const elements = isOver || forgetsPast ? null : this.#changedElements(this.#state(namespace, key), value);
+    if (this.#eventDemand.hasNew && this.#live(namespace, key) === undefined) this.notify('new', namespace, key);
+    this.#change(namespace, key, isOver ? null : this.#held({ value, expiresAtMs }), { forgetsPast, elements });
   }
 
   /** The transaction's changes to elements of a collection that its partition stores; null for other values. */
@@ -502,19 +508,19 @@ export class TransactionView implements View {
     return isStored ? new Map(written?.elements) : null;
   }
 
-  element(space: Space, key: string, name: string): string | undefined {
-    return this.allElements(space, key).find(name) ?? undefined;
+  element(namespace: Namespace, key: string, name: string): string | undefined {
+    return this.allElements(namespace, key).find(name) ?? undefined;
   }
 
-  allElements(space: Space, key: string, wanted?: WantedElements): LargeCollection {
-    const value = this.#live(space, key)?.value;
+  allElements(namespace: Namespace, key: string, wanted?: WantedElements): LargeCollection {
+    const value = this.#live(namespace, key)?.value;
     assert(value instanceof LargeCollection, 'only large collections have elements of their own');
     if (value.isWhole) return value;
-    const { written, whole } = this.#state(space, key);
+    const { written, whole } = this.#state(namespace, key);
     const isAvoided = this.elsewhere?.isAvoiding === true;
     if (!isAvoided && whole !== null && whole.of === written) return whole.collection;
     if (!isAvoided && this.elsewhere === null) refuseElements();
-    const missing = new ElementsNotFetched({ space, key });
+    const missing = new ElementsNotFetched({ namespace, key });
     missing.isIndexed = wanted === 'index' || wanted === 'counts' || (wanted !== undefined && 'members' in wanted);
     throw missing;
   }
@@ -524,8 +530,8 @@ export class TransactionView implements View {
     return this.elsewhere.run(command, args, through);
   }
 
-  setElement(space: Space, key: string, name: string, payload: string | undefined): LargeCollection {
-    const [state, collection] = this.#ownCollection(space, key);
+  setElement(namespace: Namespace, key: string, name: string, payload: string | undefined): LargeCollection {
+    const [state, collection] = this.#ownCollection(namespace, key);
     const before = collection.set(name, payload);
     const elements = state.written?.elements ?? new Map<string, string | undefined>();
     const wasChanged = elements.has(name);
@@ -540,8 +546,8 @@ export class TransactionView implements View {
     return collection;
   }
 
-  setElementState(space: Space, key: string, text: string): LargeCollection {
-    const [state, collection] = this.#ownCollection(space, key);
+  setElementState(namespace: Namespace, key: string, text: string): LargeCollection {
+    const [state, collection] = this.#ownCollection(namespace, key);
     const before = collection.state;
     collection.state = text;
     const takeBack = (): void => {
@@ -554,21 +560,21 @@ export class TransactionView implements View {
   /**
    * The collection at a key, for changes by the transaction: the fetched one stays unchanged for the next evaluation.
    */
-  #ownCollection(space: Space, key: string): readonly [KeyState, LargeCollection] {
-    const collection = this.allElements(space, key);
-    const state = this.#state(space, key);
+  #ownCollection(namespace: Namespace, key: string): readonly [KeyState, LargeCollection] {
+    const collection = this.allElements(namespace, key);
+    const state = this.#state(namespace, key);
     if (collection !== state.fetched?.object?.value && collection !== state.whole?.collection)
       return [state, collection];
-    const { expiresAtMs } = mustExist(this.#live(space, key), 'the key was found');
+    const { expiresAtMs } = mustExist(this.#live(namespace, key), 'the key was found');
     const copy = unpack(packAll(collection), this.random.u32());
     const elements = this.#changedElements(state, collection);
-    this.#change(space, key, { value: copy, expiresAtMs }, { elements });
+    this.#change(namespace, key, { value: copy, expiresAtMs }, { elements });
     return [state, copy];
   }
 
-  remove(space: Space, key: string): boolean {
-    if (this.#live(space, key) === undefined) return false;
-    this.#change(space, key, null);
+  remove(namespace: Namespace, key: string): boolean {
+    if (this.#live(namespace, key) === undefined) return false;
+    this.#change(namespace, key, null);
     return true;
   }
 
@@ -576,11 +582,11 @@ export class TransactionView implements View {
     if (this.partitions?.mayHalt === true) throw new AllKeysNeeded();
   }
 
-  randomKey(_space: Space): string | undefined {
+  randomKey(_namespace: Namespace): string | undefined {
     return refuse();
   }
 
-  keyCount(_space: Space): number {
+  keyCount(_namespace: Namespace): number {
     return refuse();
   }
 
@@ -593,7 +599,7 @@ export class TransactionView implements View {
   }
 
   /** Allowed as a single command only, like `swap`: see Coordinator.changeWhole. */
-  flush(what: Space | 'all'): void {
+  flush(what: Namespace | 'all'): void {
     if (!this.mayChangeWhole) refuse();
     this.whole = { kind: 'flush', what };
   }
@@ -604,12 +610,12 @@ export class TransactionView implements View {
   }
 
   /** The view names databases by number; the partitions translate the numbers to spaces. */
-  spaceOf(database: number): Space {
+  namespaceOf(database: number): Namespace {
     return database;
   }
 
-  databaseOf(space: Space): number {
-    return space;
+  databaseOf(namespace: Namespace): number {
+    return namespace;
   }
 
   savepoint(): Savepoint {
@@ -631,18 +637,18 @@ export class TransactionView implements View {
     this.outbox.add(publication);
   }
 
-  notify(name: KeyEventName, space: Space, key: string): void {
+  notify(name: KeyEventName, namespace: Namespace, key: string): void {
     const eventClass = KEY_EVENTS[name];
-    if ((this.#eventDemand.classes & eventClass) === 0 || space >= DATABASE_COUNT) return;
-    this.outbox.addEvent({ eventClass, name, database: this.databaseOf(space), key });
+    if ((this.#eventDemand.classes & eventClass) === 0 || namespace >= DATABASE_COUNT) return;
+    this.outbox.addEvent({ eventClass, name, database: this.databaseOf(namespace), key });
   }
 
   abort(reply: ErrorReply): never {
     throw new RequestAborted(reply);
   }
 
-  waitFor(space: Space, key: string, deadlineMs: number): never {
-    throw new WaitForKeys([{ space, key }], deadlineMs);
+  waitFor(namespace: Namespace, key: string, deadlineMs: number): never {
+    throw new WaitForKeys([{ namespace, key }], deadlineMs);
   }
 
   waitForAny(keys: readonly KeyName[], type: CollectionType | null, deadlineMs: number, group?: string): never {
@@ -657,41 +663,41 @@ export class TransactionView implements View {
   // For all-keys/view.ts
 
   /** True if the transaction has deleted all stored keys of the space. */
-  protected isFlushed(_space: Space): boolean {
+  protected isFlushed(_namespace: Namespace): boolean {
     return false;
   }
 
-  protected writtenAt(space: Space, key: string): Written | null {
-    return this.#states.get(space, key)?.written ?? null;
+  protected writtenAt(namespace: Namespace, key: string): Written | null {
+    return this.#states.get(namespace, key)?.written ?? null;
   }
 
-  protected changedKeys(space: Space | 'all'): readonly Readonly<KeyState>[] {
+  protected changedKeys(namespace: Namespace | 'all'): readonly Readonly<KeyState>[] {
     const isWithin = (state: KeyState): boolean =>
-      space === 'all' ? state.space < DATABASE_COUNT : state.space === space;
+      namespace === 'all' ? state.namespace < DATABASE_COUNT : state.namespace === namespace;
     return this.#changes.filter(({ state, before }) => before === null && isWithin(state)).map(({ state }) => state);
   }
 
   // -------------------------------------------------------------------------------------------------------------
 
-  #live(space: Space, key: string): KeyObject | undefined {
-    const state = this.#states.get(space, key);
+  #live(namespace: Namespace, key: string): KeyObject | undefined {
+    const state = this.#states.get(namespace, key);
     if (state !== undefined && state.written !== null) {
       const { object } = state.written;
       // In a transaction that a client conducts, the key may have expired since it was written.
-      const isOver = object !== null && object.expiresAtMs !== 0 && object.expiresAtMs <= this.nowOf(space, key);
+      const isOver = object !== null && object.expiresAtMs !== 0 && object.expiresAtMs <= this.nowOf(namespace, key);
       if (isOver) {
-        this.#change(space, key, null);
-        this.notify('expired', space, key);
+        this.#change(namespace, key, null);
+        this.notify('expired', namespace, key);
       }
       return isOver ? undefined : this.#shown(key, object, this.revision);
     }
-    const { object, version } = this.#readFetched(state, space, key);
+    const { object, version } = this.#readFetched(state, namespace, key);
     return this.#shown(key, object, version);
   }
 
-  #readFetched(state: KeyState | undefined, space: Space, key: string): FetchedObject {
-    if (this.isFlushed(space)) return FLUSHED;
-    if (state === undefined || state.fetched === null) throw new NotFetched({ space, key });
+  #readFetched(state: KeyState | undefined, namespace: Namespace, key: string): FetchedObject {
+    if (this.isFlushed(namespace)) return FLUSHED;
+    if (state === undefined || state.fetched === null) throw new NotFetched({ namespace, key });
     if (!state.isRead) {
       state.isRead = true;
       this.#read.push(state);
@@ -699,11 +705,11 @@ export class TransactionView implements View {
     return state.fetched;
   }
 
-  #state(space: Space, key: string): KeyState {
-    const present = this.#states.get(space, key);
+  #state(namespace: Namespace, key: string): KeyState {
+    const present = this.#states.get(namespace, key);
     if (present !== undefined) return present;
     const state: KeyState = {
-      space,
+      namespace,
       key,
       fetched: null,
       baseMs: 0,
@@ -713,7 +719,7 @@ export class TransactionView implements View {
       written: null,
       whole: null,
     };
-    this.#states.set(space, key, state);
+    this.#states.set(namespace, key, state);
     return state;
   }
 
@@ -732,13 +738,13 @@ export class TransactionView implements View {
 
   /** NOHISTORY stays in force for the key during the rest of the transaction. */
   #change(
-    space: Space,
+    namespace: Namespace,
     key: string,
     object: WholeObject | null,
     { forgetsPast = false, elements = null }: Partial<Pick<Written, 'forgetsPast' | 'elements'>> = {},
   ): void {
-    const state = this.#state(space, key);
-    if (this.fetchesWrites && state.fetched === null) throw new NotFetched({ space, key });
+    const state = this.#state(namespace, key);
+    if (this.fetchesWrites && state.fetched === null) throw new NotFetched({ namespace, key });
     const before = state.written;
     this.#changes.push({ state, before, takeBack: null });
     if (before === null) this.#writtenCount++;
@@ -747,9 +753,9 @@ export class TransactionView implements View {
   }
 }
 
-function checkOf({ space, key, fetched, checkedVersion }: KeyState): KeyName & { readonly version: Timestamp } {
+function checkOf({ namespace, key, fetched, checkedVersion }: KeyState): KeyName & { readonly version: Timestamp } {
   assert(fetched !== null, 'the key was fetched');
-  return { space, key, version: checkedVersion };
+  return { namespace, key, version: checkedVersion };
 }
 
 function refuseElements(): never {

@@ -75,7 +75,7 @@ export async function waitInTurn(
     const release = { command: releaseSpec, argv: [STEP_NAME, encodeIds([attempt.id])], database: 0 };
     const reply = firstOf(await participants.runIn(group, [alone, release], request));
     if (!isNothing(reply) && !isElsewhere(reply)) return { reply };
-    keys = keys.map((one) => (one.key === key.key && one.space === key.space ? key : one));
+    keys = keys.map((one) => (one.key === key.key && one.namespace === key.namespace ? key : one));
   }
 }
 
@@ -164,8 +164,8 @@ function nextCall(
 
 function calledKey(reply: Reply, keys: readonly KeyCheck[]): KeyCheck {
   const [at, version] = (Array.isArray(reply) ? reply : []) as readonly Reply[];
-  const { space, key } = mustExist(keys[Number(at)], 'a leader calls for a key that was named');
-  return { space, key, version: Number(version) };
+  const { namespace, key } = mustExist(keys[Number(at)], 'a leader calls for a key that was named');
+  return { namespace, key, version: Number(version) };
 }
 
 /** The same command about this key alone; null if it needs all its keys. */

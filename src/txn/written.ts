@@ -8,10 +8,10 @@ import type { Written } from './elsewhere.ts';
 
 const NO_ID = '\x80'.repeat(COLLECTION_ID_BYTES);
 
-export function writeOf({ space, key }: KeyName, { object, forgetsPast, elements }: Written): KeyWrite {
+export function writeOf({ namespace, key }: KeyName, { object, forgetsPast, elements }: Written): KeyWrite {
   const past = forgetsPast ? { forgetsPast } : {};
-  if (elements === null || object === null) return { space, key, object, ...past };
-  return { space, key, object: { ...object, value: headOf(object.value) }, elements, ...past };
+  if (elements === null || object === null) return { namespace, key, object, ...past };
+  return { namespace, key, object: { ...object, value: headOf(object.value) }, elements, ...past };
 }
 
 export function isHead(object: WholeObject | null): boolean {

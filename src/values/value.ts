@@ -34,14 +34,14 @@ export type ValueType = keyof typeof VALUE_TYPES;
  * locks, names of sequences, and records of open transactions. The number is part of each stored key: append-only.
  */
 export const DATABASE_COUNT = 16;
-export const LOCK_SPACE = 16;
-export const SEQUENCE_SPACE = 17;
+export const LOCK_NAMESPACE = 16;
+export const SEQUENCE_NAMESPACE = 17;
 /**
  * Prepared parts and decisions of transactions that span partitions (partition/records/transaction-codec.ts); no command can
  * access it.
  */
-export const TRANSACTION_SPACE = 18;
-export const SPACE_COUNT = 19;
-export type Space = number;
+export const TRANSACTION_NAMESPACE = 18;
+export const NAMESPACE_COUNT = 19;
+export type Namespace = number;
 /** The number by which clients select the ephemeral keys. They lie in space 0 of a group of their own. */
 export const EPHEMERAL_DATABASE = 255;

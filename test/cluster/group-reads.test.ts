@@ -181,7 +181,7 @@ class Bench {
 
   readKey(key: string, ...groups: readonly GroupId[]): Asked {
     const asked: Asked = { answers: [], isDone: false };
-    const parts = groups.map((group) => ({ group, payload: encodeKeys([{ space: 0, key }]) }));
+    const parts = groups.map((group) => ({ group, payload: encodeKeys([{ namespace: 0, key }]) }));
     const take = (position: number, reply: Reply): void => {
       assert.ok(!asked.isDone, 'nothing is taken after the end');
       asked.answers.push(`${String(groups[position])}: ${String(valuesOf(fetchedOf(reply)))}`);

@@ -30,7 +30,7 @@ function create(stored: Readonly<Record<string, string>> = {}): {
 } {
   const group = new Group();
   const records = { ...stored };
-  const readKey = (_space: number, key: string): unknown =>
+  const readKey = (_namespace: number, key: string): unknown =>
     records[key] === undefined ? undefined : { timestamp: 1, expiresAtMs: 0, value: records[key] };
   return { group, users: new SharedText(userSpecs, { readKey } as unknown as RecordReader, group), stored: records };
 }

@@ -328,7 +328,7 @@ describe('work of a session across partitions', () => {
     const world = await World.create();
     const second = world.leader(2);
     const id = { node: 9, epoch: 1, counter: 1 };
-    const keys = [{ space: 0, key: B, mode: 'write' as const }];
+    const keys = [{ namespace: 0, key: B, mode: 'write' as const }];
     const lock = encodeLock({ id, waits: false, isConfirmed: false, leaseMs: 60_000, keys });
     second.submit('lock', ['%TXLOCK', lock.toString('latin1')], { strand: STRANGER });
     world.sendFor(new WriteMark(), 'other', ['INCR', A], ['INCR', B], ['INCR', D]);

@@ -159,9 +159,9 @@ describe('script commands', () => {
     const missing = new Missing();
     const { find } = client.view;
     let isLoaded = false;
-    client.view.find = function (space, name) {
+    client.view.find = function (namespace, name) {
       if (name === 'cold' && !isLoaded) throw missing;
-      return find.call(this, space, name);
+      return find.call(this, namespace, name);
     };
     const script = "redis.call('set','a','1') pcall(redis.call,'get','cold') redis.call('set','b','1') return 'done'";
     assert.throws(

@@ -31,18 +31,18 @@ import { fitted, LargeCollection, packAll, unpack, withoutEnded } from '../../sr
 import type { CollectionType } from '../../src/values/collections/types.ts';
 import { residentBytes } from '../../src/values/memory.ts';
 import { STRING_INLINE_BYTES_MAX } from '../../src/values/string.ts';
-import { DATABASE_COUNT, SPACE_COUNT, type Space, VALUE_TYPES, type Value } from '../../src/values/value.ts';
+import { DATABASE_COUNT, NAMESPACE_COUNT, type Namespace, VALUE_TYPES, type Value } from '../../src/values/value.ts';
 import { SeededRandom } from './seeded-random.ts';
 
 const START_MS = 1_700_000_000_000;
 
 /** Thrown by `waitFor`. */
 export class Parked {
-  readonly space: Space;
+  readonly namespace: Namespace;
   readonly key: string;
   readonly deadlineMs: number;
-  constructor(space: Space, key: string, deadlineMs: number) {
-    this.space = space;
+  constructor(namespace: Namespace, key: string, deadlineMs: number) {
+    this.namespace = namespace;
     this.key = key;
     this.deadlineMs = deadlineMs;
   }
@@ -80,33 +80,33 @@ class StoredKey implements KeyObject {
   }
 }
 
-type Spaces = readonly Map<string, StoredKey>[];
+type Namespaces = readonly Map<string, StoredKey>[];
 
 /** Every version of every key, in order of commit. */
 class Log implements PastView {
   floor: Timestamp = 0;
   readonly #view: { readonly nowMs: number };
-  entries: (PastKey & { readonly space: Space; readonly key: string })[] = [];
+  entries: (PastKey & { readonly namespace: Namespace; readonly key: string })[] = [];
 
   constructor(view: { readonly nowMs: number }) {
     this.#view = view;
   }
 
-  keyAt(space: Space, key: string, at: Timestamp): PastKey | undefined {
+  keyAt(namespace: Namespace, key: string, at: Timestamp): PastKey | undefined {
     this.#checkMoment(at);
-    const found = this.#of(space, key).findLast(({ version }) => version <= at);
+    const found = this.#of(namespace, key).findLast(({ version }) => version <= at);
     if (found?.value === undefined) return undefined;
     return found.expiresAtMs !== 0 && found.expiresAtMs <= msOfTimestamp(at) ? undefined : found;
   }
 
-  revision(space: Space, key: string, revision: Timestamp): PastKey | undefined {
-    const found = this.#of(space, key).findLast(({ version }) => version === revision);
+  revision(namespace: Namespace, key: string, revision: Timestamp): PastKey | undefined {
+    const found = this.#of(namespace, key).findLast(({ version }) => version === revision);
     if (found === undefined && revision < this.floor) fail(historyGone(revision, this.floor));
     return found?.value === undefined ? undefined : found;
   }
 
-  history(space: Space, key: string, count: number): readonly PastKey[] {
-    const versions = this.#of(space, key).reverse();
+  history(namespace: Namespace, key: string, count: number): readonly PastKey[] {
+    const versions = this.#of(namespace, key).reverse();
     const last = versions.findIndex(({ version }) => version <= this.floor);
     return (last === -1 ? versions : versions.slice(0, last + 1)).slice(0, count);
   }
@@ -114,12 +114,12 @@ class Log implements PastView {
   scanAt(request: ScanRequest, at: Timestamp): ScanPage {
     this.#checkMoment(at);
     const names = [
-      ...new Set(this.entries.filter(({ space }) => space === request.space).map(({ key }) => key)),
+      ...new Set(this.entries.filter(({ namespace }) => namespace === request.namespace).map(({ key }) => key)),
     ].sort();
     const keys = names.slice(Number(request.cursor), Number(request.cursor) + request.count);
     const end = Number(request.cursor) + keys.length;
     return {
-      keys: keys.filter((key) => request.matches(key) && this.keyAt(request.space, key, at) !== undefined),
+      keys: keys.filter((key) => request.matches(key) && this.keyAt(request.namespace, key, at) !== undefined),
       next: end >= names.length ? 0n : BigInt(end),
     };
   }
@@ -131,8 +131,8 @@ class Log implements PastView {
   }
 
   /** Of several changes at one moment, only the last one counts. */
-  #of(space: Space, key: string): PastKey[] {
-    const all = this.entries.filter((entry) => entry.space === space && entry.key === key);
+  #of(namespace: Namespace, key: string): PastKey[] {
+    const all = this.entries.filter((entry) => entry.namespace === namespace && entry.key === key);
     return all.filter(({ version }, i) => all[i + 1]?.version !== version);
   }
 }
@@ -158,7 +158,7 @@ export class MemoryView implements View {
   changeCount = 0;
   /** Waiting requests by resource name. */
   readonly waiters = new Map<string, number>();
-  #spaces: Spaces = emptySpaces();
+  #namespaces: Namespaces = emptyNamespaces();
   #lastTimestamp: Timestamp = 0;
   readonly past = new Log(this);
   /** Last key of each page that was returned; the cursor is the index plus one. */
@@ -182,57 +182,57 @@ export class MemoryView implements View {
     if (this.waits === 0) this.firstRunMs = this.nowMs;
   }
 
-  find(space: Space, key: string): KeyObject | undefined {
-    const stored = this.#live(space, key);
+  find(namespace: Namespace, key: string): KeyObject | undefined {
+    const stored = this.#live(namespace, key);
     if (stored === undefined) return undefined;
     const handedOut = new StoredKey(stored);
     stored.accessedAtSeconds = Math.floor(this.nowMs / 1000);
-    return this.#track(space, key, handedOut);
+    return this.#track(namespace, key, handedOut);
   }
 
-  touch(space: Space, key: string, secondsAgo = 0): boolean {
-    const stored = this.#live(space, key);
+  touch(namespace: Namespace, key: string, secondsAgo = 0): boolean {
+    const stored = this.#live(namespace, key);
     if (stored === undefined) return false;
     stored.accessedAtSeconds = Math.floor(this.nowMs / 1000) - secondsAgo;
     return true;
   }
 
-  peek(space: Space, key: string): KeyObject | undefined {
-    const stored = this.#live(space, key);
-    return stored === undefined ? undefined : this.#track(space, key, new StoredKey(stored));
+  peek(namespace: Namespace, key: string): KeyObject | undefined {
+    const stored = this.#live(namespace, key);
+    return stored === undefined ? undefined : this.#track(namespace, key, new StoredKey(stored));
   }
 
   expect(): void {
     // All keys are here.
   }
 
-  version(space: Space, key: string): Timestamp {
-    return this.#live(space, key)?.version ?? this.#absentVersions.get(`${space}:${key}`) ?? 0;
+  version(namespace: Namespace, key: string): Timestamp {
+    return this.#live(namespace, key)?.version ?? this.#absentVersions.get(`${namespace}:${key}`) ?? 0;
   }
 
-  isUnchanged(space: Space, key: string, version: Timestamp): boolean {
-    return this.version(space, key) === version;
+  isUnchanged(namespace: Namespace, key: string, version: Timestamp): boolean {
+    return this.version(namespace, key) === version;
   }
 
-  put(space: Space, key: string, given: Value, expiresAtMs: number, forgetsPast = false): void {
+  put(namespace: Namespace, key: string, given: Value, expiresAtMs: number, forgetsPast = false): void {
     const value = fitted(given, this.random);
     assert(Number.isSafeInteger(expiresAtMs), `${expiresAtMs} is no time of expiry`);
     assert(typeof value !== 'string' || value.length <= STRING_INLINE_BYTES_MAX, 'a long string must be paged');
     // biome-ignore lint: the whole range of a byte
     assert(typeof value !== 'string' || /^[\x00-\xff]*$/.test(value), 'a string holds one byte a character');
     this.changeCount += 1;
-    this.#spoil(space, key);
+    this.#spoil(namespace, key);
     this.#lastTimestamp = this.timestamp;
-    const keys = this.#space(space);
+    const keys = this.#namespace(namespace);
     if (expiresAtMs !== 0 && expiresAtMs <= this.nowMs) {
-      this.#absentVersions.set(`${space}:${key}`, this.#lastTimestamp);
+      this.#absentVersions.set(`${namespace}:${key}`, this.#lastTimestamp);
       keys.delete(key);
-      this.past.entries.push({ space, key, version: this.#lastTimestamp, value: undefined, expiresAtMs: 0 });
+      this.past.entries.push({ namespace, key, version: this.#lastTimestamp, value: undefined, expiresAtMs: 0 });
       return;
     }
     if (forgetsPast)
-      this.past.entries = this.past.entries.filter((entry) => entry.space !== space || entry.key !== key);
-    this.past.entries.push({ space, key, version: this.#lastTimestamp, value, expiresAtMs });
+      this.past.entries = this.past.entries.filter((entry) => entry.namespace !== namespace || entry.key !== key);
+    this.past.entries.push({ namespace, key, version: this.#lastTimestamp, value, expiresAtMs });
     const memoryBytes = residentBytes(key, value);
     keys.set(
       key,
@@ -246,15 +246,15 @@ export class MemoryView implements View {
     );
   }
 
-  remove(space: Space, key: string): boolean {
-    const isLive = this.#live(space, key) !== undefined;
+  remove(namespace: Namespace, key: string): boolean {
+    const isLive = this.#live(namespace, key) !== undefined;
     if (isLive) this.changeCount += 1;
-    this.#spoil(space, key);
-    this.#space(space).delete(key);
+    this.#spoil(namespace, key);
+    this.#namespace(namespace).delete(key);
     if (isLive) {
       this.#lastTimestamp = this.timestamp;
-      this.#absentVersions.set(`${space}:${key}`, this.#lastTimestamp);
-      this.past.entries.push({ space, key, version: this.#lastTimestamp, value: undefined, expiresAtMs: 0 });
+      this.#absentVersions.set(`${namespace}:${key}`, this.#lastTimestamp);
+      this.past.entries.push({ namespace, key, version: this.#lastTimestamp, value: undefined, expiresAtMs: 0 });
     }
     return isLive;
   }
@@ -263,28 +263,28 @@ export class MemoryView implements View {
     return 0;
   }
 
-  element(space: Space, key: string, name: string): string | undefined {
-    return this.allElements(space, key).find(name) ?? undefined;
+  element(namespace: Namespace, key: string, name: string): string | undefined {
+    return this.allElements(namespace, key).find(name) ?? undefined;
   }
 
-  allElements(space: Space, key: string): LargeCollection {
-    const value = this.#live(space, key)?.value;
+  allElements(namespace: Namespace, key: string): LargeCollection {
+    const value = this.#live(namespace, key)?.value;
     assert(value instanceof LargeCollection, 'only large collections have elements of their own');
     return value;
   }
 
   /** Copies the collection for each change, so that copies of the maps keep their content. */
-  setElement(space: Space, key: string, name: string, payload: string | undefined): LargeCollection {
-    const copy = unpack(packAll(this.allElements(space, key)), 1);
+  setElement(namespace: Namespace, key: string, name: string, payload: string | undefined): LargeCollection {
+    const copy = unpack(packAll(this.allElements(namespace, key)), 1);
     copy.set(name, payload);
-    this.put(space, key, copy, this.#live(space, key)?.expiresAtMs ?? 0);
+    this.put(namespace, key, copy, this.#live(namespace, key)?.expiresAtMs ?? 0);
     return copy;
   }
 
-  setElementState(space: Space, key: string, state: string): LargeCollection {
-    const copy = unpack(packAll(this.allElements(space, key)), 1);
+  setElementState(namespace: Namespace, key: string, state: string): LargeCollection {
+    const copy = unpack(packAll(this.allElements(namespace, key)), 1);
     copy.state = state;
-    this.put(space, key, copy, this.#live(space, key)?.expiresAtMs ?? 0);
+    this.put(namespace, key, copy, this.#live(namespace, key)?.expiresAtMs ?? 0);
     return copy;
   }
 
@@ -292,17 +292,17 @@ export class MemoryView implements View {
     // All keys are in memory.
   }
 
-  randomKey(space: Space): string | undefined {
-    const keys = this.keysOf(space);
+  randomKey(namespace: Namespace): string | undefined {
+    const keys = this.keysOf(namespace);
     return keys[this.random.u32() % Math.max(1, keys.length)];
   }
 
-  keyCount(space: Space): number {
-    return this.#space(space).size;
+  keyCount(namespace: Namespace): number {
+    return this.#namespace(namespace).size;
   }
 
-  expiring(database: Space): { readonly count: number; readonly averageTtlMs: number } {
-    const left = [...this.#space(database).values()].flatMap(({ expiresAtMs }) =>
+  expiring(database: Namespace): { readonly count: number; readonly averageTtlMs: number } {
+    const left = [...this.#namespace(database).values()].flatMap(({ expiresAtMs }) =>
       expiresAtMs === 0 ? [] : [expiresAtMs - this.nowMs],
     );
     const sum = left.reduce((a, b) => a + b, 0);
@@ -310,46 +310,46 @@ export class MemoryView implements View {
   }
 
   scan(request: ScanRequest): ScanPage {
-    const all = this.keysOf(request.space);
+    const all = this.keysOf(request.namespace);
     const after = request.cursor === 0n ? undefined : this.#pages[Number(request.cursor) - 1];
     const start = after === undefined ? 0 : all.findIndex((key) => key > after);
     const looked = start === -1 ? [] : all.slice(start, start + request.count);
     const last = looked.at(-1);
     const isEnd = last === undefined || last === all.at(-1);
     return {
-      keys: looked.filter((key) => request.matches(key) && this.#hasType(request.space, key, request.type)),
+      keys: looked.filter((key) => request.matches(key) && this.#hasType(request.namespace, key, request.type)),
       next: isEnd ? 0n : BigInt(this.#pages.push(last)),
     };
   }
 
-  spaceOf(database: number): Space {
+  namespaceOf(database: number): Namespace {
     return database;
   }
 
-  databaseOf(space: Space): number {
-    return space;
+  databaseOf(namespace: Namespace): number {
+    return namespace;
   }
 
   swap(first: number, second: number): void {
     this.changeCount += 1;
     const exchanged: Readonly<Record<number, number>> = { [first]: second, [second]: first };
-    this.#spaces = this.#spaces.map((_, space) => this.#space(exchanged[space] ?? space));
+    this.#namespaces = this.#namespaces.map((_, namespace) => this.#namespace(exchanged[namespace] ?? namespace));
   }
 
   run(command: DataCommand, args: Args, through: View = this): Reply {
     return command.run(through, args);
   }
 
-  flush(space: Space | 'all'): void {
+  flush(namespace: Namespace | 'all'): void {
     this.changeCount += 1;
     for (let database = 0; database < DATABASE_COUNT; database++) {
-      if (space === 'all' || space === database) this.#space(database).clear();
+      if (namespace === 'all' || namespace === database) this.#namespace(database).clear();
     }
   }
 
   savepoint(): Savepoint {
     return new Copy(
-      this.#spaces.map((keys) => new Map([...keys].map(([key, stored]) => [key, new StoredKey(stored)]))),
+      this.#namespaces.map((keys) => new Map([...keys].map(([key, stored]) => [key, new StoredKey(stored)]))),
       this.past.entries.slice(),
       this.published.length,
       this.events.length,
@@ -358,7 +358,7 @@ export class MemoryView implements View {
 
   rollback(savepoint: Savepoint): void {
     assert(savepoint instanceof Copy, 'a savepoint of another view');
-    this.#spaces = savepoint.spaces;
+    this.#namespaces = savepoint.namespaces;
     this.past.entries = [...savepoint.entries];
     this.published.length = savepoint.publishedCount;
     this.events.length = savepoint.eventCount;
@@ -373,89 +373,89 @@ export class MemoryView implements View {
   /** Events as `name database key`. */
   readonly events: string[] = [];
 
-  notify(event: KeyEventName, space: Space, key: string): void {
-    this.events.push(`${event} ${space} ${key}`);
+  notify(event: KeyEventName, namespace: Namespace, key: string): void {
+    this.events.push(`${event} ${namespace} ${key}`);
   }
 
   abort(reply: ErrorReply): never {
     throw new Aborted(reply);
   }
 
-  waitFor(space: Space, key: string, deadlineMs: number): never {
+  waitFor(namespace: Namespace, key: string, deadlineMs: number): never {
     assert(this.mayWait, 'nothing may wait here');
-    throw new Parked(space, key, deadlineMs);
+    throw new Parked(namespace, key, deadlineMs);
   }
 
   waitForAny(keys: Parameters<View['waitForAny']>[0], _type: CollectionType | null, deadlineMs: number): never {
     const [first] = keys;
     assert(first !== undefined, 'a command waits for some key');
-    return this.waitFor(first.space, first.key, deadlineMs);
+    return this.waitFor(first.namespace, first.key, deadlineMs);
   }
 
-  waiterCount(_space: Space, key: string): number {
+  waiterCount(_namespace: Namespace, key: string): number {
     return this.waiters.get(key) ?? 0;
   }
 
   /** Live keys in order. */
-  keysOf(space: Space): string[] {
-    return [...this.#space(space).keys()].filter((key) => this.#live(space, key) !== undefined).sort();
+  keysOf(namespace: Namespace): string[] {
+    return [...this.#namespace(namespace).keys()].filter((key) => this.#live(namespace, key) !== undefined).sort();
   }
 
   readonly #handedOut = new Map<string, StoredKey[]>();
 
-  #track(space: Space, key: string, handedOut: StoredKey): StoredKey {
-    const name = `${space} ${key}`;
+  #track(namespace: Namespace, key: string, handedOut: StoredKey): StoredKey {
+    const name = `${namespace} ${key}`;
     const known = this.#handedOut.get(name);
     if (known === undefined) this.#handedOut.set(name, [handedOut]);
     else known.push(handedOut);
     return handedOut;
   }
 
-  #spoil(space: Space, key: string): void {
-    const name = `${space} ${key}`;
+  #spoil(namespace: Namespace, key: string): void {
+    const name = `${namespace} ${key}`;
     for (const object of this.#handedOut.get(name) ?? []) object.spoil();
     this.#handedOut.delete(name);
   }
 
-  #live(space: Space, key: string): StoredKey | undefined {
-    const stored = this.#space(space).get(key);
+  #live(namespace: Namespace, key: string): StoredKey | undefined {
+    const stored = this.#namespace(namespace).get(key);
     if (stored === undefined) return undefined;
     const value = withoutEnded(stored.value, this.nowMs);
     if (value === undefined || (stored.expiresAtMs !== 0 && stored.expiresAtMs <= this.nowMs)) {
-      this.#space(space).delete(key);
+      this.#namespace(namespace).delete(key);
       return undefined;
     }
     stored.value = value;
     return stored;
   }
 
-  #hasType(space: Space, key: string, type: number | undefined): boolean {
+  #hasType(namespace: Namespace, key: string, type: number | undefined): boolean {
     if (type === undefined) return true;
-    const stored = this.#live(space, key);
+    const stored = this.#live(namespace, key);
     return stored !== undefined && VALUE_TYPES[typeOf(stored.value)] === type;
   }
 
-  #space(space: Space): Map<string, StoredKey> {
-    const keys = this.#spaces[space];
-    assert(keys !== undefined, `there is no space ${space}`);
+  #namespace(namespace: Namespace): Map<string, StoredKey> {
+    const keys = this.#namespaces[namespace];
+    assert(keys !== undefined, `there is no space ${namespace}`);
     return keys;
   }
 }
 
 class Copy {
   readonly opaque = 'savepoint' as const;
-  readonly spaces: Spaces;
+  readonly namespaces: Namespaces;
   readonly entries: Log['entries'];
   readonly publishedCount: number;
   readonly eventCount: number;
-  constructor(spaces: Spaces, entries: Log['entries'], publishedCount: number, eventCount: number) {
-    this.spaces = spaces;
+  constructor(namespaces: Namespaces, entries: Log['entries'], publishedCount: number, eventCount: number) {
+    this.namespaces = namespaces;
     this.entries = entries;
     this.publishedCount = publishedCount;
     this.eventCount = eventCount;
   }
 }
 
-function emptySpaces(): Spaces {
-  return Array.from({ length: SPACE_COUNT }, () => new Map<string, StoredKey>());
+function emptyNamespaces(): Namespaces {
+  return Array.from({ length: NAMESPACE_COUNT }, () => new Map<string, StoredKey>());
 }

@@ -9,14 +9,14 @@ import { SLICE_MS } from '../../src/partition/limits.ts';
 import { wholeKey } from '../../src/partition/records/open-transactions.ts';
 import { encodeKeys } from '../../src/partition/records/transaction-codec.ts';
 import type { Reply } from '../../src/resp/reply.ts';
-import { TRANSACTION_SPACE } from '../../src/values/value.ts';
+import { TRANSACTION_NAMESPACE } from '../../src/values/value.ts';
 import { specOf, type TestLeader } from './leader.ts';
 import { A, fetchedOf, put, valuesOf, World } from './transaction-world.ts';
 
 const SUPPORTER = 2;
 
 function atOnce(leader: TestLeader, key: string, supporter = SUPPORTER): Reply | undefined {
-  const argv = [Buffer.from('%'), encodeKeys([{ space: 0, key }])];
+  const argv = [Buffer.from('%'), encodeKeys([{ namespace: 0, key }])];
   return leader.leaderState.answerAtOnce({ command: readSpec, argv, database: 0 }, supporter);
 }
 
@@ -30,7 +30,9 @@ describe('a read is answered at once', () => {
   it('if leadership is confirmed, with the same bytes as a job would be', async () => {
     const { leader } = await holding('v');
     const reply = atOnce(leader, 'k') ?? assert.fail('it is answered');
-    leader.submit('job', ['%TXGET', encodeKeys([{ space: 0, key: 'k' }]).toString('latin1')], { supporter: SUPPORTER });
+    leader.submit('job', ['%TXGET', encodeKeys([{ namespace: 0, key: 'k' }]).toString('latin1')], {
+      supporter: SUPPORTER,
+    });
     assert.deepEqual(reply, leader.replies.get('job'));
     assert.deepEqual(valuesOf(fetchedOf(reply)), ['v']);
     assert.equal(atOnce(leader, 'k', 0), undefined, 'nobody supports the leader');
@@ -137,7 +139,7 @@ describe("a client's quick read is answered at once", () => {
     const { leader } = world;
     leader.isLeaseValid = true;
     const flush = {
-      space: TRANSACTION_SPACE,
+      namespace: TRANSACTION_NAMESPACE,
       key: wholeKey({ transactionTag: leader.transactionTag, lastSlot: null }, { kind: 'flush', what: 0 }),
       object: null,
     };

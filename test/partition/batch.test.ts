@@ -65,7 +65,7 @@ describe('a long entry', () => {
 describe('the entry of a long value', () => {
   const put = (batch: Batch, bytes: Uint8Array, key: string): void => {
     const value = stringFromBytes(bytes);
-    const target = { slot: 1, space: 0, key, timestamp: 5, replaces: 0 };
+    const target = { slot: 1, namespace: 0, key, timestamp: 5, replaces: 0 };
     putKeyRecords(batch, {
       ...target,
       value,

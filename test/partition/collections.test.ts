@@ -258,7 +258,7 @@ describe('large collections', () => {
     await pass(leader, 3_000);
     assert.equal(await elementCount(leader), 0);
     const at = async (moment: number): Promise<readonly string[] | null> => {
-      const payload = encodeKeysAt({ at: moment, keys: [{ space: 0, key: 'h' }] });
+      const payload = encodeKeysAt({ at: moment, keys: [{ namespace: 0, key: 'h' }] });
       await leader.ask('%PASTKEYS', payload.toString('latin1'));
       const [object] = decodeObjects(leader.replies.get('ask') as Uint8Array);
       if (object === null || object === undefined) return null;

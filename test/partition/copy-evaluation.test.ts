@@ -91,7 +91,7 @@ describe('an evaluation on copies', () => {
 
   it('drops changes that are partly encoded, and leaves the write to an ordinary evaluation', async () => {
     const leader = await filled();
-    mend = breakPreparation(new ElementsNotResident({ space: 0, key: 'set' }));
+    mend = breakPreparation(new ElementsNotResident({ namespace: 0, key: 'set' }));
     await run(leader, write);
     assert.equal(await storedCount(leader), COUNT - POPPED);
   });

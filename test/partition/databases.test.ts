@@ -3,8 +3,14 @@
  */
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
-import { afterSwap, type Databases, earlierSpaces, spaceAt, UNSWAPPED } from '../../src/partition/records/databases.ts';
-import { DATABASE_COUNT, LOCK_SPACE } from '../../src/values/value.ts';
+import {
+  afterSwap,
+  type Databases,
+  earlierNamespaces,
+  namespaceAt,
+  UNSWAPPED,
+} from '../../src/partition/records/databases.ts';
+import { DATABASE_COUNT, LOCK_NAMESPACE } from '../../src/values/value.ts';
 
 const numbers = Array.from({ length: DATABASE_COUNT }, (_, number) => number);
 
@@ -23,8 +29,8 @@ describe('database numbers', () => {
       [0, 3],
       [3, 0],
     ]);
-    assert.deepEqual([once?.spaces[0], once?.spaces[3], once?.spaces[1]], [3, 0, 1]);
-    assert.deepEqual(twice?.spaces, numbers);
+    assert.deepEqual([once?.namespaces[0], once?.namespaces[3], once?.namespaces[1]], [3, 0, 1]);
+    assert.deepEqual(twice?.namespaces, numbers);
     assert.deepEqual([twice?.namedAt[0], twice?.namedAt[3], twice?.namedAt[1]], [20, 20, 0]);
   });
 
@@ -36,9 +42,9 @@ describe('database numbers', () => {
         const now = states.at(-1) ?? UNSWAPPED;
         const then = states[Math.min(swaps.length, Math.floor(at / 10))];
         for (const number of numbers) {
-          assert.equal(spaceAt(now, now.spaces[number] ?? -1, at), then?.spaces[number]);
+          assert.equal(namespaceAt(now, now.namespaces[number] ?? -1, at), then?.namespaces[number]);
         }
-        assert.equal(spaceAt(now, LOCK_SPACE, at), LOCK_SPACE);
+        assert.equal(namespaceAt(now, LOCK_NAMESPACE, at), LOCK_NAMESPACE);
       }),
     );
   });
@@ -47,11 +53,11 @@ describe('database numbers', () => {
     const swaps = Array.from({ length: 40 }, () => [1, 2] as const);
     const now = history(swaps).at(-1) ?? UNSWAPPED;
     assert.equal(now.earlierSwap, 80);
-    assert.equal(spaceAt(now, 1, 79), null);
-    assert.equal(spaceAt(now, 1, 80), 1);
+    assert.equal(namespaceAt(now, 1, 79), null);
+    assert.equal(namespaceAt(now, 1, 80), 1);
     const held = history(swaps, 15).at(-1) ?? UNSWAPPED;
     assert.equal(held.earlierSwap, 10);
-    assert.equal(spaceAt(held, 1, 15), 2);
+    assert.equal(namespaceAt(held, 1, 15), 2);
   });
 
   it('tell what they meant before, the latest first', () => {
@@ -60,9 +66,9 @@ describe('database numbers', () => {
       [4, 5],
       [1, 2],
     ]).at(-1);
-    assert.deepEqual(earlierSpaces(now ?? UNSWAPPED, 2), [
-      { space: 0, until: 30 },
-      { space: 1, until: 10 },
+    assert.deepEqual(earlierNamespaces(now ?? UNSWAPPED, 2), [
+      { namespace: 0, until: 30 },
+      { namespace: 1, until: 10 },
     ]);
   });
 });

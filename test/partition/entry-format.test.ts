@@ -26,7 +26,7 @@ type Op =
       readonly replaces: number;
     }
   | { readonly kind: 'delete'; readonly key: Uint8Array; readonly at: number; readonly replaces: number }
-  | { readonly kind: 'flush'; readonly space: number; readonly at: number }
+  | { readonly kind: 'flush'; readonly namespace: number; readonly at: number }
   | { readonly kind: 'swap'; readonly first: number; readonly second: number; readonly at: number };
 
 const bytes = fc.uint8Array({ maxLength: 40 });
@@ -39,7 +39,7 @@ const op: fc.Arbitrary<Op> = fc.oneof(
   ),
   fc.record({ kind: fc.constant('delete' as const), key: bytes, at: timestamp, replaces: timestamp }, plain),
   fc.record(
-    { kind: fc.constant('flush' as const), space: fc.constantFrom(0, 15, ALL_DATABASES), at: timestamp },
+    { kind: fc.constant('flush' as const), namespace: fc.constantFrom(0, 15, ALL_DATABASES), at: timestamp },
     plain,
   ),
   fc.record({ kind: fc.constant('swap' as const), first: fc.nat(15), second: fc.nat(15), at: timestamp }, plain),
@@ -78,7 +78,7 @@ function fill(batch: Batch, { timeMs, lastTimestamp, counts, ops, answers }: Con
 
 function write(batch: Batch, one: Op): void {
   if (one.kind === 'flush') {
-    batch.flush(one.space, one.at);
+    batch.flush(one.namespace, one.at);
   } else if (one.kind === 'swap') {
     batch.swap({ first: one.first, second: one.second, timestamp: one.at });
   } else if (one.kind === 'delete') {
@@ -119,7 +119,7 @@ function check(entry: Uint8Array, { timeMs, lastTimestamp, counts, ops, answers 
       replaces: one.replaces,
     })),
   );
-  const flushes = ops.filter((one) => one.kind === 'flush').map(({ space, at }) => ({ space, timestamp: at }));
+  const flushes = ops.filter((one) => one.kind === 'flush').map(({ namespace, at }) => ({ namespace, timestamp: at }));
   assert.deepEqual(decoded.flushes, flushes);
   const swaps = ops.filter((one) => one.kind === 'swap');
   assert.deepEqual(
@@ -217,7 +217,7 @@ describe('log entry', () => {
       ops: [
         { kind: 'put', key: Buffer.from('ky'), sealed: Buffer.from('sld'), at: 0x11, replaces: 0x22 },
         { kind: 'delete', key: Buffer.from('x'), at: 0x33, replaces: 0x44 },
-        { kind: 'flush', space: ALL_DATABASES, at: 0x55 },
+        { kind: 'flush', namespace: ALL_DATABASES, at: 0x55 },
       ],
       answers: [{ node: 3, epoch: 0x66, counter: 0x77, reply: Buffer.from('+OK') }],
     });

@@ -29,13 +29,13 @@ import {
 import { RecordReader } from '../../src/partition/records/record-reader.ts';
 import type { DataStore } from '../../src/storage/data/types.ts';
 import { stringFromBytes, toBytes } from '../../src/values/string.ts';
-import { DATABASE_COUNT, type Space, type StringValue, type Value } from '../../src/values/value.ts';
+import { DATABASE_COUNT, type Namespace, type StringValue, type Value } from '../../src/values/value.ts';
 import { MemoryProcess } from '../doubles/memory-process.ts';
 import { MemoryView } from '../doubles/memory-view.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import { GROUP, TestLeader } from './leader.ts';
 
-const SPACES = [0, 1, 16];
+const NAMESPACES = [0, 1, 16];
 const KEYS = ['a', 'b', 'c', 'long'];
 const START_MS = 1_700_000_000_000;
 
@@ -45,7 +45,7 @@ interface Held {
 }
 type Model = Map<string, Held>;
 
-const nameOf = (space: Space, key: string): string => `${space} ${key}`;
+const nameOf = (namespace: Namespace, key: string): string => `${namespace} ${key}`;
 
 /** A short value, or one of a few pages. */
 function valueOf(seed: number, isLong: boolean): StringValue {
@@ -131,27 +131,31 @@ class Bench implements EvaluationContext {
 
   check(model: Model): void {
     const view = this.begin();
-    for (const space of SPACES) {
+    for (const namespace of NAMESPACES) {
       let count = 0;
       let expiring = 0;
       for (const key of KEYS) {
-        const held = model.get(nameOf(space, key));
-        const found = view.peek(space, key);
+        const held = model.get(nameOf(namespace, key));
+        const found = view.peek(namespace, key);
         const shown = found === undefined ? undefined : { bytes: told(found.value), expiresAtMs: found.expiresAtMs };
-        assert.deepEqual(shown, held, `space ${space}, key ${key}`);
+        assert.deepEqual(shown, held, `space ${namespace}, key ${key}`);
         if (held !== undefined) count++;
         if (held !== undefined && held.expiresAtMs !== 0) expiring++;
       }
-      assert.equal(view.keyCount(space), count, `keys of space ${space}`);
-      if (space >= DATABASE_COUNT) continue;
+      assert.equal(view.keyCount(namespace), count, `keys of space ${namespace}`);
+      if (namespace >= DATABASE_COUNT) continue;
       const averageTtlMs = expiring === 0 ? 0 : 7;
-      assert.deepEqual(view.expiring(space), { count: expiring, averageTtlMs }, `keys of space ${space} that expire`);
+      assert.deepEqual(
+        view.expiring(namespace),
+        { count: expiring, averageTtlMs },
+        `keys of space ${namespace} that expire`,
+      );
     }
     view.commit();
   }
 }
 
-const place = { space: fc.constantFrom(...SPACES), key: fc.constantFrom(...KEYS) };
+const place = { namespace: fc.constantFrom(...NAMESPACES), key: fc.constantFrom(...KEYS) };
 const op = fc.oneof(
   {
     weight: 4,
@@ -166,7 +170,10 @@ const op = fc.oneof(
   { weight: 2, arbitrary: fc.record({ kind: fc.constant('find' as const), ...place }) },
   {
     weight: 1,
-    arbitrary: fc.record({ kind: fc.constant('flush' as const), space: fc.constantFrom<Space | 'all'>(0, 1, 'all') }),
+    arbitrary: fc.record({
+      kind: fc.constant('flush' as const),
+      namespace: fc.constantFrom<Namespace | 'all'>(0, 1, 'all'),
+    }),
   },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant('mark' as const) }) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant('rollback' as const) }) },
@@ -198,10 +205,10 @@ function run(bench: Bench, model: Model, ops: readonly Op[]): void {
       view.rollback(mark.savepoint);
       restore(model, mark.model);
     } else if (one.kind === 'flush') {
-      view.flush(one.space);
+      view.flush(one.namespace);
       for (const name of [...model.keys()]) {
-        const space = Number(name.split(' ', 1)[0]);
-        if (one.space === 'all' ? space < 16 : space === one.space) model.delete(name);
+        const namespace = Number(name.split(' ', 1)[0]);
+        if (one.namespace === 'all' ? namespace < 16 : namespace === one.namespace) model.delete(name);
       }
     } else {
       runOnKey(bench, model, one);
@@ -211,16 +218,16 @@ function run(bench: Bench, model: Model, ops: readonly Op[]): void {
 
 function runOnKey(bench: Bench, model: Model, one: Extract<Op, { readonly key: string }>): void {
   const { view, nowMs } = bench;
-  const name = nameOf(one.space, one.key);
+  const name = nameOf(one.namespace, one.key);
   if (one.kind === 'find') {
-    const found = view.find(one.space, one.key);
+    const found = view.find(one.namespace, one.key);
     assert.equal(found === undefined ? undefined : told(found.value), model.get(name)?.bytes);
   } else if (one.kind === 'remove') {
-    assert.equal(view.remove(one.space, one.key), model.delete(name));
+    assert.equal(view.remove(one.namespace, one.key), model.delete(name));
   } else {
     const value = valueOf(one.seed, one.key === 'long');
     const expiresAtMs = one.ttlMs === 0 ? 0 : nowMs + one.ttlMs;
-    view.put(one.space, one.key, value, expiresAtMs);
+    view.put(one.namespace, one.key, value, expiresAtMs);
     if (one.ttlMs < 0) model.delete(name);
     else model.set(name, { bytes: told(value), expiresAtMs });
   }

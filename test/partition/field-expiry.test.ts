@@ -332,7 +332,7 @@ describe('fields that expire', () => {
       const set = decodeHeader(leader.entries.at(-1) as Uint8Array).lastTimestamp;
       leader.nowMs += 2_000;
       const countAt = async (afterMs: number): Promise<number> => {
-        const payload = encodeKeysAt({ at: set + afterMs * 4_096, keys: [{ space: 0, key: 'h' }] });
+        const payload = encodeKeysAt({ at: set + afterMs * 4_096, keys: [{ namespace: 0, key: 'h' }] });
         await leader.ask('%PASTKEYS', payload.toString('latin1'));
         const [object] = decodeObjects(leader.replies.get('ask') as Uint8Array);
         assert.ok(object?.value instanceof PackedCollection);

@@ -12,17 +12,17 @@ import {
 import { haltKey, type WholeChange, wholeKey } from '../../src/partition/records/open-transactions.ts';
 import { encodeIds } from '../../src/partition/records/transaction-codec.ts';
 import type { KeyCheck, KeyWrite } from '../../src/partition/records/transaction-messages.ts';
-import { TRANSACTION_SPACE } from '../../src/values/value.ts';
+import { TRANSACTION_NAMESPACE } from '../../src/values/value.ts';
 import { A, B, C, put, valuesOf, WAITING, World } from './transaction-world.ts';
 
 const LEASE_MS = 3_000;
 
 function checkOf({ leader: { transactionTag } }: World, id = A): KeyCheck {
-  return { space: TRANSACTION_SPACE, key: haltKey({ transactionTag, lastSlot: null }, id), version: 0 };
+  return { namespace: TRANSACTION_NAMESPACE, key: haltKey({ transactionTag, lastSlot: null }, id), version: 0 };
 }
 
 function writeOf({ leader: { transactionTag } }: World, change: WholeChange): KeyWrite {
-  return { space: TRANSACTION_SPACE, key: wholeKey({ transactionTag, lastSlot: null }, change), object: null };
+  return { namespace: TRANSACTION_NAMESPACE, key: wholeKey({ transactionTag, lastSlot: null }, change), object: null };
 }
 
 async function step(world: World, spec: string, payload = encodeIds([A])): Promise<HaltedAnswer | null> {
@@ -31,7 +31,7 @@ async function step(world: World, spec: string, payload = encodeIds([A])): Promi
 }
 
 async function lockAll(world: World): Promise<void> {
-  await world.lock(A, [checkOf(world).key], { space: TRANSACTION_SPACE, leaseMs: LEASE_MS })();
+  await world.lock(A, [checkOf(world).key], { namespace: TRANSACTION_NAMESPACE, leaseMs: LEASE_MS })();
 }
 
 async function halt(world: World): Promise<void> {
@@ -43,7 +43,7 @@ function fetch(world: World, keys: readonly string[], { neededCount = keys.lengt
   return step(
     world,
     '%TXFETCH',
-    encodeFetch({ id: A, keys: keys.map((key) => ({ space: 0, key })), neededCount, bytes }),
+    encodeFetch({ id: A, keys: keys.map((key) => ({ namespace: 0, key })), neededCount, bytes }),
   );
 }
 
@@ -53,7 +53,7 @@ describe('a halt', () => {
     assert.equal(await step(world, '%TXHALT'), null, 'without the lock');
     await lockAll(world);
     assert.equal(await world.ask('SET', 'k', 'v'), 'OK');
-    assert.equal((await step(world, '%TXHALT'))?.spaces[0]?.keyCount, 1);
+    assert.equal((await step(world, '%TXHALT'))?.namespaces[0]?.keyCount, 1);
     const others = [world.plain('SET', 'new', 'v'), world.exec(['GET', 'k'])];
     for (const other of others) assert.equal(await other(), WAITING);
     assert.equal(await step(world, '%TXSTILL', encodeIds([B])), null, 'for another transaction');
@@ -65,7 +65,7 @@ describe('a halt', () => {
     const world = await World.create();
     await halt(world);
     const earlier = world.lock(B, ['k'], { waits: true });
-    const next = world.lock(C, [checkOf(world, C).key], { space: TRANSACTION_SPACE, waits: true });
+    const next = world.lock(C, [checkOf(world, C).key], { namespace: TRANSACTION_NAMESPACE, waits: true });
     await world.release(A);
     assert.deepEqual([valuesOf(await earlier()), await next()], [[null], WAITING]);
   });
@@ -81,10 +81,10 @@ describe('a halt', () => {
       world.leader.pass(LEASE_MS / 20);
       await world.leader.settle();
     }
-    const listed = await step(world, '%TXLIST', encodeList({ id: A, space: 0, cursor: 0n, count: 9, filter: '*' }));
+    const listed = await step(world, '%TXLIST', encodeList({ id: A, namespace: 0, cursor: 0n, count: 9, filter: '*' }));
     assert.deepEqual(listed?.page.keys.toSorted(), ['evicted', 'k']);
     const answer = (await fetch(world, ['k', 'evicted'])) ?? assert.fail();
-    assert.deepEqual([valuesOf(answer.fetched), answer.spaces[0]?.keyCount], [['v', 'v'], 2]);
+    assert.deepEqual([valuesOf(answer.fetched), answer.namespaces[0]?.keyCount], [['v', 'v'], 2]);
     await world.release(A);
     world.leader.pass(100);
     assert.equal(await world.ask('DBSIZE'), '0');
@@ -169,27 +169,27 @@ describe('a halt', () => {
 
 describe('the messages of a halt', () => {
   const fetched = { isGranted: true, term: 1, closed: 2, settled: 3, nowMs: 4, wallMs: 5, objects: [] };
-  const spaces = Array.from({ length: TRANSACTION_SPACE }, (_, storedAs) => ({ storedAs, keyCount: 7 }));
+  const namespaces = Array.from({ length: TRANSACTION_NAMESPACE }, (_, storedAs) => ({ storedAs, keyCount: 7 }));
   const ids = '15010500000001000000000000000100000000000000';
-  const census = spaces.map(({ storedAs }) => `${storedAs.toString(16).padStart(2, '0')}0700000000000000`).join('');
+  const census = namespaces.map(({ storedAs }) => `${storedAs.toString(16).padStart(2, '0')}0700000000000000`).join('');
   const objects = '2a010100000000000000030000000000000004000000000000000500000000000000000200000000000000';
   const cases = [
     [
       encodeFetch,
       decodeFetch,
-      { id: A, keys: [{ space: 1, key: 'k' }], neededCount: 1, bytes: 9 },
+      { id: A, keys: [{ namespace: 1, key: 'k' }], neededCount: 1, bytes: 9 },
       `${ids}040101016b010900000000000000`,
     ],
     [
       encodeList,
       decodeList,
-      { id: A, space: 1, cursor: 2n ** 52n, count: 3, filter: 'k*', type: 0 },
+      { id: A, namespace: 1, cursor: 2n ** 52n, count: 3, filter: 'k*', type: 0 },
       `${ids}01000000000000100003026b2a01`,
     ],
     [
       encodeHalted,
       decodeHalted,
-      { lastSlot: 9, spaces, fetched, page: { keys: ['k'], next: 6n } },
+      { lastSlot: 9, namespaces, fetched, page: { keys: ['k'], next: 6n } },
       `010900${census}${objects}060000000000000001016b`,
     ],
   ] as const;

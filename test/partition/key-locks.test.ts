@@ -16,9 +16,9 @@ import {
 import type { Intent } from '../../src/partition/records/transaction-messages.ts';
 
 const KEYS = [
-  { space: 0, key: 'a' },
-  { space: 0, key: 'b' },
-  { space: 1, key: 'a' },
+  { namespace: 0, key: 'a' },
+  { namespace: 0, key: 'b' },
+  { namespace: 1, key: 'a' },
 ] as const;
 const PART_COUNT = 3;
 
@@ -77,8 +77,8 @@ function partOf(locks: KeyLocks, number: number): TransactionPart {
   return locks.part(idOf(number)) ?? locks.open(idOf(number), 100);
 }
 
-function nameOf({ space, key }: KeyLock): string {
-  return `${space}:${key}`;
+function nameOf({ namespace, key }: KeyLock): string {
+  return `${namespace}:${key}`;
 }
 
 function agree(locks: KeyLocks, twin: Twin): void {
@@ -90,7 +90,7 @@ function agree(locks: KeyLocks, twin: Twin): void {
     [...twin.open].map((n) => transactionName(idOf(n))).sort(),
   );
   KEYS.forEach((name, key) => {
-    const lock = locks.find(name.space, name.key);
+    const lock = locks.find(name.namespace, name.key);
     assert.equal(
       lock !== undefined,
       twin.held.some((one) => one.key === key),
@@ -128,7 +128,7 @@ describe('key locks', () => {
             }
             twin.take(one.part, one.key, one.mode);
             const lock = locks.take(own, name, one.mode);
-            assert.equal(lock, locks.find(name.space, name.key));
+            assert.equal(lock, locks.find(name.namespace, name.key));
             assert.ok(own.held.has(lock));
           } else if (one.kind === 'prepare') {
             if (own.isPrepared) continue;
@@ -139,7 +139,7 @@ describe('key locks', () => {
               .filter(({ part: holder }) => holder === one.part)
               .map(({ key }) => KEYS[key] ?? KEYS[0]);
             const released = locks.close(own).map(nameOf).sort();
-            assert.deepEqual(released, held.map(({ space, key }) => `${space}:${key}`).sort());
+            assert.deepEqual(released, held.map(({ namespace, key }) => `${namespace}:${key}`).sort());
             twin.held = twin.held.filter(({ part: holder }) => holder !== one.part);
             twin.open.delete(one.part);
             twin.prepared.delete(one.part);

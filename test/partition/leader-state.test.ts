@@ -189,9 +189,9 @@ describe('tenure', () => {
     leader.budget.limitBytes = 500_000;
     const loadKey = leader.reader.readLongKey.bind(leader.reader);
     let loads = 0;
-    leader.reader.readLongKey = async (space, key) => {
+    leader.reader.readLongKey = async (namespace, key) => {
       loads++;
-      const loaded = await loadKey(space, key);
+      const loaded = await loadKey(namespace, key);
       // Memory is checked while another key is being loaded.
       leader.leaderState.runDue();
       leader.leaderState.runDue();
@@ -940,7 +940,7 @@ describe('tenure', () => {
     await leader.ask('MSET', 'a', '1', 'b', '1', 'switch', '1');
     leader.submitOwn('keys', (view) => {
       const filter = view.find(0, 'switch') === undefined ? 'a' : 'b';
-      return [...view.scan({ space: 0, cursor: 0n, count: 99, filter, matches: (key) => key === filter }).keys];
+      return [...view.scan({ namespace: 0, cursor: 0n, count: 99, filter, matches: (key) => key === filter }).keys];
     });
     // Before the page has been read.
     leader.submit('del', ['DEL', 'switch']);
@@ -971,7 +971,16 @@ describe('tenure', () => {
     const page = ['stays dead', 'comes back'].map((key): ScannedRecord => {
       const recordKey = encodeRecordKey(slotOfKey(key), 0, key);
       const timestamp = leader.reader.storedTimestamp(recordKey) ?? assert.fail('it is stored');
-      return { recordKey, isKeyRecord: true, slot: slotOfKey(key), space: 0, key, type: 1, expiresAtMs: 0, timestamp };
+      return {
+        recordKey,
+        isKeyRecord: true,
+        slot: slotOfKey(key),
+        namespace: 0,
+        key,
+        type: 1,
+        expiresAtMs: 0,
+        timestamp,
+      };
     });
     await leader.ask('FLUSHDB');
     // Meanwhile one of them is set again, reaches the data store and leaves memory.

@@ -11,7 +11,7 @@ import { encodeRecordKey } from '../../src/storage/data/keys.ts';
 import { sealRecord } from '../../src/storage/data/records.ts';
 import type { RecordChange } from '../../src/storage/data/types.ts';
 import { encodeKeyRecord } from '../../src/values/codec.ts';
-import { TRANSACTION_SPACE } from '../../src/values/value.ts';
+import { TRANSACTION_NAMESPACE } from '../../src/values/value.ts';
 import { MemoryProcess } from '../doubles/memory-process.ts';
 import { drainPromises, StepScheduler } from '../doubles/stepping.ts';
 import { apply, Node, SLOT } from '../storage/data/support.ts';
@@ -20,7 +20,7 @@ describe('a leader that reads which transactions are open', () => {
   it('is not surprised that the next leader has settled one before it was read', async () => {
     const scheduler = new StepScheduler();
     const data = await scheduler.until(new Node(1, { schedule: scheduler.schedule }).open());
-    const key = encodeRecordKey(SLOT, TRANSACTION_SPACE, '{0}p1.1.1');
+    const key = encodeRecordKey(SLOT, TRANSACTION_NAMESPACE, '{0}p1.1.1');
     const change = (sealed: RecordChange['sealed'], timestamp: number): RecordChange => {
       return { key, sealed, timestamp, replaces: timestamp - 1 };
     };
@@ -35,7 +35,7 @@ describe('a leader that reads which transactions are open', () => {
     reader.onDamage = (error) => failures.push(error) > 0;
     reader.fail = (error) => failures.push(error);
     const state = emptyPartitionState({ ...BLANK_CONF, voters: [1, 2, 3] });
-    const keyCounts = state.keyCounts.map((count, space) => (space === TRANSACTION_SPACE ? 1 : count));
+    const keyCounts = state.keyCounts.map((count, namespace) => (namespace === TRANSACTION_NAMESPACE ? 1 : count));
     const core = { role: 'leader', term: 2, lastIndex: 1 };
     const replica = {
       core,

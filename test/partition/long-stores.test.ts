@@ -198,7 +198,7 @@ describe('a long write of a collection', () => {
     leader.nowMs += 10;
     await leader.ask('DEL', 'to');
     const at = async (when: number): Promise<unknown> => {
-      const payload = encodeKeysAt({ at: when, keys: [{ space: 0, key: 'to' }] });
+      const payload = encodeKeysAt({ at: when, keys: [{ namespace: 0, key: 'to' }] });
       await leader.ask('%PASTKEYS', payload.toString('latin1'));
       const value = decodeObjects(leader.replies.get('ask') as Uint8Array)[0]?.value;
       return value instanceof PackedCollection ? value.count : value;

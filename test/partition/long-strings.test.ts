@@ -6,7 +6,7 @@ import { strict as assert } from 'node:assert';
 import { APPLY_EARLY_BYTES, PREPARED_BYTES_MIN } from '../../src/partition/limits.ts';
 import { decodeHeader } from '../../src/partition/records/entry-format.ts';
 import { elementAt } from '../../src/partition/records/record-reader.ts';
-import { ELEMENT_SPACE } from '../../src/storage/data/keys.ts';
+import { ELEMENT_NAMESPACE } from '../../src/storage/data/keys.ts';
 import { PAGE_BYTES } from '../../src/values/string.ts';
 import { drainPromises } from '../doubles/stepping.ts';
 import { TestLeader } from './leader.ts';
@@ -23,7 +23,7 @@ async function keysUnderIds(leader: TestLeader): Promise<readonly Uint8Array[]> 
   for (;;) {
     const records = await iterator.next(500, 64 * 1024 * 1024);
     if (records.length === 0) break;
-    for (const { key } of records) if (key[2] === ELEMENT_SPACE) keys.push(key);
+    for (const { key } of records) if (key[2] === ELEMENT_NAMESPACE) keys.push(key);
   }
   await iterator.close();
   snapshot.release();

@@ -57,7 +57,7 @@ describe('the first state of a merged partition', () => {
   });
 
   it('does not show a past that one part has forgotten', () => {
-    const flushes = [10, 20].map((timestamp) => ({ space: ALL_DATABASES, timestamp }));
+    const flushes = [10, 20].map((timestamp) => ({ namespace: ALL_DATABASES, timestamp }));
     const { state } = both(
       { flushes },
       { flushes: flushes.slice(1), earlierFlushes: EMPTY.earlierFlushes.map(() => 10) },

@@ -15,13 +15,13 @@ import {
   encodePageAt,
 } from '../../src/partition/records/moment-codec.ts';
 import { stringFromBytes } from '../../src/values/string.ts';
-import { SPACE_COUNT } from '../../src/values/value.ts';
+import { NAMESPACE_COUNT } from '../../src/values/value.ts';
 import { type Case, codec, describeCodecs } from './codec-suite.ts';
 
 const plain = { noNullPrototype: true } as const;
 const u64 = fc.maxSafeNat();
 const latin1 = fc.uint8Array({ maxLength: 12 }).map((bytes) => Buffer.from(bytes).toString('latin1'));
-const space = fc.nat(SPACE_COUNT - 1);
+const namespace = fc.nat(NAMESPACE_COUNT - 1);
 const cursor = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n });
 const value = fc.oneof(
   latin1,
@@ -33,9 +33,9 @@ const object = fc.option(fc.record({ value, expiresAtMs: fc.oneof(fc.constant(0)
 const cases: readonly Case[] = [
   codec({
     name: 'keys',
-    golden: { at: 0x0102, keys: [{ space: 2, key: 'k\xff' }] },
+    golden: { at: 0x0102, keys: [{ namespace: 2, key: 'k\xff' }] },
     hex: '0201000000000000' + '0102026bff',
-    any: fc.record({ at: u64, keys: fc.array(fc.record({ space, key: latin1 }, plain)) }, plain),
+    any: fc.record({ at: u64, keys: fc.array(fc.record({ namespace, key: latin1 }, plain)) }, plain),
     encode: encodeKeysAt,
     decode: decodeKeysAt,
   }),
@@ -49,10 +49,10 @@ const cases: readonly Case[] = [
   }),
   codec({
     name: 'page',
-    golden: { at: 0x0102, space: 3, type: 4, count: 0x0506, cursor: 2n ** 64n - 1n },
+    golden: { at: 0x0102, namespace: 3, type: 4, count: 0x0506, cursor: 2n ** 64n - 1n },
     hex: `020100000000000003040605000014${Buffer.from('18446744073709551615').toString('hex')}`,
     any: fc.record(
-      { at: u64, space, type: fc.nat(255), count: fc.integer({ min: 1, max: 2 ** 32 - 1 }), cursor },
+      { at: u64, namespace, type: fc.nat(255), count: fc.integer({ min: 1, max: 2 ** 32 - 1 }), cursor },
       plain,
     ),
     encode: encodePageAt,
@@ -78,8 +78,8 @@ describe('messages about moments', () => {
   });
 
   it('are refused if they name a space that there is not, no keys at all, or a cursor that is none', () => {
-    const good = { at: 1, space: 0, type: 0, count: 1, cursor: 0n };
-    for (const bad of [{ space: SPACE_COUNT }, { count: 0 }, { cursor: 2n ** 64n }, { cursor: -1n }]) {
+    const good = { at: 1, namespace: 0, type: 0, count: 1, cursor: 0n };
+    for (const bad of [{ namespace: NAMESPACE_COUNT }, { count: 0 }, { cursor: 2n ** 64n }, { cursor: -1n }]) {
       assert.throws(() => decodePageAt(encodePageAt({ ...good, ...bad })), { code: 'REQUEST_MALFORMED' });
     }
   });

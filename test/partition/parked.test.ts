@@ -17,8 +17,8 @@ describe('parked requests', () => {
   it('stand in the order in which they came, and keep their place if they wait again', () => {
     const parked = new Parked();
     const [a, b, c] = [job('a'), job('b'), job('c')] as [Job, Job, Job];
-    for (const one of [a, b, c]) parked.park(one, [{ space: 1, key: 'k' }], 10);
-    parked.park(a, [{ space: 1, key: 'k' }], 99);
+    for (const one of [a, b, c]) parked.park(one, [{ namespace: 1, key: 'k' }], 10);
+    parked.park(a, [{ namespace: 1, key: 'k' }], 99);
     assert.deepEqual(told(parked.jobsOf(1, 'k')), ['a', 'b', 'c']);
     assert.deepEqual(told(parked.due(10)), ['b', 'c']);
     assert.deepEqual(told(parked.due(99)), ['a', 'b', 'c']);
@@ -27,17 +27,17 @@ describe('parked requests', () => {
   it('go to the end of another queue when they wait for another key', () => {
     const parked = new Parked();
     const [a, b] = [job('a'), job('b')] as [Job, Job];
-    parked.park(a, [{ space: 1, key: 'k' }], 10);
-    parked.park(b, [{ space: 1, key: 'other' }], 10);
-    parked.park(a, [{ space: 1, key: 'other' }], 10);
+    parked.park(a, [{ namespace: 1, key: 'k' }], 10);
+    parked.park(b, [{ namespace: 1, key: 'other' }], 10);
+    parked.park(a, [{ namespace: 1, key: 'other' }], 10);
     assert.deepEqual([told(parked.jobsOf(1, 'k')), told(parked.jobsOf(1, 'other'))], [[], ['b', 'a']]);
     assert.equal(parked.hasWaiters(1, 'k'), false);
   });
 
   it('do not mix spaces', () => {
     const parked = new Parked();
-    parked.park(job('a'), [{ space: 1, key: '2:k' }], 10);
-    parked.park(job('b'), [{ space: 12, key: ':k' }], 10);
+    parked.park(job('a'), [{ namespace: 1, key: '2:k' }], 10);
+    parked.park(job('b'), [{ namespace: 12, key: ':k' }], 10);
     assert.deepEqual(
       [parked.waitersBefore(null, 1, '2:k'), parked.waitersBefore(null, 12, ':k'), parked.waitersBefore(null, 1, 'k')],
       [1, 1, 0],
@@ -47,7 +47,7 @@ describe('parked requests', () => {
   it('are counted as far as they came before who asks', () => {
     const parked = new Parked();
     const [a, b, c] = [job('a'), job('b'), job('c')] as [Job, Job, Job];
-    for (const one of [a, b]) parked.park(one, [{ space: 1, key: 'k' }], 10);
+    for (const one of [a, b]) parked.park(one, [{ namespace: 1, key: 'k' }], 10);
     assert.deepEqual(
       [a, b, c, null].map((one) => parked.waitersBefore(one, 1, 'k')),
       [0, 1, 2, 2],
@@ -57,13 +57,13 @@ describe('parked requests', () => {
   it('leave their queue once', () => {
     const parked = new Parked();
     const a = job('a');
-    parked.park(a, [{ space: 1, key: 'k' }], 10);
+    parked.park(a, [{ namespace: 1, key: 'k' }], 10);
     assert.deepEqual([parked.unpark(a), parked.unpark(a), parked.count], [true, false, 0]);
   });
 
   it('are all returned at the end', () => {
     const parked = new Parked();
-    for (const name of ['a', 'b']) parked.park(job(name), [{ space: 1, key: name }], 10);
+    for (const name of ['a', 'b']) parked.park(job(name), [{ namespace: 1, key: name }], 10);
     assert.deepEqual(told(parked.clear()), ['a', 'b']);
     assert.deepEqual([parked.count, parked.hasWaiters(1, 'a')], [0, false]);
   });
@@ -71,7 +71,7 @@ describe('parked requests', () => {
   it('stand in the queues of several keys, and leave all of them', () => {
     const parked = new Parked();
     const [a, b] = [job('a'), job('b')] as [Job, Job];
-    const keys = ['k', 'l'].map((key) => ({ space: 1, key }));
+    const keys = ['k', 'l'].map((key) => ({ namespace: 1, key }));
     parked.park(a, keys, 10, 'list');
     parked.park(b, keys, 10, 'list');
     parked.park(a, keys.slice(1), 20);
@@ -92,8 +92,8 @@ describe('parked requests', () => {
     const parked = new Parked();
     const [a, b] = [job('a'), job('b')] as [Job, Job];
     const [k, l] = [
-      { space: 1, key: 'k' },
-      { space: 1, key: 'l' },
+      { namespace: 1, key: 'k' },
+      { namespace: 1, key: 'l' },
     ];
     parked.park(a, [k], 10);
     parked.park(b, [l, k], 10);
@@ -108,7 +108,7 @@ describe('parked requests', () => {
   it('are told by the type of value that they wait for', () => {
     const parked = new Parked();
     const [a, b] = [job('a'), job('b')] as [Job, Job];
-    const keys = [{ space: 1, key: 'k' }];
+    const keys = [{ namespace: 1, key: 'k' }];
     parked.park(a, keys, 10, 'list');
     assert.deepEqual(
       [parked.isAwaited(a, 'list'), parked.isAwaited(a, 'zset'), parked.isAwaited(a, null)],

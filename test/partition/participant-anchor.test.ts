@@ -8,7 +8,7 @@ import { ABORT_KEPT_MS, HURRIED_LEASE_MS } from '../../src/partition/limits.ts';
 import type { TransactionId } from '../../src/partition/records/key-locks.ts';
 import { wholeKey } from '../../src/partition/records/open-transactions.ts';
 import { encodeCommit, encodeIds, encodeIntent } from '../../src/partition/records/transaction-codec.ts';
-import { TRANSACTION_SPACE } from '../../src/values/value.ts';
+import { TRANSACTION_NAMESPACE } from '../../src/values/value.ts';
 import { A, B, C, outcomeOf, put, shown, valuesOf, WAITING, World } from './transaction-world.ts';
 
 describe('an anchor', () => {
@@ -287,11 +287,11 @@ describe('a command about all keys', () => {
       { transactionTag: world.leader.transactionTag, lastSlot: null },
       { kind: 'swap', first: 0, second: 1 },
     );
-    const writes = [{ space: TRANSACTION_SPACE, key, object: null, forgetsPast: false }];
+    const writes = [{ namespace: TRANSACTION_NAMESPACE, key, object: null, forgetsPast: false }];
     for (const end of ['released', 'idle'] as const) {
       await world.lock(B, ['k'])();
       assert.equal((await world.prepare(A, { writes })).isDone, false, 'at once it is refused');
-      const whole = world.lock(A, [key], { waits: true, space: TRANSACTION_SPACE });
+      const whole = world.lock(A, [key], { waits: true, namespace: TRANSACTION_NAMESPACE });
       assert.equal(await whole(), WAITING);
       // A part that requests further locks gets no additional time.
       assert.deepEqual(valuesOf(await world.lock(B, ['l'])()), [null]);
@@ -312,8 +312,8 @@ describe('a command about all keys', () => {
         { kind: 'swap', first: 0, second: number },
       ),
     );
-    assert.deepEqual(valuesOf(await world.lock(A, [first], { space: TRANSACTION_SPACE })()), [null]);
-    const waiting = world.lock(B, [second], { waits: true, space: TRANSACTION_SPACE });
+    assert.deepEqual(valuesOf(await world.lock(A, [first], { namespace: TRANSACTION_NAMESPACE })()), [null]);
+    const waiting = world.lock(B, [second], { waits: true, namespace: TRANSACTION_NAMESPACE });
     assert.equal(await waiting(), WAITING);
     // The first one still asks the other partitions for their keys.
     world.leader.pass(5 * HURRIED_LEASE_MS);

@@ -19,7 +19,7 @@ import {
 } from '../../src/partition/records/transaction-codec.ts';
 import { ErrorReply } from '../../src/resp/reply.ts';
 import { STRING_INLINE_BYTES_MAX, stringFromBytes } from '../../src/values/string.ts';
-import { TRANSACTION_SPACE } from '../../src/values/value.ts';
+import { TRANSACTION_NAMESPACE } from '../../src/values/value.ts';
 import { drainPromises } from '../doubles/stepping.ts';
 import {
   A,
@@ -76,7 +76,7 @@ describe('a lock of a transaction', () => {
     const { leader } = world;
     leader.submit('set', ['SET', 'k', 'v']);
     leader.submit('lock', ['%TXLOCK', lockPayload(A, ['k'], { isConfirmed: true })]);
-    leader.submit('get', ['%TXGET', encodeKeys([{ space: 0, key: 'k' }]).toString('latin1')]);
+    leader.submit('get', ['%TXGET', encodeKeys([{ namespace: 0, key: 'k' }]).toString('latin1')]);
     leader.endTurn();
     assert.deepEqual([...leader.replies.keys()], []);
     leader.commit();
@@ -198,7 +198,7 @@ describe('a lock of a transaction', () => {
       waits: true,
       isConfirmed: false,
       leaseMs: 500,
-      keys: [{ space: 0, key: 'k', mode: 'write' }],
+      keys: [{ namespace: 0, key: 'k', mode: 'write' }],
     });
     const lock = world.send('%TXLOCK', payload, { deadlineMs: world.leader.nowMs + 300 });
     const set = world.plain('SET', 'k', 'v');
@@ -295,13 +295,13 @@ describe('a read of a transaction', () => {
   it('is confirmed while nothing has changed, once it is committed', async () => {
     const world = await World.create();
     world.leader.submit('set', ['SET', 'k', 'v']);
-    const keys = [{ space: 0, key: 'k', mode: 'write' as const }];
+    const keys = [{ namespace: 0, key: 'k', mode: 'write' as const }];
     const lock = encodeLock({ id: A, waits: false, isConfirmed: false, leaseMs: 10_000, keys });
     world.leader.submit('lock', ['%TXLOCK', lock.toString('latin1')]);
     const read = world.leader.replies.get('lock');
     assert.ok(read instanceof Uint8Array, 'it is answered ahead of the commit');
     const { objects } = decodeFetched(read);
-    const checks = [{ space: 0, key: 'k', version: objects[0]?.version ?? 0 }];
+    const checks = [{ namespace: 0, key: 'k', version: objects[0]?.version ?? 0 }];
     world.leader.submit('check', ['%TXCHECK', encodeChecks(1, checks).toString('latin1')]);
     world.leader.endTurn();
     assert.ok(!world.leader.replies.has('check'));
@@ -330,7 +330,7 @@ describe('a read of a transaction', () => {
     const checks = await world.checksOf('k');
     await world.prepare(A, { writes: [put('k', 'w')] });
     const check = world.check(1, checks);
-    const read = world.send('%TXGET', encodeKeys([{ space: 0, key: 'k' }]));
+    const read = world.send('%TXGET', encodeKeys([{ namespace: 0, key: 'k' }]));
     assert.deepEqual([await check(), await read()], [WAITING, WAITING]);
     await world.resolve(A, world.laterTimestamp);
     assert.equal(await check(), 0);
@@ -342,7 +342,7 @@ describe('a read of a transaction', () => {
     await world.ask('SET', 'long', 'x'.repeat(STRING_INLINE_BYTES_MAX));
     await world.prepare(A, { writes: [put('behind', 'w')] });
     const names = Array.from({ length: ANSWER_BYTES_MAX / STRING_INLINE_BYTES_MAX + 1 }, () => 'long');
-    const keys = [...names, 'behind'].map((key) => ({ space: 0, key }));
+    const keys = [...names, 'behind'].map((key) => ({ namespace: 0, key }));
     const refusal = await world.send('%TXGET', encodeKeys(keys))();
     assert.ok(
       refusal instanceof ErrorReply && refusal.text.includes('the answer would take more than'),
@@ -355,12 +355,12 @@ describe('a read of a transaction', () => {
     await world.ask('SET', 'k', 'v');
     const checks = await world.checksOf('k');
     const flush = {
-      space: TRANSACTION_SPACE,
+      namespace: TRANSACTION_NAMESPACE,
       key: wholeKey({ transactionTag: world.leader.transactionTag, lastSlot: null }, { kind: 'flush', what: 0 }),
       object: null,
     };
     assert.ok((await world.prepare(A, { writes: [flush] })).isDone);
-    const keys = encodeKeys([{ space: 0, key: 'k' }]);
+    const keys = encodeKeys([{ namespace: 0, key: 'k' }]);
     const waiting = [world.check(1, checks), world.send('%TXGET', keys)] as const;
     for (const answer of waiting) assert.equal(await answer(), WAITING);
     await world.resolve(A, world.laterTimestamp);
@@ -435,7 +435,10 @@ describe('a part that is prepared', () => {
     const world = await World.create();
     const bytes = CHANGES_BYTES_MAX / 2;
     const value = stringFromBytes(Buffer.alloc(bytes));
-    const writes = [...['a', 'b'].map((key) => ({ space: 0, key, object: { value, expiresAtMs: 0 } })), put('c', '1')];
+    const writes = [
+      ...['a', 'b'].map((key) => ({ namespace: 0, key, object: { value, expiresAtMs: 0 } })),
+      put('c', '1'),
+    ];
     assert.ok((await world.prepare(A, { writes })).isDone);
     assert.equal(await world.resolve(A, world.laterTimestamp), 1);
     assert.deepEqual([await world.ask('STRLEN', 'b'), await world.ask('GET', 'c')], [String(bytes), '1']);
@@ -474,9 +477,9 @@ describe('a part that is prepared', () => {
     const looked: string[] = [];
     const { reader } = world.leader;
     const readKey = reader.readKey.bind(reader);
-    reader.readKey = (space, key) => {
-      looked.push(space === TRANSACTION_SPACE ? 'record' : key);
-      return readKey(space, key);
+    reader.readKey = (namespace, key) => {
+      looked.push(namespace === TRANSACTION_NAMESPACE ? 'record' : key);
+      return readKey(namespace, key);
     };
     assert.ok((await world.prepare(A, { writes: [put('k', 'w')] })).isDone);
     await world.resolve(A, world.laterTimestamp);
@@ -574,7 +577,7 @@ describe('a part that is prepared', () => {
     world.leader.evictAll();
     const value = stringFromBytes(Buffer.alloc(500_000, 0x61));
     assert.ok(
-      (await world.prepare(A, { writes: [{ space: 0, key: 'long', object: { value, expiresAtMs: 0 } }] })).isDone,
+      (await world.prepare(A, { writes: [{ namespace: 0, key: 'long', object: { value, expiresAtMs: 0 } }] })).isDone,
     );
     await world.leader.takeOver();
     await world.resolve(A, world.laterTimestamp);

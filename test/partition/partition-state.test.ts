@@ -18,7 +18,7 @@ import {
   PartitionStateEncoder,
 } from '../../src/partition/records/partition-state.ts';
 import { encodeConfState } from '../../src/raft/conf-codec.ts';
-import { DATABASE_COUNT, LOCK_SPACE, SPACE_COUNT } from '../../src/values/value.ts';
+import { DATABASE_COUNT, LOCK_NAMESPACE, NAMESPACE_COUNT } from '../../src/values/value.ts';
 import { confState } from '../raft/arbitrary.ts';
 
 const MEMBERS = { voters: [1, 2, 3], votersOutgoing: [4], learners: [5], learnersNext: [] };
@@ -51,13 +51,13 @@ describe('partition state', () => {
       timeMs: 0x0102_0304_05,
       lastTimestamp: 0x0607_0809,
       rollingHash: 0x0a0b_0c0d,
-      keyCounts: at(SPACE_COUNT, { 0: 7, 17: 9 }, 0),
+      keyCounts: at(NAMESPACE_COUNT, { 0: 7, 17: 9 }, 0),
       expiringCounts: at(DATABASE_COUNT, { 15: 3 }, 0),
-      flushedAt: at(SPACE_COUNT, { 1: 0x99 }, 0),
+      flushedAt: at(NAMESPACE_COUNT, { 1: 0x99 }, 0),
       holds: { floor: 0x11, passed: 0x12, revision: 0x13 },
       flushes: [
-        { space: 1, timestamp: 0x98 },
-        { space: 255, timestamp: 0x99 },
+        { namespace: 1, timestamp: 0x98 },
+        { namespace: 255, timestamp: 0x99 },
       ],
       earlierFlushes: at(DATABASE_COUNT, { 2: 0x97 }, 0),
     };
@@ -88,7 +88,7 @@ describe('partition state', () => {
 
   it('comes out of its bytes, and damaged ones are refused by name', () => {
     const number = fc.maxSafeNat();
-    const numbers = fc.array(number, { minLength: SPACE_COUNT, maxLength: SPACE_COUNT });
+    const numbers = fc.array(number, { minLength: NAMESPACE_COUNT, maxLength: NAMESPACE_COUNT });
     const state = fc.record(
       {
         timeMs: number,
@@ -99,7 +99,7 @@ describe('partition state', () => {
         expiringCounts: fc.array(number, { minLength: DATABASE_COUNT, maxLength: DATABASE_COUNT }),
         flushedAt: numbers,
         holds: fc.record({ floor: number, passed: number, revision: number }, { noNullPrototype: true }),
-        flushes: fc.array(fc.record({ space: fc.nat(255), timestamp: number }, { noNullPrototype: true }), {
+        flushes: fc.array(fc.record({ namespace: fc.nat(255), timestamp: number }, { noNullPrototype: true }), {
           maxLength: 32,
         }),
         earlierFlushes: fc.array(number, { minLength: DATABASE_COUNT, maxLength: DATABASE_COUNT }),
@@ -132,7 +132,7 @@ describe('partition state', () => {
       {},
       { countChanges: [{ counter: 2, change: 3 }] },
       { countChanges: [{ counter: 130, change: 1 }] },
-      { flushes: [{ space: 3, timestamp: 5 }] },
+      { flushes: [{ namespace: 3, timestamp: 5 }] },
       { swaps: [{ first: 3, second: 0, timestamp: 5 }] },
       { holds: { floor: 7, passed: 3, revision: 9 } },
     );
@@ -175,24 +175,30 @@ describe('partition state', () => {
   });
 
   it('notes a flush of one database, or of all sixteen; locks and sequences stay', () => {
-    const one = afterEntry(emptyPartitionState(MEMBERS), BYTES, { ...NOTHING, flushes: [{ space: 3, timestamp: 5 }] });
-    assert.deepEqual(one.flushedAt, at(SPACE_COUNT, { 3: 5 }, 0));
-    const all = afterEntry(one, BYTES, { ...NOTHING, flushes: [{ space: 255, timestamp: 6 }] });
+    const one = afterEntry(emptyPartitionState(MEMBERS), BYTES, {
+      ...NOTHING,
+      flushes: [{ namespace: 3, timestamp: 5 }],
+    });
+    assert.deepEqual(one.flushedAt, at(NAMESPACE_COUNT, { 3: 5 }, 0));
+    const all = afterEntry(one, BYTES, { ...NOTHING, flushes: [{ namespace: 255, timestamp: 6 }] });
     assert.deepEqual(
       all.flushedAt,
-      Array.from({ length: SPACE_COUNT }, (_, space) => (space < LOCK_SPACE ? 6 : 0)),
+      Array.from({ length: NAMESPACE_COUNT }, (_, namespace) => (namespace < LOCK_NAMESPACE ? 6 : 0)),
     );
   });
 
   it('remembers flushes, and of those that it forgets the last of each database', () => {
-    let state = afterEntry(emptyPartitionState(MEMBERS), BYTES, { ...NOTHING, flushes: [{ space: 2, timestamp: 5 }] });
+    let state = afterEntry(emptyPartitionState(MEMBERS), BYTES, {
+      ...NOTHING,
+      flushes: [{ namespace: 2, timestamp: 5 }],
+    });
     assert.deepEqual(
       [4, 5, 9].map((moment) => flushedBefore(state, 2, moment)),
       [0, 5, 5],
     );
     assert.equal(flushedBefore(state, 3, 9), 0);
     for (let i = 0; i < 32; i++) {
-      state = afterEntry(state, BYTES, { ...NOTHING, flushes: [{ space: i === 7 ? 255 : 3, timestamp: 10 + i }] });
+      state = afterEntry(state, BYTES, { ...NOTHING, flushes: [{ namespace: i === 7 ? 255 : 3, timestamp: 10 + i }] });
     }
     assert.equal(state.flushes.length, 32);
     assert.deepEqual(
@@ -208,12 +214,12 @@ describe('partition state', () => {
       [9, 10, 41].map((moment) => flushedBefore(state, 3, moment)),
       [0, 10, 41],
     );
-    assert.equal(flushedBefore(state, LOCK_SPACE, 90), 0);
+    assert.equal(flushedBefore(state, LOCK_NAMESPACE, 90), 0);
   });
 
   it('remembers the flushes that came after a moment that is held, for as long as it is', () => {
     const flush = (state: PartitionState, timestamp: number): PartitionState =>
-      afterEntry(state, BYTES, { ...NOTHING, flushes: [{ space: timestamp % 2, timestamp }] });
+      afterEntry(state, BYTES, { ...NOTHING, flushes: [{ namespace: timestamp % 2, timestamp }] });
     const hold = (state: PartitionState, floor: number): PartitionState =>
       afterEntry(state, BYTES, { ...NOTHING, holds: { floor, passed: 0, revision: floor } });
     let state = hold(flush(emptyPartitionState(MEMBERS), 2), 5);

@@ -44,7 +44,7 @@ async function past(
   const only = filter.isPrefix ? slotOfPrefix(filter.text) : slotOfKey(filter.text);
   let start: Uint8Array = Buffer.alloc(0);
   do {
-    const wanted = { ...range, space: 0, filter, start };
+    const wanted = { ...range, namespace: 0, filter, start };
     // The first page is late: it must end after one key, and the others must go on from there.
     const isLate = (): boolean => wanted.start.length === 0;
     const page = await readPastChanges(snapshot, leader.applier.state, wanted, {

@@ -2,7 +2,7 @@
 import type { MemoryBudget, ResidentKey } from '../../src/partition/evaluate/resident.ts';
 import { LargeCollection } from '../../src/values/collections/large.ts';
 import { residentBytes } from '../../src/values/memory.ts';
-import { SPACE_COUNT, type Value } from '../../src/values/value.ts';
+import { NAMESPACE_COUNT, type Value } from '../../src/values/value.ts';
 
 /** Describes each counter of the node that differs from the recount. */
 export function miscounts(budget: MemoryBudget): readonly string[] {
@@ -10,11 +10,11 @@ export function miscounts(budget: MemoryBudget): readonly string[] {
   let nodeBytes = 0;
   for (const table of budget.tables) {
     let tableBytes = 0;
-    for (let space = 0; space < SPACE_COUNT; space++) {
-      for (const resident of table.keysOf(space)) {
+    for (let namespace = 0; namespace < NAMESPACE_COUNT; namespace++) {
+      for (const resident of table.keysOf(namespace)) {
         tableBytes += resident.memoryBytes;
         const wrong = miscountOf(resident);
-        if (wrong !== null) found.push(`${resident.key.slice(0, 40)} in space ${space} ${wrong}`);
+        if (wrong !== null) found.push(`${resident.key.slice(0, 40)} in space ${namespace} ${wrong}`);
       }
     }
     if (table.usedBytes !== tableBytes) found.push(`a leader counts ${table.usedBytes} bytes, its keys ${tableBytes}`);

@@ -8,7 +8,7 @@ import { emptyPartitionState } from '../../src/partition/records/partition-state
 import { encodeRevisions } from '../../src/partition/records/past-changes-codec.ts';
 import { afterSplit, decodeSplit, encodeSplit, type Split, splitOff } from '../../src/partition/records/splits.ts';
 import { KEY_ELSEWHERE } from '../../src/resp/errors.ts';
-import { DATABASE_COUNT, SPACE_COUNT } from '../../src/values/value.ts';
+import { DATABASE_COUNT, NAMESPACE_COUNT } from '../../src/values/value.ts';
 import { TestLeader } from './leader.ts';
 import { World } from './transaction-world.ts';
 
@@ -23,7 +23,7 @@ const SPLIT: Split = {
   at: MIDDLE,
   last: 16_383,
   group: 7,
-  counts: { keys: numbers(SPACE_COUNT, 3, 1), expiring: numbers(DATABASE_COUNT, 2) },
+  counts: { keys: numbers(NAMESPACE_COUNT, 3, 1), expiring: numbers(DATABASE_COUNT, 2) },
 };
 
 describe('a split', () => {
@@ -40,14 +40,14 @@ describe('a split', () => {
       timeMs: 99,
       lastTimestamp: 1_000,
       rollingHash: 5,
-      keyCounts: numbers(SPACE_COUNT, 10, 1),
+      keyCounts: numbers(NAMESPACE_COUNT, 10, 1),
       expiringCounts: numbers(DATABASE_COUNT, 2),
     };
     const stays = afterSplit(before, SPLIT);
     assert.deepEqual(stays, {
       ...before,
       slots: { first: 0, last: MIDDLE - 1 },
-      keyCounts: numbers(SPACE_COUNT, 7),
+      keyCounts: numbers(NAMESPACE_COUNT, 7),
       expiringCounts: numbers(DATABASE_COUNT),
     });
     assert.deepEqual(splitOff(before, SPLIT), {

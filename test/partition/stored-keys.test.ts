@@ -11,9 +11,9 @@ describe('a key that is not in memory', () => {
     leader = await TestLeader.create();
     reads = [];
     const readKey = leader.reader.readKey.bind(leader.reader);
-    leader.reader.readKey = (space, key) => {
+    leader.reader.readKey = (namespace, key) => {
       reads.push(key);
-      return readKey(space, key);
+      return readKey(namespace, key);
     };
     await leader.ask('SET', 'k', 'v');
   });

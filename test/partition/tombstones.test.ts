@@ -6,7 +6,7 @@ import { strict as assert } from 'node:assert';
 import { MemoryBudget, type ResidentKey, ResidentTable } from '../../src/partition/evaluate/resident.ts';
 import { BYTES_PER_TOMBSTONE, TOMBSTONES_MAX } from '../../src/partition/limits.ts';
 import { KeyLocks } from '../../src/partition/records/key-locks.ts';
-import { TRANSACTION_SPACE } from '../../src/values/value.ts';
+import { TRANSACTION_NAMESPACE } from '../../src/values/value.ts';
 import { TestLeader } from './leader.ts';
 import { World } from './transaction-world.ts';
 
@@ -55,7 +55,7 @@ describe('tombstones', () => {
 
   it('of records of transactions go at once, and leave no trace', () => {
     const world = new Removing();
-    world.remove(world.table.add(TRANSACTION_SPACE, 'record'));
+    world.remove(world.table.add(TRANSACTION_NAMESPACE, 'record'));
     world.table.tombstones.applied(1);
     assert.deepEqual([world.table.keyCount, world.table.forgottenVersion], [0, 0]);
   });

@@ -44,7 +44,7 @@ import type { KeyCheck } from '../../src/partition/records/transaction-messages.
 import { withEnd } from '../../src/values/collections/ends.ts';
 import { pack } from '../../src/values/collections/packed.ts';
 import { stringFromBytes } from '../../src/values/string.ts';
-import { SPACE_COUNT } from '../../src/values/value.ts';
+import { NAMESPACE_COUNT } from '../../src/values/value.ts';
 import { type Case, codec, describeCodecs } from './codec-suite.ts';
 
 const plain = { noNullPrototype: true } as const;
@@ -52,7 +52,7 @@ const u32 = fc.integer({ min: 0, max: 2 ** 32 - 1 });
 const u64 = fc.maxSafeNat();
 const id = fc.record({ node: u32, epoch: u64, counter: u64 }, plain);
 const latin1 = fc.uint8Array({ maxLength: 12 }).map((bytes) => Buffer.from(bytes).toString('latin1'));
-const name = { space: fc.nat(SPACE_COUNT - 1), key: latin1 };
+const name = { namespace: fc.nat(NAMESPACE_COUNT - 1), key: latin1 };
 const value = fc.oneof(
   latin1,
   fc.integer({ min: 16_380, max: 16_400 }).map((length) => stringFromBytes(Buffer.alloc(length, 1))),
@@ -78,12 +78,12 @@ const checks = fc.array(check, { maxLength: 3 });
 const intent = fc.record({ id, anchor: u32, term: u64, decideByMs: u64, checks, writes }, plain);
 const buffer = fc.uint8Array({ maxLength: 12 }).map((bytes) => Buffer.from(bytes));
 const protocol = fc.constantFrom(2 as const, 3 as const);
-const call = fc.record({ database: name.space, name: latin1, argv: fc.array(buffer, { maxLength: 3 }) }, plain);
+const call = fc.record({ database: name.namespace, name: latin1, argv: fc.array(buffer, { maxLength: 3 }) }, plain);
 const mode = fc.constantFrom('read' as const, 'write' as const);
 
 const ID = { node: 3, epoch: 0x0405, counter: 0x06 };
 const ID_HEX = '0300000005040000000000000600000000000000';
-const KEY = { space: 2, key: 'k\xff' };
+const KEY = { namespace: 2, key: 'k\xff' };
 const KEY_HEX = '02026bff';
 const INTENT = {
   id: ID,
@@ -93,7 +93,7 @@ const INTENT = {
   checks: [{ ...KEY, version: 0x0a0b }],
   writes: [
     { ...KEY, object: { value: 'v', expiresAtMs: 0 } },
-    { space: 18, key: '', object: null },
+    { namespace: 18, key: '', object: null },
     { ...KEY, object: null, forgetsPast: true as const },
   ],
 };

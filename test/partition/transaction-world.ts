@@ -16,7 +16,7 @@ import {
 import type { Fetched, Intent, KeyCheck, Outcome } from '../../src/partition/records/transaction-messages.ts';
 import { decodeReplies } from '../../src/resp/decode.ts';
 import { EncodedReply, ErrorReply, type Reply, Status } from '../../src/resp/reply.ts';
-import { type Space, TRANSACTION_SPACE } from '../../src/values/value.ts';
+import { type Namespace, TRANSACTION_NAMESPACE } from '../../src/values/value.ts';
 import { type JobFields, TestLeader } from './leader.ts';
 
 export const A: TransactionId = { node: 5, epoch: 1, counter: 1 };
@@ -84,17 +84,23 @@ export class World {
       readonly leaseMs?: number;
       readonly mode?: 'read' | 'write';
       readonly isConfirmed?: boolean;
-      readonly space?: Space;
+      readonly namespace?: Namespace;
     } = {},
   ): () => Promise<Fetched | string> {
-    const { waits = false, leaseMs = 10_000, mode = 'write', isConfirmed = false, space = 0 } = options;
-    const payload = encodeLock({ id, waits, isConfirmed, leaseMs, keys: keys.map((key) => ({ space, key, mode })) });
+    const { waits = false, leaseMs = 10_000, mode = 'write', isConfirmed = false, namespace = 0 } = options;
+    const payload = encodeLock({
+      id,
+      waits,
+      isConfirmed,
+      leaseMs,
+      keys: keys.map((key) => ({ namespace, key, mode })),
+    });
     const answer = this.send('%TXLOCK', payload);
     return async () => fetchedOf(await answer());
   }
 
   async read(...keys: readonly string[]): Promise<Fetched> {
-    const fetched = fetchedOf(await this.send('%TXGET', encodeKeys(keys.map((key) => ({ space: 0, key }))))());
+    const fetched = fetchedOf(await this.send('%TXGET', encodeKeys(keys.map((key) => ({ namespace: 0, key }))))());
     assert.ok(typeof fetched !== 'string', 'it is answered');
     return fetched;
   }
@@ -103,7 +109,7 @@ export class World {
     const { objects, settled } = await this.read(...keys);
     return keys.map((key, i) => {
       const { version, object } = objects[i] ?? assert.fail('a leader answers for each key');
-      return { space: 0, key, version: object === null ? Math.max(version, settled) : version };
+      return { namespace: 0, key, version: object === null ? Math.max(version, settled) : version };
     });
   }
 
@@ -157,7 +163,7 @@ export class World {
 
   /** Records that transactions have left in the store. */
   get recordCount(): number {
-    return this.leader.applier.state.keyCounts[TRANSACTION_SPACE] ?? 0;
+    return this.leader.applier.state.keyCounts[TRANSACTION_NAMESPACE] ?? 0;
   }
 
   /** Later than everything that the partition has committed. */
@@ -193,13 +199,13 @@ export function valuesOf(fetched: Fetched | string): readonly (string | null)[] 
 }
 
 export const put = (key: string, value: string, expiresAtMs = 0): Intent['writes'][number] => ({
-  space: 0,
+  namespace: 0,
   key,
   object: { value, expiresAtMs },
 });
-export const del = (key: string): Intent['writes'][number] => ({ space: 0, key, object: null });
+export const del = (key: string): Intent['writes'][number] => ({ namespace: 0, key, object: null });
 
 export function lockPayload(id: TransactionId, keys: readonly string[], { isConfirmed = false } = {}): string {
-  const named = keys.map((key) => ({ space: 0, key, mode: 'write' as const }));
+  const named = keys.map((key) => ({ namespace: 0, key, mode: 'write' as const }));
   return encodeLock({ id, waits: false, isConfirmed, leaseMs: 1_000, keys: named }).toString('latin1');
 }

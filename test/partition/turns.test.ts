@@ -30,7 +30,7 @@ describe('the turn of a client that waits in several partitions', () => {
       ...REQUEST,
       id,
       ...request,
-      keys: keys.map((key) => ({ space: 0, key, version: 0 })),
+      keys: keys.map((key) => ({ namespace: 0, key, version: 0 })),
     });
     const answer = world.send('%TXAWAIT', payload, { deadlineMs: Number.POSITIVE_INFINITY, ...fields });
     return async () => {

@@ -12,7 +12,7 @@ import { slotOfKey } from '../../src/base/slots.ts';
 import { DistributedTransactions } from '../../src/cluster/requests/distributed-transactions.ts';
 import { ABORT_KEPT_MS } from '../../src/partition/limits.ts';
 import { createScriptHost } from '../../src/scripting/host.ts';
-import { TRANSACTION_SPACE } from '../../src/values/value.ts';
+import { TRANSACTION_NAMESPACE } from '../../src/values/value.ts';
 import type { SimMachine } from '../doubles/sim-platform.ts';
 import { SimClient } from './client.ts';
 import { drawProfile } from './draw-profile.ts';
@@ -255,7 +255,9 @@ class Theatre {
   get recordCount(): number {
     return this.world.machines.reduce((sum, machine) => {
       const replicas = [...(this.world.running(machine)?.cluster.engine.replicas.values() ?? [])];
-      return sum + replicas.reduce((own, { applier }) => own + (applier.state.keyCounts[TRANSACTION_SPACE] ?? 0), 0);
+      return (
+        sum + replicas.reduce((own, { applier }) => own + (applier.state.keyCounts[TRANSACTION_NAMESPACE] ?? 0), 0)
+      );
     }, 0);
   }
 }

@@ -17,7 +17,7 @@ const OTHER = { node: 9, epoch: 1, counter: 1 };
 
 /** Another transaction locks keys. */
 function otherLocks(world: Partitions, ...keys: readonly string[]): Promise<string> {
-  const named = keys.map((key) => ({ space: 0, key, mode: 'write' as const }));
+  const named = keys.map((key) => ({ namespace: 0, key, mode: 'write' as const }));
   const payload = encodeLock({ id: OTHER, waits: false, isConfirmed: false, leaseMs: 60_000, keys: named });
   return world.settled(world.submit(world.groupOf(keys[0] ?? ''), [lockSpec.name, payload.toString('latin1')]));
 }

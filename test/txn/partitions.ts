@@ -36,7 +36,7 @@ import { Coordinator } from '../../src/txn/coordinator.ts';
 import type { EndOfWait, Mark, Participants, Request, StepOptions, StepPart } from '../../src/txn/participants.ts';
 import { Steps } from '../../src/txn/steps.ts';
 import { TransactionStats } from '../../src/txn/transaction-stats.ts';
-import { TRANSACTION_SPACE } from '../../src/values/value.ts';
+import { TRANSACTION_NAMESPACE } from '../../src/values/value.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import { drainPromises } from '../doubles/stepping.ts';
 import { TestLeader } from '../partition/leader.ts';
@@ -363,7 +363,7 @@ export class Partitions implements Participants {
   /** Remaining parts and records, by partition. */
   get leftovers(): readonly string[] {
     return [...this.leaders].flatMap(([group, { leaderState, applier }]) => {
-      const records = applier.state.keyCounts[TRANSACTION_SPACE] ?? 0;
+      const records = applier.state.keyCounts[TRANSACTION_NAMESPACE] ?? 0;
       const parts = [...leaderState.locks.parts].map(
         ({ name, isPrepared }) => `${group}: ${name}${isPrepared ? ' prepared' : ''}`,
       );

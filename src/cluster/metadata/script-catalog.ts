@@ -24,7 +24,7 @@ const SCRIPTS_MAX = 100_000;
 /** Maximum number of scripts in a node's memory, and their total size in bytes; others are read from disk. */
 const CACHED_BODIES_MAX = 1_000;
 const CACHED_BYTES_MAX = 32 * 1024 * 1024;
-const SPACE = 0;
+const NAMESPACE = 0;
 
 const internal = {
   group: 'scripting',
@@ -43,10 +43,10 @@ export const scriptSpecs = {
     run: (view, args): Reply => {
       const sha = args.text();
       const body = args.value();
-      const isNew = view.peek(SPACE, sha) === undefined;
-      if (isNew && view.keyCount(SPACE) >= SCRIPTS_MAX) throw new ReplyError(SCRIPTS_FULL);
+      const isNew = view.peek(NAMESPACE, sha) === undefined;
+      if (isNew && view.keyCount(NAMESPACE) >= SCRIPTS_MAX) throw new ReplyError(SCRIPTS_FULL);
       // Written even if the script exists: every node that has applied this entry certainly has the script.
-      view.put(SPACE, sha, body, 0);
+      view.put(NAMESPACE, sha, body, 0);
       return OK;
     },
   }),
@@ -58,7 +58,7 @@ export const scriptSpecs = {
     run: (view, args): Reply => {
       const found: Reply[] = [];
       while (args.remaining > 0) {
-        const key = view.find(SPACE, args.text());
+        const key = view.find(NAMESPACE, args.text());
         found.push(key === undefined ? null : toBytes(asString(key.value)));
       }
       return found;
@@ -70,7 +70,7 @@ export const scriptSpecs = {
     summary: 'Forgets all scripts; internal',
     flags: ['write', 'no_mandatory_keys'],
     run: (view): Reply => {
-      view.flush(SPACE);
+      view.flush(NAMESPACE);
       return OK;
     },
   }),
@@ -105,12 +105,12 @@ export class ReplicatedScripts implements ScriptCatalog {
   }
 
   get report(): ScriptCatalogReport {
-    return { count: this.#group.state()?.keyCounts[SPACE] ?? 0, memoryBytes: this.#bodiesBytes };
+    return { count: this.#group.state()?.keyCounts[NAMESPACE] ?? 0, memoryBytes: this.#bodiesBytes };
   }
 
   /** Commit timestamp of the last flush that this node has applied. */
   get #appliedFlush(): Timestamp {
-    return this.#group.state()?.flushedAt[SPACE] ?? 0;
+    return this.#group.state()?.flushedAt[NAMESPACE] ?? 0;
   }
 
   /** The metadata group was applied further on this node: a flush clears `#bodies`. */
@@ -124,7 +124,7 @@ export class ReplicatedScripts implements ScriptCatalog {
   /** Damage is reported by the reader. The leader is then asked, as for a script that has not arrived yet. */
   #read(sha: string): LoadedKey | undefined {
     try {
-      return this.#reader.readKey(SPACE, sha);
+      return this.#reader.readKey(NAMESPACE, sha);
     } catch (error) {
       if (error instanceof ReplicaDamaged) return undefined;
       throw error;

@@ -18,7 +18,7 @@ import type { Value } from '../../values/value.ts';
 import type { TextCatalog } from '../api.ts';
 
 /** Scripts are in space 0. Holds (cluster/holds.ts) are in this one, too. */
-const SPACE = 1;
+const NAMESPACE = 1;
 /** Bytes. */
 const PIECE = 64 * 1024;
 /** Pause before a node that has just started asks again for the present users, in ms. */
@@ -52,12 +52,12 @@ function textSpecs(name: string): TextSpecs {
       flags: ['write', 'no_mandatory_keys'],
       run: (view, args): Reply => {
         const base = Number(args.text());
-        const head = headOf(view.find(SPACE, name)?.value);
+        const head = headOf(view.find(NAMESPACE, name)?.value);
         if (head.revision !== base) return 0;
         let count = 0;
-        while (args.remaining > 0) view.put(SPACE, pieceName(name, count++), args.value(), 0);
-        for (let i = count; i < head.count; i++) view.remove(SPACE, pieceName(name, i));
-        view.put(SPACE, name, `${base + 1} ${count}`, 0);
+        while (args.remaining > 0) view.put(NAMESPACE, pieceName(name, count++), args.value(), 0);
+        for (let i = count; i < head.count; i++) view.remove(NAMESPACE, pieceName(name, i));
+        view.put(NAMESPACE, name, `${base + 1} ${count}`, 0);
         return 1;
       },
     }),
@@ -67,9 +67,11 @@ function textSpecs(name: string): TextSpecs {
       summary: `Returns the revision of the ${name}, and these if they are at another one than named; internal`,
       flags: ['readonly', 'no_mandatory_keys'],
       run: (view, args): Reply => {
-        const { revision, count } = headOf(view.find(SPACE, name)?.value);
+        const { revision, count } = headOf(view.find(NAMESPACE, name)?.value);
         if (revision === Number(args.text())) return [revision];
-        const pieces = Array.from({ length: count }, (_, i) => bytesOf(view.find(SPACE, pieceName(name, i))?.value));
+        const pieces = Array.from({ length: count }, (_, i) =>
+          bytesOf(view.find(NAMESPACE, pieceName(name, i))?.value),
+        );
         return [revision, ...pieces];
       },
     }),
@@ -173,10 +175,10 @@ export class SharedText implements TextCatalog {
   applied(): void {
     try {
       const { name } = this.#specs;
-      const { revision, count } = headOf(this.#reader.readKey(SPACE, name)?.value);
+      const { revision, count } = headOf(this.#reader.readKey(NAMESPACE, name)?.value);
       if (revision <= this.#revision) return;
       const pieces = Array.from({ length: count }, (_, i) =>
-        bytesOf(this.#reader.readKey(SPACE, pieceName(name, i))?.value),
+        bytesOf(this.#reader.readKey(NAMESPACE, pieceName(name, i))?.value),
       );
       this.#adopt(revision, Buffer.concat(pieces).toString('latin1'));
     } catch (error) {

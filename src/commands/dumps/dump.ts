@@ -47,7 +47,7 @@ const dump = defineCommand({
   args: [key()],
   run: (view, args): Reply => {
     const place = readPlace(args);
-    const object = view.find(place.space, place.key);
+    const object = view.find(place.namespace, place.key);
     return object === undefined ? null : takeSteps(view, dumpSteps(view, place, object));
   },
 });
@@ -78,7 +78,7 @@ function writeCollection(view: View, place: KeyPlace, value: KeyObject['value'])
   view.countsLookups = false;
   const elements = findElements(view, place, type) ?? fail(WRONG_TYPE);
   const size = new AnswerSize(view);
-  const wallAheadMs = view.wallAheadOf(place.space, place.key);
+  const wallAheadMs = view.wallAheadOf(place.namespace, place.key);
   if (type === 'stream') return dumpStream(elements, size, wallAheadMs);
   return WRITERS[type](elements, size, wallAheadMs);
 }

@@ -67,7 +67,7 @@ const restore = defineCommand({
     const ttl = args.bytes();
     const dump = args.bytes();
     const options = readOptions(args);
-    if (!options.replaces && view.find(place.space, place.key) !== undefined) fail(BUSY_KEY);
+    if (!options.replaces && view.find(place.namespace, place.key) !== undefined) fail(BUSY_KEY);
     const expiresAtMs = readExpiry(view, place, { argument: ttl, isAbsolute: options.isAbsolute });
     return takeSteps(view, restoreSteps(view, place, { dump, expiresAtMs, idleSeconds: options.idleSeconds }));
   },
@@ -114,23 +114,23 @@ interface Restored {
 
 function* restoreSteps(view: View, place: KeyPlace, { dump, expiresAtMs, idleSeconds }: Restored): InSteps<Reply> {
   if (!(yield* checkFooter(dump))) fail(BAD_DUMP);
-  const { space, key: name } = place;
+  const { namespace, key: name } = place;
   try {
     const dumped = yield* readDump(dump);
-    if (dumped.type === 'string') view.put(space, name, stringFromBytes(dumped.bytes), expiresAtMs);
+    if (dumped.type === 'string') view.put(namespace, name, stringFromBytes(dumped.bytes), expiresAtMs);
     else {
-      view.remove(space, name);
+      view.remove(namespace, name);
       yield* fill(view, place, dumped);
-      const object = expiresAtMs === 0 ? undefined : view.peek(space, name);
-      if (object !== undefined) view.put(space, name, object.value, expiresAtMs);
+      const object = expiresAtMs === 0 ? undefined : view.peek(namespace, name);
+      if (object !== undefined) view.put(namespace, name, object.value, expiresAtMs);
     }
   } catch (error) {
     // The elements restored so far are undone, as after any error.
     if (isMalformed(error)) fail(BAD_DUMPED_VALUE);
     throw error;
   }
-  if (idleSeconds !== null) view.touch(space, name, idleSeconds);
-  view.notify('restore', space, name);
+  if (idleSeconds !== null) view.touch(namespace, name, idleSeconds);
+  view.notify('restore', namespace, name);
   return OK;
 }
 

@@ -61,7 +61,7 @@ export function* restoreStream(view: View, place: KeyPlace, dumped: DumpedStream
   stream.maxDeletedId = dumped.maxDeletedId;
   stream.entriesAdded = dumped.entriesAdded;
   stream.save();
-  const aheadMs = view.wallAheadOf(place.space, place.key);
+  const aheadMs = view.wallAheadOf(place.namespace, place.key);
   for (const { name, lastId, entriesRead, pending, consumers } of dumped.groups) {
     const group = new Group(stream, name, { lastId, entriesRead });
     group.save();

@@ -145,7 +145,7 @@ const hsetex = defineCommand({
       else setExpiringField(hash, field, { value, endsAtMs: isKept ? (hash.endOf(field) ?? 0) : endsAtMs });
     };
     return takeFields(view, args, fields, take, () => {
-      view.notify('hset', place.space, place.key);
+      view.notify('hset', place.namespace, place.key);
       if (time !== null) hash.notify(endsAtMs === null ? 'hdel' : 'hexpire');
       return 1;
     });

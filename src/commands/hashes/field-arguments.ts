@@ -83,5 +83,5 @@ export function readFieldTime(
 export function endOfField(view: View, place: KeyPlace, { ms, isRelative }: FieldTime): number | null {
   if (isRelative) return ms === 0 ? null : view.nowMs + ms;
   const endsAtMs = fromWall(view, ms, place);
-  return endsAtMs <= view.nowOf(place.space, place.key) ? null : endsAtMs;
+  return endsAtMs <= view.nowOf(place.namespace, place.key) ? null : endsAtMs;
 }

@@ -165,7 +165,7 @@ function defineTtl(form: ExpireForm): DataCommand {
         else if (endsAtMs === 0) reply.push(NO_EXPIRY);
         else {
           const ms = form.isRelative
-            ? Math.max(0, endsAtMs - view.nowOf(place.space, place.key))
+            ? Math.max(0, endsAtMs - view.nowOf(place.namespace, place.key))
             : toWall(view, endsAtMs, place);
           reply.push(form.inSeconds ? Math.ceil(ms / 1000) : ms);
         }

@@ -141,9 +141,9 @@ export function popMany(
       if (count > 0) list.notify(POPS[side]);
       return end(reply.end());
     }
-    view.remove(place.space, place.key);
-    view.notify(POPS[side], place.space, place.key);
-    view.notify('del', place.space, place.key);
+    view.remove(place.namespace, place.key);
+    view.notify(POPS[side], place.namespace, place.key);
+    view.notify('del', place.namespace, place.key);
     return end(reply.end());
   });
 }

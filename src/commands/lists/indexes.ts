@@ -106,9 +106,9 @@ const ltrim = defineCommand({
     const { count } = list;
     const { start, end } = rangeOf(range, count);
     if (start === end) {
-      view.remove(place.space, place.key);
-      view.notify('ltrim', place.space, place.key);
-      view.notify('del', place.space, place.key);
+      view.remove(place.namespace, place.key);
+      view.notify('ltrim', place.namespace, place.key);
+      view.notify('del', place.namespace, place.key);
       return OK;
     }
     const take = (i: number): void => {

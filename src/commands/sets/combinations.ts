@@ -4,7 +4,7 @@ import { fail, KEY_COUNT_NOT_POSITIVE, KEY_COUNT_TOO_BIG, LIMIT_NEGATIVE, SYNTAX
 import type { Reply } from '../../resp/reply.ts';
 import { ElementTable } from '../../values/collections/element-table.ts';
 import { clampToSafe, parseInt64 } from '../../values/integer.ts';
-import type { Space } from '../../values/value.ts';
+import type { Namespace } from '../../values/value.ts';
 import type { Args } from '../args.ts';
 import { type DataCommand, defineCommand } from '../define.ts';
 import { type Elements, findElements, openElements, readPlace } from '../elements.ts';
@@ -90,13 +90,13 @@ function defineStore({ name, noun, complexity, storeUse, event, members }: Combi
     const place = readPlace(args);
     const sets = yield* findSets(view, args.database, readKeys(args, args.remaining));
     const found = yield* members(view, sets);
-    const isReplaced = view.remove(place.space, place.key);
+    const isReplaced = view.remove(place.namespace, place.key);
     const destination = openElements(view, place, 'set');
     yield* eachInSteps(found.length, (at) => {
       addMember(destination, found[at] ?? '');
     });
     if (found.length > 0) destination.notify(event);
-    else if (isReplaced) view.notify('del', place.space, place.key);
+    else if (isReplaced) view.notify('del', place.namespace, place.key);
     return found.length;
   }
   return defineCommand({
@@ -125,15 +125,19 @@ const sintercard = defineCommand({
     if (keyCount === undefined || keyCount < 1) return fail(KEY_COUNT_NOT_POSITIVE);
     if (keyCount > args.remaining) return fail(KEY_COUNT_TOO_BIG);
     const keys = readKeys(args, Number(keyCount));
-    return takeSteps(view, countSteps(view, { space: args.database, keys, limit: readLimit(args) }));
+    return takeSteps(view, countSteps(view, { namespace: args.database, keys, limit: readLimit(args) }));
   },
 });
 
 function* countSteps(
   view: View,
-  { space, keys, limit }: { readonly space: Space; readonly keys: readonly string[]; readonly limit: number },
+  {
+    namespace,
+    keys,
+    limit,
+  }: { readonly namespace: Namespace; readonly keys: readonly string[]; readonly limit: number },
 ): InSteps<Reply> {
-  const found = yield* intersection(yield* findSets(view, space, keys), limit);
+  const found = yield* intersection(yield* findSets(view, namespace, keys), limit);
   return found.length;
 }
 
@@ -155,9 +159,9 @@ function readKeys(args: Args, count: number): readonly string[] {
   return Array.from({ length: count }, () => args.key());
 }
 
-function* findSets(view: View, space: Space, keys: readonly string[]): InSteps<readonly MaybeSet[]> {
+function* findSets(view: View, namespace: Namespace, keys: readonly string[]): InSteps<readonly MaybeSet[]> {
   const sets: MaybeSet[] = [];
-  yield* eachInSteps(keys.length, (i) => sets.push(findElements(view, { space, key: keys[i] ?? '' }, 'set')));
+  yield* eachInSteps(keys.length, (i) => sets.push(findElements(view, { namespace, key: keys[i] ?? '' }, 'set')));
   return sets;
 }
 

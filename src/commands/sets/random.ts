@@ -71,9 +71,9 @@ function* popSteps(
     members.push(member);
   });
   if (places.count === set.count) {
-    view.remove(place.space, place.key);
-    view.notify('spop', place.space, place.key);
-    view.notify('del', place.space, place.key);
+    view.remove(place.namespace, place.key);
+    view.notify('spop', place.namespace, place.key);
+    view.notify('del', place.namespace, place.key);
   } else if (places.count > 0) {
     yield* eachInSteps(places.count, (i) => set.drop(members[i] ?? ''));
     set.notify('spop');

@@ -227,14 +227,14 @@ export interface ChangedPlace extends KeyPlace {
 
 /** Makes the members the value of a key, whatever it was. Returns how many they are; none: the key is absent. */
 export function* storeMembers(view: View, place: ChangedPlace, members: readonly Member[]): InSteps<number> {
-  const isReplaced = view.remove(place.space, place.key);
+  const isReplaced = view.remove(place.namespace, place.key);
   const zset = openSortedSet(view, place);
   for (const [i, { name, score }] of members.entries()) {
     if (i % MEMBERS_PER_STEP === MEMBERS_PER_STEP - 1) yield;
     setScore(zset, name, score);
   }
   if (members.length > 0) zset.notify(place.event);
-  else if (isReplaced) view.notify('del', place.space, place.key);
+  else if (isReplaced) view.notify('del', place.namespace, place.key);
   return members.length;
 }
 
@@ -243,9 +243,9 @@ export function* dropMembers(view: View, place: ChangedPlace, members: readonly 
   if (members.length === 0) return;
   const zset = openSortedSet(view, place);
   if (members.length === zset.count) {
-    view.remove(place.space, place.key);
-    view.notify(place.event, place.space, place.key);
-    view.notify('del', place.space, place.key);
+    view.remove(place.namespace, place.key);
+    view.notify(place.event, place.namespace, place.key);
+    view.notify('del', place.namespace, place.key);
     return;
   }
   for (const [i, { name }] of members.entries()) {

@@ -89,9 +89,10 @@ function* sortSteps(view: View, place: KeyPlace, options: SortOptions): InSteps<
   const answerAt = (i: number): string | Uint8Array | null => {
     if (gets.length === 0) return chosen[i] ?? '';
     const element = chosen[Math.floor(i / gets.length)] ?? '';
-    return (gets[i % gets.length] as Pattern).find(view, place.space, element);
+    return (gets[i % gets.length] as Pattern).find(view, place.namespace, element);
   };
-  if (destination !== null) return yield* store(view, { space: place.space, key: destination }, count, answerAt);
+  if (destination !== null)
+    return yield* store(view, { namespace: place.namespace, key: destination }, count, answerAt);
   const reply = new TextList(view, 'array', count);
   yield* eachInSteps(count, (i) => {
     reply.add(answerAt(i));
@@ -106,7 +107,7 @@ function* elementsOf(
   view: View,
   place: KeyPlace,
 ): InSteps<{ readonly type: Sortable; readonly texts: readonly string[] }> {
-  const value = view.find(place.space, place.key)?.value;
+  const value = view.find(place.namespace, place.key)?.value;
   if (value === undefined) return { type: null, texts: [] };
   const type = isCollection(value) ? value.type : fail(WRONG_TYPE);
   if (type !== 'list' && type !== 'set' && type !== 'zset') return fail(WRONG_TYPE);
@@ -158,7 +159,7 @@ function* inOrder(
   const seen = { isUnsortable: false };
   yield* eachInSteps(texts.length, (i) => {
     const text = texts[i] ?? '';
-    const found = by === null ? text : by.find(view, place.space, text);
+    const found = by === null ? text : by.find(view, place.namespace, text);
     const weight = found instanceof Uint8Array ? latin1(found) : found;
     const number = isAlphabetic || weight === null ? 0 : numberIn(weight);
     if (number === undefined) seen.isUnsortable = true;
@@ -197,7 +198,7 @@ function numberIn(text: string): number | undefined {
 /** Before the keys are looked up that patterns name for elements: so those of other partitions come together. */
 function* expectKeys(
   view: View,
-  { space }: KeyPlace,
+  { namespace }: KeyPlace,
   elements: readonly string[],
   patterns: readonly Pattern[],
 ): InSteps<void> {
@@ -208,7 +209,7 @@ function* expectKeys(
       if (at > 0) yield;
       view.expect(() => {
         different ??= [...new Set(elements)];
-        return different.slice(at, at + KEYS_PER_FETCH).flatMap((element) => each.keyFor(space, element) ?? []);
+        return different.slice(at, at + KEYS_PER_FETCH).flatMap((element) => each.keyFor(namespace, element) ?? []);
       });
     }
   }
@@ -226,13 +227,13 @@ function* store(
     const text = answerAt(i) ?? '';
     texts.push(typeof text === 'string' ? text : latin1(text));
   });
-  const isReplaced = view.remove(place.space, place.key);
+  const isReplaced = view.remove(place.namespace, place.key);
   const list = openList(view, place);
   yield* eachInSteps(count, (i) => {
     list.push('RIGHT', texts[i] ?? '');
   });
   if (count > 0) list.notify('sortstore');
-  else if (isReplaced) view.notify('del', place.space, place.key);
+  else if (isReplaced) view.notify('del', place.namespace, place.key);
   return count;
 }
 

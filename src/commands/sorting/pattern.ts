@@ -1,7 +1,7 @@
 /** Patterns of BY and GET: they name a key, or a field of a hash, for each element (sort.c lookupKeyByPattern, Redis 7.2). */
 import { typeOf } from '../../values/codec.ts';
 import { toReply } from '../../values/string.ts';
-import type { Space } from '../../values/value.ts';
+import type { Namespace } from '../../values/value.ts';
 import { findElements, type KeyPlace } from '../elements.ts';
 import { isString } from '../lookup.ts';
 import type { View } from '../view.ts';
@@ -28,15 +28,15 @@ export class Pattern {
   }
 
   /** The key that it names for an element; null if it names none. */
-  keyFor(space: Space, element: string): KeyPlace | null {
-    return this.hasPlace ? { space, key: this.#before + element + this.#behind } : null;
+  keyFor(namespace: Namespace, element: string): KeyPlace | null {
+    return this.hasPlace ? { namespace, key: this.#before + element + this.#behind } : null;
   }
 
   /** The text that belongs to an element; null if there is none. */
-  find(view: View, space: Space, element: string): string | Uint8Array | null {
+  find(view: View, namespace: Namespace, element: string): string | Uint8Array | null {
     if (this.#isElement) return element;
-    const place = this.keyFor(space, element);
-    const object = place === null ? undefined : view.find(place.space, place.key);
+    const place = this.keyFor(namespace, element);
+    const object = place === null ? undefined : view.find(place.namespace, place.key);
     if (place === null || object === undefined) return null;
     if (this.#field === '') return isString(object.value) ? toReply(object.value) : null;
     if (typeOf(object.value) !== 'hash') return null;

@@ -166,8 +166,8 @@ function readPending(payload: string): PendingEntry {
 }
 
 function readTimes(payload: string): ConsumerTimes {
-  const space = payload.indexOf(' ');
-  return { seenAtMs: Number(payload.slice(0, space)), activeAtMs: Number(payload.slice(space)) };
+  const namespace = payload.indexOf(' ');
+  return { seenAtMs: Number(payload.slice(0, namespace)), activeAtMs: Number(payload.slice(namespace)) };
 }
 
 // ---------------------------------------------------------------------------------------------------------------

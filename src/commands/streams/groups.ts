@@ -116,7 +116,7 @@ const createConsumer = defineCommand({
     const { stream, group } = mustFind(view, place, args.text());
     const name = args.text();
     if (group.consumer(name) !== undefined) return 0;
-    group.setConsumer(name, { seenAtMs: view.nowOf(place.space, place.key), activeAtMs: -1 });
+    group.setConsumer(name, { seenAtMs: view.nowOf(place.namespace, place.key), activeAtMs: -1 });
     stream.notify('xgroup-createconsumer');
     return 1;
   },

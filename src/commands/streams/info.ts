@@ -182,7 +182,7 @@ const consumersInfo = defineCommand({
     const stream = findStream(view, place) ?? fail(NO_SUCH_KEY);
     const name = args.text();
     const group = findGroup(stream, name) ?? fail(noGroupOf(name, place.key));
-    return takeSteps(view, consumerSteps(group, view.nowOf(place.space, place.key)));
+    return takeSteps(view, consumerSteps(group, view.nowOf(place.namespace, place.key)));
   },
 });
 

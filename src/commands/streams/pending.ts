@@ -61,7 +61,7 @@ const xpending = defineCommand({
     const filter = args.remaining === 0 ? null : readFilter(args);
     const { group } = mustFind(view, place, name);
     if (filter === null) return takeSteps(view, summarySteps(group));
-    return takeSteps(view, pendingSteps(group, filter, view.nowOf(place.space, place.key)));
+    return takeSteps(view, pendingSteps(group, filter, view.nowOf(place.namespace, place.key)));
   },
 });
 
@@ -181,7 +181,7 @@ const xclaim = defineCommand({
   run: (view, args): Reply => {
     const place = readPlace(args);
     const membership = mustFind(view, place, args.text());
-    const nowMs = view.nowOf(place.space, place.key);
+    const nowMs = view.nowOf(place.namespace, place.key);
     const consumer = args.text();
     const minIdleMs = readIdle(args, 'XCLAIM');
     const ids = readClaimedIds(args);
@@ -291,7 +291,7 @@ const xautoclaim = defineCommand({
       else fail(SYNTAX_ERROR);
     }
     const membership = mustFind(view, place, name);
-    const nowMs = view.nowOf(place.space, place.key);
+    const nowMs = view.nowOf(place.namespace, place.key);
     const size = new AnswerSize(view);
     const claim = { consumer, minIdleMs, deliveredAtMs: nowMs, count: null, isForced: false, onlyIds, nowMs, size };
     return takeSteps(view, autoclaimSteps(membership, { from, count }, claim));

@@ -202,7 +202,7 @@ function readSources(args: Args, isGroup: boolean): readonly Source[] {
     fail(isGroup ? unbalancedStreams('xreadgroup', '>') : unbalancedStreams('xread', '$'));
   }
   const keys = Array.from({ length: args.remaining / 2 }, () => args.key());
-  return keys.map((name) => ({ space: args.database, key: name, id: args.text() }));
+  return keys.map((name) => ({ namespace: args.database, key: name, id: args.text() }));
 }
 
 function waitMsOf(argv: readonly Buffer[], isGroup: boolean): number {
@@ -316,7 +316,7 @@ function* deliverySteps(
       reader,
       count,
       size,
-      nowMs: view.nowOf(source.space, source.key),
+      nowMs: view.nowOf(source.namespace, source.key),
     };
     const start = starts[i] ?? null;
     const entries = start === null ? yield* newSteps(delivery) : yield* repeatSteps(delivery, start);

@@ -47,9 +47,9 @@ export class Stream {
     if (state === '') return;
     this.lastId = state.slice(0, ID_BYTES);
     this.maxDeletedId = state.slice(ID_BYTES, 2 * ID_BYTES);
-    const space = state.indexOf(' ', 2 * ID_BYTES);
-    this.length = Number(state.slice(2 * ID_BYTES, space));
-    this.entriesAdded = parseInt64Text(state.slice(space + 1)) ?? 0;
+    const namespace = state.indexOf(' ', 2 * ID_BYTES);
+    this.length = Number(state.slice(2 * ID_BYTES, namespace));
+    this.entriesAdded = parseInt64Text(state.slice(namespace + 1)) ?? 0;
   }
 
   /** Entries that Redis keeps in a node at most; 0 = as many as fit. */

@@ -164,7 +164,7 @@ const increx = defineCommand({
     const name = args.key();
     const options = readIncrexOptions(args);
     const step = options.isFloat ? floatStep(options) : integerStep(options);
-    const expiring = { space: args.database, key: name, command: 'INCREX' };
+    const expiring = { namespace: args.database, key: name, command: 'INCREX' };
     const expiresAtMs = options.expiry === null ? 0 : expiryOf(view, options.expiry, expiring);
 
     const object = view.find(args.database, name);

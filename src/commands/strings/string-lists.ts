@@ -122,7 +122,7 @@ const msetex = defineCommand({
     const options = readMsetexOptions(args);
     const { expiry, presence, keepsTtl } = options;
     const expiryAt = (key: string): number =>
-      expiry === null ? 0 : expiryOf(view, expiry, { space: args.database, key, command: 'MSETEX' });
+      expiry === null ? 0 : expiryOf(view, expiry, { namespace: args.database, key, command: 'MSETEX' });
     // A bad time is an error whether or not the keys are to be set. A time of the wall clock is another one in each partition.
     const first = expiryAt(args.argv[pairs.from]?.toString('latin1') ?? '');
     const expiresAtMs = expiry === null || isRelative(expiry) ? (): number => first : expiryAt;
@@ -153,7 +153,7 @@ function* setPairs(view: View, args: Args, set: PairsToSet): InSteps<Reply> {
     const expiresAtMs = set.keepsTtl ? (view.find(args.database, name)?.expiresAtMs ?? 0) : set.expiresAtMs(name);
     view.put(args.database, name, args.value(), expiresAtMs);
     // In Redis's order.
-    if (set.isExpiring) notifyExpiry(view, { space: args.database, key: name }, expiresAtMs);
+    if (set.isExpiring) notifyExpiry(view, { namespace: args.database, key: name }, expiresAtMs);
     view.notify('set', args.database, name);
     yield;
   }

@@ -122,7 +122,7 @@ function setWithOptions(view: View, args: Args, target: { readonly name: string;
   let expiresAtMs =
     options.expiry === null
       ? 0
-      : expiryOf(view, options.expiry, { space: args.database, key: target.name, command: 'SET' });
+      : expiryOf(view, options.expiry, { namespace: args.database, key: target.name, command: 'SET' });
   if (condition !== null) checkCondition(condition);
 
   view.countsLookups = options.wantsOld;
@@ -140,7 +140,7 @@ function setWithOptions(view: View, args: Args, target: { readonly name: string;
   if (options.keepsTtl && old !== undefined) expiresAtMs = old.expiresAtMs;
   view.put(args.database, target.name, target.value, expiresAtMs);
   view.notify('set', args.database, target.name);
-  if (options.expiry !== null) notifyExpiry(view, { space: args.database, key: target.name }, expiresAtMs);
+  if (options.expiry !== null) notifyExpiry(view, { namespace: args.database, key: target.name }, expiresAtMs);
   if (presence === 'NX' && options.expiry !== null) grantByKey(view, target.name, expiresAtMs);
   return options.wantsOld ? oldReply : OK;
 }
@@ -190,10 +190,14 @@ const psetex = defineCommand({
 function setExpiring(view: View, args: Args, unit: ExpiryUnit): Reply {
   const name = args.key();
   const command = unit === 'EX' ? 'SETEX' : 'PSETEX';
-  const expiresAtMs = expiryOf(view, { unit, argument: args.bytes() }, { space: args.database, key: name, command });
+  const expiresAtMs = expiryOf(
+    view,
+    { unit, argument: args.bytes() },
+    { namespace: args.database, key: name, command },
+  );
   view.put(args.database, name, args.value(), expiresAtMs);
   view.notify('set', args.database, name);
-  notifyExpiry(view, { space: args.database, key: name }, expiresAtMs);
+  notifyExpiry(view, { namespace: args.database, key: name }, expiresAtMs);
   return OK;
 }
 
@@ -253,7 +257,7 @@ const getex = defineCommand({
     if (object === undefined) return null;
     const value = asString(object.value);
     if (options.expiry !== null) {
-      const expiring = { space: args.database, key: name, command: 'GETEX' };
+      const expiring = { namespace: args.database, key: name, command: 'GETEX' };
       const expiresAtMs = expiryOf(view, options.expiry, expiring);
       view.put(args.database, name, value, expiresAtMs);
       view.notify(expiresAtMs <= view.nowOf(args.database, name) ? 'del' : 'expire', args.database, name);

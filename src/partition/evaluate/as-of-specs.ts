@@ -26,7 +26,7 @@ import { spec } from './steps/transaction-steps.ts';
 
 /** Answers with the objects of the keys as of a timestamp. */
 export const keysAtSpec = spec('%PASTKEYS', 'readonly', decodeKeysAt, (view, { at, keys }) => {
-  const named = keys.map(({ space, key }) => ({ space: view.spaceOf(space), key }));
+  const named = keys.map(({ namespace, key }) => ({ namespace: view.namespaceOf(namespace), key }));
   const found = pastOf(view)
     .keysAt(named, at)
     .map((key): ObjectAt => {
@@ -37,17 +37,22 @@ export const keysAtSpec = spec('%PASTKEYS', 'readonly', decodeKeysAt, (view, { a
 });
 
 /** Answers with a page of the keys that existed at a timestamp. */
-export const pageAtSpec = spec('%PASTPAGE', 'readonly', decodePageAt, (view, { at, space, type, count, cursor }) => {
-  const request = {
-    space: view.spaceOf(space),
-    cursor,
-    count,
-    matches: () => true,
-    filter: '*',
-    ...(type === 0 ? {} : { type }),
-  };
-  return encodeFound(pastOf(view).scanAt(request, at, false));
-});
+export const pageAtSpec = spec(
+  '%PASTPAGE',
+  'readonly',
+  decodePageAt,
+  (view, { at, namespace, type, count, cursor }) => {
+    const request = {
+      namespace: view.namespaceOf(namespace),
+      cursor,
+      count,
+      matches: () => true,
+      filter: '*',
+      ...(type === 0 ? {} : { type }),
+    };
+    return encodeFound(pastOf(view).scanAt(request, at, false));
+  },
+);
 
 /**
  * Answers with a timestamp: everything up to it has committed, and nothing more will, whoever leads. It is no less than the
@@ -63,22 +68,22 @@ export const closeSpec = spec('%CLOSE', 'readonly', decodeTimestamp, (view, at) 
 
 /** Answers with a page of the changes between two timestamps. */
 export const changesSpec = spec('%CHANGES', 'readonly', decodeChangesSince, (view, { database, ...since }) => {
-  const space = view.spaceOf(database);
+  const namespace = view.namespaceOf(database);
   // Before the last swap, the changes of another space counted as those of the database.
-  const namedAt = view.spaces.namedAt(space);
+  const namedAt = view.namespaces.namedAt(namespace);
   if (namedAt > since.after) throw new ReplyError(databaseSwapped(database, namedAt));
   // This time is closed: no transaction that is prepared here commits in it. So the search waits for none, and none for it.
   view.clock.promise(since.upTo);
   view.observeEvaluated();
-  return encodeChangesPage(pastOf(view).changes({ ...since, space }));
+  return encodeChangesPage(pastOf(view).changes({ ...since, namespace }));
 });
 
 /** Answers with the strings that versions hold. */
 export const revisionsSpec = spec('%REVISIONS', 'readonly', decodeRevisions, (view, { database, names }) => {
-  const space = view.spaceOf(database);
-  const namedAt = view.spaces.namedAt(space);
+  const namespace = view.namespaceOf(database);
+  const namedAt = view.namespaces.namedAt(namespace);
   if (names.some(({ revision }) => revision < namedAt)) throw new ReplyError(databaseSwapped(database, namedAt));
-  return encodeRevisionValues(pastOf(view).revisions(space, names));
+  return encodeRevisionValues(pastOf(view).revisions(namespace, names));
 });
 
 export const momentSpecs: readonly DataCommand[] = [keysAtSpec, pageAtSpec, closeSpec, changesSpec, revisionsSpec];

@@ -51,17 +51,18 @@ function decodeLoadedKeys(bytes: Uint8Array): readonly LoadedKey[] {
 
 function load(view: View, { key, head, parts }: LoadedKey): void {
   // A new cluster has swapped no databases.
-  const space = head.database;
-  const byMs = -view.wallAheadOf(space, key);
+  const namespace = head.database;
+  const byMs = -view.wallAheadOf(namespace, key);
   const expiresAtMs = shiftedTime(head.expiresAtMs, byMs);
   if (hasEnded(expiresAtMs, view.nowMs)) return;
   if (head.kind === 'whole') {
     const whole = shiftedValue(head.value, byMs);
-    if (!(whole instanceof PackedCollection)) view.put(space, key, whole, expiresAtMs);
-    else if (!hasEnded(whole.lastEndMs, view.nowMs)) view.put(space, key, whole.withoutEnded(view.nowMs), expiresAtMs);
+    if (!(whole instanceof PackedCollection)) view.put(namespace, key, whole, expiresAtMs);
+    else if (!hasEnded(whole.lastEndMs, view.nowMs))
+      view.put(namespace, key, whole.withoutEnded(view.nowMs), expiresAtMs);
     return;
   }
-  let value = view.peek(space, key)?.value;
+  let value = view.peek(namespace, key)?.value;
   if (head.kind === 'string') {
     value ??= '';
     assert(isStringValue(value), 'pieces are added to a string');
@@ -69,7 +70,7 @@ function load(view: View, { key, head, parts }: LoadedKey): void {
       assert(part.kind === 'piece', 'a string has pieces');
       return part.bytes;
     });
-    view.put(space, key, append(value, Buffer.concat(pieces)), expiresAtMs);
+    view.put(namespace, key, append(value, Buffer.concat(pieces)), expiresAtMs);
     return;
   }
   for (const part of parts) {
@@ -79,8 +80,8 @@ function load(view: View, { key, head, parts }: LoadedKey): void {
     // No collection is empty, so the first element that has not ended creates it.
     if (value === undefined) {
       const empty = { id: '', seed: view.random.u32(), count: 0, bytes: 0, state: head.state };
-      view.put(space, key, new LargeCollection(head.type, empty), expiresAtMs);
+      view.put(namespace, key, new LargeCollection(head.type, empty), expiresAtMs);
     }
-    value = view.setElement(space, key, part.name, withEnd(part.value, endsAtMs));
+    value = view.setElement(namespace, key, part.name, withEnd(part.value, endsAtMs));
   }
 }

@@ -10,7 +10,7 @@ import type { LogIndex, Timestamp } from '../../base/ids.ts';
 import { noteSum } from '../../base/known-sums.ts';
 import type { Announcement } from '../../commands/publication.ts';
 import { answerTooLarge, changesTooLarge } from '../../resp/errors.ts';
-import { DATABASE_COUNT, SPACE_COUNT, type Space } from '../../values/value.ts';
+import { DATABASE_COUNT, NAMESPACE_COUNT, type Namespace } from '../../values/value.ts';
 import { CHANGES_BYTES_MAX, ENTRY_BYTES_MAX } from '../limits.ts';
 import type { SwapChange } from '../records/databases.ts';
 import { CHANGE_OPS, ENTRY_FORMAT, EXPIRING_COUNTER, type RequestId } from '../records/entry-format.ts';
@@ -38,7 +38,7 @@ const SCRATCH_BYTES_KEPT = 8 * 1024 * 1024;
 /** Changes of this size or more are not copied: the entry takes over the scratch memory. */
 const LONG_CHANGES_BYTES = 256 * 1024;
 /** Maximum size of the entry's part before its changes: each count takes at most 5 bytes. */
-const HEAD_BYTES_MAX = 22 + 5 * (SPACE_COUNT + DATABASE_COUNT);
+const HEAD_BYTES_MAX = 22 + 5 * (NAMESPACE_COUNT + DATABASE_COUNT);
 
 /** Bytes that can be written at any offset; grows by doubling. */
 class Scratch {
@@ -123,7 +123,7 @@ export class Batch {
   #entriesUsed = 0;
   /** True if the batch must become an entry even without changes and jobs: it contains a promise or an answer. */
   #mustLeave = false;
-  readonly #countChanges = new Int32Array(SPACE_COUNT);
+  readonly #countChanges = new Int32Array(NAMESPACE_COUNT);
   readonly #expiringChanges = new Int32Array(DATABASE_COUNT);
 
   /** The position of the next change: `truncate` returns to it. */
@@ -213,11 +213,11 @@ export class Batch {
   }
 
   /** `space` is a space or ALL_DATABASES. */
-  flush(space: number, timestamp: Timestamp): void {
+  flush(namespace: number, timestamp: Timestamp): void {
     const at = this.#changes.reserve(10);
     const buffer = this.#changes.buffer;
     buffer[at] = CHANGE_OPS.flush;
-    buffer[at + 1] = space;
+    buffer[at + 1] = namespace;
     putU64(buffer, at + 2, timestamp);
   }
 
@@ -275,12 +275,12 @@ export class Batch {
     return removed;
   }
 
-  countChange(space: Space, change: number): void {
-    this.#countChanges[space] = (this.#countChanges[space] ?? 0) + change;
+  countChange(namespace: Namespace, change: number): void {
+    this.#countChanges[namespace] = (this.#countChanges[namespace] ?? 0) + change;
   }
 
   /** Counts keys of a database that have an expiry. */
-  expiringChange(database: Space, change: number): void {
+  expiringChange(database: Namespace, change: number): void {
     this.#expiringChanges[database] = (this.#expiringChanges[database] ?? 0) + change;
   }
 

@@ -5,7 +5,7 @@
  */
 import type { Slot, Timestamp } from '../../base/ids.ts';
 import type { InSteps } from '../../base/in-steps.ts';
-import { keyIndices, keySpace } from '../../commands/key-indices.ts';
+import { keyIndices, keyNamespace } from '../../commands/key-indices.ts';
 import type { KeyEventName } from '../../commands/key-events.ts';
 import type { View } from '../../commands/view.ts';
 import type { Protocol } from '../../resp/reply.ts';
@@ -43,9 +43,9 @@ export class DraftView extends FrozenView {
 
   constructor(view: EvaluationView, call: JobCall, protocol: Protocol) {
     super(view, call, protocol);
-    const space = keySpace(call.command, this.space);
+    const namespace = keyNamespace(call.command, this.namespace);
     const keys = new Set(keyIndices(call.command, call.argv).map((i) => (call.argv[i] as Buffer).toString('latin1')));
-    this.#seen = [...keys].map((key) => ({ space, key, version: view.version(space, key) }));
+    this.#seen = [...keys].map((key) => ({ namespace, key, version: view.version(namespace, key) }));
   }
 
   get hasChanged(): boolean {
@@ -95,20 +95,20 @@ export class DraftView extends FrozenView {
 
   /** Makes the changes in `view`; false if a key has changed since. */
   makeIn(view: EvaluationView): boolean {
-    if (!this.#seen.every(({ space, key, version }) => view.isUnchanged(space, key, version))) return false;
-    for (const [name, { space, key }] of this.#changed) {
+    if (!this.#seen.every(({ namespace, key, version }) => view.isUnchanged(namespace, key, version))) return false;
+    for (const [name, { namespace, key }] of this.#changed) {
       const object = this.objects.get(name);
       const copy = object?.value instanceof LargeCollection ? this.#copies.get(object.value) : undefined;
-      if (object === undefined) view.remove(space, key);
-      else if (copy !== undefined) view.exchange({ space, key }, object.value as LargeCollection, copy.changes);
-      else view.put(space, key, object.value, object.expiresAtMs);
+      if (object === undefined) view.remove(namespace, key);
+      else if (copy !== undefined) view.exchange({ namespace, key }, object.value as LargeCollection, copy.changes);
+      else view.put(namespace, key, object.value, object.expiresAtMs);
     }
-    for (const { event, space, key } of this.#events) view.notify(event, space, key);
+    for (const { event, namespace, key } of this.#events) view.notify(event, namespace, key);
     return true;
   }
 
-  override readonly put: View['put'] = (space, key, value, expiresAtMs) => {
-    const name = this.#change(space, key);
+  override readonly put: View['put'] = (namespace, key, value, expiresAtMs) => {
+    const name = this.#change(namespace, key);
     this.objects.set(name, {
       value: fitted(value, this.random),
       expiresAtMs,
@@ -118,41 +118,41 @@ export class DraftView extends FrozenView {
     });
   };
 
-  override readonly remove: View['remove'] = (space, key) => {
-    const name = this.#change(space, key);
+  override readonly remove: View['remove'] = (namespace, key) => {
+    const name = this.#change(namespace, key);
     const wasThere = this.objects.get(name) !== undefined;
     this.objects.set(name, undefined);
     return wasThere;
   };
 
-  override readonly notify: View['notify'] = (event, space, key) => {
-    this.#events.push({ event, space, key });
+  override readonly notify: View['notify'] = (event, namespace, key) => {
+    this.#events.push({ event, namespace, key });
   };
 
-  override readonly setElement: View['setElement'] = (space, key, name, payload) => {
-    const collection = this.#toChange(space, key);
+  override readonly setElement: View['setElement'] = (namespace, key, name, payload) => {
+    const collection = this.#toChange(namespace, key);
     const before = collection.set(name, payload);
     const elements = this.#copies.get(collection)?.elements;
     if (elements !== undefined && !elements.has(name)) elements.set(name, before);
     return collection;
   };
 
-  override readonly setElementState: View['setElementState'] = (space, key, state) => {
-    const collection = this.#toChange(space, key);
+  override readonly setElementState: View['setElementState'] = (namespace, key, state) => {
+    const collection = this.#toChange(namespace, key);
     collection.state = state;
     return collection;
   };
 
-  #change(space: number, key: string): string {
-    const name = nameOf(space, key);
+  #change(namespace: number, key: string): string {
+    const name = nameOf(namespace, key);
     if (!this.objects.has(name)) refuse();
-    this.#changed.set(name, { space, key });
+    this.#changed.set(name, { namespace, key });
     return name;
   }
 
-  #toChange(space: number, key: string): LargeCollection {
-    this.#change(space, key);
-    const collection = this.allElements(space, key);
+  #toChange(namespace: number, key: string): LargeCollection {
+    this.#change(namespace, key);
+    const collection = this.allElements(namespace, key);
     // One that was made here has no id yet.
     if (collection.id !== '' && !this.#copies.has(collection)) {
       this.#copies.set(collection, { elements: new Map(), changes: new PreparedChanges() });

@@ -6,7 +6,7 @@ import type { DiskView, EphemeralView, PastView, ScanPage, ScanRequest } from '.
 import type { ErrorReply } from '../../resp/reply.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import type { LargeCollection } from '../../values/collections/large.ts';
-import type { Space } from '../../values/value.ts';
+import type { Namespace } from '../../values/value.ts';
 import type { KeyLocks, KeyName } from '../records/key-locks.ts';
 import type { OpenDecision } from '../records/open-transactions.ts';
 import type { PartitionState } from '../records/partition-state.ts';
@@ -74,7 +74,7 @@ export interface EvaluationContext {
     /** A transaction has released a key. `isTurn`: it was its turn, so those behind it may not have looked at the key. */
     released(name: KeyName, isTurn?: boolean): void;
     /** Number of requests that wait for the key. If the present request is one of them, only those before it count. */
-    waiterCount(space: Space, key: string): number;
+    waiterCount(namespace: Namespace, key: string): number;
     /** True if a request that arrived before the present one waits until no part is prepared. */
     isAllAwaited(): boolean;
     /** True if the present request takes something that others may wait for. */
@@ -84,13 +84,13 @@ export interface EvaluationContext {
     /** A page that was read for this evaluation, with all later changes; undefined if it must be read first. */
     next(request: ScanRequest, nowMs: number): ScanPage | undefined;
     /** A live key of the space; undefined if none is found. */
-    randomKey(space: Space): string | undefined;
+    randomKey(namespace: Namespace): string | undefined;
   };
   readonly expiries: {
     /** The key was given an expiry earlier than its scheduled one. */
     schedule(resident: ResidentKey): void;
     /** Average time to live of a database's keys, in ms, from a sample of those in memory. */
-    averageTtlMs(database: Space, nowMs: number): number;
+    averageTtlMs(database: Namespace, nowMs: number): number;
   };
   readonly ahead: {
     /** True if the elements of this collection were written, and no key has it. */

@@ -5,17 +5,17 @@
 import { NotResident, type ScanRequest, type WantedElements } from '../../commands/view.ts';
 import type { ErrorReply } from '../../resp/reply.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
-import type { Space } from '../../values/value.ts';
+import type { Namespace } from '../../values/value.ts';
 import type { KeyName } from '../records/key-locks.ts';
 
 /** The evaluation must wait until a long value is in memory. */
 export class KeyNotResident extends NotResident {
   override readonly kind = 'key';
-  readonly space: Space;
+  readonly namespace: Namespace;
   readonly key: string;
-  constructor(space: Space, key: string) {
+  constructor(namespace: Namespace, key: string) {
     super();
-    this.space = space;
+    this.namespace = namespace;
     this.key = key;
   }
 }
@@ -23,13 +23,13 @@ export class KeyNotResident extends NotResident {
 /** The evaluation must wait until all elements of a collection are in memory. */
 export class ElementsNotResident extends NotResident {
   override readonly kind = 'elements';
-  readonly space: Space;
+  readonly namespace: Namespace;
   readonly key: string;
   /** Null: all elements are needed. */
   readonly wanted: WantedElements | null;
-  constructor({ space, key }: KeyName, wanted: WantedElements | null = null) {
+  constructor({ namespace, key }: KeyName, wanted: WantedElements | null = null) {
     super();
-    this.space = space;
+    this.namespace = namespace;
     this.key = key;
     this.wanted = wanted;
   }
@@ -51,13 +51,13 @@ export class RangeNotResident extends NotResident {
  */
 export class KeyLocked extends NotResident {
   override readonly kind = 'lock';
-  readonly space: Space;
+  readonly namespace: Namespace;
   readonly key: string;
   /** True if it waits until no part is prepared. Parts that begin later must not overtake it. */
   readonly isForAll: boolean;
-  constructor({ space, key }: KeyName, isForAll = false) {
+  constructor({ namespace, key }: KeyName, isForAll = false) {
     super();
-    this.space = space;
+    this.namespace = namespace;
     this.key = key;
     this.isForAll = isForAll;
   }

@@ -37,8 +37,8 @@ import { isCollection } from '../../values/codec.ts';
 import { endOf, hasEnded } from '../../values/collections/ends.ts';
 import { fitted, type LargeCollection } from '../../values/collections/large.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
-import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Space, type Value } from '../../values/value.ts';
-import { earlierSpaces } from '../records/databases.ts';
+import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Namespace, type Value } from '../../values/value.ts';
+import { earlierNamespaces } from '../records/databases.ts';
 import type { KeyName } from '../records/key-locks.ts';
 import { type Holds, NO_HOLDS, type PartitionState } from '../records/partition-state.ts';
 import { hasAllSlots } from '../records/splits.ts';
@@ -50,7 +50,7 @@ import { KeyChanges } from './key-changes.ts';
 import { Outbox } from './outbox.ts';
 import type { PreparedChanges } from './prepared-changes.ts';
 import { isPresent, type MemoryBudget, type ResidentKey, ResidentTable } from './resident.ts';
-import { Spaces } from './spaces.ts';
+import { Namespaces } from './namespaces.ts';
 import { StoredElements } from './stored-elements.ts';
 import { type NewestKey, StoredKeys } from './stored-keys.ts';
 import { TransactionParts } from './transaction-parts.ts';
@@ -92,7 +92,7 @@ export class EvaluationView implements View {
   readonly ephemeral: View['ephemeral'];
   readonly disks: EvaluationContext['host']['disks'];
   readonly residents: ResidentTable;
-  readonly spaces: Spaces;
+  readonly namespaces: Namespaces;
   readonly clock: CommitClock;
   readonly changes: KeyChanges;
   readonly stored: StoredKeys;
@@ -111,13 +111,13 @@ export class EvaluationView implements View {
     this.ephemeral = context.host.ephemeral;
     this.disks = context.host.disks;
     const residents = new ResidentTable(budget, context.locks, this.random.fork('resident keys').u32());
-    const spaces = new Spaces(context.batch, residents);
+    const namespaces = new Namespaces(context.batch, residents);
     const clock = new CommitClock(context.host, context.batch);
     this.residents = residents;
-    this.spaces = spaces;
+    this.namespaces = namespaces;
     this.clock = clock;
-    this.changes = new KeyChanges(context, { residents, spaces, clock });
-    this.stored = new StoredKeys(context, { residents, spaces, clock });
+    this.changes = new KeyChanges(context, { residents, namespaces, clock });
+    this.stored = new StoredKeys(context, { residents, namespaces, clock });
     this.#elements = new StoredElements(context, residents);
     this.parts = new TransactionParts(context, residents, clock);
   }
@@ -125,7 +125,7 @@ export class EvaluationView implements View {
   /** Drops all uncommitted state and starts from the applied state. */
   reset(state: PartitionState): void {
     this.residents.clear();
-    this.spaces.reset(state);
+    this.namespaces.reset(state);
     this.clock.reset(state.lastTimestamp);
     this.residents.forgetUpTo(this.clock.last);
     this.#holds = state.holds;
@@ -155,7 +155,7 @@ export class EvaluationView implements View {
     this.hits = 0;
     this.misses = 0;
     // The last swap determines which space a database number names, so the answer depends on it.
-    this.observedIndex = this.spaces.swapIndex;
+    this.observedIndex = this.namespaces.swapIndex;
     if (this.expired.length !== 0) this.expired = [];
     this.outbox.clear();
   }
@@ -208,15 +208,15 @@ export class EvaluationView implements View {
     this.outbox.add(publication);
   }
 
-  notify(event: KeyEventName, space: Space, key: string): void {
-    if (this.eventClasses !== 0) this.#tell(event, space, key);
+  notify(event: KeyEventName, namespace: Namespace, key: string): void {
+    if (this.eventClasses !== 0) this.#tell(event, namespace, key);
   }
 
-  #tell(name: KeyEventName, space: Space, key: string): void {
+  #tell(name: KeyEventName, namespace: Namespace, key: string): void {
     const eventClass = KEY_EVENTS[name];
     // Locks and sequences are no keys of Redis.
-    if ((this.eventClasses & eventClass) === 0 || space >= DATABASE_COUNT) return;
-    this.outbox.addEvent({ eventClass, name, database: this.databaseOf(space), key });
+    if ((this.eventClasses & eventClass) === 0 || namespace >= DATABASE_COUNT) return;
+    this.outbox.addEvent({ eventClass, name, database: this.databaseOf(namespace), key });
   }
 
   /** The evaluation may have observed its own changes, which will not be in any entry. */
@@ -255,20 +255,20 @@ export class EvaluationView implements View {
   // -------------------------------------------------------------------------------------------------------------
   // Reading keys
 
-  find(space: Space, key: string): KeyObject | undefined {
-    const resident = this.#live(space, key);
+  find(namespace: Namespace, key: string): KeyObject | undefined {
+    const resident = this.#live(namespace, key);
     if (resident !== undefined && !this.isNoTouch) this.#accessed(resident);
-    return this.#counted(resident) ?? this.#missed(space, key);
+    return this.#counted(resident) ?? this.#missed(namespace, key);
   }
 
-  #missed(space: Space, key: string): undefined {
-    if (this.countsLookups && this.eventClasses !== 0) this.#tell('keymiss', space, key);
+  #missed(namespace: Namespace, key: string): undefined {
+    if (this.countsLookups && this.eventClasses !== 0) this.#tell('keymiss', namespace, key);
   }
 
-  touch(space: Space, key: string, secondsAgo = 0): boolean {
-    const resident = this.#counted(this.#live(space, key));
+  touch(namespace: Namespace, key: string, secondsAgo = 0): boolean {
+    const resident = this.#counted(this.#live(namespace, key));
     if (resident === undefined) {
-      this.#missed(space, key);
+      this.#missed(namespace, key);
       return false;
     }
     this.#accessed(resident);
@@ -285,8 +285,8 @@ export class EvaluationView implements View {
     resident.accessedAtSeconds = this.clock.nowSeconds;
   }
 
-  peek(space: Space, key: string): KeyObject | undefined {
-    return this.#counted(this.#live(space, key)) ?? this.#missed(space, key);
+  peek(namespace: Namespace, key: string): KeyObject | undefined {
+    return this.#counted(this.#live(namespace, key)) ?? this.#missed(namespace, key);
   }
 
   #counted(resident: ResidentKey | undefined): (ResidentKey & KeyObject) | undefined {
@@ -298,26 +298,26 @@ export class EvaluationView implements View {
     return resident;
   }
 
-  version(space: Space, key: string): Timestamp {
-    const resident = this.#live(space, key);
+  version(namespace: Namespace, key: string): Timestamp {
+    const resident = this.#live(namespace, key);
     if (resident?.value !== undefined) return this.changedAt(resident);
-    return Math.max(this.absentSince(space, key), this.settledTimestamp);
+    return Math.max(this.absentSince(namespace, key), this.settledTimestamp);
   }
 
   /** When the key changed last, or when its database got its present number, whichever is later. */
-  changedAt({ space, version }: { readonly space: Space; readonly version: Timestamp }): Timestamp {
-    return Math.max(version, this.spaces.namedAt(space));
+  changedAt({ namespace, version }: { readonly namespace: Namespace; readonly version: Timestamp }): Timestamp {
+    return Math.max(version, this.namespaces.namedAt(namespace));
   }
 
   /**
    * A timestamp at or after which the absent key has not existed in the database of this number. As in Redis, a swap
    * changes nothing for a key that neither database has, so the spaces that had the number before are checked too.
    */
-  absentSince(space: Space, key: string): Timestamp {
-    let since = this.#tombstoneOf(space, key);
-    if (since >= this.spaces.namedAt(space)) return since;
-    const { databases } = this.spaces;
-    for (const { space: earlier, until } of earlierSpaces(databases, space)) {
+  absentSince(namespace: Namespace, key: string): Timestamp {
+    let since = this.#tombstoneOf(namespace, key);
+    if (since >= this.namespaces.namedAt(namespace)) return since;
+    const { databases } = this.namespaces;
+    for (const { namespace: earlier, until } of earlierNamespaces(databases, namespace)) {
       if (since >= until) return since;
       const isThere = this.#resident(earlier, key)?.value !== undefined;
       const went = this.#tombstoneOf(earlier, key);
@@ -331,8 +331,8 @@ export class EvaluationView implements View {
   /**
    * The time at which an absent key was deleted: from its tombstone, or if that is forgotten, the latest time possible.
    */
-  #tombstoneOf(space: Space, key: string): Timestamp {
-    return this.residents.get(space, key)?.version ?? this.residents.forgottenVersion;
+  #tombstoneOf(namespace: Namespace, key: string): Timestamp {
+    return this.residents.get(namespace, key)?.version ?? this.residents.forgottenVersion;
   }
 
   /**
@@ -347,30 +347,30 @@ export class EvaluationView implements View {
    * True if the key has not changed since `version`. An expired key has changed, even if a transaction holds it: the
    * caller may be that transaction, which must not wait for itself.
    */
-  isUnchanged(space: Space, key: string, version: Timestamp): boolean {
-    const resident = this.#resident(space, key);
-    if (resident?.value === undefined) return this.absentSince(space, key) <= version;
+  isUnchanged(namespace: Namespace, key: string, version: Timestamp): boolean {
+    const resident = this.#resident(namespace, key);
+    if (resident?.value === undefined) return this.absentSince(namespace, key) <= version;
     const isOver = resident.expiresAtMs !== 0 && resident.expiresAtMs <= this.nowMs;
     return !isOver && this.changedAt(resident) === version;
   }
 
   /** Brings the key into memory, if it exists. */
-  load(space: Space, key: string): void {
-    this.#resident(space, key);
+  load(namespace: Namespace, key: string): void {
+    this.#resident(namespace, key);
   }
 
   /** The resident key if it exists and has not expired; otherwise undefined, or its tombstone. */
-  #live(space: Space, key: string): ResidentKey | undefined {
-    const resident = this.#resident(space, key);
+  #live(namespace: Namespace, key: string): ResidentKey | undefined {
+    const resident = this.#resident(namespace, key);
     if (resident === undefined || resident.value === undefined) return resident;
     const { expiresAtMs, value } = resident;
     if (expiresAtMs !== 0 && expiresAtMs <= this.nowMs) return this.#expire(resident);
     if (typeof value === 'string' || !isCollection(value) || !hasEnded(value.nextDueMs, this.nowMs)) return resident;
     if (hasEnded(value.lastEndMs, this.nowMs)) return this.#expire(resident, true);
     if (resident.lock !== null) this.parts.pass(resident.lock, true);
-    this.expired.push({ space, key, isGone: false });
+    this.expired.push({ namespace, key, isGone: false });
     this.changes.dropEnded(resident, value, this.nowMs);
-    this.notify('hexpired', space, key);
+    this.notify('hexpired', namespace, key);
     this.#observe(resident.changedIndex);
     // A large collection that is not all in memory learns only now that no other element is left.
     return value.count === 0 ? this.#expire(resident, true) : resident;
@@ -378,22 +378,22 @@ export class EvaluationView implements View {
 
   /** `isByFields`: the last of its fields has ended. */
   #expire(resident: ResidentKey, isByFields = false): undefined {
-    const { space, key, lock } = resident;
+    const { namespace, key, lock } = resident;
     if (lock !== null) this.parts.pass(lock, true);
-    this.expired.push({ space, key, isGone: true });
+    this.expired.push({ namespace, key, isGone: true });
     this.#delete(resident);
-    if (isByFields) this.notify('hexpired', space, key);
-    this.notify(isByFields ? 'del' : 'expired', space, key);
+    if (isByFields) this.notify('hexpired', namespace, key);
+    this.notify(isByFields ? 'del' : 'expired', namespace, key);
   }
 
   /** The resident key if the partition has the key, expired or not. Loads it if necessary. */
-  #resident(space: Space, key: string): ResidentKey | undefined {
-    const resident = this.residents.get(space, key);
+  #resident(namespace: Namespace, key: string): ResidentKey | undefined {
+    const resident = this.residents.get(namespace, key);
     if (resident === undefined) {
-      this.parts.passToRead(space, key);
-      if (this.stored.isKnownAbsent(space, key)) return undefined;
-      this.#observe(this.spaces.flushIndex(space));
-      return this.stored.load(space, key);
+      this.parts.passToRead(namespace, key);
+      if (this.stored.isKnownAbsent(namespace, key)) return undefined;
+      this.#observe(this.namespaces.flushIndex(namespace));
+      return this.stored.load(namespace, key);
     }
     if (resident.lock !== null) this.parts.pass(resident.lock, false);
     this.#observe(resident.changedIndex);
@@ -407,14 +407,14 @@ export class EvaluationView implements View {
   // -------------------------------------------------------------------------------------------------------------
   // Reading all keys
 
-  keyCount(space: Space): number {
+  keyCount(namespace: Namespace): number {
     this.#observeAll();
-    return this.spaces.keyCount(space);
+    return this.namespaces.keyCount(namespace);
   }
 
-  expiring(database: Space): { readonly count: number; readonly averageTtlMs: number } {
+  expiring(database: Namespace): { readonly count: number; readonly averageTtlMs: number } {
     this.#observeAll();
-    const count = this.spaces.expiringCount(database);
+    const count = this.namespaces.expiringCount(database);
     return { count, averageTtlMs: count === 0 ? 0 : this.#context.expiries.averageTtlMs(database, this.nowMs) };
   }
 
@@ -434,8 +434,8 @@ export class EvaluationView implements View {
     return page;
   }
 
-  randomKey(space: Space): string | undefined {
-    return this.keyCount(space) === 0 ? undefined : this.#context.scans.randomKey(space);
+  randomKey(namespace: Namespace): string | undefined {
+    return this.keyCount(namespace) === 0 ? undefined : this.#context.scans.randomKey(namespace);
   }
 
   /** Counts and scans depend on all changes so far. */
@@ -453,12 +453,12 @@ export class EvaluationView implements View {
   // -------------------------------------------------------------------------------------------------------------
   // Changing
 
-  put(space: Space, key: string, value: Value, expiresAtMs: number, forgetsPast = false): void {
+  put(namespace: Namespace, key: string, value: Value, expiresAtMs: number, forgetsPast = false): void {
     if (expiresAtMs !== 0 && expiresAtMs <= this.nowMs) {
-      if (this.eventClasses !== 0) this.#tellNew(space, key, this.#resident(space, key));
-      this.erase(space, key);
+      if (this.eventClasses !== 0) this.#tellNew(namespace, key, this.#resident(namespace, key));
+      this.erase(namespace, key);
     } else {
-      this.store(space, key, value, expiresAtMs, forgetsPast);
+      this.store(namespace, key, value, expiresAtMs, forgetsPast);
     }
   }
 
@@ -466,11 +466,11 @@ export class EvaluationView implements View {
    * As `put`, for a transaction over partitions: if the time of the key has ended since its command was evaluated, the key
    * is there and expires like any other, and others are told so. Readers of the past find it until it expired.
    */
-  store(space: Space, key: string, value: Value, expiresAtMs: number, forgetsPast = false): void {
-    const present = this.#resident(space, key);
-    this.parts.passToChange(space, key, present);
-    if (this.eventClasses !== 0) this.#tellNew(space, key, present);
-    const resident = present ?? this.residents.add(space, key);
+  store(namespace: Namespace, key: string, value: Value, expiresAtMs: number, forgetsPast = false): void {
+    const present = this.#resident(namespace, key);
+    this.parts.passToChange(namespace, key, present);
+    if (this.eventClasses !== 0) this.#tellNew(namespace, key, present);
+    const resident = present ?? this.residents.add(namespace, key);
     const forgets = forgetsPast && this.#holds.floor === 0;
     if (typeof value === 'string' || !isCollection(value)) this.changes.put(resident, value, expiresAtMs, forgets);
     else {
@@ -482,15 +482,15 @@ export class EvaluationView implements View {
   }
 
   /** A command that does not look the key up replaces one that has expired. */
-  #tellNew(space: Space, key: string, present: ResidentKey | undefined): void {
+  #tellNew(namespace: Namespace, key: string, present: ResidentKey | undefined): void {
     const isThere = present?.value !== undefined;
     const hasExpired = isThere && present.expiresAtMs !== 0 && present.expiresAtMs <= this.nowMs;
-    if (hasExpired) this.#tell('expired', space, key);
-    if (hasExpired || !isThere) this.#tell('new', space, key);
+    if (hasExpired) this.#tell('expired', namespace, key);
+    if (hasExpired || !isThere) this.#tell('new', namespace, key);
   }
 
-  element(space: Space, key: string, name: string): string | undefined {
-    const resident = this.#present(space, key);
+  element(namespace: Namespace, key: string, name: string): string | undefined {
+    const resident = this.#present(namespace, key);
     const payload = this.#elements.get(resident, name);
     const endsAtMs = payload === undefined ? 0 : endOf(payload);
     if (endsAtMs === 0) return payload;
@@ -500,7 +500,7 @@ export class EvaluationView implements View {
     }
     // The end of the evaluation deletes it, now that it is in memory.
     if (resident.lock !== null) this.parts.pass(resident.lock, true);
-    this.expired.push({ space, key, isGone: false });
+    this.expired.push({ namespace, key, isGone: false });
     return undefined;
   }
 
@@ -508,41 +508,41 @@ export class EvaluationView implements View {
     return this.nowMs;
   }
 
-  allElements(space: Space, key: string, wanted?: WantedElements): LargeCollection {
-    return this.#elements.all(this.#present(space, key), wanted);
+  allElements(namespace: Namespace, key: string, wanted?: WantedElements): LargeCollection {
+    return this.#elements.all(this.#present(namespace, key), wanted);
   }
 
-  setElement(space: Space, key: string, name: string, payload: string | undefined): LargeCollection {
-    const resident = this.#toChange(space, key);
+  setElement(namespace: Namespace, key: string, name: string, payload: string | undefined): LargeCollection {
+    const resident = this.#toChange(namespace, key);
     const collection = this.#elements.toChange(resident, name);
     this.changes.setElement(resident, collection, [name, payload]);
     return collection;
   }
 
   /** A changed copy takes the place of the key's large collection; see KeyChanges. */
-  exchange({ space, key }: KeyName, copy: LargeCollection, changes: PreparedChanges): void {
-    this.changes.exchange(this.#toChange(space, key), copy, changes);
+  exchange({ namespace, key }: KeyName, copy: LargeCollection, changes: PreparedChanges): void {
+    this.changes.exchange(this.#toChange(namespace, key), copy, changes);
   }
 
-  setElementState(space: Space, key: string, state: string): LargeCollection {
-    const resident = this.#toChange(space, key);
+  setElementState(namespace: Namespace, key: string, state: string): LargeCollection {
+    const resident = this.#toChange(namespace, key);
     return this.changes.setState(resident, state);
   }
 
-  #toChange(space: Space, key: string): ResidentKey {
-    const resident = this.#present(space, key);
-    this.parts.passToChange(space, key, resident);
+  #toChange(namespace: Namespace, key: string): ResidentKey {
+    const resident = this.#present(namespace, key);
+    this.parts.passToChange(namespace, key, resident);
     this.#accessed(resident);
     return resident;
   }
 
   /** The key was found; in an evaluation that spans turns it may have left memory since. */
-  #present(space: Space, key: string): ResidentKey {
-    return mustExist(this.#resident(space, key), 'a collection that was found is there');
+  #present(namespace: Namespace, key: string): ResidentKey {
+    return mustExist(this.#resident(namespace, key), 'a collection that was found is there');
   }
 
-  remove(space: Space, key: string): boolean {
-    const resident = this.#resident(space, key);
+  remove(namespace: Namespace, key: string): boolean {
+    const resident = this.#resident(namespace, key);
     if (resident?.value === undefined) return false;
     if (resident.lock !== null) this.parts.pass(resident.lock, true);
     const wasLive = resident.expiresAtMs === 0 || resident.expiresAtMs > this.nowMs;
@@ -556,11 +556,11 @@ export class EvaluationView implements View {
   }
 
   /** The key is absent now. If it was absent before the evaluation too, only its version changes. */
-  erase(space: Space, key: string): void {
-    if (this.remove(space, key)) return;
-    const present = this.residents.get(space, key);
-    this.parts.passToChange(space, key, present);
-    this.changes.renewAbsence(present ?? this.residents.add(space, key));
+  erase(namespace: Namespace, key: string): void {
+    if (this.remove(namespace, key)) return;
+    const present = this.residents.get(namespace, key);
+    this.parts.passToChange(namespace, key, present);
+    this.changes.renewAbsence(present ?? this.residents.add(namespace, key));
   }
 
   /** After a split, other partitions must change, too: only a step of a transaction over all of them may go on. */
@@ -569,11 +569,11 @@ export class EvaluationView implements View {
     if (this.parts.own === null && slots !== null && !hasAllSlots(slots)) throw new KeyElsewhere();
   }
 
-  flush(space: Space | 'all'): void {
+  flush(namespace: Namespace | 'all'): void {
     this.#mustBeAll();
     this.parts.passAll();
     this.parts.closeOthers();
-    this.changes.flush(space);
+    this.changes.flush(namespace);
   }
 
   run(command: DataCommand, args: Args, through: View = this): Reply {
@@ -583,13 +583,13 @@ export class EvaluationView implements View {
   // -------------------------------------------------------------------------------------------------------------
   // Databases
 
-  spaceOf(database: number): Space {
-    if (this.ephemeral === undefined) return this.spaces.spaceOf(database);
+  namespaceOf(database: number): Namespace {
+    if (this.ephemeral === undefined) return this.namespaces.namespaceOf(database);
     return database === EPHEMERAL_DATABASE ? 0 : fail(CROSS_CLASS);
   }
 
-  databaseOf(space: Space): number {
-    return this.ephemeral === undefined ? this.spaces.numberOf(space) : EPHEMERAL_DATABASE;
+  databaseOf(namespace: Namespace): number {
+    return this.ephemeral === undefined ? this.namespaces.numberOf(namespace) : EPHEMERAL_DATABASE;
   }
 
   swap(first: number, second: number): void {
@@ -625,12 +625,12 @@ export class EvaluationView implements View {
   }
 
   /** The newest state of a key, expired or not, without making it resident. */
-  newest(space: Space, key: string): NewestKey {
-    const resident = this.residents.get(space, key);
+  newest(namespace: Namespace, key: string): NewestKey {
+    const resident = this.residents.get(namespace, key);
     if (resident === undefined) {
-      this.parts.passToRead(space, key);
-      this.#observe(this.spaces.flushIndex(space));
-      return this.stored.newest(space, key);
+      this.parts.passToRead(namespace, key);
+      this.#observe(this.namespaces.flushIndex(namespace));
+      return this.stored.newest(namespace, key);
     }
     if (resident.lock !== null) this.parts.pass(resident.lock, false);
     this.#observe(resident.changedIndex);
@@ -651,15 +651,15 @@ export class EvaluationView implements View {
   // -------------------------------------------------------------------------------------------------------------
   // Waiting
 
-  waitFor(space: Space, key: string, deadlineMs: number): never {
-    throw new WaitForKeys([{ space, key }], deadlineMs);
+  waitFor(namespace: Namespace, key: string, deadlineMs: number): never {
+    throw new WaitForKeys([{ namespace, key }], deadlineMs);
   }
 
   waitForAny(keys: readonly KeyName[], type: CollectionType | null, deadlineMs: number): never {
     throw new WaitForKeys(keys, deadlineMs, type);
   }
 
-  waiterCount(space: Space, key: string): number {
-    return this.#context.waits.waiterCount(space, key);
+  waiterCount(namespace: Namespace, key: string): number {
+    return this.#context.waits.waiterCount(namespace, key);
   }
 }

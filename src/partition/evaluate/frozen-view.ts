@@ -6,11 +6,11 @@
  */
 import type { Random } from '../../base/platform.ts';
 import type { EncodingLimits } from '../../commands/encoding-limits.ts';
-import { keyIndices, keySpace, keyUse } from '../../commands/key-indices.ts';
+import { keyIndices, keyNamespace, keyUse } from '../../commands/key-indices.ts';
 import { type KeyObject, NotResident, type PastView, type View } from '../../commands/view.ts';
 import type { ErrorReply, Protocol } from '../../resp/reply.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
-import type { Space } from '../../values/value.ts';
+import type { Namespace } from '../../values/value.ts';
 import { RequestAborted } from './evaluation-ends.ts';
 import type { EvaluationView } from './evaluation-view.ts';
 import type { JobCall } from './job.ts';
@@ -38,7 +38,7 @@ export class FrozenView implements View {
   readonly waits = 0;
   readonly remembered = '';
   readonly firstRunMs: number;
-  readonly space: Space;
+  readonly namespace: Namespace;
   hits = 0;
   misses = 0;
   readonly #wallAheadMs: number;
@@ -59,13 +59,13 @@ export class FrozenView implements View {
     this.firstRunMs = view.firstRunMs;
     this.#wallAheadMs = view.wallAheadOf();
     this.ephemeral = view.ephemeral;
-    this.space = view.spaceOf(call.database);
-    const space = keySpace(call.command, this.space);
+    this.namespace = view.namespaceOf(call.database);
+    const namespace = keyNamespace(call.command, this.namespace);
     const keys = keyIndices(call.command, call.argv).map((i) => (call.argv[i] as Buffer).toString('latin1'));
     const read = new Set(keys.filter((_, i) => !keyUse(call.command, call.argv, i).includes('OW')));
     for (const key of new Set(keys)) {
-      const found = view.find(space, key);
-      this.objects.set(nameOf(space, key), found === undefined ? undefined : frozen(found, read.has(key)));
+      const found = view.find(namespace, key);
+      this.objects.set(nameOf(namespace, key), found === undefined ? undefined : frozen(found, read.has(key)));
     }
   }
 
@@ -81,8 +81,8 @@ export class FrozenView implements View {
     return this.#wallAheadMs;
   }
 
-  find(space: Space, key: string): KeyObject | undefined {
-    const name = nameOf(space, key);
+  find(namespace: Namespace, key: string): KeyObject | undefined {
+    const name = nameOf(namespace, key);
     if (!this.objects.has(name)) refuse();
     const found = this.objects.get(name);
     if (this.countsLookups && found === undefined) this.misses++;
@@ -90,20 +90,20 @@ export class FrozenView implements View {
     return found;
   }
 
-  peek(space: Space, key: string): KeyObject | undefined {
-    return this.find(space, key);
+  peek(namespace: Namespace, key: string): KeyObject | undefined {
+    return this.find(namespace, key);
   }
 
   expect(): void {
     // All keys are here.
   }
 
-  element(space: Space, key: string, name: string): string | undefined {
-    return this.allElements(space, key).find(name) ?? undefined;
+  element(namespace: Namespace, key: string, name: string): string | undefined {
+    return this.allElements(namespace, key).find(name) ?? undefined;
   }
 
-  allElements(space: Space, key: string): LargeCollection {
-    const value = this.objects.get(nameOf(space, key))?.value;
+  allElements(namespace: Namespace, key: string): LargeCollection {
+    const value = this.objects.get(nameOf(namespace, key))?.value;
     return value instanceof LargeCollection && value.isWhole ? value : refuse();
   }
 
@@ -131,7 +131,7 @@ export class FrozenView implements View {
   readonly keyCount = refuse;
   readonly expiring = refuse;
   readonly scan = refuse;
-  readonly spaceOf = refuse;
+  readonly namespaceOf = refuse;
   readonly databaseOf = refuse;
   readonly swap = refuse;
   readonly flush = refuse;
@@ -147,8 +147,8 @@ export function refuse(): never {
   throw new NotFrozen();
 }
 
-export function nameOf(space: Space, key: string): string {
-  return `${space}:${key}`;
+export function nameOf(namespace: Namespace, key: string): string {
+  return `${namespace}:${key}`;
 }
 
 /** `isRead`: the command may ask for elements; it does not if it only replaces the key. */

@@ -36,11 +36,11 @@ import { hasEnded } from '../../values/collections/ends.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import { PackedCollection } from '../../values/collections/packed.ts';
 import { latin1, PagedString } from '../../values/string.ts';
-import type { Space } from '../../values/value.ts';
+import type { Namespace } from '../../values/value.ts';
 import { HISTORY_BYTES_MAX } from '../limits.ts';
 import type { BackupPage } from '../records/backup/cursor.ts';
 import type { BackupSource } from '../records/backup/walk.ts';
-import { spaceAt } from '../records/databases.ts';
+import { namespaceAt } from '../records/databases.ts';
 import { HistoryScanner } from '../records/history-scan.ts';
 import { type ChangedSlots, type ChangesPage, type ChangesWanted, readPastChanges } from '../records/past-changes.ts';
 import type { KeyRevision, RevisionValues } from '../records/past-changes-codec.ts';
@@ -57,20 +57,25 @@ const REVISIONS_BYTES = 4 * 1024 * 1024;
 
 /** One of the keys that a request reads together. */
 interface Wanted {
-  readonly space: Space;
+  readonly namespace: Namespace;
   readonly key: string;
 }
 
 export type PastRequest =
   | { readonly kind: 'moments'; readonly keys: readonly Wanted[]; readonly at: Timestamp }
-  | { readonly kind: 'moment' | 'revision'; readonly space: Space; readonly key: string; readonly at: Timestamp }
-  | { readonly kind: 'history'; readonly space: Space; readonly key: string; readonly count: number }
+  | {
+      readonly kind: 'moment' | 'revision';
+      readonly namespace: Namespace;
+      readonly key: string;
+      readonly at: Timestamp;
+    }
+  | { readonly kind: 'history'; readonly namespace: Namespace; readonly key: string; readonly count: number }
   | { readonly kind: 'scan'; readonly scan: ScanRequest; readonly at: Timestamp }
   | { readonly kind: 'backup'; readonly read: BackupRead; readonly wallAheadMs: number }
   | { readonly kind: 'changes'; readonly wanted: ChangesWanted }
   | {
       readonly kind: 'revisions';
-      readonly space: Space;
+      readonly namespace: Namespace;
       readonly names: readonly KeyRevision[];
       /** The others that the command has asked for. */
       readonly known: RevisionsRead;
@@ -170,8 +175,8 @@ export class HistoryReads implements PastView {
     try {
       switch (request.kind) {
         case 'moments':
-          for (const { space, key } of request.keys) {
-            const one = { kind: 'moment', space, key, at: request.at } as const;
+          for (const { namespace, key } of request.keys) {
+            const one = { kind: 'moment', namespace, key, at: request.at } as const;
             answers.keys.set(nameOf(one), await answerOf(this.#moment(snapshot, state, one)));
           }
           return;
@@ -237,12 +242,12 @@ export class HistoryReads implements PastView {
   // -------------------------------------------------------------------------------------------------------------
   // PastView
 
-  keyAt(named: Space, key: string, at: Timestamp): PastKey | undefined {
+  keyAt(named: Namespace, key: string, at: Timestamp): PastKey | undefined {
     this.#view.promise(at, true);
-    const space = this.#spaceAt(named, at);
-    const request = { kind: 'moment', space, key, at } as const;
+    const namespace = this.#namespaceAt(named, at);
+    const request = { kind: 'moment', namespace, key, at } as const;
     if (this.#active?.keys.has(nameOf(request)) === true) return known(this.#active.keys.get(nameOf(request)));
-    const newest = this.#view.newest(space, key);
+    const newest = this.#view.newest(namespace, key);
     if (isAnswer(newest) && newest.version <= at) return liveAt(newest, at);
     throw this.#missing(request, at);
   }
@@ -250,33 +255,33 @@ export class HistoryReads implements PastView {
   /** The same as `keyAt` for each key, but reads all missing ones together. */
   keysAt(named: readonly Wanted[], at: Timestamp): readonly (PastKey | undefined)[] {
     this.#view.promise(at);
-    const keys = named.map(({ space, key }) => ({ space: this.#spaceAt(space, at), key }));
+    const keys = named.map(({ namespace, key }) => ({ namespace: this.#namespaceAt(namespace, at), key }));
     const found: (PastKey | undefined)[] = [];
     const missing: Wanted[] = [];
-    for (const { space, key } of keys) {
-      const name = nameOf({ kind: 'moment', space, key, at });
-      const newest = this.#view.newest(space, key);
+    for (const { namespace, key } of keys) {
+      const name = nameOf({ kind: 'moment', namespace, key, at });
+      const newest = this.#view.newest(namespace, key);
       if (this.#active?.keys.has(name) === true) found.push(known(this.#active.keys.get(name)));
       else if (isAnswer(newest) && newest.version <= at && !(newest.value instanceof LargeCollection))
         found.push(liveAt(newest, at));
-      else missing.push({ space, key });
+      else missing.push({ namespace, key });
     }
     if (missing.length > 0) throw this.#missing({ kind: 'moments', keys: missing, at }, at);
     return found;
   }
 
-  revision(space: Space, key: string, revision: Timestamp): PastKey | undefined {
-    const newest = this.#view.newest(space, key);
+  revision(namespace: Namespace, key: string, revision: Timestamp): PastKey | undefined {
+    const newest = this.#view.newest(namespace, key);
     if (isAnswer(newest) && newest.version === revision) return newest.value === undefined ? undefined : newest;
-    const request = { kind: 'revision', space, key, at: revision } as const;
+    const request = { kind: 'revision', namespace, key, at: revision } as const;
     if (this.#active?.keys.has(nameOf(request)) === true) return known(this.#active.keys.get(nameOf(request)));
     throw this.#missing(request);
   }
 
-  history(space: Space, key: string, count: number): readonly PastKey[] {
+  history(namespace: Namespace, key: string, count: number): readonly PastKey[] {
     // Waits for prepared parts, which may have been acknowledged.
-    this.#view.newest(space, key);
-    const request = { kind: 'history', space, key, count } as const;
+    this.#view.newest(namespace, key);
+    const request = { kind: 'history', namespace, key, count } as const;
     const found = this.#active?.histories.get(nameOf(request));
     if (found !== undefined) return known(found);
     throw this.#missing(request);
@@ -284,7 +289,7 @@ export class HistoryReads implements PastView {
 
   scanAt(named: ScanRequest, at: Timestamp, isNamed = true): ScanPage {
     this.#view.promise(at, isNamed);
-    const scan = { ...named, space: this.#spaceAt(named.space, at) };
+    const scan = { ...named, namespace: this.#namespaceAt(named.namespace, at) };
     this.#view.parts.passAll();
     const answers = this.#active;
     const next = answers?.pages[answers.position];
@@ -318,8 +323,8 @@ export class HistoryReads implements PastView {
    * The strings that versions hold, for as many of the names as fit into an answer. All revisions were committed. Those that
    * are still the newest are in memory, and neither LevelDB nor the locks of transactions matter to them.
    */
-  revisions(space: Space, names: readonly KeyRevision[]): RevisionValues {
-    const known = this.#active?.revisions ?? this.#newestOf(space, names);
+  revisions(namespace: Namespace, names: readonly KeyRevision[]): RevisionValues {
+    const known = this.#active?.revisions ?? this.#newestOf(namespace, names);
     const values: (string | null)[] = [];
     for (let bytes = 0; values.length < names.length && bytes < REVISIONS_BYTES; ) {
       const value = known.get(revisionName(names[values.length]));
@@ -332,13 +337,13 @@ export class HistoryReads implements PastView {
       isRead || values.length === names.length ? [] : names.filter((name) => !known.has(revisionName(name)));
     if (missing.length === 0) return values;
     const last = Math.max(...missing.map(({ revision }) => revision));
-    throw this.#missing({ kind: 'revisions', space, names: missing, known }, last);
+    throw this.#missing({ kind: 'revisions', namespace, names: missing, known }, last);
   }
 
-  #newestOf(space: Space, names: readonly KeyRevision[]): RevisionsRead {
+  #newestOf(namespace: Namespace, names: readonly KeyRevision[]): RevisionsRead {
     const known: RevisionsRead = new Map();
     for (const name of names) {
-      const resident = this.#view.residents.get(space, name.key);
+      const resident = this.#view.residents.get(namespace, name.key);
       if (resident?.version === name.revision && typeof resident.value === 'string')
         known.set(revisionName(name), resident.value);
     }
@@ -361,9 +366,9 @@ export class HistoryReads implements PastView {
   // -------------------------------------------------------------------------------------------------------------
 
   /** The space that had, at that time, the database number that `space` has now. */
-  #spaceAt(space: Space, at: Timestamp): Space {
-    const { databases } = this.#view.spaces;
-    return spaceAt(databases, space, at) ?? fail(historyGone(at, databases.earlierSwap));
+  #namespaceAt(namespace: Namespace, at: Timestamp): Namespace {
+    const { databases } = this.#view.namespaces;
+    return namespaceAt(databases, namespace, at) ?? fail(historyGone(at, databases.earlierSwap));
   }
 
   #missing(request: PastRequest, at: Timestamp = Number.MAX_SAFE_INTEGER): PastNotRead {
@@ -397,13 +402,13 @@ export class HistoryReads implements PastView {
   async #moment(
     snapshot: DataSnapshot,
     state: PartitionState,
-    { space, key, at }: PastRequest & { readonly kind: 'moment' | 'revision' },
+    { namespace, key, at }: PastRequest & { readonly kind: 'moment' | 'revision' },
   ): Promise<PastKey | undefined> {
-    const found = await this.#host.reader.readPastKey(snapshot, { space, key }, at);
+    const found = await this.#host.reader.readPastKey(snapshot, { namespace, key }, at);
     if (found === undefined) return undefined;
     const { value, expiresAtMs, timestamp } = found;
-    const flushedAt = flushedBefore(state, space, at);
-    if (flushedAt === null) throw new HistoryGone(at, flushesOf(state, space).from);
+    const flushedAt = flushedBefore(state, namespace, at);
+    if (flushedAt === null) throw new HistoryGone(at, flushesOf(state, namespace).from);
     const live = timestamp <= flushedAt ? undefined : liveAt({ value, expiresAtMs, version: timestamp }, at);
     if (live === undefined || !(value instanceof LargeCollection)) return live;
     const whole = await this.#host.reader.readElementsAt(snapshot, { key, head: value }, at);
@@ -412,13 +417,13 @@ export class HistoryReads implements PastView {
 
   async #revisions(
     snapshot: DataSnapshot,
-    { space, names }: PastRequest & { readonly kind: 'revisions' },
+    { namespace, names }: PastRequest & { readonly kind: 'revisions' },
   ): Promise<RevisionValues> {
     const values: (string | null)[] = [];
     for (let bytes = 0; values.length < names.length && bytes < REVISIONS_BYTES; ) {
       const next = names.slice(values.length, values.length + REVISIONS_PER_READ);
       const read = next.map(async ({ key, revision }) => {
-        const found = await answerOf(this.#revision(snapshot, { kind: 'revision', space, key, at: revision }));
+        const found = await answerOf(this.#revision(snapshot, { kind: 'revision', namespace, key, at: revision }));
         const value = found instanceof ErrorReply ? undefined : found?.value;
         if (typeof value === 'string') return value;
         return value instanceof PagedString ? latin1(value.joined()) : null;
@@ -433,10 +438,10 @@ export class HistoryReads implements PastView {
 
   async #revision(
     snapshot: DataSnapshot,
-    { space, key, at }: PastRequest & { readonly kind: 'moment' | 'revision' },
+    { namespace, key, at }: PastRequest & { readonly kind: 'moment' | 'revision' },
   ): Promise<PastKey | undefined> {
     const floor = snapshot.historyFloor;
-    const found = await this.#host.reader.readPastKey(snapshot, { space, key }, Math.max(at, floor));
+    const found = await this.#host.reader.readPastKey(snapshot, { namespace, key }, Math.max(at, floor));
     if (found?.timestamp === at) return { value: found.value, expiresAtMs: found.expiresAtMs, version: at };
     if (at < floor) throw new HistoryGone(at, floor);
     return undefined;
@@ -445,11 +450,11 @@ export class HistoryReads implements PastView {
   async #history(
     snapshot: DataSnapshot,
     state: PartitionState,
-    { space, key, count }: PastRequest & { readonly kind: 'history' },
+    { namespace, key, count }: PastRequest & { readonly kind: 'history' },
   ): Promise<readonly PastKey[]> {
     const wanted = { upTo: Number.MAX_SAFE_INTEGER - 1, countMax: count + 1, bytesMax: HISTORY_BYTES_MAX };
-    const { versions, isCut } = await this.#host.reader.readVersions(snapshot, { space, key }, wanted);
-    const { from, moments } = flushesOf(state, space);
+    const { versions, isCut } = await this.#host.reader.readVersions(snapshot, { namespace, key }, wanted);
+    const { from, moments } = flushesOf(state, namespace);
     const shown: PastKey[] = [];
     // From the oldest to the newest: a flush deletes the version before it, and the sweep only removes versions that
     // were already deleted.
@@ -518,5 +523,5 @@ function nameOf(
   request: Exclude<PastRequest, { kind: 'scan' | 'moments' | 'backup' | 'changes' | 'revisions' }>,
 ): string {
   const moment = request.kind === 'history' ? request.count : request.at;
-  return `${request.kind} ${moment} ${request.space} ${request.key}`;
+  return `${request.kind} ${moment} ${request.namespace} ${request.key}`;
 }

@@ -6,13 +6,13 @@ import type { LogIndex, NodeId, Timestamp } from '../../base/ids.ts';
 import type { DataCommand } from '../../commands/define.ts';
 import { TAKES } from '../../commands/key-uses.ts';
 import type { Protocol, Reply } from '../../resp/reply.ts';
-import type { Space } from '../../values/value.ts';
+import type { Namespace } from '../../values/value.ts';
 import type { RequestId } from '../records/entry-format.ts';
 
 export interface JobCall {
   readonly command: DataCommand;
   readonly argv: readonly Buffer[];
-  readonly database: Space;
+  readonly database: Namespace;
 }
 
 /** A client's read that may be answered without a job. */
@@ -22,7 +22,7 @@ export interface DirectCall extends JobCall {
 }
 
 export interface JobWatch {
-  readonly database: Space;
+  readonly database: Namespace;
   readonly key: Buffer;
   readonly version: Timestamp;
 }

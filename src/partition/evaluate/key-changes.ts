@@ -18,7 +18,7 @@ import { isCollection } from '../../values/codec.ts';
 import { LargeCollection, newCollectionId, type StoredOrder } from '../../values/collections/large.ts';
 import { PackedCollection, SMALL_BYTES_MAX } from '../../values/collections/packed.ts';
 import { PagedString, pagesIdOf } from '../../values/string.ts';
-import { type Collection, DATABASE_COUNT, type Space, type Value } from '../../values/value.ts';
+import { type Collection, DATABASE_COUNT, type Namespace, type Value } from '../../values/value.ts';
 import { ALL_DATABASES } from '../records/entry-format.ts';
 import type { Batch } from './batch.ts';
 import type { CommitClock } from './commit-clock.ts';
@@ -34,7 +34,7 @@ import {
   putKeyRecords,
 } from './record-writer.ts';
 import type { ResidentKey, ResidentTable } from './resident.ts';
-import type { Spaces } from './spaces.ts';
+import type { Namespaces } from './namespaces.ts';
 import { UndoLog, UndoMark, type UndoRecord } from './undo-log.ts';
 
 /** Space that an unsaved record takes in the batch, with a key of common length. */
@@ -59,7 +59,7 @@ export interface ChangedKey {
 /** The parts of the leader's state that a change affects. */
 export interface ChangedState {
   readonly residents: ResidentTable;
-  readonly spaces: Spaces;
+  readonly namespaces: Namespaces;
   readonly clock: CommitClock;
 }
 
@@ -74,7 +74,7 @@ export class KeyChanges {
   readonly #host: EvaluationHost;
   readonly #batch: Batch;
   readonly #residents: ResidentTable;
-  readonly #spaces: Spaces;
+  readonly #namespaces: Namespaces;
   readonly #clock: CommitClock;
   readonly #undo = new UndoLog();
   #startPosition = 0;
@@ -84,12 +84,12 @@ export class KeyChanges {
   #startUnsaved = 0;
   #isAlone = true;
 
-  constructor(context: EvaluationContext, { residents, spaces, clock }: ChangedState) {
+  constructor(context: EvaluationContext, { residents, namespaces, clock }: ChangedState) {
     this.#context = context;
     this.#host = context.host;
     this.#batch = context.batch;
     this.#residents = residents;
-    this.#spaces = spaces;
+    this.#namespaces = namespaces;
     this.#clock = clock;
   }
 
@@ -194,8 +194,8 @@ export class KeyChanges {
     const value = given instanceof PagedString ? this.#placed(resident, given) : given;
     const { timestamp } = this.#clock;
     const undo = this.#remember(resident);
-    if (old === undefined) this.#spaces.count(resident, 1);
-    this.#spaces.countExpiring(resident, resident.expiresAtMs, expiresAtMs);
+    if (old === undefined) this.#namespaces.count(resident, 1);
+    this.#namespaces.countExpiring(resident, resident.expiresAtMs, expiresAtMs);
     resident.value = value;
     resident.expiresAtMs = expiresAtMs;
     resident.version = timestamp;
@@ -239,16 +239,16 @@ export class KeyChanges {
     assert(old !== undefined, 'only a key that is there can be deleted');
     const { timestamp } = this.#clock;
     this.#remember(resident);
-    const { space, key, version } = resident;
+    const { namespace, key, version } = resident;
     const slot = this.#host.slotOf(key);
     const saved = resident.unsaved ?? { value: old, version };
     resident.unsaved = null;
     // A key that was created and deleted within one batch was never stored.
     if (saved.value !== undefined) {
-      deleteKeyRecords(this.#batch, { slot, space, key, timestamp, replaces: saved.version }, saved.value);
+      deleteKeyRecords(this.#batch, { slot, namespace, key, timestamp, replaces: saved.version }, saved.value);
     }
-    this.#spaces.count(resident, -1);
-    this.#spaces.countExpiring(resident, resident.expiresAtMs, 0);
+    this.#namespaces.count(resident, -1);
+    this.#namespaces.countExpiring(resident, resident.expiresAtMs, 0);
     resident.value = undefined;
     resident.expiresAtMs = 0;
     resident.version = timestamp;
@@ -269,19 +269,19 @@ export class KeyChanges {
     this.#residents.tombstones.add(resident);
   }
 
-  flush(space: Space | 'all'): void {
+  flush(namespace: Namespace | 'all'): void {
     // Written later, they would hide what is set behind the flush.
     for (const resident of this.#unsaved) {
       this.#remember(resident);
       this.#save(resident);
     }
     const { timestamp } = this.#clock;
-    this.#batch.flush(space === 'all' ? ALL_DATABASES : space, timestamp);
+    this.#batch.flush(namespace === 'all' ? ALL_DATABASES : namespace, timestamp);
     this.#context.sweeper.hurry(this.#host.clock.monotonicMs());
-    const first = space === 'all' ? 0 : space;
-    const last = space === 'all' ? DATABASE_COUNT - 1 : space;
+    const first = namespace === 'all' ? 0 : namespace;
+    const last = namespace === 'all' ? DATABASE_COUNT - 1 : namespace;
     for (let flushed = first; flushed <= last; flushed++) {
-      this.#undo.add().flushed = this.#spaces.flush(flushed, timestamp);
+      this.#undo.add().flushed = this.#namespaces.flush(flushed, timestamp);
     }
     // The flush kills records up to its own timestamp, so later changes of this evaluation need a greater one.
     this.#clock.step();
@@ -291,7 +291,7 @@ export class KeyChanges {
   swap(numbers: { readonly first: number; readonly second: number }, heldFloor: Timestamp): void {
     const change = { ...numbers, timestamp: this.#clock.timestamp };
     this.#batch.swap(change);
-    this.#undo.add().swapped = this.#spaces.swap(change, heldFloor);
+    this.#undo.add().swapped = this.#namespaces.swap(change, heldFloor);
     this.hasSwapped = true;
   }
 
@@ -398,7 +398,11 @@ export class KeyChanges {
   /** Writes the record that tells whose the elements or pages under an id are. */
   #own(resident: ResidentKey, value: StoredApart): ElementTarget {
     const owner = this.#elementTarget(resident, value, OWNER);
-    putElementRecord(this.#batch, { ...owner, isReplaced: false }, String.fromCharCode(resident.space) + resident.key);
+    putElementRecord(
+      this.#batch,
+      { ...owner, isReplaced: false },
+      String.fromCharCode(resident.namespace) + resident.key,
+    );
     return owner;
   }
 
@@ -437,18 +441,18 @@ export class KeyChanges {
 
   /** `old` and `version`: the value and the version in the record that the new one replaces. */
   #putRecords(resident: ResidentKey, old: Value | undefined, version: Timestamp, forgetsPast = false): void {
-    const { space, key, value, expiresAtMs } = resident;
+    const { namespace, key, value, expiresAtMs } = resident;
     assert(value !== undefined, 'a key that is absent has no record');
     putKeyRecords(this.#batch, {
       slot: this.#host.slotOf(key),
-      space,
+      namespace,
       key,
       old,
       value,
       expiresAtMs,
       timestamp: resident.version,
       // A flush may have left a record of this key that was not read since.
-      replaces: old === undefined ? this.#spaces.flushedAt(space) : version,
+      replaces: old === undefined ? this.#namespaces.flushedAt(namespace) : version,
       isReplacedUnknown: old === undefined,
       forgetsPast,
     });
@@ -474,8 +478,8 @@ export class KeyChanges {
     while (this.#undo.count > count) {
       this.#undo.count--;
       const undo = this.#undo.at(this.#undo.count);
-      if (undo.flushed !== null) this.#spaces.restore(undo.flushed);
-      if (undo.swapped !== null) this.#spaces.restoreNames(undo.swapped);
+      if (undo.flushed !== null) this.#namespaces.restore(undo.flushed);
+      if (undo.swapped !== null) this.#namespaces.restoreNames(undo.swapped);
       if (undo.resident !== null) this.#undoKey(undo.resident, undo);
       undo.flushed = null;
       undo.swapped = null;
@@ -489,8 +493,8 @@ export class KeyChanges {
   #undoKey(resident: ResidentKey, undo: UndoRecord): void {
     const wasPresent = undo.value !== undefined;
     const isNowPresent = resident.value !== undefined;
-    if (wasPresent !== isNowPresent) this.#spaces.count(resident, wasPresent ? 1 : -1);
-    this.#spaces.countExpiring(resident, resident.expiresAtMs, undo.expiresAtMs);
+    if (wasPresent !== isNowPresent) this.#namespaces.count(resident, wasPresent ? 1 : -1);
+    this.#namespaces.countExpiring(resident, resident.expiresAtMs, undo.expiresAtMs);
     resident.value = undo.value;
     resident.expiresAtMs = undo.expiresAtMs;
     resident.version = undo.version;

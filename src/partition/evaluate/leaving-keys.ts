@@ -4,14 +4,14 @@
  * wait (replica/splitting.ts).
  */
 import type { LogIndex } from '../../base/ids.ts';
-import { DATABASE_COUNT, SPACE_COUNT, type Space } from '../../values/value.ts';
+import { DATABASE_COUNT, NAMESPACE_COUNT, type Namespace } from '../../values/value.ts';
 import type { KeyCounts } from '../records/splits.ts';
 
 export class LeavingKeys {
   /** The last entry whose changes are not counted here. */
   readonly after: LogIndex;
   readonly #isLeaving: (key: string) => boolean;
-  readonly #keys = new Array<number>(SPACE_COUNT).fill(0);
+  readonly #keys = new Array<number>(NAMESPACE_COUNT).fill(0);
   readonly #expiring = new Array<number>(DATABASE_COUNT).fill(0);
   #isUnknown = false;
 
@@ -21,12 +21,12 @@ export class LeavingKeys {
   }
 
   /** A key was created (1) or deleted (-1), or changes back. */
-  count(space: Space, key: string, change: number): void {
-    if (this.#isLeaving(key)) this.#keys[space] = (this.#keys[space] ?? 0) + change;
+  count(namespace: Namespace, key: string, change: number): void {
+    if (this.#isLeaving(key)) this.#keys[namespace] = (this.#keys[namespace] ?? 0) + change;
   }
 
   /** The same for keys that have an expiry. */
-  countExpiring(database: Space, key: string, change: number): void {
+  countExpiring(database: Namespace, key: string, change: number): void {
     if (this.#isLeaving(key)) this.#expiring[database] = (this.#expiring[database] ?? 0) + change;
   }
 
@@ -39,7 +39,7 @@ export class LeavingKeys {
   since(before: KeyCounts): KeyCounts | null {
     if (this.#isUnknown) return null;
     return {
-      keys: before.keys.map((count, space) => count + (this.#keys[space] ?? 0)),
+      keys: before.keys.map((count, namespace) => count + (this.#keys[namespace] ?? 0)),
       expiring: before.expiring.map((count, database) => count + (this.#expiring[database] ?? 0)),
     };
   }

@@ -19,7 +19,7 @@ export function runTransaction(view: View, args: Args, transaction: JobTransacti
 
 function* transactionSteps(view: View, args: Args, { watched, calls }: JobTransaction): InSteps<Reply> {
   for (const { database, key, version } of watched) {
-    if (!view.isUnchanged(view.spaceOf(database), key.toString('latin1'), version)) return NULL_ARRAY;
+    if (!view.isUnchanged(view.namespaceOf(database), key.toString('latin1'), version)) return NULL_ARRAY;
   }
   for (const { command } of calls) mustHaveRoom(view, command);
   const replies: Reply[] = [];
@@ -40,7 +40,7 @@ function* transactionSteps(view: View, args: Args, { watched, calls }: JobTransa
 
 function runCall(view: View, args: Args, call: JobCall): Reply | Unfinished {
   if (concernsAllKeys(call.command)) view.beforeAllKeys();
-  args.reset(call.argv, view.spaceOf(call.database));
+  args.reset(call.argv, view.namespaceOf(call.database));
   view.countsLookups = call.command.countsLookups;
   try {
     return view.run(call.command, args);

@@ -24,7 +24,7 @@ import { endOf, storedPayload } from '../../values/collections/ends.ts';
 import type { LargeCollection } from '../../values/collections/large.ts';
 import { placeOf } from '../../values/collections/stored-order.ts';
 import { PAGE_BYTES, pagesIdOf } from '../../values/string.ts';
-import type { Space, Value } from '../../values/value.ts';
+import type { Namespace, Value } from '../../values/value.ts';
 import { CHANGE_OPS } from '../records/entry-format.ts';
 import type { Batch } from './batch.ts';
 
@@ -42,7 +42,7 @@ export function recordBytes(valueBytes: number): number {
 /** A key and the change that is made to it. */
 export interface KeyTarget {
   readonly slot: Slot;
-  readonly space: Space;
+  readonly namespace: Namespace;
   readonly key: string;
   readonly timestamp: Timestamp;
   /** Commit timestamp of the record that is replaced, 0 if there was none. */
@@ -70,12 +70,12 @@ export function putKeyRecords(batch: Batch, put: KeyPut): void {
   if (put.forgetsPast) markHistoryStart(buffer, sealAt);
   putU32(buffer, sealAt, crc32Between(buffer, sealAt + 4, end, crc32Between(buffer, offset, sealAt)));
   if (typeof value !== 'string' || (put.old !== undefined && typeof put.old !== 'string')) {
-    writePages(batch, put, { key: encodeRecordKey(put.slot, put.space, put.key), old: put.old, value });
+    writePages(batch, put, { key: encodeRecordKey(put.slot, put.namespace, put.key), old: put.old, value });
   }
 }
 
 export function deleteKeyRecords(batch: Batch, target: KeyTarget, old: Value): void {
-  const key = encodeRecordKey(target.slot, target.space, target.key);
+  const key = encodeRecordKey(target.slot, target.namespace, target.key);
   const { buffer, offset } = batch.delete(key.length, target.timestamp, target.replaces);
   buffer.set(key, offset);
   if (typeof old !== 'string') writePages(batch, target, { key, old, value: undefined });

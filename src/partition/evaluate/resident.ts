@@ -17,7 +17,7 @@ import type { KeyObject } from '../../commands/view.ts';
 import { isCollection } from '../../values/codec.ts';
 import { earlierOf } from '../../values/collections/ends.ts';
 import { residentBytes } from '../../values/memory.ts';
-import { SPACE_COUNT, type Space, TRANSACTION_SPACE, type Value } from '../../values/value.ts';
+import { NAMESPACE_COUNT, type Namespace, TRANSACTION_NAMESPACE, type Value } from '../../values/value.ts';
 import type { KeyLock, KeyLocks } from '../records/key-locks.ts';
 import { APPLY_EARLY_BYTES } from '../limits.ts';
 import { KeyTable } from './key-table.ts';
@@ -30,7 +30,7 @@ export interface SavedKey {
 }
 
 export class ResidentKey {
-  readonly space: Space;
+  readonly namespace: Namespace;
   readonly key: string;
   /** Undefined: the key is known to be absent. */
   value: Value | undefined = undefined;
@@ -62,8 +62,8 @@ export class ResidentKey {
   hash = 0;
   next: ResidentKey | undefined = undefined;
 
-  constructor(space: Space, key: string) {
-    this.space = space;
+  constructor(namespace: Namespace, key: string) {
+    this.namespace = namespace;
     this.key = key;
   }
 
@@ -108,7 +108,7 @@ export class MemoryBudget {
 }
 
 /** The keys of one space, replaced as a whole by a flush. */
-class SpaceTable {
+class NamespaceTable {
   readonly keys: KeyTable;
   usedBytes = 0;
   /** True if the space has no key besides these. */
@@ -121,13 +121,13 @@ class SpaceTable {
 
 export class ResidentTable {
   readonly tombstones: Tombstones;
-  readonly #spaces: SpaceTable[] = [];
+  readonly #namespaces: NamespaceTable[] = [];
   readonly #budget: MemoryBudget;
   readonly #locks: KeyLocks;
   readonly #hashSeed: number;
   /** Greatest version of the forgotten absent keys: an absent key that is not in the table may have had it. */
   #forgottenVersion: Timestamp = 0;
-  #handSpace = 0;
+  #handNamespace = 0;
 
   /** `hashSeed`: as KeyTable takes it. */
   constructor(budget: MemoryBudget, locks: KeyLocks, hashSeed: number) {
@@ -135,27 +135,28 @@ export class ResidentTable {
     this.#locks = locks;
     this.#hashSeed = hashSeed;
     this.tombstones = new Tombstones(this, budget);
-    for (let space = 0; space < SPACE_COUNT; space++) this.#spaces.push(new SpaceTable(hashSeed));
+    for (let namespace = 0; namespace < NAMESPACE_COUNT; namespace++)
+      this.#namespaces.push(new NamespaceTable(hashSeed));
     budget.tables.add(this);
   }
 
   get usedBytes(): number {
-    return this.#spaces.reduce((sum, space) => sum + space.usedBytes, 0);
+    return this.#namespaces.reduce((sum, namespace) => sum + namespace.usedBytes, 0);
   }
 
   get keyCount(): number {
-    return this.#spaces.reduce((sum, space) => sum + space.keys.size, 0);
+    return this.#namespaces.reduce((sum, namespace) => sum + namespace.keys.size, 0);
   }
 
-  get(space: Space, key: string): ResidentKey | undefined {
-    return this.#spaceOf(space).keys.get(key);
+  get(namespace: Namespace, key: string): ResidentKey | undefined {
+    return this.#namespaceOf(namespace).keys.get(key);
   }
 
   /** Adds an absent, uncharged key. The caller sets its fields, then calls `charge`. */
-  add(space: Space, key: string): ResidentKey {
-    const resident = new ResidentKey(space, key);
-    if (!this.#locks.isEmpty) resident.lock = this.#locks.find(space, key) ?? null;
-    this.#spaceOf(space).keys.add(resident);
+  add(namespace: Namespace, key: string): ResidentKey {
+    const resident = new ResidentKey(namespace, key);
+    if (!this.#locks.isEmpty) resident.lock = this.#locks.find(namespace, key) ?? null;
+    this.#namespaceOf(namespace).keys.add(resident);
     return resident;
   }
 
@@ -163,7 +164,7 @@ export class ResidentTable {
   charge(resident: ResidentKey): void {
     const value = resident.value;
     const bytes = residentBytes(resident.key, value ?? '');
-    this.#account(this.#spaceOf(resident.space), bytes - resident.memoryBytes);
+    this.#account(this.#namespaceOf(resident.namespace), bytes - resident.memoryBytes);
     resident.memoryBytes = bytes;
   }
 
@@ -180,11 +181,11 @@ export class ResidentTable {
     if (resident.isDropped) return;
     resident.isDropped = true;
     // The versions of transaction records are never compared.
-    if (resident.value === undefined && resident.space !== TRANSACTION_SPACE) this.forgetUpTo(resident.version);
-    const space = this.#spaceOf(resident.space);
-    if (resident.value !== undefined) space.isWhole = false;
-    space.keys.remove(resident);
-    this.#account(space, -resident.memoryBytes);
+    if (resident.value === undefined && resident.namespace !== TRANSACTION_NAMESPACE) this.forgetUpTo(resident.version);
+    const namespace = this.#namespaceOf(resident.namespace);
+    if (resident.value !== undefined) namespace.isWhole = false;
+    namespace.keys.remove(resident);
+    this.#account(namespace, -resident.memoryBytes);
     resident.memoryBytes = 0;
   }
 
@@ -192,32 +193,32 @@ export class ResidentTable {
    * True if all keys of the space are here: from a moment at which it had none until the first one leaves memory.
    * `keyCount`: the number of its keys now.
    */
-  isWhole(space: Space, keyCount: number): boolean {
-    const table = this.#spaceOf(space);
+  isWhole(namespace: Namespace, keyCount: number): boolean {
+    const table = this.#namespaceOf(namespace);
     if (keyCount === 0) table.isWhole = true;
     return table.isWhole;
   }
 
-  countOf(space: Space): number {
-    return this.#spaceOf(space).keys.size;
+  countOf(namespace: Namespace): number {
+    return this.#namespaceOf(namespace).keys.size;
   }
 
-  keysOf(space: Space): IterableIterator<ResidentKey> {
-    return this.#spaceOf(space).keys.values();
+  keysOf(namespace: Namespace): IterableIterator<ResidentKey> {
+    return this.#namespaceOf(namespace).keys.values();
   }
 
   /** Removes a whole space, for a flush; `restore` undoes it. O(1). */
-  takeOut(space: Space): SpaceTable {
-    const taken = this.#spaceOf(space);
+  takeOut(namespace: Namespace): NamespaceTable {
+    const taken = this.#namespaceOf(namespace);
     this.#budget.usedBytes -= taken.usedBytes;
-    this.#spaces[space] = new SpaceTable(this.#hashSeed);
+    this.#namespaces[namespace] = new NamespaceTable(this.#hashSeed);
     return taken;
   }
 
-  restore(space: Space, taken: SpaceTable): void {
-    const present = this.#spaceOf(space);
+  restore(namespace: Namespace, taken: NamespaceTable): void {
+    const present = this.#namespaceOf(namespace);
     this.#budget.usedBytes += taken.usedBytes - present.usedBytes;
-    this.#spaces[space] = taken;
+    this.#namespaces[namespace] = taken;
   }
 
   /** This replica no longer leads. */
@@ -227,8 +228,8 @@ export class ResidentTable {
   }
 
   clear(): void {
-    for (let space = 0; space < SPACE_COUNT; space++) {
-      for (const resident of this.takeOut(space).keys.values()) resident.isDropped = true;
+    for (let namespace = 0; namespace < NAMESPACE_COUNT; namespace++) {
+      for (const resident of this.takeOut(namespace).keys.values()) resident.isDropped = true;
     }
   }
 
@@ -257,22 +258,22 @@ export class ResidentTable {
   }
 
   #advanceHand(): ResidentKey | null {
-    for (let tries = 0; tries <= SPACE_COUNT; tries++) {
-      const next = this.#spaceOf(this.#handSpace).keys.next();
+    for (let tries = 0; tries <= NAMESPACE_COUNT; tries++) {
+      const next = this.#namespaceOf(this.#handNamespace).keys.next();
       if (next !== undefined) return next;
-      this.#handSpace = (this.#handSpace + 1) % SPACE_COUNT;
+      this.#handNamespace = (this.#handNamespace + 1) % NAMESPACE_COUNT;
     }
     return null;
   }
 
-  #account(space: SpaceTable, bytes: number): void {
-    space.usedBytes += bytes;
+  #account(namespace: NamespaceTable, bytes: number): void {
+    namespace.usedBytes += bytes;
     this.#budget.usedBytes += bytes;
   }
 
-  #spaceOf(space: Space): SpaceTable {
-    return this.#spaces[space] as SpaceTable;
+  #namespaceOf(namespace: Namespace): NamespaceTable {
+    return this.#namespaces[namespace] as NamespaceTable;
   }
 }
 
-export type { SpaceTable };
+export type { NamespaceTable };

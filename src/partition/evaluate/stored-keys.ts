@@ -5,14 +5,14 @@
  * a flush may have killed them.
  */
 import type { Timestamp } from '../../base/ids.ts';
-import type { Space, Value } from '../../values/value.ts';
+import type { Namespace, Value } from '../../values/value.ts';
 import type { LoadedKey, RecordReader } from '../records/record-reader.ts';
 import type { CommitClock } from './commit-clock.ts';
 import type { EvaluationContext } from './evaluation-context.ts';
 import { KeyNotResident } from './evaluation-ends.ts';
 import type { ChangedState } from './key-changes.ts';
 import type { ResidentKey, ResidentTable } from './resident.ts';
-import type { Spaces } from './spaces.ts';
+import type { Namespaces } from './namespaces.ts';
 
 /** The newest state of a key. If it is absent, `version` is the time of its deletion, or a later one. */
 export interface NewestKey {
@@ -26,51 +26,52 @@ export class StoredKeys {
   readonly #context: EvaluationContext;
   readonly #reader: RecordReader;
   readonly #residents: ResidentTable;
-  readonly #spaces: Spaces;
+  readonly #namespaces: Namespaces;
   readonly #clock: CommitClock;
   /**
    * A key that this evaluation has found neither in memory nor in LevelDB, so that a command that checks and then sets
    * it reads LevelDB once.
    */
-  #absentSpace: Space = -1;
+  #absentNamespace: Namespace = -1;
   #absentKey = '';
 
-  constructor(context: EvaluationContext, { residents, spaces, clock }: ChangedState) {
+  constructor(context: EvaluationContext, { residents, namespaces, clock }: ChangedState) {
     this.#context = context;
     this.#reader = context.host.reader;
     this.#residents = residents;
-    this.#spaces = spaces;
+    this.#namespaces = namespaces;
     this.#clock = clock;
   }
 
   begin(): void {
-    this.#absentSpace = -1;
+    this.#absentNamespace = -1;
   }
 
-  isKnownAbsent(space: Space, key: string): boolean {
-    return space === this.#absentSpace && key === this.#absentKey;
+  isKnownAbsent(namespace: Namespace, key: string): boolean {
+    return namespace === this.#absentNamespace && key === this.#absentKey;
   }
 
   /** The key need not be read: it cannot exist, or was already looked up. */
-  knownAbsent(space: Space, key: string): void {
-    this.#absentSpace = space;
+  knownAbsent(namespace: Namespace, key: string): void {
+    this.#absentNamespace = namespace;
     this.#absentKey = key;
   }
 
   /** Loads the key if it exists. Throws KeyNotResident if it is too long to be read at once. */
-  load(space: Space, key: string): ResidentKey | undefined {
-    const loaded = this.#read(space, key);
-    if (loaded === undefined || loaded.timestamp <= this.#spaces.flushedAt(space)) {
-      this.knownAbsent(space, key);
+  load(namespace: Namespace, key: string): ResidentKey | undefined {
+    const loaded = this.#read(namespace, key);
+    if (loaded === undefined || loaded.timestamp <= this.#namespaces.flushedAt(namespace)) {
+      this.knownAbsent(namespace, key);
       return undefined;
     }
-    if (loaded.value === null) throw new KeyNotResident(space, key);
-    return this.admit(space, key, loaded.value, loaded);
+    if (loaded.value === null) throw new KeyNotResident(namespace, key);
+    return this.admit(namespace, key, loaded.value, loaded);
   }
 
   /** Asking LevelDB for an absent key takes longer than the rest of a pipelined SET, so it is avoided if possible. */
-  #read(space: Space, key: string): LoadedKey | undefined {
-    if (!this.#residents.isWhole(space, this.#spaces.keyCount(space))) return this.#reader.readKey(space, key);
+  #read(namespace: Namespace, key: string): LoadedKey | undefined {
+    if (!this.#residents.isWhole(namespace, this.#namespaces.keyCount(namespace)))
+      return this.#reader.readKey(namespace, key);
     // Throws if another partition has the key.
     this.#context.host.slotOf(key);
     return undefined;
@@ -78,12 +79,12 @@ export class StoredKeys {
 
   /** Makes a key resident with the state that LevelDB holds. */
   admit(
-    space: Space,
+    namespace: Namespace,
     key: string,
     value: Value,
     fields: { readonly expiresAtMs: number; readonly timestamp: Timestamp },
   ): ResidentKey {
-    const resident = this.#residents.add(space, key);
+    const resident = this.#residents.add(namespace, key);
     resident.value = value;
     resident.expiresAtMs = fields.expiresAtMs;
     resident.version = fields.timestamp;
@@ -94,9 +95,9 @@ export class StoredKeys {
   }
 
   /** The newest state of the key, without making it resident. */
-  newest(space: Space, key: string): NewestKey {
-    const loaded = this.#read(space, key);
-    const flushedAt = this.#spaces.flushedAt(space);
+  newest(namespace: Namespace, key: string): NewestKey {
+    const loaded = this.#read(namespace, key);
+    const flushedAt = this.#namespaces.flushedAt(namespace);
     // A flush has killed the record: the sweep will delete it, and no tombstone is needed.
     const absent = { version: Math.max(this.#residents.forgottenVersion, flushedAt), value: undefined, expiresAtMs: 0 };
     if (loaded === undefined) return absent;

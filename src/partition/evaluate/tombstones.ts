@@ -7,7 +7,7 @@
  * Versions of removed transaction records are never compared: they leave memory as soon as LevelDB has deleted them.
  */
 import type { LogIndex, Timestamp } from '../../base/ids.ts';
-import { TRANSACTION_SPACE } from '../../values/value.ts';
+import { TRANSACTION_NAMESPACE } from '../../values/value.ts';
 import { BYTES_PER_TOMBSTONE, TOMBSTONES_MAX } from '../limits.ts';
 import type { MemoryBudget, ResidentKey, ResidentTable } from './resident.ts';
 
@@ -24,7 +24,7 @@ export class Tombstones {
 
   /** The key is absent from now on. */
   add(resident: ResidentKey): void {
-    (resident.space === TRANSACTION_SPACE ? this.#records : this.#keys).push(resident);
+    (resident.namespace === TRANSACTION_NAMESPACE ? this.#records : this.#keys).push(resident);
   }
 
   /** LevelDB holds everything up to `index`. Returns the names of transaction records that have left memory. */
@@ -40,7 +40,7 @@ export class Tombstones {
     const names: string[] = [];
     while (removals.count > kept) {
       const { resident, version } = removals;
-      const isSame = this.#residents.get(resident.space, resident.key) === resident && resident.version === version;
+      const isSame = this.#residents.get(resident.namespace, resident.key) === resident && resident.version === version;
       // The key may have been set again, or the removal undone.
       if (isSame && resident.value === undefined) {
         if (resident.changedIndex > index) break;

@@ -9,7 +9,7 @@
  * Hot path (bench: compat/bench, GET and SET), where there are no locks.
  */
 import type { Slot, Term, Timestamp } from '../../base/ids.ts';
-import type { Space } from '../../values/value.ts';
+import type { Namespace } from '../../values/value.ts';
 import { HURRIED_LEASE_MS } from '../limits.ts';
 import {
   ALL_PARTS,
@@ -97,15 +97,15 @@ export class TransactionParts {
   }
 
   /** Checks the lock of a key that is not in memory. */
-  passToRead(space: Space, key: string): void {
+  passToRead(namespace: Namespace, key: string): void {
     if (this.locks.isEmpty) return;
-    const lock = this.locks.find(space, key);
+    const lock = this.locks.find(namespace, key);
     if (lock !== undefined) this.pass(lock, false);
   }
 
-  passToChange(space: Space, key: string, resident: ResidentKey | undefined): void {
+  passToChange(namespace: Namespace, key: string, resident: ResidentKey | undefined): void {
     if (this.locks.isEmpty) return;
-    const lock = resident === undefined ? this.locks.find(space, key) : resident.lock;
+    const lock = resident === undefined ? this.locks.find(namespace, key) : resident.lock;
     if (lock !== null && lock !== undefined) this.pass(lock, true);
   }
 
@@ -129,7 +129,7 @@ export class TransactionParts {
 
   /** The wait for a key that is not free: for its lock, or for all parts that may hold it. */
   obstacleOf(name: KeyName): KeyLocked {
-    const isKey = this.locks.find(name.space, name.key)?.isHeld === true;
+    const isKey = this.locks.find(name.namespace, name.key)?.isHeld === true;
     return isKey ? new KeyLocked(name) : new KeyLocked(ALL_PARTS, isWhole(name));
   }
 
@@ -190,14 +190,14 @@ export class TransactionParts {
   /** Locks a free key for a part until the part is closed. */
   lock(part: TransactionPart, name: KeyName, mode: LockMode): void {
     const lock = this.locks.take(part, name, mode);
-    const resident = this.#residents.get(name.space, name.key);
+    const resident = this.#residents.get(name.namespace, name.key);
     if (resident !== undefined) resident.lock = lock;
   }
 
   /** Gives the part the turn of a key, until the part is closed. */
   call(part: TransactionPart, name: KeyName): void {
     const lock = this.locks.call(part, name);
-    const resident = this.#residents.get(name.space, name.key);
+    const resident = this.#residents.get(name.namespace, name.key);
     if (resident !== undefined) resident.lock = lock;
   }
 
@@ -254,7 +254,7 @@ export class TransactionParts {
     if (draft !== null && draft.collection.id !== '')
       this.#context.ahead.release(this.#context.host.slotOf(draft.key), draft.collection.id);
     for (const lock of this.locks.close(part)) {
-      const resident = this.#residents.get(lock.space, lock.key);
+      const resident = this.#residents.get(lock.namespace, lock.key);
       if (resident !== undefined) resident.lock = lock.isHeld ? lock : null;
       this.#context.waits.released(lock, lock === part.turn);
     }

@@ -3,16 +3,16 @@
  * are reused.
  */
 import type { LogIndex, Timestamp } from '../../base/ids.ts';
-import type { Space, Value } from '../../values/value.ts';
+import type { Namespace, Value } from '../../values/value.ts';
 import type { Databases } from '../records/databases.ts';
-import type { ResidentKey, SavedKey, SpaceTable } from './resident.ts';
+import type { ResidentKey, SavedKey, NamespaceTable } from './resident.ts';
 
 /** Records that are used again. */
 const RECORDS_KEPT = 10_000;
 
-export interface FlushedSpace {
-  readonly space: Space;
-  readonly table: SpaceTable;
+export interface FlushedNamespace {
+  readonly namespace: Namespace;
+  readonly table: NamespaceTable;
   readonly flushedAt: Timestamp;
   readonly flushIndex: LogIndex;
   readonly keyCount: number;
@@ -41,7 +41,7 @@ export class UndoRecord {
   /** State of the large collection; null: it was not changed. */
   state: string | null = null;
   /** Set instead of `resident` for a flush. */
-  flushed: FlushedSpace | null = null;
+  flushed: FlushedNamespace | null = null;
   /** Set instead of `resident` for a swap of databases. */
   swapped: SwappedNames | null = null;
 }

@@ -84,7 +84,7 @@ function copyKeys<T extends FrozenView>(leaderState: LeaderState, job: Job, copy
 function* evaluated(view: FrozenView, call: JobCall): InSteps<Reply> {
   view.countsLookups = call.command.countsLookups;
   try {
-    return call.command.run(view, new Args().reset(call.argv, view.space));
+    return call.command.run(view, new Args().reset(call.argv, view.namespace));
   } catch (thrown) {
     if (thrown instanceof ReplyError || thrown instanceof RequestAborted) return thrown.reply;
     if (!(thrown instanceof Unfinished)) throw thrown;

@@ -8,7 +8,7 @@
  */
 import type { LogIndex } from '../../base/ids.ts';
 import { isCollection } from '../../values/codec.ts';
-import type { Space } from '../../values/value.ts';
+import type { Namespace } from '../../values/value.ts';
 import type { EvaluationView } from '../evaluate/evaluation-view.ts';
 import type { ResidentKey } from '../evaluate/resident.ts';
 import { EXPIRED_PER_CYCLE_MAX } from '../limits.ts';
@@ -28,7 +28,7 @@ export class Expiries {
     this.#leaderState = leaderState;
     this.#time = time;
     const { residents } = leaderState.view;
-    this.#heap = new ExpiryHeap((resident) => residents.get(resident.space, resident.key) === resident);
+    this.#heap = new ExpiryHeap((resident) => residents.get(resident.namespace, resident.key) === resident);
   }
 
   /** Earliest time at which a key may expire, on the partition's clock; Infinity if none does. */
@@ -86,7 +86,8 @@ export class Expiries {
 
   #deleteEach(expired: EvaluationView['expired']): void {
     const { view } = this.#leaderState;
-    for (const { space, key } of expired) if (view.residents.get(space, key) !== undefined) view.peek(space, key);
+    for (const { namespace, key } of expired)
+      if (view.residents.get(namespace, key) !== undefined) view.peek(namespace, key);
   }
 
   /** Deletes the keys whose time has come, and the elements. */
@@ -100,15 +101,15 @@ export class Expiries {
       if (locks.stopper !== null || resident.lock?.admits(null, true) === false) this.#heap.hold(resident);
       // Any number of elements may have ended at once: while the log is full, they wait.
       else if (host.isBackedUp && before > 0) this.#heap.add(resident, view.nowMs + BACKED_UP_PAUSE_MS);
-      else view.peek(resident.space, resident.key);
+      else view.peek(resident.namespace, resident.key);
       count += resident.value === undefined ? 1 : Math.max(1, before - elementCount(resident));
     }
     if (view.hasChanged) this.#leaderState.keepChanges();
   }
 
   /** Average time to live of a space's keys, in ms, from an even sample of those in memory. */
-  averageTtlMs(space: Space, nowMs: number): number {
-    return this.#heap.averageTtlMs(space, nowMs);
+  averageTtlMs(namespace: Namespace, nowMs: number): number {
+    return this.#heap.averageTtlMs(namespace, nowMs);
   }
 
   /** Removes keys that have left memory from the heap, once they are the majority. */

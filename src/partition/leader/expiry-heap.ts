@@ -5,7 +5,7 @@
  * A key whose expiry moves to a later time keeps its node, and is scheduled again when that node comes up. So setting a
  * new expiry again and again costs nothing here.
  */
-import type { Space } from '../../values/value.ts';
+import type { Namespace } from '../../values/value.ts';
 import type { ResidentKey } from '../evaluate/resident.ts';
 
 /** Sample size for the average time to live; a few more keys may be read. */
@@ -90,13 +90,13 @@ export class ExpiryHeap {
   }
 
   /** Average time to live of a space's keys, in ms, from an even sample; 0 if the space has none. */
-  averageTtlMs(space: Space, nowMs: number): number {
+  averageTtlMs(namespace: Namespace, nowMs: number): number {
     const step = Math.max(1, Math.floor(this.#heap.length / TTL_SAMPLES));
     let sum = 0;
     let count = 0;
     for (let i = 0; i < this.#heap.length; i += step) {
       const resident = this.#heap[i] as ResidentKey;
-      if (resident.space !== space || resident.expiresAtMs <= nowMs || !this.#isResident(resident)) continue;
+      if (resident.namespace !== namespace || resident.expiresAtMs <= nowMs || !this.#isResident(resident)) continue;
       sum += resident.expiresAtMs - nowMs;
       count++;
     }

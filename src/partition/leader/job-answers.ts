@@ -22,7 +22,7 @@ export function refusalOf(job: Job, reason: string): ErrorReply {
 /** The number of keys that are gone. A key is listed once for each time that it was found expired. */
 export function distinctKeys(expired: readonly ExpiredKey[]): number {
   if (expired.length === 1) return expired[0]?.isGone === true ? 1 : 0;
-  return new Set(expired.filter(({ isGone }) => isGone).map(({ space, key }) => `${space}:${key}`)).size;
+  return new Set(expired.filter(({ isGone }) => isGone).map(({ namespace, key }) => `${namespace}:${key}`)).size;
 }
 
 /** True for a step of a distributed transaction. Steps have their own rules for waiting. */

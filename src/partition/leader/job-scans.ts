@@ -7,7 +7,7 @@
  */
 import type { LogIndex } from '../../base/ids.ts';
 import type { ScanPage, ScanRequest } from '../../commands/view.ts';
-import type { Space } from '../../values/value.ts';
+import type { Namespace } from '../../values/value.ts';
 import type { EvaluationView } from '../evaluate/evaluation-view.ts';
 import type { Job } from '../evaluate/job.ts';
 import type { ResidentKey } from '../evaluate/resident.ts';
@@ -79,11 +79,11 @@ export class JobScans {
   }
 
   /** RANDOMKEY: chooses from one page of keys, which begins at a random place. */
-  randomKey(space: Space): string | undefined {
+  randomKey(namespace: Namespace): string | undefined {
     const { random, scanner } = this.#host;
     let cursor = this.#drawCursor();
     for (let hasWrapped = false; ; ) {
-      const page = this.#view.scan({ space, cursor, count: RANDOM_PAGE_KEYS, matches: () => true, filter: '*' });
+      const page = this.#view.scan({ namespace, cursor, count: RANDOM_PAGE_KEYS, matches: () => true, filter: '*' });
       const key = page.keys[random.u32() % Math.max(1, page.keys.length)];
       if (key !== undefined) return key;
       cursor = page.next;
@@ -121,9 +121,9 @@ export class JobScans {
       .map((touched) => touched.keys);
     lists.push(this.#touchedInBatch, this.#view.changes.touched);
     for (const list of lists) {
-      for (const resident of list) if (resident.space === request.space) changed.add(resident.key);
+      for (const resident of list) if (resident.namespace === request.namespace) changed.add(resident.key);
     }
-    const flushedAt = this.#view.spaces.flushedAt(request.space);
+    const flushedAt = this.#view.namespaces.flushedAt(request.namespace);
     const keys: string[] = [];
     for (const found of range.keys) {
       if (changed.has(found.key) || found.timestamp <= flushedAt) continue;
@@ -131,8 +131,9 @@ export class JobScans {
       if (request.type === undefined || found.type === request.type) keys.push(found.key);
     }
     for (const key of changed) {
-      if (!isWithin(range, recordKeyOf(this.#host.slotOf(key), request.space, key)) || !request.matches(key)) continue;
-      const present = this.#view.peek(request.space, key);
+      if (!isWithin(range, recordKeyOf(this.#host.slotOf(key), request.namespace, key)) || !request.matches(key))
+        continue;
+      const present = this.#view.peek(request.namespace, key);
       if (present === undefined) continue;
       if (request.type === undefined || this.#host.reader.typeOf(present.value) === request.type) keys.push(key);
     }

@@ -9,7 +9,7 @@
  */
 import { isCollection } from '../../values/codec.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
-import { DATABASE_COUNT, type Space } from '../../values/value.ts';
+import { DATABASE_COUNT, type Namespace } from '../../values/value.ts';
 import type { KeyLocked, WaitForKeys } from '../evaluate/evaluation-ends.ts';
 import type { Job } from '../evaluate/job.ts';
 import { LOCK_PATIENCE_TIMEOUTS, PARKED_REQUESTS_MAX } from '../limits.ts';
@@ -58,8 +58,8 @@ export class KeyWaits {
     this.#job = job;
   }
 
-  waiterCount(space: Space, key: string): number {
-    return this.parked.waitersBefore(this.#job, space, key);
+  waiterCount(namespace: Namespace, key: string): number {
+    return this.parked.waitersBefore(this.#job, namespace, key);
   }
 
   isAllAwaited(): boolean {
@@ -75,13 +75,13 @@ export class KeyWaits {
 
   /** The next `wake` wakes the requests that wait for the key. */
   touched(name: Woken): void {
-    if (this.parked.count !== 0 && this.parked.hasWaiters(name.space, name.key)) this.#toWake.push(name);
+    if (this.parked.count !== 0 && this.parked.hasWaiters(name.namespace, name.key)) this.#toWake.push(name);
   }
 
   /** The next `wake` wakes all requests that wait for a key of a database, because the key may be another one now. */
   databasesSwapped(): void {
-    for (const { space, key } of this.parked.keyNames()) {
-      if (space < DATABASE_COUNT) this.#toWake.push({ space, key, isMoved: true });
+    for (const { namespace, key } of this.parked.keyNames()) {
+      if (namespace < DATABASE_COUNT) this.#toWake.push({ namespace, key, isMoved: true });
     }
   }
 
@@ -89,7 +89,7 @@ export class KeyWaits {
   released(name: KeyName, isTurn = false): void {
     const { residents } = this.#leaderState.view;
     // Its type is not known if it has left memory since.
-    if (isTurn && residents.get(name.space, name.key) === undefined) this.touched({ ...name, isMoved: true });
+    if (isTurn && residents.get(name.namespace, name.key) === undefined) this.touched({ ...name, isMoved: true });
     else this.touched(name);
     this.#expiries.takeUpHeld();
   }
@@ -98,7 +98,7 @@ export class KeyWaits {
     if (this.#isWaking || this.#toWake.length === 0) return;
     this.#isWaking = true;
     for (let next = this.#toWake.shift(); next !== undefined; next = this.#toWake.shift()) {
-      for (const job of this.parked.jobsOf(next.space, next.key)) {
+      for (const job of this.parked.jobsOf(next.namespace, next.key)) {
         // An earlier request of the queue may have ended the tenure or, through its strand, this job.
         if (this.#leaderState.isOver) break;
         // An earlier one may have taken what this one waits for. Very many may wait for it.
@@ -114,14 +114,14 @@ export class KeyWaits {
   }
 
   /** A request was called to take something from the key: the others are woken when it has done so, or does not want to. */
-  #isTurn({ space, key }: KeyName): boolean {
+  #isTurn({ namespace, key }: KeyName): boolean {
     const { locks } = this.#leaderState;
-    return !locks.isEmpty && (locks.find(space, key)?.taker ?? null) !== null;
+    return !locks.isEmpty && (locks.find(namespace, key)?.taker ?? null) !== null;
   }
 
   /** Type of the collection at a key that has just changed. */
-  #typeOf({ space, key }: KeyName): CollectionType | null {
-    const value = this.#leaderState.view.residents.get(space, key)?.value;
+  #typeOf({ namespace, key }: KeyName): CollectionType | null {
+    const value = this.#leaderState.view.residents.get(namespace, key)?.value;
     return value !== undefined && isCollection(value) ? value.type : null;
   }
 

@@ -150,7 +150,7 @@ export class LeaderState implements EvaluationContext {
   /** By database. */
   get residentKeyCounts(): readonly number[] {
     return Array.from({ length: DATABASE_COUNT }, (_, database) =>
-      this.view.residents.countOf(this.view.spaceOf(database)),
+      this.view.residents.countOf(this.view.namespaceOf(database)),
     );
   }
 
@@ -340,7 +340,7 @@ export class LeaderState implements EvaluationContext {
 
   #runCall(call: JobCall): Reply {
     mustHaveRoom(this.view, call.command);
-    this.#args.reset(call.argv, this.view.spaceOf(call.database));
+    this.#args.reset(call.argv, this.view.namespaceOf(call.database));
     this.view.countsLookups = call.command.countsLookups;
     return call.command.run(this.view, this.#args);
   }
@@ -649,7 +649,7 @@ export class LeaderState implements EvaluationContext {
     this.closeBatch();
     if (this.#open !== null) return null;
     const leaving = new LeavingKeys(this.host.lastIndex, (key) => this.host.slotOf(key) >= at);
-    this.view.spaces.leaving = leaving;
+    this.view.namespaces.leaving = leaving;
     return leaving;
   }
 

@@ -16,7 +16,7 @@ import { assert } from '../../base/assert.ts';
 import type { LogIndex, NodeId, Term } from '../../base/ids.ts';
 import type { RaftCore } from '../../raft/core.ts';
 import type { Ready } from '../../raft/types.ts';
-import { TRANSACTION_SPACE } from '../../values/value.ts';
+import { TRANSACTION_NAMESPACE } from '../../values/value.ts';
 import { isDamage } from '../damage.ts';
 import { NO_TRANSACTIONS, readOpenTransactions, type StoredTransactions } from '../records/open-transactions.ts';
 import type { Split } from '../records/splits.ts';
@@ -120,7 +120,7 @@ export class Leadership {
   maybeServe(): void {
     if (!this.#mayServe || this.#isTakingUp) return;
     const { appliedState, data, reader, slots } = this.#replica;
-    if ((appliedState.keyCounts[TRANSACTION_SPACE] ?? 0) === 0) {
+    if ((appliedState.keyCounts[TRANSACTION_NAMESPACE] ?? 0) === 0) {
       this.#serve(NO_TRANSACTIONS);
       return;
     }

@@ -133,29 +133,29 @@ export class Loads {
   }
 
   /** Loads a long value. If there is a `job`, the value stays in memory until the job is done. */
-  async #loadKey({ space, key }: KeyNotResident, job: Job | null): Promise<void> {
-    const loaded = await this.#host.reader.readLongKey(space, key, () => this.#leaderState.isOver);
+  async #loadKey({ namespace, key }: KeyNotResident, job: Job | null): Promise<void> {
+    const loaded = await this.#host.reader.readLongKey(namespace, key, () => this.#leaderState.isOver);
     if (this.#leaderState.isOver) return;
-    const { residents, spaces, stored } = this.#leaderState.view;
+    const { residents, namespaces, stored } = this.#leaderState.view;
     // The key may have been changed during the read.
-    if (residents.get(space, key) === undefined) {
-      if (loaded === undefined || loaded.timestamp <= spaces.flushedAt(space)) return;
-      stored.admit(space, key, loaded.value, loaded);
+    if (residents.get(namespace, key) === undefined) {
+      if (loaded === undefined || loaded.timestamp <= namespaces.flushedAt(namespace)) return;
+      stored.admit(namespace, key, loaded.value, loaded);
     }
-    const resident = residents.get(space, key);
+    const resident = residents.get(namespace, key);
     // The job may have been woken and completed during the read.
     if (job !== null && this.#jobs.has(job) && resident !== undefined)
       this.#pins.pin(job, resident, this.#host.budget.limitBytes);
   }
 
   /** Brings all elements of a collection into memory, or what else is wanted. */
-  async #loadElements({ space, key, wanted }: ElementsNotResident, job: Job): Promise<void> {
+  async #loadElements({ namespace, key, wanted }: ElementsNotResident, job: Job): Promise<void> {
     const { residents } = this.#leaderState.view;
-    const resident = residents.get(space, key);
+    const resident = residents.get(namespace, key);
     const collection = resident?.value;
     if (resident === undefined || !(collection instanceof LargeCollection)) return;
     const isOver = (): boolean =>
-      this.#leaderState.isOver || residents.get(space, key) !== resident || resident.value !== collection;
+      this.#leaderState.isOver || residents.get(namespace, key) !== resident || resident.value !== collection;
     resident.pinCount++;
     try {
       if (!collection.isWhole) {

@@ -3,7 +3,7 @@
  * requests of the partition go on. An answer shows the moment at which the copies were made.
  */
 import type { InSteps } from '../../base/in-steps.ts';
-import { keyIndices, keySpace, keyUse } from '../../commands/key-indices.ts';
+import { keyIndices, keyNamespace, keyUse } from '../../commands/key-indices.ts';
 import { INTERNAL_ERROR } from '../../resp/errors.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import { ElementsNotResident } from '../evaluate/evaluation-ends.ts';
@@ -81,10 +81,10 @@ export function largeOf(
   { view }: LeaderState,
   { command, argv, database }: JobCall,
 ): readonly { readonly resident: ResidentKey; readonly isWhole: boolean }[] {
-  const space = keySpace(command, view.spaceOf(database));
+  const namespace = keyNamespace(command, view.namespaceOf(database));
   return keyIndices(command, argv).flatMap((at, i) => {
     if (keyUse(command, argv, i).includes('OW')) return [];
-    const resident = view.residents.get(space, argv[at]?.toString('latin1') ?? '');
+    const resident = view.residents.get(namespace, argv[at]?.toString('latin1') ?? '');
     const value = resident?.value;
     return resident !== undefined && value instanceof LargeCollection ? [{ resident, isWhole: value.isWhole }] : [];
   });

@@ -6,7 +6,7 @@
  */
 import { mustExist } from '../../base/assert.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
-import type { Space } from '../../values/value.ts';
+import type { Namespace } from '../../values/value.ts';
 import type { Job } from '../evaluate/job.ts';
 import { ALL_PARTS, type KeyName } from '../records/key-locks.ts';
 
@@ -38,14 +38,14 @@ export class Parked {
   }
 
   /** Number of jobs that wait for the key. If `job` is one of them, only those before it count. */
-  waitersBefore(job: Job | null, space: Space, key: string): number {
-    const queue = this.#waitersOf(space, key);
+  waitersBefore(job: Job | null, namespace: Namespace, key: string): number {
+    const queue = this.#waitersOf(namespace, key);
     const place = queue.findIndex((waiter) => waiter.job === job);
     return place === -1 ? queue.length : place;
   }
 
-  hasWaiters(space: Space, key: string): boolean {
-    return this.#byKey.has(nameOf(space, key));
+  hasWaiters(namespace: Namespace, key: string): boolean {
+    return this.#byKey.has(nameOf(namespace, key));
   }
 
   isParked(job: Job): boolean {
@@ -56,8 +56,8 @@ export class Parked {
     return [...this.#byJob.keys()];
   }
 
-  #waitersOf(space: Space, key: string): readonly Waiter[] {
-    return this.#byKey.get(nameOf(space, key))?.waiters ?? [];
+  #waitersOf(namespace: Namespace, key: string): readonly Waiter[] {
+    return this.#byKey.get(nameOf(namespace, key))?.waiters ?? [];
   }
 
   /**
@@ -86,10 +86,10 @@ export class Parked {
 
   #enqueue(waiter: Waiter, keys: readonly KeyName[]): void {
     this.placeCount += keys.length;
-    for (const { space, key } of keys) {
-      const name = nameOf(space, key);
+    for (const { namespace, key } of keys) {
+      const name = nameOf(namespace, key);
       const queue = this.#byKey.get(name);
-      if (queue === undefined) this.#byKey.set(name, { space, key, waiters: [waiter] });
+      if (queue === undefined) this.#byKey.set(name, { namespace, key, waiters: [waiter] });
       else queue.waiters.splice(placeOf(waiter.job, queue.waiters), 0, waiter);
     }
   }
@@ -101,8 +101,8 @@ export class Parked {
     this.#byJob.delete(job);
     this.placeCount -= waiter.keys.length;
     if (waiter.type === null) this.#anyTypeCount--;
-    for (const { space, key } of waiter.keys) {
-      const name = nameOf(space, key);
+    for (const { namespace, key } of waiter.keys) {
+      const name = nameOf(namespace, key);
       const { waiters } = mustExist(this.#byKey.get(name), 'a waiter stands in its queues');
       waiters.splice(waiters.indexOf(waiter), 1);
       if (waiters.length === 0) this.#byKey.delete(name);
@@ -111,8 +111,8 @@ export class Parked {
   }
 
   /** Jobs that wait for the key, in order. */
-  jobsOf(space: Space, key: string): readonly Job[] {
-    return this.#waitersOf(space, key).map((waiter) => waiter.job);
+  jobsOf(namespace: Namespace, key: string): readonly Job[] {
+    return this.#waitersOf(namespace, key).map((waiter) => waiter.job);
   }
 
   /** False if no job at all waits for a key of this type; null: the key holds no collection. */
@@ -133,7 +133,7 @@ export class Parked {
 
   /** True if a job before `job` (any job, if `job` is not waiting) waits until no transaction is prepared. */
   isAllAwaitedBefore(job: Job | null): boolean {
-    for (const waiter of this.#waitersOf(ALL_PARTS.space, ALL_PARTS.key)) {
+    for (const waiter of this.#waitersOf(ALL_PARTS.namespace, ALL_PARTS.key)) {
       if (waiter.job === job) return false;
       if (waiter.job.waitsForAll) return true;
     }
@@ -176,10 +176,10 @@ function without(keys: readonly KeyName[], others: readonly KeyName[]): readonly
   return keys.filter((name, i) => !isSame(name, others[i]) && !others.some((other) => isSame(name, other)));
 }
 
-function isSame({ space, key }: KeyName, other: KeyName | undefined): boolean {
-  return other?.key === key && other.space === space;
+function isSame({ namespace, key }: KeyName, other: KeyName | undefined): boolean {
+  return other?.key === key && other.namespace === namespace;
 }
 
-function nameOf(space: Space, key: string): string {
-  return `${space}:${key}`;
+function nameOf(namespace: Namespace, key: string): string {
+  return `${namespace}:${key}`;
 }

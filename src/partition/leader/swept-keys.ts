@@ -7,7 +7,7 @@ import { elementNameOf } from '../../storage/data/keys.ts';
 import { hasEnded } from '../../values/collections/ends.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import { pagesIdOf } from '../../values/string.ts';
-import type { Space } from '../../values/value.ts';
+import type { Namespace } from '../../values/value.ts';
 import { KeyLocked, KeyNotResident } from '../evaluate/evaluation-ends.ts';
 import type { KeyName } from '../records/key-locks.ts';
 import { isElement, type ScannedRecord } from '../records/record-reader.ts';
@@ -70,7 +70,7 @@ export class SweptKeys implements SweepTarget {
     let areLasting = true;
     let collection: FoundCollection = { id: '', owner: null };
     for (const record of records) {
-      const { space, key } = record;
+      const { namespace, key } = record;
       if (record.dueAtMs !== 0) areLasting = false;
       if (isElement(record.recordKey)) {
         if (this.#leaderState.ahead.keeps(key)) {
@@ -88,9 +88,9 @@ export class SweptKeys implements SweepTarget {
         swept++;
         continue;
       }
-      if (record.timestamp <= view.spaces.flushedAt(space)) {
+      if (record.timestamp <= view.namespaces.flushedAt(namespace)) {
         areLasting = false;
-        const resident = view.residents.get(space, key);
+        const resident = view.residents.get(namespace, key);
         if (resident !== undefined && (resident.value !== undefined || resident.changedIndex > this.#host.appliedIndex))
           continue;
         // The page was read some time ago: since then the key may have been set, applied, and evicted.
@@ -98,7 +98,7 @@ export class SweptKeys implements SweepTarget {
         view.changes.dropDead(record.recordKey, record.timestamp);
         swept++;
       } else if (record.isKeyRecord && hasEnded(record.dueAtMs, view.nowMs)) {
-        this.#expireStored(space, key);
+        this.#expireStored(namespace, key);
         swept++;
       }
     }
@@ -118,22 +118,23 @@ export class SweptKeys implements SweepTarget {
     const { reader } = this.#host;
     const owner = reader.readElement(slot, id, '');
     if (owner === undefined) return null;
-    const space = owner.charCodeAt(0);
+    const namespace = owner.charCodeAt(0);
     const key = owner.slice(1);
-    const { residents, spaces, nowMs } = this.#leaderState.view;
-    const resident = residents.get(space, key);
-    const stored = resident === undefined ? reader.readKey(space, key) : undefined;
-    const value = stored !== undefined && stored.timestamp > spaces.flushedAt(space) ? stored.value : resident?.value;
+    const { residents, namespaces, nowMs } = this.#leaderState.view;
+    const resident = residents.get(namespace, key);
+    const stored = resident === undefined ? reader.readKey(namespace, key) : undefined;
+    const value =
+      stored !== undefined && stored.timestamp > namespaces.flushedAt(namespace) ? stored.value : resident?.value;
     // A string that is too long to be read here tells its id. Nothing of it ends.
     const pagesId = value === null ? stored?.pagesId : pagesIdOf(value);
-    if (pagesId === id) return { space, key, mayHoldEnded: false };
+    if (pagesId === id) return { namespace, key, mayHoldEnded: false };
     if (!(value instanceof LargeCollection)) return null;
     if (value.storedOrder?.isComplete === true && value.storedOrder.id === id)
-      return { space, key, mayHoldEnded: false };
+      return { namespace, key, mayHoldEnded: false };
     if (value.id !== id) return null;
     // If all are in memory, the expiry heap knows them.
     return {
-      space,
+      namespace,
       key,
       mayHoldEnded: !value.isWhole && hasEnded(value.nextEndMs, nowMs),
       hasEnds: value.nextEndMs !== 0,
@@ -141,17 +142,17 @@ export class SweptKeys implements SweepTarget {
   }
 
   /** Deletes an element that has ended; false if that is impossible now, or if the element was changed since. */
-  #endStored({ space, key, mayHoldEnded }: Owner, { recordKey }: ScannedRecord): boolean {
+  #endStored({ namespace, key, mayHoldEnded }: Owner, { recordKey }: ScannedRecord): boolean {
     if (!mayHoldEnded) return false;
     const { view } = this.#leaderState;
-    this.#forgetAbsent(space, key);
+    this.#forgetAbsent(namespace, key);
     const before = view.expired.length;
     try {
-      const value = view.peek(space, key)?.value;
+      const value = view.peek(namespace, key)?.value;
       if (!(value instanceof LargeCollection) || value.isForgetful) return false;
       // Looking at it brings it into memory, and the next look-up of the key deletes it.
-      const isEnded = view.element(space, key, value.nameOf(elementNameOf(recordKey))) === undefined;
-      if (isEnded && view.expired.length > before) view.peek(space, key);
+      const isEnded = view.element(namespace, key, value.nameOf(elementNameOf(recordKey))) === undefined;
+      if (isEnded && view.expired.length > before) view.peek(namespace, key);
       return isEnded;
     } catch (thrown) {
       if (thrown instanceof KeyLocked) return false;
@@ -160,16 +161,16 @@ export class SweptKeys implements SweepTarget {
   }
 
   /** A collection that remembers many absent elements leaves memory, if the store knows them too. */
-  #forgetAbsent(space: Space, key: string): void {
+  #forgetAbsent(namespace: Namespace, key: string): void {
     const { residents } = this.#leaderState.view;
-    const resident = residents.get(space, key);
+    const resident = residents.get(namespace, key);
     if (resident === undefined || !(resident.value instanceof LargeCollection) || !resident.value.isForgetful) return;
     if (resident.changedIndex <= this.#host.appliedIndex && resident.pinCount === 0) residents.drop(resident);
   }
 
-  #expireStored(space: Space, key: string): void {
+  #expireStored(namespace: Namespace, key: string): void {
     try {
-      this.#leaderState.view.peek(space, key);
+      this.#leaderState.view.peek(namespace, key);
     } catch (thrown) {
       // A transaction holds the key. It is in memory, so the expiry heap deletes it when it is released.
       if (thrown instanceof KeyLocked) return;

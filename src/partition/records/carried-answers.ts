@@ -14,7 +14,7 @@ import type { DataStore, RecordChange } from '../../storage/data/types.ts';
 import type { RecordedAnswer } from './entry-format.ts';
 
 /** Space number of a node's own records, beside those of the metadata group. */
-export const NODE_SPACE = 255;
+export const NODE_NAMESPACE = 255;
 const FORMAT = 1;
 
 export interface CarriedAnswers {
@@ -29,7 +29,7 @@ export interface AnswerGeneration {
 }
 
 export function carriedAnswersKey(group: GroupId): Uint8Array {
-  return encodeRecordKey(SLOT_COUNT, NODE_SPACE, `answers:${group}`);
+  return encodeRecordKey(SLOT_COUNT, NODE_NAMESPACE, `answers:${group}`);
 }
 
 /** The change that stores them for a group. */

@@ -49,7 +49,7 @@ export class CommittedChanges {
 
   /** Continues after the last entry of this state. */
   constructor({ databases, flushedAt, lastTimestamp }: PartitionState) {
-    this.#numbers = Array.from({ length: DATABASE_COUNT }, (_, space) => databases.spaces.indexOf(space));
+    this.#numbers = Array.from({ length: DATABASE_COUNT }, (_, namespace) => databases.namespaces.indexOf(namespace));
     this.#flushedAt = flushedAt.slice(0, DATABASE_COUNT);
     this.#lastTimestamp = lastTimestamp;
   }
@@ -91,26 +91,26 @@ export class CommittedChanges {
   }
 
   #tell(change: RecordChange | FlushChange | SwapChange): KeyChange | null {
-    if ('space' in change) return this.#flushed(change);
+    if ('namespace' in change) return this.#flushed(change);
     if ('first' in change) return this.#swapped(change);
     const { key: recordKey, sealed, timestamp, replaces } = change;
-    const space = recordKey[2] ?? DATABASE_COUNT;
-    if (space >= DATABASE_COUNT || !isKeyRecord(recordKey)) return null;
-    const database = this.#numbers[space] ?? space;
+    const namespace = recordKey[2] ?? DATABASE_COUNT;
+    if (namespace >= DATABASE_COUNT || !isKeyRecord(recordKey)) return null;
+    const database = this.#numbers[namespace] ?? namespace;
     if (sealed !== null) {
       return { kind: 'set', database, key: decodeRecordKey(recordKey).key, type: sealed[SEAL_BYTES] ?? 0, timestamp };
     }
-    if (replaces <= (this.#flushedAt[space] ?? 0)) return null;
+    if (replaces <= (this.#flushedAt[namespace] ?? 0)) return null;
     return { kind: 'deleted', database, key: decodeRecordKey(recordKey).key, timestamp };
   }
 
-  #flushed({ space, timestamp }: FlushChange): KeyChange {
-    if (space === ALL_DATABASES) {
+  #flushed({ namespace, timestamp }: FlushChange): KeyChange {
+    if (namespace === ALL_DATABASES) {
       this.#flushedAt.fill(timestamp);
       return { kind: 'flushed', database: null, timestamp };
     }
-    this.#flushedAt[space] = timestamp;
-    return { kind: 'flushed', database: this.#numbers[space] ?? space, timestamp };
+    this.#flushedAt[namespace] = timestamp;
+    return { kind: 'flushed', database: this.#numbers[namespace] ?? namespace, timestamp };
   }
 
   #swapped({ first, second, timestamp }: SwapChange): KeyChange {

@@ -11,7 +11,7 @@
 import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
 import type { Timestamp } from '../../base/ids.ts';
-import { DATABASE_COUNT, type Space } from '../../values/value.ts';
+import { DATABASE_COUNT, type Namespace } from '../../values/value.ts';
 
 const SWAPS_MAX = 32;
 /** The stored count is one byte. */
@@ -27,7 +27,7 @@ export interface SwapChange {
 /** Immutable: a swap creates a new object. */
 export interface Databases {
   /** By number. */
-  readonly spaces: readonly Space[];
+  readonly namespaces: readonly Namespace[];
   /** By space: timestamp of the swap that gave it its number; 0 = it has always had it. */
   readonly namedAt: readonly Timestamp[];
   /** The last swaps, oldest first. */
@@ -37,7 +37,7 @@ export interface Databases {
 }
 
 export const UNSWAPPED: Databases = {
-  spaces: Array.from({ length: DATABASE_COUNT }, (_, number) => number),
+  namespaces: Array.from({ length: DATABASE_COUNT }, (_, number) => number),
   namedAt: new Array<number>(DATABASE_COUNT).fill(0),
   swaps: [],
   earlierSwap: 0,
@@ -45,9 +45,9 @@ export const UNSWAPPED: Databases = {
 
 /** `heldFloor`: the oldest timestamp that is held; 0 if there is no hold. */
 export function afterSwap(databases: Databases, swap: SwapChange, heldFloor: Timestamp): Databases {
-  const spaces = exchanged(databases.spaces, swap);
+  const namespaces = exchanged(databases.namespaces, swap);
   const namedAt = [...databases.namedAt];
-  for (const number of [swap.first, swap.second]) namedAt[spaces[number] ?? number] = swap.timestamp;
+  for (const number of [swap.first, swap.second]) namedAt[namespaces[number] ?? number] = swap.timestamp;
   let { earlierSwap } = databases;
   let swaps = [...databases.swaps, swap];
   for (let [oldest] = swaps; oldest !== undefined; [oldest] = swaps) {
@@ -56,48 +56,51 @@ export function afterSwap(databases: Databases, swap: SwapChange, heldFloor: Tim
     earlierSwap = oldest.timestamp;
     swaps = swaps.slice(1);
   }
-  return { spaces, namedAt, swaps, earlierSwap };
+  return { namespaces, namedAt, swaps, earlierSwap };
 }
 
 /** The space that had, at a given time, the number that `space` has now; null if that is unknown. */
-export function spaceAt(databases: Databases, space: Space, at: Timestamp): Space | null {
-  if (databases === UNSWAPPED || space >= DATABASE_COUNT) return space;
+export function namespaceAt(databases: Databases, namespace: Namespace, at: Timestamp): Namespace | null {
+  if (databases === UNSWAPPED || namespace >= DATABASE_COUNT) return namespace;
   if (at < databases.earlierSwap) return null;
-  const number = databases.spaces.indexOf(space);
-  let { spaces } = databases;
+  const number = databases.namespaces.indexOf(namespace);
+  let { namespaces } = databases;
   for (const swap of databases.swaps.toReversed()) {
     if (swap.timestamp <= at) break;
-    spaces = exchanged(spaces, swap);
+    namespaces = exchanged(namespaces, swap);
   }
-  return spaces[number] ?? space;
+  return namespaces[number] ?? namespace;
 }
 
 /** The spaces that the number of `space` meant before, the latest first, each with the swap that ended that. */
-export function earlierSpaces(
+export function earlierNamespaces(
   databases: Databases,
-  space: Space,
-): readonly { readonly space: Space; readonly until: Timestamp }[] {
-  const number = databases.spaces.indexOf(space);
-  const earlier: { readonly space: Space; readonly until: Timestamp }[] = [];
-  let { spaces } = databases;
+  namespace: Namespace,
+): readonly { readonly namespace: Namespace; readonly until: Timestamp }[] {
+  const number = databases.namespaces.indexOf(namespace);
+  const earlier: { readonly namespace: Namespace; readonly until: Timestamp }[] = [];
+  let { namespaces } = databases;
   for (const swap of databases.swaps.toReversed()) {
-    spaces = exchanged(spaces, swap);
+    namespaces = exchanged(namespaces, swap);
     const isConcerned = swap.first === number || swap.second === number;
-    if (isConcerned) earlier.push({ space: spaces[number] ?? space, until: swap.timestamp });
+    if (isConcerned) earlier.push({ namespace: namespaces[number] ?? namespace, until: swap.timestamp });
   }
   return earlier;
 }
 
 /** The spaces by number after a swap. */
-export function exchanged(spaces: readonly Space[], { first, second }: Pick<SwapChange, 'first' | 'second'>): Space[] {
-  const changed = [...spaces];
-  changed[first] = spaces[second] ?? second;
-  changed[second] = spaces[first] ?? first;
+export function exchanged(
+  namespaces: readonly Namespace[],
+  { first, second }: Pick<SwapChange, 'first' | 'second'>,
+): Namespace[] {
+  const changed = [...namespaces];
+  changed[first] = namespaces[second] ?? second;
+  changed[second] = namespaces[first] ?? first;
   return changed;
 }
 
-export function writeDatabases(writer: ByteWriter, { spaces, namedAt, swaps, earlierSwap }: Databases): void {
-  for (const space of spaces) writer.u8(space);
+export function writeDatabases(writer: ByteWriter, { namespaces, namedAt, swaps, earlierSwap }: Databases): void {
+  for (const namespace of namespaces) writer.u8(namespace);
   for (const timestamp of namedAt) writer.u64(timestamp);
   writer.u8(swaps.length);
   for (const { first, second, timestamp } of swaps) {
@@ -109,9 +112,9 @@ export function writeDatabases(writer: ByteWriter, { spaces, namedAt, swaps, ear
 }
 
 export function readDatabases(reader: ByteReader): Databases {
-  const spaces = Array.from({ length: DATABASE_COUNT }, () => reader.u8());
-  if (new Set(spaces).size !== DATABASE_COUNT || spaces.some((space) => space >= DATABASE_COUNT)) {
-    throw new KahunaError('STATE_FORMAT', `databases cannot lie in the spaces ${spaces.join(' ')}`);
+  const namespaces = Array.from({ length: DATABASE_COUNT }, () => reader.u8());
+  if (new Set(namespaces).size !== DATABASE_COUNT || namespaces.some((namespace) => namespace >= DATABASE_COUNT)) {
+    throw new KahunaError('STATE_FORMAT', `databases cannot lie in the spaces ${namespaces.join(' ')}`);
   }
   const namedAt = Array.from({ length: DATABASE_COUNT }, () => reader.u64());
   const swaps: SwapChange[] = [];
@@ -122,5 +125,5 @@ export function readDatabases(reader: ByteReader): Databases {
     }
     swaps.push(swap);
   }
-  return { spaces, namedAt, swaps, earlierSwap: reader.u64() };
+  return { namespaces, namedAt, swaps, earlierSwap: reader.u64() };
 }

@@ -61,7 +61,7 @@ export interface RecordedAnswer extends RequestId {
 
 export interface FlushChange {
   /** A space, or ALL_DATABASES. */
-  readonly space: number;
+  readonly namespace: number;
   readonly timestamp: Timestamp;
 }
 
@@ -290,7 +290,7 @@ class ChangeReader {
         at = keyEnd;
       } else if (op === CHANGE_OPS.flush) {
         if (at + 10 > end) throw malformed('a flush passes its end');
-        this.flushes.push({ space: data[at + 1] ?? 0, timestamp: getU64(data, at + 2) });
+        this.flushes.push({ namespace: data[at + 1] ?? 0, timestamp: getU64(data, at + 2) });
         at += 10;
       } else if (op === CHANGE_OPS.hold) {
         if (at + 25 > end) throw malformed('its holds pass its end');

@@ -14,7 +14,7 @@ import { ByteReader } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
 import type { Slot } from '../../base/ids.ts';
 import type { ScanPage, ScanRequest } from '../../commands/view.ts';
-import { type Space, TRANSACTION_SPACE } from '../../values/value.ts';
+import { type Namespace, TRANSACTION_NAMESPACE } from '../../values/value.ts';
 import type { KeyName, TransactionId } from './key-locks.ts';
 import { beginMessage, endMessage } from './message-writer.ts';
 import { decodeFetched, decodeIds, decodeKeys, encodeFetched, encodeIds, encodeKeys } from './transaction-codec.ts';
@@ -32,16 +32,16 @@ export interface ListRequest extends Omit<ScanRequest, 'matches'> {
   readonly id: TransactionId;
 }
 
-export interface SpaceCensus {
+export interface NamespaceCensus {
   /** The space under which its records lie: another one after SWAPDB. */
-  readonly storedAs: Space;
+  readonly storedAs: Namespace;
   readonly keyCount: number;
 }
 
 export interface HaltedAnswer {
   readonly lastSlot: Slot;
   /** By number. */
-  readonly spaces: readonly SpaceCensus[];
+  readonly namespaces: readonly NamespaceCensus[];
   /** Its time is that of the halt. */
   readonly fetched: Fetched;
   readonly page: ScanPage;
@@ -66,11 +66,11 @@ export function decodeFetch(message: Uint8Array): FetchRequest {
   return { id, keys, neededCount, bytes };
 }
 
-export function encodeList({ id, space, cursor, count, filter, type = -1 }: ListRequest): Buffer {
+export function encodeList({ id, namespace, cursor, count, filter, type = -1 }: ListRequest): Buffer {
   const ids = encodeIds([id]);
   const writer = beginMessage();
   writer.lengthPrefixed(ids);
-  writer.u8(space);
+  writer.u8(namespace);
   writer.u64(Number(cursor));
   writer.varint(count);
   writer.latin1(filter);
@@ -81,14 +81,15 @@ export function encodeList({ id, space, cursor, count, filter, type = -1 }: List
 export function decodeList(message: Uint8Array): ListRequest {
   const reader = new ByteReader(message);
   const id = decodeId(reader.lengthPrefixed());
-  const space = reader.u8();
+  const namespace = reader.u8();
   const cursor = BigInt(reader.u64());
   const count = reader.varint();
   const filter = reader.latin1();
   const type = reader.u8() - 1;
   reader.expectEnd();
-  if (space >= TRANSACTION_SPACE || count === 0) throw malformed(`it asks for ${count} keys of space ${space}`);
-  return { id, space, cursor, count, filter, ...(type === -1 ? {} : { type }) };
+  if (namespace >= TRANSACTION_NAMESPACE || count === 0)
+    throw malformed(`it asks for ${count} keys of space ${namespace}`);
+  return { id, namespace, cursor, count, filter, ...(type === -1 ? {} : { type }) };
 }
 
 /** The message `ids` with exactly one. */
@@ -101,12 +102,12 @@ export function decodeId(message: Uint8Array): TransactionId {
 /** Null: the partition is not halted for the transaction. */
 export function encodeHalted(answer: HaltedAnswer | null): Buffer {
   if (answer === null) return Buffer.of(0);
-  const { lastSlot, spaces, fetched, page } = answer;
+  const { lastSlot, namespaces, fetched, page } = answer;
   const objects = encodeFetched(fetched);
   const writer = beginMessage();
   writer.u8(1);
   writer.u16(lastSlot);
-  for (const { storedAs, keyCount } of spaces) {
+  for (const { storedAs, keyCount } of namespaces) {
     writer.u8(storedAs);
     writer.u64(keyCount);
   }
@@ -128,12 +129,15 @@ export function decodeHalted(message: Uint8Array): HaltedAnswer | null {
 
 function readAnswer(reader: ByteReader): HaltedAnswer {
   const lastSlot = reader.u16();
-  const spaces = Array.from({ length: TRANSACTION_SPACE }, () => ({ storedAs: reader.u8(), keyCount: reader.u64() }));
+  const namespaces = Array.from({ length: TRANSACTION_NAMESPACE }, () => ({
+    storedAs: reader.u8(),
+    keyCount: reader.u64(),
+  }));
   const fetched = decodeFetched(reader.lengthPrefixed());
   const next = BigInt(reader.u64());
   const keys: string[] = [];
   for (let left = reader.varint(); left > 0; left--) keys.push(reader.latin1());
-  return { lastSlot, spaces, fetched, page: { keys, next } };
+  return { lastSlot, namespaces, fetched, page: { keys, next } };
 }
 
 function malformed(why: string): KahunaError {

@@ -46,8 +46,8 @@ export class HistoryScanner {
     { scan: request, at }: { readonly scan: ScanRequest; readonly at: Timestamp },
   ): Promise<ScanPage> {
     if (at < snapshot.historyFloor) fail(historyGone(at, snapshot.historyFloor));
-    const flushedAt = flushedBefore(state, request.space, at);
-    if (flushedAt === null) return fail(historyGone(at, flushesOf(state, request.space).from));
+    const flushedAt = flushedBefore(state, request.namespace, at);
+    if (flushedAt === null) return fail(historyGone(at, flushesOf(state, request.namespace).from));
     const atMs = msOfTimestamp(at);
     const start = await this.#startOf(request.cursor, snapshot);
     const { last } = this.#host.slots;
@@ -73,7 +73,7 @@ export class HistoryScanner {
           const found = keyRecordAt(next.key, next.record);
           const isThere =
             found.isKeyRecord &&
-            found.space === request.space &&
+            found.namespace === request.namespace &&
             found.timestamp > flushedAt &&
             (found.expiresAtMs === 0 || found.expiresAtMs > atMs) &&
             (request.type === undefined || found.type === request.type);

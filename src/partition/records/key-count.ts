@@ -3,7 +3,7 @@ import { recordKeyLength, slotOfRecord } from '../../storage/data/keys.ts';
 import { openRecord } from '../../storage/data/records.ts';
 import type { DataSnapshot, RawRecord } from '../../storage/data/types.ts';
 import { decodeKeyRecord } from '../../values/codec.ts';
-import { DATABASE_COUNT, SPACE_COUNT } from '../../values/value.ts';
+import { DATABASE_COUNT, NAMESPACE_COUNT } from '../../values/value.ts';
 import type { PartitionState } from './partition-state.ts';
 import { isElement, keyNameOf, slotEnd, slotStart } from './record-reader.ts';
 import type { KeyCounts, SlotSpan } from './splits.ts';
@@ -17,16 +17,16 @@ export async function countKeys(
   { flushedAt }: Pick<PartitionState, 'flushedAt'>,
   { first, last }: SlotSpan,
 ): Promise<KeyCounts> {
-  const keys = new Array<number>(SPACE_COUNT).fill(0);
+  const keys = new Array<number>(NAMESPACE_COUNT).fill(0);
   const expiring = new Array<number>(DATABASE_COUNT).fill(0);
   const count = (record: RawRecord): void => {
     if (keyNameOf(record) === undefined) return;
     const { timestamp, payload } = openRecord(record.key, record.sealed);
-    const space = record.key[2] ?? 0;
-    if (timestamp <= (flushedAt[space] ?? 0)) return;
-    keys[space] = (keys[space] ?? 0) + 1;
-    if (space < DATABASE_COUNT && decodeKeyRecord(payload).expiresAtMs !== 0)
-      expiring[space] = (expiring[space] ?? 0) + 1;
+    const namespace = record.key[2] ?? 0;
+    if (timestamp <= (flushedAt[namespace] ?? 0)) return;
+    keys[namespace] = (keys[namespace] ?? 0) + 1;
+    if (namespace < DATABASE_COUNT && decodeKeyRecord(payload).expiresAtMs !== 0)
+      expiring[namespace] = (expiring[namespace] ?? 0) + 1;
   };
   const end = slotEnd(last);
   // With older versions: else it would go past all those of elements before it could skip them.

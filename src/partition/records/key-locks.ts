@@ -22,7 +22,7 @@
 import { assert } from '../../base/assert.ts';
 import type { NodeId, Timestamp } from '../../base/ids.ts';
 import type { LargeCollection } from '../../values/collections/large.ts';
-import { type Space, TRANSACTION_SPACE } from '../../values/value.ts';
+import { type Namespace, TRANSACTION_NAMESPACE } from '../../values/value.ts';
 import type { Intent } from './transaction-messages.ts';
 
 /** Identifies one attempt of one transaction: the coordinator's node, that node's boot, and a count. */
@@ -39,12 +39,12 @@ export function transactionName({ node, epoch, counter }: TransactionId): string
 export type LockMode = 'read' | 'write';
 
 export interface KeyName {
-  readonly space: Space;
+  readonly namespace: Namespace;
   readonly key: string;
 }
 
 /** The queue of requests that concern all keys, and of those that must wait for them: first come, first served. */
-export const ALL_PARTS: KeyName = { space: TRANSACTION_SPACE, key: '*' };
+export const ALL_PARTS: KeyName = { namespace: TRANSACTION_NAMESPACE, key: '*' };
 
 /** A large collection as it was at one moment. */
 export interface CollectionCopy extends KeyName {
@@ -101,15 +101,15 @@ export class TransactionPart {
 
 /** The holders of one key. Exists only while there is one. */
 export class KeyLock implements KeyName {
-  readonly space: Space;
+  readonly namespace: Namespace;
   readonly key: string;
   writer: TransactionPart | null = null;
   readonly readers = new Set<TransactionPart>();
   /** The part that has the turn; it may lock the key as well. */
   taker: TransactionPart | null = null;
 
-  constructor(space: Space, key: string) {
-    this.space = space;
+  constructor(namespace: Namespace, key: string) {
+    this.namespace = namespace;
     this.key = key;
   }
 
@@ -141,8 +141,8 @@ export class KeyLock implements KeyName {
 }
 
 /** True for the name that stands for the whole partition: no key of a user is in this space. */
-export function isWhole({ space }: KeyName): boolean {
-  return space === TRANSACTION_SPACE;
+export function isWhole({ namespace }: KeyName): boolean {
+  return namespace === TRANSACTION_NAMESPACE;
 }
 
 export class KeyLocks {
@@ -189,8 +189,8 @@ export class KeyLocks {
     this.#preparedCount++;
   }
 
-  find(space: Space, key: string): KeyLock | undefined {
-    return this.#byKey.get(nameOf(space, key));
+  find(namespace: Namespace, key: string): KeyLock | undefined {
+    return this.#byKey.get(nameOf(namespace, key));
   }
 
   part(id: TransactionId): TransactionPart | undefined {
@@ -223,7 +223,7 @@ export class KeyLocks {
   isFree(part: TransactionPart | null, name: KeyName, mode: LockMode): boolean {
     if (this.#whole !== null && this.#whole !== part) return false;
     if (isWhole(name) && this.#isHeldByOthers(part)) return false;
-    return this.find(name.space, name.key)?.isFree(part, mode) ?? true;
+    return this.find(name.namespace, name.key)?.isFree(part, mode) ?? true;
   }
 
   #isHeldByOthers(part: TransactionPart | null): boolean {
@@ -259,11 +259,11 @@ export class KeyLocks {
     return lock;
   }
 
-  #lockOf({ space, key }: KeyName): KeyLock {
-    const present = this.find(space, key);
+  #lockOf({ namespace, key }: KeyName): KeyLock {
+    const present = this.find(namespace, key);
     if (present !== undefined) return present;
-    const lock = new KeyLock(space, key);
-    this.#byKey.set(nameOf(space, key), lock);
+    const lock = new KeyLock(namespace, key);
+    this.#byKey.set(nameOf(namespace, key), lock);
     return lock;
   }
 
@@ -278,12 +278,12 @@ export class KeyLocks {
       if (lock.taker === part) lock.taker = null;
       lock.readers.delete(part);
       if (lock.isHeld) continue;
-      this.#byKey.delete(nameOf(lock.space, lock.key));
+      this.#byKey.delete(nameOf(lock.namespace, lock.key));
     }
     return released;
   }
 }
 
-function nameOf(space: Space, key: string): string {
-  return `${space}:${key}`;
+function nameOf(namespace: Namespace, key: string): string {
+  return `${namespace}:${key}`;
 }

@@ -25,7 +25,7 @@ export const MERGED_AT_INDEX = 1;
  * Flushes and swaps are transactions over all partitions, so it differs only while one is under way.
  */
 export function databasesSignature({ flushedAt, databases }: Pick<PartitionState, 'flushedAt' | 'databases'>): string {
-  return [flushedAt.slice(0, DATABASE_COUNT), databases.spaces, databases.namedAt].join(' ');
+  return [flushedAt.slice(0, DATABASE_COUNT), databases.namespaces, databases.namedAt].join(' ');
 }
 
 export interface Merged {
@@ -80,9 +80,9 @@ function jointHolds(a: Holds, b: Holds, lastTimestamp: Timestamp): Holds {
 /** The flushes that both partitions remember. The past before the others cannot be read. */
 function jointFlushes(a: PartitionState, b: PartitionState): Pick<PartitionState, 'flushes' | 'earlierFlushes'> {
   const { kept, forgotten } = commonEnd(a.flushes, b.flushes);
-  const earlierFlushes = a.earlierFlushes.map((at, space) => {
-    const ofSpace = forgotten.filter((flush) => flush.space === space || flush.space === ALL_DATABASES);
-    return Math.max(at, b.earlierFlushes[space] ?? 0, ...ofSpace.map(({ timestamp }) => timestamp));
+  const earlierFlushes = a.earlierFlushes.map((at, namespace) => {
+    const ofNamespace = forgotten.filter((flush) => flush.namespace === namespace || flush.namespace === ALL_DATABASES);
+    return Math.max(at, b.earlierFlushes[namespace] ?? 0, ...ofNamespace.map(({ timestamp }) => timestamp));
   });
   return { flushes: kept, earlierFlushes };
 }

@@ -13,7 +13,7 @@ import { ByteReader } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
 import type { Timestamp } from '../../base/ids.ts';
 import type { ScanPage } from '../../commands/view.ts';
-import { SPACE_COUNT, type Space } from '../../values/value.ts';
+import { NAMESPACE_COUNT, type Namespace } from '../../values/value.ts';
 import { readWhole, type WholeObject, writeWhole } from '../../values/whole.ts';
 import type { KeyName } from './key-locks.ts';
 import { beginMessage, endMessage } from './message-writer.ts';
@@ -29,7 +29,7 @@ export type ObjectAt = (WholeObject & { readonly version: Timestamp }) | null;
 
 export interface PageAt {
   readonly at: Timestamp;
-  readonly space: Space;
+  readonly namespace: Namespace;
   /** 0 = any. */
   readonly type: number;
   readonly count: number;
@@ -86,10 +86,10 @@ export function decodeObjects(bytes: Uint8Array): readonly ObjectAt[] {
   return objects;
 }
 
-export function encodePageAt({ at, space, type, count, cursor }: PageAt): Buffer {
+export function encodePageAt({ at, namespace, type, count, cursor }: PageAt): Buffer {
   const writer = beginMessage();
   writer.u64(at);
-  writer.u8(space);
+  writer.u8(namespace);
   writer.u8(type);
   writer.u32(count);
   writer.latin1(String(cursor));
@@ -99,14 +99,14 @@ export function encodePageAt({ at, space, type, count, cursor }: PageAt): Buffer
 export function decodePageAt(bytes: Uint8Array): PageAt {
   const reader = new ByteReader(bytes);
   const at = reader.u64();
-  const space = reader.u8();
+  const namespace = reader.u8();
   const type = reader.u8();
   const count = reader.u32();
   const cursor = readCursor(reader);
   reader.expectEnd();
-  if (space >= SPACE_COUNT) throw malformed(`there is no space ${space}`);
+  if (namespace >= NAMESPACE_COUNT) throw malformed(`there is no space ${namespace}`);
   if (count === 0) throw malformed('it asks for no keys');
-  return { at, space, type, count, cursor };
+  return { at, namespace, type, count, cursor };
 }
 
 export function encodeFound({ keys, next }: ScanPage): Buffer {

@@ -1,16 +1,16 @@
 /**
  * Records of prepared parts and decisions of distributed transactions, and how a new leader reads them.
  *
- * The records are in TRANSACTION_SPACE, under the first slot of the partition, because their keys contain its hash tag.
+ * The records are in TRANSACTION_NAMESPACE, under the first slot of the partition, because their keys contain its hash tag.
  * So they are split, moved and sent in snapshots like all records, and reading them is one scan of a range that is
  * nearly always empty.
  */
 import { assert } from '../../base/assert.ts';
 import type { LogIndex, Slot } from '../../base/ids.ts';
-import { spaceRange } from '../../storage/data/keys.ts';
+import { namespaceRange } from '../../storage/data/keys.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import { isStringValue, toBytes } from '../../values/string.ts';
-import { DATABASE_COUNT, TRANSACTION_SPACE } from '../../values/value.ts';
+import { DATABASE_COUNT, TRANSACTION_NAMESPACE } from '../../values/value.ts';
 import { type TransactionId, transactionName } from './key-locks.ts';
 import { keyNameOf, type RecordReader } from './record-reader.ts';
 import { decodeDecision, decodeIntent } from './transaction-codec.ts';
@@ -110,7 +110,7 @@ export async function readOpenTransactions(
   const decisions: (Decision & { readonly id: TransactionId })[] = [];
   const aborts: TransactionId[] = [];
   for (const name of names) {
-    const found = await reader.readLongKey(TRANSACTION_SPACE, name);
+    const found = await reader.readLongKey(TRANSACTION_NAMESPACE, name);
     assert(found !== undefined && isStringValue(found.value), 'the record of a transaction is there, and is bytes');
     const record = toBytes(found.value);
     const { kind, id } = parseName(name);
@@ -126,7 +126,7 @@ export async function readOpenTransactions(
 }
 
 async function keysIn(data: DataStore, slot: Slot): Promise<readonly string[]> {
-  const iterator = data.iterate(spaceRange(slot, TRANSACTION_SPACE), { keysOnly: true });
+  const iterator = data.iterate(namespaceRange(slot, TRANSACTION_NAMESPACE), { keysOnly: true });
   const names: string[] = [];
   try {
     for (;;) {

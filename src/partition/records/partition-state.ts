@@ -28,7 +28,7 @@ import { KahunaError } from '../../base/errors.ts';
 import type { Timestamp } from '../../base/ids.ts';
 import { decodeConfState, encodeConfState } from '../../raft/conf-codec.ts';
 import type { ConfState } from '../../raft/types.ts';
-import { DATABASE_COUNT, SPACE_COUNT, type Space } from '../../values/value.ts';
+import { DATABASE_COUNT, NAMESPACE_COUNT, type Namespace } from '../../values/value.ts';
 import { afterSwap, type Databases, readDatabases, UNSWAPPED, writeDatabases } from './databases.ts';
 import { ALL_DATABASES, type DecodedEntry, EXPIRING_COUNTER, type FlushChange, type Holds } from './entry-format.ts';
 import type { Freeze } from './merges.ts';
@@ -77,9 +77,9 @@ export function emptyPartitionState(confState: ConfState): PartitionState {
     lastTimestamp: 0,
     rollingHash: 0,
     confState,
-    keyCounts: new Array<number>(SPACE_COUNT).fill(0),
+    keyCounts: new Array<number>(NAMESPACE_COUNT).fill(0),
     expiringCounts: new Array<number>(DATABASE_COUNT).fill(0),
-    flushedAt: new Array<number>(SPACE_COUNT).fill(0),
+    flushedAt: new Array<number>(NAMESPACE_COUNT).fill(0),
     holds: NO_HOLDS,
     flushes: [],
     earlierFlushes: new Array<number>(DATABASE_COUNT).fill(0),
@@ -108,11 +108,13 @@ export function afterEntry(
     expiringCounts = expiring;
   }
   for (const flush of entry.flushes) {
-    flushedAt = flushedAt.map((at, space) => (isFlushed(space, flush.space) ? flush.timestamp : at));
+    flushedAt = flushedAt.map((at, namespace) => (isFlushed(namespace, flush.namespace) ? flush.timestamp : at));
     flushes = [...flushes, flush];
     while (mayForgetOldest(flushes, holds)) {
       const [oldest, ...later] = flushes;
-      earlierFlushes = earlierFlushes.map((at, space) => (isFlushed(space, oldest.space) ? oldest.timestamp : at));
+      earlierFlushes = earlierFlushes.map((at, namespace) =>
+        isFlushed(namespace, oldest.namespace) ? oldest.timestamp : at,
+      );
       flushes = later;
     }
   }
@@ -148,21 +150,23 @@ function mayForgetOldest(
  * The last flush of a space at or before a timestamp: records committed up to then were dead at the timestamp. 0 if
  * there was none, null if that is unknown.
  */
-export function flushedBefore(state: PartitionState, space: Space, at: Timestamp): Timestamp | null {
-  if (space >= DATABASE_COUNT) return 0;
-  const known = state.flushes.findLast((flush) => isFlushed(space, flush.space) && flush.timestamp <= at);
+export function flushedBefore(state: PartitionState, namespace: Namespace, at: Timestamp): Timestamp | null {
+  if (namespace >= DATABASE_COUNT) return 0;
+  const known = state.flushes.findLast((flush) => isFlushed(namespace, flush.namespace) && flush.timestamp <= at);
   if (known !== undefined) return known.timestamp;
-  const earlier = state.earlierFlushes[space] ?? 0;
+  const earlier = state.earlierFlushes[namespace] ?? 0;
   return earlier <= at ? earlier : null;
 }
 
 /** Timestamps of the known flushes of a space, oldest first. All flushes after `from` are known. */
 export function flushesOf(
   state: PartitionState,
-  space: Space,
+  namespace: Namespace,
 ): { readonly from: Timestamp; readonly moments: readonly Timestamp[] } {
-  const moments = state.flushes.filter((flush) => isFlushed(space, flush.space)).map(({ timestamp }) => timestamp);
-  return { from: state.earlierFlushes[space] ?? 0, moments: space < DATABASE_COUNT ? moments : [] };
+  const moments = state.flushes
+    .filter((flush) => isFlushed(namespace, flush.namespace))
+    .map(({ timestamp }) => timestamp);
+  return { from: state.earlierFlushes[namespace] ?? 0, moments: namespace < DATABASE_COUNT ? moments : [] };
 }
 
 function count(counts: number[], at: number, change: number): void {
@@ -171,8 +175,8 @@ function count(counts: number[], at: number, change: number): void {
   counts[at] = changed;
 }
 
-function isFlushed(space: number, flushed: number): boolean {
-  return flushed === ALL_DATABASES ? space < DATABASE_COUNT : flushed === space;
+function isFlushed(namespace: number, flushed: number): boolean {
+  return flushed === ALL_DATABASES ? namespace < DATABASE_COUNT : flushed === namespace;
 }
 
 /**
@@ -233,10 +237,10 @@ function writeState(writer: ByteWriter, state: PartitionState): Uint8Array {
   const confState = encodeConfState(state.confState);
   writer.u32(confState.length);
   writer.bytes(confState);
-  writer.u8(SPACE_COUNT);
-  for (let space = 0; space < SPACE_COUNT; space++) {
-    writer.u64(state.keyCounts[space] ?? 0);
-    writer.u64(state.flushedAt[space] ?? 0);
+  writer.u8(NAMESPACE_COUNT);
+  for (let namespace = 0; namespace < NAMESPACE_COUNT; namespace++) {
+    writer.u64(state.keyCounts[namespace] ?? 0);
+    writer.u64(state.flushedAt[namespace] ?? 0);
   }
   writer.u8(DATABASE_COUNT);
   for (let database = 0; database < DATABASE_COUNT; database++) writer.u64(state.expiringCounts[database] ?? 0);
@@ -245,14 +249,14 @@ function writeState(writer: ByteWriter, state: PartitionState): Uint8Array {
   writer.u64(holds.passed);
   writer.u64(holds.revision);
   writer.u8(flushes.length);
-  for (const { space, timestamp } of flushes) {
-    writer.u8(space);
+  for (const { namespace, timestamp } of flushes) {
+    writer.u8(namespace);
     writer.u64(timestamp);
   }
   writer.u8(earlierFlushes.filter((at) => at > 0).length);
-  earlierFlushes.forEach((at, space) => {
+  earlierFlushes.forEach((at, namespace) => {
     if (at === 0) return;
-    writer.u8(space);
+    writer.u8(namespace);
     writer.u64(at);
   });
   if (state.frozen !== null) {
@@ -283,7 +287,7 @@ export function decodePartitionState(bytes: Uint8Array): PartitionState {
   const confState = decodeConfState(reader.bytes(reader.u32()));
   const keyCounts: number[] = [];
   const flushedAt: number[] = [];
-  for (let left = counted(reader, SPACE_COUNT, 'spaces'); left > 0; left--) {
+  for (let left = counted(reader, NAMESPACE_COUNT, 'spaces'); left > 0; left--) {
     keyCounts.push(reader.u64());
     flushedAt.push(reader.u64());
   }
@@ -291,12 +295,12 @@ export function decodePartitionState(bytes: Uint8Array): PartitionState {
   for (let left = counted(reader, DATABASE_COUNT, 'databases'); left > 0; left--) expiringCounts.push(reader.u64());
   const holds = { floor: reader.u64(), passed: reader.u64(), revision: reader.u64() };
   const flushes: FlushChange[] = [];
-  for (let left = reader.u8(); left > 0; left--) flushes.push({ space: reader.u8(), timestamp: reader.u64() });
+  for (let left = reader.u8(); left > 0; left--) flushes.push({ namespace: reader.u8(), timestamp: reader.u64() });
   const earlierFlushes = new Array<number>(DATABASE_COUNT).fill(0);
   for (let left = reader.u8(); left > 0; left--) {
-    const space = reader.u8();
-    if (space >= DATABASE_COUNT) throw new KahunaError('STATE_FORMAT', `there is no database ${space}`);
-    earlierFlushes[space] = reader.u64();
+    const namespace = reader.u8();
+    if (namespace >= DATABASE_COUNT) throw new KahunaError('STATE_FORMAT', `there is no database ${namespace}`);
+    earlierFlushes[namespace] = reader.u64();
   }
   const frozen = outer === FROZEN_FORMAT ? { into: reader.u32(), term: reader.u64() } : null;
   const format = frozen === null ? outer : readFormat(reader, STATE_FORMAT);

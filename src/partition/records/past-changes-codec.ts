@@ -15,7 +15,7 @@ import { DATABASE_COUNT } from '../../values/value.ts';
 import { beginMessage, endMessage } from './message-writer.ts';
 import type { ChangesPage, ChangesWanted, PastChange } from './past-changes.ts';
 
-export type ChangesSince = Omit<ChangesWanted, 'space'> & { readonly database: number };
+export type ChangesSince = Omit<ChangesWanted, 'namespace'> & { readonly database: number };
 
 export function encodeChangesSince({ after, upTo, database, filter, start }: ChangesSince): Buffer {
   const writer = beginMessage();

@@ -22,7 +22,7 @@ import {
 import { SEAL_BYTES } from '../../storage/data/records.ts';
 import type { DataSnapshot, RawRecord, RecordIterator, RecordRange } from '../../storage/data/types.ts';
 import { checkRawRecord, HistoryGone, openHistoryStart } from '../../storage/data/versions.ts';
-import type { Space } from '../../values/value.ts';
+import type { Namespace } from '../../values/value.ts';
 import { flushesOf, type PartitionState } from './partition-state.ts';
 import { slotEnd } from './record-reader.ts';
 
@@ -42,7 +42,7 @@ export interface KeyFilter {
 }
 
 export interface ChangesWanted {
-  readonly space: Space;
+  readonly namespace: Namespace;
   readonly filter: KeyFilter;
   /** Changes committed after this timestamp … */
   readonly after: Timestamp;
@@ -87,9 +87,9 @@ export async function readPastChanges(
   wanted: ChangesWanted,
   slots: ChangedSlots,
 ): Promise<ChangesPage> {
-  const { after, upTo, space } = wanted;
+  const { after, upTo, namespace } = wanted;
   if (after < snapshot.historyFloor) throw new HistoryGone(after, snapshot.historyFloor);
-  const { from, moments } = flushesOf(state, space);
+  const { from, moments } = flushesOf(state, namespace);
   if (after < from) throw new HistoryGone(after, from);
   const flushes = wanted.start.length > 0 ? [] : moments.filter((moment) => moment > after && moment <= upTo);
   const changes: PastChange[] = [];
@@ -235,8 +235,8 @@ class Walk {
   }
 
   #rangeIn(slot: Slot): RecordRange {
-    const { space, filter } = this.#wanted;
-    const recordKey = encodeRecordKey(slot, space, filter.text);
+    const { namespace, filter } = this.#wanted;
+    const recordKey = encodeRecordKey(slot, namespace, filter.text);
     // Without the end of the key and the kind.
     return filter.isPrefix ? prefixRange(recordKey.subarray(0, -3)) : rangeOfKeyRecord(recordKey);
   }

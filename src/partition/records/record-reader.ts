@@ -13,7 +13,7 @@ import { collectionTooLargeThen, fail } from '../../resp/errors.ts';
 import {
   afterRecord,
   decodeRecordKey,
-  ELEMENT_SPACE,
+  ELEMENT_NAMESPACE,
   elementNameOf,
   elementRange,
   encodeElementKey,
@@ -23,7 +23,7 @@ import {
   rangeOfKeyRecord,
   slotOfRecord,
   slotRange,
-  spaceRange,
+  namespaceRange,
 } from '../../storage/data/keys.ts';
 import { openRecord } from '../../storage/data/records.ts';
 import type { DataSnapshot, DataStore, OpenedRecord, RawRecord, RecordRange } from '../../storage/data/types.ts';
@@ -44,7 +44,7 @@ import { NAMES_END, type NameRange, type WantedRange } from '../../values/collec
 import { FIRST_PLACE, type ReadPlaces } from '../../values/collections/order-counts.ts';
 import { mayOrderPart, memberAt, partialOrderOf } from '../../values/collections/stored-order.ts';
 import { PAGE_BYTES } from '../../values/string.ts';
-import { type Space, VALUE_TYPES, type Value } from '../../values/value.ts';
+import { type Namespace, VALUE_TYPES, type Value } from '../../values/value.ts';
 import { isDamage, ReplicaDamaged } from '../damage.ts';
 import { HISTORY_BYTES_MAX, SYNCHRONOUS_PAGES_MAX } from '../limits.ts';
 import { readCarriedAnswers } from './carried-answers.ts';
@@ -65,7 +65,7 @@ export interface ScannedRecord {
   /** False for the pages of long values. */
   readonly isKeyRecord: boolean;
   readonly slot: Slot;
-  readonly space: Space;
+  readonly namespace: Namespace;
   readonly key: string;
   /** Type number; 0 if it is not a key record. */
   readonly type: number;
@@ -105,8 +105,8 @@ export class RecordReader {
     this.#slotOf = slotOf;
   }
 
-  readKey(space: Space, key: string): LoadedKey | undefined {
-    const recordKey = encodeRecordKey(this.#slotOf(key), space, key);
+  readKey(namespace: Namespace, key: string): LoadedKey | undefined {
+    const recordKey = encodeRecordKey(this.#slotOf(key), namespace, key);
     const record = this.#get(recordKey);
     if (record === undefined) return undefined;
     const decoded = decodeKeyRecord(record.payload);
@@ -124,11 +124,11 @@ export class RecordReader {
    * may then be in replacement by another replica's.
    */
   async readLongKey(
-    space: Space,
+    namespace: Namespace,
     key: string,
     isOver = () => false,
   ): Promise<(LoadedKey & { readonly value: Value }) | undefined> {
-    const recordKey = encodeRecordKey(this.#slotOf(key), space, key);
+    const recordKey = encodeRecordKey(this.#slotOf(key), namespace, key);
     const record = this.#get(recordKey);
     if (record === undefined) return undefined;
     const decoded = decodeKeyRecord(record.payload);
@@ -149,10 +149,10 @@ export class RecordReader {
   /** The key as of a timestamp; undefined if it was absent. Rejects with HistoryGone. */
   async readPastKey(
     snapshot: DataSnapshot,
-    name: { readonly space: Space; readonly key: string },
+    name: { readonly namespace: Namespace; readonly key: string },
     at: Timestamp,
   ): Promise<(LoadedKey & { readonly value: Value }) | undefined> {
-    const recordKey = encodeRecordKey(this.#slotOf(name.key), name.space, name.key);
+    const recordKey = encodeRecordKey(this.#slotOf(name.key), name.namespace, name.key);
     const record = await this.#data.getAt(snapshot, recordKey, at);
     return record === undefined ? undefined : this.#assembledAt(snapshot, { recordKey, record }, at);
   }
@@ -163,10 +163,10 @@ export class RecordReader {
    */
   async readVersions(
     snapshot: DataSnapshot,
-    name: { readonly space: Space; readonly key: string },
+    name: { readonly namespace: Namespace; readonly key: string },
     wanted: { readonly upTo: Timestamp; readonly countMax: number; readonly bytesMax: number },
   ): Promise<{ readonly versions: readonly PastKey[]; readonly isCut: boolean }> {
-    const recordKey = encodeRecordKey(this.#slotOf(name.key), name.space, name.key);
+    const recordKey = encodeRecordKey(this.#slotOf(name.key), name.namespace, name.key);
     const records = await this.#data.versionsOf(snapshot, recordKey, wanted);
     const versions: PastKey[] = [];
     // Until just before the next version, all pages of this one existed.
@@ -481,8 +481,8 @@ function missingPage(recordKey: Uint8Array, page: number, type: string): KahunaE
 // ---------------------------------------------------------------------------------------------------------------
 // Record keys, for scans
 
-export function recordKeyOf(slot: Slot, space: Space, key: string): Uint8Array {
-  return encodeRecordKey(slot, space, key);
+export function recordKeyOf(slot: Slot, namespace: Namespace, key: string): Uint8Array {
+  return encodeRecordKey(slot, namespace, key);
 }
 
 export function slotStart(slot: Slot): Uint8Array {
@@ -495,12 +495,12 @@ export function slotEnd(slot: Slot): Uint8Array {
 
 /** The end of a slot's keys: the elements of its collections lie behind them. */
 export function keysEnd(slot: Slot): Uint8Array {
-  return spaceRange(slot, ELEMENT_SPACE).start;
+  return namespaceRange(slot, ELEMENT_NAMESPACE).start;
 }
 
 /** True for an element of a collection, or what belongs to one. */
 export function isElement(recordKey: Uint8Array): boolean {
-  return recordKey[2] === ELEMENT_SPACE;
+  return recordKey[2] === ELEMENT_NAMESPACE;
 }
 
 /** The first possible record key after the elements of the collection to which this one belongs. */
@@ -525,8 +525,8 @@ export function keyRecordOf(record: RawRecord): ScannedRecord {
 
 /** An element or a page of which only the key was read: its time and its end are 0. */
 export function elementAt(recordKey: Uint8Array): ScannedRecord {
-  const { slot, space, key } = decodeRecordKey(recordKey);
-  return { recordKey, isKeyRecord: false, slot, space, key, type: 0, expiresAtMs: 0, dueAtMs: 0, timestamp: 0 };
+  const { slot, namespace, key } = decodeRecordKey(recordKey);
+  return { recordKey, isKeyRecord: false, slot, namespace, key, type: 0, expiresAtMs: 0, dueAtMs: 0, timestamp: 0 };
 }
 
 /**
@@ -534,10 +534,10 @@ export function elementAt(recordKey: Uint8Array): ScannedRecord {
  * as long, and filled the old generation.
  */
 export function keyRecordAt(recordKey: Uint8Array, { timestamp, payload }: OpenedRecord): ScannedRecord {
-  const { slot, space, key, kind } = decodeRecordKey(recordKey);
+  const { slot, namespace, key, kind } = decodeRecordKey(recordKey);
   if (kind !== 'key') {
     const dueAtMs = isElement(recordKey) && payload[0] === 1 ? endOf(elementPayload(payload)) : 0;
-    return { recordKey, isKeyRecord: false, slot, space, key, type: 0, expiresAtMs: 0, dueAtMs, timestamp };
+    return { recordKey, isKeyRecord: false, slot, namespace, key, type: 0, expiresAtMs: 0, dueAtMs, timestamp };
   }
   const { type, expiresAtMs, value } = decodeKeyRecord(payload);
   const collection = value !== undefined && isCollection(value) ? value : null;
@@ -545,7 +545,7 @@ export function keyRecordAt(recordKey: Uint8Array, { timestamp, payload }: Opene
     recordKey,
     isKeyRecord: true,
     slot,
-    space,
+    namespace,
     key,
     type: VALUE_TYPES[type],
     expiresAtMs: earlierOf(expiresAtMs, collection?.lastEndMs ?? 0),

@@ -25,10 +25,10 @@ import {
   rangeOfKeyRecord,
   recordKeyLength,
   slotOfRecord,
-  spaceRange,
+  namespaceRange,
 } from '../../storage/data/keys.ts';
 import type { DataStore } from '../../storage/data/types.ts';
-import type { Space } from '../../values/value.ts';
+import type { Namespace } from '../../values/value.ts';
 import { SCAN_CURSORS_MAX } from '../limits.ts';
 import {
   isElement,
@@ -134,13 +134,13 @@ export class Scanner {
           if (isElement(record.key) || recordKeyLength(record.key) !== record.key.length) continue;
           last = keyRecordOf(record);
           recordCount++;
-          if (!last.isKeyRecord || last.space !== request.space) continue;
+          if (!last.isKeyRecord || last.namespace !== request.namespace) continue;
           if (request.matches(last.key)) keys.push(last);
           if (++keyCount === request.count) break;
         }
         if (keyCount === request.count) break;
         wanted = Math.min(RECORDS_PER_READ, READ_GROWTH * wanted);
-        const start = skipFrom(tail.key, request.space);
+        const start = skipFrom(tail.key, request.namespace);
         if (start === null) continue;
         reachedSlot = slotOfRecord(start);
         if (reachedSlot > this.#lastSlot)
@@ -202,10 +202,10 @@ export class Scanner {
  * Where the next key of the space can begin, if a read has ended among other records; null if it has ended with such a
  * key. So a page costs one read for each run of those records, however many bytes the run has.
  */
-function skipFrom(stored: Uint8Array, space: Space): Uint8Array | null {
-  const { slot, space: found, kind, version } = decodeRecordKey(stored);
-  if (found < space) return spaceRange(slot, space).start;
-  if (found > space) return slotEnd(slot);
+function skipFrom(stored: Uint8Array, namespace: Namespace): Uint8Array | null {
+  const { slot, namespace: found, kind, version } = decodeRecordKey(stored);
+  if (found < namespace) return namespaceRange(slot, namespace).start;
+  if (found > namespace) return slotEnd(slot);
   return kind === 'key' && version === undefined ? null : rangeOfKeyRecord(stored).end;
 }
 
@@ -230,7 +230,11 @@ export function isWithin(range: ScannedRange, recordKey: Uint8Array): boolean {
 /** True if both ask for the same page. */
 export function isSameRequest(a: ScanRequest, b: ScanRequest): boolean {
   return (
-    a.space === b.space && a.cursor === b.cursor && a.count === b.count && a.type === b.type && a.filter === b.filter
+    a.namespace === b.namespace &&
+    a.cursor === b.cursor &&
+    a.count === b.count &&
+    a.type === b.type &&
+    a.filter === b.filter
   );
 }
 

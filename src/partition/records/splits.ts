@@ -9,7 +9,7 @@
 import { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
 import { type GroupId, type LogIndex, SLOT_COUNT, type Slot } from '../../base/ids.ts';
-import { DATABASE_COUNT, SPACE_COUNT } from '../../values/value.ts';
+import { DATABASE_COUNT, NAMESPACE_COUNT } from '../../values/value.ts';
 import type { PartitionState } from './partition-state.ts';
 
 export interface SlotSpan {
@@ -72,7 +72,7 @@ export function decodeSplit(bytes: Uint8Array): Split {
   const numbers = (): readonly number[] => Array.from({ length: reader.u8() }, () => reader.u64());
   const [keys, expiring] = [numbers(), numbers()];
   reader.expectEnd();
-  if (!(first < at && at <= last) || keys.length !== SPACE_COUNT || expiring.length !== DATABASE_COUNT)
+  if (!(first < at && at <= last) || keys.length !== NAMESPACE_COUNT || expiring.length !== DATABASE_COUNT)
     throw new KahunaError('ENTRY_MALFORMED', `a log entry cannot be read: it splits ${first}-${last} at ${at}`);
   return { first, at, last, group, counts: { keys, expiring } };
 }

@@ -43,7 +43,7 @@ import { readPayload } from '../../values/codec.ts';
 import { endOf, storedPayload } from '../../values/collections/ends.ts';
 import { PackedCollection } from '../../values/collections/packed.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
-import { SPACE_COUNT } from '../../values/value.ts';
+import { NAMESPACE_COUNT } from '../../values/value.ts';
 import { readWhole, type WholeObject, writeWhole } from '../../values/whole.ts';
 import type { KeyName, TransactionId } from './key-locks.ts';
 import { beginMessage, endMessage } from './message-writer.ts';
@@ -338,7 +338,7 @@ export function decodeCalls(bytes: Uint8Array): CallRequest {
   const checks = readChecks(reader);
   const writes = readWrites(reader);
   const calls = list(reader, (): SentCall => {
-    const database = oneOf(reader.u8(), SPACE_COUNT - 1, 'space');
+    const database = oneOf(reader.u8(), NAMESPACE_COUNT - 1, 'space');
     return { database, name: reader.latin1(), argv: list(reader, () => Buffer.from(reader.lengthPrefixed())) };
   });
   reader.expectEnd();
@@ -484,14 +484,14 @@ function writeGroups(writer: ByteWriter, groups: readonly GroupId[]): void {
   for (const group of groups) writer.u32(group);
 }
 
-function writeKey(writer: ByteWriter, { space, key }: KeyName): void {
-  writer.u8(space);
+function writeKey(writer: ByteWriter, { namespace, key }: KeyName): void {
+  writer.u8(namespace);
   writer.latin1(key);
 }
 
 function readKey(reader: ByteReader): KeyName {
-  const space = oneOf(reader.u8(), SPACE_COUNT - 1, 'space');
-  return { space, key: reader.latin1() };
+  const namespace = oneOf(reader.u8(), NAMESPACE_COUNT - 1, 'space');
+  return { namespace, key: reader.latin1() };
 }
 
 function writeWrites(writer: ByteWriter, writes: readonly KeyWrite[]): void {
@@ -564,8 +564,8 @@ function writeChecks(writer: ByteWriter, checks: readonly KeyCheck[]): void {
 
 function readChecks(reader: ByteReader): readonly KeyCheck[] {
   return list(reader, () => {
-    const { space, key } = readKey(reader);
-    return { space, key, version: reader.u64() };
+    const { namespace, key } = readKey(reader);
+    return { namespace, key, version: reader.u64() };
   });
 }
 

@@ -6,7 +6,7 @@ import type { GroupId, Term, Timestamp } from '../../base/ids.ts';
 import type { Protocol } from '../../resp/reply.ts';
 import type { PackedCollection } from '../../values/collections/packed.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
-import type { Space } from '../../values/value.ts';
+import type { Namespace } from '../../values/value.ts';
 import type { WholeObject } from '../../values/whole.ts';
 import type { KeyName, LockMode, TransactionId } from './key-locks.ts';
 
@@ -37,7 +37,7 @@ export interface SentCall {
   /** The name of its row. */
   readonly name: string;
   readonly argv: readonly Buffer[];
-  readonly database: Space;
+  readonly database: Namespace;
 }
 
 /** Commands that a partition evaluates for a transaction, on top of what the transaction has written there. */

@@ -488,7 +488,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
 
   /** True if this replica leads and has counted since then. */
   counts(leaving: LeavingKeys): boolean {
-    return this.#leadership.activeLeaderState()?.view.spaces.leaving === leaving;
+    return this.#leadership.activeLeaderState()?.view.namespaces.leaving === leaving;
   }
 
   /** See Tenure.admitTransactions. */

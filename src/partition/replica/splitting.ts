@@ -63,10 +63,12 @@ async function countedBefore(replica: Replica, index: number, at: Slot): Promise
     const state = decodePartitionState(data.state);
     const staying = await countKeys(data.snapshot, state, { first, last: at - 1 });
     const leaving = await countKeys(data.snapshot, state, { first: at, last });
-    for (const [space, count] of state.keyCounts.entries()) {
-      const found = (staying.keys[space] ?? 0) + (leaving.keys[space] ?? 0);
+    for (const [namespace, count] of state.keyCounts.entries()) {
+      const found = (staying.keys[namespace] ?? 0) + (leaving.keys[namespace] ?? 0);
       if (found === count) continue;
-      throw new Error(`this leader stores ${found} keys in space ${space}, not ${count}; the scrub must mend it first`);
+      throw new Error(
+        `this leader stores ${found} keys in space ${namespace}, not ${count}; the scrub must mend it first`,
+      );
     }
     return leaving;
   } finally {

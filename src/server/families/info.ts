@@ -78,9 +78,9 @@ async function countKeys(
 function countKeysSeen({ context, view }: AskingScript): readonly KeyspaceCounts[] {
   if (context.cluster.partitions().length > 1 || view.ephemeral !== undefined) return [];
   return databases.map((database) => {
-    const space = view.spaceOf(database);
-    const { count, averageTtlMs } = view.expiring(space);
-    return { keys: view.keyCount(space), expiring: count, averageTtlMs };
+    const namespace = view.namespaceOf(database);
+    const { count, averageTtlMs } = view.expiring(namespace);
+    return { keys: view.keyCount(namespace), expiring: count, averageTtlMs };
   });
 }
 

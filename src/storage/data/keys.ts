@@ -23,7 +23,7 @@
  * One special version, HISTORY_START, sorts before all others. It holds the moment from which on the record's history
  * is complete, if that is later than the store's own floor (versions.ts).
  *
- * Collections lie apart: each element of a large one is a record in ELEMENT_SPACE, behind all keys of its slot, under
+ * Collections lie apart: each element of a large one is a record in ELEMENT_NAMESPACE, behind all keys of its slot, under
  * the collection's id in place of a user key. So a walk over keys meets no elements, and a collection that is created
  * anew never meets remaining elements of its predecessor. The element without a name comes first and holds the key of
  * the collection.
@@ -55,7 +55,7 @@ export type RecordKind = keyof typeof RECORD_KINDS;
 const SUB_KEY_BYTES: readonly (number | null)[] = [0, 4, null];
 
 /** The space of the elements of collections; no key can be in it. On disk. */
-export const ELEMENT_SPACE = 0x20;
+export const ELEMENT_NAMESPACE = 0x20;
 
 /** Takes the place of the slot in the records of the metadata group, which has no slot. */
 export const METADATA_SLOT = SLOT_COUNT;
@@ -71,7 +71,7 @@ const PAGE_MAX = U32_MAX;
 
 export interface DecodedKey {
   readonly slot: Slot;
-  readonly space: number;
+  readonly namespace: number;
   /** One character per byte (latin1). */
   readonly key: string;
   readonly kind: RecordKind;
@@ -84,9 +84,9 @@ export interface DecodedKey {
 }
 
 /** Record key of a key's main record. `key` has one character per byte (latin1). The caller owns the bytes. */
-export function encodeRecordKey(slot: Slot, space: number, key: string): Uint8Array {
+export function encodeRecordKey(slot: Slot, namespace: number, key: string): Uint8Array {
   const target = Buffer.allocUnsafe(recordKeyBytes(key));
-  writeRecordKey(target, 0, { slot, space, key });
+  writeRecordKey(target, 0, { slot, namespace, key });
   return target;
 }
 
@@ -99,11 +99,11 @@ export function recordKeyBytes(key: string): number {
 export function writeRecordKey(
   target: Buffer,
   start: number,
-  { slot, space, key }: { readonly slot: Slot; readonly space: number; readonly key: string },
+  { slot, namespace, key }: { readonly slot: Slot; readonly namespace: number; readonly key: string },
 ): number {
   target[start] = slot >>> 8;
   target[start + 1] = slot;
-  target[start + 2] = space;
+  target[start + 2] = namespace;
   const zeros = key.indexOf('\0') === -1 ? 0 : 1;
   const at = writeEscaped(target, start + HEADER_BYTES, { text: key, zeros });
   target[at] = RECORD_KINDS.key;
@@ -133,7 +133,7 @@ export function writeElementKey(
 ): number {
   target[start] = slot >>> 8;
   target[start + 1] = slot;
-  target[start + 2] = ELEMENT_SPACE;
+  target[start + 2] = ELEMENT_NAMESPACE;
   const at = writeEscaped(target, start + HEADER_BYTES, { text: id, zeros: 0 });
   target[at] = RECORD_KINDS.element;
   const zeros = storedName.indexOf('\0') === -1 ? 0 : 1;
@@ -163,11 +163,11 @@ function writeEscaped(
 /**
  * Appends the result of `encodeRecordKey` without allocating it: for keys that are written directly into a log entry.
  */
-export function appendRecordKey(writer: ByteWriter, address: { slot: Slot; space: number; key: string }): void {
-  const { slot, space, key } = address;
+export function appendRecordKey(writer: ByteWriter, address: { slot: Slot; namespace: number; key: string }): void {
+  const { slot, namespace, key } = address;
   writer.u8(slot >>> 8);
   writer.u8(slot);
-  writer.u8(space);
+  writer.u8(namespace);
   for (let i = 0; i < key.length; i++) {
     const byte = key.charCodeAt(i);
     writer.u8(byte);
@@ -194,14 +194,14 @@ export function decodeRecordKey(stored: Uint8Array): DecodedKey {
   const recordEnd = recordKeyLength(stored);
   const userEnd = userKeyEnd(stored);
   const kind = KINDS[stored[userEnd + 2] ?? 0] ?? 'key';
-  const space = stored[2] ?? 0;
+  const namespace = stored[2] ?? 0;
   const key = unescape(stored, HEADER_BYTES, userEnd);
-  if (kind === 'element' && (space !== ELEMENT_SPACE || key.includes('\0'))) {
+  if (kind === 'element' && (namespace !== ELEMENT_NAMESPACE || key.includes('\0'))) {
     throw damagedKey(stored, 'it names an element, but no collection');
   }
   return {
     slot: ((stored[0] ?? 0) << 8) | (stored[1] ?? 0),
-    space,
+    namespace,
     key,
     kind,
     page: kind === 'page' ? readU32(stored, userEnd + 3) : 0,
@@ -288,13 +288,13 @@ export function slotRange(first: Slot, last: Slot): RecordRange {
 }
 
 /** All keys in one space of one slot. */
-export function spaceRange(slot: Slot, space: number): RecordRange {
-  return prefixRange(Buffer.from([slot >>> 8, slot, space]));
+export function namespaceRange(slot: Slot, namespace: number): RecordRange {
+  return prefixRange(Buffer.from([slot >>> 8, slot, namespace]));
 }
 
 /** Every record of one user key: the main record and its elements. */
-export function keyRange(slot: Slot, space: number, key: string): RecordRange {
-  const recordKey = encodeRecordKey(slot, space, key);
+export function keyRange(slot: Slot, namespace: number, key: string): RecordRange {
+  const recordKey = encodeRecordKey(slot, namespace, key);
   return prefixRange(recordKey.subarray(0, recordKey.length - 1));
 }
 
@@ -305,7 +305,7 @@ export function allRecords(): RecordRange {
 
 /** All records of a collection's elements, and the one that tells whose it is. */
 export function elementRange(slot: Slot, id: string): RecordRange {
-  return keyRange(slot, ELEMENT_SPACE, id);
+  return keyRange(slot, ELEMENT_NAMESPACE, id);
 }
 
 /** The first possible key after a record and all its versions, at which a scan continues. */

@@ -24,7 +24,7 @@ import { haltKey, type WholeChange, wholeKey, type WholePartition } from '../../
 import type { KeyWrite } from '../../partition/records/transaction-messages.ts';
 import { allKeysTooLong } from '../../resp/errors.ts';
 import { ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
-import { TRANSACTION_SPACE } from '../../values/value.ts';
+import { TRANSACTION_NAMESPACE } from '../../values/value.ts';
 import type { Attempt } from '../attempt.ts';
 import { CallsElsewhere } from '../calls-elsewhere.ts';
 import { declaredKeys, evaluate, type Evaluation, tooManyRounds } from '../evaluate.ts';
@@ -57,14 +57,17 @@ export class AllKeysAttempt {
     this.#participants = participants;
     this.#steps = steps;
     this.#request = request;
-    const view = new AllKeysView(participants, { space: 0, key: '' });
+    const view = new AllKeysView(participants, { namespace: 0, key: '' });
     view.elsewhere = new CallsElsewhere(view, (key) => participants.groupOf(key));
     this.#view = view;
     const deadlineMs = Math.min(request.deadlineMs, participants.clock.monotonicMs() + participants.commandTimeoutMs);
     const attempt = steps.begin(view, { sessionMark: request.mark, sinceMs, deadlineMs, isConfirmed: false });
     this.#attempt = attempt;
     this.#wholes = participants.wholes;
-    this.#locks = this.#wholes.map((partition) => ({ space: TRANSACTION_SPACE, key: haltKey(partition, attempt.id) }));
+    this.#locks = this.#wholes.map((partition) => ({
+      namespace: TRANSACTION_NAMESPACE,
+      key: haltKey(partition, attempt.id),
+    }));
     this.#partitions = new HaltedPartitions(participants, {
       attempt,
       view,
@@ -152,7 +155,11 @@ export class AllKeysAttempt {
 
   #everywhere(changes: readonly WholeChange[]): readonly KeyWrite[] {
     return changes.flatMap((change) =>
-      this.#wholes.map((partition) => ({ space: TRANSACTION_SPACE, key: wholeKey(partition, change), object: null })),
+      this.#wholes.map((partition) => ({
+        namespace: TRANSACTION_NAMESPACE,
+        key: wholeKey(partition, change),
+        object: null,
+      })),
     );
   }
 

@@ -4,58 +4,58 @@
  */
 import { exchanged, UNSWAPPED } from '../../partition/records/databases.ts';
 import type { WholeChange } from '../../partition/records/open-transactions.ts';
-import { DATABASE_COUNT, type Space } from '../../values/value.ts';
+import { DATABASE_COUNT, type Namespace } from '../../values/value.ts';
 
-const NUMBERS = UNSWAPPED.spaces;
+const NUMBERS = UNSWAPPED.namespaces;
 const ALL_FLUSHED = 2 ** DATABASE_COUNT - 1;
 
 /** Immutable, so that a savepoint can keep it. */
 export class ChangedDatabases {
   /** By number. */
-  readonly #spaces: readonly Space[];
+  readonly #namespaces: readonly Namespace[];
   /** One bit for each space. */
   readonly #flushed: number;
 
-  constructor(spaces = NUMBERS, flushed = 0) {
-    this.#spaces = spaces;
+  constructor(namespaces = NUMBERS, flushed = 0) {
+    this.#namespaces = namespaces;
     this.#flushed = flushed;
   }
 
-  spaceOf(number: number): Space {
-    return this.#spaces[number] ?? number;
+  namespaceOf(number: number): Namespace {
+    return this.#namespaces[number] ?? number;
   }
 
-  numberOf(space: Space): number {
-    return space < DATABASE_COUNT ? this.#spaces.indexOf(space) : space;
+  numberOf(namespace: Namespace): number {
+    return namespace < DATABASE_COUNT ? this.#namespaces.indexOf(namespace) : namespace;
   }
 
-  isFlushed(space: Space): boolean {
-    return (this.#flushed & (1 << space)) !== 0;
+  isFlushed(namespace: Namespace): boolean {
+    return (this.#flushed & (1 << namespace)) !== 0;
   }
 
-  afterFlush(what: Space | 'all'): ChangedDatabases {
-    return new ChangedDatabases(this.#spaces, what === 'all' ? ALL_FLUSHED : this.#flushed | (1 << what));
+  afterFlush(what: Namespace | 'all'): ChangedDatabases {
+    return new ChangedDatabases(this.#namespaces, what === 'all' ? ALL_FLUSHED : this.#flushed | (1 << what));
   }
 
   afterSwap(first: number, second: number): ChangedDatabases {
-    return new ChangedDatabases(exchanged(this.#spaces, { first, second }), this.#flushed);
+    return new ChangedDatabases(exchanged(this.#namespaces, { first, second }), this.#flushed);
   }
 
   /** Partitions apply these before the changes of keys. */
   get flushes(): readonly WholeChange[] {
     if (this.#flushed === ALL_FLUSHED) return [{ kind: 'flush', what: 'all' }];
-    return NUMBERS.filter((space) => this.isFlushed(space)).map((what) => ({ kind: 'flush', what }));
+    return NUMBERS.filter((namespace) => this.isFlushed(namespace)).map((what) => ({ kind: 'flush', what }));
   }
 
   /** At most fifteen, with the effect of all swaps. Partitions apply them last. */
   get swaps(): readonly WholeChange[] {
     const swaps: WholeChange[] = [];
-    let spaces = NUMBERS;
+    let namespaces = NUMBERS;
     for (const first of NUMBERS) {
-      const second = spaces.indexOf(this.spaceOf(first));
+      const second = namespaces.indexOf(this.namespaceOf(first));
       if (second === first) continue;
       swaps.push({ kind: 'swap', first, second });
-      spaces = exchanged(spaces, { first, second });
+      namespaces = exchanged(namespaces, { first, second });
     }
     return swaps;
   }

@@ -119,13 +119,13 @@ export class HaltedPartitions {
     return { keys: used.flatMap(({ keys }) => keys), next: used.at(-1)?.next ?? 0n };
   }
 
-  #sharesOf({ space, cursor, count }: ScanRequest): readonly { index: number; cursor: bigint; count: number }[] {
+  #sharesOf({ namespace, cursor, count }: ScanRequest): readonly { index: number; cursor: bigint; count: number }[] {
     const shares = [];
     let left = count;
     for (const [index, lastSlot] of this.#lastSlots.entries()) {
       if (left <= 0) break;
       if (lastSlot < slotOfCursor(cursor)) continue;
-      const keyCount = this.#options.view.listings.censuses[index]?.[space]?.keyCount ?? 0;
+      const keyCount = this.#options.view.listings.censuses[index]?.[namespace]?.keyCount ?? 0;
       shares.push({ index, cursor, count: keyCount === 0 ? 0 : left });
       left -= keyCount;
     }
@@ -145,7 +145,7 @@ export class HaltedPartitions {
         encodeList({ ...request, id: this.#options.attempt.id, cursor, count }),
       );
       this.#count(page.keys.reduce((sum, key) => sum + key.length + LISTED_KEY_BYTES, 0));
-      this.#options.view.listings.note(request.space, page.keys);
+      this.#options.view.listings.note(request.namespace, page.keys);
       pages.push(page.keys);
       cursor = page.next;
       left -= count;
@@ -171,7 +171,7 @@ export class HaltedPartitions {
     const names = keys.slice(0, answer?.fetched.objects.length);
     if (answer === null || !attempt.take(group, names, answer.fetched)) throw new HaltLost();
     this.#lastSlots[index] = answer.lastSlot;
-    view.listings.censuses[index] = answer.spaces;
+    view.listings.censuses[index] = answer.namespaces;
     this.#count(names.reduce((sum, { key }) => sum + key.length + FETCHED_KEY_BYTES, view.bytesOf(names)));
     return answer.page;
   }

@@ -1,8 +1,8 @@
 /** The keys that an attempt has listed in the halted partitions. The lists stay valid for all evaluations of the attempt. */
 import type { ScanPage, ScanRequest } from '../../commands/view.ts';
-import type { SpaceCensus } from '../../partition/records/halt-codec.ts';
+import type { NamespaceCensus } from '../../partition/records/halt-codec.ts';
 import type { KeyName } from '../../partition/records/key-locks.ts';
-import type { Space } from '../../values/value.ts';
+import type { Namespace } from '../../values/value.ts';
 import { KeyMap } from '../key-map.ts';
 import { NotListed } from './ends.ts';
 import { type OwnChanges, type Position, Walk } from './walk.ts';
@@ -11,7 +11,7 @@ const NOTHING: ScanPage = { keys: [], next: 0n };
 
 export class Listings {
   /** By partition, in order of their slots, and then by space. */
-  readonly censuses: (readonly SpaceCensus[])[] = [];
+  readonly censuses: (readonly NamespaceCensus[])[] = [];
   /** By space: the keys that were listed, each once. */
   readonly #listed: string[][] = [];
   /** The index of each among them. */
@@ -21,21 +21,21 @@ export class Listings {
   /** Where the cursors of SCAN go on, by the name of the request. */
   readonly #positions = new Map<string, Position>();
 
-  keyCount(space: Space): number {
-    return this.censuses.reduce((sum, spaces) => sum + (spaces[space]?.keyCount ?? 0), 0);
+  keyCount(namespace: Namespace): number {
+    return this.censuses.reduce((sum, namespaces) => sum + (namespaces[namespace]?.keyCount ?? 0), 0);
   }
 
   /** True if a partition has listed the key: it exists. */
-  has(space: Space, key: string): boolean {
-    return this.#indices.get(space, key) !== undefined;
+  has(namespace: Namespace, key: string): boolean {
+    return this.#indices.get(namespace, key) !== undefined;
   }
 
   /** The other keys of its space that were listed, from the one after it; none if the key was not listed itself. */
-  *following({ space, key }: KeyName): Generator<KeyName, void> {
-    const index = this.#indices.get(space, key);
+  *following({ namespace, key }: KeyName): Generator<KeyName, void> {
+    const index = this.#indices.get(namespace, key);
     if (index === undefined) return;
-    const listed = this.#listed[space] ?? [];
-    for (let i = 1; i < listed.length; i++) yield { space, key: listed[(index + i) % listed.length] ?? key };
+    const listed = this.#listed[namespace] ?? [];
+    for (let i = 1; i < listed.length; i++) yield { namespace, key: listed[(index + i) % listed.length] ?? key };
   }
 
   /** All stored keys that match. Throws NotListed. */
@@ -66,21 +66,21 @@ export class Listings {
     const name = nameOf(request, isFlushed);
     const known = this.#positions.get(name);
     if (known !== undefined) return known;
-    const { cursor, space } = request;
-    const walk = new Walk(cursor, this.censuses[0]?.[space]?.storedAs ?? space);
+    const { cursor, namespace } = request;
+    const walk = new Walk(cursor, this.censuses[0]?.[namespace]?.storedAs ?? namespace);
     if (isFlushed) walk.add(NOTHING);
     this.#positions.set(name, walk.start);
     return walk.start;
   }
 
   /** A partition has listed these keys. */
-  note(space: Space, keys: readonly string[]): void {
-    const listed = this.#listed[space] ?? [];
-    this.#listed[space] = listed;
-    for (const key of keys) if (!this.has(space, key)) this.#indices.set(space, key, listed.push(key) - 1);
+  note(namespace: Namespace, keys: readonly string[]): void {
+    const listed = this.#listed[namespace] ?? [];
+    this.#listed[namespace] = listed;
+    for (const key of keys) if (!this.has(namespace, key)) this.#indices.set(namespace, key, listed.push(key) - 1);
   }
 }
 
-function nameOf({ space, cursor, type = -1, filter }: ScanRequest, isFlushed: boolean): string {
-  return `${space} ${cursor} ${type} ${Number(isFlushed)} ${filter}`;
+function nameOf({ namespace, cursor, type = -1, filter }: ScanRequest, isFlushed: boolean): string {
+  return `${namespace} ${cursor} ${type} ${Number(isFlushed)} ${filter}`;
 }

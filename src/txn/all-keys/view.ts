@@ -10,7 +10,7 @@ import { cursorAtSlot } from '../../partition/records/scanner.ts';
 import type { KeyWrite } from '../../partition/records/transaction-messages.ts';
 import type { Protocol } from '../../resp/reply.ts';
 import { typeOf } from '../../values/codec.ts';
-import { type Space, type Value, VALUE_TYPES } from '../../values/value.ts';
+import { type Namespace, type Value, VALUE_TYPES } from '../../values/value.ts';
 import type { Written } from '../elsewhere.ts';
 import { NotFetched, TransactionView } from '../transaction-view.ts';
 import { ChangedDatabases } from './databases.ts';
@@ -55,7 +55,9 @@ export class AllKeysView extends TransactionView {
   override writes(): readonly KeyWrite[] {
     return super
       .writes()
-      .filter(({ space, object, forgetsPast = false }) => object !== null || forgetsPast || !this.isFlushed(space));
+      .filter(
+        ({ namespace, object, forgetsPast = false }) => object !== null || forgetsPast || !this.isFlushed(namespace),
+      );
   }
 
   override savepoint(): Savepoint {
@@ -71,79 +73,80 @@ export class AllKeysView extends TransactionView {
   // -------------------------------------------------------------------------------------------------------------
   // Single keys
 
-  override put(space: Space, key: string, value: Value, expiresAtMs: number, forgetsPast = false): void {
-    super.put(space, key, value, expiresAtMs, forgetsPast);
-    this.#setKeysOf(space).push(key);
+  override put(namespace: Namespace, key: string, value: Value, expiresAtMs: number, forgetsPast = false): void {
+    super.put(namespace, key, value, expiresAtMs, forgetsPast);
+    this.#setKeysOf(namespace).push(key);
   }
 
   override changed(name: KeyName, written: Written): void {
     super.changed(name, written);
-    if (written.object !== null) this.#setKeysOf(name.space).push(name.key);
+    if (written.object !== null) this.#setKeysOf(name.namespace).push(name.key);
   }
 
   /** A key that was listed is deleted without fetching its value. */
-  override remove(space: Space, key: string): boolean {
-    const isKnown = this.writtenAt(space, key) !== null || this.isFlushed(space) || this.has({ space, key });
-    if (isKnown || !this.listings.has(space, key)) return super.remove(space, key);
-    this.changed({ space, key }, DELETED);
+  override remove(namespace: Namespace, key: string): boolean {
+    const isKnown =
+      this.writtenAt(namespace, key) !== null || this.isFlushed(namespace) || this.has({ namespace, key });
+    if (isKnown || !this.listings.has(namespace, key)) return super.remove(namespace, key);
+    this.changed({ namespace, key }, DELETED);
     return true;
   }
 
-  override holdsHead(space: Space, key: string): boolean {
-    return (!this.isFlushed(space) || this.writtenAt(space, key) !== null) && super.holdsHead(space, key);
+  override holdsHead(namespace: Namespace, key: string): boolean {
+    return (!this.isFlushed(namespace) || this.writtenAt(namespace, key) !== null) && super.holdsHead(namespace, key);
   }
 
-  #setKeysOf(space: Space): string[] {
-    const keys = this.#setKeys[space] ?? [];
-    this.#setKeys[space] = keys;
+  #setKeysOf(namespace: Namespace): string[] {
+    const keys = this.#setKeys[namespace] ?? [];
+    this.#setKeys[namespace] = keys;
     return keys;
   }
 
   // -------------------------------------------------------------------------------------------------------------
   // Reading all keys
 
-  override keyCount(space: Space): number {
-    const isFlushed = this.isFlushed(space);
-    let count = isFlushed ? 0 : this.listings.keyCount(space);
+  override keyCount(namespace: Namespace): number {
+    const isFlushed = this.isFlushed(namespace);
+    let count = isFlushed ? 0 : this.listings.keyCount(namespace);
     const unknown: KeyName[] = [];
-    for (const { key, written, fetched } of this.changedKeys(space)) {
+    for (const { key, written, fetched } of this.changedKeys(namespace)) {
       if (written?.object !== null) count++;
       if (isFlushed) continue;
       if (fetched !== null) count -= Number(fetched.object !== null);
-      else if (this.listings.has(space, key)) count--;
-      else if (unknown.length < ASKED_KEYS_MAX) unknown.push({ space, key });
+      else if (this.listings.has(namespace, key)) count--;
+      else if (unknown.length < ASKED_KEYS_MAX) unknown.push({ namespace, key });
     }
     if (unknown.length > 0) throw new NotFetched(...unknown);
     return count;
   }
 
   override scan(request: ScanRequest): ScanPage {
-    const { space, cursor, count, matches, type } = request;
-    const isFlushed = this.isFlushed(space);
+    const { namespace, cursor, count, matches, type } = request;
+    const isFlushed = this.isFlushed(namespace);
     const isShown = (key: string): boolean | undefined => {
-      const object = this.writtenAt(space, key)?.object;
+      const object = this.writtenAt(namespace, key)?.object;
       if (object === undefined) return undefined;
       return object !== null && (type === undefined || VALUE_TYPES[typeOf(object.value)] === type);
     };
     if (cursor !== 0n || count !== Number.POSITIVE_INFINITY) {
-      return this.listings.page(request, { setKeys: this.#setKeysOf(space), matches, isShown }, isFlushed);
+      return this.listings.page(request, { setKeys: this.#setKeysOf(namespace), matches, isShown }, isFlushed);
     }
     const keys = isFlushed ? [] : this.listings.all(request).filter((key) => isShown(key) === undefined);
-    for (const { key } of this.changedKeys(space)) if (isShown(key) === true && matches(key)) keys.push(key);
+    for (const { key } of this.changedKeys(namespace)) if (isShown(key) === true && matches(key)) keys.push(key);
     return { keys, next: 0n };
   }
 
   /** The first call begins at a random place. Later ones go on from there, so that they share the stretches of a walk. */
-  override randomKey(space: Space): string | undefined {
-    let cursor = this.#randomCursors[space] ?? cursorAtSlot(this.#draw() % SLOT_COUNT);
+  override randomKey(namespace: Namespace): string | undefined {
+    let cursor = this.#randomCursors[namespace] ?? cursorAtSlot(this.#draw() % SLOT_COUNT);
     const found = new Set<string>();
     for (let ends = 0; ends < 2 && found.size < RANDOM_PAGE_KEYS; ) {
-      const page = this.scan({ space, cursor, count: RANDOM_PAGE_KEYS, matches: () => true, filter: '*' });
+      const page = this.scan({ namespace, cursor, count: RANDOM_PAGE_KEYS, matches: () => true, filter: '*' });
       for (const key of page.keys) found.add(key);
       cursor = page.next;
       if (cursor === 0n) ends++;
     }
-    this.#randomCursors[space] = cursor;
+    this.#randomCursors[namespace] = cursor;
     return [...found][this.#draw() % Math.max(1, found.size)];
   }
 
@@ -156,10 +159,10 @@ export class AllKeysView extends TransactionView {
   // -------------------------------------------------------------------------------------------------------------
   // Databases
 
-  override flush(what: Space | 'all'): void {
+  override flush(what: Namespace | 'all'): void {
     this.databases = this.databases.afterFlush(what);
-    for (const { space, key, written } of this.changedKeys(what)) {
-      if (written?.object !== null) this.changed({ space, key }, DELETED);
+    for (const { namespace, key, written } of this.changedKeys(what)) {
+      if (written?.object !== null) this.changed({ namespace, key }, DELETED);
     }
   }
 
@@ -167,15 +170,15 @@ export class AllKeysView extends TransactionView {
     this.databases = this.databases.afterSwap(first, second);
   }
 
-  override spaceOf(database: number): Space {
-    return this.databases.spaceOf(database);
+  override namespaceOf(database: number): Namespace {
+    return this.databases.namespaceOf(database);
   }
 
-  override databaseOf(space: Space): number {
-    return this.databases.numberOf(space);
+  override databaseOf(namespace: Namespace): number {
+    return this.databases.numberOf(namespace);
   }
 
-  protected override isFlushed(space: Space): boolean {
-    return this.databases.isFlushed(space);
+  protected override isFlushed(namespace: Namespace): boolean {
+    return this.databases.isFlushed(namespace);
   }
 }

@@ -17,7 +17,7 @@ import { slotOfKey } from '../../base/slots.ts';
 import type { ScanPage } from '../../commands/view.ts';
 import { recordKeyOf } from '../../partition/records/record-reader.ts';
 import { cursorAfter, FROM_SLOT_START, placeOfCursor, slotOfCursor } from '../../partition/records/scanner.ts';
-import type { Space } from '../../values/value.ts';
+import type { Namespace } from '../../values/value.ts';
 
 const STRETCH_GROWTH = 4;
 /** Stretches grow to this number of keys. */
@@ -43,7 +43,7 @@ export interface OwnChanges {
 
 export class Walk {
   readonly start: Position;
-  readonly #storedAs: Space;
+  readonly #storedAs: Namespace;
   readonly #firstCursor: bigint;
   /** Places of the keys that the partitions have listed, in order. */
   readonly #stored: string[] = [];
@@ -55,7 +55,7 @@ export class Walk {
   #takenCount = 0;
 
   /** `storedAs`: the space in the records of the keys. */
-  constructor(cursor: bigint, storedAs: Space) {
+  constructor(cursor: bigint, storedAs: Namespace) {
     this.#storedAs = storedAs;
     this.#firstCursor = cursor;
     this.start = { walk: this, after: startOf(Math.min(SLOT_COUNT, slotOfCursor(cursor))), stretch: 0 };

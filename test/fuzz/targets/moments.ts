@@ -21,10 +21,10 @@ import type { FuzzTarget } from '../target.ts';
 import { codecTarget } from './round-trip.ts';
 
 const keys = [
-  { space: 0, key: 'k' },
-  { space: 16, key: 'other' },
+  { namespace: 0, key: 'k' },
+  { namespace: 16, key: 'other' },
 ];
-const page = { at: 1, space: 0, type: 0, count: 10, cursor: 0n };
+const page = { at: 1, namespace: 0, type: 0, count: 10, cursor: 0n };
 const object = { value: 'value', expiresAtMs: 0, version: 5 };
 
 const codecs: readonly FuzzTarget[] = [

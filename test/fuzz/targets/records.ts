@@ -49,14 +49,14 @@ const KEY = encodeRecordKey(5, 0, 'a\0key');
 const NOTHING = new Uint8Array(0);
 
 function keyAgain(input: Buffer): Uint8Array {
-  const { slot, space, key, kind, page, element, version } = decodeRecordKey(input);
+  const { slot, namespace, key, kind, page, element, version } = decodeRecordKey(input);
   if (kind === 'element') {
     const recordKey = encodeElementKey(slot, key, element);
     return version === undefined ? recordKey : encodeVersionKey(recordKey, version);
   }
-  const own = encodeRecordKey(slot, space, key);
+  const own = encodeRecordKey(slot, namespace, key);
   const appended = new ByteWriter(16);
-  appendRecordKey(appended, { slot, space, key });
+  appendRecordKey(appended, { slot, namespace, key });
   assert.deepEqual([...appended.finish()], [...own]);
   const recordKey = kind === 'page' ? encodePageKey(own, page) : own;
   assert.equal(recordKeyLength(input), recordKey.length);

@@ -45,7 +45,7 @@ import { codecTarget } from './round-trip.ts';
 
 const id = { node: 2, epoch: 9, counter: 4 };
 const other = { ...id, counter: 5 };
-const key = { space: 0, key: 'k' };
+const key = { namespace: 0, key: 'k' };
 const object: WholeObject = { value: 'value', expiresAtMs: 0 };
 const lock = {
   id,
@@ -54,7 +54,7 @@ const lock = {
   leaseMs: 1_000,
   keys: [
     { ...key, mode: 'write' as const },
-    { space: 16, key: 'other', mode: 'read' as const },
+    { namespace: 16, key: 'other', mode: 'read' as const },
   ],
 };
 /** An intent as a leader of the first term would find it, before any write. */
@@ -66,13 +66,13 @@ const intent = {
   checks: [{ ...key, version: 1 }],
   writes: [
     { ...key, object },
-    { space: 0, key: 'j', object: null },
+    { namespace: 0, key: 'j', object: null },
   ],
 };
 const blind = { ...intent, id: other, term: 0, checks: [] };
 /** Empties a database; and a similar, invalid write. */
-const flush = { ...blind, writes: [{ space: 18, key: '{1}*3', object: null }] };
-const nonsense = { ...blind, writes: [{ space: 18, key: '{1}*16', object }] };
+const flush = { ...blind, writes: [{ namespace: 18, key: '{1}*3', object: null }] };
+const nonsense = { ...blind, writes: [{ namespace: 18, key: '{1}*16', object }] };
 const waiting: AwaitRequest = {
   id,
   takes: true,
@@ -83,9 +83,9 @@ const waiting: AwaitRequest = {
 };
 const commit = { timestampMin: 0, participants: [2, 3], settled: [other], intent: blind };
 
-const everything = { space: 18, key: '{1}*h2.9.4', mode: 'write' as const, version: 0 };
+const everything = { namespace: 18, key: '{1}*h2.9.4', mode: 'write' as const, version: 0 };
 const fetching = { id, keys: lock.keys, neededCount: 1, bytes: 100 };
-const listing = { id, space: 0, cursor: 0n, count: 10, filter: 'k*' };
+const listing = { id, namespace: 0, cursor: 0n, count: 10, filter: 'k*' };
 
 function wholeBytes(one: WholeObject): Uint8Array {
   const writer = new ByteWriter(64);
@@ -213,7 +213,7 @@ const messages: readonly FuzzTarget[] = [
       encodeHalted(null),
       encodeHalted({
         lastSlot: 99,
-        spaces: Array.from({ length: 18 }, (_, storedAs) => ({ storedAs, keyCount: 1 })),
+        namespaces: Array.from({ length: 18 }, (_, storedAs) => ({ storedAs, keyCount: 1 })),
         fetched: { isGranted: true, term: 3, closed: 2, settled: 1, nowMs: 4, wallMs: 1, objects: [] },
         page: { keys: ['k'], next: 5n },
       }),

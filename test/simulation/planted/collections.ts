@@ -57,8 +57,8 @@ function overlooksChanges(): Undo {
       };
     }),
     method(EvaluationView.prototype, 'isUnchanged', (isUnchanged) => {
-      return function (this: EvaluationView, space, key, version) {
-        return isLong || isUnchanged.call(this, space, key, version);
+      return function (this: EvaluationView, namespace, key, version) {
+        return isLong || isUnchanged.call(this, namespace, key, version);
       };
     }),
   );

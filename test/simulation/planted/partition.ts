@@ -15,7 +15,7 @@ import { RequestLedger } from '../../../src/partition/records/request-ledger.ts'
 import { Applier } from '../../../src/partition/replica/applier.ts';
 import { Replica } from '../../../src/partition/replica/replica.ts';
 import { RaftCore } from '../../../src/raft/core.ts';
-import { SPACE_COUNT } from '../../../src/values/value.ts';
+import { NAMESPACE_COUNT } from '../../../src/values/value.ts';
 import { aimed, counting, type PlantedBug, sleeping, stale } from './bug.ts';
 import { all, getter, method, type Undo } from './patch.ts';
 
@@ -59,7 +59,7 @@ function keepsResidents(): Undo {
     method(ResidentTable.prototype, 'clear', (clear) => {
       return function (this: ResidentTable) {
         const keys: ResidentKey[] = [];
-        for (let space = 0; space < SPACE_COUNT; space++) keys.push(...this.keysOf(space));
+        for (let namespace = 0; namespace < NAMESPACE_COUNT; namespace++) keys.push(...this.keysOf(namespace));
         if (isEnding && replica !== null) kept.set(replica, keys);
         clear.call(this);
       };
@@ -69,7 +69,7 @@ function keepsResidents(): Undo {
         reset.call(this, state);
         for (const old of (replica === null ? undefined : kept.get(replica)) ?? []) {
           const { value, expiresAtMs, version } = old;
-          Object.assign(this.residents.add(old.space, old.key), { value, expiresAtMs, version });
+          Object.assign(this.residents.add(old.namespace, old.key), { value, expiresAtMs, version });
         }
       };
     }),

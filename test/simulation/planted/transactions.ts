@@ -3,7 +3,7 @@ import { timestampFromMs } from '../../../src/base/hlc.ts';
 import { Args } from '../../../src/commands/args.ts';
 import { EvaluationView } from '../../../src/partition/evaluate/evaluation-view.ts';
 import { checkSpec, prepareSpec, resolveSpec, statusSpec } from '../../../src/partition/evaluate/steps/participant.ts';
-import { Spaces } from '../../../src/partition/evaluate/spaces.ts';
+import { Namespaces } from '../../../src/partition/evaluate/namespaces.ts';
 import { callSpec } from '../../../src/partition/evaluate/steps/transaction-calls.ts';
 import { TransactionParts } from '../../../src/partition/evaluate/transaction-parts.ts';
 import { LeaderState } from '../../../src/partition/leader/leader-state.ts';
@@ -18,7 +18,7 @@ import {
 } from '../../../src/partition/records/transaction-codec.ts';
 import { ClosedTimestamps } from '../../../src/txn/closed-timestamps.ts';
 import { TransactionView } from '../../../src/txn/transaction-view.ts';
-import { TRANSACTION_SPACE } from '../../../src/values/value.ts';
+import { TRANSACTION_NAMESPACE } from '../../../src/values/value.ts';
 import { aimed, type PlantedBug } from './bug.ts';
 import { all, getter, method } from './patch.ts';
 
@@ -116,8 +116,8 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   {
     name: 'a new leader has forgotten that databases were swapped',
     plant: () =>
-      method(Spaces.prototype, 'reset', (reset) => {
-        return function (this: Spaces, state) {
+      method(Namespaces.prototype, 'reset', (reset) => {
+        return function (this: Namespaces, state) {
           reset.call(this, { ...state, databases: UNSWAPPED });
         };
       }),
@@ -176,8 +176,8 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     name: 'an anchor does not look for what it has decided',
     plant: () =>
       method(EvaluationView.prototype, 'peek', (peek) => {
-        return function (this: EvaluationView, space, key) {
-          return space === TRANSACTION_SPACE ? undefined : peek.call(this, space, key);
+        return function (this: EvaluationView, namespace, key) {
+          return namespace === TRANSACTION_NAMESPACE ? undefined : peek.call(this, namespace, key);
         };
       }),
     options: aimed({ ...across, faults: losses, faultGapMs: 400 }),

@@ -25,7 +25,7 @@ import {
   prefixRange,
   recordKeyLength,
   slotRange,
-  spaceRange,
+  namespaceRange,
   versionOf,
   versionRange,
 } from '../../../src/storage/data/keys.ts';
@@ -35,10 +35,10 @@ const userKey = fc
   .array(fc.oneof(fc.constantFrom(0, 1, 2, 254, 255), fc.integer({ min: 0, max: 255 })), { maxLength: 8 })
   .map((bytes) => String.fromCharCode(...bytes));
 const slot = fc.integer({ min: 0, max: METADATA_SLOT });
-const space = fc.integer({ min: 0, max: 255 });
+const namespace = fc.integer({ min: 0, max: 255 });
 const page = fc.integer({ min: 0, max: 0xffff_ffff });
 const timestamp = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER });
-const address = fc.tuple(slot, space, userKey);
+const address = fc.tuple(slot, namespace, userKey);
 
 describe('data store: keys', () => {
   it('keep these bytes for ever', () => {
@@ -62,7 +62,7 @@ describe('data store: keys', () => {
     fc.assert(
       fc.property(address, page, timestamp, ([s, n, k], p, t) => {
         const record = encodeRecordKey(s, n, k);
-        const parts = { slot: s, space: n, key: k, page: 0, element: '', version: undefined };
+        const parts = { slot: s, namespace: n, key: k, page: 0, element: '', version: undefined };
         assert.deepEqual(decodeRecordKey(record), { ...parts, kind: 'key' });
         const pageKey = encodePageKey(record, p);
         assert.deepEqual(decodeRecordKey(pageKey), { ...parts, kind: 'page', page: p });
@@ -85,7 +85,7 @@ describe('data store: keys', () => {
       fc.property(element, element, address, timestamp, (a, b, [s, n, k], t) => {
         const [x, y] = [encodeElementKey(...a), encodeElementKey(...b)];
         const [slotOfA, id, name] = a;
-        const parts = { slot: slotOfA, space: 0x20, key: id, kind: 'element', page: 0, element: name };
+        const parts = { slot: slotOfA, namespace: 0x20, key: id, kind: 'element', page: 0, element: name };
         assert.deepEqual(decodeRecordKey(x), { ...parts, version: undefined });
         assert.deepEqual(decodeRecordKey(encodeVersionKey(x, t)), { ...parts, version: t });
         assert.equal(recordKeyLength(encodeVersionKey(x, t)), x.length);
@@ -132,7 +132,7 @@ describe('data store: keys', () => {
     fc.assert(
       fc.property(address, ([s, n, k]) => {
         const writer = new ByteWriter(0);
-        appendRecordKey(writer, { slot: s, space: n, key: k });
+        appendRecordKey(writer, { slot: s, namespace: n, key: k });
         assert.equal(hex(writer.finish()), hex(encodeRecordKey(s, n, k)));
       }),
     );
@@ -147,7 +147,7 @@ describe('data store: keys', () => {
         for (const stored of [record, encodePageKey(record, p), encodeVersionKey(record, t)]) {
           assert.equal(isWithin(stored, slotRange(s, METADATA_SLOT)), b[0] >= s);
           assert.equal(isWithin(stored, slotRange(0, s)), b[0] <= s);
-          assert.equal(isWithin(stored, spaceRange(s, n)), b[0] === s && b[1] === n);
+          assert.equal(isWithin(stored, namespaceRange(s, n)), b[0] === s && b[1] === n);
           assert.equal(isWithin(stored, keyRange(s, n, k)), isSame);
           assert.equal(isWithin(stored, allRecords()), true);
         }
@@ -175,7 +175,7 @@ describe('data store: keys', () => {
       fc.property(fc.uint8Array({ maxLength: 24 }), (bytes) => {
         try {
           const decoded = decodeRecordKey(bytes);
-          const record = encodeRecordKey(decoded.slot, decoded.space, decoded.key);
+          const record = encodeRecordKey(decoded.slot, decoded.namespace, decoded.key);
           const key = decoded.kind === 'page' ? encodePageKey(record, decoded.page) : record;
           assert.equal(hex(decoded.version === undefined ? key : encodeVersionKey(key, decoded.version)), hex(bytes));
         } catch (error) {
@@ -192,11 +192,11 @@ describe('data store: keys', () => {
 });
 
 function compareAddresses(a: readonly [number, number, string], b: readonly [number, number, string]): number {
-  const [slotA, spaceA, keyA] = a;
-  const [slotB, spaceB, keyB] = b;
+  const [slotA, namespaceA, keyA] = a;
+  const [slotB, namespaceB, keyB] = b;
   return (
     Math.sign(slotA - slotB) ||
-    Math.sign(spaceA - spaceB) ||
+    Math.sign(namespaceA - namespaceB) ||
     Math.sign(Buffer.compare(Buffer.from(keyA, 'latin1'), Buffer.from(keyB, 'latin1')))
   );
 }

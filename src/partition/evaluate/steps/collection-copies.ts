@@ -40,10 +40,12 @@ function begin(view: EvaluationView, { id, term, check }: CopyRequest): Transact
   // The copy may be for the transaction that has halted the partition: it has an id of its own.
   if (halter === null) parts.passStopper();
   else view.nowMs = halter.haltedAtMs;
-  const [{ space, key, version } = check] = located(view, [check]);
-  if ((term !== 0 && term !== parts.term) || !view.isUnchanged(space, key, version)) return null;
-  const shared = copiesIn(parts.locks).find((one) => one.key === key && one.space === space && one.version === version);
-  const copy = shared ?? { space, key, version, collection: copied(view, space, key), nowMs: view.nowMs };
+  const [{ namespace, key, version } = check] = located(view, [check]);
+  if ((term !== 0 && term !== parts.term) || !view.isUnchanged(namespace, key, version)) return null;
+  const shared = copiesIn(parts.locks).find(
+    (one) => one.key === key && one.namespace === namespace && one.version === version,
+  );
+  const copy = shared ?? { namespace, key, version, collection: copied(view, namespace, key), nowMs: view.nowMs };
   const others = new Set(copiesIn(parts.locks).map(({ collection }) => collection));
   others.delete(copy.collection);
   let elementCount = copy.collection.count;
@@ -54,8 +56,8 @@ function begin(view: EvaluationView, { id, term, check }: CopyRequest): Transact
   return part;
 }
 
-function copied(view: EvaluationView, space: number, key: string): LargeCollection {
-  if (view.find(space, key)?.value instanceof LargeCollection) return view.allElements(space, key).copy();
+function copied(view: EvaluationView, namespace: number, key: string): LargeCollection {
+  if (view.find(namespace, key)?.value instanceof LargeCollection) return view.allElements(namespace, key).copy();
   throw new ReplyError(stepMalformed('it asks for elements of what is no large collection'));
 }
 

@@ -52,9 +52,9 @@ function partOf(view: EvaluationView, { id, name, place, elements }: DraftReques
   for (const { draft } of locks.parts) bytes += draft?.collection.bytes ?? 0;
   if (bytes > DRAFTS_BYTES_MAX) return null;
   const { type, state } = elements;
-  const [{ space, key } = name] = located(view, [name]);
+  const [{ namespace, key } = name] = located(view, [name]);
   const collection = new LargeCollection(type, { id: '', seed: view.random.u32(), count: 0, bytes: 0, state });
   const part = present ?? locks.open(id, 0);
-  part.draft = { space, key, collection, isComplete: false };
+  part.draft = { namespace, key, collection, isComplete: false };
   return part;
 }

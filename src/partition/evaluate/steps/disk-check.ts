@@ -19,11 +19,11 @@ export function mustFitOnDisk(view: EvaluationView, writes: readonly KeyWrite[],
 }
 
 /** False if the write deletes the key, shrinks it, or only changes its expiry. */
-function addsData(view: EvaluationView, { space, key, object, elements, isDrafted }: KeyWrite): boolean {
+function addsData(view: EvaluationView, { namespace, key, object, elements, isDrafted }: KeyWrite): boolean {
   if (object === null) return false;
   if (isDrafted === true) return true;
   if (elements !== undefined) return [...elements.values()].some((payload) => payload !== undefined);
-  const present = view.peek(space, key);
+  const present = view.peek(namespace, key);
   if (present === undefined) return true;
   const growth = wholeSize(object) - wholeSize(present);
   return growth > 0 || (growth === 0 && object.expiresAtMs === present.expiresAtMs);

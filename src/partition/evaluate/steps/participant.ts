@@ -3,7 +3,7 @@
  * describes the whole protocol). Like other commands they are routed, repeated exactly once at the next leader,
  * replicated and recovered.
  *
- * Prepared parts and decisions are records of TRANSACTION_SPACE, put and removed like any key. They lie at the
+ * Prepared parts and decisions are records of TRANSACTION_NAMESPACE, put and removed like any key. They lie at the
  * beginning of the partition's range, so that a new leader finds them with one short scan (open-transactions.ts).
  *
  * Coordinators name databases by their number. Each name is translated to a space at once, and records contain spaces.
@@ -24,7 +24,7 @@ import type { DataCommand } from '../../../commands/define.ts';
 import { takeSteps } from '../../../commands/steps.ts';
 import type { Reply } from '../../../resp/reply.ts';
 import { byteLength, isStringValue, stringFromBytes, toBytes } from '../../../values/string.ts';
-import { TRANSACTION_SPACE } from '../../../values/value.ts';
+import { TRANSACTION_NAMESPACE } from '../../../values/value.ts';
 import type { WholeObject } from '../../../values/whole.ts';
 import { ABORT_KEPT_MS, LOCK_LEASE_MAX_MS, PREPARING_LEASE_MS } from '../../limits.ts';
 import { UNSWAPPED } from '../../records/databases.ts';
@@ -131,7 +131,9 @@ export const checkSpec = spec('%TXCHECK', 'readonly', decodeChecks, (view, { ter
   // A prepared flush may have been acknowledged, and it locks no single keys.
   view.parts.passStopper();
   if (term !== 0 && term !== view.parts.term) return 0;
-  const unchanged = everyOf(located(view, checks), ({ space, key, version }) => view.isUnchanged(space, key, version));
+  const unchanged = everyOf(located(view, checks), ({ namespace, key, version }) =>
+    view.isUnchanged(namespace, key, version),
+  );
   return takeSteps(view, asNumber(unchanged));
 });
 
@@ -173,7 +175,7 @@ function* prepare(view: EvaluationView, named: Intent, payload: Uint8Array): InS
   if (part === null || !(yield* takeAll(parts, part, intent))) return REFUSED;
   parts.own = part;
   // The record is the message, unless a swap has changed the meaning of the numbers in it.
-  const record = view.spaces.databases === UNSWAPPED ? payload : encodeIntent(intent);
+  const record = view.namespaces.databases === UNSWAPPED ? payload : encodeIntent(intent);
   putNew(view, preparedKey(parts, intent.id), record);
   parts.prepare(part, intent);
   return encodeOutcome({ isDone: true, timestamp: view.timestamp });
@@ -229,7 +231,7 @@ function* resolve(
       view.changes.isDecided = true;
       yield* apply(view, part.intent.writes);
     }
-    view.remove(TRANSACTION_SPACE, preparedKey(parts, id));
+    view.remove(TRANSACTION_NAMESPACE, preparedKey(parts, id));
   }
   parts.close(part);
   return 1;
@@ -281,19 +283,19 @@ function* fetch(view: EvaluationView, keys: readonly KeyName[], isConfirmed: boo
   const size = new AnswerSize(view);
   const objects: (Omit<FetchedObject, 'object'> & WholeObject)[] = [];
   const isStepDue = everyFew();
-  for (const [i, { space, key }] of keys.entries()) {
+  for (const [i, { namespace, key }] of keys.entries()) {
     if (isStepDue()) yield;
-    const found = view.find(space, key);
+    const found = view.find(namespace, key);
     if (found === undefined) continue;
     const { version, expiresAtMs, value } = found;
     size.add(isStringValue(value) ? byteLength(value) : 0);
     objects[i] = { version, expiresAtMs, value };
   }
   const writer = beginFetched(headOf(view, true), keys.length);
-  keys.forEach(({ space, key }, i) => {
+  keys.forEach(({ namespace, key }, i) => {
     const found = objects[i];
-    if (found === undefined) writeFetched(writer, view.absentSince(space, key), null);
-    else writeFetched(writer, found.version, found, view.spaces.namedAt(space));
+    if (found === undefined) writeFetched(writer, view.absentSince(namespace, key), null);
+    else writeFetched(writer, found.version, found, view.namespaces.namedAt(namespace));
   });
   view.isUnconfirmed = !isConfirmed;
   return endFetched(writer, view.parts.closedTimestamp);
@@ -322,7 +324,7 @@ function* admit(view: EvaluationView, intent: Intent, bytes: number): InSteps<Tr
   parts.own = part ?? null;
   const isHalting = part !== undefined && part === locks.halter;
   const isUnchanged = (check: KeyCheck): boolean =>
-    isWhole(check) ? isHalting : view.isUnchanged(check.space, check.key, check.version);
+    isWhole(check) ? isHalting : view.isUnchanged(check.namespace, check.key, check.version);
   const isRight =
     (term === 0 || term === parts.term) &&
     (part !== undefined || parts.obstacleOfNew() === null) &&
@@ -341,7 +343,7 @@ function* loadAll(view: EvaluationView, names: readonly KeyName[]): InSteps<void
   const isStepDue = everyFew();
   for (const name of names) {
     if (isStepDue()) yield;
-    if (!isWhole(name)) view.load(name.space, name.key);
+    if (!isWhole(name)) view.load(name.namespace, name.key);
   }
 }
 
@@ -372,13 +374,13 @@ function* takeAll(parts: TransactionParts, part: TransactionPart, { checks, writ
 
 /** Adds a transaction record without reading the key first: no other record can have this name. */
 function putNew(view: EvaluationView, name: string, record: Uint8Array, expiresAtMs = 0): void {
-  view.stored.knownAbsent(TRANSACTION_SPACE, name);
-  view.put(TRANSACTION_SPACE, name, stringFromBytes(record), expiresAtMs);
+  view.stored.knownAbsent(TRANSACTION_NAMESPACE, name);
+  view.put(TRANSACTION_NAMESPACE, name, stringFromBytes(record), expiresAtMs);
 }
 
 function decisionOf(view: EvaluationView, id: TransactionId): { readonly timestamp: number } | null {
   if (!view.parts.mayBeDecided(id)) return null;
-  const record = view.peek(TRANSACTION_SPACE, decisionKey(view.parts, id))?.value;
+  const record = view.peek(TRANSACTION_NAMESPACE, decisionKey(view.parts, id))?.value;
   if (record === undefined) return null;
   assert(isStringValue(record), 'a decision is kept as bytes');
   return decodeDecision(toBytes(record));
@@ -386,6 +388,6 @@ function decisionOf(view: EvaluationView, id: TransactionId): { readonly timesta
 
 function forget(view: EvaluationView, id: TransactionId): void {
   const { parts } = view;
-  view.remove(TRANSACTION_SPACE, decisionKey(parts, id));
+  view.remove(TRANSACTION_NAMESPACE, decisionKey(parts, id));
   parts.decisions.delete(transactionName(id));
 }

@@ -44,7 +44,7 @@ function* steps(view: EvaluationView, request: CallRequest): InSteps<Reply> {
   const keys = located(view, checks);
   const isCurrent =
     (term === 0 || term === parts.term) &&
-    (yield* everyOf(keys, ({ space, key, version }) => view.isUnchanged(space, key, version)));
+    (yield* everyOf(keys, ({ namespace, key, version }) => view.isUnchanged(namespace, key, version)));
   if (!isCurrent) return CHANGED;
   mustBeWritable(writes);
   const start = view.savepoint();
@@ -88,7 +88,7 @@ function* replyOf(view: EvaluationView, { name, argv, database }: SentCall): InS
   const savepoint = view.savepoint();
   view.countsLookups = command.countsLookups;
   try {
-    return command.run(view, new Args().reset(argv, view.spaceOf(database)));
+    return command.run(view, new Args().reset(argv, view.namespaceOf(database)));
   } catch (thrown) {
     try {
       if (thrown instanceof Unfinished) return yield* thrown.steps;
@@ -102,15 +102,15 @@ function* replyOf(view: EvaluationView, { name, argv, database }: SentCall): InS
 }
 
 /** The key with all that it holds. */
-function present(view: EvaluationView, { space, key }: KeyName): KeyWrite {
-  const found = view.find(space, key);
-  if (found === undefined) return { space, key, object: null };
+function present(view: EvaluationView, { namespace, key }: KeyName): KeyWrite {
+  const found = view.find(namespace, key);
+  if (found === undefined) return { namespace, key, object: null };
   const { value, expiresAtMs } = found;
   return {
-    space,
+    namespace,
     key,
     object: {
-      value: whole(value instanceof LargeCollection ? view.allElements(space, key) : value, view.nowMs),
+      value: whole(value instanceof LargeCollection ? view.allElements(namespace, key) : value, view.nowMs),
       expiresAtMs,
     },
   };
@@ -118,12 +118,12 @@ function present(view: EvaluationView, { space, key }: KeyName): KeyWrite {
 
 /** The key as the transaction leaves it. */
 function written({ resident, before, elements }: ChangedKey): KeyWrite {
-  const { space, key, value, expiresAtMs } = resident;
-  if (value === undefined) return { space, key, object: null };
+  const { namespace, key, value, expiresAtMs } = resident;
+  if (value === undefined) return { namespace, key, object: null };
   if (!(value instanceof LargeCollection) || value !== before)
-    return { space, key, object: { value: whole(value), expiresAtMs } };
+    return { namespace, key, object: { value: whole(value), expiresAtMs } };
   const changed = new Map([...elements].map((name) => [name, value.find(name) ?? undefined]));
-  return { space, key, object: { value, expiresAtMs }, elements: changed };
+  return { namespace, key, object: { value, expiresAtMs }, elements: changed };
 }
 
 /** Without elements that have ended by `nowMs`. */
@@ -132,5 +132,5 @@ function whole(value: Value, nowMs = 0): Value {
 }
 
 function named<T extends KeyName>(view: EvaluationView, name: T): T {
-  return { ...name, space: view.databaseOf(name.space) };
+  return { ...name, namespace: view.databaseOf(name.namespace) };
 }

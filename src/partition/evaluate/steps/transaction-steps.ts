@@ -11,7 +11,7 @@ import { stepMalformed, tryAgain } from '../../../resp/errors.ts';
 import { type Reply, ReplyError } from '../../../resp/reply.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
 import { PackedCollection } from '../../../values/collections/packed.ts';
-import { TRANSACTION_SPACE } from '../../../values/value.ts';
+import { TRANSACTION_NAMESPACE } from '../../../values/value.ts';
 import type { WholeObject } from '../../../values/whole.ts';
 import { UNSWAPPED } from '../../records/databases.ts';
 import type { KeyName } from '../../records/key-locks.ts';
@@ -80,16 +80,16 @@ export function* everyOf<T>(items: readonly T[], holds: (item: T) => boolean): I
 /** Translates database numbers to spaces. Throws KeyElsewhere if a key has left the partition. */
 export function located<T extends KeyName>(view: EvaluationView, names: readonly T[]): readonly T[] {
   view.parts.mustBeHere(names);
-  if (view.spaces.databases === UNSWAPPED) return names;
-  return names.map((name) => ({ ...name, space: view.spaceOf(name.space) }));
+  if (view.namespaces.databases === UNSWAPPED) return names;
+  return names.map((name) => ({ ...name, namespace: view.namespaceOf(name.namespace) }));
 }
 
 /** Clients' transactions write to the space of transaction records only to change databases as a whole. */
 export function mustBeWritable(writes: readonly KeyWrite[]): void {
   let isPastFlushes = false;
-  for (const { space, key, object, elements, isDrafted = false } of writes) {
-    const change = space === TRANSACTION_SPACE ? wholeChangeOf(key) : null;
-    if (space === TRANSACTION_SPACE && (object !== null || change === null))
+  for (const { namespace, key, object, elements, isDrafted = false } of writes) {
+    const change = namespace === TRANSACTION_NAMESPACE ? wholeChangeOf(key) : null;
+    if (namespace === TRANSACTION_NAMESPACE && (object !== null || change === null))
       throw new ReplyError(stepMalformed('it writes what is no key'));
     if (change?.kind !== 'flush') isPastFlushes = true;
     else if (isPastFlushes) throw new ReplyError(stepMalformed('a flush follows another change'));
@@ -100,21 +100,21 @@ export function mustBeWritable(writes: readonly KeyWrite[]): void {
 
 export function* apply(view: EvaluationView, writes: readonly KeyWrite[]): InSteps<void> {
   const isStepDue = everyFew();
-  for (const { space, key, object, elements, isDrafted, forgetsPast = false } of applyFlushes(view, writes)) {
+  for (const { namespace, key, object, elements, isDrafted, forgetsPast = false } of applyFlushes(view, writes)) {
     if (isStepDue()) yield;
-    if (space === TRANSACTION_SPACE)
+    if (namespace === TRANSACTION_NAMESPACE)
       applySwap(view, mustExist(wholeChangeOf(key), 'what is written there was looked at'));
     else if (elements !== undefined)
-      yield* applyElements(view, { space, key }, mustExist(object, 'the head comes along'), elements);
+      yield* applyElements(view, { namespace, key }, mustExist(object, 'the head comes along'), elements);
     else if (object !== null && isDrafted === true)
-      view.store(space, key, draftFor(view, { space, key }), object.expiresAtMs, forgetsPast);
+      view.store(namespace, key, draftFor(view, { namespace, key }), object.expiresAtMs, forgetsPast);
     else if (object !== null && object.value instanceof PackedCollection && object.value.count > PUT_AT_ONCE_MAX)
-      yield* putElements(view, { space, key }, { ...object, value: object.value, forgetsPast });
-    else if (object !== null) view.store(space, key, object.value, object.expiresAtMs, forgetsPast);
+      yield* putElements(view, { namespace, key }, { ...object, value: object.value, forgetsPast });
+    else if (object !== null) view.store(namespace, key, object.value, object.expiresAtMs, forgetsPast);
     else {
       // The key was set in a way that forgets its past, and then deleted.
-      if (forgetsPast) view.put(space, key, '', 0, forgetsPast);
-      view.erase(space, key);
+      if (forgetsPast) view.put(namespace, key, '', 0, forgetsPast);
+      view.erase(namespace, key);
     }
   }
 }
@@ -123,16 +123,16 @@ export function* apply(view: EvaluationView, writes: readonly KeyWrite[]): InSte
  * The collection that the transaction has sent for the key before (collection-drafts.ts). Throws ReplyError if this leader
  * does not have it.
  */
-function draftFor({ parts }: EvaluationView, { space, key }: KeyName): LargeCollection {
+function draftFor({ parts }: EvaluationView, { namespace, key }: KeyName): LargeCollection {
   const draft = parts.own?.draft ?? null;
-  if (draft?.space === space && draft.key === key && draft.collection.id !== '') return draft.collection;
+  if (draft?.namespace === namespace && draft.key === key && draft.collection.id !== '') return draft.collection;
   throw new ReplyError(tryAgain('the elements of a collection were lost with a leader'));
 }
 
 /** The key gets a collection with so many elements that they are added in steps. */
 function* putElements(
   view: EvaluationView,
-  { space, key }: KeyName,
+  { namespace, key }: KeyName,
   {
     value,
     expiresAtMs,
@@ -141,30 +141,30 @@ function* putElements(
 ): InSteps<void> {
   const { type, state } = value;
   const collection = new LargeCollection(type, { id: '', seed: view.random.u32(), count: 0, bytes: 0, state });
-  view.store(space, key, collection, expiresAtMs, forgetsPast);
+  view.store(namespace, key, collection, expiresAtMs, forgetsPast);
   const isStepDue = everyFew();
   for (const [name, payload] of value.entries()) {
     if (isStepDue()) yield;
-    view.setElement(space, key, name, payload);
+    view.setElement(namespace, key, name, payload);
   }
 }
 
 /** The key, which has not changed since the transaction has read it, keeps its collection. */
 function* applyElements(
   view: EvaluationView,
-  { space, key }: KeyName,
+  { namespace, key }: KeyName,
   { value: head, expiresAtMs }: WholeObject,
   elements: ElementChanges,
 ): InSteps<void> {
-  if (!(view.newest(space, key).value instanceof LargeCollection && head instanceof LargeCollection))
+  if (!(view.newest(namespace, key).value instanceof LargeCollection && head instanceof LargeCollection))
     throw new ReplyError(stepMalformed('it changes elements of what is no large collection'));
-  const collection = view.setElementState(space, key, head.state);
+  const collection = view.setElementState(namespace, key, head.state);
   const isStepDue = everyFew();
   for (const [name, payload] of elements) {
     if (isStepDue()) yield;
-    view.setElement(space, key, name, payload);
+    view.setElement(namespace, key, name, payload);
   }
-  view.store(space, key, collection, expiresAtMs);
+  view.store(namespace, key, collection, expiresAtMs);
 }
 
 function applySwap(view: EvaluationView, change: WholeChange): void {

@@ -13,7 +13,7 @@
 import { findLock, isHeld } from '../../../commands/lock-tokens.ts';
 import { hasNews } from '../../../commands/streams/reading.ts';
 import { isCollection } from '../../../values/codec.ts';
-import { LOCK_SPACE } from '../../../values/value.ts';
+import { LOCK_NAMESPACE } from '../../../values/value.ts';
 import { TURN_LEASE_MS } from '../../limits.ts';
 import type { KeyName, TransactionId } from '../../records/key-locks.ts';
 import { decodeAwait, decodeKeys } from '../../records/transaction-codec.ts';
@@ -36,7 +36,7 @@ export const awaitSpec = spec('%TXAWAIT', ['readonly', 'blocking'], decodeAwait,
   for (const [at, key] of keys.entries()) {
     const readyMs = readyAt(view, key, request);
     if (readyMs > view.nowMs) nextMs = Math.min(nextMs, readyMs);
-    else if (!takes || claim(view, id, key)) return [at, view.version(key.space, key.key)];
+    else if (!takes || claim(view, id, key)) return [at, view.version(key.namespace, key.key)];
     // The end of the other request's turn wakes this one, also if the key does not change.
     else isTaken = true;
   }
@@ -46,22 +46,22 @@ export const awaitSpec = spec('%TXAWAIT', ['readonly', 'blocking'], decodeAwait,
 /** Answers with the position of the first key that exists, or -1. */
 export const findSpec = spec('%TXFIND', 'readonly', decodeKeys, (view, keys) => {
   view.parts.passStopper();
-  return located(view, keys).findIndex(({ space, key }) => view.peek(space, key) !== undefined);
+  return located(view, keys).findIndex(({ namespace, key }) => view.peek(namespace, key) !== undefined);
 });
 
 /** Partition time from which the key has something, if nobody changes it. */
 function readyAt(
   view: EvaluationView,
-  { space, key, version }: KeyCheck,
+  { namespace, key, version }: KeyCheck,
   { type, group }: Pick<AwaitRequest, 'type' | 'group'>,
 ): number {
-  if (space === LOCK_SPACE) {
+  if (namespace === LOCK_NAMESPACE) {
     const lock = findLock(view, key);
     return lock !== undefined && isHeld(view, key, lock) ? lock.expiresAtMs : 0;
   }
-  if (group !== '') return hasNews(view, { space, key }, group) ? 0 : Number.POSITIVE_INFINITY;
-  if (view.isUnchanged(space, key, version)) return Number.POSITIVE_INFINITY;
-  const value = view.peek(space, key)?.value;
+  if (group !== '') return hasNews(view, { namespace, key }, group) ? 0 : Number.POSITIVE_INFINITY;
+  if (view.isUnchanged(namespace, key, version)) return Number.POSITIVE_INFINITY;
+  const value = view.peek(namespace, key)?.value;
   const isAwaited = type === null || (value !== undefined && isCollection(value) && value.type === type);
   return isAwaited ? 0 : Number.POSITIVE_INFINITY;
 }

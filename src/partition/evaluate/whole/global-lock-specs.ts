@@ -17,7 +17,7 @@ import { takeSteps } from '../../../commands/steps.ts';
 import type { ScanPage } from '../../../commands/view.ts';
 import type { Reply } from '../../../resp/reply.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
-import { TRANSACTION_SPACE } from '../../../values/value.ts';
+import { TRANSACTION_NAMESPACE } from '../../../values/value.ts';
 import { wholeSize } from '../../../values/whole.ts';
 import { decodeFetch, decodeId, decodeList, encodeHalted, type FetchRequest } from '../../records/halt-codec.ts';
 import type { TransactionId } from '../../records/key-locks.ts';
@@ -42,9 +42,11 @@ export const fetchSpec = spec('%TXFETCH', 'readonly', decodeFetch, (view, reques
 );
 
 /** Answers with a page of keys, as SCAN does. */
-export const listSpec = spec('%TXLIST', 'readonly', decodeList, (view, { id, space, ...request }) => {
+export const listSpec = spec('%TXLIST', 'readonly', decodeList, (view, { id, namespace, ...request }) => {
   if (!enter(view, id)) return LOST;
-  return answer(view, { page: view.scan({ ...request, space: view.spaceOf(space), matches: globOf(request.filter) }) });
+  return answer(view, {
+    page: view.scan({ ...request, namespace: view.namespaceOf(namespace), matches: globOf(request.filter) }),
+  });
 });
 
 /** Answers once it is certain that the partition is still halted, and that all which the transaction has seen has committed. */
@@ -73,16 +75,16 @@ function* fetch(view: EvaluationView, { keys, neededCount, bytes: bytesMax }: Fe
   const objects: FetchedObject[] = [];
   const isStepDue = everyFew();
   let bytes = 0;
-  for (const { space, key } of located(view, keys)) {
+  for (const { namespace, key } of located(view, keys)) {
     if (objects.length >= neededCount && bytes >= bytesMax) break;
     if (isStepDue()) yield;
-    const found = view.find(space, key);
+    const found = view.find(namespace, key);
     if (found === undefined) {
-      objects.push({ version: view.absentSince(space, key), object: null });
+      objects.push({ version: view.absentSince(namespace, key), object: null });
       continue;
     }
     const object = { value: found.value, expiresAtMs: found.expiresAtMs };
-    objects.push({ version: found.version, object, namedAt: view.spaces.namedAt(space) });
+    objects.push({ version: found.version, object, namedAt: view.namespaces.namedAt(namespace) });
     // It goes without its elements.
     if (found.value instanceof LargeCollection) continue;
     bytes += wholeSize(object);
@@ -96,10 +98,10 @@ function answer(
   { objects = [], page = NO_PAGE }: { readonly objects?: readonly FetchedObject[]; readonly page?: ScanPage },
 ): Buffer {
   const { parts, settledTimestamp: settled, nowMs, wallMs } = view;
-  const spaces = Array.from({ length: TRANSACTION_SPACE }, (_, number) => {
-    const storedAs = view.spaceOf(number);
-    return { storedAs, keyCount: view.spaces.keyCount(storedAs) };
+  const namespaces = Array.from({ length: TRANSACTION_NAMESPACE }, (_, number) => {
+    const storedAs = view.namespaceOf(number);
+    return { storedAs, keyCount: view.namespaces.keyCount(storedAs) };
   });
   const fetched = { isGranted: true, term: parts.term, closed: parts.closedTimestamp, settled, nowMs, wallMs, objects };
-  return encodeHalted({ lastSlot: parts.lastSlot, spaces, fetched, page });
+  return encodeHalted({ lastSlot: parts.lastSlot, namespaces, fetched, page });
 }

@@ -32,7 +32,7 @@ import { HistoryGone } from '../../../storage/data/versions.ts';
 import { type DecodedKey, decodeKeyRecord } from '../../../values/codec.ts';
 import { hasEnded } from '../../../values/collections/ends.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
-import { DATABASE_COUNT, SEQUENCE_SPACE, type Space } from '../../../values/value.ts';
+import { DATABASE_COUNT, SEQUENCE_NAMESPACE, type Namespace } from '../../../values/value.ts';
 import {
   type ChangeCursor,
   type ChangeRequest,
@@ -44,7 +44,7 @@ import { type Change, encodeChange } from './changes.ts';
 import { elementOf, headOf, isInBackup, pieceOf } from './contents.ts';
 import type { BackupPage } from './cursor.ts';
 import { type Content, type EntryName, encodeContent, writeEntry } from './entries.ts';
-import { type BackupSource, mustServe, spacesAt } from './walk.ts';
+import { type BackupSource, mustServe, namespacesAt } from './walk.ts';
 import { flushedBefore, flushesOf } from '../partition-state.ts';
 import { keysEnd, pageIn, pagesIdOf, recordKeyOf, slotEnd, slotStart } from '../record-reader.ts';
 
@@ -75,7 +75,7 @@ const NO_REST: Rest = { headAt: 0, runEnd: 0, partAt: 0, part: '' };
 export async function readChangePage(source: BackupSource, request: ChangeRequest): Promise<BackupPage> {
   mustServe(source, { at: request.after, cursor: request.cursor });
   const walk = new ChangeWalk(source, request);
-  walk.spaces();
+  walk.namespaces();
   const next = await walk.keys(request.cursor);
   return { next: next.slot > METADATA_SLOT ? null : encodeChangeCursor(next), entries: walk.entries.finish() };
 }
@@ -88,29 +88,29 @@ class ChangeWalk {
   readonly #source: BackupSource;
   readonly #interval: Interval;
   /** The space that each database had at the start of the interval, and after each swap within it. */
-  readonly #numberings: readonly { readonly since: Timestamp; readonly spaces: readonly Space[] }[];
+  readonly #numberings: readonly { readonly since: Timestamp; readonly namespaces: readonly Namespace[] }[];
 
   constructor(source: BackupSource, { after, upTo }: Interval) {
     this.#source = source;
     this.#interval = { after, upTo };
     const { databases } = source.state;
     const swaps = databases.swaps.map(({ timestamp }) => timestamp).filter((at) => at > after && at <= upTo);
-    this.#numberings = [after, ...swaps].map((since) => ({ since, spaces: spacesAt(databases, since) }));
+    this.#numberings = [after, ...swaps].map((since) => ({ since, namespaces: namespacesAt(databases, since) }));
   }
 
   /** Adds the flushes and swaps. Each page has them, because the next one may come from the other part of a split. */
-  spaces(): void {
+  namespaces(): void {
     const { state, slots } = this.#source;
     const { after, upTo } = this.#interval;
     const lastSlot = slots.last;
-    for (let space = 0; space < DATABASE_COUNT; space++) {
-      const name = { slot: slots.first, space, key: '', part: '' };
-      const { from, moments } = flushesOf(state, space);
+    for (let namespace = 0; namespace < DATABASE_COUNT; namespace++) {
+      const name = { slot: slots.first, namespace, key: '', part: '' };
+      const { from, moments } = flushesOf(state, namespace);
       if (after < from) throw new HistoryGone(after, from);
       for (const timestamp of moments)
         if (timestamp > after && timestamp <= upTo) this.#add(name, { kind: 'flush', timestamp, lastSlot });
-      for (const { since: timestamp, spaces } of this.#numberings.slice(1))
-        this.#add(name, { kind: 'swap', timestamp, lastSlot, database: spaces.indexOf(space) });
+      for (const { since: timestamp, namespaces } of this.#numberings.slice(1))
+        this.#add(name, { kind: 'swap', timestamp, lastSlot, database: namespaces.indexOf(namespace) });
     }
   }
 
@@ -121,19 +121,19 @@ class ChangeWalk {
     const scan = new VersionScan(snapshot, { start: startOf(cursor), end: keysEnd(slots.last) }, this.#walked);
     try {
       for (let recordKey = await scan.nextRecord(); recordKey !== null; recordKey = await scan.nextRecord()) {
-        const { slot, space, key, kind } = decodeRecordKey(recordKey);
-        if (space > SEQUENCE_SPACE) {
+        const { slot, namespace, key, kind } = decodeRecordKey(recordKey);
+        if (namespace > SEQUENCE_NAMESPACE) {
           if (this.#isFull) return changeCursorAt(slot + 1);
           scan.skipTo(slotEnd(slot));
           continue;
         }
-        const name = { slot, space, key, part: '' };
+        const name = { slot, namespace, key, part: '' };
         const { after } = cursor;
-        const isResumed = slot === cursor.slot && space === after?.space && key === after.key;
+        const isResumed = slot === cursor.slot && namespace === after?.namespace && key === after.key;
         const from = isResumed ? { ...cursor, part: after.part } : fresh;
         const rest = kind === 'key' && isInBackup(name) ? await this.#key(scan, name, from) : NO_REST;
-        if (rest !== NO_REST || this.#isFull) return { ...rest, slot, after: { space, key, part: rest.part } };
-        if (kind !== 'key') scan.skipTo(keyRange(slot, space, key).end);
+        if (rest !== NO_REST || this.#isFull) return { ...rest, slot, after: { namespace, key, part: rest.part } };
+        if (kind !== 'key') scan.skipTo(keyRange(slot, namespace, key).end);
       }
       return changeCursorAt(slots.last + 1);
     } finally {
@@ -156,7 +156,7 @@ class ChangeWalk {
       const { timestamp, decoded } = version;
       const older = await scan.versionAt(timestamp - 1);
       const before = older === null ? null : opened(older);
-      const isBegun = before === null || !this.#isOneRun(name.space, { before, version });
+      const isBegun = before === null || !this.#isOneRun(name.namespace, { before, version });
       const isOldest = before === null || before.timestamp <= after;
       this.#addHead(name, version, isBegun);
       if (runEnd === 0) runEnd = timestamp;
@@ -172,12 +172,15 @@ class ChangeWalk {
     }
   }
 
-  #isOneRun(space: Space, { before, version }: { readonly before: Version; readonly version: Version }): boolean {
+  #isOneRun(
+    namespace: Namespace,
+    { before, version }: { readonly before: Version; readonly version: Version },
+  ): boolean {
     if (before.decoded === null || version.decoded === null) return false;
     const place = placeOf(version.decoded);
     if (place === null || place !== placeOf(before.decoded)) return false;
     // `spaces` has made sure that the flushes of the interval are known.
-    const isFlushed = before.timestamp <= (flushedBefore(this.#source.state, space, version.timestamp) ?? 0);
+    const isFlushed = before.timestamp <= (flushedBefore(this.#source.state, namespace, version.timestamp) ?? 0);
     return !isFlushed && !hasEnded(before.decoded.expiresAtMs, msOfTimestamp(version.timestamp));
   }
 
@@ -187,8 +190,9 @@ class ChangeWalk {
       this.#add(name, { kind: decoded === null ? 'entry' : 'sequence', timestamp, begun, body: payload ?? GONE });
       return;
     }
-    const number = this.#numberings.findLast(({ since }) => since <= timestamp)?.spaces.indexOf(name.space) ?? -1;
-    const head = headOf(decoded, number === -1 ? name.space : number, this.#source.wallAheadMs);
+    const number =
+      this.#numberings.findLast(({ since }) => since <= timestamp)?.namespaces.indexOf(name.namespace) ?? -1;
+    const head = headOf(decoded, number === -1 ? name.namespace : number, this.#source.wallAheadMs);
     this.#add(name, { kind: 'entry', timestamp, begun, body: encodeContent(head, this.#content) });
   }
 
@@ -225,8 +229,8 @@ class ChangeWalk {
     return elementOf(value.nameOf(part), payload, this.#source.wallAheadMs);
   }
 
-  #add({ slot, space, key, part }: EntryName, change: Change): void {
-    writeEntry(this.entries, { slot, space, key, part, body: encodeChange(change, this.#change) });
+  #add({ slot, namespace, key, part }: EntryName, change: Change): void {
+    writeEntry(this.entries, { slot, namespace, key, part, body: encodeChange(change, this.#change) });
   }
 }
 
@@ -246,10 +250,10 @@ function isLeftOver(part: string, { value, firstPage, pageCount }: DecodedKey): 
 }
 
 /** The records of the parts that are still to be read. */
-function partsFrom({ slot, space, key }: EntryName, decoded: DecodedKey, { part, partAt }: Rest): RecordRange {
+function partsFrom({ slot, namespace, key }: EntryName, decoded: DecodedKey, { part, partAt }: Rest): RecordRange {
   const id = placeOf(decoded) ?? '';
-  const head = recordKeyOf(slot, space, key);
-  const { end } = id === '' ? keyRange(slot, space, key) : elementRange(slot, id);
+  const head = recordKeyOf(slot, namespace, key);
+  const { end } = id === '' ? keyRange(slot, namespace, key) : elementRange(slot, id);
   // Under an id, the element without a name only says whose the others are.
   if (part === '') return { start: afterRecord(id === '' ? head : encodeElementKey(slot, id, '')), end };
   const recordKey = id === '' ? encodePageKey(head, u32At(part, 0)) : encodeElementKey(slot, id, part);
@@ -258,5 +262,5 @@ function partsFrom({ slot, space, key }: EntryName, decoded: DecodedKey, { part,
 
 function startOf({ slot, after, headAt }: ChangeCursor): Uint8Array {
   if (after === null) return slotStart(slot);
-  return headAt === 0 ? keyRange(slot, after.space, after.key).end : recordKeyOf(slot, after.space, after.key);
+  return headAt === 0 ? keyRange(slot, after.namespace, after.key).end : recordKeyOf(slot, after.namespace, after.key);
 }

@@ -24,12 +24,12 @@ export interface KeyChange {
 }
 
 /** Concerns the space in its name, in the slots from that of its name to `lastSlot`. */
-export type SpaceChange = { readonly timestamp: Timestamp; readonly lastSlot: Slot } & (
+export type NamespaceChange = { readonly timestamp: Timestamp; readonly lastSlot: Slot } & (
   | { readonly kind: 'flush' }
   | { readonly kind: 'swap'; readonly database: number }
 );
 
-export type Change = KeyChange | SpaceChange;
+export type Change = KeyChange | NamespaceChange;
 
 const KINDS = { entry: 1, sequence: 2, flush: 3, swap: 4 } as const;
 

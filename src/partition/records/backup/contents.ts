@@ -11,8 +11,8 @@ import { elementPayload } from '../record-reader.ts';
 /** The metadata besides scripts that a backup takes. Members and holds belong to one cluster. */
 const SHARED_TEXTS = /^(users|functions)(\/|$)/;
 
-export function isInBackup({ slot, space, key }: EntryName): boolean {
-  return slot !== METADATA_SLOT || space === 0 || SHARED_TEXTS.test(key);
+export function isInBackup({ slot, namespace, key }: EntryName): boolean {
+  return slot !== METADATA_SLOT || namespace === 0 || SHARED_TEXTS.test(key);
 }
 
 /** A record without its value stands for a long string. */

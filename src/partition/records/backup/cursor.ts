@@ -13,7 +13,7 @@ import { KahunaError } from '../../../base/errors.ts';
 import type { Slot, Timestamp } from '../../../base/ids.ts';
 import { METADATA_SLOT } from '../../../storage/data/keys.ts';
 import { asBuffer } from '../../../values/string.ts';
-import { SEQUENCE_SPACE } from '../../../values/value.ts';
+import { SEQUENCE_NAMESPACE } from '../../../values/value.ts';
 import type { EntryName } from './entries.ts';
 
 export interface BackupCursor {
@@ -37,7 +37,7 @@ export function encodeCursor({ slot, after }: BackupCursor): Buffer {
   const writer = new ByteWriter();
   writer.u16(slot);
   if (after !== null) {
-    writer.u8(after.space);
+    writer.u8(after.namespace);
     writer.latin1(after.key);
     writer.latin1(after.part);
   }
@@ -48,9 +48,9 @@ export function encodeCursor({ slot, after }: BackupCursor): Buffer {
 export function decodeCursor(bytes: Uint8Array): BackupCursor {
   const reader = new ByteReader(bytes);
   const slot = reader.u16();
-  const after = reader.remaining === 0 ? null : { space: reader.u8(), key: reader.latin1(), part: reader.latin1() };
+  const after = reader.remaining === 0 ? null : { namespace: reader.u8(), key: reader.latin1(), part: reader.latin1() };
   reader.expectEnd();
-  if (slot > METADATA_SLOT || (after?.space ?? 0) > SEQUENCE_SPACE)
+  if (slot > METADATA_SLOT || (after?.namespace ?? 0) > SEQUENCE_NAMESPACE)
     throw new KahunaError('REQUEST_MALFORMED', 'a cursor points behind all keys');
   return { slot, after };
 }

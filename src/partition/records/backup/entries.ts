@@ -10,13 +10,13 @@ import { ByteReader, ByteWriter } from '../../../base/bytes.ts';
 import { KahunaError } from '../../../base/errors.ts';
 import type { Slot } from '../../../base/ids.ts';
 import type { CollectionType } from '../../../values/collections/types.ts';
-import { type Space, VALUE_TYPES, type Value } from '../../../values/value.ts';
+import { type Namespace, VALUE_TYPES, type Value } from '../../../values/value.ts';
 import { readWhole, writeWhole } from '../../../values/whole.ts';
 
 export interface EntryName {
   readonly slot: Slot;
   /** As stored: after SWAPDB it is not the number of the database. */
-  readonly space: Space;
+  readonly namespace: Namespace;
   readonly key: string;
   /** Empty for the head of a key. */
   readonly part: string;
@@ -43,16 +43,16 @@ const KINDS = { whole: 1, string: 2, collection: 3, piece: 4, element: 5 } as co
 const COLLECTIONS: readonly CollectionType[] = ['list', 'set', 'zset', 'hash', 'stream'];
 
 export function compareNames(a: EntryName, b: EntryName): number {
-  return a.slot - b.slot || a.space - b.space || compareTexts(a.key, b.key) || compareTexts(a.part, b.part);
+  return a.slot - b.slot || a.namespace - b.namespace || compareTexts(a.key, b.key) || compareTexts(a.part, b.part);
 }
 
 function compareTexts(a: string, b: string): number {
   return a === b ? 0 : a < b ? -1 : 1;
 }
 
-export function writeEntry(writer: ByteWriter, { slot, space, key, part, body }: Entry): void {
+export function writeEntry(writer: ByteWriter, { slot, namespace, key, part, body }: Entry): void {
   writer.u16(slot);
-  writer.u8(space);
+  writer.u8(namespace);
   writer.latin1(key);
   writer.latin1(part);
   writer.lengthPrefixed(body);
@@ -64,7 +64,7 @@ export function* entriesIn(bytes: Uint8Array): Generator<Entry, void> {
   while (reader.remaining > 0) {
     yield {
       slot: reader.u16(),
-      space: reader.u8(),
+      namespace: reader.u8(),
       key: reader.latin1(),
       part: reader.latin1(),
       body: reader.lengthPrefixed(),

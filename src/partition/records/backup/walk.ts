@@ -21,11 +21,11 @@ import { HistoryGone, PastScan } from '../../../storage/data/versions.ts';
 import { assembleValue, type DecodedKey, decodeKeyRecord } from '../../../values/codec.ts';
 import { hasEnded } from '../../../values/collections/ends.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
-import { DATABASE_COUNT, SEQUENCE_SPACE, type Space, type Value } from '../../../values/value.ts';
+import { DATABASE_COUNT, SEQUENCE_NAMESPACE, type Namespace, type Value } from '../../../values/value.ts';
 import { elementOf, headOf, isInBackup, pieceOf } from './contents.ts';
 import { type BackupCursor, type BackupPage, type BackupRequest, encodeCursor } from './cursor.ts';
 import { type Content, type EntryName, encodeContent, writeEntry } from './entries.ts';
-import { type Databases, spaceAt } from '../databases.ts';
+import { type Databases, namespaceAt } from '../databases.ts';
 import { flushedBefore, flushesOf, type PartitionState } from '../partition-state.ts';
 import { keysEnd, type RecordReader, recordKeyOf, slotStart } from '../record-reader.ts';
 import type { SlotSpan } from '../splits.ts';
@@ -61,9 +61,9 @@ export function mustServe({ snapshot, slots }: BackupSource, { at, cursor }: Bac
 }
 
 /** The space that each database had at a moment. Throws HistoryGone. */
-export function spacesAt(databases: Databases, at: Timestamp): readonly Space[] {
-  return databases.spaces.map((space) => {
-    const then = spaceAt(databases, space, at);
+export function namespacesAt(databases: Databases, at: Timestamp): readonly Namespace[] {
+  return databases.namespaces.map((namespace) => {
+    const then = namespaceAt(databases, namespace, at);
     if (then === null) throw new HistoryGone(at, databases.earlierSwap);
     return then;
   });
@@ -76,12 +76,12 @@ class BackupWalk {
   readonly #source: BackupSource;
   readonly #at: Timestamp;
   /** The space that each database had then. */
-  readonly #spaces: readonly Space[];
+  readonly #namespaces: readonly Namespace[];
 
   constructor(source: BackupSource, at: Timestamp) {
     this.#source = source;
     this.#at = at;
-    this.#spaces = spacesAt(source.state.databases, at);
+    this.#namespaces = namespacesAt(source.state.databases, at);
   }
 
   readonly isFull = (): boolean =>
@@ -93,13 +93,13 @@ class BackupWalk {
     const scan = this.#scan(startOf(cursor), keysEnd(last));
     try {
       for (let next = await scan.next(this.isFull); next !== null; next = await scan.next(this.isFull)) {
-        const { slot, space, key, kind } = decodeRecordKey(next.key);
-        if (space > SEQUENCE_SPACE) return { slot: slot + 1, after: null };
-        if (next.record === null || kind !== 'key') return { slot, after: { space, key, part: '' } };
+        const { slot, namespace, key, kind } = decodeRecordKey(next.key);
+        if (namespace > SEQUENCE_NAMESPACE) return { slot: slot + 1, after: null };
+        if (next.record === null || kind !== 'key') return { slot, after: { namespace, key, part: '' } };
         const { after } = cursor;
-        const isResumed = slot === cursor.slot && space === after?.space && key === after.key;
-        const part = await this.#key({ slot, space, key, part: isResumed ? after.part : '' }, next.record);
-        if (part !== '') return { slot, after: { space, key, part } };
+        const isResumed = slot === cursor.slot && namespace === after?.namespace && key === after.key;
+        const part = await this.#key({ slot, namespace, key, part: isResumed ? after.part : '' }, next.record);
+        if (part !== '') return { slot, after: { namespace, key, part } };
       }
       return { slot: last + 1, after: null };
     } finally {
@@ -110,13 +110,13 @@ class BackupWalk {
   /** Adds the key, or what follows the part that `name` has. Returns the last part if more may follow, otherwise ''. */
   async #key(name: EntryName, { timestamp, payload }: OpenedRecord): Promise<string> {
     const { state, wallAheadMs } = this.#source;
-    const { space, part } = name;
+    const { namespace, part } = name;
     if (!isInBackup(name)) return '';
-    const flushedAt = flushedBefore(state, space, this.#at);
-    if (flushedAt === null) throw new HistoryGone(this.#at, flushesOf(state, space).from);
+    const flushedAt = flushedBefore(state, namespace, this.#at);
+    if (flushedAt === null) throw new HistoryGone(this.#at, flushesOf(state, namespace).from);
     const decoded = decodeKeyRecord(payload);
     if (timestamp <= flushedAt || hasEnded(decoded.expiresAtMs, msOfTimestamp(this.#at))) return '';
-    const database = space < DATABASE_COUNT ? this.#spaces.indexOf(space) : space;
+    const database = namespace < DATABASE_COUNT ? this.#namespaces.indexOf(namespace) : namespace;
     const isLongString = decoded.value === undefined && decoded.type === 'string';
     const value = isLongString ? undefined : (decoded.value ?? (await this.#assembled(name, decoded)));
     if (part === '') this.#add(name, headOf({ value, expiresAtMs: decoded.expiresAtMs }, database, wallAheadMs));
@@ -160,9 +160,9 @@ class BackupWalk {
     return assembleValue(decoded, pages);
   }
 
-  #page({ slot, space, key }: EntryName, decoded: DecodedKey, page: number): Promise<Uint8Array> {
+  #page({ slot, namespace, key }: EntryName, decoded: DecodedKey, page: number): Promise<Uint8Array> {
     const { reader, snapshot } = this.#source;
-    return reader.readPageAt(snapshot, { recordKey: recordKeyOf(slot, space, key), decoded, page }, this.#at);
+    return reader.readPageAt(snapshot, { recordKey: recordKeyOf(slot, namespace, key), decoded, page }, this.#at);
   }
 
   #scan(start: Uint8Array, end: Uint8Array): PastScan {
@@ -170,12 +170,14 @@ class BackupWalk {
     return new PastScan(this.#source.snapshot, { start, end }, this.#at, this.#walked);
   }
 
-  #add({ slot, space, key }: EntryName, content: Content, part = ''): void {
-    writeEntry(this.entries, { slot, space, key, part, body: encodeContent(content, this.#body) });
+  #add({ slot, namespace, key }: EntryName, content: Content, part = ''): void {
+    writeEntry(this.entries, { slot, namespace, key, part, body: encodeContent(content, this.#body) });
   }
 }
 
 function startOf({ slot, after }: BackupCursor): Uint8Array {
   if (after === null) return slotStart(slot);
-  return after.part === '' ? keyRange(slot, after.space, after.key).end : recordKeyOf(slot, after.space, after.key);
+  return after.part === ''
+    ? keyRange(slot, after.namespace, after.key).end
+    : recordKeyOf(slot, after.namespace, after.key);
 }

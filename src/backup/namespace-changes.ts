@@ -1,18 +1,18 @@
 /** The last flush and the last swap of each space in each slot, since a backup. */
 import { SLOT_COUNT, type Timestamp } from '../base/ids.ts';
-import type { SpaceChange } from '../partition/records/backup/changes.ts';
+import type { NamespaceChange } from '../partition/records/backup/changes.ts';
 import type { EntryName } from '../partition/records/backup/entries.ts';
 import { DATABASE_COUNT } from '../values/value.ts';
 
 /** The metadata group counts as one more slot. */
 const SLOTS = SLOT_COUNT + 1;
 
-export class SpaceChanges {
+export class NamespaceChanges {
   readonly #flushedAt = new Float64Array(DATABASE_COUNT * SLOTS);
   readonly #swappedAt = new Float64Array(DATABASE_COUNT * SLOTS);
   readonly #databases = new Uint8Array(DATABASE_COUNT * SLOTS);
 
-  add(name: EntryName, change: SpaceChange): void {
+  add(name: EntryName, change: NamespaceChange): void {
     const times = change.kind === 'flush' ? this.#flushedAt : this.#swappedAt;
     const last = indexOf({ ...name, slot: change.lastSlot });
     for (let index = indexOf(name); index <= last; index++) {
@@ -35,6 +35,6 @@ export class SpaceChanges {
 }
 
 /** Behind the tables for locks and sequences, which are neither flushed nor swapped. */
-function indexOf({ slot, space }: EntryName): number {
-  return space * SLOTS + slot;
+function indexOf({ slot, namespace }: EntryName): number {
+  return namespace * SLOTS + slot;
 }
