@@ -24,7 +24,7 @@ export async function loadEntries(cluster: BackupRequests, entries: Entries): Pr
     const wanted = cluster.groupOf(entry.slot);
     if (wanted !== group || count >= ENTRIES_PER_REQUEST || writer.length >= BYTES_PER_REQUEST) await flush();
     group = wanted;
-    if (entry.part === '') head = entry;
+    if (entry.subkey === '') head = entry;
     else if (count === 0 && head !== null) writeEntry(writer, head);
     writeEntry(writer, entry);
     count++;

@@ -93,6 +93,6 @@ function combined(a: Entry, b: Entry): Entry {
   return begun === newer.begun ? entry : { ...entry, body: encodeChange({ ...newer, begun }) };
 }
 
-function textOf({ slot, namespace, key, part }: EntryName): string {
-  return `${slot} ${namespace} ${key.length} ${key}${part}`;
+function textOf({ slot, namespace, key, subkey }: EntryName): string {
+  return `${slot} ${namespace} ${key.length} ${key}${subkey}`;
 }

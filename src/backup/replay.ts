@@ -57,10 +57,10 @@ async function* replayed(pairs: AsyncIterable<Pair>, namespaces: NamespaceChange
     const { name, change } = pair;
     const body = change?.body ?? name.body;
     const timestamp = change?.timestamp ?? 0;
-    if (name.part !== '') {
+    if (name.subkey !== '') {
       if (begun === null || timestamp < begun || body.length === 0) continue;
       if (sequence === null) yield { ...name, body };
-      else sequence.add(name.part, body);
+      else sequence.add(name.subkey, body);
       continue;
     }
     if (sequence !== null) yield sequence.finish();
@@ -90,10 +90,10 @@ class PagedSequence {
     for (const { index, payload } of changedPages(undefined, content.value)) this.#pages.set(index, payload);
   }
 
-  add(part: string, body: Uint8Array): void {
+  add(subkey: string, body: Uint8Array): void {
     const content = decodeContent(body);
     if (content.kind !== 'piece') throw misfit(this.#head);
-    this.#pages.set(u32At(part, 0), content.bytes);
+    this.#pages.set(u32At(subkey, 0), content.bytes);
   }
 
   finish(): Entry {

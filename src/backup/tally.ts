@@ -21,7 +21,7 @@ export class Tally {
       if (last !== null && compareNames(last, entry) >= 0)
         throw new Error(`the entries of slot ${entry.slot} are out of order`);
       last = entry;
-      if (entry.part === '' && entry.slot < SLOT_COUNT && entry.namespace < DATABASE_COUNT) this.#keyCount++;
+      if (entry.subkey === '' && entry.slot < SLOT_COUNT && entry.namespace < DATABASE_COUNT) this.#keyCount++;
       writeEntry(this.#unhashed, entry);
       if (this.#unhashed.length >= HASHED_AT_ONCE_BYTES) {
         this.#hash.update(this.#unhashed.finish());

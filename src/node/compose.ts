@@ -355,7 +355,7 @@ async function openStores(
   return { raftLog, data };
 }
 
-interface ClusterParts {
+interface ClusterComponents {
   readonly platform: Platform;
   readonly topology: LiveTopology;
   readonly mayGrow: boolean;
@@ -373,16 +373,16 @@ interface ClusterParts {
   readonly commandsInScripts: CommandsInScripts;
 }
 
-function createCluster(options: NodeOptions, parts: ClusterParts): ClusterNode {
+function createCluster(options: NodeOptions, components: ClusterComponents): ClusterNode {
   const { log } = options;
   const { values } = options.settings;
-  const { platform, topology } = parts;
+  const { platform, topology } = components;
   const { random } = platform;
   return new ClusterNode({
     platform,
     topology,
-    mayGrow: parts.mayGrow,
-    version: parts.startingVersion,
+    mayGrow: components.mayGrow,
+    version: components.startingVersion,
     // Different for every start, because it is part of the ids of requests.
     identity: {
       clusterId: topology.clusterId,
@@ -390,14 +390,14 @@ function createCluster(options: NodeOptions, parts: ClusterParts): ClusterNode {
       bootEpoch: random.u32() * 2 ** 20 + (random.u32() >>> 12),
     },
     secret: values['cluster-secret'],
-    raftLog: parts.raftLog,
-    data: parts.data,
-    space: parts.space,
-    dataDirectory: parts.directory,
+    raftLog: components.raftLog,
+    data: components.data,
+    space: components.space,
+    dataDirectory: components.directory,
     log,
     listen: listenAddressOf(values, topology),
-    dataCommands: (scripts, functions) => withScripts({ scripts, functions }, parts, options),
-    budget: parts.budget,
+    dataCommands: (scripts, functions) => withScripts({ scripts, functions }, components, options),
+    budget: components.budget,
     readConsistency: values['read-consistency'] === 'lease' ? 'lease' : 'quorum',
     electionTimeoutMs: values['election-timeout'],
     heartbeatMs: values['heartbeat-interval'],
@@ -428,7 +428,7 @@ function createCluster(options: NodeOptions, parts: ClusterParts): ClusterNode {
 
 function withScripts(
   { scripts, functions }: { readonly scripts: ScriptCatalog; readonly functions: FunctionSource },
-  { host, scriptLog, pausedScripts, scriptCalls, scriptCallers, commandsInScripts }: ClusterParts,
+  { host, scriptLog, pausedScripts, scriptCalls, scriptCallers, commandsInScripts }: ClusterComponents,
   { platform, settings }: NodeOptions,
 ): readonly DataCommand[] {
   const { clock } = platform;

@@ -11,10 +11,10 @@ import { isNameError } from './name-resolver.ts';
 export const OWN_NAME_WAIT_MS = 60_000;
 const AGAIN_MS = 500;
 
-type Parts = Pick<Platform, 'clock' | 'timers' | 'network'>;
+type Components = Pick<Platform, 'clock' | 'timers' | 'network'>;
 
 /** Rejects with KahunaError 'LISTEN' when the time is over. */
-export async function waitForOwnName(host: string, platform: Parts, log: Logger): Promise<void> {
+export async function waitForOwnName(host: string, platform: Components, log: Logger): Promise<void> {
   if (isIP(host) !== 0) return;
   const { clock, timers } = platform;
   const deadlineMs = clock.monotonicMs() + OWN_NAME_WAIT_MS;
@@ -34,7 +34,7 @@ export async function waitForOwnName(host: string, platform: Parts, log: Logger)
 }
 
 /** Null also for a failure that waiting does not mend: the real listener reports it. */
-async function obstacleTo(host: string, { network }: Parts): Promise<string | null> {
+async function obstacleTo(host: string, { network }: Components): Promise<string | null> {
   try {
     const probe = await network.listen({ host, port: 0 }, (connection) => connection.destroy());
     await probe.close();

@@ -74,7 +74,7 @@ export class RangeReader {
     for (let slot = slots.first; slot <= slots.last; ) slot = yield* this.#keysFrom(slot);
     for (const { namespace, key, object, elements } of this.#writes.values()) {
       if (object !== null && elements === undefined)
-        yield* this.#value({ slot: slotOfKey(key), namespace, key, part: '' }, object);
+        yield* this.#value({ slot: slotOfKey(key), namespace, key, subkey: '' }, object);
     }
   }
 
@@ -87,7 +87,7 @@ export class RangeReader {
         const { namespace, key, kind } = decodeRecordKey(recordKey);
         slot = slotOfRecord(recordKey);
         if (namespace > SEQUENCE_NAMESPACE) return slot + 1;
-        const name = { slot, namespace, key, part: '' };
+        const name = { slot, namespace, key, subkey: '' };
         if (kind === 'key' && isInBackup(name)) yield* this.#key(name, [recordKey, sealed]);
       }
       return slots.last + 1;
@@ -134,10 +134,14 @@ export class RangeReader {
   async *#elements(name: EntryName, collection: LargeCollection, changes: ElementChanges): AsyncGenerator<Entry> {
     const { wallAheadMs } = this.#source;
     for await (const [recordKey, sealed] of this.#records(elementRange(name.slot, collection.id))) {
-      const part = elementNameOf(recordKey);
+      const subkey = elementNameOf(recordKey);
       // The element without a name only says whose the others are.
-      if (part === '' || changes.has(collection.nameOf(part))) continue;
-      yield entryOf(name, elementOf(collection.nameOf(part), openRecord(recordKey, sealed).payload, wallAheadMs), part);
+      if (subkey === '' || changes.has(collection.nameOf(subkey))) continue;
+      yield entryOf(
+        name,
+        elementOf(collection.nameOf(subkey), openRecord(recordKey, sealed).payload, wallAheadMs),
+        subkey,
+      );
     }
     for (const [element, payload] of changes) {
       if (payload === undefined) continue;
@@ -165,6 +169,6 @@ function idOf({ namespace, key }: Pick<EntryName, 'namespace' | 'key'>): string 
   return `${namespace} ${key}`;
 }
 
-function entryOf(name: EntryName, content: Content, part = ''): Entry {
-  return { ...name, part, body: encodeContent(content) };
+function entryOf(name: EntryName, content: Content, subkey = ''): Entry {
+  return { ...name, subkey, body: encodeContent(content) };
 }

@@ -195,7 +195,7 @@ function slotsPastSplits(group: GroupId, logs: Logs): readonly SlotSpan[] {
 async function install(store: KeyValueStore, slots: SlotSpan, staged: StagedSnapshot): Promise<void> {
   await store.clear(partitionRange(slots));
   const writer = new RecordBatches(store);
-  for (let part = 0; part < staged.end.partCount; part++) await writer.add(await staged.read(part));
+  for (let part = 0; part < staged.end.chunkCount; part++) await writer.add(await staged.read(part));
   await writer.flush();
 }
 

@@ -147,7 +147,7 @@ async function copyRanges({ members, ranges, unusable }: Found, options: Salvage
   const exhausted = new Listing<string>();
   async function* counted(entries: Entries): Entries {
     for await (const entry of entries) {
-      if (entry.part === '' && entry.slot !== METADATA_SLOT) keys++;
+      if (entry.subkey === '' && entry.slot !== METADATA_SLOT) keys++;
       if (isExhaustedSequence(entry)) exhausted.add(entry.key);
       yield entry;
     }

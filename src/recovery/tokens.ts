@@ -38,7 +38,7 @@ export function generationEntries(floor: number): readonly Entry[] {
   const generation: Generation = { ...decodeGeneration(''), tokensAfter: floor, tokensUpTo: floor };
   const entryOf = (key: string, value: string): Entry => {
     const body = encodeContent({ kind: 'whole', database: TEXT_NAMESPACE, expiresAtMs: 0, value });
-    return { slot: METADATA_SLOT, namespace: TEXT_NAMESPACE, key, part: '', body };
+    return { slot: METADATA_SLOT, namespace: TEXT_NAMESPACE, key, subkey: '', body };
   };
   // Revision 1, of one piece. A node reads the pieces as soon as it sees the revision, so that comes last.
   return [entryOf(PIECE_KEY, JSON.stringify(generation)), entryOf(generationSpecs.name, '1 1')];

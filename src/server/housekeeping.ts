@@ -2,13 +2,13 @@
 import type { TimerHandle } from '../base/platform.ts';
 import { HOUSEKEEPING_INTERVAL_MS } from './limits.ts';
 import { seeMemory } from './observe/memory-report.ts';
-import type { ServerParts } from './server-parts.ts';
+import type { ServerComponents } from './server-components.ts';
 
 export class Housekeeping {
-  readonly #server: ServerParts;
+  readonly #server: ServerComponents;
   #timer: TimerHandle | null = null;
 
-  constructor(server: ServerParts) {
+  constructor(server: ServerComponents) {
     this.#server = server;
   }
 

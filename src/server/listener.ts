@@ -10,7 +10,7 @@ import { logInAtStart } from './access/logins.ts';
 import { isLoopback } from './addresses.ts';
 import type { ClientPorts } from './context.ts';
 import { REFUSED_LINGER_MS, REFUSED_MAX } from './limits.ts';
-import type { ServerParts } from './server-parts.ts';
+import type { ServerComponents } from './server-components.ts';
 
 /** Handshakes that a full node still makes, to tell their clients that it is full. */
 const HANDSHAKES_MIN = 16;
@@ -28,13 +28,13 @@ interface Bound {
 }
 
 export class ClientListener {
-  readonly #server: ServerParts;
+  readonly #server: ServerComponents;
   #listeners: Bound[] = [];
   #isMoving = false;
   /** Refused clients that were sent the reason and have not closed their end. */
   readonly #refused = new Set<Connection>();
 
-  constructor(server: ServerParts) {
+  constructor(server: ServerComponents) {
     this.#server = server;
   }
 

@@ -31,7 +31,7 @@ import { ANY_SCRIPT } from './command-entry.ts';
 import type { CommandEntry } from './command-entry.ts';
 import { ANSWER_BYTES_MIN, EXEC_ANSWER_BYTES_MAX, TURN_ANSWER_BYTES, WATCHED_KEYS_MAX } from './limits.ts';
 import { ensureScript, isScriptKnown, loadScript, scriptRefusal } from './script-bodies.ts';
-import type { ServerParts } from './server-parts.ts';
+import type { ServerComponents } from './server-components.ts';
 import { TransactionWork } from './session/pending.ts';
 import type { TransactionCalls } from './session/pending.ts';
 import { type QueuedCommand, QueuedTransaction } from './session/queued-transaction.ts';
@@ -55,7 +55,7 @@ export function discardTransaction(session: Session): Reply {
 export function execTransaction(
   session: Session,
   argv: readonly Buffer[],
-  server: ServerParts,
+  server: ServerComponents,
 ): SessionReply | Promise<Reply> {
   const { transaction, watched } = session;
   if (transaction === null) return fail(EXEC_WITHOUT_MULTI);
@@ -96,7 +96,11 @@ export function execTransaction(
 }
 
 /** Shows the transaction to MONITOR before its evaluation, so that a script comes before its calls. */
-function showQueued(session: Session, queued: readonly QueuedCommand[], { dispatcher, monitors }: ServerParts): void {
+function showQueued(
+  session: Session,
+  queued: readonly QueuedCommand[],
+  { dispatcher, monitors }: ServerComponents,
+): void {
   if (monitors.count === 0) return;
   let { database } = session;
   for (const { entry, argv } of queued) {
@@ -130,7 +134,7 @@ function isScript(entry: CommandEntry): boolean {
 
 /** An EXEC with session commands or unknown scripts: it fetches or loads the scripts first, and runs the session commands last. */
 async function execInSteps(
-  { session, server }: { readonly session: Session; readonly server: ServerParts },
+  { session, server }: { readonly session: Session; readonly server: ServerComponents },
   queued: readonly QueuedCommand[],
   watched: TransactionCalls['watched'],
 ): Promise<Reply> {
@@ -191,11 +195,11 @@ async function execInSteps(
  */
 class SessionAnswers {
   readonly #session: Session;
-  readonly #server: ServerParts;
+  readonly #server: ServerComponents;
   #bytes = 0;
   #turnBytes = 0;
 
-  constructor(session: Session, server: ServerParts) {
+  constructor(session: Session, server: ServerComponents) {
     this.#session = session;
     this.#server = server;
   }

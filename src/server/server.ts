@@ -39,7 +39,7 @@ import { ServerStats } from './observe/stats.ts';
 import { Pause } from './pause.ts';
 import { SubscriberRegistry } from './pubsub/subscribers.ts';
 import { ScriptDigests } from './script-digests.ts';
-import type { ServerParts } from './server-parts.ts';
+import type { ServerComponents } from './server-components.ts';
 import { Farewell } from './session/farewell.ts';
 import { runOf } from './session/session-command.ts';
 import { TurnQueue } from './session/turn.ts';
@@ -91,12 +91,12 @@ export interface Server {
   readonly port: number;
   /** Port of the admin service; 0 if there is none. */
   readonly adminPort: number;
-  readonly context: ServerParts;
+  readonly context: ServerComponents;
 }
 
 export function createServer(options: ServerOptions): Server {
   const { platform } = options;
-  const context = buildParts(options, { port: () => listener.port, listenOn: (wanted) => listener.move(wanted) });
+  const context = buildComponents(options, { port: () => listener.port, listenOn: (wanted) => listener.move(wanted) });
   const listener = new ClientListener(context);
   const admin = new AdminService(withAdminNetwork(context));
   const housekeeping = new Housekeeping(context);
@@ -140,12 +140,15 @@ export function createServer(options: ServerOptions): Server {
   };
 }
 
-function withAdminNetwork(context: ServerParts): ServerParts {
+function withAdminNetwork(context: ServerComponents): ServerComponents {
   if (!context.settings.values['admin-tls']) return context;
   return { ...context, platform: { ...context.platform, network: context.tls.network('admin') } };
 }
 
-function buildParts(options: ServerOptions, listening: Pick<ServerParts, 'port' | 'listenOn'>): ServerParts {
+function buildComponents(
+  options: ServerOptions,
+  listening: Pick<ServerComponents, 'port' | 'listenOn'>,
+): ServerComponents {
   const { platform, settings, auditOutput = null } = options;
   const monitors = new Monitors();
   const clients = new Clients(monitors);
@@ -179,7 +182,7 @@ function buildParts(options: ServerOptions, listening: Pick<ServerParts, 'port' 
   const subscribers = new SubscriberRegistry();
   options.cluster.pubsub.attach(subscribers);
   void options.cluster.pubsub.wantEvents(eventBitsOf(settings.values['notify-keyspace-events']));
-  const server: ServerParts = {
+  const server: ServerComponents = {
     platform,
     tls: options.tls ?? noTls,
     settings,

@@ -234,23 +234,23 @@ export class Channel {
     }
   }
 
-  #sendPiece({ head, part, partSum, tail }: Piece): void {
+  #sendPiece({ head, chunk, chunkSum, tail }: Piece): void {
     const { connection } = this.#options;
-    const bytes = head.length + (part?.length ?? 0) + (tail?.length ?? 0);
+    const bytes = head.length + (chunk?.length ?? 0) + (tail?.length ?? 0);
     putU32(head, 0, bytes - FRAME_HEADER_BYTES);
     head[FRAME_HEADER_BYTES] = LINK_KINDS.piece;
     putU32(head, FRAME_HEADER_BYTES + 1, bytes - PIECE_ROOM_BYTES);
     const headSum = crc32(head.subarray(FRAME_HEADER_BYTES));
-    if (part === null) {
+    if (chunk === null) {
       putU32(head, 4, headSum);
       connection.write(head);
       return;
     }
-    const sum = joinedCrc32(headSum, partSum, part.length);
+    const sum = joinedCrc32(headSum, chunkSum, chunk.length);
     putU32(head, 4, tail === null ? sum : crc32(tail, sum));
     connection.cork();
     connection.write(head);
-    connection.write(part);
+    connection.write(chunk);
     if (tail !== null) connection.write(tail);
     connection.uncork();
   }

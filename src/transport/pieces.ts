@@ -24,9 +24,9 @@ const LAST_BYTES = 4;
 export interface Piece {
   readonly head: Buffer;
   /** A view: long slices are not copied. Null if all bytes are in the head. */
-  readonly part: Uint8Array | null;
+  readonly chunk: Uint8Array | null;
   /** Checksum of the part. */
-  readonly partSum: number;
+  readonly chunkSum: number;
   /** Follows the part, if it ends the message. */
   readonly tail: Buffer | null;
   /** Number of bytes of the message in this piece. */
@@ -82,15 +82,15 @@ export class OutgoingMessage {
       this.#copyShort(head, start, start + count);
       this.#sum = crc32(head.subarray(start, start + count), this.#sum);
       if (isLast) putU32(head, start + count, this.#sum);
-      return { head, part: null, partSum: 0, tail: null, count };
+      return { head, chunk: null, chunkSum: 0, tail: null, count };
     }
-    const part = slice.subarray(this.#offset, this.#offset + count);
-    const partSum = sumOf(part);
-    this.#sum = joinedCrc32(this.#sum, partSum, count);
+    const chunk = slice.subarray(this.#offset, this.#offset + count);
+    const chunkSum = sumOf(chunk);
+    this.#sum = joinedCrc32(this.#sum, chunkSum, count);
     this.#advance(slice, count);
     const tail = isLast ? Buffer.allocUnsafe(LAST_BYTES) : null;
     if (tail !== null) putU32(tail, 0, this.#sum);
-    return { head, part, partSum, tail, count };
+    return { head, chunk, chunkSum, tail, count };
   }
 
   /** Bytes up to the next long slice, at most those of a piece. */

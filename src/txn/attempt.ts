@@ -8,7 +8,7 @@ import type { Mark } from './participants.ts';
 import type { TransactionView } from './transaction-view.ts';
 
 /** The coordinator's knowledge of one partition. */
-export interface Part {
+export interface ParticipantProgress {
   /** Term of the leader that handed out objects before they had committed; 0 = none did. */
   term: Term;
   /** Partition time of its last answer, ms; 0 = none yet. */
@@ -30,7 +30,7 @@ export class Attempt {
   readonly sessionMark: Mark;
   /** Keeps the steps that lock, prepare and release in order. */
   readonly mark: Mark;
-  readonly parts: Map<GroupId, Part>;
+  readonly participants: Map<GroupId, ParticipantProgress>;
   /** The partitions when it began. If one is split, the new part's leader does not know what was read: the attempt is repeated. */
   readonly groups: readonly GroupId[];
   /** Monotonic ms from which its place in the queues of keys counts: later attempts keep that of the first one. */
@@ -56,7 +56,7 @@ export class Attempt {
     readonly deadlineMs: number;
     readonly isConfirmed: boolean;
     readonly leaseUntilMs: number;
-    readonly parts?: Map<GroupId, Part>;
+    readonly participants?: Map<GroupId, ParticipantProgress>;
   }) {
     this.id = fields.id;
     this.view = fields.view;
@@ -67,7 +67,7 @@ export class Attempt {
     this.deadlineMs = fields.deadlineMs;
     this.isConfirmed = fields.isConfirmed;
     this.leaseUntilMs = fields.leaseUntilMs;
-    this.parts = fields.parts ?? new Map<GroupId, Part>();
+    this.participants = fields.participants ?? new Map<GroupId, ParticipantProgress>();
   }
 
   get name(): string {
@@ -76,32 +76,43 @@ export class Attempt {
 
   /** The same attempt with another view, which receives the objects that leaders hand out. */
   over(view: TransactionView): Attempt {
-    const { id, sessionMark, mark, parts, groups, sinceMs, deadlineMs, isConfirmed, leaseUntilMs } = this;
-    return new Attempt({ id, view, sessionMark, mark, parts, groups, sinceMs, deadlineMs, isConfirmed, leaseUntilMs });
+    const { id, sessionMark, mark, participants, groups, sinceMs, deadlineMs, isConfirmed, leaseUntilMs } = this;
+    return new Attempt({
+      id,
+      view,
+      sessionMark,
+      mark,
+      participants,
+      groups,
+      sinceMs,
+      deadlineMs,
+      isConfirmed,
+      leaseUntilMs,
+    });
   }
 
-  part(group: GroupId): Part {
-    const present = this.parts.get(group);
+  participant(group: GroupId): ParticipantProgress {
+    const present = this.participants.get(group);
     if (present !== undefined) return present;
-    const part = { term: 0, nowMs: 0, heardMs: 0, isLocked: false, isWaiting: false, closedTerm: 0, closed: 0 };
-    this.parts.set(group, part);
-    return part;
+    const participant = { term: 0, nowMs: 0, heardMs: 0, isLocked: false, isWaiting: false, closedTerm: 0, closed: 0 };
+    this.participants.set(group, participant);
+    return participant;
   }
 
   /** Stores the objects that a leader handed out. False if earlier ones came from another leader of the partition. */
   take(group: GroupId, names: readonly KeyName[], fetched: Fetched): boolean {
-    const part = this.part(group);
+    const participant = this.participant(group);
     if (!this.isConfirmed) {
-      if (part.term !== 0 && part.term !== fetched.term) return false;
-      part.term = fetched.term;
+      if (participant.term !== 0 && participant.term !== fetched.term) return false;
+      participant.term = fetched.term;
     }
-    part.nowMs = fetched.nowMs;
-    if (fetched.term !== part.closedTerm) this.isOfOneMoment = false;
+    participant.nowMs = fetched.nowMs;
+    if (fetched.term !== participant.closedTerm) this.isOfOneMoment = false;
     this.view.heard(fetched.nowMs, fetched.wallMs);
     assert(fetched.objects.length === names.length, 'a leader answers for each key');
     for (let i = 0; i < names.length; i++) {
       const object = mustExist(fetched.objects[i], 'a leader answers for each key');
-      if (changeOf(object) > part.closed) this.isOfOneMoment = false;
+      if (changeOf(object) > participant.closed) this.isOfOneMoment = false;
       this.view.fetched(mustExist(names[i], 'a key was asked for'), object, fetched);
     }
     return true;

@@ -103,7 +103,7 @@ export class CopiedElements {
   async #page(place: number): Promise<CopyAnswer | null> {
     const { view, isConfirmed } = this.#attempt;
     const group = this.#participants.groupOf(this.#name.key);
-    const { term } = this.#attempt.part(group);
+    const { term } = this.#attempt.participant(group);
     const check = mustExist(view.checksOf([this.#name])[0], 'the key was fetched');
     const payload = encodeCopy({ id: this.#id, isConfirmed, term, check, place });
     const deadlineMs = this.#participants.clock.monotonicMs() + this.#participants.commandTimeoutMs;

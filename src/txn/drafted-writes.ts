@@ -48,7 +48,7 @@ export async function withDraft(
     goesOn();
     return reply instanceof ErrorReply ? reply : Number(reply);
   };
-  attempt.part(group).isLocked = true;
+  attempt.participant(group).isLocked = true;
   let place = 0;
   for (const elements of pagesOf(collection)) {
     const isLast = place + elements.count === collection.count;

@@ -221,7 +221,7 @@ export class InteractiveTransaction {
       return true;
     }
     if (this.#options.mode === 'pessimistic') return this.#steps.lockInOrder(this.#attempt, names);
-    if (this.#attempt.parts.size === 0) this.#steps.noteAllClosed(this.#attempt);
+    if (this.#attempt.participants.size === 0) this.#steps.noteAllClosed(this.#attempt);
     await this.#steps.read(this.#attempt, names);
     // Either all reads are current as of the first one, or the transaction is over.
     if (this.#attempt.isOfOneMoment || this.#failure !== null) return true;

@@ -23,7 +23,7 @@ export interface StepOptions {
 }
 
 /** The part of a read for one partition. */
-export interface StepPart {
+export interface PartitionStep {
   readonly group: GroupId;
   readonly payload: Buffer;
 }
@@ -94,7 +94,7 @@ export interface Participants {
    */
   readEach(
     command: DataCommand,
-    parts: readonly StepPart[],
+    parts: readonly PartitionStep[],
     deadlineMs: number,
     take: (position: number, reply: Reply) => void,
   ): Promise<void>;

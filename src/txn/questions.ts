@@ -80,7 +80,7 @@ export class Questions {
     const { names, written, protocol, calls } = question;
     const { id, view, isConfirmed, deadlineMs, mark } = attempt;
     const group = this.#participants.groupOf(keyOf(question).key);
-    const { term } = attempt.part(group);
+    const { term } = attempt.participant(group);
     const writes = names.flatMap((name, i) => {
       const change = written[i] ?? null;
       return change === null ? [] : [writeOf(name, change)];

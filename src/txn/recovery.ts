@@ -12,7 +12,7 @@
  */
 import type { GroupId, LogIndex } from '../base/ids.ts';
 import { forgetSpec, resolveSpec, statusSpec } from '../partition/evaluate/steps/participant.ts';
-import type { TransactionId, TransactionPart } from '../partition/records/key-locks.ts';
+import type { TransactionId, Participant } from '../partition/records/key-locks.ts';
 import { transactionName } from '../partition/records/key-locks.ts';
 import type { OpenDecision } from '../partition/records/open-transactions.ts';
 import { encodeIds, encodeResolve, encodeStatus } from '../partition/records/transaction-codec.ts';
@@ -27,7 +27,7 @@ export interface LedPartition {
   /** Partition time, ms. */
   readonly nowMs: number;
   readonly commitIndex: LogIndex;
-  readonly preparedParts: readonly TransactionPart[];
+  readonly preparedParticipants: readonly Participant[];
   readonly openDecisions: readonly OpenDecision[];
 }
 
@@ -50,9 +50,10 @@ export class Recovery {
   settleDue(led: Iterable<LedPartition>): void {
     for (const partition of led) {
       const { group, nowMs, commitIndex } = partition;
-      for (const part of partition.preparedParts) {
-        const isLate = nowMs - part.preparedMs > this.#participants.commandTimeoutMs + SETTLE_SLACK_MS;
-        if (isLate || this.#isLost(part.id)) this.#start(group, part.name, () => this.#settle(group, part));
+      for (const participant of partition.preparedParticipants) {
+        const isLate = nowMs - participant.preparedMs > this.#participants.commandTimeoutMs + SETTLE_SLACK_MS;
+        if (isLate || this.#isLost(participant.id))
+          this.#start(group, participant.name, () => this.#settle(group, participant));
       }
       for (const decision of partition.openDecisions) {
         const isLate = nowMs - decision.sinceMs > DECISION_PATIENCE_MS;
@@ -91,19 +92,21 @@ export class Recovery {
   }
 
   /** If this fails, the next call of `settleDue` finds the transaction again. */
-  async #settle(group: GroupId, part: TransactionPart): Promise<void> {
-    const { intent } = part;
+  async #settle(group: GroupId, participant: Participant): Promise<void> {
+    const { intent } = participant;
     if (intent === null) return;
-    const status = outcomeOf(await this.#step(intent.anchor, statusSpec, encodeStatus(part.id, intent.decideByMs)));
+    const status = outcomeOf(
+      await this.#step(intent.anchor, statusSpec, encodeStatus(participant.id, intent.decideByMs)),
+    );
     if (status instanceof ErrorReply) return;
     const { isDone, timestamp } = status;
     this.#participants.stats.settled++;
     this.#participants.log.info('settled a transaction whose coordinator is silent', {
       group,
-      transaction: part.name,
+      transaction: participant.name,
       outcome: isDone ? 'committed' : 'aborted',
     });
-    await this.#step(group, resolveSpec, encodeResolve(part.id, isDone ? timestamp : 0));
+    await this.#step(group, resolveSpec, encodeResolve(participant.id, isDone ? timestamp : 0));
   }
 
   async #carryOut(anchor: GroupId, { id, timestamp, participants }: OpenDecision): Promise<void> {

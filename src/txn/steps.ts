@@ -37,7 +37,7 @@ import { wholeSize } from '../values/whole.ts';
 import { Attempt, byKey } from './attempt.ts';
 import { ClosedTimestamps } from './closed-timestamps.ts';
 import { RESOLVE_TRIES_MAX, SETTLED_MAX, WRITTEN_BYTES_MAX } from './limits.ts';
-import type { Mark, Participants, StepPart } from './participants.ts';
+import type { Mark, Participants, PartitionStep } from './participants.ts';
 import { withDraft } from './drafted-writes.ts';
 import { packedWrites } from './packed-writes.ts';
 import { Questions } from './questions.ts';
@@ -116,13 +116,13 @@ export class Steps {
   async read(attempt: Attempt, names: readonly KeyName[]): Promise<void> {
     assert(attempt.isConfirmed, 'what is read without locks has committed');
     const shares = this.#byGroup(names);
-    if (attempt.parts.size === 0) for (const { group } of shares) this.#noteClosed(attempt, group);
+    if (attempt.participants.size === 0) for (const { group } of shares) this.#noteClosed(attempt, group);
     const parts = shares.map(({ group, names: own }) => ({ group, payload: encodeKeys(own) }));
     await this.#readEach(readSpec, parts, attempt, (position, reply) => {
       const { group, names: own } = shares[position] as NamesOfGroup<KeyName>;
       const fetched = fetchedOf(reply, own.length, false);
       this.#closed.heard(group, fetched);
-      attempt.part(group).heardMs = this.#nowMs;
+      attempt.participant(group).heardMs = this.#nowMs;
       attempt.take(group, own, fetched);
     });
   }
@@ -134,7 +134,7 @@ export class Steps {
 
   #noteClosed(attempt: Attempt, group: GroupId): void {
     const { term, timestamp } = this.#closed.of(group);
-    const part = attempt.part(group);
+    const part = attempt.participant(group);
     part.closedTerm = term;
     part.closed = timestamp;
   }
@@ -144,7 +144,7 @@ export class Steps {
     if (attempt.groups !== this.#participants.groups) return false;
     const parts = this.#byGroup(reads).map(({ group, names: checks }) => ({
       group,
-      payload: encodeChecks(attempt.part(group).term, checks),
+      payload: encodeChecks(attempt.participant(group).term, checks),
     }));
     let isUnchanged = true;
     await this.#readEach(checkSpec, parts, attempt, (_position, reply) => {
@@ -188,7 +188,7 @@ export class Steps {
     const { id, isConfirmed } = attempt;
     const leaseMs = Math.max(1, Math.ceil(attempt.leaseUntilMs - this.#nowMs));
     const keys = names.map((name) => ({ ...name, mode: 'write' as const }));
-    const part = attempt.part(group);
+    const part = attempt.participant(group);
     part.isLocked = true;
     part.isWaiting = waits;
     const payload = encodeLock({ id, waits, isConfirmed, leaseMs, keys });
@@ -219,15 +219,15 @@ export class Steps {
     attempt.deadlineMs = this.#laterMs;
     attempt.leaseUntilMs = attempt.deadlineMs + commandTimeoutMs;
     const payload = encodeRenewal(id, 2 * commandTimeoutMs);
-    for (const [group, part] of attempt.parts) {
+    for (const [group, part] of attempt.participants) {
       // If it is lost, and the lock with it, the preparation finds that out.
       if (part.isLocked) void this.#participants.step(group, renewSpec, payload, { deadlineMs: this.#laterMs, mark });
     }
   }
 
   /** Releases the attempt's locks, except in partitions `but`, where it is prepared or committed. */
-  release({ id, mark, parts }: Attempt, but: readonly GroupId[] = []): void {
-    for (const [group, part] of parts) {
+  release({ id, mark, participants }: Attempt, but: readonly GroupId[] = []): void {
+    for (const [group, part] of participants) {
       if (!part.isLocked || but.includes(group)) continue;
       part.isLocked = false;
       // This mark queues behind a lock request that still waits; so locks already held are released first, with a mark
@@ -278,7 +278,7 @@ export class Steps {
     const decideByMs = this.#decideBy(attempt, anchor);
     const intentOf = (group: GroupId): Intent => {
       const { checks, writes: own } = mustExist(shares.get(group), 'a participant has a share');
-      const term = checks.length === 0 ? 0 : attempt.part(group).term;
+      const term = checks.length === 0 ? 0 : attempt.participant(group).term;
       return { id, anchor, term, decideByMs, checks, writes: own };
     };
     const prepared = await Promise.all(
@@ -314,7 +314,7 @@ export class Steps {
    * attempt.
    */
   #decideBy(attempt: Attempt, anchor: GroupId): number {
-    const part = attempt.parts.get(anchor);
+    const part = attempt.participants.get(anchor);
     const [thenMs, heardMs] =
       part === undefined || part.nowMs === 0
         ? [Math.floor(this.#participants.clock.wallMs()), this.#nowMs]
@@ -459,7 +459,7 @@ export class Steps {
    */
   async #readEach(
     spec: DataCommand,
-    parts: readonly StepPart[],
+    parts: readonly PartitionStep[],
     { deadlineMs }: Attempt,
     take: (position: number, reply: Reply) => void,
   ): Promise<void> {

@@ -69,7 +69,7 @@ export async function waitInTurn(
     if (!takes) return { turn: null };
     const alone = aboutOne(call, key);
     if (alone === null) {
-      attempt.part(group).isLocked = true;
+      attempt.participant(group).isLocked = true;
       return { turn: attempt };
     }
     const release = { command: releaseSpec, argv: [STEP_NAME, encodeIds([attempt.id])], database: 0 };

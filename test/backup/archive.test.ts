@@ -45,10 +45,12 @@ function program(world: World, source: Source = world.source(), place = world.pl
 async function linesOf(entries: Entries, at: number): Promise<string[]> {
   const lines = [];
   let isExpired = false;
-  for await (const { slot, namespace, key, part, body } of entries) {
-    if (part === '') isExpired = hasEnded((decodeContent(body) as Head).expiresAtMs, msOfTimestamp(at));
+  for await (const { slot, namespace, key, subkey, body } of entries) {
+    if (subkey === '') isExpired = hasEnded((decodeContent(body) as Head).expiresAtMs, msOfTimestamp(at));
     if (!isExpired)
-      lines.push(`${slot} ${namespace} ${key} ${JSON.stringify(part)} ${createHash('md5').update(body).digest('hex')}`);
+      lines.push(
+        `${slot} ${namespace} ${key} ${JSON.stringify(subkey)} ${createHash('md5').update(body).digest('hex')}`,
+      );
   }
   return lines;
 }

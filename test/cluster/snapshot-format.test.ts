@@ -80,7 +80,7 @@ describe('snapshot header', () => {
     const installed = await installer.installStaged(
       3,
       { first: 0, last: 9 },
-      { header: staged, end: { partCount: 0, recordCount: 0 }, read: () => Promise.resolve([]) },
+      { header: staged, end: { chunkCount: 0, recordCount: 0 }, read: () => Promise.resolve([]) },
     );
     assert.equal(installed.index, 9);
     assert.deepEqual(sources, [{ historyFloor: 0x0102_0304 }]);

@@ -38,14 +38,14 @@ function part(number: number): Uint8Array {
 
 async function write(stage: SnapshotStage): Promise<void> {
   await stage.begin();
-  for (let number = 0; number < PARTS; number++) await stage.addPart(number, part(number));
-  await stage.complete(HEADER, { recordCount: PARTS, partCount: PARTS });
+  for (let number = 0; number < PARTS; number++) await stage.addChunk(number, part(number));
+  await stage.complete(HEADER, { recordCount: PARTS, chunkCount: PARTS });
 }
 
 async function isWhole(stage: SnapshotStage): Promise<boolean> {
   const staged = await stage.open();
   if (staged === undefined) return false;
-  assert.deepEqual(staged.end, { recordCount: PARTS, partCount: PARTS });
+  assert.deepEqual(staged.end, { recordCount: PARTS, chunkCount: PARTS });
   assert.equal(Buffer.from(staged.header.answers).toString(), 'answers');
   for (let number = 0; number < PARTS; number++) {
     const records: readonly RawRecord[] = await staged.read(number);
@@ -138,8 +138,8 @@ describe('snapshot stage', () => {
 
 describe('messages of a snapshot', () => {
   it('are refused by name wherever they are cut', () => {
-    const end = encodeEnd({ recordCount: 5, partCount: 2 });
-    assert.deepEqual(decodeEnd(end), { recordCount: 5, partCount: 2 });
+    const end = encodeEnd({ recordCount: 5, chunkCount: 2 });
+    assert.deepEqual(decodeEnd(end), { recordCount: 5, chunkCount: 2 });
     const records = part(7);
     assert.equal(decodeRecords(records).length, 1);
     for (const [bytes, decode] of [

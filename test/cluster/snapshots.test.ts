@@ -212,7 +212,7 @@ class Bench {
     const staged = await this.disk.until(this.stage().open());
     if (staged === undefined) return undefined;
     const keys: string[] = [];
-    for (let part = 0; part < staged.end.partCount; part++) {
+    for (let part = 0; part < staged.end.chunkCount; part++) {
       for (const { sealed } of await this.disk.until(staged.read(part))) keys.push(valueOf(sealed));
     }
     return keys;
@@ -256,8 +256,8 @@ class Sender {
     this.send(MESSAGE_KINDS.snapshotRecords, writer.finishCopy());
   }
 
-  end(recordCount: number, partCount = recordCount): void {
-    this.send(MESSAGE_KINDS.snapshotEnd, encodeEnd({ recordCount, partCount }));
+  end(recordCount: number, chunkCount = recordCount): void {
+    this.send(MESSAGE_KINDS.snapshotEnd, encodeEnd({ recordCount, chunkCount }));
   }
 
   async close(): Promise<void> {

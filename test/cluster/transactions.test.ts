@@ -333,7 +333,7 @@ describe('work of a session across partitions', () => {
     second.submit('lock', ['%TXLOCK', lock.toString('latin1')], { strand: STRANGER });
     world.sendFor(new WriteMark(), 'other', ['INCR', A], ['INCR', B], ['INCR', D]);
     await world.settle();
-    assert.equal(world.leader(1).leaderState.locks.partCount, 1, 'it has A and waits for B');
+    assert.equal(world.leader(1).leaderState.locks.participantCount, 1, 'it has A and waits for B');
     world.send('append', ['APPEND', A, '0']);
     world.send('exec', ['INCR', C], ['INCR', D]);
     await world.settle();

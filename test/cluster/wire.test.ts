@@ -190,7 +190,7 @@ function replicaExamples(): void {
   const [message, state, answers] = [bytes('message'), bytes('state'), bytes('answers')];
   example('snapshotHeader', encodeHeader({ purpose: 1, group: 2, historyFloor: 9, message, state, answers }));
   example('snapshotRecords', (writer) => writeRecords(writer, [{ key: bytes('key'), sealed: bytes('sealed') }]));
-  example('snapshotEnd', encodeEnd({ recordCount: 1, partCount: 2 }));
+  example('snapshotEnd', encodeEnd({ recordCount: 1, chunkCount: 2 }));
 }
 
 function linkExamples(): void {
@@ -200,8 +200,8 @@ function linkExamples(): void {
   example('challenge', encodeChallenge({ ...identity, nonce, proof: Buffer.alloc(32, 2) }));
   const long = new OutgoingMessage(1, { kind: 16, slices: [bytes('longer')] }, 4);
   const pieces = [long.takePiece(0), long.takePiece(0)];
-  pieces.forEach(({ head, part, tail }, i) => {
-    example(`piece ${i + 1}`, Buffer.concat([head, part ?? bytes(''), tail ?? bytes('')]));
+  pieces.forEach(({ head, chunk, tail }, i) => {
+    example(`piece ${i + 1}`, Buffer.concat([head, chunk ?? bytes(''), tail ?? bytes('')]));
   });
 }
 

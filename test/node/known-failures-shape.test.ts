@@ -43,7 +43,7 @@ describe('a cluster that changes its shape', () => {
         await scene.ask(`KAHUNA.CLUSTER SPLIT ${split} ${split === 1 ? 1 : 8193}`);
         await scene.cluster.time.pass(300);
         const leaders = [1, 2].map((group) => scene.replicaAt(scene.leadersOf(group)[0], group));
-        assert.equal(leaders.flatMap(({ preparedParts }) => preparedParts).length, 1);
+        assert.equal(leaders.flatMap(({ preparedParticipants }) => preparedParticipants).length, 1);
       } finally {
         mend();
         settle();

@@ -10,7 +10,7 @@ import {
   KeyLocks,
   type LockMode,
   type TransactionId,
-  type TransactionPart,
+  type Participant,
   transactionName,
 } from '../../src/partition/records/key-locks.ts';
 import type { Intent } from '../../src/partition/records/transaction-messages.ts';
@@ -73,8 +73,8 @@ function modes(): fc.Arbitrary<LockMode> {
   return fc.constantFrom('read' as const, 'write' as const);
 }
 
-function partOf(locks: KeyLocks, number: number): TransactionPart {
-  return locks.part(idOf(number)) ?? locks.open(idOf(number), 100);
+function partOf(locks: KeyLocks, number: number): Participant {
+  return locks.participant(idOf(number)) ?? locks.open(idOf(number), 100);
 }
 
 function nameOf({ namespace, key }: KeyLock): string {
@@ -83,10 +83,10 @@ function nameOf({ namespace, key }: KeyLock): string {
 
 function agree(locks: KeyLocks, twin: Twin): void {
   assert.equal(locks.isEmpty, twin.held.length === 0);
-  assert.equal(locks.partCount, twin.open.size);
+  assert.equal(locks.participantCount, twin.open.size);
   assert.equal(locks.preparedCount, twin.prepared.size);
   assert.deepEqual(
-    [...locks.parts].map(({ name }) => name).sort(),
+    [...locks.participants].map(({ name }) => name).sort(),
     [...twin.open].map((n) => transactionName(idOf(n))).sort(),
   );
   KEYS.forEach((name, key) => {
@@ -96,7 +96,7 @@ function agree(locks: KeyLocks, twin: Twin): void {
       twin.held.some((one) => one.key === key),
     );
     for (let number = 0; number < PART_COUNT; number++) {
-      const one = locks.part(idOf(number)) ?? null;
+      const one = locks.participant(idOf(number)) ?? null;
       if (one === null && twin.open.has(number)) assert.fail('an open part is known');
       for (const mode of ['read', 'write'] as const) {
         assert.equal(locks.isFree(one, name, mode), twin.isFree(one === null ? -1 : number, key, mode));

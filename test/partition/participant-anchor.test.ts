@@ -65,7 +65,7 @@ describe('an anchor', () => {
     );
     world.leader.pass(1_100);
     assert.equal(await world.ask('SET', 'k', 'w'), 'OK');
-    assert.equal(world.leader.leaderState.locks.partCount, 0);
+    assert.equal(world.leader.leaderState.locks.participantCount, 0);
   });
 
   it('refuses what has changed or is held, and then holds nothing for it', async () => {
@@ -276,7 +276,7 @@ describe('a command about all keys', () => {
     await world.lock(A, ['k'])();
     const checks = await world.checksOf('k');
     assert.equal(await world.ask('FLUSHALL'), 'OK');
-    assert.equal(world.leader.leaderState.locks.partCount, 0);
+    assert.equal(world.leader.leaderState.locks.participantCount, 0);
     assert.equal((await world.prepare(A, { checks, writes: [put('k', 'w')] })).isDone, false);
     assert.equal(await world.ask('DBSIZE'), '0');
   });

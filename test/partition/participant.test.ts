@@ -148,7 +148,7 @@ describe('a lock of a transaction', () => {
     assert.equal(valuesOf(await world.lock(B, ['a', 'b', 'c'])()), '(taken)');
     assert.equal(await world.ask('SET', 'a', '1'), 'OK');
     assert.equal(await world.ask('SET', 'c', '1'), 'OK');
-    assert.equal(world.leader.leaderState.locks.partCount, 1);
+    assert.equal(world.leader.leaderState.locks.participantCount, 1);
   });
 
   it('may be added to, and what was held is let go if another key is taken', async () => {
@@ -206,7 +206,7 @@ describe('a lock of a transaction', () => {
     assert.match(shown(await lock()), /^TRYAGAIN a transaction holds its keys/);
     world.leader.pass(600);
     assert.equal(await set(), WAITING);
-    assert.equal(world.leader.leaderState.locks.partCount, 1, 'the lease of the other is over');
+    assert.equal(world.leader.leaderState.locks.participantCount, 1, 'the lease of the other is over');
     await world.release(A);
     assert.equal(await set(), 'OK');
   });
@@ -238,7 +238,7 @@ describe('a lock of a transaction', () => {
     assert.equal(await set(), WAITING, 'it was renewed');
     world.leader.pass(200);
     assert.equal(await set(), 'OK');
-    assert.equal(world.leader.leaderState.locks.partCount, 0);
+    assert.equal(world.leader.leaderState.locks.participantCount, 0);
     assert.equal(await world.release(A), 1, 'what is gone may be released');
   });
 
@@ -256,7 +256,7 @@ describe('a lock of a transaction', () => {
     await world.lock(C, ['c'])();
     assert.ok((await world.prepare(B, { writes: [put('b', '1')] })).isDone);
     const waiting = ['a', 'b', 'c'].map((key) => world.plain('SET', key, 'v'));
-    world.leader.leaderState.dropParts(({ id }) => id.node === 5);
+    world.leader.leaderState.dropParticipants(({ id }) => id.node === 5);
     assert.deepEqual(await Promise.all(waiting.map((answer) => answer())), ['OK', WAITING, WAITING]);
   });
 
@@ -426,7 +426,7 @@ describe('a part that is prepared', () => {
     await world.lock(B, ['w'], { mode: 'read' })();
     assert.equal((await world.prepare(A, { checks: present, writes })).isDone, false, 'somebody reads what it writes');
     await world.release(B);
-    assert.deepEqual([world.leader.leaderState.locks.partCount, world.recordCount], [0, 0]);
+    assert.deepEqual([world.leader.leaderState.locks.participantCount, world.recordCount], [0, 0]);
     assert.ok((await world.prepare(A, { checks: present, writes })).isDone);
   });
 
@@ -551,7 +551,7 @@ describe('a part that is prepared', () => {
     await world.prepare(A, { writes: [put('k', 'v')] });
     await world.release(A);
     world.leader.pass(LOCK_LEASE_MAX_MS * 2);
-    world.leader.leaderState.dropParts(() => true);
+    world.leader.leaderState.dropParticipants(() => true);
     assert.equal(world.leader.leaderState.locks.preparedCount, 1);
   });
 

@@ -324,14 +324,14 @@ describe('a replica that hands leadership over in vain', () => {
     group.handOverInVain();
     const { transactionsOpened } = group;
     assert.equal(
-      group.replica.dropParts(() => false),
+      group.replica.dropParticipants(() => false),
       false,
       'it cannot tell now',
     );
     await group.pass(600);
     assert.ok(group.transactionsOpened > transactionsOpened);
     assert.equal(
-      group.replica.dropParts(() => false),
+      group.replica.dropParticipants(() => false),
       true,
     );
   });

@@ -120,7 +120,7 @@ describe('the turn of a client that waits in several partitions', () => {
     assert.equal(await second(), WAITING);
     world.leader.pass(200);
     assert.deepEqual([await second(), await third()], [0, WAITING]);
-    world.leader.leaderState.dropParts(({ id }) => id.node === B.node);
+    world.leader.leaderState.dropParticipants(({ id }) => id.node === B.node);
     assert.equal(await third(), 'k,x');
   });
 

@@ -28,7 +28,8 @@ function begin(send: Call, commands: readonly unknown[][]): void {
 }
 
 /** The first partition is the anchor of MSET, and the second one prepares. */
-const preparedAt = (old: Disaster, name: string, group: number) => old.scene.replicaAt(name, group).preparedParts;
+const preparedAt = (old: Disaster, name: string, group: number) =>
+  old.scene.replicaAt(name, group).preparedParticipants;
 const pairOf = (call: Call) => call('MGET', `${A}key`, `${B}key`);
 
 describe('a recovery with prepared transactions', () => {

@@ -245,7 +245,7 @@ class Theatre {
     return [1, 2, 3].flatMap((group) => {
       const replica = this.world.leaderOf(group)?.replica;
       if (replica === undefined) return [`${group} has no leader`];
-      const parts = replica.preparedParts.map(({ name }) => `${group}: ${name} is prepared`);
+      const parts = replica.preparedParticipants.map(({ name }) => `${group}: ${name} is prepared`);
       const decisions = replica.openDecisions.map(({ id }) => `${group}: ${id.counter} is decided`);
       return [...parts, ...decisions];
     });

@@ -16,7 +16,7 @@ import { SnapshotStage } from '../../src/cluster/snapshots/snapshot-stage.ts';
 import { SnapshotInstaller } from '../../src/cluster/snapshots/snapshot-installer.ts';
 import { SnapshotSender } from '../../src/cluster/snapshots/snapshot-sender.ts';
 import { EvaluationView } from '../../src/partition/evaluate/evaluation-view.ts';
-import { TransactionParts } from '../../src/partition/evaluate/transaction-parts.ts';
+import { LocalParticipants } from '../../src/partition/evaluate/local-participants.ts';
 import { LeaderState } from '../../src/partition/leader/leader-state.ts';
 import { Applier } from '../../src/partition/replica/applier.ts';
 import { DataReplacement } from '../../src/partition/replica/data-replacement.ts';
@@ -81,7 +81,7 @@ const POINTS = {
   'what is kept of the past changes': before(HistoryKeeper.prototype, 'holds'),
   'a snapshot is sent': before(SnapshotSender.prototype, 'send'),
   'a snapshot begins to arrive': after(SnapshotStage.prototype, 'begin'),
-  'a part of a snapshot has arrived': after(SnapshotStage.prototype, 'addPart'),
+  'a part of a snapshot has arrived': after(SnapshotStage.prototype, 'addChunk'),
   'a snapshot has arrived': after(SnapshotStage.prototype, 'complete'),
   'a snapshot is installed': before(SnapshotInstaller.prototype, 'install'),
   'records of a snapshot go to the store': before(RangeInstall.prototype, 'write'),
@@ -100,11 +100,11 @@ const POINTS = {
   'reads of a transaction are confirmed': after(Steps.prototype, 'confirm'),
   'a command goes to a large collection': step('%TXCALL'),
   'a preparation is sent': step('%TXPREPARE'),
-  'a part is prepared': before(TransactionParts.prototype, 'prepare'),
+  'a part is prepared': before(LocalParticipants.prototype, 'prepare'),
   'a commit is sent': step('%TXCOMMIT'),
-  'a transaction is decided': before(TransactionParts.prototype, 'decided'),
+  'a transaction is decided': before(LocalParticipants.prototype, 'decided'),
   'the others are told of a decision': step('%TXRESOLVE'),
-  'a part is closed': before(TransactionParts.prototype, 'close'),
+  'a part is closed': before(LocalParticipants.prototype, 'close'),
   'a settled transaction is forgotten': step('%TXFORGET'),
   'an interactive transaction commits': before(InteractiveTransaction.prototype, 'commit'),
 } as const satisfies Readonly<Record<string, Point>>;

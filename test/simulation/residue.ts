@@ -10,7 +10,7 @@ import { ClusterNode } from '../../src/cluster/node/cluster-node.ts';
 import { SnapshotReception } from '../../src/cluster/snapshots/snapshot-reception.ts';
 import { Job } from '../../src/partition/evaluate/job.ts';
 import { LeaderState } from '../../src/partition/leader/leader-state.ts';
-import { KeyLock, TransactionPart } from '../../src/partition/records/key-locks.ts';
+import { KeyLock, Participant } from '../../src/partition/records/key-locks.ts';
 import { RequestLedger } from '../../src/partition/records/request-ledger.ts';
 import { Replica } from '../../src/partition/replica/replica.ts';
 import { Slot } from '../../src/server/session/pending.ts';
@@ -75,7 +75,7 @@ function bounds(clients: number): readonly (readonly [kind: Kind, most: number])
     [Job, GROUPS],
     [Slot, clients],
     [KeyLock, 0],
-    [TransactionPart, 0],
+    [Participant, 0],
     [Attempt, 0],
     [TransactionView, NODES],
   ];

@@ -25,9 +25,9 @@ function slicesOf(bytes: number, cuts: readonly number[] = [], seed = 0): Uint8A
 }
 
 /** The piece as it goes into a frame. */
-function bytesOf({ head, part, partSum, tail }: Piece): Buffer {
-  if (part !== null) assert.equal(partSum, crc32(part));
-  return Buffer.concat([head, part ?? EMPTY, tail ?? EMPTY]);
+function bytesOf({ head, chunk, chunkSum, tail }: Piece): Buffer {
+  if (chunk !== null) assert.equal(chunkSum, crc32(chunk));
+  return Buffer.concat([head, chunk ?? EMPTY, tail ?? EMPTY]);
 }
 
 function piecesOf(number: number, slices: readonly Uint8Array[], pieceBytes: number): Buffer[] {
@@ -72,12 +72,12 @@ describe('a message in pieces', () => {
     const whole = piecesOf(1, slices, 100);
     assert.deepEqual(piecesOf(1, slices, 100), whole);
     const message = new OutgoingMessage(1, { kind: KIND, slices }, 100);
-    assert.equal(message.takePiece(0).part, null);
+    assert.equal(message.takePiece(0).chunk, null);
     const piece = message.takePiece(0);
-    assert.equal(piece.part?.buffer, slices[1]?.buffer);
+    assert.equal(piece.chunk?.buffer, slices[1]?.buffer);
     const known = crc32(slices[1]?.subarray(100, 200) ?? EMPTY);
     slices[1]?.fill(0);
-    assert.equal(message.takePiece(0).partSum, known, 'it is not computed again');
+    assert.equal(message.takePiece(0).chunkSum, known, 'it is not computed again');
   });
 
   it('may be interleaved with others', () => {

@@ -296,7 +296,13 @@ describe('a transaction with a large collection elsewhere', () => {
     const { locks, decisions } = world.leader(2).leaderState;
     assert.equal(locks.preparedCount, 1);
     recovery.settleDue([
-      { group: 2, nowMs: 0, commitIndex: 0, preparedParts: [...locks.parts], openDecisions: [...decisions.values()] },
+      {
+        group: 2,
+        nowMs: 0,
+        commitIndex: 0,
+        preparedParticipants: [...locks.participants],
+        openDecisions: [...decisions.values()],
+      },
     ]);
     assert.equal(await read, '*3 $3 new $-1 $5 of f3');
     assert.equal(await world.ask('HLEN', '2hash'), `:${MANY - 1}`);

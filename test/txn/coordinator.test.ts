@@ -303,7 +303,7 @@ describe('a coordinator of writes', () => {
     const world = await Partitions.create();
     answerFirst(world, /^2 PREPARE/, async ({ run }) => {
       // Its locks are lost with their leader, and another transaction uses that.
-      world.leader(2).leaderState.dropParts(() => true);
+      world.leader(2).leaderState.dropParticipants(() => true);
       await world.submit(2, ['SET', '2b', '7']);
       return run();
     });

@@ -92,7 +92,12 @@ describe('a command that needs large collections of several partitions', () => {
     const held: number[] = [];
     world.interfere = async (step) => {
       if (step.line !== `2 COPY set from ${2 * PAGE}`) return step.run();
-      held.push([...world.leader(3).leaderState.locks.parts].reduce((sum, part) => sum + part.held.size, 0));
+      held.push(
+        [...world.leader(3).leaderState.locks.participants].reduce(
+          (sum, participant) => sum + participant.held.size,
+          0,
+        ),
+      );
       if (changes++ === 0) await world.submit(2, ['SADD', '2set', 'new']);
       return step.run();
     };

@@ -43,7 +43,7 @@ describe('a transaction over thousands of keys', () => {
   it('is repeated if a partition gives up its part while the keys are locked', async () => {
     let lossesLeft = 3;
     const { world } = await withPauses(() => {
-      if (lossesLeft-- > 0) world.leader(2).leaderState.dropParts(() => true);
+      if (lossesLeft-- > 0) world.leader(2).leaderState.dropParticipants(() => true);
     });
     assert.equal(await world.run(['MSET', ...PAIRS], ['GET', '2key1']), '*2 +OK $1 v');
     await all(world, '$1 v');

@@ -33,7 +33,7 @@ import { decodeReplies } from '../../src/resp/decode.ts';
 import { encodeReply } from '../../src/resp/encode.ts';
 import { EncodedReply, type Reply } from '../../src/resp/reply.ts';
 import { Coordinator } from '../../src/txn/coordinator.ts';
-import type { EndOfWait, Mark, Participants, Request, StepOptions, StepPart } from '../../src/txn/participants.ts';
+import type { EndOfWait, Mark, Participants, Request, StepOptions, PartitionStep } from '../../src/txn/participants.ts';
 import { Steps } from '../../src/txn/steps.ts';
 import { TransactionStats } from '../../src/txn/transaction-stats.ts';
 import { TRANSACTION_NAMESPACE } from '../../src/values/value.ts';
@@ -247,7 +247,7 @@ export class Partitions implements Participants {
 
   async readEach(
     command: DataCommand,
-    parts: readonly StepPart[],
+    parts: readonly PartitionStep[],
     deadlineMs: number,
     take: (position: number, reply: Reply) => void,
   ): Promise<void> {
@@ -364,7 +364,7 @@ export class Partitions implements Participants {
   get leftovers(): readonly string[] {
     return [...this.leaders].flatMap(([group, { leaderState, applier }]) => {
       const records = applier.state.keyCounts[TRANSACTION_NAMESPACE] ?? 0;
-      const parts = [...leaderState.locks.parts].map(
+      const parts = [...leaderState.locks.participants].map(
         ({ name, isPrepared }) => `${group}: ${name}${isPrepared ? ' prepared' : ''}`,
       );
       return records === 0 ? parts : [...parts, `${group}: ${records} records`];

@@ -33,7 +33,7 @@ describe('the recovery of transactions', () => {
       },
     };
     const recovery = new Recovery(participants as Participants, () => true);
-    const partition = { group: 1, nowMs: 0, preparedParts: [], openDecisions: [DECISION] };
+    const partition = { group: 1, nowMs: 0, preparedParticipants: [], openDecisions: [DECISION] };
     recovery.settleDue([{ ...partition, commitIndex: 4 }]);
     await drainPromises();
     assert.deepEqual(steps, []);

@@ -64,10 +64,10 @@ export interface Listeners {
 }
 
 export class PeerMessages {
-  readonly #parts: Listeners;
+  readonly #components: Listeners;
 
-  constructor(parts: Listeners) {
-    this.#parts = parts;
+  constructor(components: Listeners) {
+    this.#components = components;
   }
 
   /** The payload is valid during the call only, unless `isOwned`: then it belongs to the receiver. */
@@ -81,136 +81,136 @@ export class PeerMessages {
         // separate connection.
         if (message.type === MESSAGE_TYPES.snapshot) throw malformed(`node ${from} sent a snapshot without its data`);
         if (group === EPHEMERAL_GROUP) {
-          this.#parts.ephemeral.step(message);
+          this.#components.ephemeral.step(message);
           return;
         }
-        if (message.type === MESSAGE_TYPES.preVote && !this.#parts.engine.replicas.has(group))
-          this.#parts.earlyPreVote.keep(group, message);
-        this.#parts.engine.step(group, message);
+        if (message.type === MESSAGE_TYPES.preVote && !this.#components.engine.replicas.has(group))
+          this.#components.earlyPreVote.keep(group, message);
+        this.#components.engine.step(group, message);
         return;
       }
       case MESSAGE_KINDS.request:
-        this.#parts.forwarder.received(from, payload, isOwned);
+        this.#components.forwarder.received(from, payload, isOwned);
         return;
       case MESSAGE_KINDS.answer:
-        this.#parts.router.answered(from, readAnswer(payload), isOwned);
+        this.#components.router.answered(from, readAnswer(payload), isOwned);
         return;
       case MESSAGE_KINDS.reads:
-        this.#parts.groupReads.received(from, payload);
+        this.#components.groupReads.received(from, payload);
         return;
       case MESSAGE_KINDS.readAnswers:
-        this.#parts.groupReads.answered(from, payload);
+        this.#components.groupReads.answered(from, payload);
         return;
       case MESSAGE_KINDS.cancel:
-        this.#parts.forwarder.cancelled(from, new ByteReader(payload).u64());
+        this.#components.forwarder.cancelled(from, new ByteReader(payload).u64());
         return;
       case MESSAGE_KINDS.unblock:
-        this.#parts.forwarder.unblock(from, readUnblock(payload));
+        this.#components.forwarder.unblock(from, readUnblock(payload));
         return;
       case MESSAGE_KINDS.unblockAnswer:
-        this.#parts.router.unblockAnswered(from, readUnblockAnswer(payload));
+        this.#components.router.unblockAnswered(from, readUnblockAnswer(payload));
         return;
       case MESSAGE_KINDS.serving: {
         const reader = new ByteReader(payload);
         const group = reader.u32();
-        this.#parts.router.leaderServes(group, from, reader.u64());
-        if (group !== EPHEMERAL_GROUP) this.#parts.changes.leaderServes(group);
+        this.#components.router.leaderServes(group, from, reader.u64());
+        if (group !== EPHEMERAL_GROUP) this.#components.changes.leaderServes(group);
         return;
       }
       case MESSAGE_KINDS.waitQuery:
-        this.#parts.replicaWait.queried(from, payload);
+        this.#components.replicaWait.queried(from, payload);
         return;
       case MESSAGE_KINDS.waitAnswer:
-        this.#parts.replicaWait.answered(payload);
+        this.#components.replicaWait.answered(payload);
         return;
       case MESSAGE_KINDS.appliedQuery:
-        this.#parts.appliedBarrier.queried(from, payload);
+        this.#components.appliedBarrier.queried(from, payload);
         return;
       case MESSAGE_KINDS.appliedAnswer:
-        this.#parts.appliedBarrier.answered(payload);
+        this.#components.appliedBarrier.answered(payload);
         return;
       case MESSAGE_KINDS.rebuildRequest:
-        this.#parts.quarantine.requested(from, payload);
+        this.#components.quarantine.requested(from, payload);
         return;
       case MESSAGE_KINDS.progress:
-        this.#parts.progress.receive(payload);
+        this.#components.progress.receive(payload);
         return;
       case MESSAGE_KINDS.asleep:
-        this.#parts.sleepers.asleepTold(from, payload);
+        this.#components.sleepers.asleepTold(from, payload);
         return;
       case MESSAGE_KINDS.awake:
-        this.#parts.sleepers.awakeTold(from, payload);
+        this.#components.sleepers.awakeTold(from, payload);
         return;
       case MESSAGE_KINDS.pulse:
-        this.#parts.sleepers.pulseTold(from, payload);
+        this.#components.sleepers.pulseTold(from, payload);
         return;
       case MESSAGE_KINDS.blank:
-        this.#parts.founding.received(from, payload);
+        this.#components.founding.received(from, payload);
         return;
       case MESSAGE_KINDS.members:
-        this.#parts.members.told(payload);
+        this.#components.members.told(payload);
         return;
       case MESSAGE_KINDS.loads:
-        this.#parts.shape.loads.received(payload);
+        this.#components.shape.loads.received(payload);
         return;
       case MESSAGE_KINDS.mergeStage:
-        this.#parts.shape.merges.received(from, payload);
+        this.#components.shape.merges.received(from, payload);
         return;
       case MESSAGE_KINDS.ephemeralQuery:
-        this.#parts.ephemeral.rollCall.queried(from, payload);
+        this.#components.ephemeral.rollCall.queried(from, payload);
         return;
       case MESSAGE_KINDS.ephemeralAnswer:
-        this.#parts.ephemeral.rollCall.answered(payload);
+        this.#components.ephemeral.rollCall.answered(payload);
         return;
       case MESSAGE_KINDS.diskSpace:
-        this.#parts.disks.received(from, payload);
+        this.#components.disks.received(from, payload);
         return;
       case MESSAGE_KINDS.shuttingDown:
-        this.#parts.leaderships.linkDown(from);
+        this.#components.leaderships.linkDown(from);
         return;
       case MESSAGE_KINDS.address:
-        this.#parts.peers.addressTold(from, payload);
+        this.#components.peers.addressTold(from, payload);
         return;
       case MESSAGE_KINDS.tlsPort:
-        this.#parts.peers.tlsPortTold(from, payload);
+        this.#components.peers.tlsPortTold(from, payload);
         return;
       default:
-        if (this.#parts.pubsub.received(from, kind, payload, isOwned)) return;
-        if (this.#parts.changes.received(from, kind, payload)) return;
+        if (this.#components.pubsub.received(from, kind, payload, isOwned)) return;
+        if (this.#components.changes.received(from, kind, payload)) return;
         // Other kinds are ignored: a greeting was read before the link came up, and a keep-alive has no content.
-        this.#parts.scrub.received(from, kind, payload);
+        this.#components.scrub.received(from, kind, payload);
     }
   }
 
   linkUp(node: NodeId): void {
-    this.#parts.leaderships.linkUp(node);
-    this.#parts.peers.sendAddress(node);
-    this.#parts.founding.linkUp(node);
-    this.#parts.members.linkUp(node);
-    this.#parts.disks.linkUp(node);
-    this.#parts.pubsub.linkUp(node);
-    for (const replica of this.#parts.engine.replicas.values())
-      if (replica.isServing) this.#parts.peers.sendServing(node, replica);
-    const { replica: ephemeral } = this.#parts.ephemeral;
-    if (ephemeral?.isServing === true) this.#parts.peers.sendServing(node, ephemeral);
-    this.#parts.engine.nodeFound(node);
+    this.#components.leaderships.linkUp(node);
+    this.#components.peers.sendAddress(node);
+    this.#components.founding.linkUp(node);
+    this.#components.members.linkUp(node);
+    this.#components.disks.linkUp(node);
+    this.#components.pubsub.linkUp(node);
+    for (const replica of this.#components.engine.replicas.values())
+      if (replica.isServing) this.#components.peers.sendServing(node, replica);
+    const { replica: ephemeral } = this.#components.ephemeral;
+    if (ephemeral?.isServing === true) this.#components.peers.sendServing(node, ephemeral);
+    this.#components.engine.nodeFound(node);
     ephemeral?.nodeFound(node);
-    this.#parts.peers.wake();
-    this.#parts.version.disconnectIfOutdated(node);
+    this.#components.peers.wake();
+    this.#components.version.disconnectIfOutdated(node);
   }
 
   linkDown(node: NodeId): void {
-    this.#parts.sleepers.linkDown(node);
-    this.#parts.leaderships.linkDown(node);
-    this.#parts.forwarder.nodeLost(node);
-    this.#parts.router.nodeLost(node);
-    this.#parts.groupReads.nodeLost(node);
-    this.#parts.engine.nodeLost(node);
-    this.#parts.ephemeral.replica?.nodeLost(node);
-    this.#parts.transactions.nodeLost(node);
-    this.#parts.disks.linkDown(node);
-    this.#parts.pubsub.linkDown(node);
-    this.#parts.changes.linkDown(node);
+    this.#components.sleepers.linkDown(node);
+    this.#components.leaderships.linkDown(node);
+    this.#components.forwarder.nodeLost(node);
+    this.#components.router.nodeLost(node);
+    this.#components.groupReads.nodeLost(node);
+    this.#components.engine.nodeLost(node);
+    this.#components.ephemeral.replica?.nodeLost(node);
+    this.#components.transactions.nodeLost(node);
+    this.#components.disks.linkDown(node);
+    this.#components.pubsub.linkDown(node);
+    this.#components.changes.linkDown(node);
   }
 }
 

@@ -54,7 +54,7 @@ import {
 } from '../topology.ts';
 import { EphemeralReplica } from './ephemeral-replica.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
-import { NodeParts, type WholeNode } from './node-parts.ts';
+import { NodeComponents, type WholeNode } from './node-components.ts';
 import { NodeReplicas } from './node-replicas.ts';
 
 /** Longest time between two runs of the node's periodic work (preferred leaders, quarantine, first start), in ms. */
@@ -83,7 +83,7 @@ export class ClusterNode implements Cluster, WholeNode {
   readonly #clock: Clock;
   readonly #topology: LiveTopology;
   readonly #options: ClusterNodeOptions;
-  readonly #parts: NodeParts;
+  readonly #components: NodeComponents;
   readonly #replicas: NodeReplicas;
 
   constructor(options: ClusterNodeOptions) {
@@ -94,24 +94,24 @@ export class ClusterNode implements Cluster, WholeNode {
     this.random = options.platform.random;
     this.#clock = options.platform.clock;
     this.#topology = options.topology;
-    const parts = new NodeParts(options, this);
-    this.engine = parts.engine;
-    this.dataCommands = parts.dataCommands;
-    this.scripts = parts.scripts;
-    this.users = parts.users;
-    this.functions = parts.functions;
-    this.holds = parts.holds;
-    this.backups = new BackupRequests(parts.calls, options.topology);
-    this.keyspaceStats = parts.keyspaceStats;
-    this.leaderships = parts.leaderships;
-    this.scrub = parts.scrub;
-    this.pubsub = parts.pubsub;
-    this.feed = parts.feed;
-    this.changes = parts.changes.subscriptions;
-    this.shape = parts.shape.operations;
+    const components = new NodeComponents(options, this);
+    this.engine = components.engine;
+    this.dataCommands = components.dataCommands;
+    this.scripts = components.scripts;
+    this.users = components.users;
+    this.functions = components.functions;
+    this.holds = components.holds;
+    this.backups = new BackupRequests(components.calls, options.topology);
+    this.keyspaceStats = components.keyspaceStats;
+    this.leaderships = components.leaderships;
+    this.scrub = components.scrub;
+    this.pubsub = components.pubsub;
+    this.feed = components.feed;
+    this.changes = components.changes.subscriptions;
+    this.shape = components.shape.operations;
     this.#options = options;
-    this.#parts = parts;
-    this.#replicas = new NodeReplicas(options, parts);
+    this.#components = components;
+    this.#replicas = new NodeReplicas(options, components);
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -119,58 +119,62 @@ export class ClusterNode implements Cluster, WholeNode {
 
   async start(): Promise<void> {
     await this.#replicas.openAll();
-    await this.#parts.transport.start();
-    this.#parts.version.start();
+    await this.#components.transport.start();
+    this.#components.version.start();
     this.engine.start();
     this.#options.space.onChange = () => {
       this.engine.spaceChanged();
-      this.#parts.diskRelief.look();
+      this.#components.diskRelief.look();
     };
     this.scrub.start();
     this.users.start();
-    this.#parts.functionText.start();
-    this.#parts.memberText.start();
-    this.#parts.generationText.applied();
+    this.#components.functionText.start();
+    this.#components.memberText.start();
+    this.#components.generationText.applied();
     this.runDue();
   }
 
   async close(): Promise<void> {
-    this.#parts.alarm.close();
+    this.#components.alarm.close();
     this.users.close();
-    this.#parts.functionText.close();
-    this.#parts.memberText.close();
-    this.#parts.replicaWait.close();
-    this.#parts.pubsub.close();
-    this.#parts.feed.close();
-    this.#parts.changes.close();
-    this.#parts.transactions.close();
-    this.#parts.snapshotSender.close();
-    await Promise.all([this.#parts.snapshotInstaller.close(), this.#replicas.close(), this.#parts.ephemeral.close()]);
+    this.#components.functionText.close();
+    this.#components.memberText.close();
+    this.#components.replicaWait.close();
+    this.#components.pubsub.close();
+    this.#components.feed.close();
+    this.#components.changes.close();
+    this.#components.transactions.close();
+    this.#components.snapshotSender.close();
+    await Promise.all([
+      this.#components.snapshotInstaller.close(),
+      this.#replicas.close(),
+      this.#components.ephemeral.close(),
+    ]);
     await Promise.all([this.scrub.close(), this.engine.close()]);
-    await this.#parts.quarantine.close();
-    await this.#parts.timeLag.close();
-    await this.#parts.members.close();
-    await this.#parts.version.close();
-    await this.#parts.transport.close();
+    await this.#components.quarantine.close();
+    await this.#components.timeLag.close();
+    await this.#components.members.close();
+    await this.#components.version.close();
+    await this.#components.transport.close();
   }
 
   /** Does the node's own due work; the engine does that of the replicas. */
   runDue(): void {
-    const nextMs = Math.min(this.#parts.router.runDue(), this.#parts.groupReads.runDue());
-    this.#parts.founding.tick();
-    this.#parts.version.tick();
-    this.#parts.quarantine.tick();
-    this.#parts.diskRelief.look();
+    const nextMs = Math.min(this.#components.router.runDue(), this.#components.groupReads.runDue());
+    this.#components.founding.tick();
+    this.#components.version.tick();
+    this.#components.quarantine.tick();
+    this.#components.diskRelief.look();
     this.leaderships.moveToPreferred();
-    this.#parts.clockCheck.compare();
-    this.#parts.timeLag.update();
+    this.#components.clockCheck.compare();
+    this.#components.timeLag.update();
     this.holds.runDue();
     this.#replicas.look();
-    this.#parts.shape.balancer.tick();
-    this.#parts.shape.splits.look();
-    const { shape, ephemeral } = this.#parts;
+    this.#components.shape.balancer.tick();
+    this.#components.shape.splits.look();
+    const { shape, ephemeral } = this.#components;
     const againMs = Math.min(PERIODIC_MS, shape.seats.look(), shape.merges.look(), ephemeral.look());
-    this.#parts.alarm.at(Math.min(nextMs, this.#clock.monotonicMs() + againMs));
+    this.#components.alarm.at(Math.min(nextMs, this.#clock.monotonicMs() + againMs));
   }
 
   membersChanged(): void {
@@ -184,7 +188,7 @@ export class ClusterNode implements Cluster, WholeNode {
 
   openEphemeral(opening: Opening): OpenedReplica {
     const send = this.#replicas.send.bind(this.#replicas);
-    return new EphemeralReplica({ options: this.#options, parts: this.#parts, send }, opening);
+    return new EphemeralReplica({ options: this.#options, components: this.#components, send }, opening);
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -195,13 +199,13 @@ export class ClusterNode implements Cluster, WholeNode {
   }
 
   get version(): number {
-    return this.#parts.version.current;
+    return this.#components.version.current;
   }
 
   get isReady(): boolean {
     if (!this.users.isCurrent) return false;
     return [this.#topology.metadata, ...this.#topology.partitions].every(
-      ({ id }) => this.#parts.router.route(id).leader !== 0,
+      ({ id }) => this.#components.router.route(id).leader !== 0,
     );
   }
 
@@ -216,8 +220,8 @@ export class ClusterNode implements Cluster, WholeNode {
 
   #describe(node: TopologyNode): NodeDescription {
     const isSelf = node.id === this.node;
-    const isDraining = node.state === 'drained' && this.#parts.shape.seats.isNeeded(node.id, this.#topology.list);
-    const { host, port, hostname, tlsPort = 0 } = this.#parts.peers.addressOf(node.id);
+    const isDraining = node.state === 'drained' && this.#components.shape.seats.isNeeded(node.id, this.#topology.list);
+    const { host, port, hostname, tlsPort = 0 } = this.#components.peers.addressOf(node.id);
     return {
       id: node.id,
       name: node.name,
@@ -227,18 +231,18 @@ export class ClusterNode implements Cluster, WholeNode {
       clientTlsPort: tlsPort,
       clientHostname: hostname,
       isAnnounced: host !== '',
-      clusterPort: isSelf ? this.#parts.transport.port : node.port,
+      clusterPort: isSelf ? this.#components.transport.port : node.port,
       isSelf,
       state: isDraining ? 'draining' : node.state,
       zone: node.zone,
-      newestVersion: this.#parts.version.newestAt(node.id),
-      isConnected: isSelf || this.#parts.transport.isUp(node.id),
+      newestVersion: this.#components.version.newestAt(node.id),
+      isConnected: isSelf || this.#components.transport.isUp(node.id),
     };
   }
 
   /** Tells other nodes how clients reach this one, once its port is bound and whenever that changes. */
   announceClientAddress(address: ClientAddress): void {
-    this.#parts.peers.announce(address);
+    this.#components.peers.announce(address);
   }
 
   partitions(): readonly PartitionDescription[] {
@@ -250,7 +254,7 @@ export class ClusterNode implements Cluster, WholeNode {
   }
 
   #describePartition(partition: TopologyPartition): PartitionDescription {
-    const { leader, term } = this.#parts.router.route(partition.id);
+    const { leader, term } = this.#components.router.route(partition.id);
     const { id, firstSlot, lastSlot, replicas } = partition;
     return { id, firstSlot, lastSlot, replicas, leader, term };
   }
@@ -268,7 +272,7 @@ export class ClusterNode implements Cluster, WholeNode {
   }
 
   get ephemeral(): EphemeralStatus {
-    return this.#parts.ephemeral.status;
+    return this.#components.ephemeral.status;
   }
 
   submit(work: Work): void {
@@ -279,7 +283,7 @@ export class ClusterNode implements Cluster, WholeNode {
       return;
     }
     if (work.asOf !== undefined && work.asOf !== 0) {
-      this.#parts.asOfRequests.submit(work, work.asOf);
+      this.#components.asOfRequests.submit(work, work.asOf);
       return;
     }
     if (work.mark.isHeld) {
@@ -287,11 +291,11 @@ export class ClusterNode implements Cluster, WholeNode {
       return;
     }
     if (this.#topology.partitions.length > 1 && fanOut(work, this)) return;
-    this.#parts.router.submit(work);
+    this.#components.router.submit(work);
   }
 
   #submitEphemeral(work: Work): void {
-    const { router } = this.#parts;
+    const { router } = this.#components;
     const answer = this.#ephemeralRefusal(work) ?? this.#answerForOtherMaster(work);
     if (answer !== undefined) work.complete(answer);
     else if (work.mark.isHeld) work.mark.waitBehind(work);
@@ -299,7 +303,7 @@ export class ClusterNode implements Cluster, WholeNode {
   }
 
   #ephemeralRefusal({ asOf = 0 }: Work): Reply | undefined {
-    const { router, version } = this.#parts;
+    const { router, version } = this.#components;
     if (asOf !== 0) return notEphemeral('KAHUNA.ASOF');
     if (router.route(EPHEMERAL_GROUP).leader !== 0 || this.ephemeral.voters.length > 0) return undefined;
     if (this.#options.ephemeralBytesMax() === 0) return EPHEMERAL_OFF;
@@ -314,23 +318,25 @@ export class ClusterNode implements Cluster, WholeNode {
   }
 
   answerAtOnce(read: QuickRead): Reply | undefined {
-    return this.#parts.router.answerAtOnce(read);
+    return this.#components.router.answerAtOnce(read);
   }
 
   get transactionStats(): TransactionStats {
-    return this.#parts.transactions.stats;
+    return this.#components.transactions.stats;
   }
 
   beginTransaction(options: TransactionOptions, mark: WriteMark): OpenTransaction {
-    return this.#parts.transactions.begin(options, mark);
+    return this.#components.transactions.begin(options, mark);
   }
 
   cancel(work: Work): void {
-    if (!this.#parts.transactions.cancel(work)) this.#parts.router.cancel(work);
+    if (!this.#components.transactions.cancel(work)) this.#components.router.cancel(work);
   }
 
   unblock(work: Work, how: Unblocking): Promise<boolean> {
-    return this.#parts.transactions.unblock(work, how) ? Promise.resolve(true) : this.#parts.router.unblock(work, how);
+    return this.#components.transactions.unblock(work, how)
+      ? Promise.resolve(true)
+      : this.#components.router.unblock(work, how);
   }
 
   get groups(): readonly GroupId[] {
@@ -338,23 +344,23 @@ export class ClusterNode implements Cluster, WholeNode {
   }
 
   get routes(): readonly Route[] {
-    return this.#topology.partitions.map(({ id }) => this.#parts.router.route(id));
+    return this.#topology.partitions.map(({ id }) => this.#components.router.route(id));
   }
 
   routeOfSlot(slot: Slot): Route {
-    return this.#parts.router.route(partitionOfSlot(this.#topology.partitions, slot).id);
+    return this.#components.router.route(partitionOfSlot(this.#topology.partitions, slot).id);
   }
 
   submitTo(route: Route, work: Work): void {
-    this.#parts.router.submitTo(route, work);
+    this.#components.router.submitTo(route, work);
   }
 
   changeWhole(work: Work): void {
-    this.#parts.transactions.changeWhole(work);
+    this.#components.transactions.changeWhole(work);
   }
 
   submitOverAll(work: Work): void {
-    this.#parts.transactions.submitOverAll(work);
+    this.#components.transactions.submitOverAll(work);
   }
 
   keyspaceCounts(
@@ -363,28 +369,28 @@ export class ClusterNode implements Cluster, WholeNode {
     partitions: readonly PartitionDescription[] | null,
   ): Promise<KeyspaceCounts> {
     const groups = partitions?.map(({ id }) => id);
-    return this.#parts.calls.keyspaceCounts({ database, deadlineMs, ...(groups === undefined ? {} : { groups }) });
+    return this.#components.calls.keyspaceCounts({ database, deadlineMs, ...(groups === undefined ? {} : { groups }) });
   }
 
   killScripts(kind: ScriptKind, deadlineMs: number): Promise<Reply> {
-    return this.#parts.calls.killScripts(kind, deadlineMs);
+    return this.#components.calls.killScripts(kind, deadlineMs);
   }
 
   timestamp(deadlineMs: number): Promise<Timestamp> {
-    return this.#parts.calls.timestamp(deadlineMs);
+    return this.#components.calls.timestamp(deadlineMs);
   }
 
   async keptTimestamp(keepMs: number, deadlineMs: number): Promise<Timestamp> {
-    const from = await this.#parts.snapshotHolds.keep(keepMs, deadlineMs);
+    const from = await this.#components.snapshotHolds.keep(keepMs, deadlineMs);
     return Math.max(from, await this.timestamp(deadlineMs));
   }
 
   latestTimestamp(deadlineMs: number): Promise<Timestamp> {
-    return this.#parts.calls.latestTimestamp(deadlineMs);
+    return this.#components.calls.latestTimestamp(deadlineMs);
   }
 
   historyFloor(deadlineMs: number): Promise<Timestamp> {
-    return this.#parts.calls.historyFloor(deadlineMs);
+    return this.#components.calls.historyFloor(deadlineMs);
   }
 
   get historyReport(): HistoryReport {
@@ -394,6 +400,6 @@ export class ClusterNode implements Cluster, WholeNode {
 
   waitForReplicas(mark: WriteMark, count: number, timeoutMs: number): Promise<number> {
     const group = mark.index === 0 ? (this.#topology.partitions[0]?.id ?? 1) : mark.group;
-    return this.#parts.replicaWait.wait(group, mark.index, { count, timeoutMs });
+    return this.#components.replicaWait.wait(group, mark.index, { count, timeoutMs });
   }
 }

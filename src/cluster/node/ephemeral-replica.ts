@@ -27,7 +27,7 @@ import { firstTermOf, isTermOf } from '../ephemeral/generation.ts';
 import { SnapshotInstaller } from '../snapshots/snapshot-installer.ts';
 import { SnapshotSender } from '../snapshots/snapshot-sender.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
-import type { NodeParts } from './node-parts.ts';
+import type { NodeComponents } from './node-components.ts';
 import { openGroup } from './open-replica.ts';
 import { electionTicksOf } from './raft-ticks.ts';
 import { replicaSettings } from './replica-settings.ts';
@@ -37,9 +37,9 @@ const CHECKPOINT_MS = 500;
 const ALL_SLOTS = { first: 0, last: SLOT_COUNT - 1 } as const;
 
 /** The parts of the node that the replica shares with those of partitions. */
-export interface SharedParts {
+export interface SharedComponents {
   readonly options: ClusterNodeOptions;
-  readonly parts: NodeParts;
+  readonly components: NodeComponents;
   readonly send: ReplicaHost['send'];
 }
 
@@ -51,7 +51,7 @@ interface Running {
 }
 
 export class EphemeralReplica implements OpenedReplica {
-  readonly #shared: SharedParts;
+  readonly #shared: SharedComponents;
   readonly #opening: Opening;
   readonly #log: Logger;
   readonly #store: BTreeStore;
@@ -60,7 +60,7 @@ export class EphemeralReplica implements OpenedReplica {
   #running: Running | null = null;
   #isClosed = false;
 
-  constructor(shared: SharedParts, opening: Opening) {
+  constructor(shared: SharedComponents, opening: Opening) {
     const { platform, log, identity } = shared.options;
     this.#shared = shared;
     this.#opening = opening;
@@ -111,7 +111,7 @@ export class EphemeralReplica implements OpenedReplica {
   }
 
   #start(data: DataStore): void {
-    const { options, parts } = this.#shared;
+    const { options, components } = this.#shared;
     const { platform } = options;
     const log = this.#log;
     const engine = new Engine({
@@ -124,7 +124,7 @@ export class EphemeralReplica implements OpenedReplica {
       history: { retentionMs: () => 0, versionsMax: () => 0 },
       events: {
         flushMessages: () => {
-          parts.transport.flush();
+          components.transport.flush();
         },
         progressed: () => undefined,
         beforeTick: () => undefined,
@@ -133,7 +133,7 @@ export class EphemeralReplica implements OpenedReplica {
     const staging = { platform: { ...platform, disk: this.#files }, dataDirectory: '', data, log };
     const sender = new SnapshotSender({
       ...staging,
-      transport: () => parts.transport,
+      transport: () => components.transport,
       connectionPurpose: PURPOSES.ephemeralSnapshot,
       bytesPerSecond: options.snapshotBytesPerSecond,
     });
@@ -150,7 +150,7 @@ export class EphemeralReplica implements OpenedReplica {
     this.#running = { engine, replica, sender, installer };
     engine.add(replica);
     engine.start();
-    parts.alarm.at(0);
+    components.alarm.at(0);
   }
 
   #openReplica(host: ReplicaHost): Replica {
@@ -211,7 +211,7 @@ export class EphemeralReplica implements OpenedReplica {
   }
 
   #hostOf(data: DataStore, { engine, sender, installer }: Omit<Running, 'replica'>): ReplicaHost {
-    const { options, parts, send } = this.#shared;
+    const { options, components, send } = this.#shared;
     const { clock, timers, random } = options.platform;
     const ignore = (): void => undefined;
     return {
@@ -224,22 +224,22 @@ export class EphemeralReplica implements OpenedReplica {
       data,
       budget: options.budget,
       applyPace: new ApplyPace(clock, timers),
-      keyspaceStats: parts.keyspaceStats,
-      eventDemand: parts.eventDemand,
+      keyspaceStats: components.keyspaceStats,
+      eventDemand: components.eventDemand,
       encodingLimits: options.encodingLimits,
       timeLagMs: 0,
       readsNewFormat: true,
       send,
-      publish: (announcements) => parts.pubsub.publishAll(announcements),
+      publish: (announcements) => components.pubsub.publishAll(announcements),
       wake: (replica) => engine.wake(replica),
       wakeAt: (atMs) => engine.wakeAt(atMs),
       flushed: (done) => engine.flushed(done),
       appliedTo: (replica) => engine.appliedTo(replica),
-      lastProgressMs: (group) => parts.progress.lastProgressMs(group),
-      noteProgress: (group) => parts.progress.noteProgress(group),
+      lastProgressMs: (group) => components.progress.lastProgressMs(group),
+      noteProgress: (group) => components.progress.noteProgress(group),
       sendSnapshot: (replica, message) => sender.send(replica, message),
       installSnapshot: (replica) => installer.install(replica),
-      servingChanged: (replica, isServing) => parts.servingChanged(replica, isServing),
+      servingChanged: (replica, isServing) => components.servingChanged(replica, isServing),
       // Not within the evaluation that has found the damage.
       quarantined: () => timers.endOfTurn(this.#opening.damaged),
       rebuilt: ignore,

@@ -25,7 +25,7 @@ import { SnapshotStage } from '../snapshots/snapshot-stage.ts';
 import type { ListedMerge } from '../topology.ts';
 import { answersToHandOn, type Beginning } from './beginning.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
-import type { NodeParts } from './node-parts.ts';
+import type { NodeComponents } from './node-components.ts';
 
 export interface MergeInEvents {
   /** Opens the replica of a new group. */
@@ -38,7 +38,7 @@ export class MergeIn {
   /** The slots that are between the two replicas and the new one; null if there are none. */
   slots: SlotSpan | null = null;
   readonly #options: ClusterNodeOptions;
-  readonly #parts: NodeParts;
+  readonly #components: NodeComponents;
   readonly #events: MergeInEvents;
   /** New groups of which something is on the disk, and that are not open; each with its log once it is prepared. */
   readonly #begun = new Map<GroupId, RecoveredGroup | null>();
@@ -49,9 +49,9 @@ export class MergeIn {
   #working: Promise<void> | null = null;
   #isClosed = false;
 
-  constructor(options: ClusterNodeOptions, parts: NodeParts, events: MergeInEvents) {
+  constructor(options: ClusterNodeOptions, components: NodeComponents, events: MergeInEvents) {
     this.#options = options;
-    this.#parts = parts;
+    this.#components = components;
     this.#events = events;
   }
 
@@ -65,7 +65,7 @@ export class MergeIn {
       const to = mergeOf(list, group)?.to;
       if (standing === 'planned') this.#begun.set(group, logs.get(group) ?? null);
       else if (to !== undefined && logs.get(to)?.checkpoint.index === MERGED_AT_INDEX) {
-        await this.#passDamage(group, { to, reason: this.#parts.quarantine.reasonOf(group) });
+        await this.#passDamage(group, { to, reason: this.#components.quarantine.reasonOf(group) });
         await this.#drop([group]);
       } else if (standing === 'abandoned' || (standing === 'merged' && !logs.has(group))) await this.#drop([group]);
     }
@@ -89,7 +89,7 @@ export class MergeIn {
 
   /** Begins the work that is due. */
   look(): void {
-    if (this.#working !== null || this.#isClosed || !this.#parts.members.isStored) return;
+    if (this.#working !== null || this.#isClosed || !this.#components.members.isStored) return;
     const work = this.#nextWork();
     if (work === null) return;
     this.#working = work().then(
@@ -97,7 +97,7 @@ export class MergeIn {
         this.#working = null;
         if (this.#isClosed) return;
         this.look();
-        this.#parts.shape.merges.look();
+        this.#components.shape.merges.look();
       },
       (error: unknown) => this.#options.platform.process.fatal('dataWrite', 'partitions could not be merged', error),
     );
@@ -121,7 +121,7 @@ export class MergeIn {
 
   /** The two replicas, if this node could prepare as soon as they are frozen. */
   #fitPair(merge: ListedMerge): Pair | null {
-    const { engine, snapshotInstaller, memberText } = this.#parts;
+    const { engine, snapshotInstaller, memberText } = this.#components;
     const [left, right] = [engine.replicas.get(merge.left), engine.replicas.get(merge.right)];
     if (left === undefined || right === undefined || !memberText.isCurrent) return null;
     // A damaged replica makes no checkpoint, and one of the two may have been split off from it.
@@ -139,7 +139,7 @@ export class MergeIn {
 
   async #prepare(pair: Pair, group: GroupId, { term, state: first }: Merged): Promise<void> {
     const { raftLog, data } = this.#options;
-    const { engine } = this.#parts;
+    const { engine } = this.#components;
     const handed = answersToHandOn(pair.map((replica) => [replica, replica.appliedIndex]));
     if (handed === null) return;
     this.#handed = { group, generations: handed.generations };
@@ -161,7 +161,7 @@ export class MergeIn {
   }
 
   async #absorb({ left, right, to }: ListedMerge, log: RecoveredGroup): Promise<void> {
-    const { engine, shape } = this.#parts;
+    const { engine, shape } = this.#components;
     const pair = [left, right].flatMap((group) => engine.replicas.get(group) ?? []);
     this.slots = spanOf(pair);
     await Promise.all(pair.map((replica) => engine.remove(replica)));
@@ -180,7 +180,7 @@ export class MergeIn {
 
   /** Damage of a part is damage of the whole. Resolves when the marks on the disk say so. */
   #passDamage(group: GroupId, { to, reason }: { readonly to: GroupId; readonly reason: string | null }): Promise<void> {
-    const { quarantine } = this.#parts;
+    const { quarantine } = this.#components;
     if (reason !== null) quarantine.begin(to, reason);
     return quarantine.forget(group);
   }
@@ -197,13 +197,13 @@ export class MergeIn {
       const answers = carriedAnswersKey(group);
       await new SnapshotStage(platform.disk, dataDirectory, group).clear();
       await data.removeGroup(group, [{ start: answers, end: startAfter(answers) }]);
-      this.#parts.engine.history.forget(group);
+      this.#components.engine.history.forget(group);
     }
   }
 
   #flushed(): Promise<void> {
     return new Promise((resolve) => {
-      this.#parts.engine.flushed(resolve);
+      this.#components.engine.flushed(resolve);
     });
   }
 

@@ -29,7 +29,7 @@ import { MESSAGE_KINDS } from '../message-kinds.ts';
 import type { Beginning } from './beginning.ts';
 import { MergeIn } from './merge-in.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
-import type { NodeParts } from './node-parts.ts';
+import type { NodeComponents } from './node-components.ts';
 import { hasTakenPart, openGroup } from './open-replica.ts';
 import { isFrozen, overlap, type Place, placesHere } from './places.ts';
 import { electionTicksOf } from './raft-ticks.ts';
@@ -47,7 +47,7 @@ export class NodeReplicas implements ReplicaHost {
   readonly log: Logger;
   readonly raftLog: RaftLog;
   readonly data: DataStore;
-  readonly disks: NodeParts['disks'];
+  readonly disks: NodeComponents['disks'];
   readonly budget: MemoryBudget;
   readonly applyPace: ApplyPace;
   readonly keyspaceStats: KeyspaceStats;
@@ -55,7 +55,7 @@ export class NodeReplicas implements ReplicaHost {
   readonly encodingLimits: () => EncodingLimits;
   readonly mergeIn: MergeIn;
   readonly #options: ClusterNodeOptions;
-  readonly #parts: NodeParts;
+  readonly #components: NodeComponents;
   readonly #raftWriter = new RaftWriter();
   readonly #splitOff: SplitOff;
   /** Groups that have begun, or begun again, and are not open yet. */
@@ -67,7 +67,7 @@ export class NodeReplicas implements ReplicaHost {
   readonly #postponed = new Set<GroupId>();
   #isClosed = false;
 
-  constructor(options: ClusterNodeOptions, parts: NodeParts) {
+  constructor(options: ClusterNodeOptions, components: NodeComponents) {
     const { clock, timers, random } = options.platform;
     this.node = options.topology.self.id;
     this.clock = clock;
@@ -75,22 +75,22 @@ export class NodeReplicas implements ReplicaHost {
     this.log = options.log;
     this.raftLog = options.raftLog;
     this.data = options.data;
-    this.disks = parts.disks;
+    this.disks = components.disks;
     this.budget = options.budget;
     this.applyPace = new ApplyPace(clock, timers);
-    this.keyspaceStats = parts.keyspaceStats;
-    this.eventDemand = parts.eventDemand;
+    this.keyspaceStats = components.keyspaceStats;
+    this.eventDemand = components.eventDemand;
     this.encodingLimits = options.encodingLimits;
     this.#options = options;
-    this.#parts = parts;
+    this.#components = components;
     this.#splitOff = new SplitOff({
       raftLog: options.raftLog,
       data: options.data,
-      engine: parts.engine,
+      engine: components.engine,
       begun: this.#begun,
     });
-    this.#removal = new ReplicaRemoval(options, parts, this);
-    this.mergeIn = new MergeIn(options, parts, {
+    this.#removal = new ReplicaRemoval(options, components, this);
+    this.mergeIn = new MergeIn(options, components, {
       open: (group, beginning) => {
         this.#begun.set(group, beginning);
         this.openNew();
@@ -106,7 +106,7 @@ export class NodeReplicas implements ReplicaHost {
    * interrupted.
    */
   async openAll(): Promise<void> {
-    const { quarantine, timeLag, snapshotInstaller, engine } = this.#parts;
+    const { quarantine, timeLag, snapshotInstaller, engine } = this.#components;
     await quarantine.load();
     await timeLag.load();
     await this.#removal.resume();
@@ -137,7 +137,7 @@ export class NodeReplicas implements ReplicaHost {
   /** Opens the replicas that this node has got since, by the list of members, a split or a merge. */
   openNew(): void {
     if (this.#isClosed) return;
-    const { engine, members, memberText } = this.#parts;
+    const { engine, members, memberText } = this.#components;
     const begun = this.#begun;
     for (const place of this.#places) {
       if (engine.replicas.has(place.id) || this.#isOccupied(place)) continue;
@@ -153,7 +153,7 @@ export class NodeReplicas implements ReplicaHost {
       engine.add(replica);
       // Its log is applied again, as those of the others were at the start.
       if (!this.data.isSameBoot) engine.rebuilt(replica);
-      if (beginning !== undefined) this.#parts.earlyPreVote.opened(replica);
+      if (beginning !== undefined) this.#components.earlyPreVote.opened(replica);
       engine.wake(replica);
     }
     this.#mayReleaseLog();
@@ -161,7 +161,7 @@ export class NodeReplicas implements ReplicaHost {
 
   /** Does the work that is due: replicas that waited for the list come, and those that have moved away go. */
   look(): void {
-    const { members, memberText } = this.#parts;
+    const { members, memberText } = this.#components;
     if (this.#postponed.size > 0 && memberText.isCurrent && members.isStored) {
       this.openNew();
       this.#postponed.clear();
@@ -204,14 +204,14 @@ export class NodeReplicas implements ReplicaHost {
   /** Another replica here still has slots of this group: it has not applied the entry that splits them off. */
   #isOccupied({ id, slots }: Place): boolean {
     if ([this.#removal.slots, this.mergeIn.slots].some((taken) => taken !== null && overlap(slots, taken))) return true;
-    for (const { group, slots: other } of this.#parts.engine.replicas.values())
+    for (const { group, slots: other } of this.#components.engine.replicas.values())
       if (group !== id && overlap(slots, other)) return true;
     return false;
   }
 
   /** Groups that wait for another one find their log as the disk held it. */
   #mayReleaseLog(): void {
-    const { replicas } = this.#parts.engine;
+    const { replicas } = this.#components.engine;
     const { recovered } = this.raftLog;
     if (recovered.size > 0 && [...recovered.keys()].every((group) => replicas.has(group)))
       this.raftLog.releaseRecovered();
@@ -237,7 +237,9 @@ export class NodeReplicas implements ReplicaHost {
     const hasLog = hasTakenPart(raftLog.recovered.get(group));
     // Its records went with those of the other partition, unless that one was split here.
     const isLost = isLate && hasLog && begun === undefined;
-    const quarantine = isLost ? 'a copy of another partition has replaced it' : this.#parts.quarantine.reasonOf(group);
+    const quarantine = isLost
+      ? 'a copy of another partition has replaced it'
+      : this.#components.quarantine.reasonOf(group);
     const stored = openGroup({
       group,
       node: this.node,
@@ -281,23 +283,23 @@ export class NodeReplicas implements ReplicaHost {
   // ReplicaHost
 
   get timeLagMs(): number {
-    return this.#parts.timeLag.ms;
+    return this.#components.timeLag.ms;
   }
 
   wake(replica: Replica): void {
-    this.#parts.engine.wake(replica);
+    this.#components.engine.wake(replica);
   }
 
   wakeAt(atMs: number): void {
-    this.#parts.engine.wakeAt(atMs);
+    this.#components.engine.wakeAt(atMs);
   }
 
   publish(announcements: readonly Announcement[]): void {
-    this.#parts.pubsub.publishAll(announcements);
+    this.#components.pubsub.publishAll(announcements);
   }
 
   send(group: GroupId, message: Message): void {
-    const { transport } = this.#parts;
+    const { transport } = this.#components;
     const lane = message.type === MESSAGE_TYPES.append ? entryLane(group) : 0;
     // The heartbeat would ask for entries again that are still being sent.
     if (lane !== 0 && message.entries.length === 0 && transport.isBusy(message.to, lane)) return;
@@ -306,48 +308,48 @@ export class NodeReplicas implements ReplicaHost {
     writer.u32(group);
     encodeMessage(message, this.#raftWriter);
     this.#raftWriter.moveTo(writer);
-    this.#parts.transport.end(message.to);
+    this.#components.transport.end(message.to);
   }
 
   get readsNewFormat(): boolean {
-    return this.#parts.version.has('indirectRecords');
+    return this.#components.version.has('indirectRecords');
   }
 
   lastProgressMs(group: GroupId): number {
-    return this.#parts.progress.lastProgressMs(group);
+    return this.#components.progress.lastProgressMs(group);
   }
 
   noteProgress(group: GroupId): void {
-    this.#parts.progress.noteProgress(group);
+    this.#components.progress.noteProgress(group);
   }
 
   sendSnapshot(replica: Replica, message: Message): void {
-    this.#parts.snapshotSender.send(replica, message);
+    this.#components.snapshotSender.send(replica, message);
   }
 
   installSnapshot(replica: Replica): void {
-    this.#parts.snapshotInstaller.install(replica);
+    this.#components.snapshotInstaller.install(replica);
   }
 
   quarantined(replica: Replica, reason: string): void {
-    this.#parts.quarantine.begin(replica.group, reason);
-    this.#parts.engine.quarantined(replica);
-    this.#parts.alarm.at(0);
+    this.#components.quarantine.begin(replica.group, reason);
+    this.#components.engine.quarantined(replica);
+    this.#components.alarm.at(0);
   }
 
   rebuilt(replica: Replica): void {
-    this.#parts.quarantine.end(replica.group);
-    this.#parts.engine.rebuilt(replica);
+    this.#components.quarantine.end(replica.group);
+    this.#components.engine.rebuilt(replica);
   }
 
   flushed(done: () => void): void {
-    this.#parts.engine.flushed(done);
+    this.#components.engine.flushed(done);
   }
 
   servingChanged(replica: Replica, isServing: boolean): void {
-    this.#parts.servingChanged(replica, isServing);
-    if (isServing) this.#parts.changes.leaderServes(replica.group);
-    else this.#parts.changes.ceasedHere(replica.group);
+    this.#components.servingChanged(replica, isServing);
+    if (isServing) this.#components.changes.leaderServes(replica.group);
+    else this.#components.changes.ceasedHere(replica.group);
   }
 
   isListed(replica: Replica): boolean {
@@ -363,7 +365,7 @@ export class NodeReplicas implements ReplicaHost {
   }
 
   hasSplit(_replica: Replica, { group }: Split, hasLed: boolean): void {
-    if (hasLed) this.#parts.shape.splits.completed(group);
+    if (hasLed) this.#components.shape.splits.completed(group);
   }
 
   hasFrozen(): void {
@@ -375,22 +377,22 @@ export class NodeReplicas implements ReplicaHost {
   }
 
   transactionOpened(): void {
-    this.#parts.transactions.mayBeOpen();
+    this.#components.transactions.mayBeOpen();
   }
 
   holdsChanged(replica: Replica, holds: { readonly floor: Timestamp }): Promise<void> {
-    return this.#parts.engine.history.holds(replica.group, holds.floor);
+    return this.#components.engine.history.holds(replica.group, holds.floor);
   }
 
   appliedTo(replica: Replica): void {
-    this.#parts.engine.appliedTo(replica);
+    this.#components.engine.appliedTo(replica);
     if (replica.group !== METADATA_GROUP) return;
-    this.#parts.scripts.applied();
-    this.#parts.users.applied();
-    this.#parts.functionText.applied();
-    this.#parts.memberText.applied();
-    this.#parts.generationText.applied();
-    this.#parts.appliedBarrier.applied();
+    this.#components.scripts.applied();
+    this.#components.users.applied();
+    this.#components.functionText.applied();
+    this.#components.memberText.applied();
+    this.#components.generationText.applied();
+    this.#components.appliedBarrier.applied();
   }
 }
 

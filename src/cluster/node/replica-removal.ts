@@ -18,7 +18,7 @@ import { standingOf } from '../metadata/merge-list.ts';
 import { holdersOf } from '../metadata/placement.ts';
 import { SnapshotStage } from '../snapshots/snapshot-stage.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
-import type { NodeParts } from './node-parts.ts';
+import type { NodeComponents } from './node-components.ts';
 
 const FILE = 'removal';
 
@@ -40,7 +40,7 @@ export class ReplicaRemoval {
   /** The slots whose records are being deleted; null if there are none. */
   slots: SlotSpan | null = null;
   readonly #options: ClusterNodeOptions;
-  readonly #parts: NodeParts;
+  readonly #components: NodeComponents;
   readonly #events: RemovalEvents;
   readonly #path: string;
   #isBusy = false;
@@ -48,9 +48,9 @@ export class ReplicaRemoval {
   /** The part of the work that uses the stores. */
   #removing: Promise<void> = Promise.resolve();
 
-  constructor(options: ClusterNodeOptions, parts: NodeParts, events: RemovalEvents) {
+  constructor(options: ClusterNodeOptions, components: NodeComponents, events: RemovalEvents) {
     this.#options = options;
-    this.#parts = parts;
+    this.#components = components;
     this.#events = events;
     this.#path = `${options.dataDirectory}/${FILE}`;
   }
@@ -71,8 +71,8 @@ export class ReplicaRemoval {
 
   /** Begins to remove a replica, if there is one that has moved away. */
   look(): void {
-    if (this.#isBusy || this.#parts.memberText.revision === 0) return;
-    const replica = [...this.#parts.engine.replicas.values()].find((one) => this.#mayGo(one));
+    if (this.#isBusy || this.#components.memberText.revision === 0) return;
+    const replica = [...this.#components.engine.replicas.values()].find((one) => this.#mayGo(one));
     if (replica === undefined) return;
     this.#isBusy = true;
     replica.isMuted = true;
@@ -90,7 +90,7 @@ export class ReplicaRemoval {
 
   #mayGo(replica: Replica): boolean {
     const { group, node } = replica;
-    const { members, snapshotInstaller, engine } = this.#parts;
+    const { members, snapshotInstaller, engine } = this.#components;
     const { list } = this.#options.topology;
     const holders = holdersOf(list, group);
     const isLeftOver = standingOf(list, group) === 'merged' && !this.#events.absorbs(group);
@@ -105,14 +105,14 @@ export class ReplicaRemoval {
   }
 
   async #removeIfSure(replica: Replica): Promise<void> {
-    await this.#parts.memberText.refresh();
+    await this.#components.memberText.refresh();
     if (!this.#mayGo(replica)) return;
     this.#removing = this.#remove(replica);
     await this.#removing;
   }
 
   async #remove(replica: Replica): Promise<void> {
-    const { engine } = this.#parts;
+    const { engine } = this.#components;
     // After a power cut no split must be applied again: it would begin this group anew, without its records.
     await engine.checkpointAll();
     if (!this.#mayGo(replica)) return;
@@ -125,12 +125,12 @@ export class ReplicaRemoval {
     this.slots = null;
     if (this.#isClosed) return;
     this.#events.openNew();
-    this.#parts.alarm.at(0);
+    this.#components.alarm.at(0);
   }
 
   async #erase({ groups, slots }: Removal): Promise<void> {
     const { raftLog, data, platform, dataDirectory, log } = this.#options;
-    const { engine, quarantine } = this.#parts;
+    const { engine, quarantine } = this.#components;
     for (const group of groups) {
       raftLog.stageRemoval(group);
       const answers = carriedAnswersKey(group);

@@ -25,7 +25,7 @@ import { Coordinator } from '../../txn/coordinator.ts';
 import { InteractiveTransaction, type TransactionOptions } from '../../txn/interactive.ts';
 import { SETTLED_KEPT_MS } from '../../txn/limits.ts';
 import { MomentReads } from '../../txn/moment-reads.ts';
-import type { EndOfWait, Participants, Request, StepOptions, StepPart } from '../../txn/participants.ts';
+import type { EndOfWait, Participants, Request, StepOptions, PartitionStep } from '../../txn/participants.ts';
 import { type LedPartition, Recovery } from '../../txn/recovery.ts';
 import { Steps } from '../../txn/steps.ts';
 import { TransactionStats } from '../../txn/transaction-stats.ts';
@@ -284,7 +284,7 @@ export class DistributedTransactions implements Participants {
 
   readEach(
     command: DataCommand,
-    parts: readonly StepPart[],
+    parts: readonly PartitionStep[],
     deadlineMs: number,
     take: (position: number, reply: Reply) => void,
   ): Promise<void> {
@@ -292,13 +292,13 @@ export class DistributedTransactions implements Participants {
   }
 
   /** Sends one part as a request of its own. */
-  readAlone(command: DataCommand, part: StepPart, deadlineMs: number, complete: (reply: Reply) => void): void {
+  readAlone(command: DataCommand, part: PartitionStep, deadlineMs: number, complete: (reply: Reply) => void): void {
     this.#submitStep(command, part, { deadlineMs, mark: this.newMark() }, complete);
   }
 
   #submitStep(
     command: DataCommand,
-    { group, payload }: StepPart,
+    { group, payload }: PartitionStep,
     { deadlineMs, mark, sinceMs }: StepOptions,
     complete: (reply: Reply) => void,
   ): Work {
@@ -339,7 +339,7 @@ export class DistributedTransactions implements Participants {
   }
 
   nodeLost(node: NodeId): void {
-    for (const replica of this.#host.replicas()) replica.dropParts(({ id }) => id.node === node);
+    for (const replica of this.#host.replicas()) replica.dropParticipants(({ id }) => id.node === node);
     this.#settleDue();
   }
 
@@ -347,10 +347,10 @@ export class DistributedTransactions implements Participants {
     const led: LedPartition[] = [];
     let areKeysTaken = false;
     for (const replica of this.#host.replicas()) {
-      if (replica.dropParts(({ id }) => this.#isLost(id))) areKeysTaken = true;
-      const { group, commitIndex, preparedParts, openDecisions } = replica;
-      if (preparedParts.length === 0 && openDecisions.length === 0) continue;
-      led.push({ group, nowMs: replica.time.now(), commitIndex, preparedParts, openDecisions });
+      if (replica.dropParticipants(({ id }) => this.#isLost(id))) areKeysTaken = true;
+      const { group, commitIndex, preparedParticipants, openDecisions } = replica;
+      if (preparedParticipants.length === 0 && openDecisions.length === 0) continue;
+      led.push({ group, nowMs: replica.time.now(), commitIndex, preparedParticipants, openDecisions });
     }
     this.#recovery.settleDue(led);
     if (areKeysTaken || led.length > 0) this.mayBeOpen();

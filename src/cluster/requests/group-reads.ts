@@ -28,7 +28,7 @@ import type { Replica } from '../../partition/replica/replica.ts';
 import { tryAgain } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { Transport } from '../../transport/transport.ts';
-import type { StepPart } from '../../txn/participants.ts';
+import type { PartitionStep } from '../../txn/participants.ts';
 import { MESSAGE_KINDS } from '../message-kinds.ts';
 import type { Route } from '../route.ts';
 import {
@@ -65,7 +65,7 @@ export interface GroupReadsHost {
   /** True if this node's replica of the group supports the leader of a term (raft/read-index.ts). */
   supports(group: GroupId, term: Term): boolean;
   /** Sends a part as a request of its own. */
-  submitAlone(command: DataCommand, part: StepPart, deadlineMs: number, complete: (reply: Reply) => void): void;
+  submitAlone(command: DataCommand, part: PartitionStep, deadlineMs: number, complete: (reply: Reply) => void): void;
   /** Messages were written: they must leave at the end of the turn. */
   wake(): void;
   /** Asks for `runDue` at this monotonic moment (ms), or soon after. */
@@ -75,7 +75,7 @@ export interface GroupReadsHost {
 /** A read for which a caller on this node waits. */
 interface Asked {
   readonly command: DataCommand;
-  readonly parts: readonly StepPart[];
+  readonly parts: readonly PartitionStep[];
   readonly deadlineMs: number;
   left: number;
   readonly take: (position: number, reply: Reply) => void;
@@ -171,7 +171,7 @@ export class GroupReads implements JobOwner {
   /** See Participants.readEach. */
   read(
     command: DataCommand,
-    parts: readonly StepPart[],
+    parts: readonly PartitionStep[],
     deadlineMs: number,
     take: (position: number, reply: Reply) => void,
   ): Promise<void> {
@@ -180,7 +180,7 @@ export class GroupReads implements JobOwner {
       const asked: Asked = { command, parts, deadlineMs, left: parts.length, take, done };
       const byNode: { readonly to: NodeId; readonly positions: number[] }[] = [];
       for (let position = 0; position < parts.length; position++) {
-        const to = this.#host.routeOf((parts[position] as StepPart).group).leader;
+        const to = this.#host.routeOf((parts[position] as PartitionStep).group).leader;
         const present = byNode.find((one) => one.to === to);
         if (present === undefined) byNode.push({ to, positions: [position] });
         else present.positions.push(position);
@@ -198,7 +198,9 @@ export class GroupReads implements JobOwner {
   }
 
   #isQuorumWith(node: NodeId, { parts }: Asked, positions: readonly number[]): boolean {
-    return positions.every((position) => this.#host.replicaOf((parts[position] as StepPart).group)?.isQuorumWith(node));
+    return positions.every((position) =>
+      this.#host.replicaOf((parts[position] as PartitionStep).group)?.isQuorumWith(node),
+    );
   }
 
   /** `supporter`: the node that supports this one as leader of all these groups, or 0. */
@@ -208,7 +210,7 @@ export class GroupReads implements JobOwner {
     const counter = this.#host.nextCounter();
     const bundle = new Bundle({ asked, from: node, epoch: bootEpoch, counter, deadlineMs, left: positions.length });
     for (const position of positions) {
-      const { group, payload } = parts[position] as StepPart;
+      const { group, payload } = parts[position] as PartitionStep;
       const call = { command, argv: [STEP_NAME, payload], database: 0 };
       this.#evaluate(bundle, { call, group, position }, { replica: this.#host.replicaOf(group), supporter });
     }
@@ -219,13 +221,13 @@ export class GroupReads implements JobOwner {
     const writer = this.#host.transport.begin(to, MESSAGE_KINDS.reads, false);
     if (writer === null) return false;
     const parts: ReadPart[] = positions.map((position) => {
-      const { group, payload } = asked.parts[position] as StepPart;
+      const { group, payload } = asked.parts[position] as PartitionStep;
       const { term } = this.#host.routeOf(group);
       return { group, term, isSupported: this.#host.supports(group, term), payload };
     });
     const remainingMs = asked.deadlineMs - this.#host.nowMs();
     const led = own.map((position) => {
-      const { group } = asked.parts[position] as StepPart;
+      const { group } = asked.parts[position] as PartitionStep;
       return { group, term: this.#host.routeOf(group).term };
     });
     writeReads(writer, { counter, remainingMs, name: asked.command.name, led, parts });
@@ -241,7 +243,7 @@ export class GroupReads implements JobOwner {
   }
 
   #alone(asked: Asked, position: number): void {
-    const part = asked.parts[position] as StepPart;
+    const part = asked.parts[position] as PartitionStep;
     this.#host.submitAlone(asked.command, part, asked.deadlineMs, (reply) => {
       this.#taken(asked, position, reply);
     });

@@ -93,22 +93,22 @@ export function decodeRecords(bytes: Uint8Array): readonly RawRecord[] {
 
 export interface SnapshotEnd {
   readonly recordCount: number;
-  readonly partCount: number;
+  readonly chunkCount: number;
 }
 
 export function encodeEnd(end: SnapshotEnd): Uint8Array {
   const writer = new ByteWriter(16);
   writer.u64(end.recordCount);
-  writer.u64(end.partCount);
+  writer.u64(end.chunkCount);
   return writer.finish();
 }
 
 export function decodeEnd(bytes: Uint8Array): SnapshotEnd {
   const reader = new ByteReader(bytes);
   const recordCount = reader.u64();
-  const partCount = reader.u64();
+  const chunkCount = reader.u64();
   reader.expectEnd();
-  return { recordCount, partCount };
+  return { recordCount, chunkCount };
 }
 
 export function encodedMessage(message: Message): Uint8Array {

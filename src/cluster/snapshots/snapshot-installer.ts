@@ -132,19 +132,19 @@ export class SnapshotInstaller {
    */
   async mustHaveSpace(
     group: GroupId,
-    { partBytes, stagedBytes }: { readonly partBytes: number; readonly stagedBytes: number },
+    { chunkBytes, stagedBytes }: { readonly chunkBytes: number; readonly stagedBytes: number },
   ): Promise<void> {
     const replica = this.#options.engine().replicas.get(group);
     const disks = replica?.disks;
     if (replica === undefined || disks === undefined) return;
     const { space } = disks;
     space.refresh();
-    space.spend(partBytes);
-    const installedBytes = INSTALLED_PER_STAGED * (stagedBytes + partBytes);
-    if (partBytes + installedBytes <= space.usableBytes) return;
+    space.spend(chunkBytes);
+    const installedBytes = INSTALLED_PER_STAGED * (stagedBytes + chunkBytes);
+    if (chunkBytes + installedBytes <= space.usableBytes) return;
     // The space of the old data is freed before the new data is written.
     const oldBytes = await this.#options.data.sizeOf(replica.range);
-    if (2 * partBytes + Math.max(0, installedBytes - oldBytes) <= space.usableBytes) return;
+    if (2 * chunkBytes + Math.max(0, installedBytes - oldBytes) <= space.usableBytes) return;
     disks.pause();
     await this.#stage(group).clear();
     throw new Error(`the disk has too little free space for a snapshot of more than ${stagedBytes} bytes`);
@@ -291,10 +291,10 @@ export class SnapshotInstaller {
     // The snapshot contains versions that a hold protects: the hold must be in effect here before they arrive.
     await this.#options.hold(group, decodePartitionState(state).holds.floor);
     const install = await data.beginInstall(group, [partitionRange(slots)], { historyFloor });
-    for (let part = 0; part < staged.end.partCount; part++) {
+    for (let chunk = 0; chunk < staged.end.chunkCount; chunk++) {
       // The same as a crash here: the next start finishes the installation, or asks for another copy.
       if (this.#isClosed) throw new Error('the node is being closed');
-      await install.write(await staged.read(part));
+      await install.write(await staged.read(chunk));
     }
     await install.finish({ index, term, state });
     const answers = encodeCarriedAnswers(decodeCarriedAnswers(staged.header.answers));

@@ -119,7 +119,7 @@ export class SnapshotReception {
     } else if (kind === MESSAGE_KINDS.snapshotRecords && this.#content !== null) {
       const content = this.#content;
       await this.#installer.mustHaveSpace(content.header.group, {
-        partBytes: payload.length,
+        chunkBytes: payload.length,
         stagedBytes: content.bytes,
       });
       await content.add(payload);
@@ -176,7 +176,7 @@ class IncomingSnapshot {
   readonly #range: RecordRange;
   /** Size of the staged parts. */
   bytes = 0;
-  #partCount = 0;
+  #chunkCount = 0;
   #recordCount = 0;
 
   constructor(stage: SnapshotStage, header: CheckedHeader, slots: SlotRange) {
@@ -196,15 +196,15 @@ class IncomingSnapshot {
       checkRawRecord(record, recordKeyLength(record.key));
       if (!isWithin(record.key, this.#range)) throw malformed('it holds a record of another partition');
     }
-    await this.#stage.addPart(this.#partCount, payload);
+    await this.#stage.addChunk(this.#chunkCount, payload);
     this.bytes += payload.length;
-    this.#partCount++;
+    this.#chunkCount++;
     this.#recordCount += records.length;
   }
 
   async complete(payload: Uint8Array): Promise<void> {
     const end = decodeEnd(payload);
-    if (end.partCount !== this.#partCount || end.recordCount !== this.#recordCount) {
+    if (end.chunkCount !== this.#chunkCount || end.recordCount !== this.#recordCount) {
       throw malformed(`${end.recordCount} records were announced, ${this.#recordCount} came`);
     }
     await this.#stage.complete(this.header.encoded, end);

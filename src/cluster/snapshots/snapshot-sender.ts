@@ -214,13 +214,13 @@ async function sendRecords(
   mayLeave: (bytes: number) => Promise<void>,
 ): Promise<SnapshotEnd> {
   let recordCount = 0;
-  let partCount = 0;
+  let chunkCount = 0;
   for (;;) {
     const records = await iterator.next(RECORDS_PER_MESSAGE, BYTES_PER_MESSAGE);
-    if (records.length === 0 || stream.isAnswered) return { recordCount, partCount };
+    if (records.length === 0 || stream.isAnswered) return { recordCount, chunkCount };
     for (const record of records) checkRawRecord(record, recordKeyLength(record.key));
     recordCount += records.length;
-    partCount++;
+    chunkCount++;
     await mayLeave(records.reduce((sum, { key, sealed }) => sum + key.length + sealed.length, 0));
     await stream.send(MESSAGE_KINDS.snapshotRecords, (writer) => {
       writeRecords(writer, records);

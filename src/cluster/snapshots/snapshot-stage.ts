@@ -63,7 +63,7 @@ export class SnapshotStage {
     await this.clear();
   }
 
-  async addPart(number: number, payload: Uint8Array): Promise<void> {
+  async addChunk(number: number, payload: Uint8Array): Promise<void> {
     await this.#disk.writeFileAtomically(`${this.#directory}/part-${number}`, withChecksum(payload));
   }
 
@@ -96,12 +96,12 @@ export class SnapshotStage {
     const reader = new ByteReader(await this.readFile(WHOLE));
     const end = decodeEnd(reader.bytes(reader.u32()));
     const header = decodeHeader(reader.rest());
-    for (let part = 0; part < end.partCount; part++) {
-      if (!names.includes(`part-${part}`)) throw this.#damaged(`part-${part}`, 'is missing');
-      await this.readFile(`part-${part}`);
+    for (let chunk = 0; chunk < end.chunkCount; chunk++) {
+      if (!names.includes(`part-${chunk}`)) throw this.#damaged(`part-${chunk}`, 'is missing');
+      await this.readFile(`part-${chunk}`);
     }
-    const read = async (part: number): Promise<readonly RawRecord[]> =>
-      decodeRecords(await this.readFile(`part-${part}`));
+    const read = async (chunk: number): Promise<readonly RawRecord[]> =>
+      decodeRecords(await this.readFile(`part-${chunk}`));
     return { header, end, read };
   }
 
@@ -130,5 +130,5 @@ function withChecksum(payload: Uint8Array): Uint8Array {
 export interface StagedSnapshot {
   readonly header: SnapshotHeader;
   readonly end: SnapshotEnd;
-  readonly read: (part: number) => Promise<readonly RawRecord[]>;
+  readonly read: (chunk: number) => Promise<readonly RawRecord[]>;
 }

@@ -63,7 +63,7 @@ export const closeSpec = spec('%CLOSE', 'readonly', decodeTimestamp, (view, at) 
   if (!pastOf(view).isKept && view.holds.floor === 0) throw new ReplyError(NO_HISTORY);
   view.clock.promise(at);
   view.observeEvaluated();
-  return Math.min(view.clock.logged, view.parts.locks.preparedFloor);
+  return Math.min(view.clock.logged, view.participants.locks.preparedFloor);
 });
 
 /** Answers with a page of the changes between two timestamps. */

@@ -9,7 +9,7 @@ import { append, isStringValue } from '../../values/string.ts';
 import { decodeChangeRequest } from '../records/backup/change-cursor.ts';
 import { readChangePage } from '../records/backup/change-walk.ts';
 import { decodeBackupRequest, encodeBackupPage } from '../records/backup/cursor.ts';
-import { decodeContent, entriesIn, type Head, type Part } from '../records/backup/entries.ts';
+import { decodeContent, entriesIn, type Head, type Subrecord } from '../records/backup/entries.ts';
 import { shiftedTime, shiftedValue } from '../records/backup/times.ts';
 import { readBackupPage } from '../records/backup/walk.ts';
 import { pastOf } from './as-of-specs.ts';
@@ -32,7 +32,7 @@ export const backupLoadSpec = spec('%BACKUP-LOAD', ['write', 'denyoom'], decodeL
 interface LoadedKey {
   readonly key: string;
   readonly head: Head;
-  readonly parts: Part[];
+  readonly parts: Subrecord[];
 }
 
 function decodeLoadedKeys(bytes: Uint8Array): readonly LoadedKey[] {

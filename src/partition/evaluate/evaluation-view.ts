@@ -4,7 +4,7 @@
  * evaluates; txn/ uses some of the exceptions and codecs.
  *
  * The view decides what an evaluation sees, and when it must wait. key-changes.ts makes and undoes its changes,
- * transaction-parts.ts handles the locks of transactions, and commit-clock.ts assigns timestamps. An evaluation that
+ * local-participants.ts handles the locks of transactions, and commit-clock.ts assigns timestamps. An evaluation that
  * throws is undone completely.
  *
  * Hot path (bench: compat/bench, GET and SET). A read is one hash look-up.
@@ -53,7 +53,7 @@ import { isPresent, type MemoryBudget, type ResidentKey, ResidentTable } from '.
 import { Namespaces } from './namespaces.ts';
 import { StoredElements } from './stored-elements.ts';
 import { type NewestKey, StoredKeys } from './stored-keys.ts';
-import { TransactionParts } from './transaction-parts.ts';
+import { LocalParticipants } from './local-participants.ts';
 
 export interface ExpiredKey extends KeyName {
   /** False: only elements of it have ended. */
@@ -97,7 +97,7 @@ export class EvaluationView implements View {
   readonly changes: KeyChanges;
   readonly stored: StoredKeys;
   readonly #elements: StoredElements;
-  readonly parts: TransactionParts;
+  readonly participants: LocalParticipants;
   readonly #context: EvaluationContext;
   readonly #batch: Batch;
   #holds: Holds = NO_HOLDS;
@@ -119,7 +119,7 @@ export class EvaluationView implements View {
     this.changes = new KeyChanges(context, { residents, namespaces, clock });
     this.stored = new StoredKeys(context, { residents, namespaces, clock });
     this.#elements = new StoredElements(context, residents);
-    this.parts = new TransactionParts(context, residents, clock);
+    this.participants = new LocalParticipants(context, residents, clock);
   }
 
   /** Drops all uncommitted state and starts from the applied state. */
@@ -139,7 +139,7 @@ export class EvaluationView implements View {
     this.nowMs = nowMs;
     this.changes.begin();
     this.stored.begin();
-    this.parts.own = null;
+    this.participants.own = null;
     this.protocol = protocol;
     this.waits = 0;
     this.remembered = '';
@@ -190,7 +190,7 @@ export class EvaluationView implements View {
 
   /** LevelDB holds everything up to `index`. */
   applied(index: LogIndex): void {
-    for (const name of this.residents.tombstones.applied(index)) this.parts.recordGone(name);
+    for (const name of this.residents.tombstones.applied(index)) this.participants.recordGone(name);
   }
 
   savepoint(): Savepoint {
@@ -367,7 +367,7 @@ export class EvaluationView implements View {
     if (expiresAtMs !== 0 && expiresAtMs <= this.nowMs) return this.#expire(resident);
     if (typeof value === 'string' || !isCollection(value) || !hasEnded(value.nextDueMs, this.nowMs)) return resident;
     if (hasEnded(value.lastEndMs, this.nowMs)) return this.#expire(resident, true);
-    if (resident.lock !== null) this.parts.pass(resident.lock, true);
+    if (resident.lock !== null) this.participants.pass(resident.lock, true);
     this.expired.push({ namespace, key, isGone: false });
     this.changes.dropEnded(resident, value, this.nowMs);
     this.notify('hexpired', namespace, key);
@@ -379,7 +379,7 @@ export class EvaluationView implements View {
   /** `isByFields`: the last of its fields has ended. */
   #expire(resident: ResidentKey, isByFields = false): undefined {
     const { namespace, key, lock } = resident;
-    if (lock !== null) this.parts.pass(lock, true);
+    if (lock !== null) this.participants.pass(lock, true);
     this.expired.push({ namespace, key, isGone: true });
     this.#delete(resident);
     if (isByFields) this.notify('hexpired', namespace, key);
@@ -390,12 +390,12 @@ export class EvaluationView implements View {
   #resident(namespace: Namespace, key: string): ResidentKey | undefined {
     const resident = this.residents.get(namespace, key);
     if (resident === undefined) {
-      this.parts.passToRead(namespace, key);
+      this.participants.passToRead(namespace, key);
       if (this.stored.isKnownAbsent(namespace, key)) return undefined;
       this.#observe(this.namespaces.flushIndex(namespace));
       return this.stored.load(namespace, key);
     }
-    if (resident.lock !== null) this.parts.pass(resident.lock, false);
+    if (resident.lock !== null) this.participants.pass(resident.lock, false);
     this.#observe(resident.changedIndex);
     return resident;
   }
@@ -440,7 +440,7 @@ export class EvaluationView implements View {
 
   /** Counts and scans depend on all changes so far. */
   #observeAll(): void {
-    this.parts.passAll();
+    this.participants.passAll();
     this.observeEvaluated();
   }
 
@@ -468,7 +468,7 @@ export class EvaluationView implements View {
    */
   store(namespace: Namespace, key: string, value: Value, expiresAtMs: number, forgetsPast = false): void {
     const present = this.#resident(namespace, key);
-    this.parts.passToChange(namespace, key, present);
+    this.participants.passToChange(namespace, key, present);
     if (this.eventClasses !== 0) this.#tellNew(namespace, key, present);
     const resident = present ?? this.residents.add(namespace, key);
     const forgets = forgetsPast && this.#holds.floor === 0;
@@ -499,7 +499,7 @@ export class EvaluationView implements View {
       return payload;
     }
     // The end of the evaluation deletes it, now that it is in memory.
-    if (resident.lock !== null) this.parts.pass(resident.lock, true);
+    if (resident.lock !== null) this.participants.pass(resident.lock, true);
     this.expired.push({ namespace, key, isGone: false });
     return undefined;
   }
@@ -531,7 +531,7 @@ export class EvaluationView implements View {
 
   #toChange(namespace: Namespace, key: string): ResidentKey {
     const resident = this.#present(namespace, key);
-    this.parts.passToChange(namespace, key, resident);
+    this.participants.passToChange(namespace, key, resident);
     this.#accessed(resident);
     return resident;
   }
@@ -544,7 +544,7 @@ export class EvaluationView implements View {
   remove(namespace: Namespace, key: string): boolean {
     const resident = this.#resident(namespace, key);
     if (resident?.value === undefined) return false;
-    if (resident.lock !== null) this.parts.pass(resident.lock, true);
+    if (resident.lock !== null) this.participants.pass(resident.lock, true);
     const wasLive = resident.expiresAtMs === 0 || resident.expiresAtMs > this.nowMs;
     this.#delete(resident);
     return wasLive;
@@ -559,20 +559,20 @@ export class EvaluationView implements View {
   erase(namespace: Namespace, key: string): void {
     if (this.remove(namespace, key)) return;
     const present = this.residents.get(namespace, key);
-    this.parts.passToChange(namespace, key, present);
+    this.participants.passToChange(namespace, key, present);
     this.changes.renewAbsence(present ?? this.residents.add(namespace, key));
   }
 
   /** After a split, other partitions must change, too: only a step of a transaction over all of them may go on. */
   #mustBeAll(): void {
     const { slots } = this.#context.host.appliedState;
-    if (this.parts.own === null && slots !== null && !hasAllSlots(slots)) throw new KeyElsewhere();
+    if (this.participants.own === null && slots !== null && !hasAllSlots(slots)) throw new KeyElsewhere();
   }
 
   flush(namespace: Namespace | 'all'): void {
     this.#mustBeAll();
-    this.parts.passAll();
-    this.parts.closeOthers();
+    this.participants.passAll();
+    this.participants.closeOthers();
     this.changes.flush(namespace);
   }
 
@@ -594,8 +594,8 @@ export class EvaluationView implements View {
 
   swap(first: number, second: number): void {
     this.#mustBeAll();
-    this.parts.passAll();
-    this.parts.closeOthers();
+    this.participants.passAll();
+    this.participants.closeOthers();
     this.changes.swap({ first, second }, this.#holds.floor);
   }
 
@@ -628,11 +628,11 @@ export class EvaluationView implements View {
   newest(namespace: Namespace, key: string): NewestKey {
     const resident = this.residents.get(namespace, key);
     if (resident === undefined) {
-      this.parts.passToRead(namespace, key);
+      this.participants.passToRead(namespace, key);
       this.#observe(this.namespaces.flushIndex(namespace));
       return this.stored.newest(namespace, key);
     }
-    if (resident.lock !== null) this.parts.pass(resident.lock, false);
+    if (resident.lock !== null) this.participants.pass(resident.lock, false);
     this.#observe(resident.changedIndex);
     const { version, value, expiresAtMs } = resident;
     return { version, value, expiresAtMs };

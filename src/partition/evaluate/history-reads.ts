@@ -290,7 +290,7 @@ export class HistoryReads implements PastView {
   scanAt(named: ScanRequest, at: Timestamp, isNamed = true): ScanPage {
     this.#view.promise(at, isNamed);
     const scan = { ...named, namespace: this.#namespaceAt(named.namespace, at) };
-    this.#view.parts.passAll();
+    this.#view.participants.passAll();
     const answers = this.#active;
     const next = answers?.pages[answers.position];
     if (answers === null || next === undefined || next.at !== at || !isSameRequest(next.request, scan)) {
@@ -305,7 +305,7 @@ export class HistoryReads implements PastView {
     const view = this.#view;
     view.promise(at);
     // Parts that were prepared after the moment commit after it: a long backup does not wait for them, nor they for it.
-    if (view.parts.locks.preparedFloor <= at) view.parts.passAll();
+    if (view.participants.locks.preparedFloor <= at) view.participants.passAll();
     const page = this.#active?.backup ?? null;
     if (page === null) throw this.#missing({ kind: 'backup', read, wallAheadMs: view.wallAheadOf() }, at);
     return known(page);

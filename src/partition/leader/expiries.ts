@@ -66,11 +66,11 @@ export class Expiries {
   deleteSeen(): LogIndex {
     const { view } = this.#leaderState;
     const { expired } = view;
-    const { own } = view.parts;
+    const { own } = view.participants;
     if (expired.length === 0) return 0;
     view.expired = [];
     this.#begin();
-    view.parts.own = own;
+    view.participants.own = own;
     this.#deleteEach(expired);
     const index = view.evaluatedIndex;
     if (view.hasChanged) this.#leaderState.keepChanges();

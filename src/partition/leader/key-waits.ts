@@ -13,7 +13,7 @@ import { DATABASE_COUNT, type Namespace } from '../../values/value.ts';
 import type { KeyLocked, WaitForKeys } from '../evaluate/evaluation-ends.ts';
 import type { Job } from '../evaluate/job.ts';
 import { LOCK_PATIENCE_TIMEOUTS, PARKED_REQUESTS_MAX } from '../limits.ts';
-import { ALL_PARTS, type KeyName } from '../records/key-locks.ts';
+import { ALL_PARTICIPANTS, type KeyName } from '../records/key-locks.ts';
 import type { Expiries } from './expiries.ts';
 import { refusalOf } from './job-answers.ts';
 import { Parked } from './parked.ts';
@@ -187,7 +187,7 @@ export class KeyWaits {
     if (job.waitsForAll) {
       // Requests behind it may continue.
       job.waitsForAll = false;
-      this.released(ALL_PARTS);
+      this.released(ALL_PARTICIPANTS);
       this.#host.wake();
     }
     return this.parked.unpark(job);

@@ -48,7 +48,7 @@ import type { DirectCall, Job, JobCall, Unblocking } from '../evaluate/job.ts';
 import { LeavingKeys } from '../evaluate/leaving-keys.ts';
 import { runTransaction } from '../evaluate/multi-exec.ts';
 import { BATCH_BYTES_MAX, EVICTION_STEPS_PER_TURN, LONG_ANSWER_BYTES } from '../limits.ts';
-import { ALL_PARTS, KeyLocks, type TransactionPart } from '../records/key-locks.ts';
+import { ALL_PARTICIPANTS, KeyLocks, type Participant } from '../records/key-locks.ts';
 import type { OpenDecision, StoredTransactions } from '../records/open-transactions.ts';
 import type { PartitionState } from '../records/partition-state.ts';
 import { encodeSplit, type Split } from '../records/splits.ts';
@@ -140,7 +140,7 @@ export class LeaderState implements EvaluationContext {
     this.swept = new SweptKeys(host, this, { time, loads: this.#loads });
     this.sweeper = new Sweeper(host, this.swept);
     time.wakeAt(this.sweeper.nextMs);
-    this.view.parts.takeUp(open, host.time.now());
+    this.view.participants.takeUp(open, host.time.now());
   }
 
   get residentKeys(): number {
@@ -248,7 +248,7 @@ export class LeaderState implements EvaluationContext {
   goOn(): void {
     for (const job of this.waits.parked.jobs) if (job.isCancelled) this.cancel(job);
     this.#loads.goOn();
-    if (this.locks.partCount + this.decisions.size > 0) this.host.transactionOpened();
+    if (this.locks.participantCount + this.decisions.size > 0) this.host.transactionOpened();
     this.host.wakeAt(this.host.clock.monotonicMs());
     this.host.wake();
   }
@@ -297,7 +297,7 @@ export class LeaderState implements EvaluationContext {
     view.mayPause = true;
     let reply: Reply;
     try {
-      if (this.locks.stopper !== null && !isStep(job)) view.parts.passStopper();
+      if (this.locks.stopper !== null && !isStep(job)) view.participants.passStopper();
       if (job.call !== null) reply = (isReady ? this.#longStores.attach(job) : undefined) ?? this.#runCall(job.call);
       else reply = runTransaction(view, this.#args, mustExist(job.transaction, 'a job holds a call or a transaction'));
       if (view.outbox.count !== 0 && !isInternal(job)) reply = this.#carrying(job, reply);
@@ -655,9 +655,9 @@ export class LeaderState implements EvaluationContext {
 
   /** While no new transaction begins, those that are prepared end soon. */
   admitTransactions(isAdmitted: boolean): void {
-    this.view.parts.isClosed = !isAdmitted;
+    this.view.participants.isClosed = !isAdmitted;
     if (!isAdmitted) return;
-    this.waits.released(ALL_PARTS);
+    this.waits.released(ALL_PARTICIPANTS);
     this.waits.wake();
   }
 
@@ -707,17 +707,18 @@ export class LeaderState implements EvaluationContext {
    * Releases the unprepared parts of transactions whose coordinator is lost. Returns true if other unprepared parts are
    * left.
    */
-  dropParts(isLost: (part: TransactionPart) => boolean): boolean {
-    this.view.parts.drop(isLost);
+  dropParticipants(isLost: (participant: Participant) => boolean): boolean {
+    this.view.participants.drop(isLost);
     this.waits.wake();
-    return this.locks.partCount > this.locks.preparedCount;
+    return this.locks.participantCount > this.locks.preparedCount;
   }
 
   #endLeases(): void {
-    if (this.locks.partCount === this.locks.preparedCount) return;
+    if (this.locks.participantCount === this.locks.preparedCount) return;
     const nowMs = this.host.time.now();
-    this.dropParts((part) => part.untilMs <= nowMs);
-    for (const part of this.locks.parts) if (!part.isPrepared) this.time.wakeAtTime(part.untilMs);
+    this.dropParticipants((participant) => participant.untilMs <= nowMs);
+    for (const participant of this.locks.participants)
+      if (!participant.isPrepared) this.time.wakeAtTime(participant.untilMs);
   }
 
   /**

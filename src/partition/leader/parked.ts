@@ -8,7 +8,7 @@ import { mustExist } from '../../base/assert.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
 import type { Namespace } from '../../values/value.ts';
 import type { Job } from '../evaluate/job.ts';
-import { ALL_PARTS, type KeyName } from '../records/key-locks.ts';
+import { ALL_PARTICIPANTS, type KeyName } from '../records/key-locks.ts';
 
 interface Waiter {
   readonly job: Job;
@@ -133,7 +133,7 @@ export class Parked {
 
   /** True if a job before `job` (any job, if `job` is not waiting) waits until no transaction is prepared. */
   isAllAwaitedBefore(job: Job | null): boolean {
-    for (const waiter of this.#waitersOf(ALL_PARTS.namespace, ALL_PARTS.key)) {
+    for (const waiter of this.#waitersOf(ALL_PARTICIPANTS.namespace, ALL_PARTICIPANTS.key)) {
       if (waiter.job === job) return false;
       if (waiter.job.waitsForAll) return true;
     }

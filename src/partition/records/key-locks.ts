@@ -9,7 +9,7 @@
  *
  * A part may also lock the whole partition (for a flush). No other part can hold locks then, and once this one is
  * prepared, all other requests wait. It waits only a short time for the locks of unprepared parts
- * (`TransactionParts.hurryOthers`). If it reads all keys, it *halts* the partition first: others wait from then on
+ * (`LocalParticipants.hurryOthers`). If it reads all keys, it *halts* the partition first: others wait from then on
  * (evaluate/whole/global-lock-specs.ts).
  *
  * A part may also hold the *turn* of a key: a client that waits for keys of several partitions was called, because this
@@ -44,7 +44,7 @@ export interface KeyName {
 }
 
 /** The queue of requests that concern all keys, and of those that must wait for them: first come, first served. */
-export const ALL_PARTS: KeyName = { namespace: TRANSACTION_NAMESPACE, key: '*' };
+export const ALL_PARTICIPANTS: KeyName = { namespace: TRANSACTION_NAMESPACE, key: '*' };
 
 /** A large collection as it was at one moment. */
 export interface CollectionCopy extends KeyName {
@@ -62,7 +62,7 @@ export interface CollectionDraft extends KeyName {
 }
 
 /** The share of one transaction that concerns this partition. */
-export class TransactionPart {
+export class Participant {
   readonly id: TransactionId;
   readonly name: string;
   /** The locks that it holds, with their mode. */
@@ -103,10 +103,10 @@ export class TransactionPart {
 export class KeyLock implements KeyName {
   readonly namespace: Namespace;
   readonly key: string;
-  writer: TransactionPart | null = null;
-  readonly readers = new Set<TransactionPart>();
+  writer: Participant | null = null;
+  readonly readers = new Set<Participant>();
   /** The part that has the turn; it may lock the key as well. */
-  taker: TransactionPart | null = null;
+  taker: Participant | null = null;
 
   constructor(namespace: Namespace, key: string) {
     this.namespace = namespace;
@@ -118,25 +118,27 @@ export class KeyLock implements KeyName {
   }
 
   /** True if an evaluation for `part` (null: for none) may read or change the key now. */
-  admits(part: TransactionPart | null, isWrite: boolean): boolean {
+  admits(participant: Participant | null, isWrite: boolean): boolean {
     const { writer } = this;
-    if (writer !== null && writer !== part) return !isWrite && !writer.isPrepared;
-    return !isWrite || this.#isSharedWithNoneBut(part);
+    if (writer !== null && writer !== participant) return !isWrite && !writer.isPrepared;
+    return !isWrite || this.#isSharedWithNoneBut(participant);
   }
 
   /** True if `part` may lock the key. */
-  isFree(part: TransactionPart | null, mode: LockMode): boolean {
-    if (this.writer !== null && this.writer !== part) return false;
-    return mode === 'read' || (this.mayTake(part) && this.#isSharedWithNoneBut(part));
+  isFree(participant: Participant | null, mode: LockMode): boolean {
+    if (this.writer !== null && this.writer !== participant) return false;
+    return mode === 'read' || (this.mayTake(participant) && this.#isSharedWithNoneBut(participant));
   }
 
   /** False if it is another's turn to take something from the key. */
-  mayTake(part: TransactionPart | null): boolean {
-    return this.taker === null || this.taker === part;
+  mayTake(participant: Participant | null): boolean {
+    return this.taker === null || this.taker === participant;
   }
 
-  #isSharedWithNoneBut(part: TransactionPart | null): boolean {
-    return this.readers.size === 0 || (part !== null && this.readers.size === 1 && this.readers.has(part));
+  #isSharedWithNoneBut(participant: Participant | null): boolean {
+    return (
+      this.readers.size === 0 || (participant !== null && this.readers.size === 1 && this.readers.has(participant))
+    );
   }
 }
 
@@ -147,21 +149,21 @@ export function isWhole({ namespace }: KeyName): boolean {
 
 export class KeyLocks {
   /** The part that has locked the whole partition. */
-  #whole: TransactionPart | null = null;
+  #whole: Participant | null = null;
   readonly #byKey = new Map<string, KeyLock>();
-  readonly #parts = new Map<string, TransactionPart>();
+  readonly #participants = new Map<string, Participant>();
   #preparedCount = 0;
 
   get isEmpty(): boolean {
     return this.#byKey.size === 0;
   }
 
-  get parts(): IterableIterator<TransactionPart> {
-    return this.#parts.values();
+  get participants(): IterableIterator<Participant> {
+    return this.#participants.values();
   }
 
-  get partCount(): number {
-    return this.#parts.size;
+  get participantCount(): number {
+    return this.#participants.size;
   }
 
   get preparedCount(): number {
@@ -172,20 +174,21 @@ export class KeyLocks {
   get preparedFloor(): Timestamp {
     let floor = Number.POSITIVE_INFINITY;
     if (this.#preparedCount === 0) return floor;
-    for (const part of this.#parts.values()) if (part.isPrepared && part.preparedAt < floor) floor = part.preparedAt;
+    for (const participant of this.#participants.values())
+      if (participant.isPrepared && participant.preparedAt < floor) floor = participant.preparedAt;
     return floor;
   }
 
   /** Readers of keys that the part writes wait from now on. */
   prepare(
-    part: TransactionPart,
+    participant: Participant,
     intent: Intent,
     when: { readonly nowMs: number; readonly timestamp: Timestamp },
   ): void {
-    assert(part.intent === null, 'a part is prepared once');
-    part.intent = intent;
-    part.preparedMs = when.nowMs;
-    part.preparedAt = when.timestamp;
+    assert(participant.intent === null, 'a part is prepared once');
+    participant.intent = intent;
+    participant.preparedMs = when.nowMs;
+    participant.preparedAt = when.timestamp;
     this.#preparedCount++;
   }
 
@@ -193,69 +196,72 @@ export class KeyLocks {
     return this.#byKey.get(nameOf(namespace, key));
   }
 
-  part(id: TransactionId): TransactionPart | undefined {
-    return this.#parts.get(transactionName(id));
+  participant(id: TransactionId): Participant | undefined {
+    return this.#participants.get(transactionName(id));
   }
 
-  open(id: TransactionId, untilMs: number): TransactionPart {
-    const part = new TransactionPart(id, untilMs);
-    assert(!this.#parts.has(part.name), `transaction ${part.name} has one part here`);
-    this.#parts.set(part.name, part);
-    return part;
+  open(id: TransactionId, untilMs: number): Participant {
+    const participant = new Participant(id, untilMs);
+    assert(!this.#participants.has(participant.name), `transaction ${participant.name} has one part here`);
+    this.#participants.set(participant.name, participant);
+    return participant;
   }
 
   /** The part for which everything else waits; null if there is none. */
-  get stopper(): TransactionPart | null {
+  get stopper(): Participant | null {
     return this.#whole?.isPrepared === true ? this.#whole : this.halter;
   }
 
   /** The part that has halted the partition, until it is prepared; null if there is none. */
-  get halter(): TransactionPart | null {
+  get halter(): Participant | null {
     const whole = this.#whole;
     return whole !== null && whole.haltedAtMs !== 0 && !whole.isPrepared ? whole : null;
   }
 
   /** The part has locked the whole partition. */
-  holdsWhole(part: TransactionPart): boolean {
-    return this.#whole === part;
+  holdsWhole(participant: Participant): boolean {
+    return this.#whole === participant;
   }
 
-  isFree(part: TransactionPart | null, name: KeyName, mode: LockMode): boolean {
-    if (this.#whole !== null && this.#whole !== part) return false;
-    if (isWhole(name) && this.#isHeldByOthers(part)) return false;
-    return this.find(name.namespace, name.key)?.isFree(part, mode) ?? true;
+  isFree(participant: Participant | null, name: KeyName, mode: LockMode): boolean {
+    if (this.#whole !== null && this.#whole !== participant) return false;
+    if (isWhole(name) && this.#isHeldByOthers(participant)) return false;
+    return this.find(name.namespace, name.key)?.isFree(participant, mode) ?? true;
   }
 
-  #isHeldByOthers(part: TransactionPart | null): boolean {
-    for (const other of this.#parts.values()) {
-      if (other !== part && (other.isPrepared || other.held.size > 0)) return true;
+  #isHeldByOthers(participant: Participant | null): boolean {
+    for (const other of this.#participants.values()) {
+      if (other !== participant && (other.isPrepared || other.held.size > 0)) return true;
     }
     return false;
   }
 
   /** The key must be free for the part. An exclusive lock stays exclusive. */
-  take(part: TransactionPart, name: KeyName, mode: LockMode): KeyLock {
+  take(participant: Participant, name: KeyName, mode: LockMode): KeyLock {
     const lock = this.#lockOf(name);
-    assert(lock.isFree(part, mode), 'a key that another transaction holds is not taken');
-    if (lock.writer === part) return lock;
+    assert(lock.isFree(participant, mode), 'a key that another transaction holds is not taken');
+    if (lock.writer === participant) return lock;
     if (mode === 'write') {
-      lock.readers.delete(part);
-      lock.writer = part;
+      lock.readers.delete(participant);
+      lock.writer = participant;
     } else {
-      lock.readers.add(part);
+      lock.readers.add(participant);
     }
-    part.held.set(lock, mode);
-    if (isWhole(lock)) this.#whole = part;
+    participant.held.set(lock, mode);
+    if (isWhole(lock)) this.#whole = participant;
     return lock;
   }
 
   /** Gives the part the turn of a key that is free for writing. */
-  call(part: TransactionPart, name: KeyName): KeyLock {
+  call(participant: Participant, name: KeyName): KeyLock {
     const lock = this.#lockOf(name);
-    assert(part.turn === null && lock.isFree(part, 'write'), 'a turn is given once, and while no other holds the key');
-    lock.taker = part;
-    part.turn = lock;
-    if (!part.held.has(lock)) part.held.set(lock, 'read');
+    assert(
+      participant.turn === null && lock.isFree(participant, 'write'),
+      'a turn is given once, and while no other holds the key',
+    );
+    lock.taker = participant;
+    participant.turn = lock;
+    if (!participant.held.has(lock)) participant.held.set(lock, 'read');
     return lock;
   }
 
@@ -268,15 +274,15 @@ export class KeyLocks {
   }
 
   /** Releases all locks of the part and returns them: other requests may wait for these keys. */
-  close(part: TransactionPart): readonly KeyLock[] {
-    if (this.#whole === part) this.#whole = null;
-    if (this.#parts.delete(part.name) && part.isPrepared) this.#preparedCount--;
-    const released = [...part.held.keys()];
-    part.held.clear();
+  close(participant: Participant): readonly KeyLock[] {
+    if (this.#whole === participant) this.#whole = null;
+    if (this.#participants.delete(participant.name) && participant.isPrepared) this.#preparedCount--;
+    const released = [...participant.held.keys()];
+    participant.held.clear();
     for (const lock of released) {
-      if (lock.writer === part) lock.writer = null;
-      if (lock.taker === part) lock.taker = null;
-      lock.readers.delete(part);
+      if (lock.writer === participant) lock.writer = null;
+      if (lock.taker === participant) lock.taker = null;
+      lock.readers.delete(participant);
       if (lock.isHeld) continue;
       this.#byKey.delete(nameOf(lock.namespace, lock.key));
     }

@@ -96,7 +96,7 @@ export class Engine {
   readonly #alarm: Alarm;
   #ticker: TimerHandle | null = null;
   /** Number of parts that the log had written at the last tick. */
-  #writtenParts = 0;
+  #writtenChunks = 0;
   #lastCheckpointMs = 0;
   /** Earliest time at which the logs of sleeping replicas are looked at again. */
   #compactSleepersAtMs = 0;
@@ -318,14 +318,14 @@ export class Engine {
       this.#tickLater();
       this.#options.events.beforeTick();
       for (const replica of this.#ticking) replica.tickRaft();
-      this.#noteParts();
+      this.#noteChunks();
     });
   }
 
-  #noteParts(): void {
-    const { writtenParts } = this.#options.raftLog;
-    if (writtenParts === this.#writtenParts) return;
-    this.#writtenParts = writtenParts;
+  #noteChunks(): void {
+    const { writtenChunks } = this.#options.raftLog;
+    if (writtenChunks === this.#writtenChunks) return;
+    this.#writtenChunks = writtenChunks;
     const waiting = [...this.#flushing, ...this.#staged].map(({ replica }) => replica.group);
     for (const group of new Set(waiting)) this.#options.events.progressed(group);
   }

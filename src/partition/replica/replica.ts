@@ -51,7 +51,7 @@ import { FOLLOWED_BYTES_MAX, LOG_BYTES_MAX, UNAPPLIED_BYTES_MAX } from '../limit
 import { PartitionTime } from '../partition-time.ts';
 import { CommittedChanges } from '../records/committed-changes.ts';
 import { isLastOfTerm } from '../records/entry-format.ts';
-import type { TransactionPart } from '../records/key-locks.ts';
+import type { Participant } from '../records/key-locks.ts';
 import type { OpenDecision } from '../records/open-transactions.ts';
 import { encodePartitionState, type Holds, type PartitionState } from '../records/partition-state.ts';
 import { partitionRange } from '../records/ranges.ts';
@@ -446,9 +446,11 @@ export class Replica implements LeadingReplica, LogWindowHost {
   // Distributed transactions
 
   /** Prepared parts that wait for a decision; empty if this replica does not lead. */
-  get preparedParts(): readonly TransactionPart[] {
+  get preparedParticipants(): readonly Participant[] {
     const locks = this.#leadership.activeLeaderState()?.locks;
-    return locks === undefined || locks.preparedCount === 0 ? [] : [...locks.parts].filter((part) => part.isPrepared);
+    return locks === undefined || locks.preparedCount === 0
+      ? []
+      : [...locks.participants].filter((participant) => participant.isPrepared);
   }
 
   /** Commits that were decided here and that some participant may not know. */
@@ -457,8 +459,8 @@ export class Replica implements LeadingReplica, LogWindowHost {
   }
 
   /** Drops unprepared parts of lost coordinators. True if others are left. */
-  dropParts(isLost: (part: TransactionPart) => boolean): boolean {
-    return this.#leadership.activeLeaderState()?.dropParts(isLost) ?? false;
+  dropParticipants(isLost: (participant: Participant) => boolean): boolean {
+    return this.#leadership.activeLeaderState()?.dropParticipants(isLost) ?? false;
   }
 
   /** Ends the wait of a job for a key; false if it does not wait for one here. */

@@ -5,7 +5,7 @@
 import { listenAddresses } from '../../config/settings.ts';
 import { ErrorReply } from '../../resp/reply.ts';
 import { type Answer, type HttpRequest, plain } from '../observe/http-messages.ts';
-import type { ServerParts } from '../server-parts.ts';
+import type { ServerComponents } from '../server-components.ts';
 import { ConsoleClient, type Visitor } from './console-client.ts';
 
 const HOST = /^(\[[0-9a-f:.]+\]|[\w.-]+)(?::\d{1,5})?$/;
@@ -14,7 +14,7 @@ const IP_ADDRESS = /^\[|^\d+\.\d+\.\d+\.\d+$/;
 const CREDENTIALS = /^Kahuna ([A-Za-z0-9+/=]*):([A-Za-z0-9+/=]*)$/;
 
 /** True if the request names an IP address, or a name that the operator has given to this node. */
-export function isForThisNode({ cluster, settings }: ServerParts, { headers }: HttpRequest): boolean {
+export function isForThisNode({ cluster, settings }: ServerComponents, { headers }: HttpRequest): boolean {
   const host = HOST.exec(headers.get('host')?.toLowerCase() ?? '')?.[1];
   if (host === undefined) return false;
   const names = [
@@ -28,7 +28,7 @@ export function isForThisNode({ cluster, settings }: ServerParts, { headers }: H
 
 /** A client that is logged in as the user of the request, or the refusal. */
 export async function logIn(
-  server: ServerParts,
+  server: ServerComponents,
   request: HttpRequest,
   visitor: Visitor,
 ): Promise<ConsoleClient | Answer> {

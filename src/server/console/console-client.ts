@@ -9,7 +9,7 @@ import { encodeReply } from '../../resp/encode.ts';
 import { genericError, noPermission } from '../../resp/errors.ts';
 import type { ErrorReply, Reply } from '../../resp/reply.ts';
 import { missingRight } from '../access/refusals.ts';
-import type { ServerParts } from '../server-parts.ts';
+import type { ServerComponents } from '../server-components.ts';
 import type { Session } from '../session/session.ts';
 
 /** Of all replies for one request. Only names of enormous length reach it. */
@@ -27,7 +27,7 @@ export interface Visitor {
 export type Words = readonly string[];
 
 export class ConsoleClient {
-  readonly #server: ServerParts;
+  readonly #server: ServerComponents;
   readonly #session: Session;
   readonly #decoder = new ReplyDecoder();
   readonly #waiting: ((reply: Reply) => void)[] = [];
@@ -35,7 +35,7 @@ export class ConsoleClient {
   /** The reply to all calls after the end of the session. */
   #end: ErrorReply | null = null;
 
-  constructor(server: ServerParts, { peer, signal }: Visitor) {
+  constructor(server: ServerComponents, { peer, signal }: Visitor) {
     this.#server = server;
     const close = (): void => this.#close(CLOSED);
     const ignore = (): void => undefined;

@@ -5,7 +5,7 @@
  * The files are strings in modules. So they are in every build of the server, and nothing reads them from a disk.
  */
 import { type Answer, type HttpRequest, plain } from '../observe/http-messages.ts';
-import type { ServerParts } from '../server-parts.ts';
+import type { ServerComponents } from '../server-components.ts';
 import { isForThisNode, logIn } from './admission.ts';
 import { ConsoleClient, type Visitor } from './console-client.ts';
 import { keys, locks, sequences } from './listings.ts';
@@ -52,7 +52,7 @@ const FOREIGN_HOST = 'Open the console by IP address, as localhost, or by the na
 
 /** Null if the path is not the console's. */
 export async function answerConsole(
-  server: ServerParts,
+  server: ServerComponents,
   request: HttpRequest,
   visitor: Visitor,
 ): Promise<Answer | null> {

@@ -17,7 +17,7 @@ import type { Reply } from '../../resp/reply.ts';
 import { isKeyword, maybeInteger, mustIntegerAt, mustTimeoutAt, textAt, upperAt } from '../arguments.ts';
 import { describeClient } from '../client-line.ts';
 import type { Users } from '../access/users.ts';
-import type { ServerParts } from '../server-parts.ts';
+import type { ServerComponents } from '../server-components.ts';
 import { sessionCommand } from '../session/session-command.ts';
 import type { Session } from '../session/session.ts';
 
@@ -237,7 +237,11 @@ const unblock = sessionCommand({
 });
 
 /** Ends the wait of a parked command as its timeout would; a command that is being served meanwhile is left alone. */
-function unblockClient({ clients, cluster }: ServerParts, clientId: number, isError: boolean): Reply | Promise<Reply> {
+function unblockClient(
+  { clients, cluster }: ServerComponents,
+  clientId: number,
+  isError: boolean,
+): Reply | Promise<Reply> {
   const client = clients.get(clientId);
   if (client === undefined) return 0;
   if (client.replicaWait !== null) {

@@ -4,13 +4,13 @@ import type { NodeCommand } from '../../commands/script-lookup.ts';
 import type { View } from '../../commands/view.ts';
 import { fail, LOADING, unknownSubcommand } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
-import type { ServerParts } from '../server-parts.ts';
+import type { ServerComponents } from '../server-components.ts';
 import type { SessionCommand } from '../session/session-command.ts';
 import { sessionCommands } from './all.ts';
 
 export class CommandsInScripts {
   readonly #byName = new Map<string, NodeCommand>();
-  #server: ServerParts | null = null;
+  #server: ServerComponents | null = null;
 
   constructor() {
     for (const spec of sessionCommands) {
@@ -27,7 +27,7 @@ export class CommandsInScripts {
   }
 
   /** Scripts of other nodes' clients may run here before this node has a server. */
-  serve(server: ServerParts): void {
+  serve(server: ServerComponents): void {
     this.#server = server;
   }
 

@@ -6,7 +6,7 @@ import { DATABASES, textAt } from '../arguments.ts';
 import { isClusterMode } from '../mode.ts';
 import { INFO_SECTIONS, type InfoAsked, type KeyspaceCounts } from '../observe/info-sections.ts';
 import { partitionsFor } from '../own-slots.ts';
-import type { ServerParts } from '../server-parts.ts';
+import type { ServerComponents } from '../server-components.ts';
 import { type AskingScript, sessionCommand } from '../session/session-command.ts';
 import type { Session } from '../session/session.ts';
 
@@ -54,7 +54,7 @@ const databases = Array.from({ length: DATABASES }, (_, database) => database);
 
 async function countKeys(
   session: Session,
-  { cluster, dispatcher, platform }: ServerParts,
+  { cluster, dispatcher, platform }: ServerComponents,
 ): Promise<readonly KeyspaceCounts[]> {
   if (dispatcher.isLoading) return [];
   const deadlineMs = platform.clock.monotonicMs() + KEYSPACE_TIMEOUT_MS;
@@ -84,7 +84,7 @@ function countKeysSeen({ context, view }: AskingScript): readonly KeyspaceCounts
   });
 }
 
-function infoReply(server: ServerParts, chosen: ReadonlySet<string>, asked: InfoAsked): Reply {
+function infoReply(server: ServerComponents, chosen: ReadonlySet<string>, asked: InfoAsked): Reply {
   const sections = Object.entries(INFO_SECTIONS)
     .filter(([name]) => chosen.has(name))
     .map(([, { title, fields }]) => {

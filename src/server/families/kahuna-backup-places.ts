@@ -19,7 +19,7 @@ import { MapReply, type Reply } from '../../resp/reply.ts';
 import { textAt, upperAt } from '../arguments.ts';
 import type { JobReport } from '../backups/jobs.ts';
 import type { BackupTask } from '../backups/runner.ts';
-import type { ServerParts } from '../server-parts.ts';
+import type { ServerComponents } from '../server-components.ts';
 import { sessionCommand } from '../session/session-command.ts';
 import type { Session } from '../session/session.ts';
 
@@ -113,7 +113,7 @@ const cancel = sessionCommand({
 });
 
 async function runAt(
-  { settings, backupJobs }: ServerParts,
+  { settings, backupJobs }: ServerComponents,
   argv: readonly Buffer[],
   taskAt: (location: string) => BackupTask,
 ): Promise<Reply> {
@@ -125,7 +125,7 @@ async function runAt(
 }
 
 /** A user who may only read has `+kahuna.backup` to make backups. That must not let him destroy them. */
-function mustWriteAllKeys(session: Session, argv: readonly Buffer[], { table }: ServerParts): void {
+function mustWriteAllKeys(session: Session, argv: readonly Buffer[], { table }: ServerComponents): void {
   const entry = mustExist(table.findByFullName('kahuna.backup|delete'), 'a command that runs is in the table');
   if (session.user.rights?.canWriteAllKeys(entry, argv) === false)
     fail(noPermission('Deleting a backup needs the right to write all keys'));

@@ -9,7 +9,7 @@ import { compileGlob } from '../../resp/glob.ts';
 import { EncodedReply, PushReply, type Reply } from '../../resp/reply.ts';
 import { textAt } from '../arguments.ts';
 import { publicationOf, publish } from '../pubsub/publish.ts';
-import type { ServerParts } from '../server-parts.ts';
+import type { ServerComponents } from '../server-components.ts';
 import { type SessionCommand, sessionCommand } from '../session/session-command.ts';
 import { sessionContainer } from '../session/session-container.ts';
 import { NO_REPLY, type SessionReply } from '../session/session-reply.ts';
@@ -164,9 +164,9 @@ function reporting(
   spec: Spec,
   report: (
     argv: readonly Buffer[],
-    source: Pick<ServerParts['cluster']['pubsub'], 'names' | 'counts'>,
+    source: Pick<ServerComponents['cluster']['pubsub'], 'names' | 'counts'>,
   ) => Promise<Reply>,
-  here: (argv: readonly Buffer[], server: ServerParts) => Reply,
+  here: (argv: readonly Buffer[], server: ServerComponents) => Reply,
 ): SessionCommand {
   return sessionCommand({
     ...spec,

@@ -10,7 +10,7 @@ import type { Connection, ConnectionHandler, Listener, TimerHandle } from '../..
 import { listenAddresses } from '../../config/settings.ts';
 import { answerConsole } from '../console/routes.ts';
 import { HTTP_CONNECTIONS_MAX, HTTP_HEAD_BYTES_MAX, HTTP_HEAD_MS_MAX } from '../limits.ts';
-import type { ServerParts } from '../server-parts.ts';
+import type { ServerComponents } from '../server-components.ts';
 import { type Answer, encodeAnswer, type HttpRequest, parseRequest, plain } from './http-messages.ts';
 import { renderMetrics } from './metrics.ts';
 
@@ -18,11 +18,11 @@ import { renderMetrics } from './metrics.ts';
 const ANSWER_MS_MAX = 15_000;
 
 export class AdminService {
-  readonly #server: ServerParts;
+  readonly #server: ServerComponents;
   readonly #listeners: Listener[] = [];
   readonly #open = new Set<AdminConnection>();
 
-  constructor(server: ServerParts) {
+  constructor(server: ServerComponents) {
     this.#server = server;
   }
 
@@ -73,7 +73,7 @@ export class AdminService {
 
 /** One request and its answer. */
 class AdminConnection implements ConnectionHandler {
-  readonly #server: ServerParts;
+  readonly #server: ServerComponents;
   readonly #connection: Connection;
   readonly #onGone: () => void;
   /** Limits the time until the request has arrived, then until it is answered, then until the client has closed its end. */
@@ -83,7 +83,7 @@ class AdminConnection implements ConnectionHandler {
   /** Aborted when the answer is sent or the client has left: work for the request ends then. */
   readonly #done = new AbortController();
 
-  constructor(server: ServerParts, connection: Connection, onGone: () => void) {
+  constructor(server: ServerComponents, connection: Connection, onGone: () => void) {
     this.#server = server;
     this.#connection = connection;
     this.#onGone = onGone;
@@ -161,7 +161,7 @@ class AdminConnection implements ConnectionHandler {
 }
 
 /** The answers for monitoring programs, which need no password; null for other paths. */
-function probe(server: ServerParts, path: string): Answer | null {
+function probe(server: ServerComponents, path: string): Answer | null {
   switch (path) {
     case '/metrics':
       return { status: 200, type: 'text/plain; version=0.0.4; charset=utf-8', body: renderMetrics(server) };

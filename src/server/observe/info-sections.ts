@@ -6,7 +6,7 @@ import type { Cluster } from '../../cluster/api.ts';
 import { clusterHealth } from '../cluster-view.ts';
 import { REDIS_VERSION } from '../context.ts';
 import type { ServerContext } from '../context.ts';
-import type { ServerParts } from '../server-parts.ts';
+import type { ServerComponents } from '../server-components.ts';
 import { memoryReport, percentage, ratio } from './memory-report.ts';
 
 export type InfoFields = readonly (readonly [name: string, value: string | number])[];
@@ -15,7 +15,7 @@ export interface InfoSection {
   readonly title: string;
   /** Shown by a plain INFO; the others by `INFO all` or by name. */
   readonly isDefault: boolean;
-  readonly fields: (server: ServerParts, asked: InfoAsked) => InfoFields;
+  readonly fields: (server: ServerComponents, asked: InfoAsked) => InfoFields;
 }
 
 export type KeyspaceCounts = Awaited<ReturnType<Cluster['keyspaceCounts']>>;
@@ -61,7 +61,7 @@ function server(context: ServerContext, { isClusterMode }: InfoAsked): InfoField
   ];
 }
 
-function clients({ clients: open, tracking }: ServerParts): InfoFields {
+function clients({ clients: open, tracking }: ServerComponents): InfoFields {
   let inputMax = 0;
   let outputMax = 0;
   for (const session of open.all()) {
@@ -148,7 +148,7 @@ function memory(context: ServerContext): InfoFields {
 }
 
 /** Every acknowledged write is in the synced log of a majority: nothing is ever unsaved. No copy is ever made either: as in Redis, the start counts. */
-function persistence(context: ServerParts): InfoFields {
+function persistence(context: ServerComponents): InfoFields {
   const { backupJobs } = context;
   const { disk } = context.cluster;
   const { clock } = context.platform;
@@ -295,7 +295,7 @@ function cpu({ facts }: ServerContext): InfoFields {
   ];
 }
 
-function commandStats({ table }: ServerParts): InfoFields {
+function commandStats({ table }: ServerComponents): InfoFields {
   return [...table.all()].flatMap(({ fullName, stats: counters }) => {
     const { calls, rejected, failed } = counters;
     if (calls === 0 && rejected === 0) return [];
@@ -310,7 +310,7 @@ function commandStats({ table }: ServerParts): InfoFields {
   });
 }
 
-function latencyStats({ settings, table }: ServerParts): InfoFields {
+function latencyStats({ settings, table }: ServerComponents): InfoFields {
   if (!settings.values['latency-tracking']) return [];
   const shares = settings.values['latency-tracking-info-percentiles'];
   return [...table.all()].flatMap(({ fullName, stats: counters }) => {

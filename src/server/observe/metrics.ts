@@ -3,7 +3,7 @@ import { msOfTimestamp } from '../../base/hlc.ts';
 import type { Placement } from '../../cluster/shape-api.ts';
 import { clusterHealth } from '../cluster-view.ts';
 import type { CommandEntry } from '../command-entry.ts';
-import type { ServerParts } from '../server-parts.ts';
+import type { ServerComponents } from '../server-components.ts';
 import { memoryReport } from './memory-report.ts';
 import { connectedReplicas, missingReplicas } from './partition-health.ts';
 import { HISTOGRAM_BUCKETS } from './stats.ts';
@@ -18,26 +18,26 @@ interface Metric {
   readonly name: string;
   readonly type: 'counter' | 'gauge';
   readonly help: string;
-  readonly read: (server: ServerParts) => number | readonly Sample[];
+  readonly read: (server: ServerComponents) => number | readonly Sample[];
 }
 
 const perCommand =
   (read: (entry: CommandEntry) => number) =>
-  (server: ServerParts): Sample[] =>
+  (server: ServerComponents): Sample[] =>
     [...server.table.all()].flatMap((entry) => {
       const value = read(entry);
       return value === 0 ? [] : [{ labels: { command: entry.fullName }, value }];
     });
 
 const perReplica =
-  (read: (replica: ReturnType<ServerParts['cluster']['replicaStatus']>[number]) => number) =>
-  (server: ServerParts): Sample[] =>
+  (read: (replica: ReturnType<ServerComponents['cluster']['replicaStatus']>[number]) => number) =>
+  (server: ServerComponents): Sample[] =>
     server.cluster.replicaStatus().map((replica) => ({ labels: { partition: replica.group }, value: read(replica) }));
 
 /** All partitions of the cluster, also those without a replica here. */
 const perPartition =
   (read: (partition: Placement & { readonly members: number; readonly connected: number }) => number) =>
-  ({ cluster }: ServerParts): Sample[] => {
+  ({ cluster }: ServerComponents): Sample[] => {
     const nodes = cluster.nodes();
     return cluster.partitions().map(({ id, replicas }) => {
       const counts = { members: nodes.length, connected: connectedReplicas(replicas, nodes) };
@@ -470,7 +470,7 @@ export const METRIC_DESCRIPTIONS: readonly Readonly<Record<'name' | 'type' | 'he
   COMMAND_LATENCY,
 ];
 
-export function renderMetrics(server: ServerParts): string {
+export function renderMetrics(server: ServerComponents): string {
   let lines = '';
   for (const metric of METRICS) {
     const read = metric.read(server);
@@ -483,7 +483,7 @@ export function renderMetrics(server: ServerParts): string {
 }
 
 /** All buckets of each command that was called, filled or not: quantiles are computed from rates of each bucket. */
-function commandLatencies(server: ServerParts): string {
+function commandLatencies(server: ServerComponents): string {
   const { name, type, help } = COMMAND_LATENCY;
   let lines = '';
   for (const { fullName: command, stats } of server.table.all()) {

@@ -6,7 +6,7 @@ import { mustExist } from '../../base/assert.ts';
 import type { Publication } from '../../commands/publication.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { CommandEntry } from '../command-entry.ts';
-import type { ServerParts } from '../server-parts.ts';
+import type { ServerComponents } from '../server-components.ts';
 import { ClusterSlot, type SlotSession } from '../session/pending.ts';
 import { ANSWERED_LATER, type SessionReply } from '../session/session-reply.ts';
 import type { Session } from '../session/session.ts';
@@ -29,7 +29,7 @@ class PublishWork extends ClusterSlot {
 export function publish(
   session: Session,
   argv: readonly Buffer[],
-  { cluster, subscribers }: ServerParts,
+  { cluster, subscribers }: ServerComponents,
   isSharded: boolean,
 ): SessionReply | Promise<Reply> {
   const publication = publicationOf(argv, isSharded);

@@ -8,7 +8,7 @@ import type { CommandDefinition } from '../../commands/define.ts';
 import type { View } from '../../commands/view.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { OwnCommand } from '../command-entry.ts';
-import type { ServerParts } from '../server-parts.ts';
+import type { ServerComponents } from '../server-components.ts';
 import type { SessionReply } from './session-reply.ts';
 import type { Asker } from './session-state.ts';
 import type { Session } from './session.ts';
@@ -21,7 +21,7 @@ import type { Session } from './session.ts';
 export type SessionRun = (
   session: Session,
   argv: readonly Buffer[],
-  server: ServerParts,
+  server: ServerComponents,
 ) => SessionReply | Promise<Reply>;
 
 export interface AskingScript extends Asker {
@@ -31,7 +31,7 @@ export interface AskingScript extends Asker {
 export interface SessionCommand extends OwnCommand {
   readonly run: SessionRun;
   /** Scripts may call it too. Runs on the node that runs the script. */
-  readonly runInScript?: (script: AskingScript, argv: readonly Buffer[], server: ServerParts) => Reply;
+  readonly runInScript?: (script: AskingScript, argv: readonly Buffer[], server: ServerComponents) => Reply;
 }
 
 function isSessionCommand(command: OwnCommand): command is SessionCommand {
@@ -67,7 +67,7 @@ export function sessionCommand(spec: SessionCommandSpec): SessionCommand {
 
 /** The functions of a row whose command answers sessions and scripts alike. */
 export function forScriptsToo(
-  run: (asker: Asker, argv: readonly Buffer[], server: ServerParts) => Reply,
+  run: (asker: Asker, argv: readonly Buffer[], server: ServerComponents) => Reply,
 ): Pick<SessionCommandSpec, 'run' | 'runInScript'> {
   return { run, runInScript: run };
 }

@@ -28,7 +28,7 @@ export const DATA_FORMAT = 6;
 export const NODE_PREFIX = 0x80;
 const GROUP_PREFIX = 0x81;
 const REPLACEMENT_PREFIX = 0x82;
-const PART_PREFIX = 0x83;
+const CHUNK_PREFIX = 0x83;
 /** More than any value needs, apart from those with a partition's state. */
 const SMALL_BYTES = 64;
 
@@ -40,7 +40,7 @@ export const REPLACEMENT_RANGE: RecordRange = {
   start: Buffer.from([REPLACEMENT_PREFIX]),
   end: Buffer.from([REPLACEMENT_PREFIX + 1]),
 };
-export const PART_RANGE: RecordRange = { start: Buffer.from([PART_PREFIX]), end: Buffer.from([PART_PREFIX + 1]) };
+export const CHUNK_RANGE: RecordRange = { start: Buffer.from([CHUNK_PREFIX]), end: Buffer.from([CHUNK_PREFIX + 1]) };
 
 export interface StoredIdentity {
   readonly format: number;
@@ -97,11 +97,11 @@ export function replacementKey(group: GroupId): Uint8Array {
   return prefixedKey(REPLACEMENT_PREFIX, group);
 }
 
-export function partKey(group: GroupId): Uint8Array {
-  return prefixedKey(PART_PREFIX, group);
+export function chunkKey(group: GroupId): Uint8Array {
+  return prefixedKey(CHUNK_PREFIX, group);
 }
 
-/** The group in a key made by `groupKey`, `replacementKey` or `partKey`. */
+/** The group in a key made by `groupKey`, `replacementKey` or `chunkKey`. */
 export function groupOfKey(key: Uint8Array): GroupId {
   if (key.length !== 9) throw damagedMetadata(key, 'its key has the wrong length');
   return Number(Buffer.from(key).readBigUInt64BE(1));
@@ -204,11 +204,11 @@ export function decodeReplacement(key: Uint8Array, value: Uint8Array): StoredRep
   return { isInstall: what === 1, ranges };
 }
 
-export function encodePart(group: GroupId, index: LogIndex): Uint8Array {
-  return seal(partKey(group), (body) => body.varint(index));
+export function encodeChunk(group: GroupId, index: LogIndex): Uint8Array {
+  return seal(chunkKey(group), (body) => body.varint(index));
 }
 
-export function decodePart(key: Uint8Array, value: Uint8Array): LogIndex {
+export function decodeChunk(key: Uint8Array, value: Uint8Array): LogIndex {
   const body = open(key, value);
   const index = body.varint();
   body.expectEnd();

@@ -38,7 +38,7 @@ export interface DataStoreOptions {
   /** Lets long work pause between turns of the event loop. Default: it does not pause. */
   readonly turns?: { readonly clock: Clock; readonly timers: Timers };
   /** Size of the batches in which long entries are written. Default: 1 MiB. */
-  readonly partBytes?: number;
+  readonly chunkBytes?: number;
 }
 
 export interface DataIdentity {

@@ -11,7 +11,7 @@ import {
   decodeGroup,
   decodeHistory,
   decodeIdentity,
-  decodePart,
+  decodeChunk,
   EMPTY_GROUP,
   encodeBoot,
   encodeGroup,
@@ -21,8 +21,8 @@ import {
   groupOfKey,
   HISTORY_KEY,
   IDENTITY_KEY,
-  PART_RANGE,
-  partKey,
+  CHUNK_RANGE,
+  chunkKey,
   replacementKey,
   type StoredGroup,
   type StoredHistory,
@@ -151,18 +151,18 @@ async function readGroups(store: KeyValueStore): Promise<Map<GroupId, StoredGrou
     for (const [key, value] of entries) groups.set(groupOfKey(key), decodeGroup(key, value));
   }
   await iterator.close();
-  await addParts(store, groups);
+  await addChunks(store, groups);
   return groups;
 }
 
 /** A group with only a part of an entry is suspect up to that entry. */
-async function addParts(store: KeyValueStore, groups: Map<GroupId, StoredGroup>): Promise<void> {
-  const iterator = store.iterator(PART_RANGE);
+async function addChunks(store: KeyValueStore, groups: Map<GroupId, StoredGroup>): Promise<void> {
+  const iterator = store.iterator(CHUNK_RANGE);
   for (let entries = await iterator.nextv(256); entries.length > 0; entries = await iterator.nextv(256)) {
     for (const [key, value] of entries) {
       const group = groupOfKey(key);
       const stored = groups.get(group) ?? EMPTY_GROUP;
-      groups.set(group, { ...stored, suspectUpTo: Math.max(stored.suspectUpTo, decodePart(key, value)) });
+      groups.set(group, { ...stored, suspectUpTo: Math.max(stored.suspectUpTo, decodeChunk(key, value)) });
     }
   }
   await iterator.close();
@@ -207,7 +207,7 @@ async function noteBoot(options: DataStoreOptions, groups: ReadonlyMap<GroupId, 
   for (const [group, stored] of groups) {
     const key = groupKey(group);
     batch.put(key, encodeGroup(key, stored));
-    batch.delete(partKey(group));
+    batch.delete(chunkKey(group));
   }
   await writeBatch(batch);
 }

@@ -40,12 +40,12 @@ import {
   EMPTY_GROUP,
   encodeGroup,
   encodeIdentity,
-  encodePart,
+  encodeChunk,
   encodeReplacement,
   groupKey,
   IDENTITY_KEY,
   NODE_PREFIX,
-  partKey,
+  chunkKey,
   replacementKey,
   type StoredGroup,
   type StoredReplacement,
@@ -96,7 +96,7 @@ export async function openDataStore(options: DataStoreOptions): Promise<DataStor
 }
 
 /** Size of the batches in which a long entry is written, in bytes. */
-const PART_BYTES = 1024 * 1024;
+const CHUNK_BYTES = 1024 * 1024;
 
 /** The state of a group in the store. Fields change only when a batch or an install of the group begins or ends. */
 interface GroupState {
@@ -189,7 +189,7 @@ class KeyValueDataStore implements DataStore {
   }
 
   applyLong(group: GroupId, changes: LongChanges, applied: () => AppliedState, done: () => void): void {
-    const { turns, partBytes = PART_BYTES } = this.#options;
+    const { turns, chunkBytes = CHUNK_BYTES } = this.#options;
     const { pieces, timestampMax, index } = changes;
     // Versions need coordination with syncs and with the collector, which could run between the turns.
     if (turns === undefined || this.#history.mode !== 'off') {
@@ -206,7 +206,7 @@ class KeyValueDataStore implements DataStore {
     this.#history.observe(timestampMax);
     let batch = this.#store.batch();
     let bytes = 0;
-    let partCount = 0;
+    let chunkCount = 0;
     const goOn = (): void => {
       if (this.#isClosed) return;
       const sinceMs = turns.clock.monotonicMs();
@@ -215,8 +215,8 @@ class KeyValueDataStore implements DataStore {
           addChange(batch, change);
           bytes += change.key.length + (change.sealed?.length ?? 0);
         }
-        if (bytes >= partBytes) {
-          if (partCount++ === 0) batch.put(partKey(group), encodePart(group, index));
+        if (bytes >= chunkBytes) {
+          if (chunkCount++ === 0) batch.put(chunkKey(group), encodeChunk(group, index));
           state.suspectUpTo = Math.max(state.suspectUpTo, index);
           this.#writer.write(batch, goOn);
           batch = this.#store.batch();
@@ -228,7 +228,7 @@ class KeyValueDataStore implements DataStore {
           return;
         }
       }
-      if (partCount > 0) batch.delete(partKey(group));
+      if (chunkCount > 0) batch.delete(chunkKey(group));
       this.#addState(batch, { group, state, applied: applied() });
       this.#writer.write(batch, () => {
         state.isBusy = false;

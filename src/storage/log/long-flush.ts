@@ -19,34 +19,34 @@ export interface LongFlush {
 }
 
 export class LongFlushWriter {
-  readonly #partBytes: number;
-  #part = Buffer.alloc(0);
+  readonly #chunkBytes: number;
+  #chunk = Buffer.alloc(0);
   #words = new Uint32Array(0);
   /** Number of parts written so far. */
-  writtenParts = 0;
+  writtenChunks = 0;
 
-  /** `partBytes`: a multiple of the sector size. */
-  constructor(partBytes: number) {
-    this.#partBytes = partBytes;
+  /** `chunkBytes`: a multiple of the sector size. */
+  constructor(chunkBytes: number) {
+    this.#chunkBytes = chunkBytes;
   }
 
   /** Calls back with an error, or with the hash that the next flush contains. */
   write(what: LongFlush, done: (error: Error | null, hash: Uint8Array) => void): void {
     const { staging, flush, segment, file, position } = what;
-    if (this.#part.length === 0) {
+    if (this.#chunk.length === 0) {
       // A segment header is written with the first part.
-      this.#part = Buffer.allocUnsafeSlow(SECTOR_BYTES + this.#partBytes);
-      this.#words = new Uint32Array(this.#part.buffer, this.#part.byteOffset, this.#part.length / 4);
+      this.#chunk = Buffer.allocUnsafeSlow(SECTOR_BYTES + this.#chunkBytes);
+      this.#words = new Uint32Array(this.#chunk.buffer, this.#chunk.byteOffset, this.#chunk.length / 4);
     }
     const imageStart = segment === null ? SECTOR_BYTES : 0;
     const { contentEnd, end } = staging.layOut();
-    const firstEnd = Math.min(contentEnd, SECTOR_BYTES + this.#partBytes);
+    const firstEnd = Math.min(contentEnd, SECTOR_BYTES + this.#chunkBytes);
     let hash: Uint8Array = NO_BYTES;
     let first: Uint8Array = NO_BYTES;
 
     const put = (bytes: Uint8Array, at: number, next: () => void): void => {
       file.writeAndSync(bytes, position + at - imageStart, (error) => {
-        this.writtenParts++;
+        this.writtenChunks++;
         if (error === null) next();
         else done(error, hash);
       });
@@ -59,14 +59,14 @@ export class LongFlushWriter {
         else put(staging.table(), contentEnd, putFirst);
         return;
       }
-      const to = Math.min(contentEnd, from + this.#partBytes);
+      const to = Math.min(contentEnd, from + this.#chunkBytes);
       put(this.#fill(staging, flush, from, to), from, () => {
         putContent(to);
       });
     };
     const putFirst = (): void => {
       // Its headers were completed after the rest.
-      staging.copyTo(this.#part, imageStart, 2 * SECTOR_BYTES);
+      staging.copyTo(this.#chunk, imageStart, 2 * SECTOR_BYTES);
       put(first, imageStart, () => {
         done(null, hash);
       });
@@ -75,9 +75,9 @@ export class LongFlushWriter {
   }
 
   #fill(staging: StagingBuffer, flush: FlushIdentity, from: number, to: number): Uint8Array {
-    staging.copyTo(this.#part, from, to);
+    staging.copyTo(this.#chunk, from, to);
     staging.putSums(this.#words, { flush: flush.number, from, to });
-    return this.#part.subarray(0, to - from);
+    return this.#chunk.subarray(0, to - from);
   }
 }
 

@@ -22,7 +22,7 @@ import type { LogIdentity, RaftLog } from './types.ts';
 const SEGMENT_BYTES_DEFAULT = 64 * 1024 * 1024;
 const SEGMENT_BYTES_MIN = 8 * SECTOR_BYTES;
 /** Copying and checksumming this many bytes takes about 2 ms. */
-const PART_BYTES_DEFAULT = 4 * 1024 * 1024;
+const CHUNK_BYTES_DEFAULT = 4 * 1024 * 1024;
 const ZERO_CHUNK_BYTES = 1024 * 1024;
 /** The first segment of a log is shorter than the others, so that the first start need not wait for the space of a whole one. */
 const FIRST_SEGMENT_BYTES_MAX = 4 * 1024 * 1024;
@@ -41,7 +41,7 @@ export interface OpenRaftLogOptions {
   /** Returns the size for a segment that is allocated now: `segmentBytes`, or less if space is short. */
   readonly nextSegmentBytes?: () => number;
   /** Long entries are written in parts of this size, a multiple of 512. */
-  readonly partBytes?: number;
+  readonly chunkBytes?: number;
 }
 
 /**
@@ -50,13 +50,13 @@ export interface OpenRaftLogOptions {
  * be read for a reason that says nothing about its content, such as permissions.
  */
 export async function openRaftLog(options: OpenRaftLogOptions): Promise<RaftLog> {
-  const { process, directory, segmentBytes = SEGMENT_BYTES_DEFAULT, partBytes = PART_BYTES_DEFAULT } = options;
+  const { process, directory, segmentBytes = SEGMENT_BYTES_DEFAULT, chunkBytes = CHUNK_BYTES_DEFAULT } = options;
   assert(segmentBytes >= SEGMENT_BYTES_MIN, `a segment of ${segmentBytes} bytes is too small`);
   assert(segmentBytes % SECTOR_BYTES === 0, `a segment of ${segmentBytes} bytes is not made of whole sectors`);
   assert(isLittleEndian(), 'the format of the log is that of a little-endian machine');
   try {
     const position = await openFiles(options, segmentBytes);
-    return new SegmentedLog({ ...options, segmentBytes, partBytes }, position);
+    return new SegmentedLog({ ...options, segmentBytes, chunkBytes }, position);
   } catch (error) {
     if (error instanceof KahunaError) {
       if (error.code === 'LOG_DAMAGED') return process.fatal('logDamaged', error.message, error);

@@ -33,7 +33,7 @@ export interface SegmentedLogOptions {
   /** See SegmentFilesOptions. */
   readonly nextSegmentBytes?: () => number;
   /** Entries of this size or more are written in parts of this size, a multiple of the sector size. */
-  readonly partBytes: number;
+  readonly chunkBytes: number;
 }
 
 /** The place at which a log continues, after creation or recovery. */
@@ -95,9 +95,9 @@ export class SegmentedLog implements RaftLog {
     const fail = (what: string, cause: unknown): never => this.#fail(what, cause);
     this.#segments = new SegmentFiles({ ...options, fail }, at.files);
     this.#segmentBytes = options.segmentBytes;
-    this.#staging = new StagingBuffer(options.partBytes);
-    this.#spare = new StagingBuffer(options.partBytes);
-    this.#long = new LongFlushWriter(options.partBytes);
+    this.#staging = new StagingBuffer(options.chunkBytes);
+    this.#spare = new StagingBuffer(options.chunkBytes);
+    this.#long = new LongFlushWriter(options.chunkBytes);
     this.#salt = at.salt;
     this.#recovered = at.recovered;
     this.#groups = at.states;
@@ -132,8 +132,8 @@ export class SegmentedLog implements RaftLog {
     return this.#isFlushing;
   }
 
-  get writtenParts(): number {
-    return this.#long.writtenParts;
+  get writtenChunks(): number {
+    return this.#long.writtenChunks;
   }
 
   get sizeBytes(): number {

@@ -69,7 +69,7 @@ export interface RaftLog {
   /** True while a flush is under way; `flush` must not be called then. */
   readonly isFlushing: boolean;
   /** Parts of long flushes that are durable; it rises while one is being written. */
-  readonly writtenParts: number;
+  readonly writtenChunks: number;
   /** Makes everything staged durable, then calls back once. `mayBlock`: as WritableFile takes it. */
   flush(done: () => void, mayBlock?: boolean): void;
   /** Bytes on disk that hold live or not yet freed records. */

@@ -15,7 +15,7 @@ export const NO_LOG: RaftLog = {
   hasStaged: false,
   stagedBytes: 0,
   isFlushing: false,
-  writtenParts: 0,
+  writtenChunks: 0,
   flush: (done) => {
     done();
   },

@@ -66,7 +66,7 @@ export class HaltedPartitions {
     await allWhenSettled(
       groups.map(async (group, index) => {
         await this.#ask(index, haltSpec, encodeIds([attempt.id]));
-        attempt.part(group).heardMs = this.#participants.clock.monotonicMs();
+        attempt.participant(group).heardMs = this.#participants.clock.monotonicMs();
       }),
     );
   }

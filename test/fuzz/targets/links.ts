@@ -246,7 +246,7 @@ function snapshotParts(): Buffer {
     part(TO_SNAPSHOT, Buffer.alloc(0)),
     part(MESSAGE_KINDS.snapshotHeader, header),
     part(MESSAGE_KINDS.snapshotRecords, Buffer.from([1, 0, 0, 0, 3, 0, 0, 0, 5, 0, 0, 0, 1, 2, 3, 1, 2, 3, 4, 5])),
-    part(MESSAGE_KINDS.snapshotEnd, encodeEnd({ recordCount: 1, partCount: 1 })),
+    part(MESSAGE_KINDS.snapshotEnd, encodeEnd({ recordCount: 1, chunkCount: 1 })),
   ]);
 }
 

@@ -387,7 +387,7 @@ export const peerTargets = [
   codecTarget({
     name: 'snapshot-end',
     about: 'what a snapshot ends with',
-    seeds: () => [encodeEnd({ recordCount: 3, partCount: 1 })],
+    seeds: () => [encodeEnd({ recordCount: 3, chunkCount: 1 })],
     again: (input) => encodeEnd(decodeEnd(input)),
   }),
   codecTarget({

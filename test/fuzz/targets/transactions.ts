@@ -327,13 +327,13 @@ const leader: FuzzTarget = {
         'steps are answered, and so is who waited for keys',
       );
       await world.takeOver();
-      const prepared = [...world.leaderState.locks.parts];
+      const prepared = [...world.leaderState.locks.participants];
       assert.ok(prepared.every(({ isPrepared }) => isPrepared));
-      for (const part of prepared) {
-        const { node, epoch, counter } = part.id;
+      for (const participant of prepared) {
+        const { node, epoch, counter } = participant.id;
         await world.ask('%TXRESOLVE', encodeResolve({ node, epoch, counter }, 0).toString('latin1'));
       }
-      assert.equal(world.leaderState.locks.partCount, 0);
+      assert.equal(world.leaderState.locks.participantCount, 0);
       assert.equal(await world.ask('SET', 'k', 'x'), '+OK');
     },
   }),

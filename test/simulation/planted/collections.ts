@@ -5,9 +5,9 @@ import { DraftView } from '../../../src/partition/evaluate/draft-view.ts';
 import { EvaluationView } from '../../../src/partition/evaluate/evaluation-view.ts';
 import { KeyChanges } from '../../../src/partition/evaluate/key-changes.ts';
 import { ResidentTable } from '../../../src/partition/evaluate/resident.ts';
-import { TransactionParts } from '../../../src/partition/evaluate/transaction-parts.ts';
+import { LocalParticipants } from '../../../src/partition/evaluate/local-participants.ts';
 import { LeaderState } from '../../../src/partition/leader/leader-state.ts';
-import type { TransactionPart } from '../../../src/partition/records/key-locks.ts';
+import type { Participant } from '../../../src/partition/records/key-locks.ts';
 import { ElementTable, ORDER_END } from '../../../src/values/collections/element-table.ts';
 import { LargeCollection } from '../../../src/values/collections/large.ts';
 import { NAMES_END } from '../../../src/values/collections/name-ranges.ts';
@@ -84,11 +84,11 @@ function copiesCountNothing(): Undo {
 }
 
 function keepsTurns(): Undo {
-  const kept = new WeakSet<TransactionPart>();
-  return method(TransactionParts.prototype, 'close', (close) => {
-    return function (this: TransactionParts, part) {
-      if (part.turn === null || kept.has(part)) close.call(this, part);
-      else kept.add(part);
+  const kept = new WeakSet<Participant>();
+  return method(LocalParticipants.prototype, 'close', (close) => {
+    return function (this: LocalParticipants, participant) {
+      if (participant.turn === null || kept.has(participant)) close.call(this, participant);
+      else kept.add(participant);
     };
   });
 }

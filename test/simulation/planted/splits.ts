@@ -1,5 +1,5 @@
 /** Bugs in how a partition is split. */
-import { TransactionParts } from '../../../src/partition/evaluate/transaction-parts.ts';
+import { LocalParticipants } from '../../../src/partition/evaluate/local-participants.ts';
 import { Leadership } from '../../../src/partition/leader/leadership.ts';
 import { LogWindow } from '../../../src/partition/replica/log-window.ts';
 import { aimed, counting, type PlantedBug } from './bug.ts';
@@ -21,7 +21,7 @@ export const SPLIT_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a step of a transaction changes keys that have left the partition',
-    plant: () => method(TransactionParts.prototype, 'mustBeHere', () => () => undefined),
+    plant: () => method(LocalParticipants.prototype, 'mustBeHere', () => () => undefined),
     options: aimed({
       ...splitting,
       workloads: ['counter', 'pair'],

@@ -5,10 +5,10 @@ import { EvaluationView } from '../../../src/partition/evaluate/evaluation-view.
 import { checkSpec, prepareSpec, resolveSpec, statusSpec } from '../../../src/partition/evaluate/steps/participant.ts';
 import { Namespaces } from '../../../src/partition/evaluate/namespaces.ts';
 import { callSpec } from '../../../src/partition/evaluate/steps/transaction-calls.ts';
-import { TransactionParts } from '../../../src/partition/evaluate/transaction-parts.ts';
+import { LocalParticipants } from '../../../src/partition/evaluate/local-participants.ts';
 import { LeaderState } from '../../../src/partition/leader/leader-state.ts';
 import { UNSWAPPED } from '../../../src/partition/records/databases.ts';
-import { KeyLock, KeyLocks, TransactionPart } from '../../../src/partition/records/key-locks.ts';
+import { KeyLock, KeyLocks, Participant } from '../../../src/partition/records/key-locks.ts';
 import {
   decodeCalls,
   decodeResolve,
@@ -36,8 +36,8 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     name: 'who reads does not wait for what is prepared',
     plant: () =>
       method(KeyLock.prototype, 'admits', (admits) => {
-        return function (this: KeyLock, part, isWrite) {
-          return !isWrite || admits.call(this, part, isWrite);
+        return function (this: KeyLock, participant, isWrite) {
+          return !isWrite || admits.call(this, participant, isWrite);
         };
       }),
     options: aimed({ ...across, faults: ['transfer'] }),
@@ -109,7 +109,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a read of several partitions does not wait for a prepared flush',
-    plant: () => method(TransactionParts.prototype, 'passStopper', () => () => undefined),
+    plant: () => method(LocalParticipants.prototype, 'passStopper', () => () => undefined),
     options: aimed({ ...across, workloads: ['flush'], faults: ['transfer'] }),
     firstSeed: 1,
   },
@@ -140,10 +140,10 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     name: 'a new leader forgets what was prepared',
     plant: () =>
       method(KeyLocks.prototype, 'prepare', (prepare) => {
-        return function (this: KeyLocks, part, intent, nowMs) {
+        return function (this: KeyLocks, participant, intent, nowMs) {
           // Parts that earlier leaders prepared have no lease here.
-          if (part.untilMs === 0) this.close(part);
-          else prepare.call(this, part, intent, nowMs);
+          if (participant.untilMs === 0) this.close(participant);
+          else prepare.call(this, participant, intent, nowMs);
         };
       }),
     options: aimed({ ...across, faults: ['killLeader', 'transfer'], faultGapMs: 400 }),
@@ -154,15 +154,15 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     plant: () => {
       let isDropping = false;
       return all(
-        method(LeaderState.prototype, 'dropParts', (dropParts) => {
+        method(LeaderState.prototype, 'dropParticipants', (dropParticipants) => {
           return function (this: LeaderState, isLost) {
             isDropping = true;
-            const areLeft = dropParts.call(this, isLost);
+            const areLeft = dropParticipants.call(this, isLost);
             isDropping = false;
             return areLeft;
           };
         }),
-        getter(TransactionPart.prototype, 'isPrepared', (isPrepared) => {
+        getter(Participant.prototype, 'isPrepared', (isPrepared) => {
           return function (this: object) {
             return !isDropping && isPrepared.call(this);
           };

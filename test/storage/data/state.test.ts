@@ -28,10 +28,10 @@ describe('data store: crashes', () => {
     let cutCount = 0;
     await withSeeds(600, 60, async (seed) => {
       const model = new Model(seed, 2);
-      await model.open({ partBytes: 1 });
+      await model.open({ chunkBytes: 1 });
       for (let round = 0; round < 4; round++) {
         await model.scramble(40);
-        await model.crash('process', { partBytes: 1 });
+        await model.crash('process', { chunkBytes: 1 });
         if (model.data.isSameBoot) await model.checkNewest();
         else cutCount++;
         await model.applyEverything();

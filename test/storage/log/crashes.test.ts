@@ -68,7 +68,7 @@ class History {
       log: silentLogger,
       random: this.#random.fork('salt'),
       segmentBytes: this.#segmentBytes,
-      partBytes: this.#partBytes,
+      chunkBytes: this.#partBytes,
     });
     opening.catch(() => undefined);
     if (this.#random.chance(0.25)) {
@@ -90,7 +90,7 @@ class History {
     if (this.#allowed.length > 1) this.#evidence[position === 0 ? 'cutFlushes' : 'keptFlushes']++;
     this.#allowed = [found];
     await this.#use(log, LogModel.of(log.recovered));
-    this.#evidence.longParts += log.writtenParts;
+    this.#evidence.longParts += log.writtenChunks;
     assert.equal(process.ended, null);
   }
 

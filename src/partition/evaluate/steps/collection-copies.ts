@@ -13,7 +13,7 @@ import { stepMalformed } from '../../../resp/errors.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
 import { pack } from '../../../values/collections/packed.ts';
 import { COPIED_ELEMENTS_MAX, COPY_LEASE_MS, PAGE_ELEMENT_BYTES_MAX, PAGE_ELEMENTS_MAX } from '../../limits.ts';
-import type { CollectionCopy, KeyLocks, TransactionPart } from '../../records/key-locks.ts';
+import type { CollectionCopy, KeyLocks, Participant } from '../../records/key-locks.ts';
 import { decodeCopy, encodeCopied } from '../../records/transaction-codec.ts';
 import type { CopyRequest } from '../../records/transaction-messages.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
@@ -23,37 +23,37 @@ const GONE = encodeCopied(null);
 
 /** Answers with a page of a copy, which the request for the first page makes. */
 export const copySpec = spec('%TXCOPY', 'readonly', decodeCopy, (view, request) => {
-  const { parts } = view;
-  const part = request.place === 0 ? begin(view, request) : parts.locks.part(request.id);
-  const copy = part?.copy ?? null;
-  if (part === undefined || part === null || copy === null) return GONE;
-  parts.lease(part, COPY_LEASE_MS);
+  const { participants } = view;
+  const participant = request.place === 0 ? begin(view, request) : participants.locks.participant(request.id);
+  const copy = participant?.copy ?? null;
+  if (participant === undefined || participant === null || copy === null) return GONE;
+  participants.lease(participant, COPY_LEASE_MS);
   // The first page has told that the copy is right.
   view.isUnconfirmed = request.place > 0 || !request.isConfirmed;
-  return page(view, part, { copy, place: request.place });
+  return page(view, participant, { copy, place: request.place });
 });
 
 /** Null if the key has changed, or if there are too many copies. */
-function begin(view: EvaluationView, { id, term, check }: CopyRequest): TransactionPart | null {
-  const { parts } = view;
-  const { halter } = parts.locks;
+function begin(view: EvaluationView, { id, term, check }: CopyRequest): Participant | null {
+  const { participants } = view;
+  const { halter } = participants.locks;
   // The copy may be for the transaction that has halted the partition: it has an id of its own.
-  if (halter === null) parts.passStopper();
+  if (halter === null) participants.passStopper();
   else view.nowMs = halter.haltedAtMs;
   const [{ namespace, key, version } = check] = located(view, [check]);
-  if ((term !== 0 && term !== parts.term) || !view.isUnchanged(namespace, key, version)) return null;
-  const shared = copiesIn(parts.locks).find(
+  if ((term !== 0 && term !== participants.term) || !view.isUnchanged(namespace, key, version)) return null;
+  const shared = copiesIn(participants.locks).find(
     (one) => one.key === key && one.namespace === namespace && one.version === version,
   );
   const copy = shared ?? { namespace, key, version, collection: copied(view, namespace, key), nowMs: view.nowMs };
-  const others = new Set(copiesIn(parts.locks).map(({ collection }) => collection));
+  const others = new Set(copiesIn(participants.locks).map(({ collection }) => collection));
   others.delete(copy.collection);
   let elementCount = copy.collection.count;
   for (const { count } of others) elementCount += count;
   if (others.size > 0 && elementCount > COPIED_ELEMENTS_MAX) return null;
-  const part = parts.locks.part(id) ?? parts.locks.open(id, 0);
-  part.copy = copy;
-  return part;
+  const participant = participants.locks.participant(id) ?? participants.locks.open(id, 0);
+  participant.copy = copy;
+  return participant;
 }
 
 function copied(view: EvaluationView, namespace: number, key: string): LargeCollection {
@@ -62,12 +62,12 @@ function copied(view: EvaluationView, namespace: number, key: string): LargeColl
 }
 
 function copiesIn(locks: KeyLocks): readonly CollectionCopy[] {
-  return [...locks.parts].flatMap(({ copy }) => (copy === null ? [] : [copy]));
+  return [...locks.participants].flatMap(({ copy }) => (copy === null ? [] : [copy]));
 }
 
 function page(
-  { parts }: EvaluationView,
-  part: TransactionPart,
+  { participants }: EvaluationView,
+  participant: Participant,
   { copy: { collection, nowMs }, place }: { readonly copy: CollectionCopy; readonly place: number },
 ): Reply {
   const elements: [name: string, payload: string][] = [];
@@ -82,7 +82,7 @@ function page(
     }
   }
   const isLast = at >= collection.count;
-  if (isLast) parts.close(part);
+  if (isLast) participants.close(participant);
   const live = pack(collection.type, '', elements, nowMs);
   return encodeCopied({ next: isLast ? 0 : at, elements: live.count === 0 ? null : live });
 }

@@ -10,7 +10,7 @@ import { DISK_LOW, fail } from '../../../resp/errors.ts';
 import type { Reply } from '../../../resp/reply.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
 import { COPY_LEASE_MS, DRAFTS_BYTES_MAX } from '../../limits.ts';
-import type { TransactionPart } from '../../records/key-locks.ts';
+import type { Participant } from '../../records/key-locks.ts';
 import { decodeDraft } from '../../records/transaction-codec.ts';
 import type { DraftRequest } from '../../records/transaction-messages.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
@@ -22,39 +22,39 @@ export const DRAFT_STATES = { gone: 0, open: 1, written: 2 } as const;
 /** Takes elements of a draft, or tells how far it is. */
 export const draftSpec = spec('%TXDRAFT', 'readonly', decodeDraft, (view, request): Reply => {
   view.isUnconfirmed = true;
-  const part = partOf(view, request);
-  const draft = part?.draft ?? null;
-  if (part === null || draft === null) return DRAFT_STATES.gone;
+  const participant = participantOf(view, request);
+  const draft = participant?.draft ?? null;
+  if (participant === null || draft === null) return DRAFT_STATES.gone;
   const { collection } = draft;
   // A page may arrive twice.
   if (collection.count < request.place) return DRAFT_STATES.gone;
-  view.parts.lease(part, COPY_LEASE_MS);
+  view.participants.lease(participant, COPY_LEASE_MS);
   if (draft.isComplete) return collection.id === '' ? DRAFT_STATES.open : DRAFT_STATES.written;
   for (const [name, payload] of request.elements?.entries() ?? []) collection.set(name, payload);
   if (request.isLast) {
     const refusal = view.disks?.refusalOfSize(collection.bytes) ?? null;
     if (refusal !== null) fail(refusal);
     draft.isComplete = true;
-    view.parts.writeAhead(part, draft);
+    view.participants.writeAhead(participant, draft);
   }
   return DRAFT_STATES.open;
 });
 
 /** The part with the draft, which the first page begins; null if it is gone or there is no room. */
-function partOf(view: EvaluationView, { id, name, place, elements }: DraftRequest): TransactionPart | null {
-  const { locks } = view.parts;
-  const present = locks.part(id);
+function participantOf(view: EvaluationView, { id, name, place, elements }: DraftRequest): Participant | null {
+  const { locks } = view.participants;
+  const present = locks.participant(id);
   if (present !== undefined && (present.draft !== null || present.isPrepared)) return present;
   if (place > 0 || elements === null) return null;
   // The coordinator then sends the collection with the commit, which is refused with this error.
   if (view.disks?.isLow === true) fail(DISK_LOW);
   let bytes = 0;
-  for (const { draft } of locks.parts) bytes += draft?.collection.bytes ?? 0;
+  for (const { draft } of locks.participants) bytes += draft?.collection.bytes ?? 0;
   if (bytes > DRAFTS_BYTES_MAX) return null;
   const { type, state } = elements;
   const [{ namespace, key } = name] = located(view, [name]);
   const collection = new LargeCollection(type, { id: '', seed: view.random.u32(), count: 0, bytes: 0, state });
-  const part = present ?? locks.open(id, 0);
-  part.draft = { namespace, key, collection, isComplete: false };
-  return part;
+  const participant = present ?? locks.open(id, 0);
+  participant.draft = { namespace, key, collection, isComplete: false };
+  return participant;
 }

@@ -32,7 +32,7 @@ import {
   isWhole,
   type KeyName,
   type TransactionId,
-  type TransactionPart,
+  type Participant,
   transactionName,
 } from '../../records/key-locks.ts';
 import { decisionKey, preparedKey } from '../../records/open-transactions.ts';
@@ -67,7 +67,7 @@ import { copySpec } from './collection-copies.ts';
 import { draftSpec } from './collection-drafts.ts';
 import { mustFitOnDisk } from './disk-check.ts';
 import { apply, everyFew, everyOf, located, mustBeWritable, spec } from './transaction-steps.ts';
-import type { TransactionParts } from '../transaction-parts.ts';
+import type { LocalParticipants } from '../local-participants.ts';
 import { awaitSpec, findSpec } from './turns.ts';
 import { haltSpecs } from '../whole/global-lock-specs.ts';
 
@@ -82,38 +82,38 @@ export const lockSpec = spec('%TXLOCK', 'readonly', decodeLock, (view, request) 
 );
 
 function* lock(view: EvaluationView, request: LockRequest): InSteps<Reply> {
-  const { parts } = view;
-  const { locks } = parts;
-  let part = locks.part(request.id);
-  if (part === undefined) {
-    const obstacle = parts.obstacleOfNew();
+  const { participants } = view;
+  const { locks } = participants;
+  let participant = locks.participant(request.id);
+  if (participant === undefined) {
+    const obstacle = participants.obstacleOfNew();
     if (obstacle !== null) {
       if (request.waits) throw obstacle;
       return notGranted(view);
     }
-    part = locks.open(request.id, 0);
-    part.isConducted = request.isConfirmed;
-    part.sinceMs = view.firstRunMs;
-  } else if (part.isPrepared) {
+    participant = locks.open(request.id, 0);
+    participant.isConducted = request.isConfirmed;
+    participant.sinceMs = view.firstRunMs;
+  } else if (participant.isPrepared) {
     // The part is prepared already, and must keep its locks.
     return notGranted(view);
   }
-  parts.lease(part, Math.min(request.leaseMs, LOCK_LEASE_MAX_MS));
-  parts.own = part;
+  participants.lease(participant, Math.min(request.leaseMs, LOCK_LEASE_MAX_MS));
+  participants.own = participant;
   const keys = located(view, request.keys);
   const isStepDue = everyFew();
   for (const key of keys) {
     if (isStepDue()) {
       yield;
       // Its coordinator was lost meanwhile: it must not lock any more.
-      if (locks.part(request.id) !== part) return notGranted(view);
+      if (locks.participant(request.id) !== participant) return notGranted(view);
     }
-    if (locks.isFree(part, key, key.mode)) parts.lock(part, key, key.mode);
+    if (locks.isFree(participant, key, key.mode)) participants.lock(participant, key, key.mode);
     else if (request.waits) {
-      if (isWhole(key)) parts.hurryOthers();
-      throw parts.obstacleOf(key);
+      if (isWhole(key)) participants.hurryOthers();
+      throw participants.obstacleOf(key);
     } else {
-      parts.close(part);
+      participants.close(participant);
       return notGranted(view);
     }
   }
@@ -122,15 +122,15 @@ function* lock(view: EvaluationView, request: LockRequest): InSteps<Reply> {
 
 /** Reads committed objects of keys without locking them. */
 export const readSpec = spec('%TXGET', 'readonly', decodeKeys, (view, keys) => {
-  view.parts.passStopper();
+  view.participants.passStopper();
   return takeSteps(view, fetch(view, located(view, keys), true));
 });
 
 /** Answers 1 if the objects that were read have not changed and have committed, otherwise 0. */
 export const checkSpec = spec('%TXCHECK', 'readonly', decodeChecks, (view, { term, checks }) => {
   // A prepared flush may have been acknowledged, and it locks no single keys.
-  view.parts.passStopper();
-  if (term !== 0 && term !== view.parts.term) return 0;
+  view.participants.passStopper();
+  if (term !== 0 && term !== view.participants.term) return 0;
   const unchanged = everyOf(located(view, checks), ({ namespace, key, version }) =>
     view.isUnchanged(namespace, key, version),
   );
@@ -143,19 +143,20 @@ function* asNumber(answer: InSteps<boolean>): InSteps<Reply> {
 
 /** A long evaluation continues: its keys stay locked, and the deadlines of requests that wait for them do not count. */
 export const renewSpec = spec('%TXRENEW', 'readonly', decodeRenewal, (view, { id, leaseMs }) => {
-  const { parts } = view;
-  const part = parts.locks.part(id);
-  if (part !== undefined && !part.isPrepared) parts.renew(part, Math.min(leaseMs, LOCK_LEASE_MAX_MS));
+  const { participants } = view;
+  const participant = participants.locks.participant(id);
+  if (participant !== undefined && !participant.isPrepared)
+    participants.renew(participant, Math.min(leaseMs, LOCK_LEASE_MAX_MS));
   view.isUnconfirmed = true;
   return 1;
 });
 
 /** Releases the locks of an unprepared part. */
 export const releaseSpec = spec('%TXRELEASE', 'readonly', decodeIds, (view, ids) => {
-  const { parts } = view;
+  const { participants } = view;
   for (const id of ids) {
-    const part = parts.locks.part(id);
-    if (part !== undefined && !part.isPrepared) parts.close(part);
+    const participant = participants.locks.participant(id);
+    if (participant !== undefined && !participant.isPrepared) participants.close(participant);
   }
   view.isUnconfirmed = true;
   return 1;
@@ -168,16 +169,16 @@ export const prepareSpec = spec('%TXPREPARE', 'write', decodeIntent, (view, name
 
 function* prepare(view: EvaluationView, named: Intent, payload: Uint8Array): InSteps<Reply> {
   const intent = locatedIntent(view, named);
-  const { parts } = view;
+  const { participants } = view;
   // A coordinator asks only once, and a repetition is answered from the log, so this request is neither.
-  if (parts.locks.part(intent.id)?.isPrepared === true) return REFUSED;
-  const part = yield* admit(view, intent, payload.length);
-  if (part === null || !(yield* takeAll(parts, part, intent))) return REFUSED;
-  parts.own = part;
+  if (participants.locks.participant(intent.id)?.isPrepared === true) return REFUSED;
+  const participant = yield* admit(view, intent, payload.length);
+  if (participant === null || !(yield* takeAll(participants, participant, intent))) return REFUSED;
+  participants.own = participant;
   // The record is the message, unless a swap has changed the meaning of the numbers in it.
   const record = view.namespaces.databases === UNSWAPPED ? payload : encodeIntent(intent);
-  putNew(view, preparedKey(parts, intent.id), record);
-  parts.prepare(part, intent);
+  putNew(view, preparedKey(participants, intent.id), record);
+  participants.prepare(participant, intent);
   return encodeOutcome({ isDone: true, timestamp: view.timestamp });
 }
 
@@ -189,14 +190,14 @@ export const commitSpec = spec('%TXCOMMIT', 'write', decodeCommit, (view, reques
 function* commit(view: EvaluationView, request: CommitRequest, bytes: number): InSteps<Reply> {
   const { participants } = request;
   const intent = locatedIntent(view, request.intent);
-  const { parts } = view;
+  const { participants: parts } = view;
   if (parts.isAnchorGone(intent)) return REFUSED;
   const known = decisionOf(view, intent.id);
   if (known !== null) return encodeOutcome({ isDone: known.timestamp !== 0, timestamp: known.timestamp });
-  const part = view.nowMs > intent.decideByMs ? refuse(view, intent.id) : yield* admit(view, intent, bytes);
-  if (part === null) return REFUSED;
+  const participant = view.nowMs > intent.decideByMs ? refuse(view, intent.id) : yield* admit(view, intent, bytes);
+  if (participant === null) return REFUSED;
   view.clock.advance(request.timestampMin);
-  parts.own = part;
+  parts.own = participant;
   const { timestamp } = view;
   yield* apply(view, intent.writes);
   if (participants.length > 0) {
@@ -204,7 +205,7 @@ function* commit(view: EvaluationView, request: CommitRequest, bytes: number): I
     parts.decided({ id: intent.id, participants, timestamp, sinceMs: view.nowMs });
   }
   for (const id of request.settled) forget(view, id);
-  parts.close(part);
+  parts.close(participant);
   return encodeOutcome({ isDone: true, timestamp });
 }
 
@@ -217,23 +218,23 @@ function* resolve(
   view: EvaluationView,
   { id, timestamp }: { readonly id: TransactionId; readonly timestamp: Timestamp },
 ): InSteps<Reply> {
-  const { parts } = view;
-  const part = parts.locks.part(id);
-  if (part === undefined) {
+  const { participants } = view;
+  const participant = participants.locks.participant(id);
+  if (participant === undefined) {
     // The receiver of this answer lets the anchor forget the decision, so these changes must have committed.
     view.observeEvaluated();
     return 1;
   }
-  if (part.intent !== null) {
-    parts.own = part;
+  if (participant.intent !== null) {
+    participants.own = participant;
     if (timestamp !== 0) {
       view.clock.commitAt(timestamp);
       view.changes.isDecided = true;
-      yield* apply(view, part.intent.writes);
+      yield* apply(view, participant.intent.writes);
     }
-    view.remove(TRANSACTION_NAMESPACE, preparedKey(parts, id));
+    view.remove(TRANSACTION_NAMESPACE, preparedKey(participants, id));
   }
-  parts.close(part);
+  participants.close(participant);
   return 1;
 }
 
@@ -242,8 +243,8 @@ export const statusSpec = spec('%TXSTATUS', 'write', decodeStatus, (view, { id, 
   const known = decisionOf(view, id);
   if (known !== null) return encodeOutcome({ isDone: known.timestamp !== 0, timestamp: known.timestamp });
   const keptUntilMs = Math.max(view.nowMs, decideByMs) + ABORT_KEPT_MS;
-  putNew(view, decisionKey(view.parts, id), encodeDecision({ timestamp: 0, participants: [] }), keptUntilMs);
-  view.parts.aborted(id);
+  putNew(view, decisionKey(view.participants, id), encodeDecision({ timestamp: 0, participants: [] }), keptUntilMs);
+  view.participants.aborted(id);
   return REFUSED;
 });
 
@@ -298,44 +299,44 @@ function* fetch(view: EvaluationView, keys: readonly KeyName[], isConfirmed: boo
     else writeFetched(writer, found.version, found, view.namespaces.namedAt(namespace));
   });
   view.isUnconfirmed = !isConfirmed;
-  return endFetched(writer, view.parts.closedTimestamp);
+  return endFetched(writer, view.participants.closedTimestamp);
 }
 
 function notGranted(view: EvaluationView): Buffer {
   view.isUnconfirmed = true;
-  return endFetched(beginFetched(headOf(view, false), 0), view.parts.closedTimestamp);
+  return endFetched(beginFetched(headOf(view, false), 0), view.participants.closedTimestamp);
 }
 
 function headOf(view: EvaluationView, isGranted: boolean): Parameters<typeof beginFetched>[0] {
-  const { parts, settledTimestamp: settled, nowMs, wallMs } = view;
-  return { isGranted, term: parts.term, settled, nowMs, wallMs };
+  const { participants, settledTimestamp: settled, nowMs, wallMs } = view;
+  return { isGranted, term: participants.term, settled, nowMs, wallMs };
 }
 
 /**
  * Returns the part with all its locks, if nothing that it has read has changed and all its keys are free. Otherwise
  * null, and no lock is held.
  */
-function* admit(view: EvaluationView, intent: Intent, bytes: number): InSteps<TransactionPart | null> {
+function* admit(view: EvaluationView, intent: Intent, bytes: number): InSteps<Participant | null> {
   mustBeWritable(intent.writes);
-  const { parts } = view;
-  const { locks } = parts;
-  const part = locks.part(intent.id);
+  const { participants } = view;
+  const { locks } = participants;
+  const participant = locks.participant(intent.id);
   const { checks, writes, term } = intent;
-  parts.own = part ?? null;
-  const isHalting = part !== undefined && part === locks.halter;
+  participants.own = participant ?? null;
+  const isHalting = participant !== undefined && participant === locks.halter;
   const isUnchanged = (check: KeyCheck): boolean =>
     isWhole(check) ? isHalting : view.isUnchanged(check.namespace, check.key, check.version);
   const isRight =
-    (term === 0 || term === parts.term) &&
-    (part !== undefined || parts.obstacleOfNew() === null) &&
-    (yield* everyOf(checks, (name) => locks.isFree(part ?? null, name, 'read'))) &&
-    (yield* everyOf(writes, (name) => locks.isFree(part ?? null, name, 'write'))) &&
+    (term === 0 || term === participants.term) &&
+    (participant !== undefined || participants.obstacleOfNew() === null) &&
+    (yield* everyOf(checks, (name) => locks.isFree(participant ?? null, name, 'read'))) &&
+    (yield* everyOf(writes, (name) => locks.isFree(participant ?? null, name, 'write'))) &&
     (yield* everyOf(checks, isUnchanged));
   if (!isRight) return refuse(view, intent.id);
   if (isHalting) yield* loadAll(view, writes);
   mustFitOnDisk(view, writes, bytes);
   // It may have lost its locks meanwhile, but nobody else has taken them.
-  return locks.part(intent.id) ?? locks.open(intent.id, view.nowMs);
+  return locks.participant(intent.id) ?? locks.open(intent.id, view.nowMs);
 }
 
 /** Keys that cannot be loaded together must fail the transaction before its decision: afterwards the whole partition would wait. */
@@ -347,14 +348,18 @@ function* loadAll(view: EvaluationView, names: readonly KeyName[]): InSteps<void
   }
 }
 
-function refuse({ parts }: EvaluationView, id: TransactionId): null {
-  const part = parts.locks.part(id);
-  if (part !== undefined) parts.close(part);
+function refuse({ participants }: EvaluationView, id: TransactionId): null {
+  const participant = participants.locks.participant(id);
+  if (participant !== undefined) participants.close(participant);
   return null;
 }
 
 /** Locks all keys of the part; false if it was ended meanwhile. */
-function* takeAll(parts: TransactionParts, part: TransactionPart, { checks, writes }: Intent): InSteps<boolean> {
+function* takeAll(
+  participants: LocalParticipants,
+  participant: Participant,
+  { checks, writes }: Intent,
+): InSteps<boolean> {
   const isStepDue = everyFew();
   for (const [names, mode] of [
     [writes, 'write'],
@@ -362,11 +367,11 @@ function* takeAll(parts: TransactionParts, part: TransactionPart, { checks, writ
   ] as const) {
     for (const name of names) {
       if (isStepDue()) {
-        parts.lease(part, PREPARING_LEASE_MS);
+        participants.lease(participant, PREPARING_LEASE_MS);
         yield;
-        if (parts.locks.part(part.id) !== part) return false;
+        if (participants.locks.participant(participant.id) !== participant) return false;
       }
-      parts.lock(part, name, mode);
+      participants.lock(participant, name, mode);
     }
   }
   return true;
@@ -379,15 +384,15 @@ function putNew(view: EvaluationView, name: string, record: Uint8Array, expiresA
 }
 
 function decisionOf(view: EvaluationView, id: TransactionId): { readonly timestamp: number } | null {
-  if (!view.parts.mayBeDecided(id)) return null;
-  const record = view.peek(TRANSACTION_NAMESPACE, decisionKey(view.parts, id))?.value;
+  if (!view.participants.mayBeDecided(id)) return null;
+  const record = view.peek(TRANSACTION_NAMESPACE, decisionKey(view.participants, id))?.value;
   if (record === undefined) return null;
   assert(isStringValue(record), 'a decision is kept as bytes');
   return decodeDecision(toBytes(record));
 }
 
 function forget(view: EvaluationView, id: TransactionId): void {
-  const { parts } = view;
-  view.remove(TRANSACTION_NAMESPACE, decisionKey(parts, id));
-  parts.decisions.delete(transactionName(id));
+  const { participants } = view;
+  view.remove(TRANSACTION_NAMESPACE, decisionKey(participants, id));
+  participants.decisions.delete(transactionName(id));
 }

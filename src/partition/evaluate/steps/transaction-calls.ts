@@ -37,13 +37,14 @@ export const callSpec = spec('%TXCALL', 'readonly', decodeCalls, (view, request)
 
 function* steps(view: EvaluationView, request: CallRequest): InSteps<Reply> {
   const { term, checks, writes, calls } = request;
-  const { parts } = view;
-  parts.own = parts.locks.part(request.id) ?? null;
-  if (parts.own !== null && parts.own === parts.locks.halter) view.nowMs = parts.own.haltedAtMs;
-  else parts.passStopper();
+  const { participants } = view;
+  participants.own = participants.locks.participant(request.id) ?? null;
+  if (participants.own !== null && participants.own === participants.locks.halter)
+    view.nowMs = participants.own.haltedAtMs;
+  else participants.passStopper();
   const keys = located(view, checks);
   const isCurrent =
-    (term === 0 || term === parts.term) &&
+    (term === 0 || term === participants.term) &&
     (yield* everyOf(keys, ({ namespace, key, version }) => view.isUnchanged(namespace, key, version)));
   if (!isCurrent) return CHANGED;
   mustBeWritable(writes);

@@ -79,7 +79,7 @@ export function* everyOf<T>(items: readonly T[], holds: (item: T) => boolean): I
 
 /** Translates database numbers to spaces. Throws KeyElsewhere if a key has left the partition. */
 export function located<T extends KeyName>(view: EvaluationView, names: readonly T[]): readonly T[] {
-  view.parts.mustBeHere(names);
+  view.participants.mustBeHere(names);
   if (view.namespaces.databases === UNSWAPPED) return names;
   return names.map((name) => ({ ...name, namespace: view.namespaceOf(name.namespace) }));
 }
@@ -123,8 +123,8 @@ export function* apply(view: EvaluationView, writes: readonly KeyWrite[]): InSte
  * The collection that the transaction has sent for the key before (collection-drafts.ts). Throws ReplyError if this leader
  * does not have it.
  */
-function draftFor({ parts }: EvaluationView, { namespace, key }: KeyName): LargeCollection {
-  const draft = parts.own?.draft ?? null;
+function draftFor({ participants }: EvaluationView, { namespace, key }: KeyName): LargeCollection {
+  const draft = participants.own?.draft ?? null;
   if (draft?.namespace === namespace && draft.key === key && draft.collection.id !== '') return draft.collection;
   throw new ReplyError(tryAgain('the elements of a collection were lost with a leader'));
 }

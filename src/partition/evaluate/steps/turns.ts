@@ -26,7 +26,7 @@ import { located, spec } from './transaction-steps.ts';
  * is to take something. Answers null when the time is over.
  */
 export const awaitSpec = spec('%TXAWAIT', ['readonly', 'blocking'], decodeAwait, (view, { id, takes, ...request }) => {
-  view.parts.passStopper();
+  view.participants.passStopper();
   const keys = located(view, request.keys);
   const untilMs = view.firstRunMs + request.waitMs;
   let nextMs = untilMs;
@@ -45,7 +45,7 @@ export const awaitSpec = spec('%TXAWAIT', ['readonly', 'blocking'], decodeAwait,
 
 /** Answers with the position of the first key that exists, or -1. */
 export const findSpec = spec('%TXFIND', 'readonly', decodeKeys, (view, keys) => {
-  view.parts.passStopper();
+  view.participants.passStopper();
   return located(view, keys).findIndex(({ namespace, key }) => view.peek(namespace, key) !== undefined);
 });
 
@@ -67,13 +67,13 @@ function readyAt(
 }
 
 /** False if the key is another's: its end wakes those who wait for the key. */
-function claim({ parts }: EvaluationView, id: TransactionId, key: KeyName): boolean {
-  const present = parts.locks.part(id) ?? null;
+function claim({ participants }: EvaluationView, id: TransactionId, key: KeyName): boolean {
+  const present = participants.locks.participant(id) ?? null;
   // A request that is repeated may have been called before.
   if (present !== null && present.turn !== null) return true;
-  if (!parts.locks.isFree(present, key, 'write')) return false;
-  const part = present ?? parts.locks.open(id, 0);
-  parts.lease(part, TURN_LEASE_MS);
-  parts.call(part, key);
+  if (!participants.locks.isFree(present, key, 'write')) return false;
+  const participant = present ?? participants.locks.open(id, 0);
+  participants.lease(participant, TURN_LEASE_MS);
+  participants.call(participant, key);
   return true;
 }

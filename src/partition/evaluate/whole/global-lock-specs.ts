@@ -30,9 +30,10 @@ const NO_PAGE: ScanPage = { keys: [], next: 0n };
 
 /** Halts the partition for a transaction that has locked all of it. */
 export const haltSpec = spec('%TXHALT', 'readonly', decodeId, (view, id) => {
-  const { locks } = view.parts;
-  const part = locks.part(id);
-  if (part !== undefined && locks.holdsWhole(part) && part.haltedAtMs === 0) part.haltedAtMs = view.nowMs;
+  const { locks } = view.participants;
+  const participant = locks.participant(id);
+  if (participant !== undefined && locks.holdsWhole(participant) && participant.haltedAtMs === 0)
+    participant.haltedAtMs = view.nowMs;
   return enter(view, id) ? answer(view, {}) : LOST;
 });
 
@@ -61,12 +62,12 @@ export const haltSpecs: readonly DataCommand[] = [haltSpec, fetchSpec, listSpec,
 
 /** Evaluates for the transaction, at the time of its halt. False if the partition is not halted for it. */
 function enter(view: EvaluationView, id: TransactionId): boolean {
-  const { parts } = view;
+  const { participants } = view;
   view.isUnconfirmed = true;
-  const part = parts.locks.part(id);
-  if (part === undefined || part !== parts.locks.halter) return false;
-  parts.own = part;
-  view.nowMs = part.haltedAtMs;
+  const participant = participants.locks.participant(id);
+  if (participant === undefined || participant !== participants.locks.halter) return false;
+  participants.own = participant;
+  view.nowMs = participant.haltedAtMs;
   return true;
 }
 
@@ -97,11 +98,19 @@ function answer(
   view: EvaluationView,
   { objects = [], page = NO_PAGE }: { readonly objects?: readonly FetchedObject[]; readonly page?: ScanPage },
 ): Buffer {
-  const { parts, settledTimestamp: settled, nowMs, wallMs } = view;
+  const { participants, settledTimestamp: settled, nowMs, wallMs } = view;
   const namespaces = Array.from({ length: TRANSACTION_NAMESPACE }, (_, number) => {
     const storedAs = view.namespaceOf(number);
     return { storedAs, keyCount: view.namespaces.keyCount(storedAs) };
   });
-  const fetched = { isGranted: true, term: parts.term, closed: parts.closedTimestamp, settled, nowMs, wallMs, objects };
-  return encodeHalted({ lastSlot: parts.lastSlot, namespaces, fetched, page });
+  const fetched = {
+    isGranted: true,
+    term: participants.term,
+    closed: participants.closedTimestamp,
+    settled,
+    nowMs,
+    wallMs,
+    objects,
+  };
+  return encodeHalted({ lastSlot: participants.lastSlot, namespaces, fetched, page });
 }

@@ -2,7 +2,7 @@
  * The messages with which the changes of an interval are read. As in a backup (cursor.ts), any leader can go on
  * from a cursor. It may point between two versions of a key, or of one of its parts.
  *
- *   cursor   u64 headAt | u64 runEnd | u64 partAt | cursor of a backup
+ *   cursor   u64 headAt | u64 runEnd | u64 subkeyAt | cursor of a backup
  *   request  u64 after | u64 upTo | cursor
  *
  * On the wire: append-only.
@@ -25,7 +25,7 @@ export interface ChangeCursor extends BackupCursor {
   /** The youngest version that was read and shares its parts with the one at `headAt`; 0 if there is none. */
   readonly runEnd: Timestamp;
   /** As `headAt`, for the part. */
-  readonly partAt: Timestamp;
+  readonly subkeyAt: Timestamp;
 }
 
 export interface ChangeRequest extends Interval {
@@ -33,14 +33,14 @@ export interface ChangeRequest extends Interval {
 }
 
 export function changeCursorAt(slot: Slot): ChangeCursor {
-  return { slot, after: null, headAt: 0, runEnd: 0, partAt: 0 };
+  return { slot, after: null, headAt: 0, runEnd: 0, subkeyAt: 0 };
 }
 
 export function encodeChangeCursor(cursor: ChangeCursor): Buffer {
   const writer = new ByteWriter();
   writer.u64(cursor.headAt);
   writer.u64(cursor.runEnd);
-  writer.u64(cursor.partAt);
+  writer.u64(cursor.subkeyAt);
   writer.bytes(encodeCursor(cursor));
   return asBuffer(writer.finish());
 }
@@ -48,7 +48,7 @@ export function encodeChangeCursor(cursor: ChangeCursor): Buffer {
 /** Throws KahunaError, as the other decoder does. */
 export function decodeChangeCursor(bytes: Uint8Array): ChangeCursor {
   const reader = new ByteReader(bytes);
-  return { headAt: reader.u64(), runEnd: reader.u64(), partAt: reader.u64(), ...decodeCursor(reader.rest()) };
+  return { headAt: reader.u64(), runEnd: reader.u64(), subkeyAt: reader.u64(), ...decodeCursor(reader.rest()) };
 }
 
 export function encodeChangeRequest({ after, upTo, cursor }: ChangeRequest): Buffer {

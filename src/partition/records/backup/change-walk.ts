@@ -67,9 +67,9 @@ interface Run extends Interval {
 }
 
 /** Where the reading of a key goes on. */
-type Rest = Pick<ChangeCursor, 'headAt' | 'runEnd' | 'partAt'> & { readonly part: string };
+type Rest = Pick<ChangeCursor, 'headAt' | 'runEnd' | 'subkeyAt'> & { readonly subkey: string };
 
-const NO_REST: Rest = { headAt: 0, runEnd: 0, partAt: 0, part: '' };
+const NO_REST: Rest = { headAt: 0, runEnd: 0, subkeyAt: 0, subkey: '' };
 
 /** Rejects with HistoryGone, or with ReplyError if the cursor lies in another partition. */
 export async function readChangePage(source: BackupSource, request: ChangeRequest): Promise<BackupPage> {
@@ -104,7 +104,7 @@ class ChangeWalk {
     const { after, upTo } = this.#interval;
     const lastSlot = slots.last;
     for (let namespace = 0; namespace < DATABASE_COUNT; namespace++) {
-      const name = { slot: slots.first, namespace, key: '', part: '' };
+      const name = { slot: slots.first, namespace, key: '', subkey: '' };
       const { from, moments } = flushesOf(state, namespace);
       if (after < from) throw new HistoryGone(after, from);
       for (const timestamp of moments)
@@ -127,12 +127,12 @@ class ChangeWalk {
           scan.skipTo(slotEnd(slot));
           continue;
         }
-        const name = { slot, namespace, key, part: '' };
+        const name = { slot, namespace, key, subkey: '' };
         const { after } = cursor;
         const isResumed = slot === cursor.slot && namespace === after?.namespace && key === after.key;
-        const from = isResumed ? { ...cursor, part: after.part } : fresh;
+        const from = isResumed ? { ...cursor, subkey: after.subkey } : fresh;
         const rest = kind === 'key' && isInBackup(name) ? await this.#key(scan, name, from) : NO_REST;
-        if (rest !== NO_REST || this.#isFull) return { ...rest, slot, after: { namespace, key, part: rest.part } };
+        if (rest !== NO_REST || this.#isFull) return { ...rest, slot, after: { namespace, key, subkey: rest.subkey } };
         if (kind !== 'key') scan.skipTo(keyRange(slot, namespace, key).end);
       }
       return changeCursorAt(slots.last + 1);
@@ -197,19 +197,19 @@ class ChangeWalk {
   }
 
   /** Adds the changes of the parts within a run. Returns null if that was all. */
-  async #parts(head: EntryName, run: Run, from: Rest): Promise<Pick<Rest, 'part' | 'partAt'> | null> {
+  async #parts(head: EntryName, run: Run, from: Rest): Promise<Pick<Rest, 'subkey' | 'subkeyAt'> | null> {
     const scan = new VersionScan(this.#source.snapshot, partsFrom(head, run.decoded, from), this.#walked);
     try {
       for (let recordKey = await scan.nextRecord(); recordKey !== null; recordKey = await scan.nextRecord()) {
         const { kind, page, element } = decodeRecordKey(recordKey);
-        const part = kind === 'page' ? u32Text(page) : element;
-        let partAt = part === from.part ? Math.max(run.after, Math.min(from.partAt, run.upTo)) : run.upTo;
+        const subkey = kind === 'page' ? u32Text(page) : element;
+        let subkeyAt = subkey === from.subkey ? Math.max(run.after, Math.min(from.subkeyAt, run.upTo)) : run.upTo;
         do {
-          const version = await scan.versionAt(partAt);
-          if (version !== null) this.#addPart({ ...head, part }, run, version);
-          partAt = version !== null && version.timestamp > run.after ? version.timestamp - 1 : 0;
-          if (this.#isFull) return { part, partAt };
-        } while (partAt !== 0);
+          const version = await scan.versionAt(subkeyAt);
+          if (version !== null) this.#addPart({ ...head, subkey }, run, version);
+          subkeyAt = version !== null && version.timestamp > run.after ? version.timestamp - 1 : 0;
+          if (this.#isFull) return { subkey, subkeyAt };
+        } while (subkeyAt !== 0);
       }
       return null;
     } finally {
@@ -218,19 +218,19 @@ class ChangeWalk {
   }
 
   #addPart(name: EntryName, { decoded, isBegun, after }: Run, { timestamp, payload }: PastRecord): void {
-    if (timestamp <= after && (!isBegun || payload === null || isLeftOver(name.part, decoded))) return;
-    const body = payload === null ? GONE : encodeContent(this.#partOf(name.part, decoded, payload), this.#content);
+    if (timestamp <= after && (!isBegun || payload === null || isLeftOver(name.subkey, decoded))) return;
+    const body = payload === null ? GONE : encodeContent(this.#partOf(name.subkey, decoded, payload), this.#content);
     this.#add(name, { kind: 'entry', timestamp: Math.max(timestamp, after), begun: 0, body });
   }
 
-  #partOf(part: string, decoded: DecodedKey, payload: Uint8Array): Content {
+  #partOf(subkey: string, decoded: DecodedKey, payload: Uint8Array): Content {
     const { value } = decoded;
     if (!(value instanceof LargeCollection)) return pieceOf(pageIn(payload, decoded));
-    return elementOf(value.nameOf(part), payload, this.#source.wallAheadMs);
+    return elementOf(value.nameOf(subkey), payload, this.#source.wallAheadMs);
   }
 
-  #add({ slot, namespace, key, part }: EntryName, change: Change): void {
-    writeEntry(this.entries, { slot, namespace, key, part, body: encodeChange(change, this.#change) });
+  #add({ slot, namespace, key, subkey }: EntryName, change: Change): void {
+    writeEntry(this.entries, { slot, namespace, key, subkey, body: encodeChange(change, this.#change) });
   }
 }
 
@@ -245,19 +245,19 @@ function placeOf(decoded: DecodedKey): string | null {
 }
 
 /** True for a page that belonged to a longer value, which was flushed. */
-function isLeftOver(part: string, { value, firstPage, pageCount }: DecodedKey): boolean {
-  return value === undefined && (u32At(part, 0) < firstPage || u32At(part, 0) >= firstPage + pageCount);
+function isLeftOver(subkey: string, { value, firstPage, pageCount }: DecodedKey): boolean {
+  return value === undefined && (u32At(subkey, 0) < firstPage || u32At(subkey, 0) >= firstPage + pageCount);
 }
 
 /** The records of the parts that are still to be read. */
-function partsFrom({ slot, namespace, key }: EntryName, decoded: DecodedKey, { part, partAt }: Rest): RecordRange {
+function partsFrom({ slot, namespace, key }: EntryName, decoded: DecodedKey, { subkey, subkeyAt }: Rest): RecordRange {
   const id = placeOf(decoded) ?? '';
   const head = recordKeyOf(slot, namespace, key);
   const { end } = id === '' ? keyRange(slot, namespace, key) : elementRange(slot, id);
   // Under an id, the element without a name only says whose the others are.
-  if (part === '') return { start: afterRecord(id === '' ? head : encodeElementKey(slot, id, '')), end };
-  const recordKey = id === '' ? encodePageKey(head, u32At(part, 0)) : encodeElementKey(slot, id, part);
-  return { start: partAt === 0 ? afterRecord(recordKey) : recordKey, end };
+  if (subkey === '') return { start: afterRecord(id === '' ? head : encodeElementKey(slot, id, '')), end };
+  const recordKey = id === '' ? encodePageKey(head, u32At(subkey, 0)) : encodeElementKey(slot, id, subkey);
+  return { start: subkeyAt === 0 ? afterRecord(recordKey) : recordKey, end };
 }
 
 function startOf({ slot, after, headAt }: ChangeCursor): Uint8Array {

@@ -4,7 +4,7 @@ import type { DecodedKey } from '../../../values/codec.ts';
 import { endOf, valueOf } from '../../../values/collections/ends.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
 import { ZERO_PAGE } from '../../../values/string.ts';
-import type { EntryName, Head, Part } from './entries.ts';
+import type { EntryName, Head, Subrecord } from './entries.ts';
 import { shiftedTime, shiftedValue } from './times.ts';
 import { elementPayload } from '../record-reader.ts';
 
@@ -25,11 +25,11 @@ export function headOf(record: Pick<DecodedKey, 'value' | 'expiresAtMs'>, databa
   return { kind: 'whole', database, expiresAtMs, value: shiftedValue(value, wallAheadMs) };
 }
 
-export function pieceOf(page: Uint8Array): Part {
+export function pieceOf(page: Uint8Array): Subrecord {
   return { kind: 'piece', bytes: page.length === 0 ? ZERO_PAGE : page };
 }
 
-export function elementOf(name: string, stored: Uint8Array, wallAheadMs: number): Part {
+export function elementOf(name: string, stored: Uint8Array, wallAheadMs: number): Subrecord {
   const payload = elementPayload(stored);
   return { kind: 'element', name, value: valueOf(payload), endsAtMs: shiftedTime(endOf(payload), wallAheadMs) };
 }

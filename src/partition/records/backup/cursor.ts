@@ -39,7 +39,7 @@ export function encodeCursor({ slot, after }: BackupCursor): Buffer {
   if (after !== null) {
     writer.u8(after.namespace);
     writer.latin1(after.key);
-    writer.latin1(after.part);
+    writer.latin1(after.subkey);
   }
   return asBuffer(writer.finish());
 }
@@ -48,7 +48,8 @@ export function encodeCursor({ slot, after }: BackupCursor): Buffer {
 export function decodeCursor(bytes: Uint8Array): BackupCursor {
   const reader = new ByteReader(bytes);
   const slot = reader.u16();
-  const after = reader.remaining === 0 ? null : { namespace: reader.u8(), key: reader.latin1(), part: reader.latin1() };
+  const after =
+    reader.remaining === 0 ? null : { namespace: reader.u8(), key: reader.latin1(), subkey: reader.latin1() };
   reader.expectEnd();
   if (slot > METADATA_SLOT || (after?.namespace ?? 0) > SEQUENCE_NAMESPACE)
     throw new KahunaError('REQUEST_MALFORMED', 'a cursor points behind all keys');

@@ -19,7 +19,7 @@ export interface EntryName {
   readonly namespace: Namespace;
   readonly key: string;
   /** Empty for the head of a key. */
-  readonly part: string;
+  readonly subkey: string;
 }
 
 export interface Entry extends EntryName {
@@ -33,28 +33,28 @@ export type Head = { readonly database: number; readonly expiresAtMs: number } &
   | { readonly kind: 'collection'; readonly type: CollectionType; readonly state: string }
 );
 
-export type Part =
+export type Subrecord =
   | { readonly kind: 'piece'; readonly bytes: Uint8Array }
   | { readonly kind: 'element'; readonly name: string; readonly value: string; readonly endsAtMs: number };
 
-export type Content = Head | Part;
+export type Content = Head | Subrecord;
 
 const KINDS = { whole: 1, string: 2, collection: 3, piece: 4, element: 5 } as const;
 const COLLECTIONS: readonly CollectionType[] = ['list', 'set', 'zset', 'hash', 'stream'];
 
 export function compareNames(a: EntryName, b: EntryName): number {
-  return a.slot - b.slot || a.namespace - b.namespace || compareTexts(a.key, b.key) || compareTexts(a.part, b.part);
+  return a.slot - b.slot || a.namespace - b.namespace || compareTexts(a.key, b.key) || compareTexts(a.subkey, b.subkey);
 }
 
 function compareTexts(a: string, b: string): number {
   return a === b ? 0 : a < b ? -1 : 1;
 }
 
-export function writeEntry(writer: ByteWriter, { slot, namespace, key, part, body }: Entry): void {
+export function writeEntry(writer: ByteWriter, { slot, namespace, key, subkey, body }: Entry): void {
   writer.u16(slot);
   writer.u8(namespace);
   writer.latin1(key);
-  writer.latin1(part);
+  writer.latin1(subkey);
   writer.lengthPrefixed(body);
 }
 
@@ -66,7 +66,7 @@ export function* entriesIn(bytes: Uint8Array): Generator<Entry, void> {
       slot: reader.u16(),
       namespace: reader.u8(),
       key: reader.latin1(),
-      part: reader.latin1(),
+      subkey: reader.latin1(),
       body: reader.lengthPrefixed(),
     };
   }

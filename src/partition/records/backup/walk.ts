@@ -95,11 +95,11 @@ class BackupWalk {
       for (let next = await scan.next(this.isFull); next !== null; next = await scan.next(this.isFull)) {
         const { slot, namespace, key, kind } = decodeRecordKey(next.key);
         if (namespace > SEQUENCE_NAMESPACE) return { slot: slot + 1, after: null };
-        if (next.record === null || kind !== 'key') return { slot, after: { namespace, key, part: '' } };
+        if (next.record === null || kind !== 'key') return { slot, after: { namespace, key, subkey: '' } };
         const { after } = cursor;
         const isResumed = slot === cursor.slot && namespace === after?.namespace && key === after.key;
-        const part = await this.#key({ slot, namespace, key, part: isResumed ? after.part : '' }, next.record);
-        if (part !== '') return { slot, after: { namespace, key, part } };
+        const subkey = await this.#key({ slot, namespace, key, subkey: isResumed ? after.subkey : '' }, next.record);
+        if (subkey !== '') return { slot, after: { namespace, key, subkey } };
       }
       return { slot: last + 1, after: null };
     } finally {
@@ -110,7 +110,7 @@ class BackupWalk {
   /** Adds the key, or what follows the part that `name` has. Returns the last part if more may follow, otherwise ''. */
   async #key(name: EntryName, { timestamp, payload }: OpenedRecord): Promise<string> {
     const { state, wallAheadMs } = this.#source;
-    const { namespace, part } = name;
+    const { namespace, subkey } = name;
     if (!isInBackup(name)) return '';
     const flushedAt = flushedBefore(state, namespace, this.#at);
     if (flushedAt === null) throw new HistoryGone(this.#at, flushesOf(state, namespace).from);
@@ -119,32 +119,32 @@ class BackupWalk {
     const database = namespace < DATABASE_COUNT ? this.#namespaces.indexOf(namespace) : namespace;
     const isLongString = decoded.value === undefined && decoded.type === 'string';
     const value = isLongString ? undefined : (decoded.value ?? (await this.#assembled(name, decoded)));
-    if (part === '') this.#add(name, headOf({ value, expiresAtMs: decoded.expiresAtMs }, database, wallAheadMs));
+    if (subkey === '') this.#add(name, headOf({ value, expiresAtMs: decoded.expiresAtMs }, database, wallAheadMs));
     if (isLongString) return this.#pieces(name, decoded);
     return value instanceof LargeCollection ? this.#elements(name, value) : '';
   }
 
   async #pieces(name: EntryName, decoded: DecodedKey): Promise<string> {
     // The part comes from a client's cursor, and may have any length.
-    const first = name.part === '' ? 0 : (u32At(name.part.padEnd(4), 0) >>> 0) + 1;
+    const first = name.subkey === '' ? 0 : (u32At(name.subkey.padEnd(4), 0) >>> 0) + 1;
     for (let page = first; page < decoded.pageCount; page++) {
       const bytes = await this.#page(name, decoded, page);
-      const part = u32Text(page);
-      this.#add(name, pieceOf(bytes), part);
-      if (this.isFull()) return part;
+      const subkey = u32Text(page);
+      this.#add(name, pieceOf(bytes), subkey);
+      if (this.isFull()) return subkey;
     }
     return '';
   }
 
   async #elements(name: EntryName, collection: LargeCollection): Promise<string> {
     // The element without a name only says whose the others are, so it is always skipped.
-    const start = afterRecord(encodeElementKey(name.slot, collection.id, name.part));
+    const start = afterRecord(encodeElementKey(name.slot, collection.id, name.subkey));
     const scan = this.#scan(start, elementRange(name.slot, collection.id).end);
     try {
       for (let next = await scan.next(this.isFull); next !== null; next = await scan.next(this.isFull)) {
-        const part = elementNameOf(next.key);
-        if (next.record === null) return part;
-        this.#add(name, elementOf(collection.nameOf(part), next.record.payload, this.#source.wallAheadMs), part);
+        const subkey = elementNameOf(next.key);
+        if (next.record === null) return subkey;
+        this.#add(name, elementOf(collection.nameOf(subkey), next.record.payload, this.#source.wallAheadMs), subkey);
       }
       return '';
     } finally {
@@ -170,14 +170,14 @@ class BackupWalk {
     return new PastScan(this.#source.snapshot, { start, end }, this.#at, this.#walked);
   }
 
-  #add({ slot, namespace, key }: EntryName, content: Content, part = ''): void {
-    writeEntry(this.entries, { slot, namespace, key, part, body: encodeContent(content, this.#body) });
+  #add({ slot, namespace, key }: EntryName, content: Content, subkey = ''): void {
+    writeEntry(this.entries, { slot, namespace, key, subkey, body: encodeContent(content, this.#body) });
   }
 }
 
 function startOf({ slot, after }: BackupCursor): Uint8Array {
   if (after === null) return slotStart(slot);
-  return after.part === ''
+  return after.subkey === ''
     ? keyRange(slot, after.namespace, after.key).end
     : recordKeyOf(slot, after.namespace, after.key);
 }

@@ -63,7 +63,7 @@ import { type ListedMerge, type LiveTopology, partitionOfSlot, type Topology } f
 import type { ClusterNodeOptions } from './node-options.ts';
 import { isFrozen } from './places.ts';
 import { electionTicksOf, idleHeartbeatTicksOf } from './raft-ticks.ts';
-import { ShapeParts } from './shape-parts.ts';
+import { RebalancingComponents } from './rebalancing-components.ts';
 
 /** Least time between two runs of due work, in ms. */
 const WAKE_GAP_MS = 20;
@@ -80,7 +80,7 @@ export interface WholeNode {
   openEphemeral(opening: Opening): OpenedReplica;
 }
 
-export class NodeParts {
+export class NodeComponents {
   readonly keyspaceStats = new KeyspaceStats();
   readonly eventDemand = new EventDemand();
   readonly earlyPreVote = new EarlyPreVote();
@@ -120,7 +120,7 @@ export class NodeParts {
   readonly members: Members;
   readonly generationText: SharedText;
   readonly ephemeral: EphemeralClass;
-  readonly shape: ShapeParts;
+  readonly shape: RebalancingComponents;
   readonly holds: Holds;
   readonly snapshotHolds: SnapshotHolds;
   readonly dataCommands: readonly DataCommand[];
@@ -573,7 +573,7 @@ export class NodeParts {
     });
     this.generationText = new SharedText(generationSpecs, reader, { ...metadata, timers: platform.timers });
     this.ephemeral = this.#createEphemeral(options, node);
-    this.shape = new ShapeParts(options, this, (merge) => node.mergeStageOf(merge));
+    this.shape = new RebalancingComponents(options, this, (merge) => node.mergeStageOf(merge));
     this.holds = new Holds({
       clock: platform.clock,
       log,

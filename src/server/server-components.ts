@@ -5,7 +5,7 @@ import type { ServerContext } from './context.ts';
 import type { Dispatcher } from './dispatch.ts';
 import type { Monitors } from './observe/monitor.ts';
 
-export interface ServerParts extends ServerContext {
+export interface ServerComponents extends ServerContext {
   readonly table: CommandTable;
   readonly dispatcher: Dispatcher;
   readonly clients: Clients;

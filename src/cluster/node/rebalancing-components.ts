@@ -22,7 +22,7 @@ import { Splits } from '../shape/splits.ts';
 import type { Feature } from '../versions.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
 
-interface OtherParts {
+interface OtherComponents {
   readonly engine: Engine;
   readonly ephemeral: { needs(node: NodeId): boolean };
   readonly transport: Transport;
@@ -35,7 +35,7 @@ interface OtherParts {
   readonly transactions: DistributedTransactions;
 }
 
-export class ShapeParts {
+export class RebalancingComponents {
   readonly seats: Seats;
   readonly splits: Splits;
   readonly merges: Merges;
@@ -45,10 +45,10 @@ export class ShapeParts {
 
   constructor(
     { platform, topology, log, data, balance }: ClusterNodeOptions,
-    parts: OtherParts,
+    components: OtherComponents,
     stageOf: MergesHost['stageOf'],
   ) {
-    const { transport, router, version } = parts;
+    const { transport, router, version } = components;
     const isUp = (node: NodeId): boolean => node === topology.self.id || transport.isUp(node);
     const host = {
       clock: platform.clock,
@@ -56,18 +56,18 @@ export class ShapeParts {
       log,
       topology,
       isUp,
-      members: parts.members,
-      text: parts.memberText,
-      replicas: parts.engine.replicas,
+      members: components.members,
+      text: components.memberText,
+      replicas: components.engine.replicas,
       leaderOf: (group: GroupId) => router.route(group).leader,
       areAllUpgraded: () => version.has('moves'),
     };
     this.seats = new Seats({
       ...host,
-      holdsEphemeral: (node) => parts.ephemeral.needs(node),
+      holdsEphemeral: (node) => components.ephemeral.needs(node),
       termOf: (group) => router.route(group).term,
       read: async (group) => {
-        const reply = await parts.calls.call(group, confirmSpec, []);
+        const reply = await components.calls.call(group, confirmSpec, []);
         if (reply instanceof ErrorReply) throw new ReplyError(reply);
       },
     });
@@ -78,13 +78,13 @@ export class ShapeParts {
       stageOf,
       stages: new MergeStages({ node: topology.self.id, clock: platform.clock, transport }),
       carryOutDecisions: (replica) => {
-        parts.transactions.carryOutDecisions(replica);
+        components.transactions.carryOutDecisions(replica);
       },
       wake: () => {
-        parts.peers.wake();
+        components.peers.wake();
       },
     });
-    const factsOf = (group: GroupId) => parts.calls.call(group, mergeFactsSpec, []).then(mergeFactsOf);
+    const factsOf = (group: GroupId) => components.calls.call(group, mergeFactsSpec, []).then(mergeFactsOf);
     const merge = (pair: readonly [GroupId, GroupId]) =>
       requestMerge({ ...host, areAllReady: areAllReadyFor('merges'), factsOf }, pair);
     this.loads = new Loads({ ...host, ...balance, data, transport });

@@ -12,7 +12,7 @@ import type { Slot, Term, Timestamp } from '../../base/ids.ts';
 import type { Namespace } from '../../values/value.ts';
 import { HURRIED_LEASE_MS } from '../limits.ts';
 import {
-  ALL_PARTS,
+  ALL_PARTICIPANTS,
   type CollectionDraft,
   isWhole,
   type KeyLock,
@@ -20,7 +20,7 @@ import {
   type KeyName,
   type LockMode,
   type TransactionId,
-  type TransactionPart,
+  type Participant,
   transactionName,
 } from '../records/key-locks.ts';
 import { decisionKey, lastSlotIn, type OpenDecision, type StoredTransactions } from '../records/open-transactions.ts';
@@ -31,9 +31,9 @@ import { KeyElsewhere, KeyLocked } from './evaluation-ends.ts';
 import { elementRecords } from './record-writer.ts';
 import type { ResidentKey, ResidentTable } from './resident.ts';
 
-export class TransactionParts {
+export class LocalParticipants {
   /** The transaction for which keys are read and changed; null for all other requests. */
-  own: TransactionPart | null = null;
+  own: Participant | null = null;
   /** No new part begins: the partition is to be split or merged as soon as none is prepared. */
   isClosed = false;
   readonly locks: KeyLocks;
@@ -111,7 +111,7 @@ export class TransactionParts {
 
   /** Waits while a transaction has stopped the whole partition. */
   passStopper(): void {
-    if (this.locks.stopper !== null) throw new KeyLocked(ALL_PARTS);
+    if (this.locks.stopper !== null) throw new KeyLocked(ALL_PARTICIPANTS);
   }
 
   /**
@@ -119,18 +119,18 @@ export class TransactionParts {
    */
   passAll(): void {
     const own = this.own?.isPrepared === true ? 1 : 0;
-    if (this.locks.preparedCount > own) throw new KeyLocked(ALL_PARTS, true);
+    if (this.locks.preparedCount > own) throw new KeyLocked(ALL_PARTICIPANTS, true);
   }
 
   /** A new part must not overtake requests that wait until none is prepared. Returns how to wait for them, or null. */
   obstacleOfNew(): KeyLocked | null {
-    return this.isClosed || this.#context.waits.isAllAwaited() ? new KeyLocked(ALL_PARTS) : null;
+    return this.isClosed || this.#context.waits.isAllAwaited() ? new KeyLocked(ALL_PARTICIPANTS) : null;
   }
 
   /** The wait for a key that is not free: for its lock, or for all parts that may hold it. */
   obstacleOf(name: KeyName): KeyLocked {
     const isKey = this.locks.find(name.namespace, name.key)?.isHeld === true;
-    return isKey ? new KeyLocked(name) : new KeyLocked(ALL_PARTS, isWhole(name));
+    return isKey ? new KeyLocked(name) : new KeyLocked(ALL_PARTICIPANTS, isWhole(name));
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -139,10 +139,10 @@ export class TransactionParts {
   /** Takes over the open transactions of earlier leaders. */
   takeUp({ intents, decisions, aborts }: StoredTransactions, nowMs: number): void {
     for (const intent of intents) {
-      const part = this.locks.open(intent.id, 0);
-      for (const write of intent.writes) this.locks.take(part, write, 'write');
-      for (const check of intent.checks) this.locks.take(part, check, 'read');
-      this.locks.prepare(part, intent, { nowMs, timestamp: 0 });
+      const participant = this.locks.open(intent.id, 0);
+      for (const write of intent.writes) this.locks.take(participant, write, 'write');
+      for (const check of intent.checks) this.locks.take(participant, check, 'read');
+      this.locks.prepare(participant, intent, { nowMs, timestamp: 0 });
     }
     for (const decision of decisions) {
       this.decisions.set(transactionName(decision.id), { ...decision, sinceMs: nowMs, index: 0 });
@@ -155,16 +155,17 @@ export class TransactionParts {
    * An unprepared part holds its locks for `leaseMs` from now on. A part that already holds some gets no more time
    * while a flush or a swap waits for the whole partition.
    */
-  lease(part: TransactionPart, leaseMs: number): void {
+  lease(participant: Participant, leaseMs: number): void {
     const untilMs = this.#clock.nowMs + leaseMs;
-    const isHurried = part.held.size > 0 && !this.locks.holdsWhole(part) && this.#context.waits.isAllAwaited();
-    part.untilMs = isHurried ? Math.min(part.untilMs, untilMs) : untilMs;
-    this.#context.time.wakeAtTime(part.untilMs);
+    const isHurried =
+      participant.held.size > 0 && !this.locks.holdsWhole(participant) && this.#context.waits.isAllAwaited();
+    participant.untilMs = isHurried ? Math.min(participant.untilMs, untilMs) : untilMs;
+    this.#context.time.wakeAtTime(participant.untilMs);
     this.#context.host.transactionOpened();
   }
 
-  renew(part: TransactionPart, leaseMs: number): void {
-    this.lease(part, leaseMs);
+  renew(participant: Participant, leaseMs: number): void {
+    this.lease(participant, leaseMs);
     this.#context.host.noteProgress();
   }
 
@@ -179,31 +180,31 @@ export class TransactionParts {
     const { nowMs } = this.#clock;
     const elderMs = Math.max(HURRIED_LEASE_MS, this.#context.host.commandTimeoutMs / 4);
     const sinceMs = this.own?.sinceMs ?? 0;
-    for (const part of this.locks.parts) {
-      if (part === this.own || part.isPrepared || this.locks.holdsWhole(part)) continue;
-      const isElder = !part.isConducted && part.sinceMs < sinceMs;
-      part.untilMs = Math.min(part.untilMs, nowMs + (isElder ? elderMs : HURRIED_LEASE_MS));
-      this.#context.time.wakeAtTime(part.untilMs);
+    for (const participant of this.locks.participants) {
+      if (participant === this.own || participant.isPrepared || this.locks.holdsWhole(participant)) continue;
+      const isElder = !participant.isConducted && participant.sinceMs < sinceMs;
+      participant.untilMs = Math.min(participant.untilMs, nowMs + (isElder ? elderMs : HURRIED_LEASE_MS));
+      this.#context.time.wakeAtTime(participant.untilMs);
     }
   }
 
   /** Locks a free key for a part until the part is closed. */
-  lock(part: TransactionPart, name: KeyName, mode: LockMode): void {
-    const lock = this.locks.take(part, name, mode);
+  lock(participant: Participant, name: KeyName, mode: LockMode): void {
+    const lock = this.locks.take(participant, name, mode);
     const resident = this.#residents.get(name.namespace, name.key);
     if (resident !== undefined) resident.lock = lock;
   }
 
   /** Gives the part the turn of a key, until the part is closed. */
-  call(part: TransactionPart, name: KeyName): void {
-    const lock = this.locks.call(part, name);
+  call(participant: Participant, name: KeyName): void {
+    const lock = this.locks.call(participant, name);
     const resident = this.#residents.get(name.namespace, name.key);
     if (resident !== undefined) resident.lock = lock;
   }
 
   /** The part is prepared: it keeps its locks until it is resolved. */
-  prepare(part: TransactionPart, intent: Intent): void {
-    this.locks.prepare(part, intent, { nowMs: this.#clock.nowMs, timestamp: this.#clock.timestamp });
+  prepare(participant: Participant, intent: Intent): void {
+    this.locks.prepare(participant, intent, { nowMs: this.#clock.nowMs, timestamp: this.#clock.timestamp });
     this.#context.host.transactionOpened();
   }
 
@@ -230,10 +231,10 @@ export class TransactionParts {
   }
 
   /** Writes the elements of a draft, which then has an id. */
-  writeAhead(part: TransactionPart, { key, collection }: CollectionDraft): void {
+  writeAhead(participant: Participant, { key, collection }: CollectionDraft): void {
     const { ahead, host } = this.#context;
     const slot = host.slotOf(key);
-    const isWanted = (): boolean => this.locks.part(part.id) === part;
+    const isWanted = (): boolean => this.locks.participant(participant.id) === participant;
     ahead.write({ slot, next: elementRecords(collection), isWanted }).then(
       (id) => {
         if (id === null) return;
@@ -247,27 +248,28 @@ export class TransactionParts {
   }
 
   /** Releases the locks of the part. Must be the last act of an evaluation. */
-  close(part: TransactionPart): void {
-    const { draft } = part;
-    part.draft = null;
+  close(participant: Participant): void {
+    const { draft } = participant;
+    participant.draft = null;
     // If the key has got the collection, the sweeper leaves it alone.
     if (draft !== null && draft.collection.id !== '')
       this.#context.ahead.release(this.#context.host.slotOf(draft.key), draft.collection.id);
-    for (const lock of this.locks.close(part)) {
+    for (const lock of this.locks.close(participant)) {
       const resident = this.#residents.get(lock.namespace, lock.key);
       if (resident !== undefined) resident.lock = lock.isHeld ? lock : null;
-      this.#context.waits.released(lock, lock === part.turn);
+      this.#context.waits.released(lock, lock === participant.turn);
     }
-    this.#context.waits.released(ALL_PARTS);
+    this.#context.waits.released(ALL_PARTICIPANTS);
   }
 
   /** Ends the unprepared parts that match `isLost`: their coordinator is gone or has forgotten them. */
-  drop(isLost: (part: TransactionPart) => boolean): void {
-    for (const part of [...this.locks.parts]) if (!part.isPrepared && isLost(part)) this.close(part);
+  drop(isLost: (participant: Participant) => boolean): void {
+    for (const participant of [...this.locks.participants])
+      if (!participant.isPrepared && isLost(participant)) this.close(participant);
   }
 
   /** Ends all other parts, for a flush; none of them is prepared. */
   closeOthers(): void {
-    for (const part of [...this.locks.parts]) if (part !== this.own) this.close(part);
+    for (const participant of [...this.locks.participants]) if (participant !== this.own) this.close(participant);
   }
 }
