@@ -9,16 +9,16 @@ import { completeBackups, deleteBackup, listBackups, manifestsOf } from './catal
 import { withSource } from './connection.ts';
 import { coveredSpans, describeSpan, planRestore, type Stock } from './coverage.ts';
 import { createBackup } from './create.ts';
-import { type Facts, factsOf, listingOf, verifyPlace } from './facts.ts';
+import { type Facts, factsOf, listingOf, verifyTarget } from './facts.ts';
 import { timeOf } from './manifest.ts';
-import { openPlace } from './open-place.ts';
-import type { Place } from './place.ts';
+import { openTarget } from './open-target.ts';
+import type { BackupTarget } from './target.ts';
 import type { RestoreOptions } from './restore.ts';
-import type { PlaceOptions } from './s3-options.ts';
+import type { TargetOptions } from './s3-options.ts';
 
 export interface Invocation {
-  readonly place: string;
-  readonly options: PlaceOptions;
+  readonly target: string;
+  readonly options: TargetOptions;
   /** Prints the text for people, or the facts for programs. */
   print(text: string, facts: unknown): void;
   warn(text: string): void;
@@ -49,21 +49,21 @@ export interface RestoreFlags extends Omit<RestoreOptions, 'directory'> {
 }
 
 export async function create(call: Invocation, { server, signal }: Session, flags: CreateFlags): Promise<void> {
-  const place = await placeOf(call);
+  const target = await targetOf(call);
   const options = { isIncremental: flags.incremental === true, bytesPerSecond: flags.rate, at: flags.at?.from };
-  const facts = factsOf(await withSource(server, (source) => createBackup({ ...source, signal }, place, options)));
+  const facts = factsOf(await withSource(server, (source) => createBackup({ ...source, signal }, target, options)));
   call.print(`Created ${facts.id}: ${kindOf(facts)}, ${facts.keys} keys, ${sizeOf(facts)}.`, facts);
 }
 
 export async function archive(call: Invocation, { server, signal }: Session, flags: ArchiveFlags): Promise<void> {
-  const place = await placeOf(call);
+  const target = await targetOf(call);
   const report = (event: ArchiveEvent): void => {
     if (event.event === 'gap' || event.event === 'failure') call.warn(textOf(event));
     else call.print(textOf(event), { ...event, time: timeOf(event.timestamp) });
   };
   const options = { intervalMs: flags.interval, leaseMs: flags.lease, bytesPerSecond: flags.rate, report };
   await withSource(server, async (source) => {
-    const archiver = new Archiver({ ...source, signal }, place, options);
+    const archiver = new Archiver({ ...source, signal }, target, options);
     try {
       await (flags.once === true ? archiver.catchUp() : archiver.run());
     } catch (error) {
@@ -73,48 +73,48 @@ export async function archive(call: Invocation, { server, signal }: Session, fla
 }
 
 export async function list(call: Invocation): Promise<void> {
-  const place = await placeOf(call);
+  const target = await targetOf(call);
   const head = ['id', 'state', 'kind', 'keys', 'size'];
   const table = new Table({ head, style: { head: [], border: [], compact: true } });
-  const listed = await listBackups(place);
+  const listed = await listBackups(target);
   for (const { id, state, manifest } of listed) {
     const facts = manifest === null ? null : factsOf(manifest);
     table.push([id, state, ...(facts === null ? ['', '', ''] : [kindOf(facts), facts.keys, sizeOf(facts)])]);
   }
-  const archives = await listArchives(place);
+  const archives = await listArchives(target);
   const backups = manifestsOf(listed);
-  const lines = [listed.length === 0 ? `${place.name} has no backups.` : table.toString()];
+  const lines = [listed.length === 0 ? `${target.name} has no backups.` : table.toString()];
   for (const one of archives) lines.push(summaryOf(one), ...one.holes.map((hole) => describeHole(one, hole)));
   if (archives.length > 0) lines.push(coverageOf({ backups, archives }));
   call.print(lines.join('\n'), listingOf(listed, archives));
 }
 
 export async function verify(call: Invocation, id: string | undefined): Promise<void> {
-  const place = await placeOf(call);
-  const { facts, archives } = await verifyPlace(place, id);
+  const target = await targetOf(call);
+  const { facts, archives } = await verifyTarget(target, id);
   const lines = [`${facts.id} is intact: ${facts.keys} keys as of ${facts.time}.`];
   for (const one of archives) lines.push(`${summaryOf(one)} All are intact.`);
-  if (archives.length > 0) lines.push(coverageOf({ backups: await completeBackups(place), archives }));
+  if (archives.length > 0) lines.push(coverageOf({ backups: await completeBackups(target), archives }));
   call.print(lines.join('\n'), facts);
 }
 
 export async function prune(call: Invocation, before: Span): Promise<void> {
-  const place = await placeOf(call);
-  const files = await pruneArchives(place, await completeBackups(place), before);
+  const target = await targetOf(call);
+  const files = await pruneArchives(target, await completeBackups(target), before);
   call.print(`Deleted ${files} files of the archive.`, { files });
 }
 
 export async function remove(call: Invocation, id: string): Promise<void> {
-  await deleteBackup(await placeOf(call), id);
+  await deleteBackup(await targetOf(call), id);
   call.print(`Deleted ${id}.`, { id });
 }
 
 export async function restore(call: Invocation, path: string, flags: RestoreFlags): Promise<void> {
-  const place = await placeOf(call);
-  const plan = await planRestore(place, flags);
+  const target = await targetOf(call);
+  const plan = await planRestore(target, flags);
   const directory = resolve(path);
   const { restoreMoment } = await import('./restore.ts');
-  const keys = await restoreMoment(place, plan, { ...flags, directory });
+  const keys = await restoreMoment(target, plan, { ...flags, directory });
   const segments = plan.archived?.segments.length ?? 0;
   const facts = { ...factsOf(plan.backup), time: timeOf(plan.at), timestamp: plan.at, keys, segments };
   const shape = `--node-id ${flags.nodeId} --partitions ${flags.partitions} --replication-factor ${flags.replicationFactor}`;
@@ -129,8 +129,8 @@ export async function restore(call: Invocation, path: string, flags: RestoreFlag
   call.print(lines.join('\n'), { ...facts, directory });
 }
 
-function placeOf({ place, options }: Invocation): Promise<Place> {
-  return openPlace(place, options, process.env);
+function targetOf({ target, options }: Invocation): Promise<BackupTarget> {
+  return openTarget(target, options, process.env);
 }
 
 function coverageOf(stock: Stock): string {

@@ -16,7 +16,7 @@ import type { Entries } from './chunks.ts';
 import { createBackup } from './create.ts';
 import { abandonHold, acquireHold, type Hold, listHolds, releaseHold, renewHold, whileRenewing } from './holds.ts';
 import { newId } from './manifest.ts';
-import type { Place } from './place.ts';
+import type { BackupTarget } from './target.ts';
 import { archiveFolder, writeSegment } from './segments.ts';
 import { pause, presentMoment, readPages, type Source } from './source.ts';
 
@@ -50,14 +50,14 @@ class HoldLost extends Error {}
 
 export class Archiver {
   readonly #source: Source;
-  readonly #place: Place;
+  readonly #target: BackupTarget;
   readonly #options: ArchiverOptions;
   /** Null if it must be looked up. */
   #position: Position | null = null;
 
-  constructor(source: Source, place: Place, options: ArchiverOptions) {
+  constructor(source: Source, target: BackupTarget, options: ArchiverOptions) {
     this.#source = source;
-    this.#place = place;
+    this.#target = target;
     this.#options = options;
   }
 
@@ -99,16 +99,16 @@ export class Archiver {
       if (position === null) return this.#begin();
       if (await this.#extend(position)) return;
     }
-    throw new Error(`another program writes the archive in ${this.#place.name}`);
+    throw new Error(`another program writes the archive in ${this.#target.name}`);
   }
 
   /** Null if the place has no archive that the cluster still holds. */
   async #resume(): Promise<Position | null> {
     // In this order, because a hold follows the segments.
     const holds = await listHolds(this.#source);
-    const folder = (await archiveFolders(this.#place)).at(-1);
+    const folder = (await archiveFolders(this.#target)).at(-1);
     if (folder === undefined) return null;
-    const { end } = await openArchive(this.#place, folder);
+    const { end } = await openArchive(this.#target, folder);
     const own = holds.filter(({ holder }) => holder === folder).sort((a, b) => a.at - b.at);
     const hold = own.find(({ at }) => at <= end);
     // Holds behind the end mean that the newest segments were lost.
@@ -126,8 +126,8 @@ export class Archiver {
     const hold = await acquireHold(source, { holder: folder, at: 0 }, leaseMs);
     this.#position = { hold, end: 0 };
     try {
-      const { id, timestamp } = await createBackup(source, this.#place, { isIncremental: false, bytesPerSecond });
-      await writeSegment(this.#place, { folder, after: timestamp, upTo: timestamp }, null);
+      const { id, timestamp } = await createBackup(source, this.#target, { isIncremental: false, bytesPerSecond });
+      await writeSegment(this.#target, { folder, after: timestamp, upTo: timestamp }, null);
       this.#position = { hold, end: timestamp };
       report({ event: 'began', archive: folder, timestamp, backup: id });
     } catch (error) {
@@ -144,7 +144,7 @@ export class Archiver {
     try {
       await this.#mustRenew(hold);
       const upTo = Math.max(after, await presentMoment(source));
-      const changes = await writeSegment(this.#place, { folder, after, upTo }, this.#changes(hold, { after, upTo }));
+      const changes = await writeSegment(this.#target, { folder, after, upTo }, this.#changes(hold, { after, upTo }));
       this.#position = { hold, end: upTo };
       this.#options.report({ event: 'segment', archive: folder, timestamp: upTo, changes });
       await this.#moveHold(hold, upTo);

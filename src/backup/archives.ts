@@ -6,7 +6,7 @@ import type { Timestamp } from '../base/ids.ts';
 import type { Interval } from '../partition/records/backup/change-cursor.ts';
 import { decodeChange } from '../partition/records/backup/changes.ts';
 import { type Manifest, timeOf } from './manifest.ts';
-import { hasFiles, type Place } from './place.ts';
+import { hasFiles, type BackupTarget } from './target.ts';
 import { fileNamesOf, isArchiveFolder, readSegment, type Segment, segmentFileOf } from './segments.ts';
 
 /** Moments; both ends belong to it. */
@@ -31,22 +31,22 @@ export interface Hole extends Interval {
 }
 
 /** Oldest first. Reads the names of files only. */
-export async function listArchives(place: Place): Promise<readonly Archive[]> {
+export async function listArchives(target: BackupTarget): Promise<readonly Archive[]> {
   const archives: Archive[] = [];
-  for (const folder of await archiveFolders(place)) {
-    const archive = await openArchive(place, folder);
-    if (archive.end > 0 || (await hasFiles(place, folder))) archives.push(archive);
+  for (const folder of await archiveFolders(target)) {
+    const archive = await openArchive(target, folder);
+    if (archive.end > 0 || (await hasFiles(target, folder))) archives.push(archive);
   }
   return archives;
 }
 
 /** Oldest first. */
-export async function archiveFolders(place: Place): Promise<readonly string[]> {
-  return (await place.folders()).filter(isArchiveFolder).sort();
+export async function archiveFolders(target: BackupTarget): Promise<readonly string[]> {
+  return (await target.folders()).filter(isArchiveFolder).sort();
 }
 
-export async function openArchive(place: Place, folder: string): Promise<Archive> {
-  const names = new Set(await place.files(folder));
+export async function openArchive(target: BackupTarget, folder: string): Promise<Archive> {
+  const names = new Set(await target.files(folder));
   const finished = [...names]
     .map(segmentFileOf)
     .flatMap((file) =>
@@ -89,16 +89,16 @@ export function describeHole({ folder }: Archive, { after, upTo, file }: Hole): 
 }
 
 /** Reads every file. Rejects at the first one that is missing or damaged. */
-export async function verifyArchive(place: Place, archive: Archive): Promise<void> {
+export async function verifyArchive(target: BackupTarget, archive: Archive): Promise<void> {
   const [hole] = archive.holes;
   if (hole !== undefined) throw new Error(describeHole(archive, hole));
   for (const segment of archive.segments)
-    for await (const { body } of readSegment(place, archive.folder, segment)) decodeChange(body);
+    for await (const { body } of readSegment(target, archive.folder, segment)) decodeChange(body);
 }
 
 /** Deletes the segments that no moment from `before` on needs. Resolves with the number of files. */
-export async function pruneArchives(place: Place, backups: readonly Manifest[], before: Span): Promise<number> {
-  const archives = await listArchives(place);
+export async function pruneArchives(target: BackupTarget, backups: readonly Manifest[], before: Span): Promise<number> {
+  const archives = await listArchives(target);
   let count = 0;
   for (const archive of archives) {
     const { folder, end } = archive;
@@ -106,11 +106,11 @@ export async function pruneArchives(place: Place, backups: readonly Manifest[], 
     const base = backups.findLast((backup) => backup.timestamp <= before.to && isBaseOf(archive, backup));
     // The newest segment tells a program that starts again where to go on.
     const upTo = isOver ? Number.POSITIVE_INFINITY : Math.min(base?.timestamp ?? 0, end - 1);
-    const files = (await place.files(folder)).flatMap((name) => segmentFileOf(name) ?? []);
+    const files = (await target.files(folder)).flatMap((name) => segmentFileOf(name) ?? []);
     // If this is interrupted, it leaves no hole: the oldest segment goes first, and of each the last file.
     files.sort((a, b) => a.after - b.after || Number(b.isLast) - Number(a.isLast));
     for (const { name } of files.filter((file) => file.upTo <= upTo)) {
-      await place.remove(folder, name);
+      await target.remove(folder, name);
       count++;
     }
   }

@@ -3,7 +3,7 @@ import { decodeContent } from '../partition/records/backup/entries.ts';
 import { type Entries, readChunks } from './chunks.ts';
 import { changed } from './differences.ts';
 import { isId, MANIFEST_FILE, type Manifest, readManifest } from './manifest.ts';
-import { BackupDamaged, hasFiles, type Place } from './place.ts';
+import { BackupDamaged, hasFiles, type BackupTarget } from './target.ts';
 import { Tally } from './tally.ts';
 
 /** A reader has one chunk of each backup of a chain in memory. */
@@ -20,13 +20,13 @@ export interface Listed {
 }
 
 /** Oldest first. */
-export async function listBackups(place: Place): Promise<readonly Listed[]> {
+export async function listBackups(target: BackupTarget): Promise<readonly Listed[]> {
   const listed: Listed[] = [];
-  for (const id of await idsIn(place)) {
+  for (const id of await idsIn(target)) {
     try {
-      const manifest = await readManifest(place, id);
+      const manifest = await readManifest(target, id);
       if (manifest !== null) listed.push({ id, state: 'complete', manifest });
-      else if (await hasFiles(place, id)) listed.push({ id, state: 'incomplete', manifest });
+      else if (await hasFiles(target, id)) listed.push({ id, state: 'incomplete', manifest });
     } catch (error) {
       if (!(error instanceof BackupDamaged)) throw error;
       listed.push({ id, state: 'damaged', manifest: null });
@@ -36,8 +36,8 @@ export async function listBackups(place: Place): Promise<readonly Listed[]> {
 }
 
 /** Those whose manifest is intact, in the order of their moments. */
-export async function completeBackups(place: Place): Promise<readonly Manifest[]> {
-  return manifestsOf(await listBackups(place));
+export async function completeBackups(target: BackupTarget): Promise<readonly Manifest[]> {
+  return manifestsOf(await listBackups(target));
 }
 
 export function manifestsOf(listed: readonly Listed[]): readonly Manifest[] {
@@ -45,32 +45,32 @@ export function manifestsOf(listed: readonly Listed[]): readonly Manifest[] {
 }
 
 /** The newest backup that was finished; null if none was. Rejects if it is damaged: an older one is the user's choice. */
-export async function newestChain(place: Place): Promise<Chain | null> {
-  for (const id of (await idsIn(place)).toReversed()) {
-    const manifest = await readManifest(place, id);
-    if (manifest !== null) return chainOf(place, manifest);
+export async function newestChain(target: BackupTarget): Promise<Chain | null> {
+  for (const id of (await idsIn(target)).toReversed()) {
+    const manifest = await readManifest(target, id);
+    if (manifest !== null) return chainOf(target, manifest);
   }
   return null;
 }
 
 /** Without an id, the newest. */
-export async function mustFindChain(place: Place, id: string | undefined): Promise<Chain> {
+export async function mustFindChain(target: BackupTarget, id: string | undefined): Promise<Chain> {
   if (id === undefined) {
-    const newest = await newestChain(place);
-    if (newest === null) throw new Error(`${place.name} has no complete backup`);
+    const newest = await newestChain(target);
+    if (newest === null) throw new Error(`${target.name} has no complete backup`);
     return newest;
   }
-  await mustHave(place, id);
-  const manifest = await readManifest(place, id);
+  await mustHave(target, id);
+  const manifest = await readManifest(target, id);
   if (manifest === null) throw new Error(`backup ${id} is incomplete: it has no ${MANIFEST_FILE}`);
-  return chainOf(place, manifest);
+  return chainOf(target, manifest);
 }
 
-export async function chainOf(place: Place, manifest: Manifest): Promise<Chain> {
+export async function chainOf(target: BackupTarget, manifest: Manifest): Promise<Chain> {
   const chain: [Manifest, ...Manifest[]] = [manifest];
   for (let { base } = manifest; base !== null; ) {
     if (chain.length === CHAIN_LENGTH_MAX) throw new BackupDamaged(manifest.id, 'it has too many bases');
-    const next = await readManifest(place, base);
+    const next = await readManifest(target, base);
     if (next === null) throw new BackupDamaged(manifest.id, `its base ${base} is missing`);
     chain.push(next);
     base = next.base;
@@ -79,32 +79,32 @@ export async function chainOf(place: Place, manifest: Manifest): Promise<Chain> 
 }
 
 /** All entries of the backup's moment. Throws, at the latest after the last one, unless they are those that the cluster sent. */
-export async function* readBackup(place: Place, chain: Chain): Entries {
+export async function* readBackup(target: BackupTarget, chain: Chain): Entries {
   const tally = new Tally();
-  const layers = chain.map((manifest) => readChunks(place, manifest));
+  const layers = chain.map((manifest) => readChunks(target, manifest));
   yield* tally.count(layers.reduceRight((base, changes) => changed({ base, changes })));
   const [{ id, digest }] = chain;
   if (tally.finish().digest !== digest) throw new BackupDamaged(id, 'its entries have a wrong checksum');
 }
 
-export async function verifyBackup(place: Place, chain: Chain): Promise<void> {
-  for await (const { body } of readBackup(place, chain)) decodeContent(body);
+export async function verifyBackup(target: BackupTarget, chain: Chain): Promise<void> {
+  for await (const { body } of readBackup(target, chain)) decodeContent(body);
 }
 
-export async function deleteBackup(place: Place, id: string): Promise<void> {
-  await mustHave(place, id);
-  const dependent = (await listBackups(place)).find(({ manifest }) => manifest?.base === id);
+export async function deleteBackup(target: BackupTarget, id: string): Promise<void> {
+  await mustHave(target, id);
+  const dependent = (await listBackups(target)).find(({ manifest }) => manifest?.base === id);
   if (dependent !== undefined) throw new Error(`backup ${id} is the base of ${dependent.id}: delete that one first`);
   // If this is interrupted, what is left counts as incomplete.
-  await place.remove(id, MANIFEST_FILE);
-  for (const file of await place.files(id)) await place.remove(id, file);
+  await target.remove(id, MANIFEST_FILE);
+  for (const file of await target.files(id)) await target.remove(id, file);
 }
 
-async function idsIn(place: Place): Promise<readonly string[]> {
-  return (await place.folders()).filter(isId).sort();
+async function idsIn(target: BackupTarget): Promise<readonly string[]> {
+  return (await target.folders()).filter(isId).sort();
 }
 
-async function mustHave(place: Place, id: string): Promise<void> {
-  if (!(await idsIn(place)).includes(id) || !(await hasFiles(place, id)))
-    throw new Error(`${place.name} has no backup ${JSON.stringify(id)}`);
+async function mustHave(target: BackupTarget, id: string): Promise<void> {
+  if (!(await idsIn(target)).includes(id) || !(await hasFiles(target, id)))
+    throw new Error(`${target.name} has no backup ${JSON.stringify(id)}`);
 }

@@ -3,7 +3,7 @@ import type { Timestamp } from '../base/ids.ts';
 import { type Archive, describeHole, isBaseOf, listArchives, type Span, uncovered } from './archives.ts';
 import { completeBackups, mustFindChain } from './catalog.ts';
 import { type Manifest, timeOf } from './manifest.ts';
-import type { Place } from './place.ts';
+import type { BackupTarget } from './target.ts';
 import type { Segment } from './segments.ts';
 
 export interface Stock {
@@ -24,18 +24,18 @@ export interface Plan {
  * if something is missing on that way: an older moment is the user's choice.
  */
 export async function planRestore(
-  place: Place,
+  target: BackupTarget,
   { at, backup: id }: { readonly at?: Span | undefined; readonly backup?: string | undefined },
 ): Promise<Plan> {
   if (id === undefined && at !== undefined)
-    return mustPlan({ backups: await completeBackups(place), archives: await listArchives(place) }, at);
-  const [backup] = await mustFindChain(place, id);
+    return mustPlan({ backups: await completeBackups(target), archives: await listArchives(target) }, at);
+  const [backup] = await mustFindChain(target, id);
   if (id !== undefined && at === undefined) return { at: backup.timestamp, backup, archived: null };
-  const archives = await listArchives(place);
+  const archives = await listArchives(target);
   if (at !== undefined) return mustPlan({ backups: [backup], archives }, at);
   const newest = Math.max(...archives.map(({ end }) => end));
   if (newest <= backup.timestamp) return { at: backup.timestamp, backup, archived: null };
-  return mustPlan({ backups: await completeBackups(place), archives }, { from: newest, to: newest });
+  return mustPlan({ backups: await completeBackups(target), archives }, { from: newest, to: newest });
 }
 
 /** In order, and apart from each other. A backup that no archive continues covers its own moment only. */

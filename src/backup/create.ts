@@ -5,7 +5,7 @@ import { CHUNK_BYTES, chunkFile, writeChunks } from './chunks.ts';
 import { differences } from './differences.ts';
 import { listHolds, withHeldMoment } from './holds.ts';
 import { type Manifest, newId, writeManifest } from './manifest.ts';
-import type { Place } from './place.ts';
+import type { BackupTarget } from './target.ts';
 import { isArchiveFolder } from './segments.ts';
 import { readPages, type Source } from './source.ts';
 import { Tally } from './tally.ts';
@@ -20,30 +20,30 @@ export interface CreateOptions {
 }
 
 /** If it rejects, the place may have an incomplete backup. */
-export async function createBackup(source: Source, place: Place, options: CreateOptions): Promise<Manifest> {
-  const newest = options.isIncremental ? await newestChain(place) : null;
+export async function createBackup(source: Source, target: BackupTarget, options: CreateOptions): Promise<Manifest> {
+  const newest = options.isIncremental ? await newestChain(target) : null;
   const bases = newest !== null && newest.length < CHAIN_LENGTH_MAX ? newest : null;
   const manifest = await withHeldMoment(source, options.at, async (at): Promise<Manifest> => {
     const id = newId(at);
     const archives = [...new Set((await listHolds(source)).map(({ holder }) => holder))].filter(isArchiveFolder);
     const tally = new Tally();
     const present = tally.count(readPages(source, ['PAGE', String(at)], options.bytesPerSecond));
-    const entries = bases === null ? present : differences({ base: readBackup(place, bases), present });
-    const chunks = await writeChunks(place, id, entries);
+    const entries = bases === null ? present : differences({ base: readBackup(target, bases), present });
+    const chunks = await writeChunks(target, id, entries);
     return { id, timestamp: at, base: bases?.[0].id ?? null, ...tally.finish(), chunks, archives };
   });
   // Meanwhile somebody may have deleted the base, or this backup because it looked incomplete.
-  await chainOf(place, manifest);
-  const files = new Set(await place.files(manifest.id));
+  await chainOf(target, manifest);
+  const files = new Set(await target.files(manifest.id));
   for (const [index, { size }] of manifest.chunks.entries()) {
     // The listings of some object stores lag behind their writes, so only a read proves that a file is gone.
     if (
       files.has(chunkFile(index)) ||
-      (await place.read(manifest.id, chunkFile(index), Math.max(size, CHUNK_BYTES))) !== null
+      (await target.read(manifest.id, chunkFile(index), Math.max(size, CHUNK_BYTES))) !== null
     )
       continue;
     throw new Error(`backup ${manifest.id} was deleted while it was written`);
   }
-  await writeManifest(place, manifest);
+  await writeManifest(target, manifest);
   return manifest;
 }

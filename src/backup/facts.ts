@@ -3,7 +3,7 @@ import { type Archive, isBaseOf, listArchives, verifyArchive } from './archives.
 import { type Listed, manifestsOf, mustFindChain, verifyBackup } from './catalog.ts';
 import { coveredSpans } from './coverage.ts';
 import { type Manifest, timeOf } from './manifest.ts';
-import type { Place } from './place.ts';
+import type { BackupTarget } from './target.ts';
 
 export interface Facts extends Pick<Manifest, 'id' | 'timestamp' | 'base'> {
   readonly time: string;
@@ -30,11 +30,11 @@ export function listingOf(listed: readonly Listed[], archives: readonly Archive[
 }
 
 /** Without an id: the newest backup and all archives. Rejects at the first damage. */
-export async function verifyPlace(place: Place, id: string | undefined): Promise<Verified> {
-  const chain = await mustFindChain(place, id);
-  await verifyBackup(place, chain);
-  const archives = id === undefined ? await listArchives(place) : [];
-  for (const archive of archives) await verifyArchive(place, archive);
+export async function verifyTarget(target: BackupTarget, id: string | undefined): Promise<Verified> {
+  const chain = await mustFindChain(target, id);
+  await verifyBackup(target, chain);
+  const archives = id === undefined ? await listArchives(target) : [];
+  for (const archive of archives) await verifyArchive(target, archive);
   return { facts: { ...factsOf(chain[0]), archives: archives.map(({ folder }) => folder) }, archives };
 }
 

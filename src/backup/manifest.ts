@@ -2,7 +2,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { msOfTimestamp } from '../base/hlc.ts';
 import type { Timestamp } from '../base/ids.ts';
-import { BackupDamaged, type Place } from './place.ts';
+import { BackupDamaged, type BackupTarget } from './target.ts';
 
 export const MANIFEST_FILE = 'manifest.json';
 const FORMAT = 1;
@@ -51,14 +51,14 @@ export function sha256(content: string | Uint8Array): string {
   return createHash('sha256').update(content).digest('hex');
 }
 
-export function writeManifest(place: Place, backup: Manifest): Promise<void> {
+export function writeManifest(target: BackupTarget, backup: Manifest): Promise<void> {
   const text = JSON.stringify({ format: FORMAT, sha256: sha256(JSON.stringify(backup)), backup });
-  return place.write(backup.id, MANIFEST_FILE, Buffer.from(`${text}\n`));
+  return target.write(backup.id, MANIFEST_FILE, Buffer.from(`${text}\n`));
 }
 
 /** Null if there is none. */
-export async function readManifest(place: Place, id: string): Promise<Manifest | null> {
-  const bytes = await place.read(id, MANIFEST_FILE, MANIFEST_BYTES_MAX);
+export async function readManifest(target: BackupTarget, id: string): Promise<Manifest | null> {
+  const bytes = await target.read(id, MANIFEST_FILE, MANIFEST_BYTES_MAX);
   if (bytes === null) return null;
   const { format, sha256: sum, backup } = fieldsOf(parsed(bytes, id));
   if (typeof format === 'number' && format > FORMAT)

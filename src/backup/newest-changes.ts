@@ -9,7 +9,7 @@ import { compareNames, type Entry, type EntryName } from '../partition/records/b
 import { chunkFile, type Entries, readChunks, writeChunks } from './chunks.ts';
 import { merged } from './differences.ts';
 import type { Chunk } from './manifest.ts';
-import type { Place } from './place.ts';
+import type { BackupTarget } from './target.ts';
 
 const MEMORY_BYTES = 64 * 1024 * 1024;
 /** The memory of a change besides its name and body. */
@@ -22,7 +22,7 @@ interface Run {
 }
 
 export class NewestChanges {
-  readonly #scratch: Place;
+  readonly #scratch: BackupTarget;
   readonly #memoryBytesMax: number;
   readonly #runs: Run[] = [];
   readonly #unsorted = new Map<string, Entry>();
@@ -30,7 +30,7 @@ export class NewestChanges {
   #storedCount = 0;
 
   /** The caller empties `scratch` afterwards. */
-  constructor(scratch: Place, memoryBytesMax = MEMORY_BYTES) {
+  constructor(scratch: BackupTarget, memoryBytesMax = MEMORY_BYTES) {
     this.#scratch = scratch;
     this.#memoryBytesMax = memoryBytesMax;
   }

@@ -13,7 +13,7 @@ import type { Entries } from './chunks.ts';
 import type { Plan } from './coverage.ts';
 import { merged } from './differences.ts';
 import { keyChangeOf, type NewestChanges } from './newest-changes.ts';
-import type { Place } from './place.ts';
+import type { BackupTarget } from './target.ts';
 import { readSegment } from './segments.ts';
 import { NamespaceChanges } from './namespace-changes.ts';
 
@@ -28,20 +28,20 @@ interface Pair {
  * Reads and checks the segments of the plan. Resolves with a function that reads the entries of its moment, as often as
  * it is called; those throw if the backup is damaged.
  */
-export async function openMoment(place: Place, plan: Plan, newest: NewestChanges): Promise<() => Entries> {
+export async function openMoment(target: BackupTarget, plan: Plan, newest: NewestChanges): Promise<() => Entries> {
   const { at, backup, archived } = plan;
-  const chain = await chainOf(place, backup);
-  if (archived === null) return () => readBackup(place, chain);
+  const chain = await chainOf(target, backup);
+  if (archived === null) return () => readBackup(target, chain);
   const namespaces = new NamespaceChanges();
   for (const segment of archived.segments) {
-    for await (const entry of readSegment(place, archived.folder, segment)) {
+    for await (const entry of readSegment(target, archived.folder, segment)) {
       const change = decodeChange(entry.body);
       if (change.timestamp <= backup.timestamp || change.timestamp > at) continue;
       if (change.kind === 'flush' || change.kind === 'swap') namespaces.add(entry, change);
       else await newest.add(entry);
     }
   }
-  return () => replayed(merged([readBackup(place, chain), newest.read()], pairOf), namespaces);
+  return () => replayed(merged([readBackup(target, chain), newest.read()], pairOf), namespaces);
 }
 
 function pairOf(old: Entry | null, changed: Entry | null): Pair | null {

@@ -9,10 +9,10 @@ import { advanced } from './advance.ts';
 import { chainOf, readBackup } from './catalog.ts';
 import type { Entries } from './chunks.ts';
 import type { Plan } from './coverage.ts';
-import { DirectoryPlace } from './directory-place.ts';
+import { DirectoryTarget } from './directory-target.ts';
 import { loadDirectory, markFinished, markUnfinished, mustBeEmpty, type NewDirectory } from './new-directory.ts';
 import { NewestChanges } from './newest-changes.ts';
-import type { Place } from './place.ts';
+import type { BackupTarget } from './target.ts';
 import { openMoment } from './replay.ts';
 import { Tally } from './tally.ts';
 
@@ -22,15 +22,18 @@ export interface RestoreOptions extends NewDirectory {
 }
 
 /** Resolves with the number of keys. */
-export async function restoreMoment(place: Place, plan: Plan, options: RestoreOptions): Promise<number> {
+export async function restoreMoment(target: BackupTarget, plan: Plan, options: RestoreOptions): Promise<number> {
   await mustBeEmpty(options.directory, 'restore');
   if (plan.archived === null) {
-    const chain = await chainOf(place, plan.backup);
-    return restoreEntries(() => readBackup(place, chain), options);
+    const chain = await chainOf(target, plan.backup);
+    return restoreEntries(() => readBackup(target, chain), options);
   }
   const scratch = await mkdtemp(join(tmpdir(), 'kahuna-restore-'));
   try {
-    return await restoreEntries(await openMoment(place, plan, new NewestChanges(new DirectoryPlace(scratch))), options);
+    return await restoreEntries(
+      await openMoment(target, plan, new NewestChanges(new DirectoryTarget(scratch))),
+      options,
+    );
   } finally {
     await rm(scratch, { recursive: true, force: true });
   }

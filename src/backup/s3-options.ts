@@ -1,7 +1,7 @@
 /** Reads the name of an S3 place. Endpoint and credentials come from options and variables, nowhere else. */
-import type { S3Options } from './s3-place.ts';
+import type { S3Options } from './s3-target.ts';
 
-export interface PlaceOptions {
+export interface TargetOptions {
   readonly s3Endpoint?: string;
   readonly s3Region?: string;
 }
@@ -9,7 +9,7 @@ export interface PlaceOptions {
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 /** Null for a directory. Throws an Error without secrets if something is wrong or missing. */
-export function s3OptionsOf(name: string, options: PlaceOptions, environment: Environment): S3Options | null {
+export function s3OptionsOf(name: string, options: TargetOptions, environment: Environment): S3Options | null {
   if (name !== '' && !name.includes('://')) return null;
   const [, bucket, path = ''] = /^s3:\/\/(\w[\w.-]*)(\/.*)?$/.exec(name) ?? [];
   const steps = path.split('/').filter((step) => step !== '');

@@ -14,7 +14,7 @@ import type { Interval } from '../partition/records/backup/change-cursor.ts';
 import { entriesIn, writeEntry } from '../partition/records/backup/entries.ts';
 import { CHUNK_BYTES, type Entries } from './chunks.ts';
 import { CHUNK_BYTES_MAX, isId } from './manifest.ts';
-import type { Place } from './place.ts';
+import type { BackupTarget } from './target.ts';
 
 const FORMAT = 1;
 const HEADER_BYTES = 33;
@@ -55,7 +55,7 @@ export function* fileNamesOf(segment: Segment): Generator<string, void> {
 
 /** The last file is written after `changes` has ended, so a source that throws leaves no segment. Resolves with the number of changes. */
 export async function writeSegment(
-  place: Place,
+  target: BackupTarget,
   { folder, ...interval }: Interval & { readonly folder: string },
   changes: Entries | null,
 ): Promise<number> {
@@ -64,7 +64,7 @@ export async function writeSegment(
   const flush = async (isLast: boolean): Promise<void> => {
     const name = fileName(interval, index++, isLast);
     const packed = gzipSync(writer.finish(), { level: 3 });
-    await place.write(folder, name, Buffer.concat([Buffer.of(FORMAT), checksum(`${folder}/${name}`, packed), packed]));
+    await target.write(folder, name, Buffer.concat([Buffer.of(FORMAT), checksum(`${folder}/${name}`, packed), packed]));
     writer.reset();
   };
   let count = 0;
@@ -78,9 +78,9 @@ export async function writeSegment(
 }
 
 /** Checks each file before it yields any of its changes. */
-export async function* readSegment(place: Place, folder: string, segment: Segment): Entries {
+export async function* readSegment(target: BackupTarget, folder: string, segment: Segment): Entries {
   for (const name of fileNamesOf(segment)) {
-    const bytes = await place.read(folder, name, CHUNK_BYTES_MAX);
+    const bytes = await target.read(folder, name, CHUNK_BYTES_MAX);
     if (bytes === null) throw new Error(`${folder} is damaged: ${name} is missing`);
     const packed = bytes.subarray(HEADER_BYTES);
     if (!checksum(`${folder}/${name}`, packed).equals(bytes.subarray(1, HEADER_BYTES)))

@@ -4,20 +4,20 @@ import type { BackupTask, ClusterAnswer } from '../server/backups/runner.ts';
 import { listArchives } from './archives.ts';
 import { deleteBackup, listBackups } from './catalog.ts';
 import { createBackup } from './create.ts';
-import { factsOf, listingOf, verifyPlace } from './facts.ts';
-import type { Place } from './place.ts';
+import { factsOf, listingOf, verifyTarget } from './facts.ts';
+import type { BackupTarget } from './target.ts';
 import type { Source } from './source.ts';
 
-export async function runTask(task: BackupTask, place: Place, source: Source): Promise<unknown> {
+export async function runTask(task: BackupTask, target: BackupTarget, source: Source): Promise<unknown> {
   switch (task.action) {
     case 'create':
-      return factsOf(await createBackup(source, place, task));
+      return factsOf(await createBackup(source, target, task));
     case 'list':
-      return listingOf(await listBackups(place), await listArchives(place));
+      return listingOf(await listBackups(target), await listArchives(target));
     case 'verify':
-      return (await verifyPlace(place, task.id)).facts;
+      return (await verifyTarget(target, task.id)).facts;
     case 'delete':
-      await deleteBackup(place, task.id);
+      await deleteBackup(target, task.id);
       return { id: task.id };
     default:
       return unreachable(task);

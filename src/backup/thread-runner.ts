@@ -15,8 +15,8 @@ export type FromThread =
 export type ToThread = { readonly id: number } & ({ readonly answer: ClusterAnswer } | { readonly error: string });
 
 /** `script` calls `workInThread`. Throws KahunaError if the environment lacks something that one of the places needs. */
-export function createThreadRunner(script: URL, places: ReadonlyMap<string, string>): BackupRunner {
-  for (const [name, location] of places) {
+export function createThreadRunner(script: URL, targets: ReadonlyMap<string, string>): BackupRunner {
+  for (const [name, location] of targets) {
     try {
       s3OptionsOf(location, {}, process.env);
     } catch (error) {

@@ -5,7 +5,7 @@ import { messageOf } from '../base/errors.ts';
 import { silentLogger } from '../base/log.ts';
 import { createNodePlatform } from '../node/platform-node.ts';
 import type { BackupTask } from '../server/backups/runner.ts';
-import { openPlace } from './open-place.ts';
+import { openTarget } from './open-target.ts';
 import { runTask, withBuffers } from './tasks.ts';
 import type { FromThread, ToThread } from './thread-runner.ts';
 
@@ -32,8 +32,8 @@ export async function workInThread(): Promise<void> {
   };
   try {
     const { clock, timers } = createNodePlatform(silentLogger);
-    const place = await openPlace(task.location, {}, process.env);
-    send({ kind: 'done', result: await runTask(task, place, { clock, timers, call }) });
+    const target = await openTarget(task.location, {}, process.env);
+    send({ kind: 'done', result: await runTask(task, target, { clock, timers, call }) });
   } catch (error) {
     send({ kind: 'failed', reason: messageOf(error) });
   }

@@ -4,11 +4,11 @@
  */
 import { NULL_ARRAY, type Reply } from '../resp/reply.ts';
 import type { CollectionType } from '../values/collections/types.ts';
-import type { KeyPlace } from './elements.ts';
+import type { KeyRef } from './elements.ts';
 import type { View } from './view.ts';
 
 export interface Wait {
-  readonly keys: readonly KeyPlace[];
+  readonly keys: readonly KeyRef[];
   /** Null: any change of a key may end the wait. */
   readonly type: CollectionType | null;
   /** Only what this consumer group has not delivered ends the wait, or the loss of the group. */
@@ -26,6 +26,6 @@ export function waitForElements(view: View, { keys, type, group, timeoutMs, atOn
   return view.mayWait ? view.waitForAny(distinct(keys), type, untilMs, group) : atOnce;
 }
 
-function distinct(places: readonly KeyPlace[]): readonly KeyPlace[] {
-  return places.length === 1 ? places : [...new Map(places.map((place) => [place.key, place])).values()];
+function distinct(keyRefs: readonly KeyRef[]): readonly KeyRef[] {
+  return keyRefs.length === 1 ? keyRefs : [...new Map(keyRefs.map((keyRef) => [keyRef.key, keyRef])).values()];
 }

@@ -302,7 +302,7 @@ export function defineContainer(
 export function deriveSpec(definition: CommandDefinition): CommandSpec {
   const { name, group, since, summary, complexity, args } = definition;
   const start = name.includes('|') ? 2 : 1;
-  const keyCount = numkeysPlace(args, start);
+  const keyCount = numkeysIndex(args, start);
   // The key before `numkeys`: ZUNIONSTORE destination numkeys key [key …]
   const leading = keyCount === null ? NO_KEYS : fixedKeys({ name, args: args.slice(0, keyCount.at - start) }, start);
   const keyWords = definition.keyWords ?? null;
@@ -422,7 +422,7 @@ function keyOffset(arg: ArgSpec): number | null {
 }
 
 /** Finds `numkeys` in `numkeys key [key …]` and `numkeys key value [key value …]`. */
-function numkeysPlace(args: readonly ArgSpec[], start: number): CommandSpec['keyCount'] {
+function numkeysIndex(args: readonly ArgSpec[], start: number): CommandSpec['keyCount'] {
   const index = args.findIndex((arg) => arg.name === 'numkeys');
   const keysArg = args[index + 1];
   if (index === -1 || keysArg === undefined) return null;

@@ -5,8 +5,8 @@ import type { CollectionType } from '../values/collections/types.ts';
 import { INT64_MAX } from '../values/integer.ts';
 import { AnswerSize } from './answer-size.ts';
 import type { Args } from './args.ts';
-import { type Elements, findElements, readPlace } from './elements.ts';
-import { randomPlaces } from './random-places.ts';
+import { type Elements, findElements, readKeyRef } from './elements.ts';
+import { randomIndexes } from './random-indexes.ts';
 import { takeEach } from './steps.ts';
 import type { View } from './view.ts';
 
@@ -22,9 +22,9 @@ interface ElementDraw {
 
 /** Reads `key [count [token]]` and answers with one element, or with some. */
 export function drawElements(view: View, args: Args, draw: ElementDraw): Reply {
-  const place = readPlace(args);
+  const keyRef = readKeyRef(args);
   if (args.remaining === 0) {
-    const elements = findElements(view, place, draw.type)?.all();
+    const elements = findElements(view, keyRef, draw.type)?.all();
     return elements === undefined ? null : elements.nameAt(view.random.u32() % elements.count);
   }
   const count = args.integer();
@@ -32,7 +32,7 @@ export function drawElements(view: View, args: Args, draw: ElementDraw): Reply {
   const withPayloads = draw.token !== null && args.maybeToken(draw.token);
   if (args.remaining > 0) fail(SYNTAX_ERROR);
   if (withPayloads && (count < -INT64_MAX / 2n || count > INT64_MAX / 2n)) fail(OUT_OF_RANGE);
-  const elements = findElements(view, place, draw.type);
+  const elements = findElements(view, keyRef, draw.type);
   if (elements === undefined) return [];
   return someElements(view, elements, { count: Number(count), shownPayload: withPayloads ? draw.shownPayload : null });
 }
@@ -44,16 +44,16 @@ function someElements(
   { count, shownPayload }: { readonly count: number; readonly shownPayload: ElementDraw['shownPayload'] | null },
 ): Reply {
   const list = elements.all();
-  const places = randomPlaces(view, list.count, count);
+  const indexes = randomIndexes(view, list.count, count);
   const reply: Reply[] = [];
   const size = new AnswerSize(view);
   const take = (i: number): void => {
-    const at = places.at(i);
+    const at = indexes.at(i);
     const name = list.nameAt(at);
     size.add(DRAWN_BYTES + name.length + (shownPayload === null ? 0 : list.payloadAt(at).length));
     if (shownPayload === null) reply.push(name);
     else if (view.protocol === 3) reply.push([name, shownPayload(list.payloadAt(at))]);
     else reply.push(name, shownPayload(list.payloadAt(at)));
   };
-  return takeEach(view, places.count, take, () => reply);
+  return takeEach(view, indexes.count, take, () => reply);
 }

@@ -2,7 +2,7 @@
 import type { Reply } from '../resp/reply.ts';
 import type { CollectionType } from '../values/collections/types.ts';
 import type { Args } from './args.ts';
-import { type ElementList, type Elements, findElements, readPlace } from './elements.ts';
+import { type ElementList, type Elements, findElements, readKeyRef } from './elements.ts';
 import { readScanCursor, readScanFilters } from './scans.ts';
 import { takeEach } from './steps.ts';
 import type { View } from './view.ts';
@@ -19,9 +19,9 @@ interface ElementScan {
  * once, as in Redis.
  */
 export function scanElements(view: View, args: Args, { type, takesNoValues, shown }: ElementScan): Reply {
-  const place = readPlace(args);
+  const keyRef = readKeyRef(args);
   const cursor = readScanCursor(args);
-  const elements = findElements(view, place, type);
+  const elements = findElements(view, keyRef, type);
   // Redis checks the options only if the key exists.
   if (elements === undefined) return ['0', []];
   const { count, matches, noValues } = readScanFilters(args, { takesType: false, takesNoValues });
@@ -29,9 +29,9 @@ export function scanElements(view: View, args: Args, { type, takesNoValues, show
   const list: ElementList = page?.list ?? elements.all();
   const found: Reply[] = [];
   const take = (i: number): void => {
-    const at = page === null ? i : (page.places[i] ?? 0);
+    const at = page === null ? i : (page.indexes[i] ?? 0);
     const name = list.nameAt(at);
     if (matches(name)) found.push(...shown(name, list.payloadAt(at), noValues, elements));
   };
-  return takeEach(view, page === null ? list.count : page.places.length, take, () => [String(page?.next ?? 0), found]);
+  return takeEach(view, page === null ? list.count : page.indexes.length, take, () => [String(page?.next ?? 0), found]);
 }

@@ -33,7 +33,7 @@ const TEXT_BYTES_MAX = 256 * 1024 * 1024;
 /** Elements that are copied between two places at which the evaluation may pause. */
 const COPIED_PER_STEP = 128;
 
-export interface KeyPlace {
+export interface KeyRef {
   readonly namespace: Namespace;
   readonly key: string;
 }
@@ -50,17 +50,17 @@ export interface ElementList {
 
 export class Elements {
   readonly #view: View;
-  readonly #place: KeyPlace;
+  readonly #keyRef: KeyRef;
   #value: Collection;
   readonly #expiresAtMs: number;
 
   constructor(
     view: View,
-    place: KeyPlace,
+    keyRef: KeyRef,
     { value, expiresAtMs }: { readonly value: Collection; readonly expiresAtMs: number },
   ) {
     this.#view = view;
-    this.#place = place;
+    this.#keyRef = keyRef;
     this.#value = value;
     this.#expiresAtMs = expiresAtMs;
   }
@@ -89,7 +89,7 @@ export class Elements {
   /** Elements that end up to this time may still be in the large collection; 0: there are none. */
   #endedUntil(value: LargeCollection): number {
     if (value.nextEndMs === 0) return 0;
-    const nowMs = this.#view.endedUntil(this.#place.namespace, this.#place.key);
+    const nowMs = this.#view.endedUntil(this.#keyRef.namespace, this.#keyRef.key);
     return value.nextEndMs <= nowMs ? nowMs : 0;
   }
 
@@ -118,7 +118,7 @@ export class Elements {
     const value = this.#value;
     if (!(value instanceof LargeCollection)) return value.get(name);
     const known = value.find(name);
-    if (known === null) return this.#view.element(this.#place.namespace, this.#place.key, name);
+    if (known === null) return this.#view.element(this.#keyRef.namespace, this.#keyRef.key, name);
     if (known === undefined || value.nextEndMs === 0) return known;
     return hasEnded(endOf(known), this.#endedUntil(value)) ? undefined : known;
   }
@@ -157,13 +157,13 @@ export class Elements {
   }
 
   #remove(): void {
-    this.#view.remove(this.#place.namespace, this.#place.key);
+    this.#view.remove(this.#keyRef.namespace, this.#keyRef.key);
     this.#value = emptyCollection(this.#value.type);
   }
 
   /** Tells what a command has done to the key, and that the key has gone if no element is left. */
   notify(event: KeyEventName): void {
-    const { namespace, key } = this.#place;
+    const { namespace, key } = this.#keyRef;
     this.#view.notify(event, namespace, key);
     if (this.heldCount === 0) this.#view.notify('del', namespace, key);
   }
@@ -171,7 +171,7 @@ export class Elements {
   /** An empty collection gets it with its first element. */
   setState(state: string): void {
     if (this.#value instanceof LargeCollection) {
-      this.#value = this.#view.setElementState(this.#place.namespace, this.#place.key, state);
+      this.#value = this.#view.setElementState(this.#keyRef.namespace, this.#keyRef.key, state);
     } else if (this.heldCount === 0) this.#value = this.#value.withState(state);
     else this.#replace(this.#value.withState(state));
   }
@@ -202,23 +202,23 @@ export class Elements {
   page(
     cursor: number,
     count: number,
-  ): { readonly list: ElementList; readonly places: readonly number[]; readonly next: number } {
-    const list = this.#view.allElements(this.#place.namespace, this.#place.key, { cursor, count });
-    const { places, next } = mustExist(list.page(cursor, count), 'the page was asked for');
-    if (list.nextEndMs === 0) return { list, places, next };
+  ): { readonly list: ElementList; readonly indexes: readonly number[]; readonly next: number } {
+    const list = this.#view.allElements(this.#keyRef.namespace, this.#keyRef.key, { cursor, count });
+    const { indexes, next } = mustExist(list.page(cursor, count), 'the page was asked for');
+    if (list.nextEndMs === 0) return { list, indexes, next };
     const nowMs = this.#endedUntil(list);
-    const live = places.filter((at) => !hasEnded(endOf(list.payloadAt(at)), nowMs));
-    return { list: new EndingList(list, 0), places: live, next };
+    const live = indexes.filter((at) => !hasEnded(endOf(list.payloadAt(at)), nowMs));
+    return { list: new EndingList(list, 0), indexes: live, next };
   }
 
   /** The collection with all of its elements in memory, if it is not small. */
   large(): LargeCollection {
-    return this.#view.allElements(this.#place.namespace, this.#place.key);
+    return this.#view.allElements(this.#keyRef.namespace, this.#keyRef.key);
   }
 
   /** The collection with a range of its elements in memory. Of a type that is sorted by name. */
   ranged(wanted: WantedRange): LargeCollection {
-    return this.#view.allElements(this.#place.namespace, this.#place.key, wanted);
+    return this.#view.allElements(this.#keyRef.namespace, this.#keyRef.key, wanted);
   }
 
   /** True if `partOfOrder` may answer. */
@@ -228,7 +228,7 @@ export class Elements {
 
   /** Members of a sorted set in a range of their stored order; null if all are in memory. */
   partOfOrder(members: WantedRange): readonly (readonly [name: string, payload: string])[] | null {
-    const zset = this.#view.allElements(this.#place.namespace, this.#place.key, { members });
+    const zset = this.#view.allElements(this.#keyRef.namespace, this.#keyRef.key, { members });
     return zset.isWhole ? null : partialOrderOf(zset).members(members);
   }
 
@@ -239,15 +239,15 @@ export class Elements {
 
   /** Counts the members of a sorted set in its stored order, for `countBelow` and `membersAt`. False if all are in memory. */
   countMembers(): boolean {
-    return this.isPartlyOrdered && !this.#view.allElements(this.#place.namespace, this.#place.key, 'counts').isWhole;
+    return this.isPartlyOrdered && !this.#view.allElements(this.#keyRef.namespace, this.#keyRef.key, 'counts').isWhole;
   }
 
   /** How many members come before a place of the order, which need not be that of a member. */
-  countBelow(place: string): number {
-    const block = this.#counts.blockAt(place);
-    const { namespace, key } = this.#place;
+  countBelow(index: string): number {
+    const block = this.#counts.blockAt(index);
+    const { namespace, key } = this.#keyRef;
     const zset = this.#view.allElements(namespace, key, { members: { ...block, isAll: true } });
-    return partialOrderOf(zset).countBelow(place, block);
+    return partialOrderOf(zset).countBelow(index, block);
   }
 
   /** Members by their ranks, up to, not including, `to`. */
@@ -264,15 +264,15 @@ export class Elements {
 
   /** The collection with all of its elements in memory, if its index will be asked for. */
   indexed(): LargeCollection {
-    return this.#view.allElements(this.#place.namespace, this.#place.key, 'index');
+    return this.#view.allElements(this.#keyRef.namespace, this.#keyRef.key, 'index');
   }
 
   #setElement(name: string, payload: string | undefined): void {
-    this.#value = this.#view.setElement(this.#place.namespace, this.#place.key, name, payload);
+    this.#value = this.#view.setElement(this.#keyRef.namespace, this.#keyRef.key, name, payload);
   }
 
   #replace(value: Exclude<Collection, LargeCollection>): void {
-    const { namespace, key } = this.#place;
+    const { namespace, key } = this.#keyRef;
     this.#view.put(namespace, key, value, this.#expiresAtMs);
     this.#value = value.isSmall ? value : asCollection(this.#view.peek(namespace, key)?.value ?? value, value.type);
   }
@@ -304,7 +304,7 @@ class EndingList implements ElementList {
   readonly #collection: LargeCollection;
   readonly #nowMs: number;
   /** Places in the collection of the first elements that have not ended; null if none has. */
-  readonly #places: number[] | null;
+  readonly #indexes: number[] | null;
   #looked = 0;
 
   constructor(collection: LargeCollection, nowMs: number) {
@@ -312,46 +312,43 @@ class EndingList implements ElementList {
     this.#nowMs = nowMs;
     const endedCount = nowMs === 0 ? 0 : collection.endedCount(nowMs);
     this.count = collection.count - endedCount;
-    this.#places = endedCount === 0 ? null : [];
+    this.#indexes = endedCount === 0 ? null : [];
   }
 
-  #placeOf(at: number): number {
-    const places = this.#places;
-    if (places === null) return at;
-    while (places.length <= at) {
-      if (!hasEnded(endOf(this.#collection.payloadAt(this.#looked)), this.#nowMs)) places.push(this.#looked);
+  #positionOf(at: number): number {
+    const indexes = this.#indexes;
+    if (indexes === null) return at;
+    while (indexes.length <= at) {
+      if (!hasEnded(endOf(this.#collection.payloadAt(this.#looked)), this.#nowMs)) indexes.push(this.#looked);
       this.#looked++;
     }
-    return places[at] as number;
+    return indexes[at] as number;
   }
 
   nameAt(at: number): string {
-    return this.#collection.nameAt(this.#placeOf(at));
+    return this.#collection.nameAt(this.#positionOf(at));
   }
 
   payloadAt(at: number): string {
-    return valueOf(this.#collection.payloadAt(this.#placeOf(at)));
+    return valueOf(this.#collection.payloadAt(this.#positionOf(at)));
   }
 }
 
 /**
  * The collection for reading: undefined if the key is absent, WRONGTYPE if it holds neither type. Counts as an access.
  */
-export function findElements(
-  view: View,
-  place: KeyPlace,
-  type: CollectionType,
-  otherType = type,
-): Elements | undefined {
-  const found = view.find(place.namespace, place.key);
+export function findElements(view: View, keyRef: KeyRef, type: CollectionType, otherType = type): Elements | undefined {
+  const found = view.find(keyRef.namespace, keyRef.key);
   if (found === undefined) return undefined;
   const { value, expiresAtMs } = found;
-  return new Elements(view, place, { value: asCollection(value, type, otherType), expiresAtMs });
+  return new Elements(view, keyRef, { value: asCollection(value, type, otherType), expiresAtMs });
 }
 
 /** The collection for changes: empty if the key is absent, WRONGTYPE if it holds another type. */
-export function openElements(view: View, place: KeyPlace, type: CollectionType): Elements {
-  return findElements(view, place, type) ?? new Elements(view, place, { value: emptyCollection(type), expiresAtMs: 0 });
+export function openElements(view: View, keyRef: KeyRef, type: CollectionType): Elements {
+  return (
+    findElements(view, keyRef, type) ?? new Elements(view, keyRef, { value: emptyCollection(type), expiresAtMs: 0 })
+  );
 }
 
 function asCollection(value: Value, type: CollectionType, otherType = type): Collection {
@@ -360,7 +357,7 @@ function asCollection(value: Value, type: CollectionType, otherType = type): Col
 }
 
 /** The next argument as a key. */
-export function readPlace(args: Args): KeyPlace {
+export function readKeyRef(args: Args): KeyRef {
   return { namespace: args.database, key: args.key() };
 }
 
@@ -376,8 +373,8 @@ export function readElement(args: Args): string {
  */
 export function copyKey(
   view: View,
-  from: KeyPlace & { readonly object: KeyObject },
-  to: KeyPlace,
+  from: KeyRef & { readonly object: KeyObject },
+  to: KeyRef,
   end: () => Reply,
 ): Reply {
   const { value, expiresAtMs } = from.object;
@@ -388,7 +385,7 @@ export function copyKey(
 
 function* copySteps(
   view: View,
-  { from, to, expiresAtMs }: { readonly from: KeyPlace; readonly to: KeyPlace; readonly expiresAtMs: number },
+  { from, to, expiresAtMs }: { readonly from: KeyRef; readonly to: KeyRef; readonly expiresAtMs: number },
   end: () => Reply,
 ): InSteps<Reply> {
   const source = view.allElements(from.namespace, from.key);

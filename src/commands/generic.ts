@@ -182,8 +182,8 @@ const copy = defineCommand({
     view.countsLookups = false;
     if (source === undefined) return 0;
     if (!options.replaces && view.find(options.database, to) !== undefined) return 0;
-    const place = { namespace: args.database, key: from, object: source };
-    return copyKey(view, place, { namespace: options.database, key: to }, () => {
+    const keyRef = { namespace: args.database, key: from, object: source };
+    return copyKey(view, keyRef, { namespace: options.database, key: to }, () => {
       view.notify('copy_to', options.database, to);
       return 1;
     });

@@ -2,10 +2,10 @@
 import { COUNT_NOT_POSITIVE, fail, KEY_COUNT_NOT_POSITIVE, SYNTAX_ERROR } from '../resp/errors.ts';
 import { clampToSafe, parseInt64 } from '../values/integer.ts';
 import type { Args } from './args.ts';
-import { type KeyPlace, readPlace } from './elements.ts';
+import { type KeyRef, readKeyRef } from './elements.ts';
 
 export interface MultiPop<End> {
-  readonly places: readonly KeyPlace[];
+  readonly keyRefs: readonly KeyRef[];
   /** The end from which elements are taken. */
   readonly end: End;
   readonly count: number;
@@ -13,16 +13,16 @@ export interface MultiPop<End> {
 
 /** Reads `numkeys key [key …] end [COUNT count]`. */
 export function readMultiPop<End>(args: Args, readEnd: (args: Args) => End): MultiPop<End> {
-  return { places: readPlaces(args), end: readEnd(args), count: readCount(args) };
+  return { keyRefs: readKeyRefs(args), end: readEnd(args), count: readCount(args) };
 }
 
-function readPlaces(args: Args): readonly KeyPlace[] {
+function readKeyRefs(args: Args): readonly KeyRef[] {
   const count = parseInt64(args.bytes());
   if (count === undefined || count < 1) fail(KEY_COUNT_NOT_POSITIVE);
   if (count >= args.remaining) fail(SYNTAX_ERROR);
-  const places: KeyPlace[] = [];
-  for (let i = 0; i < count; i++) places.push(readPlace(args));
-  return places;
+  const keyRefs: KeyRef[] = [];
+  for (let i = 0; i < count; i++) keyRefs.push(readKeyRef(args));
+  return keyRefs;
 }
 
 function readCount(args: Args): number {

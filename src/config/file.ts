@@ -23,7 +23,7 @@ export interface FileLine {
   readonly name: SettingName;
   readonly text: string;
   /** path:line */
-  readonly place: string;
+  readonly location: string;
 }
 
 export interface FileContext {
@@ -50,40 +50,40 @@ export function readConfigFile(path: string, context: FileContext, depth = 0): F
   }
   const lines = problems.attempt(() => readLines(readOrExplain(path, context.readFile), path)) ?? [];
   return lines.flatMap((raw, i) => {
-    const place = `${path}:${i + 1}`;
-    return problems.attempt(() => readLine(raw, place, { context, depth })) ?? [];
+    const location = `${path}:${i + 1}`;
+    return problems.attempt(() => readLine(raw, location, { context, depth })) ?? [];
   });
 }
 
 function readLine(
   raw: string,
-  place: string,
+  location: string,
   { context, depth }: { readonly context: FileContext; readonly depth: number },
 ): FileLine[] {
   const words = wordsOf(raw);
-  if (words === null) throw new SettingError('malformed', null, `${place}: unbalanced quotes`);
+  if (words === null) throw new SettingError('malformed', null, `${location}: unbalanced quotes`);
   const [given, ...values] = words;
   if (given === undefined) return [];
   if (decodeUtf8(raw) === null)
-    throw new SettingError('unreadable', null, `${place}: not UTF-8; save the file as UTF-8`);
+    throw new SettingError('unreadable', null, `${location}: not UTF-8; save the file as UTF-8`);
   if (given.toLowerCase() === 'include') {
     const [included] = values;
     if (included === undefined || values.length > 1)
-      throw new SettingError('malformed', 'include', `${place}: one path`);
+      throw new SettingError('malformed', 'include', `${location}: one path`);
     // A file that includes itself n times would be read n to the power of INCLUDE_DEPTH_MAX times.
     if (depth > 0 && context.problems.concern('include')) return [];
     return readConfigFile(included, context, depth + 1);
   }
-  const name = maybeSetting(given, { place, ignored: context.ignored });
+  const name = maybeSetting(given, { location, ignored: context.ignored });
   if (name === undefined) return [];
-  if (values.length === 0) throw new SettingError('invalid', given, `a value is missing (${place})`);
-  return [{ name, text: joinWords(name, values, place), place }];
+  if (values.length === 0) throw new SettingError('invalid', given, `a value is missing (${location})`);
+  return [{ name, text: joinWords(name, values, location), location }];
 }
 
 /** Undefined if the name is ignored. Throws SettingError if it is unknown or refused. */
 export function maybeSetting(
   given: string,
-  { place, ignored }: { readonly place: string; readonly ignored: Set<string> },
+  { location, ignored }: { readonly location: string; readonly ignored: Set<string> },
 ): SettingName | undefined {
   const name = findSetting(given);
   if (name !== undefined) return name;
@@ -92,8 +92,8 @@ export function maybeSetting(
     return undefined;
   }
   const refusal = refusalOf(given);
-  if (refusal !== undefined) throw new SettingError('invalid', given, `${refusal} (${place})`);
-  throw new SettingError('unknown', shownWord(given), `no such setting (${place})`);
+  if (refusal !== undefined) throw new SettingError('invalid', given, `${refusal} (${location})`);
+  throw new SettingError('unknown', shownWord(given), `no such setting (${location})`);
 }
 
 /** The word, made safe for a terminal: it may contain anything. */

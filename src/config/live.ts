@@ -65,9 +65,9 @@ export function defaultValues(): SettingValues {
  * Joins the words of a setting into one text; `place` is for the message. Throws SettingError if there are several
  * words for a setting that takes one: `dir data # comment` is not a directory.
  */
-export function joinWords(name: SettingName, words: readonly string[], place: string): string {
+export function joinWords(name: SettingName, words: readonly string[], location: string): string {
   if (words.length > 1 && specOf(name).kind.isList !== true) {
-    throw new SettingError('invalid', name, `takes one value, quoted if it has blanks (${place})`);
+    throw new SettingError('invalid', name, `takes one value, quoted if it has blanks (${location})`);
   }
   return words.join(' ');
 }

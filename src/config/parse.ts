@@ -86,11 +86,11 @@ function merged(bySource: readonly (readonly Given[])[], problems: Problems): Se
   return values;
 }
 
-function withGiven(values: SettingValues, { name, text, place }: Given): SettingValues {
+function withGiven(values: SettingValues, { name, text, location }: Given): SettingValues {
   try {
     return withText(values, name, text);
   } catch (error) {
-    if (error instanceof SettingError) throw new SettingError(error.code, name, `${error.reason} (${place})`);
+    if (error instanceof SettingError) throw new SettingError(error.code, name, `${error.reason} (${location})`);
     throw error;
   }
 }
@@ -98,25 +98,25 @@ function withGiven(values: SettingValues, { name, text, place }: Given): Setting
 /** `--name value…`, `--name=value`; all words up to the next flag belong to the value. */
 function readFlags(words: readonly string[], { problems, ignored }: FileContext): Given[] {
   const given: Given[] = [];
-  const place = 'command line';
+  const location = 'command line';
   for (let i = 0; i < words.length; ) {
     const word = words[i++] ?? '';
     const start = i;
     while (i < words.length && words[i]?.startsWith('--') !== true) i++;
     const flag = problems.attempt(() => readFlag(word, words.slice(start, i), ignored));
-    if (flag !== undefined && flag !== null) given.push({ ...flag, place });
+    if (flag !== undefined && flag !== null) given.push({ ...flag, location });
   }
   return given;
 }
 
 /** Null for an ignored setting. */
-function readFlag(word: string, following: readonly string[], ignored: Set<string>): Omit<Given, 'place'> | null {
+function readFlag(word: string, following: readonly string[], ignored: Set<string>): Omit<Given, 'location'> | null {
   const unexpected = (stray: string): SettingError =>
     new SettingError('malformed', null, `unexpected argument "${stray}": settings are given as --name value`);
   if (!word.startsWith('--') || word === '--') throw unexpected(word);
   const equals = word.indexOf('=');
   const flag = equals === -1 ? word.slice(2) : word.slice(2, equals);
-  const name = maybeSetting(flag, { place: 'see --help', ignored });
+  const name = maybeSetting(flag, { location: 'see --help', ignored });
   if (name === undefined) return null;
   if (equals !== -1) {
     if (following[0] !== undefined) throw unexpected(following[0]);
@@ -134,7 +134,7 @@ function readEnvironment(environment: Readonly<Record<string, string | undefined
     if (name === undefined) {
       problems.add(new SettingError('unknown', variable, 'no such setting (environment variable)'));
     } else {
-      given.push({ name, text, place: `environment variable ${variable}` });
+      given.push({ name, text, location: `environment variable ${variable}` });
     }
   }
   return given;

@@ -4,7 +4,7 @@
  *
  * Settings that exist in Redis keep their name, unit and meaning. Times of Kahuna's own settings are in milliseconds.
  */
-import { backupPlaces } from './backup-places.ts';
+import { backupTargets } from './backup-targets.ts';
 import { INERT_SETTINGS } from './inert-settings.ts';
 import {
   addressList,
@@ -481,7 +481,7 @@ export const SETTINGS = {
   }),
 
   'backup-place': own('storage', {
-    kind: backupPlaces,
+    kind: backupTargets,
     default: new Map<string, string>(),
     doc:
       'Named backup locations. `KAHUNA.BACKUP` can store backups only in these, and in none if the list is ' +

@@ -2,7 +2,7 @@
 import { type LoggedCommand, readChange } from './change-reader.ts';
 import { InputEnded } from './input.ts';
 import type { Job, Loader } from './loader.ts';
-import { ReplicaLink, type SourceAddress, type StreamPlace } from './replica-link.ts';
+import { ReplicaLink, type SourceAddress, type ReplicationPosition } from './replica-link.ts';
 import { retry } from './retry.ts';
 
 export interface ChangeSink {
@@ -13,7 +13,7 @@ export interface ChangeSink {
 
 export class Follower {
   /** The sink has taken all changes before this place. */
-  applied: StreamPlace = { id: '', offset: 0 };
+  applied: ReplicationPosition = { id: '', offset: 0 };
   /** The end of the last change that was given to the sink. Redis's PINGs advance `applied`, but not this. */
   changedOffset = 0;
   readonly #job: Job;
@@ -40,7 +40,7 @@ export class Follower {
     signal.throwIfAborted();
     signal.addEventListener('abort', interrupt);
     try {
-      const place = await this.#link.begin();
+      const position = await this.#link.begin();
       // A Redis that is a replica itself passes its stream on without a first SELECT.
       let streamDatabase = 0;
       for await (const record of this.#link.snapshot()) {
@@ -51,7 +51,7 @@ export class Follower {
       }
       await this.#loader.select(streamDatabase);
       await this.#loader.flush();
-      this.applied = place;
+      this.applied = position;
     } finally {
       signal.removeEventListener('abort', interrupt);
       signal.throwIfAborted();
@@ -87,7 +87,7 @@ export class Follower {
     this.#wake?.();
   }
 
-  #reconnect(): Promise<StreamPlace> {
+  #reconnect(): Promise<ReplicationPosition> {
     this.#link.close();
     this.#link = new ReplicaLink(this.#address);
     return this.#link.resume(this.applied);

@@ -16,7 +16,7 @@ export interface SourceAddress {
 }
 
 /** A place in the stream of changes: the id of the stream, and the bytes before the place. */
-export interface StreamPlace {
+export interface ReplicationPosition {
   readonly id: string;
   readonly offset: number;
 }
@@ -67,16 +67,16 @@ export class ReplicaLink {
   }
 
   /** Asks for a snapshot. Returns the place at which it is taken. */
-  async begin(): Promise<StreamPlace> {
+  async begin(): Promise<ReplicationPosition> {
     const [word, id = '', offset = ''] = await this.#synchronize('?', -1);
     if (word !== '+FULLRESYNC' || !/^\d+$/.test(offset)) throw new Error('Redis did not offer a snapshot');
     return { id, offset: Number(offset) };
   }
 
   /** Asks for the changes from a place on. The stream has a new id after a failover. */
-  async resume(place: StreamPlace): Promise<StreamPlace> {
-    const [word, id = place.id] = await this.#synchronize(place.id, place.offset + 1);
-    if (word === '+CONTINUE') return { id, offset: place.offset };
+  async resume(position: ReplicationPosition): Promise<ReplicationPosition> {
+    const [word, id = position.id] = await this.#synchronize(position.id, position.offset + 1);
+    if (word === '+CONTINUE') return { id, offset: position.offset };
     throw new Error(
       'The connection to Redis was lost, and Redis no longer has the changes since then; ' +
         'raise its repl-backlog-size, and its client-output-buffer-limit for replicas',

@@ -1,10 +1,10 @@
 /** What a running Redis says about itself in INFO. */
 import { Connection } from './connection.ts';
-import type { SourceAddress, StreamPlace } from './replica-link.ts';
+import type { SourceAddress, ReplicationPosition } from './replica-link.ts';
 import { printable } from './words.ts';
 
 /** Of one moment. */
-export interface SourceState extends StreamPlace {
+export interface SourceState extends ReplicationPosition {
   /** The number of keys, by database. */
   readonly sizes: ReadonlyMap<number, number>;
   readonly isClusterNode: boolean;

@@ -600,16 +600,16 @@ export const badHolder = (bytesMax: number): ErrorReply => error(`ERR a holder m
 export const badLease = (leastMs: number, mostMs: number): ErrorReply =>
   error(`ERR a lease must be ${leastMs} to ${mostMs} milliseconds`);
 export const BAD_HOLD_ID = error('ERR the id of a hold is an integer, as KAHUNA.HOLD ACQUIRE answers it');
-export const NO_BACKUP_PLACES = error(
+export const NO_BACKUP_TARGETS = error(
   'ERR this node has no place for backups: start it with the setting backup-place NAME DIRECTORY, or NAME s3://BUCKET/PREFIX',
 );
 export const NO_BACKUP_RUNNER = error('ERR this node cannot store backups; use kahuna-cli backup');
-export const unknownBackupPlace = (names: readonly string[]): ErrorReply =>
+export const unknownBackupTarget = (names: readonly string[]): ErrorReply =>
   error(`ERR no such place; the setting backup-place of this node names: ${names.join(', ')}`);
 export const BAD_BACKUP_ID = error('ERR this is not the id of a backup, as KAHUNA.BACKUP LIST shows it');
 export const BAD_BACKUP_RATE = error('ERR RATE must be a size of at most 1024gb, such as 32mb; 0 = no limit');
-export const backupRunning = (action: string, place: string): ErrorReply =>
-  error(`ERR KAHUNA.BACKUP ${action} ${place} is still running on this node`);
+export const backupRunning = (action: string, location: string): ErrorReply =>
+  error(`ERR KAHUNA.BACKUP ${action} ${location} is still running on this node`);
 /** `reason` may have any characters. */
 export const backupFailed = (reason: string): ErrorReply =>
   error(`ERR the backup command has failed: ${Buffer.from(reason.replace(/[\r\n]/g, ' ')).toString('latin1')}`);

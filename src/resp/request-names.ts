@@ -4,20 +4,20 @@
  */
 import { pieceOf } from '../base/buffer-piece.ts';
 
-const PLACES = 64;
+const BUCKETS = 64;
 const NAME_BYTES_MAX = 32;
 const EMPTY = Buffer.alloc(0);
 
 /** One per server. Remembers at most PLACES names. */
 export class RequestNames {
-  readonly #names: Buffer[] = new Array<Buffer>(PLACES).fill(EMPTY);
+  readonly #names: Buffer[] = new Array<Buffer>(BUCKETS).fill(EMPTY);
 
   /** The `size` bytes at `start`, to be read only. */
   cut(bytes: Buffer, start: number, size: number): Buffer {
     if (size === 0 || size > NAME_BYTES_MAX) return pieceOf(bytes.buffer, bytes.byteOffset + start, size);
     const last = start + size - 1;
-    const place = ((bytes[start] ?? 0) * 7 + (bytes[last] ?? 0) * 3 + size) % PLACES;
-    const known = this.#names[place] ?? EMPTY;
+    const index = ((bytes[start] ?? 0) * 7 + (bytes[last] ?? 0) * 3 + size) % BUCKETS;
+    const known = this.#names[index] ?? EMPTY;
     if (known.length === size) {
       let at = 0;
       while (at < size && known[at] === bytes[start + at]) at++;
@@ -25,7 +25,7 @@ export class RequestNames {
     }
     const name = Buffer.allocUnsafeSlow(size);
     bytes.copy(name, 0, start, last + 1);
-    this.#names[place] = name;
+    this.#names[index] = name;
     return name;
   }
 }

@@ -88,7 +88,7 @@ export class LuaEngine {
   /** True if the script's thread is in its state from before the run. */
   #hasReturned = true;
   /** Place at which the error of this run was raised, as `source:line`; null without an error. */
-  #errorPlace: string | null = null;
+  #errorLocation: string | null = null;
 
   constructor(module: LuaModule, options: EngineOptions, kind: EngineKind) {
     const lua = new Lua(module, options.memoryBytesMax + ENGINE_BYTES + BALLAST_BYTES);
@@ -190,7 +190,7 @@ export class LuaEngine {
     this.#threads.mayPause = false;
     this.#budget.begin(null, null, LOAD_LIMIT);
     this.#api.begin({ call: onlyLater, checkCommand: () => undefined, log }, true);
-    this.#errorPlace = null;
+    this.#errorLocation = null;
     this.#registrations.begin();
     this.#sandbox.showLoading(true);
     let functions: ReturnType<Registrations['end']> = [];
@@ -231,7 +231,7 @@ export class LuaEngine {
     this.#api.begin(run, run.readOnly || !mayWrite);
     this.#cjson.begin();
     this.#random.begin(run);
-    this.#errorPlace = null;
+    this.#errorLocation = null;
     this.#isInLua = true;
     if (run.library === null) {
       this.#setArray(L, KEYS, run.keys);
@@ -293,7 +293,7 @@ export class LuaEngine {
 
   /** The reply for the error on the top of the stack (script_lua.c luaCallFunction). */
   #failure(): ErrorReply {
-    return withPlace(this.#errorText(), this.#name, this.#errorPlace);
+    return withLocation(this.#errorText(), this.#name, this.#errorLocation);
   }
 
   #errorText(): string {
@@ -310,21 +310,21 @@ export class LuaEngine {
   #handleError(L: LuaState): number {
     if (this.#budget.isAborted) return 1;
     // Level 0 is this handler, level 1 the function that has raised the error.
-    this.#errorPlace = this.#placeIn(L, 1);
+    this.#errorLocation = this.#locationIn(L, 1);
     this.#lua.api.lua_settop(L, 1);
     return 1;
   }
 
   /** The reply of a script that SCRIPT KILL ends while it runs in this thread. */
   #killedIn(L: LuaState): ErrorReply {
-    return withPlace(SCRIPT_KILLED.text, this.#name, this.#placeIn(L, 0));
+    return withLocation(SCRIPT_KILLED.text, this.#name, this.#locationIn(L, 0));
   }
 
   /**
    * Place of the function at this level of the stack, as `source:line`; for a C function, that of its caller. Null if
    * it is unknown.
    */
-  #placeIn(L: LuaState, level: number): string | null {
+  #locationIn(L: LuaState, level: number): string | null {
     const textAt = (offset: number): string =>
       this.#lua.cString(this.#lua.i32[(this.#activation + offset) >> 2] as number);
     let isKnown = this.#readActivation(L, level);
@@ -398,6 +398,6 @@ function onlyLater(): never {
   throw new Error('a library runs a command while it is loaded');
 }
 
-function withPlace(text: string, name: string, place: string | null): ErrorReply {
-  return new ErrorReply(place === null ? text : `${text} script: ${name}, on ${place}.`);
+function withLocation(text: string, name: string, location: string | null): ErrorReply {
+  return new ErrorReply(location === null ? text : `${text} script: ${name}, on ${location}.`);
 }

@@ -91,11 +91,11 @@ function keySpecs(spec: CommandSpec): readonly Reply[] {
   ];
 }
 
-function keySpec(spec: CommandSpec, use: KeyUse, place: number | Reply, findKeys: Reply): Reply {
+function keySpec(spec: CommandSpec, use: KeyUse, position: number | Reply, findKeys: Reply): Reply {
   return new MapReply([
     ...(spec.keyNotes === null ? [] : [['notes', spec.keyNotes] as const]),
     ['flags', keyUseReply(use)],
-    ['begin_search', typeof place === 'number' ? keySearch('index', { index: place }) : place],
+    ['begin_search', typeof position === 'number' ? keySearch('index', { index: position }) : position],
     ['find_keys', findKeys],
   ]);
 }

@@ -100,12 +100,12 @@ export class CopiedElements {
     }
   }
 
-  async #page(place: number): Promise<CopyAnswer | null> {
+  async #page(position: number): Promise<CopyAnswer | null> {
     const { view, isConfirmed } = this.#attempt;
     const group = this.#participants.groupOf(this.#name.key);
     const { term } = this.#attempt.participant(group);
     const check = mustExist(view.checksOf([this.#name])[0], 'the key was fetched');
-    const payload = encodeCopy({ id: this.#id, isConfirmed, term, check, place });
+    const payload = encodeCopy({ id: this.#id, isConfirmed, term, check, position });
     const deadlineMs = this.#participants.clock.monotonicMs() + this.#participants.commandTimeoutMs;
     const reply = await this.#participants.step(group, copySpec, payload, { deadlineMs, mark: this.#mark });
     if (reply instanceof ErrorReply) throw new ReplyError(reply);

@@ -38,28 +38,28 @@ export async function withDraft(
   const { id, mark } = attempt;
   const { clock } = participants;
   const ask = async (
-    place: number,
+    position: number,
     elements: PackedCollection | null,
     isLast: boolean,
   ): Promise<number | ErrorReply> => {
-    const payload = encodeDraft({ id, name: write, place, elements, isLast });
+    const payload = encodeDraft({ id, name: write, position, elements, isLast });
     const deadlineMs = clock.monotonicMs() + participants.commandTimeoutMs;
     const reply = await participants.step(group, draftSpec, payload, { deadlineMs, mark });
     goesOn();
     return reply instanceof ErrorReply ? reply : Number(reply);
   };
   attempt.participant(group).isLocked = true;
-  let place = 0;
+  let position = 0;
   for (const elements of pagesOf(collection)) {
-    const isLast = place + elements.count === collection.count;
-    const state = await ask(place, elements, isLast);
+    const isLast = position + elements.count === collection.count;
+    const state = await ask(position, elements, isLast);
     // A node of an earlier version takes the collection with the commit.
-    if (state instanceof ErrorReply && place === 0) return writes;
+    if (state instanceof ErrorReply && position === 0) return writes;
     if (state !== DRAFT_STATES.open) return null;
-    place += elements.count;
+    position += elements.count;
   }
   for (const untilMs = clock.monotonicMs() + PATIENCE_MS; clock.monotonicMs() < untilMs; ) {
-    const state = await ask(place, null, false);
+    const state = await ask(position, null, false);
     if (state === DRAFT_STATES.written) return writes.map((one) => (one === write ? drafted(write) : one));
     if (state !== DRAFT_STATES.open) return null;
     await new Promise<void>((resolve) => participants.after(ASK_MS, resolve));

@@ -67,7 +67,7 @@ export class Steps {
   readonly #participants: Participants;
   #counter = 0;
   /** The position at which `#byGroup` last put each group. */
-  readonly #places: number[] = [];
+  readonly #positions: number[] = [];
   readonly #closed = new ClosedTimestamps();
   /** Decisions that are carried out everywhere; their anchors forget them with the next commit. */
   readonly #settled = new Map<GroupId, TransactionId[]>();
@@ -429,11 +429,11 @@ export class Steps {
     for (const name of names) {
       const group = this.#participants.groupOf(name.key);
       // The position may be missing, or left by an earlier call.
-      const present = found[this.#places[group] ?? 0];
+      const present = found[this.#positions[group] ?? 0];
       if (present?.group === group) {
         present.names.push(name);
       } else {
-        this.#places[group] = found.length;
+        this.#positions[group] = found.length;
         found.push({ group, names: [name] });
       }
     }

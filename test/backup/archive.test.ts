@@ -20,20 +20,20 @@ import { decodeContent, type Head } from '../../src/partition/records/backup/ent
 import { hasEnded } from '../../src/values/collections/ends.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import { comparePagesAroundLateDecisions } from './late-decisions.ts';
-import { MemoryPlace } from './memory-place.ts';
+import { MemoryTarget } from './memory-target.ts';
 import { bank, open, range, THREE } from './virtual-cluster.ts';
 
 type World = Awaited<ReturnType<typeof open>>;
 
 const LEASE_MS = 30_000;
 const only = (at: number) => ({ from: at, to: at });
-const segmentsIn = ({ stored }: MemoryPlace) => [...stored.keys()].filter((path) => path.startsWith('archive-'));
+const segmentsIn = ({ stored }: MemoryTarget) => [...stored.keys()].filter((path) => path.startsWith('archive-'));
 
 /** Stands for a start of the program. */
-function program(world: World, source: Source = world.source(), place = world.place) {
+function program(world: World, source: Source = world.source(), target = world.target) {
   const events: ArchiveEvent[] = [];
   const report = (event: ArchiveEvent) => events.push(event);
-  const archiver = new Archiver(source, place, { intervalMs: 1_000, leaseMs: LEASE_MS, bytesPerSecond: 0, report });
+  const archiver = new Archiver(source, target, { intervalMs: 1_000, leaseMs: LEASE_MS, bytesPerSecond: 0, report });
   return {
     archiver,
     kinds: () => events.map(({ event }) => event),
@@ -62,24 +62,24 @@ async function note({ cluster, source }: World) {
 }
 
 /** With so little memory that changes are sorted in files. */
-async function entriesAt(place: MemoryPlace, at: number) {
-  const plan = await planRestore(place, { at: only(at) });
-  return (await openMoment(place, plan, new NewestChanges(new MemoryPlace(), 1_000_000)))();
+async function entriesAt(target: MemoryTarget, at: number) {
+  const plan = await planRestore(target, { at: only(at) });
+  return (await openMoment(target, plan, new NewestChanges(new MemoryTarget(), 1_000_000)))();
 }
 
-async function mustGiveBack(place: MemoryPlace, notes: readonly { at: number; lines: string[] }[]) {
+async function mustGiveBack(target: MemoryTarget, notes: readonly { at: number; lines: string[] }[]) {
   for (const [i, { at, lines }] of notes.entries())
-    assert.deepEqual(await linesOf(await entriesAt(place, at), at), lines, `moment ${i}`);
+    assert.deepEqual(await linesOf(await entriesAt(target, at), at), lines, `moment ${i}`);
 }
 
-async function restored(place: MemoryPlace, at: number) {
+async function restored(backupTarget: MemoryTarget, at: number) {
   const target = await open({ values: { partitions: 2 } });
-  await target.cluster.finished(loadEntries(target.node.backups, await entriesAt(place, at)));
+  await target.cluster.finished(loadEntries(target.node.backups, await entriesAt(backupTarget, at)));
   return target;
 }
 
-async function spansOf(place: MemoryPlace) {
-  return coveredSpans({ backups: await completeBackups(place), archives: await listArchives(place) });
+async function spansOf(target: MemoryTarget) {
+  return coveredSpans({ backups: await completeBackups(target), archives: await listArchives(target) });
 }
 
 /** One node with an archive of a segment for each of some values of a key. */
@@ -142,7 +142,7 @@ describe('the archive of a running cluster @slow', () => {
   for (const seed of range(Number(process.env['ARCHIVE_SEEDS'] ?? 2))) {
     it(`gives back each moment of random commands of all kinds (seed ${seed})`, async () => {
       const world = await open({ values: { partitions: [1, 3][seed % 2] } });
-      const { cluster, call, send, backup, place } = world;
+      const { cluster, call, send, backup, target } = world;
       const random = new SeededRandom(seed + 1);
       await call('KAHUNA.SEQ', 'CREATE', 'ids');
       const notes = [];
@@ -154,7 +154,7 @@ describe('the archive of a running cluster @slow', () => {
         if (step % 20 === 9) await program(world).catchUp();
         if (step % 50 === 45) await backup({ isIncremental: true });
       }
-      await mustGiveBack(place, notes);
+      await mustGiveBack(target, notes);
       assert.equal((await call('KAHUNA.HOLD', 'LIST')).length, 1);
       assert.deepEqual(cluster.failures, []);
     });
@@ -162,7 +162,7 @@ describe('the archive of a running cluster @slow', () => {
 
   it('gives back the moments around a merge, also one within a segment, with a flush and a swap before it', async () => {
     const world = await open(THREE);
-    const { cluster, node, call, send, sleep, place } = world;
+    const { cluster, node, call, send, sleep, target } = world;
     const merge = async () => {
       const [left, right, ...others] = node.partitions();
       await send('KAHUNA.CLUSTER', 'MERGE', left.id, right.id);
@@ -191,12 +191,12 @@ describe('the archive of a running cluster @slow', () => {
     await write('alone');
     await catchUp();
     assert.deepEqual(kinds(), ['began', 'segment', 'segment']);
-    await mustGiveBack(place, notes);
+    await mustGiveBack(target, notes);
   });
 
   it('has each transfer whole or not at all, despite a split and the loss of a leader within a segment', async () => {
     const world = await open(THREE);
-    const { cluster, node, call, send, sleep, place } = world;
+    const { cluster, node, call, send, sleep, target: backupTarget } = world;
     await cluster.time.until(() => node.partitionOfSlot(7365).leader === 2);
     const { state, close, audit } = await bank(cluster);
     let page = 0;
@@ -231,7 +231,7 @@ describe('the archive of a running cluster @slow', () => {
     assert.notEqual(node.partitionOfSlot(7365).leader, 2);
     assert.deepEqual(kinds(), ['began', 'segment', 'segment']);
     for (const { least, at, most } of moments) {
-      const target = await restored(place, at);
+      const target = await restored(backupTarget, at);
       const { sum, count } = await audit(target);
       assert.equal(sum, 0);
       assert.ok(count >= least && count <= most, `${least} <= ${count} <= ${most}`);
@@ -246,7 +246,7 @@ describe('the archive of a running cluster @slow', () => {
 
   it('reads many versions of a key or an element, and values that were written ahead, in bounded pages', async () => {
     const world = await open();
-    const { cluster, call, send, place } = world;
+    const { cluster, call, send, target } = world;
     // With so long a name, pages end between the versions of the key, too.
     const hash = 'h'.repeat(5_000);
     await call('HSET', hash, ...range(200).flatMap((i) => [i, i]));
@@ -269,15 +269,15 @@ describe('the archive of a running cluster @slow', () => {
     }
     await catchUp();
     assert.ok(Math.max(...sizes) < 600_000);
-    await mustGiveBack(place, notes);
-    const part = segmentsIn(place).find((path) => path.endsWith('.part'));
-    place.stored.delete(part);
-    await assert.rejects(entriesAt(place, notes[0].at), new RegExp(`is damaged: ${part.split('/')[1]} is missing`));
+    await mustGiveBack(target, notes);
+    const part = segmentsIn(target).find((path) => path.endsWith('.part'));
+    target.stored.delete(part);
+    await assert.rejects(entriesAt(target, notes[0].at), new RegExp(`is damaged: ${part.split('/')[1]} is missing`));
   });
 
   it('forgets the parts that a key had before a flush, and keeps those of a key that the backup saw expired', async () => {
     const world = await open();
-    const { call, place } = world;
+    const { call, target } = world;
     await call('SET', 'k', 'x'.repeat(70_000));
     const { catchUp } = program(world);
     await catchUp();
@@ -292,18 +292,18 @@ describe('the archive of a running cluster @slow', () => {
     assert.equal(await call('PERSIST', 'h'), 1);
     notes.push(await note(world));
     await catchUp();
-    await mustGiveBack(place, notes);
+    await mustGiveBack(target, notes);
   });
 
   it('goes on without a gap after it was killed at any request or write', async () => {
-    const { world, call, place, notes } = await counted(1);
+    const { world, call, target, notes } = await counted(1);
     for (let steps = 0, isKilled = true; isKilled; steps++) {
       await call('INCR', 'k');
       notes.push(await note(world));
       let left = steps;
       const step = async () => assert.ok(left-- > 0, 'killed');
-      const dying: MemoryPlace = Object.create(place);
-      dying.write = (...args) => step().then(() => place.write(...args));
+      const dying: MemoryTarget = Object.create(target);
+      dying.write = (...args) => step().then(() => target.write(...args));
       isKilled = await program(world, world.source(step), dying)
         .catchUp()
         .then(
@@ -316,14 +316,14 @@ describe('the archive of a running cluster @slow', () => {
       assert.deepEqual(next.kinds(), ['resumed', 'segment']);
     }
     assert.ok(notes.length > 8);
-    await mustGiveBack(place, notes);
+    await mustGiveBack(target, notes);
     assert.equal((await call('KAHUNA.HOLD', 'LIST')).length, 1);
   });
 
   it('keeps its hold and catches up while the place fails for longer than a lease, and ends at its signal', async () => {
-    const { world, cluster, call, place, notes } = await counted(1);
+    const { world, cluster, call, target, notes } = await counted(1);
     const stop = new AbortController();
-    const failing: MemoryPlace = Object.create(place);
+    const failing: MemoryTarget = Object.create(target);
     const { archiver, kinds } = program(world, { ...world.source(), signal: stop.signal }, failing);
     const ended = assert.rejects(archiver.run(), /aborted/);
     await cluster.time.until(() => kinds().length > 2);
@@ -337,19 +337,19 @@ describe('the archive of a running cluster @slow', () => {
     stop.abort();
     await cluster.finished(ended);
     assert.deepEqual([...new Set(kinds())], ['resumed', 'segment', 'failure']);
-    await mustGiveBack(place, notes);
+    await mustGiveBack(target, notes);
   });
 
   it('names a gap when its lease has ended, and restores nothing within it', async () => {
-    const { world, cluster, call, place, notes, add, running } = await counted(1);
+    const { world, cluster, call, target, notes, add, running } = await counted(1);
     await cluster.time.pass(2 * LEASE_MS);
     await call('INCR', 'k');
     const lost = await note(world);
     await running.catchUp();
     await add();
     assert.deepEqual(running.kinds(), ['began', 'segment', 'gap', 'began', 'segment']);
-    await mustGiveBack(place, notes);
-    await assert.rejects(entriesAt(place, lost.at), /is not covered. Covered: \S+ to \S+, \S+ to \S+$/);
+    await mustGiveBack(target, notes);
+    await assert.rejects(entriesAt(target, lost.at), /is not covered. Covered: \S+ to \S+, \S+ to \S+$/);
   });
 
   it('names a gap when the cluster has forgotten flushes despite the hold', async () => {
@@ -361,13 +361,13 @@ describe('the archive of a running cluster @slow', () => {
   });
 
   it('takes neither changes nor backups of another cluster, even if that keeps the past', async () => {
-    const { world, cluster, place, notes, add } = await counted(1);
+    const { world, cluster, target, notes, add } = await counted(1);
     const other = await open({ values: { 'version-retention': 600_000 } });
     await other.call('SET', 'foreign', 1);
     await other.cluster.time.pass(cluster.time.wallMs() - other.cluster.time.wallMs() + 5);
-    await other.cluster.finished(createBackup(other.source(), place, { isIncremental: false, bytesPerSecond: 0 }));
+    await other.cluster.finished(createBackup(other.source(), target, { isIncremental: false, bytesPerSecond: 0 }));
     await add();
-    await mustGiveBack(place, notes);
+    await mustGiveBack(target, notes);
     // The other cluster takes over the address while a segment is read.
     await other.cluster.time.pass(1_000);
     let isReplaced = false;
@@ -382,53 +382,60 @@ describe('the archive of a running cluster @slow', () => {
   });
 
   it('stays whole when two programs write it', async () => {
-    const { world, cluster, call, place, notes } = await counted(1);
+    const { world, cluster, call, target, notes } = await counted(1);
     const programs = [program(world), program(world)];
     while (notes.length < 5) {
       await call('INCR', 'k');
       notes.push(await note(world));
       await cluster.finished(Promise.all(programs.map(({ archiver }) => archiver.catchUp())));
     }
-    assert.equal((await listArchives(place)).length, 1);
-    await mustGiveBack(place, notes);
+    assert.equal((await listArchives(target)).length, 1);
+    await mustGiveBack(target, notes);
   });
 
   it('names a segment that is changed, cut, exchanged or missing, and still gives what does not need it', async () => {
-    const { place, notes, add, backup } = await counted(3);
+    const { target, notes, add, backup } = await counted(3);
     await backup();
     await add();
-    const [, first, path] = segmentsIn(place);
-    const good = place.stored.get(path);
+    const [, first, path] = segmentsIn(target);
+    const good = target.stored.get(path);
     const flipped = (at: number) => Buffer.from(good.map((byte, i) => (i === at ? byte ^ 2 : byte)));
     // Byte 37 is the time in the header of gzip, which only the checksum covers.
-    for (const bad of [flipped(0), flipped(37), good.subarray(0, -1), Buffer.alloc(0), place.stored.get(first), null]) {
-      if (bad === null) place.stored.delete(path);
-      else place.stored.set(path, bad);
+    for (const bad of [
+      flipped(0),
+      flipped(37),
+      good.subarray(0, -1),
+      Buffer.alloc(0),
+      target.stored.get(first),
+      null,
+    ]) {
+      if (bad === null) target.stored.delete(path);
+      else target.stored.set(path, bad);
       const named = new RegExp(`is damaged.*${/\/(\d+)-/.exec(path)[1]}`);
-      await assert.rejects(verifyArchive(place, (await listArchives(place))[0]), named);
-      for (const { at } of [notes[1], notes[2]]) await assert.rejects(entriesAt(place, at), named);
-      await mustGiveBack(place, [notes[0], notes[3]]);
+      await assert.rejects(verifyArchive(target, (await listArchives(target))[0]), named);
+      for (const { at } of [notes[1], notes[2]]) await assert.rejects(entriesAt(target, at), named);
+      await mustGiveBack(target, [notes[0], notes[3]]);
     }
-    assert.equal((await spansOf(place)).length, 2);
+    assert.equal((await spansOf(target)).length, 2);
   });
 
   it('does not fall back to an older moment if the way to the newest is broken', async () => {
-    const { place } = await counted(3);
-    place.stored.delete(segmentsIn(place)[2]);
-    await assert.rejects(planRestore(place, {}), /is not covered. archive-\S+ is damaged/);
+    const { target } = await counted(3);
+    target.stored.delete(segmentsIn(target)[2]);
+    await assert.rejects(planRestore(target, {}), /is not covered. archive-\S+ is damaged/);
   });
 
   it('is pruned only of what later moments do not need', async () => {
-    const { world, cluster, place, notes, add, backup } = await counted(2);
-    const prune = async (at: number) => pruneArchives(place, await completeBackups(place), only(at));
+    const { world, cluster, target, notes, add, backup } = await counted(2);
+    const prune = async (at: number) => pruneArchives(target, await completeBackups(target), only(at));
     await backup();
     await add();
     await add();
     await prune(notes[1].at);
-    await mustGiveBack(place, notes);
+    await mustGiveBack(target, notes);
     assert.equal(await prune(notes[3].at), 2);
-    await mustGiveBack(place, notes.slice(2));
-    await assert.rejects(entriesAt(place, notes[1].at), /is not covered/);
+    await mustGiveBack(target, notes.slice(2));
+    await assert.rejects(entriesAt(target, notes[1].at), /is not covered/);
     await prune((await backup()).timestamp);
     const next = program(world);
     await next.catchUp();
@@ -436,7 +443,7 @@ describe('the archive of a running cluster @slow', () => {
     await cluster.time.pass(2 * LEASE_MS);
     await next.catchUp();
     await prune((await note(world)).at);
-    assert.equal((await listArchives(place)).length, 1);
+    assert.equal((await listArchives(target)).length, 1);
   });
 
   it('is read only by valid requests of users who may read all keys', async () => {

@@ -2,18 +2,18 @@
 import assert from 'node:assert/strict';
 import { listArchives } from '../../src/backup/archives.ts';
 import { deleteBackup, listBackups } from '../../src/backup/catalog.ts';
-import { MemoryPlace } from './memory-place.ts';
+import { MemoryTarget } from './memory-target.ts';
 
 const ID = '20300131T120000.000Z-0123abcd';
 
 describe('a folder without files', () => {
   it('is neither a backup nor an archive', async () => {
-    const place = new MemoryPlace();
-    place.folders = async () => [ID, `archive-${ID}`];
-    await place.write(ID, '00000000.gz', Buffer.from('x'));
-    assert.deepEqual(await listBackups(place), [{ id: ID, state: 'incomplete', manifest: null }]);
-    await deleteBackup(place, ID);
-    assert.deepEqual([await listBackups(place), await listArchives(place)], [[], []]);
-    await assert.rejects(deleteBackup(place, ID), /has no backup/);
+    const target = new MemoryTarget();
+    target.folders = async () => [ID, `archive-${ID}`];
+    await target.write(ID, '00000000.gz', Buffer.from('x'));
+    assert.deepEqual(await listBackups(target), [{ id: ID, state: 'incomplete', manifest: null }]);
+    await deleteBackup(target, ID);
+    assert.deepEqual([await listBackups(target), await listArchives(target)], [[], []]);
+    await assert.rejects(deleteBackup(target, ID), /has no backup/);
   });
 });

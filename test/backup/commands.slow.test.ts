@@ -9,7 +9,7 @@ import { Command } from 'commander';
 import { Redis } from 'ioredis';
 import { mustFindChain } from '../../src/backup/catalog.ts';
 import { planRestore } from '../../src/backup/coverage.ts';
-import { DirectoryPlace } from '../../src/backup/directory-place.ts';
+import { DirectoryTarget } from '../../src/backup/directory-target.ts';
 import { writeManifest } from '../../src/backup/manifest.ts';
 import { restoreMoment } from '../../src/backup/restore.ts';
 import { silentLogger } from '../../src/base/log.ts';
@@ -140,10 +140,10 @@ describe('kahuna-cli backup and restore', () => {
   }
 
   async function copyOfFormat1() {
-    const place = newPath();
-    await cp(FORMAT_1, place, { recursive: true });
-    const [full = '', later = ''] = (await readdir(place)).sort();
-    return { place, full, later };
+    const target = newPath();
+    await cp(FORMAT_1, target, { recursive: true });
+    const [full = '', later = ''] = (await readdir(target)).sort();
+    return { target, full, later };
   }
 
   before(async () => {
@@ -157,9 +157,9 @@ describe('kahuna-cli backup and restore', () => {
   });
 
   it('bring back everything from a full and an incremental backup, with other partitions', async () => {
-    const place = newPath();
+    const target = newPath();
     const first = await contents(source);
-    const full = await cli('backup', 'create', place);
+    const full = await cli('backup', 'create', target);
     for (const line of [
       'DEL set3',
       'HDEL hash2100 7',
@@ -170,20 +170,20 @@ describe('kahuna-cli backup and restore', () => {
       'KAHUNA.SEQ NEXT ids',
     ])
       await say(source, line);
-    const later = await cli('backup', 'create', place, '--incremental');
+    const later = await cli('backup', 'create', target, '--incremental');
     assert.equal(later.base, full.id);
     assert.ok(later.bytes < full.bytes / 10);
     const [one, other] = [newPath(), newPath()];
-    await cli('restore', place, one, '--backup', full.id);
+    await cli('restore', target, one, '--backup', full.id);
     assert.deepEqual(await contents(await serve(one)), first);
-    await cli('restore', place, other, '--partitions', '5');
+    await cli('restore', target, other, '--partitions', '5');
     assert.deepEqual(await contents(await serve(other, 5)), await contents(source));
-    await assert.rejects(cli('restore', place, other), /is not empty/);
+    await assert.rejects(cli('restore', target, other), /is not empty/);
   });
 
   it('bring back moments between two backups from an archive, and write nothing if a segment is damaged', async () => {
-    const place = newPath();
-    const archive = () => cli('backup', 'archive', place, '--once');
+    const target = newPath();
+    const archive = () => cli('backup', 'archive', target, '--once');
     const began = await archive();
     const change = (...lines: string[]) => Promise.all(lines.map((line) => say(source, line)));
     await change(
@@ -202,21 +202,21 @@ describe('kahuna-cli backup and restore', () => {
       [[], await contents(source)],
     ] as const) {
       const directory = newPath();
-      await cli('restore', place, directory, '--partitions', '2', ...flags);
+      await cli('restore', target, directory, '--partitions', '2', ...flags);
       assert.deepEqual(await contents(await serve(directory, 2)), state);
     }
-    const [, listed] = await cli('backup', 'list', place);
+    const [, listed] = await cli('backup', 'list', target);
     assert.deepEqual(listed.covered, [{ from: began.timestamp, to: last.timestamp }]);
-    assert.deepEqual((await cli('backup', 'verify', place)).archives, [began.archive]);
+    assert.deepEqual((await cli('backup', 'verify', target)).archives, [began.archive]);
 
     const directory = newPath();
     const refused = new RegExp(`is not covered. Covered: ${began.time} to ${last.time}`);
-    await assert.rejects(cli('restore', place, directory, '--at', '2020-01-01T00:00:00Z'), refused);
-    const file = (await readdir(join(place, began.archive))).sort().at(-1)!;
-    await writeFile(join(place, began.archive, file), 'x', { flag: 'a' });
+    await assert.rejects(cli('restore', target, directory, '--at', '2020-01-01T00:00:00Z'), refused);
+    const file = (await readdir(join(target, began.archive))).sort().at(-1)!;
+    await writeFile(join(target, began.archive, file), 'x', { flag: 'a' });
     for (const command of [
-      ['backup', 'verify', place],
-      ['restore', place, directory, '--at', last.time],
+      ['backup', 'verify', target],
+      ['restore', target, directory, '--at', last.time],
     ])
       await assert.rejects(cli(...command), new RegExp(`is damaged: ${file} has a wrong checksum`));
     assert.equal(existsSync(directory), false);
@@ -229,14 +229,14 @@ describe('kahuna-cli backup and restore', () => {
     const directory = newPath();
     try {
       process.env = { ...CREDENTIALS, AWS_ENDPOINT_URL: s3.endpoint };
-      const place = 's3://bucket/nightly';
-      const { backup } = await cli('backup', 'archive', place, '--once');
+      const target = 's3://bucket/nightly';
+      const { backup } = await cli('backup', 'archive', target, '--once');
       await say(source, 'KAHUNA.SEQ NEXT ids');
-      await cli('backup', 'archive', place, '--once');
-      await cli('restore', place, directory, '--advance', '1000');
-      const { id, time } = await cli('backup', 'create', place);
-      assert.deepEqual(await cli('backup', 'prune', place, '--before', time), { files: 1 });
-      for (const one of [backup, id]) await cli('backup', 'delete', place, one);
+      await cli('backup', 'archive', target, '--once');
+      await cli('restore', target, directory, '--advance', '1000');
+      const { id, time } = await cli('backup', 'create', target);
+      assert.deepEqual(await cli('backup', 'prune', target, '--before', time), { files: 1 });
+      for (const one of [backup, id]) await cli('backup', 'delete', target, one);
       assert.equal(s3.objects.size, 1);
     } finally {
       process.env = environment;
@@ -285,11 +285,11 @@ describe('kahuna-cli backup and restore', () => {
   });
 
   it('name any file that is changed, cut, longer or missing, and restore nothing', async () => {
-    const { place, full, later } = await copyOfFormat1();
+    const { target, full, later } = await copyOfFormat1();
     const directory = newPath();
     for (const id of [full, later]) {
-      for (const file of await readdir(join(place, id))) {
-        const path = join(place, id, file);
+      for (const file of await readdir(join(target, id))) {
+        const path = join(target, id, file);
         const good = await readFile(path);
         // Only the checksums notice these: a digit of the timestamp, and the time in the header of gzip.
         const at = file.endsWith('.json') ? good.indexOf('timestamp') + 20 : 4;
@@ -297,34 +297,34 @@ describe('kahuna-cli backup and restore', () => {
         for (const bad of [flipped, good.subarray(0, -5), Buffer.concat([good, good]), null]) {
           await (bad === null ? rm(path) : writeFile(path, bad));
           const named = new RegExp(`${id} is (damaged: ${file}|incomplete|missing)`);
-          await assert.rejects(cli('backup', 'verify', place, later), named);
-          await assert.rejects(cli('restore', place, directory, '--backup', later), named);
+          await assert.rejects(cli('backup', 'verify', target, later), named);
+          await assert.rejects(cli('restore', target, directory, '--backup', later), named);
           assert.equal(existsSync(directory), false);
         }
         await writeFile(path, good);
       }
     }
-    assert.equal((await cli('backup', 'verify', place)).id, later);
+    assert.equal((await cli('backup', 'verify', target)).id, later);
   });
 
   it('refuse a later format, and intact files that do not add up to the moment', async () => {
-    const { place, later } = await copyOfFormat1();
-    const opened = new DirectoryPlace(place);
+    const { target, later } = await copyOfFormat1();
+    const opened = new DirectoryTarget(target);
     await writeManifest(opened, { ...(await mustFindChain(opened, later))[0], chunks: [] });
-    await assert.rejects(cli('backup', 'verify', place), /its entries have a wrong checksum/);
-    await writeFile(join(place, later, 'manifest.json'), '{"format":2}');
-    await assert.rejects(cli('backup', 'verify', place), /has format 2/);
+    await assert.rejects(cli('backup', 'verify', target), /its entries have a wrong checksum/);
+    await writeFile(join(target, later, 'manifest.json'), '{"format":2}');
+    await assert.rejects(cli('backup', 'verify', target), /has format 2/);
   });
 
   it('leave a directory on which no node starts if the restore breaks off', async () => {
     const directory = newPath();
-    const place = new (class extends DirectoryPlace {
+    const target = new (class extends DirectoryTarget {
       override read(folder: string, file: string, bytesMax: number) {
         return existsSync(directory) ? Promise.reject(new Error('unplugged')) : super.read(folder, file, bytesMax);
       }
     })(FORMAT_1);
     const options = { directory, nodeId: 'n1', partitions: 1, replicationFactor: 3, advance: 0 };
-    await assert.rejects(restoreMoment(place, await planRestore(place, {}), options), /failed: unplugged/);
+    await assert.rejects(restoreMoment(target, await planRestore(target, {}), options), /failed: unplugged/);
     await assert.rejects(
       presentTopology({ ...defaultValues(), dir: directory }, { platform, log: silentLogger }),
       /restore/,
@@ -332,18 +332,18 @@ describe('kahuna-cli backup and restore', () => {
   });
 
   it('list incomplete backups, and delete no base and nothing that is no backup', async () => {
-    const { place, full, later } = await copyOfFormat1();
-    await writeFile(join(place, 'notes'), '');
-    await assert.rejects(cli('backup', 'delete', place, full), /is the base of/);
-    for (const id of ['notes', '.']) await assert.rejects(cli('backup', 'delete', place, id), /has no backup/);
-    await rm(join(place, later, 'manifest.json'));
+    const { target, full, later } = await copyOfFormat1();
+    await writeFile(join(target, 'notes'), '');
+    await assert.rejects(cli('backup', 'delete', target, full), /is the base of/);
+    for (const id of ['notes', '.']) await assert.rejects(cli('backup', 'delete', target, id), /has no backup/);
+    await rm(join(target, later, 'manifest.json'));
     assert.deepEqual(
-      (await cli('backup', 'list', place)).map(({ state }) => state),
+      (await cli('backup', 'list', target)).map(({ state }) => state),
       ['complete', 'incomplete'],
     );
-    for (const id of [later, full]) await cli('backup', 'delete', place, id);
-    assert.deepEqual(await readdir(place), ['notes']);
-    await assert.rejects(cli('restore', place, newPath()), /no complete backup/);
+    for (const id of [later, full]) await cli('backup', 'delete', target, id);
+    assert.deepEqual(await readdir(target), ['notes']);
+    await assert.rejects(cli('restore', target, newPath()), /no complete backup/);
   });
 
   it('refuse bad options', async () => {

@@ -11,13 +11,13 @@ import { bank, open, range, THREE } from './virtual-cluster.ts';
 const create = (bytesPerSecond: number) =>
   ({ action: 'create', location: 'memory', isIncremental: false, bytesPerSecond }) as const;
 
-function jobsOf({ cluster: { time }, node, place }: Awaited<ReturnType<typeof open>>): BackupJobs {
+function jobsOf({ cluster: { time }, node, target }: Awaited<ReturnType<typeof open>>): BackupJobs {
   const runner: BackupRunner = (task, ask) => {
     let stop = (): void => undefined;
     const result = new Promise((resolve, reject) => {
       stop = () => reject(new Error('stopped'));
       const call = async (...argv: readonly string[]) => withBuffers(await ask(argv));
-      runTask(task, place, { clock: time, timers: time, call }).then(resolve, reject);
+      runTask(task, target, { clock: time, timers: time, call }).then(resolve, reject);
     });
     return { result, stop };
   };
@@ -28,7 +28,7 @@ function jobsOf({ cluster: { time }, node, place }: Awaited<ReturnType<typeof op
 describe('a backup that a node makes', () => {
   it('shows one moment although the node is cut off for a while, and the backup outlasts its lease @slow', async () => {
     const world = await open(THREE);
-    const { cluster, call, place } = world;
+    const { cluster, call, target: backupTarget } = world;
     for (const key of ['a', 'b', 'c']) await call('SET', key, 'x'.repeat(100_000));
     const { state, close, audit } = await bank(cluster);
     const jobs = jobsOf(world);
@@ -49,7 +49,7 @@ describe('a backup that a node makes', () => {
     await cluster.time.pass(220_000);
     await cluster.finished(creating);
     const target = await open();
-    const entries = readBackup(place, await mustFindChain(place, undefined));
+    const entries = readBackup(backupTarget, await mustFindChain(backupTarget, undefined));
     await target.cluster.finished(loadEntries(target.node.backups, entries));
     const { sum, count } = await audit(target);
     assert.equal(sum, 0);

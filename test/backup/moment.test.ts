@@ -3,30 +3,32 @@ import assert from 'node:assert/strict';
 import { CHAIN_LENGTH_MAX, listBackups, mustFindChain, readBackup } from '../../src/backup/catalog.ts';
 import { loadEntries } from '../../src/backup/load.ts';
 import { comparePagesAroundLateDecisions } from './late-decisions.ts';
-import type { MemoryPlace } from './memory-place.ts';
+import type { MemoryTarget } from './memory-target.ts';
 import { bank, open, range, THREE } from './virtual-cluster.ts';
 
-async function restored(place: MemoryPlace, id: string, wallAheadMs = 0) {
+async function restored(backupTarget: MemoryTarget, id: string, wallAheadMs = 0) {
   const target = await open({ values: { partitions: 2 } }, wallAheadMs);
-  await target.cluster.finished(loadEntries(target.node.backups, readBackup(place, await mustFindChain(place, id))));
+  await target.cluster.finished(
+    loadEntries(target.node.backups, readBackup(backupTarget, await mustFindChain(backupTarget, id))),
+  );
   assert.deepEqual(target.cluster.failures, []);
   return target;
 }
 
 describe('a backup of a running cluster', () => {
   it('is complete if the store has its files but does not list them yet, and fails if they are gone', async () => {
-    const { call, backup, place } = await open({});
+    const { call, backup, target } = await open({});
     await call('SET', 'k', 'v');
-    place.files = async () => [];
+    target.files = async () => [];
     const { id } = await backup({});
-    assert.ok(place.stored.has(`${id}/manifest.json`));
-    place.write = async () => undefined;
+    assert.ok(target.stored.has(`${id}/manifest.json`));
+    target.write = async () => undefined;
     await call('SET', 'k', 'w');
     await assert.rejects(backup({}), /was deleted while it was written/);
   });
 
   it('shows one moment despite transfers, a split and the loss of a leader in the middle of a collection @slow', async () => {
-    const { cluster, node, call, send, sleep, backup, place } = await open(THREE);
+    const { cluster, node, call, send, sleep, backup, target: backupTarget } = await open(THREE);
     // The key lies in slot 7365: in the second partition, and behind the split.
     const fields = range(150).flatMap((i) => [`f${i}`, String(i).padEnd(10_000, 'x')]);
     await call('HSET', 'c', ...fields);
@@ -54,7 +56,7 @@ describe('a backup of a running cluster', () => {
     await close();
     assert.notEqual(node.partitionOfSlot(7365).leader, 2);
     assert.ok(state.acknowledged > atFirstPage + 10);
-    const target = await restored(place, id);
+    const target = await restored(backupTarget, id);
     const { sum, count } = await audit(target);
     assert.equal(sum, 0);
     assert.ok(count >= before && count <= atFirstPage + 4, `${before} <= ${count} <= ${atFirstPage} + 4`);
@@ -68,7 +70,7 @@ describe('a backup of a running cluster', () => {
   });
 
   it('has the databases, users and scripts of its moment, whatever is swapped and flushed around it', async () => {
-    const { call, send, backup, place } = await open({ values: { partitions: 3 } });
+    const { call, send, backup, target: backupTarget } = await open({ values: { partitions: 3 } });
     await call('SET', 'flushed', 1);
     await call('FLUSHDB');
     await call('SET', 'k', 'kept');
@@ -81,7 +83,7 @@ describe('a backup of a running cluster', () => {
         await send(...line.split(' '));
     });
     assert.equal(keyCount, 1);
-    const target = await restored(place, id);
+    const target = await restored(backupTarget, id);
     await target.cluster.time.pass(1_000);
     await target.call('SELECT', 5);
     assert.equal(await target.call('GET', 'k'), 'kept');
@@ -90,7 +92,7 @@ describe('a backup of a running cluster', () => {
   });
 
   it('lets keys, fields and leases end at their time on the wall clock', async () => {
-    const { cluster, call, backup, place } = await open();
+    const { cluster, call, backup, target: backupTarget } = await open();
     const hourMs = 3_600_000;
     // The partition's own time does not follow.
     cluster.time.stepWall(5 * hourMs);
@@ -109,7 +111,7 @@ describe('a backup of a running cluster', () => {
     }
     await call('KAHUNA.LOCK', 'ACQUIRE', 'over', 'a', 'PX', hourMs);
     await call('KAHUNA.LOCK', 'ACQUIRE', 'held', 'a', 'PX', 3 * hourMs);
-    const target = await restored(place, (await backup()).id, 7 * hourMs);
+    const target = await restored(backupTarget, (await backup()).id, 7 * hourMs);
     assert.equal(await target.call('DBSIZE'), 4);
     for (const key of ['small', 'large']) {
       assert.deepEqual(await target.call('HKEYS', key), ['kept']);
@@ -135,7 +137,7 @@ describe('a backup of a running cluster', () => {
   });
 
   it('fails if its hold is lost', async () => {
-    const { call, send, sleep, backup, place } = await open();
+    const { call, send, sleep, backup, target } = await open();
     await call('SET', 'k', 1);
     const failing = backup({}, async () => {
       await send('KAHUNA.HOLD', 'RELEASE', (await send('KAHUNA.HOLD', 'LIST'))[0][1]);
@@ -144,20 +146,20 @@ describe('a backup of a running cluster', () => {
       await sleep(10_000);
     });
     await assert.rejects(failing, /HISTORYGONE/);
-    assert.deepEqual(await listBackups(place), []);
+    assert.deepEqual(await listBackups(target), []);
   });
 
   it('can be of a past moment that the cluster keeps', async () => {
-    const { cluster, call, backup, place } = await open({ values: { 'version-retention': 600_000 } });
+    const { cluster, call, backup, target } = await open({ values: { 'version-retention': 600_000 } });
     await cluster.time.pass(1_000);
     const at = await call('KAHUNA.SET', 'k', 'good');
     await call('SET', 'k', 'bad');
-    assert.equal(await (await restored(place, (await backup({ at })).id)).call('GET', 'k'), 'good');
+    assert.equal(await (await restored(target, (await backup({ at })).id)).call('GET', 'k'), 'good');
     await assert.rejects(backup({ at: 5 }), /HISTORYGONE/);
   });
 
   it('is a full one when the chain of incremental ones is at its limit', async () => {
-    const { cluster, call, backup, place } = await open();
+    const { cluster, call, backup, target: backupTarget } = await open();
     const made = [];
     for (const i of range(CHAIN_LENGTH_MAX + 1)) {
       await call('SET', `k${i % 5}`, i);
@@ -169,7 +171,7 @@ describe('a backup of a running cluster', () => {
       made.map(({ base }) => base),
       [null, ...made.slice(0, -2).map(({ id }) => id), null],
     );
-    const target = await restored(place, made.at(-2)!.id);
+    const target = await restored(backupTarget, made.at(-2)!.id);
     assert.deepEqual(await target.call('MGET', 'k0', 'k1', 'k2', 'k3', 'k4'), ['30', '31', null, null, null]);
   });
 

@@ -91,34 +91,34 @@ describe('backups that a node stores', () => {
     else assert.deepEqual(lines, scenarios.flatMap(linesOf));
   });
 
-  for (const place of ['new', 'far']) {
-    it(`are full or incremental, and kahuna-cli restores them (${place})`, async () => {
+  for (const target of ['new', 'far']) {
+    it(`are full or incremental, and kahuna-cli restores them (${target})`, async () => {
       await admin.set('changed', 'before');
-      const full = fields(await backup(`CREATE ${place}`));
-      await admin.set('changed', place);
-      const later = fields(await backup(`CREATE ${place} incremental RATE 0`));
+      const full = fields(await backup(`CREATE ${target}`));
+      await admin.set('changed', target);
+      const later = fields(await backup(`CREATE ${target} incremental RATE 0`));
       assert.deepEqual([full.base, full.keys, later.base], [null, 3, full.id]);
-      assert.equal(fields(await backup(`VERIFY ${place}`)).id, later.id);
+      assert.equal(fields(await backup(`VERIFY ${target}`)).id, later.id);
       assert.deepEqual(await admin.call('KAHUNA.HOLD', 'LIST'), []);
 
-      const dataFolder = join(root, `restored-${place}`);
+      const dataFolder = join(root, `restored-${target}`);
       const cli = join(kahunaServer(), '../kahuna-cli.js');
-      const location = place === 'far' ? 's3://bucket/far' : join(root, place);
+      const location = target === 'far' ? 's3://bucket/far' : join(root, target);
       const env = { ...CREDENTIALS, AWS_ENDPOINT_URL: s3.endpoint };
       await promisify(execFile)(process.execPath, [cli, 'restore', location, dataFolder], { env });
       const restored = await startKahuna({ nodes: 1, ofNode: () => ({ dataFolder }) });
       try {
         const client = connect({}, restored);
-        assert.deepEqual([await client.get('changed'), await client.strlen('a')], [place, 20_000]);
+        assert.deepEqual([await client.get('changed'), await client.strlen('a')], [target, 20_000]);
         await assert.rejects(backup('CREATE new', client), /start it with the setting backup-place/);
       } finally {
         await restored.stop();
       }
 
-      for (const { id } of [later, full]) await backup(`DELETE ${place} ${id}`);
-      assert.deepEqual(await backup(`LIST ${place}`), []);
+      for (const { id } of [later, full]) await backup(`DELETE ${target} ${id}`);
+      assert.deepEqual(await backup(`LIST ${target}`), []);
       assert.match(await admin.info('persistence'), /backup_last_status:ok\r\nbackup_last_success_time:[1-9]/);
-      assert.match(await metrics(), new RegExp(`backup_last_success_seconds\\{place="${place}"\\} [1-9]`));
+      assert.match(await metrics(), new RegExp(`backup_last_success_seconds\\{place="${target}"\\} [1-9]`));
     });
   }
 
@@ -219,13 +219,13 @@ describe('backups that a node stores', () => {
   });
 
   it('keep a node from starting if a place is wrong', () => {
-    for (const [place, reason] of [
+    for (const [target, reason] of [
       [['far', 's3://bucket'], /backup-place far: an S3 place needs AWS_ENDPOINT_URL/],
       [['far', 's3://id:hidden@bucket'], /far must be a directory, or s3:/],
       [['a', 'x', 'a', 'y'], /a is named twice/],
       [['/backups'], /pairs of: name/],
     ] as const) {
-      const args = [kahunaServer(), '--dir', join(root, 'unused'), '--port', '0', '--backup-place', ...place];
+      const args = [kahunaServer(), '--dir', join(root, 'unused'), '--port', '0', '--backup-place', ...target];
       const { status: code, stderr } = spawnSync(process.execPath, args, {
         env: {},
         encoding: 'utf8',

@@ -4,7 +4,7 @@ import type { Source } from '../../src/backup/source.ts';
 import { ReplyDecoder } from '../../src/resp/decode.ts';
 import { ErrorReply } from '../../src/resp/reply.ts';
 import { CLIENT_PORT, SmallCluster, type SmallClusterOptions } from '../node/small-cluster.ts';
-import { MemoryPlace } from './memory-place.ts';
+import { MemoryTarget } from './memory-target.ts';
 
 export const THREE = { members: ['n1', 'n2', 'n3'], latencyMs: 1, values: { partitions: 3 } };
 export const range = (count: number) => Array.from({ length: count }, (_, i) => i);
@@ -39,7 +39,7 @@ export async function open(options: SmallClusterOptions = {}, wallAheadMs = 0) {
   await cluster.ready(...nodes);
   const send = await connect(cluster);
   const own = await connect(cluster);
-  const place = new MemoryPlace();
+  const target = new MemoryTarget();
   /** `before` runs before each request, and may fail it. */
   const source = (before = async (_argv: readonly string[]) => {}): Source => ({
     clock: time,
@@ -52,12 +52,12 @@ export async function open(options: SmallClusterOptions = {}, wallAheadMs = 0) {
   const start = (flags = {}, beforePage = async (_index: number) => {}) => {
     let index = 0;
     const paged = source(async (argv) => (argv[1] === 'PAGE' ? beforePage(index++) : undefined));
-    return createBackup(paged, place, { isIncremental: false, bytesPerSecond: 0, ...flags });
+    return createBackup(paged, target, { isIncremental: false, bytesPerSecond: 0, ...flags });
   };
   return {
     cluster,
     node: nodes[0]!.cluster,
-    place,
+    target,
     send,
     source,
     start,

@@ -82,10 +82,10 @@ describe('parked requests', () => {
         ['a', 'b'],
       ],
     );
-    assert.equal(parked.placeCount, 4);
+    assert.equal(parked.entryCount, 4);
     parked.unpark(a);
     assert.deepEqual([told(parked.jobsOf(1, 'k')), told(parked.jobsOf(1, 'l'))], [['b'], ['b']]);
-    assert.equal(parked.placeCount, 2);
+    assert.equal(parked.entryCount, 2);
   });
 
   it('keep their place in a queue when they wait for further keys as well', () => {
@@ -99,10 +99,10 @@ describe('parked requests', () => {
     parked.park(b, [l, k], 10);
     parked.park(a, [l, k], 10);
     assert.deepEqual(
-      [told(parked.jobsOf(1, 'k')), told(parked.jobsOf(1, 'l')), parked.placeCount],
+      [told(parked.jobsOf(1, 'k')), told(parked.jobsOf(1, 'l')), parked.entryCount],
       [['a', 'b'], ['b', 'a'], 4],
     );
-    assert.deepEqual([parked.unpark(a), parked.placeCount, told(parked.jobsOf(1, 'l'))], [true, 2, ['b']]);
+    assert.deepEqual([parked.unpark(a), parked.entryCount, told(parked.jobsOf(1, 'l'))], [true, 2, ['b']]);
   });
 
   it('are told by the type of value that they wait for', () => {

@@ -262,10 +262,10 @@ const cases: readonly Case[] = [
   }),
   codec({
     name: 'copying',
-    golden: { id: ID, isConfirmed: true, term: 0x61, check: { ...KEY, version: 0x62 }, place: 0x63 },
+    golden: { id: ID, isConfirmed: true, term: 0x61, check: { ...KEY, version: 0x62 }, position: 0x63 },
     hex: `${ID_HEX}016100000000000000${KEY_HEX}62000000000000006300000000000000`,
     any: fc.record(
-      { id, isConfirmed: fc.boolean(), term: u64, check: fc.record({ ...name, version: u64 }, plain), place: u64 },
+      { id, isConfirmed: fc.boolean(), term: u64, check: fc.record({ ...name, version: u64 }, plain), position: u64 },
       plain,
     ),
     encode: encodeCopy,
@@ -289,13 +289,13 @@ const cases: readonly Case[] = [
   }),
   codec({
     name: 'draft',
-    golden: { id: ID, name: KEY, place: 0x81, elements: pack('set', '', [['m', '']]), isLast: true },
+    golden: { id: ID, name: KEY, position: 0x81, elements: pack('set', '', [['m', '']]), isLast: true },
     hex: `${ID_HEX}${KEY_HEX}8100000000000000030703000001026d0000`,
     any: fc.record(
       {
         id,
         name: fc.record(name, plain),
-        place: u64,
+        position: u64,
         elements: fc.option(latin1.map((member) => pack('set', '', [[member, '']]))),
         isLast: fc.boolean(),
       },

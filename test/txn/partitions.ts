@@ -400,12 +400,12 @@ function lineOf(name: string, payload: Buffer): string {
       return `${short} ${asked === '' ? `(elements) ${checks.map(bare).join(' ')}` : asked}${besides}`;
     }
     case 'COPY': {
-      const { check, place } = decodeCopy(payload);
-      return `${short} ${bare(check)} from ${place}`;
+      const { check, position } = decodeCopy(payload);
+      return `${short} ${bare(check)} from ${position}`;
     }
     case 'DRAFT': {
-      const { name: key, place, elements } = decodeDraft(payload);
-      return elements === null ? `${short}?` : `${short} ${bare(key)} from ${place}`;
+      const { name: key, position, elements } = decodeDraft(payload);
+      return elements === null ? `${short}?` : `${short} ${bare(key)} from ${position}`;
     }
     case 'PREPARE':
       return intentLine(short, decodeIntent(payload));

@@ -149,7 +149,7 @@ describe('the table of elements', () => {
         // Two replicas, one of which once held more elements.
         const table = tables[random.u32() % 2] ?? tables[0];
         const page = table.page(next, 1 + (random.u32() % 20));
-        for (const at of page.places) met.set(table.nameAt(at), (met.get(table.nameAt(at)) ?? 0) + 1);
+        for (const at of page.indexes) met.set(table.nameAt(at), (met.get(table.nameAt(at)) ?? 0) + 1);
         assert.ok(page.next > next);
         ({ next } = page);
         const count = random.u32() % 300;

@@ -22,16 +22,16 @@ export function addBackupCommands(program: Command, session: () => Session): Com
     .command('backup')
     .description('make, list, verify and delete backups, and archive the changes between them');
 
-  const create = withPlace(backup.command('create'))
+  const create = withTarget(backup.command('create'))
     .description('store one moment of the whole cluster')
     .option('--incremental', 'store only what differs from the newest backup in the place')
     .addOption(rateOption())
     .option('--at <time>', 'a moment that the cluster still keeps: a timestamp, or as 2030-01-31T12:00:00Z', readSpan);
-  create.action(async (place: string, flags: CreateFlags) => {
-    await (await actions()).create(invocation(create, place), session(), flags);
+  create.action(async (target: string, flags: CreateFlags) => {
+    await (await actions()).create(invocation(create, target), session(), flags);
   });
 
-  const archive = withPlace(backup.command('archive'))
+  const archive = withTarget(backup.command('archive'))
     .description('keep storing all changes, so that any moment can be restored; begins with a backup')
     .addOption(durationOption('--interval <duration>', 'pause between two segments', { min: 100, default: 10_000 }))
     .addOption(
@@ -42,39 +42,39 @@ export function addBackupCommands(program: Command, session: () => Session): Com
     )
     .addOption(rateOption())
     .option('--once', 'store the changes up to now, and end');
-  archive.action(async (place: string, flags: ArchiveFlags) => {
-    await (await actions()).archive(invocation(archive, place), session(), flags);
+  archive.action(async (target: string, flags: ArchiveFlags) => {
+    await (await actions()).archive(invocation(archive, target), session(), flags);
   });
 
-  const list = withPlace(backup.command('list')).description(
+  const list = withTarget(backup.command('list')).description(
     'show the backups in a place, and the moments that it covers',
   );
-  list.action(async (place: string) => {
-    await (await actions()).list(invocation(list, place));
+  list.action(async (target: string) => {
+    await (await actions()).list(invocation(list, target));
   });
 
-  const verify = withPlace(backup.command('verify'))
+  const verify = withTarget(backup.command('verify'))
     .description('read a backup and its bases, and check all checksums')
     .argument('[id]', 'default: the newest complete backup, and the whole archive');
-  verify.action(async (place: string, id: string | undefined) => {
-    await (await actions()).verify(invocation(verify, place), id);
+  verify.action(async (target: string, id: string | undefined) => {
+    await (await actions()).verify(invocation(verify, target), id);
   });
 
-  const remove = withPlace(backup.command('delete'))
+  const remove = withTarget(backup.command('delete'))
     .description('delete a backup that is not the base of another')
     .argument('<id>', 'as "backup list" shows it');
-  remove.action(async (place: string, id: string) => {
-    await (await actions()).remove(invocation(remove, place), id);
+  remove.action(async (target: string, id: string) => {
+    await (await actions()).remove(invocation(remove, target), id);
   });
 
-  const prune = withPlace(backup.command('prune'))
+  const prune = withTarget(backup.command('prune'))
     .description('delete old segments of the archive')
     .requiredOption('--before <time>', 'the moments from this one on stay covered', readSpan);
-  prune.action(async (place: string, { before }: { readonly before: Span }) => {
-    await (await actions()).prune(invocation(prune, place), before);
+  prune.action(async (target: string, { before }: { readonly before: Span }) => {
+    await (await actions()).prune(invocation(prune, target), before);
   });
 
-  const restore = withPlace(program.command('restore'))
+  const restore = withTarget(program.command('restore'))
     .description('make the data directory of the first node of a new cluster from a backup and the archive')
     .argument('<directory>', 'absent or empty')
     .option('--at <time>', 'a timestamp, or as 2030-01-31T12:00:00Z; default: the newest moment in the place', readSpan)
@@ -85,8 +85,8 @@ export function addBackupCommands(program: Command, session: () => Session): Com
     reader(ADVANCE),
     0,
   );
-  restore.action(async (place: string, directory: string, flags: RestoreFlags) => {
-    await (await actions()).restore(invocation(restore, place), directory, flags);
+  restore.action(async (target: string, directory: string, flags: RestoreFlags) => {
+    await (await actions()).restore(invocation(restore, target), directory, flags);
   });
   return backup;
 }
@@ -100,7 +100,7 @@ export function addNewNodeOptions(command: Command): Command {
     .option('--replication-factor <count>', 'replicas of each partition', reader(factor.kind), factor.default);
 }
 
-function withPlace(command: Command): Command {
+function withTarget(command: Command): Command {
   return command
     .argument('<place>', 'a directory, or s3://BUCKET/PREFIX')
     .option('--s3-endpoint <url>', 'default: AWS_ENDPOINT_URL')
@@ -123,10 +123,10 @@ function durationOption(flags: string, help: string, ms: { readonly min: number;
   return new Option(flags, help).argParser(read).default(ms.default, showDuration(ms.default));
 }
 
-function invocation(command: Command, place: string): Invocation {
+function invocation(command: Command, target: string): Invocation {
   const options = command.optsWithGlobals<Invocation['options'] & { readonly json?: boolean }>();
   return {
-    place,
+    target,
     options,
     print: (text, facts) =>
       command.configureOutput().writeOut?.(`${options.json === true ? JSON.stringify(facts) : text}\n`),

@@ -12,21 +12,21 @@ export function addNodeBackupCommands(backup: Command, context: ToolContext): vo
   addTool(group, 'create <place>', 'store one moment of the whole cluster')
     .option('--incremental', 'store only what differs from the newest backup in the place')
     .option('--rate <size>', 'bytes to read in a second; 0 = no limit (default: backup-rate)')
-    .action(async (place: string, { incremental, rate }: { incremental?: true; rate?: string }) => {
+    .action(async (target: string, { incremental, rate }: { incremental?: true; rate?: string }) => {
       const options = given({ INCREMENTAL: incremental, RATE: rate });
-      context.showFields(await context.call(BACKUP, 'CREATE', place, ...options));
+      context.showFields(await context.call(BACKUP, 'CREATE', target, ...options));
     });
-  addTool(group, 'list <place>', 'show the backups and archives in a place').action(async (place: string) => {
-    context.showRows(rowsOf(await context.call(BACKUP, 'LIST', place)), ['id', 'state', 'base', 'keys', 'bytes']);
+  addTool(group, 'list <place>', 'show the backups and archives in a place').action(async (target: string) => {
+    context.showRows(rowsOf(await context.call(BACKUP, 'LIST', target)), ['id', 'state', 'base', 'keys', 'bytes']);
   });
   addTool(group, 'verify <place> [id]', 'check all checksums of a backup; default: the newest one').action(
-    async (place: string, id: string | undefined) => {
-      context.showFields(await context.call(BACKUP, 'VERIFY', place, ...(id === undefined ? [] : [id])));
+    async (target: string, id: string | undefined) => {
+      context.showFields(await context.call(BACKUP, 'VERIFY', target, ...(id === undefined ? [] : [id])));
     },
   );
   addTool(group, 'delete <place> <id>', 'delete a backup that is not the base of another').action(
-    async (place: string, id: string) => {
-      context.showFields(await context.call(BACKUP, 'DELETE', place, id));
+    async (target: string, id: string) => {
+      context.showFields(await context.call(BACKUP, 'DELETE', target, id));
     },
   );
   addTool(group, 'status', 'show the command that runs, and the last one').action(async () => {

@@ -9,7 +9,7 @@ import type { GroupId, Timestamp } from '../../base/ids.ts';
 import type { TimerHandle } from '../../base/platform.ts';
 import { databaseSwapped, fail, futureMoment, tryAgain } from '../../resp/errors.ts';
 import type { ChangeFeed, FeedPage, FeedRequest, KeyChange, KeyChanges } from '../api.ts';
-import { ChangeLog, type ChangeLogHost, placeAfter } from './change-log.ts';
+import { ChangeLog, type ChangeLogHost, positionAfter } from './change-log.ts';
 import { type ChangeValuesHost, valuesOf } from './change-values.ts';
 import { type Found, PastSearch, type PastSearchHost } from './past-search.ts';
 
@@ -176,7 +176,7 @@ function concerns({ database, filter }: FeedRequest, change: KeyChange): boolean
 }
 
 function past({ upTo, changes }: Found, { countMax }: FeedRequest, after: Timestamp): FeedPage {
-  return pageOf(changes.slice(placeAfter(changes, after)), upTo, countMax);
+  return pageOf(changes.slice(positionAfter(changes, after)), upTo, countMax);
 }
 
 function live(log: ChangeLog, request: FeedRequest, after: Timestamp): FeedPage {

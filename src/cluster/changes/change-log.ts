@@ -81,7 +81,7 @@ export class ChangeLog implements ChangeListener {
 
   /** The changes after a timestamp that is not below `floor`, in order, up to `closed`. */
   *after(timestamp: Timestamp): Generator<KeyChange, void, undefined> {
-    const start = placeAfter(this.#ordered, timestamp, this.#dropped);
+    const start = positionAfter(this.#ordered, timestamp, this.#dropped);
     for (let i = start; i < this.#ordered.length; i++) yield this.#ordered[i] as KeyChange;
   }
 
@@ -245,7 +245,7 @@ export class ChangeLog implements ChangeListener {
 }
 
 /** Where the changes after the timestamp begin among ordered ones, of which those before `from` do not matter. */
-export function placeAfter(ordered: readonly (KeyChange | null)[], timestamp: Timestamp, from = 0): number {
+export function positionAfter(ordered: readonly (KeyChange | null)[], timestamp: Timestamp, from = 0): number {
   let [low, high] = [from, ordered.length];
   while (low < high) {
     const middle = (low + high) >>> 1;

@@ -61,7 +61,7 @@ import { SnapshotInstaller } from '../snapshots/snapshot-installer.ts';
 import { SnapshotSender } from '../snapshots/snapshot-sender.ts';
 import { type ListedMerge, type LiveTopology, partitionOfSlot, type Topology } from '../topology.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
-import { isFrozen } from './places.ts';
+import { isFrozen } from './local-placements.ts';
 import { electionTicksOf, idleHeartbeatTicksOf } from './raft-ticks.ts';
 import { RebalancingComponents } from './rebalancing-components.ts';
 

@@ -31,7 +31,7 @@ import { MergeIn } from './merge-in.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
 import type { NodeComponents } from './node-components.ts';
 import { hasTakenPart, openGroup } from './open-replica.ts';
-import { isFrozen, overlap, type Place, placesHere } from './places.ts';
+import { isFrozen, overlap, type LocalPlacement, localPlacements } from './local-placements.ts';
 import { electionTicksOf } from './raft-ticks.ts';
 import { ReplicaRemoval } from './replica-removal.ts';
 import { replicaSettings } from './replica-settings.ts';
@@ -61,7 +61,7 @@ export class NodeReplicas implements ReplicaHost {
   /** Groups that have begun, or begun again, and are not open yet. */
   readonly #begun = new Map<GroupId, Beginning>();
   /** Number of the groups that have a replica here. */
-  #placeCount = 1;
+  #placementCount = 1;
   readonly #removal: ReplicaRemoval;
   /** Groups that are opened when the present list is known; see `#mayHaveSpread`. */
   readonly #postponed = new Set<GroupId>();
@@ -111,17 +111,21 @@ export class NodeReplicas implements ReplicaHost {
     await timeLag.load();
     await this.#removal.resume();
     await this.mergeIn.resume();
-    const places = this.#places;
-    this.#placeCount = places.length;
-    const areMany = places.length > FEW_REPLICAS_MAX;
-    const unstaged = new Set(areMany ? await snapshotInstaller.withoutFiles(places.map(({ id }) => id)) : []);
-    for (const place of places) {
-      if (this.#mayHaveSpread(place)) this.#postponed.add(place.id);
-      if (this.#postponed.has(place.id) || this.#isOccupied(place)) continue;
-      const installed = unstaged.has(place.id) ? undefined : await snapshotInstaller.resume(place.id, place.slots);
+    const placements = this.#placements;
+    this.#placementCount = placements.length;
+    const areMany = placements.length > FEW_REPLICAS_MAX;
+    const unstaged = new Set(areMany ? await snapshotInstaller.withoutFiles(placements.map(({ id }) => id)) : []);
+    for (const placement of placements) {
+      if (this.#mayHaveSpread(placement)) this.#postponed.add(placement.id);
+      if (this.#postponed.has(placement.id) || this.#isOccupied(placement)) continue;
+      const installed = unstaged.has(placement.id)
+        ? undefined
+        : await snapshotInstaller.resume(placement.id, placement.slots);
       // The installation has replaced the damaged data.
-      if (installed !== undefined) quarantine.end(place.id);
-      engine.add(this.#open(place, { installed, firstTimeout: areMany ? this.#firstTimeoutOf(place) : undefined }));
+      if (installed !== undefined) quarantine.end(placement.id);
+      engine.add(
+        this.#open(placement, { installed, firstTimeout: areMany ? this.#firstTimeoutOf(placement) : undefined }),
+      );
     }
     this.#mayReleaseLog();
   }
@@ -130,7 +134,7 @@ export class NodeReplicas implements ReplicaHost {
    * Among many groups that begin together and draw their time-outs, some split their votes several times in a row, and the
    * node is not ready before the last one has a leader. So the preferred leader stands first. That also saves the transfer to it.
    */
-  #firstTimeoutOf({ id }: Place): FirstTimeout {
+  #firstTimeoutOf({ id }: LocalPlacement): FirstTimeout {
     return this.#options.topology.replicasOf(id)[0] === this.node ? 'early' : 'late';
   }
 
@@ -139,17 +143,17 @@ export class NodeReplicas implements ReplicaHost {
     if (this.#isClosed) return;
     const { engine, members, memberText } = this.#components;
     const begun = this.#begun;
-    for (const place of this.#places) {
-      if (engine.replicas.has(place.id) || this.#isOccupied(place)) continue;
-      if (!begun.has(place.id) && !members.isStored) continue;
-      if (this.#postponed.has(place.id) && !memberText.isCurrent) continue;
-      const isFirst = this.#postponed.delete(place.id) && !place.hasOthers;
-      const beginning = begun.get(place.id);
-      const replica = this.#open(place, { begun: beginning?.log, isLate: !isFirst });
+    for (const placement of this.#placements) {
+      if (engine.replicas.has(placement.id) || this.#isOccupied(placement)) continue;
+      if (!begun.has(placement.id) && !members.isStored) continue;
+      if (this.#postponed.has(placement.id) && !memberText.isCurrent) continue;
+      const isFirst = this.#postponed.delete(placement.id) && !placement.hasOthers;
+      const beginning = begun.get(placement.id);
+      const replica = this.#open(placement, { begun: beginning?.log, isLate: !isFirst });
       replica.time.continueFrom(beginning?.timesBefore ?? []);
       replica.window.carried(beginning?.generations);
       if (isFirst) replica.core.campaign();
-      begun.delete(place.id);
+      begun.delete(placement.id);
       engine.add(replica);
       // Its log is applied again, as those of the others were at the start.
       if (!this.data.isSameBoot) engine.rebuilt(replica);
@@ -180,7 +184,7 @@ export class NodeReplicas implements ReplicaHost {
    * By the settings this node is the group's only voter, and would serve at once. But it may have lost its disk after others
    * have got replicas.
    */
-  #mayHaveSpread({ id, hasOthers }: Place): boolean {
+  #mayHaveSpread({ id, hasOthers }: LocalPlacement): boolean {
     const { isFirst, nodes } = this.#options.topology;
     return isFirst && nodes.length > 1 && !hasOthers && !this.raftLog.recovered.has(id);
   }
@@ -190,19 +194,19 @@ export class NodeReplicas implements ReplicaHost {
   }
 
   abandonWithin(slots: SlotSpan): readonly GroupId[] {
-    const within = this.#places.filter((place) => overlap(place.slots, slots)).map(({ id }) => id);
+    const within = this.#placements.filter((placement) => overlap(placement.slots, slots)).map(({ id }) => id);
     return within.filter((id) => this.#begun.delete(id) || this.raftLog.recovered.has(id));
   }
 
-  get #places(): readonly Place[] {
+  get #placements(): readonly LocalPlacement[] {
     const { node, data, raftLog } = this;
     const logs = new Map(raftLog.recovered);
     for (const [group, { log }] of this.#begun) logs.set(group, log);
-    return placesHere({ node, data, logs, topology: this.#options.topology });
+    return localPlacements({ node, data, logs, topology: this.#options.topology });
   }
 
   /** Another replica here still has slots of this group: it has not applied the entry that splits them off. */
-  #isOccupied({ id, slots }: Place): boolean {
+  #isOccupied({ id, slots }: LocalPlacement): boolean {
     if ([this.#removal.slots, this.mergeIn.slots].some((taken) => taken !== null && overlap(slots, taken))) return true;
     for (const { group, slots: other } of this.#components.engine.replicas.values())
       if (group !== id && overlap(slots, other)) return true;
@@ -219,7 +223,7 @@ export class NodeReplicas implements ReplicaHost {
 
   /** `isLate`: at the start, it was not to be here, or another partition had its slots. */
   #open(
-    { id: group, slots: placed, hasOthers }: Place,
+    { id: group, slots: placed, hasOthers }: LocalPlacement,
     {
       installed,
       begun,
@@ -270,7 +274,7 @@ export class NodeReplicas implements ReplicaHost {
         scanner: new Scanner(data, slots, isMetadata ? METADATA_SLOT : SLOT_COUNT - 1),
         slotOf,
         ...replicaSettings(this.#options),
-        logFileBytes: LOG_FILES_PER_MEMORY * this.#options.logMemoryBytes * this.#placeCount,
+        logFileBytes: LOG_FILES_PER_MEMORY * this.#options.logMemoryBytes * this.#placementCount,
         applied: stored.applied,
         earlier: stored.earlier,
         damage: stored.damage,

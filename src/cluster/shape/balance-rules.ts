@@ -58,7 +58,7 @@ export function nextRepair(situation: Situation): BalanceStep | null {
     const from = wanted.find(isLost);
     // Without a majority the group cannot change its members. One that moves may have its majority among the old replicas.
     if (from === undefined || (!isMoving(list, partition) && wanted.filter(isUp).length * 2 <= wanted.length)) continue;
-    const to = bestPlace(situation, { partition, from });
+    const to = bestPlacement(situation, { partition, from });
     if (to !== undefined)
       return {
         kind: 'move',
@@ -102,7 +102,9 @@ function spreadZones(situation: Situation): BalanceStep | null {
     // The preferred leader comes last.
     for (const from of wanted.filter((id) => neighboursOf(list, id, wanted) > 0).reverse()) {
       const isBetter = (to: NodeId): boolean => crowding(list, { partition, from, to }) < 0;
-      const to = freeNodes(situation, partition).some(isBetter) ? bestPlace(situation, { partition, from }) : undefined;
+      const to = freeNodes(situation, partition).some(isBetter)
+        ? bestPlacement(situation, { partition, from })
+        : undefined;
       if (to !== undefined)
         return {
           kind: 'move',
@@ -242,7 +244,7 @@ function bestMove(situation: Situation, burden: Burden, { targetsOf, isAllowed }
 }
 
 /** The node for a replica that must leave its own: in the emptiest zone, then with the least data. */
-function bestPlace(situation: Situation, leaving: Omit<Move, 'to'>): NodeId | undefined {
+function bestPlacement(situation: Situation, leaving: Omit<Move, 'to'>): NodeId | undefined {
   const free = freeNodes(situation, leaving.partition);
   if (free.length < 2) return free[0];
   const data = dataOf(situation);

@@ -13,7 +13,7 @@ import type { StringValue } from '../../values/value.ts';
 import { isCollection } from '../../values/codec.ts';
 import { AnswerSize } from '../answer-size.ts';
 import { defineCommand } from '../define.ts';
-import { type Elements, findElements, type KeyPlace, readPlace } from '../elements.ts';
+import { type Elements, findElements, type KeyRef, readKeyRef } from '../elements.ts';
 import { key } from '../grammar.ts';
 import { hashEncoding } from '../hashes/hash.ts';
 import { LISTPACK_BYTES_MAX } from '../lists/packed-size.ts';
@@ -46,14 +46,14 @@ const dump = defineCommand({
   flags: ['readonly'],
   args: [key()],
   run: (view, args): Reply => {
-    const place = readPlace(args);
-    const object = view.find(place.namespace, place.key);
-    return object === undefined ? null : takeSteps(view, dumpSteps(view, place, object));
+    const keyRef = readKeyRef(args);
+    const object = view.find(keyRef.namespace, keyRef.key);
+    return object === undefined ? null : takeSteps(view, dumpSteps(view, keyRef, object));
   },
 });
 
-function* dumpSteps(view: View, place: KeyPlace, { value }: KeyObject): InSteps<Reply> {
-  const writer = yield* isString(value) ? writeString(value) : writeCollection(view, place, value);
+function* dumpSteps(view: View, keyRef: KeyRef, { value }: KeyObject): InSteps<Reply> {
+  const writer = yield* isString(value) ? writeString(value) : writeCollection(view, keyRef, value);
   return yield* writer.finish();
 }
 
@@ -72,13 +72,13 @@ function* writeString(value: StringValue): Writing {
   return writer;
 }
 
-function writeCollection(view: View, place: KeyPlace, value: KeyObject['value']): Writing {
+function writeCollection(view: View, keyRef: KeyRef, value: KeyObject['value']): Writing {
   const type = isCollection(value) ? value.type : fail(WRONG_TYPE);
   // The key is looked up for the second time here, which must not count.
   view.countsLookups = false;
-  const elements = findElements(view, place, type) ?? fail(WRONG_TYPE);
+  const elements = findElements(view, keyRef, type) ?? fail(WRONG_TYPE);
   const size = new AnswerSize(view);
-  const wallAheadMs = view.wallAheadOf(place.namespace, place.key);
+  const wallAheadMs = view.wallAheadOf(keyRef.namespace, keyRef.key);
   if (type === 'stream') return dumpStream(elements, size, wallAheadMs);
   return WRITERS[type](elements, size, wallAheadMs);
 }

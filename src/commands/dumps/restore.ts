@@ -21,7 +21,7 @@ import { type DumpedValue, checkFooter, readDump } from '../../values/rdb/reader
 import { stringFromBytes } from '../../values/string.ts';
 import type { Args } from '../args.ts';
 import { defineCommand } from '../define.ts';
-import { type KeyPlace, openElements, readPlace } from '../elements.ts';
+import { type KeyRef, openElements, readKeyRef } from '../elements.ts';
 import { absoluteMs, fromWall } from '../expiry-time.ts';
 import { after, integer, key, optional, text, token } from '../grammar.ts';
 import { endOfField } from '../hashes/field-arguments.ts';
@@ -63,13 +63,13 @@ const restore = defineCommand({
     optional(after('FREQ', integer('frequency'))),
   ],
   run: (view, args): Reply => {
-    const place = readPlace(args);
+    const keyRef = readKeyRef(args);
     const ttl = args.bytes();
     const dump = args.bytes();
     const options = readOptions(args);
-    if (!options.replaces && view.find(place.namespace, place.key) !== undefined) fail(BUSY_KEY);
-    const expiresAtMs = readExpiry(view, place, { argument: ttl, isAbsolute: options.isAbsolute });
-    return takeSteps(view, restoreSteps(view, place, { dump, expiresAtMs, idleSeconds: options.idleSeconds }));
+    if (!options.replaces && view.find(keyRef.namespace, keyRef.key) !== undefined) fail(BUSY_KEY);
+    const expiresAtMs = readExpiry(view, keyRef, { argument: ttl, isAbsolute: options.isAbsolute });
+    return takeSteps(view, restoreSteps(view, keyRef, { dump, expiresAtMs, idleSeconds: options.idleSeconds }));
   },
 });
 
@@ -96,13 +96,13 @@ function readOptions(args: Args): RestoreOptions {
 /** 0 = never. The key's partition has its own time. */
 function readExpiry(
   view: View,
-  place: KeyPlace,
+  keyRef: KeyRef,
   { argument, isAbsolute }: { readonly argument: Buffer; readonly isAbsolute: boolean },
 ): number {
   const ttl = parseInt64(argument) ?? fail(NOT_AN_INTEGER);
   if (ttl < 0) fail(INVALID_TTL);
   if (ttl === 0) return 0;
-  if (isAbsolute) return fromWall(view, clampToSafe(ttl), place);
+  if (isAbsolute) return fromWall(view, clampToSafe(ttl), keyRef);
   return absoluteMs(ttl, { inSeconds: false, fromMs: view.nowMs }) ?? Number.MAX_SAFE_INTEGER;
 }
 
@@ -112,15 +112,15 @@ interface Restored {
   readonly idleSeconds: number | null;
 }
 
-function* restoreSteps(view: View, place: KeyPlace, { dump, expiresAtMs, idleSeconds }: Restored): InSteps<Reply> {
+function* restoreSteps(view: View, keyRef: KeyRef, { dump, expiresAtMs, idleSeconds }: Restored): InSteps<Reply> {
   if (!(yield* checkFooter(dump))) fail(BAD_DUMP);
-  const { namespace, key: name } = place;
+  const { namespace, key: name } = keyRef;
   try {
     const dumped = yield* readDump(dump);
     if (dumped.type === 'string') view.put(namespace, name, stringFromBytes(dumped.bytes), expiresAtMs);
     else {
       view.remove(namespace, name);
-      yield* fill(view, place, dumped);
+      yield* fill(view, keyRef, dumped);
       const object = expiresAtMs === 0 ? undefined : view.peek(namespace, name);
       if (object !== undefined) view.put(namespace, name, object.value, expiresAtMs);
     }
@@ -137,33 +137,33 @@ function* restoreSteps(view: View, place: KeyPlace, { dump, expiresAtMs, idleSec
 type DumpedCollection = Exclude<DumpedValue, { readonly type: 'string' }>;
 type Filling = InSteps<void>;
 
-function fill(view: View, place: KeyPlace, dumped: DumpedCollection): Filling {
+function fill(view: View, keyRef: KeyRef, dumped: DumpedCollection): Filling {
   switch (dumped.type) {
     case 'hash': {
-      const hash = openElements(view, place, 'hash');
+      const hash = openElements(view, keyRef, 'hash');
       return addEach(dumped.fields, ([field, value, expiresAtMs = 0]) => {
         if (expiresAtMs === 0) return setField(hash, field, value);
-        const endsAtMs = endOfField(view, place, { ms: expiresAtMs, isRelative: false });
+        const endsAtMs = endOfField(view, keyRef, { ms: expiresAtMs, isRelative: false });
         return endsAtMs === null || setExpiringField(hash, field, { value, endsAtMs });
       });
     }
     case 'set': {
-      const set = openElements(view, place, 'set');
+      const set = openElements(view, keyRef, 'set');
       return addEach(dumped.members, (member) => addMember(set, member));
     }
     case 'zset': {
-      const zset = openElements(view, place, 'zset');
+      const zset = openElements(view, keyRef, 'zset');
       return addEach(dumped.members, ([member, score]) => setScore(zset, member, score));
     }
     case 'list': {
-      const list = openList(view, place);
+      const list = openList(view, keyRef);
       return addEach(dumped.elements, (element) => {
         list.push('RIGHT', element);
         return true;
       });
     }
     case 'stream':
-      return restoreStream(view, place, dumped.stream);
+      return restoreStream(view, keyRef, dumped.stream);
   }
 }
 

@@ -7,7 +7,7 @@ import { DumpWriter } from '../../values/rdb/writer.ts';
 import { packEntry, unpackEntry } from '../../values/streams/entry.ts';
 import { ID_MAX, ID_MIN } from '../../values/streams/stream-id.ts';
 import type { AnswerSize } from '../answer-size.ts';
-import type { Elements, KeyPlace } from '../elements.ts';
+import type { Elements, KeyRef } from '../elements.ts';
 import { Group, groupsOf, pendingAt } from '../streams/group.ts';
 import { idOf, openStream, Stream } from '../streams/stream.ts';
 import type { View } from '../view.ts';
@@ -49,8 +49,8 @@ function dumpedGroup(group: Group, aheadMs: number): DumpedGroup {
   return { name, lastId, entriesRead, pending, consumers };
 }
 
-export function* restoreStream(view: View, place: KeyPlace, dumped: DumpedStream): InSteps<void> {
-  const stream = openStream(view, place);
+export function* restoreStream(view: View, keyRef: KeyRef, dumped: DumpedStream): InSteps<void> {
+  const stream = openStream(view, keyRef);
   let count = 0;
   for (const { id, texts } of dumped.entries) {
     if (id <= stream.lastId) throw malformed('an entry has the id 0-0');
@@ -61,7 +61,7 @@ export function* restoreStream(view: View, place: KeyPlace, dumped: DumpedStream
   stream.maxDeletedId = dumped.maxDeletedId;
   stream.entriesAdded = dumped.entriesAdded;
   stream.save();
-  const aheadMs = view.wallAheadOf(place.namespace, place.key);
+  const aheadMs = view.wallAheadOf(keyRef.namespace, keyRef.key);
   for (const { name, lastId, entriesRead, pending, consumers } of dumped.groups) {
     const group = new Group(stream, name, { lastId, entriesRead });
     group.save();

@@ -5,7 +5,7 @@ import { cellAt, geohashOf } from '../../values/geo/cell.ts';
 import { distanceBetween } from '../../values/geo/distance.ts';
 import type { Args } from '../args.ts';
 import { defineCommand } from '../define.ts';
-import { type Elements, readElement, readPlace } from '../elements.ts';
+import { type Elements, readElement, readKeyRef } from '../elements.ts';
 import { block, double, key, many, oneOf, optional, text, token } from '../grammar.ts';
 import { UPDATES } from '../key-uses.ts';
 import { findSortedSet, openSortedSet, readScores, scoreIn, setScore } from '../sorted-sets/sorted-set.ts';
@@ -28,10 +28,10 @@ const geoadd = defineCommand({
     many(block('data', double('longitude'), double('latitude'), text('member'))),
   ],
   run: (view, args): Reply => {
-    const place = readPlace(args);
+    const keyRef = readKeyRef(args);
     const { isNx, isXx, tellsChanged } = readAddOptions(args);
     const cells = readScores(args, () => cellAt(readPosition(args)));
-    const zset = openSortedSet(view, place);
+    const zset = openSortedSet(view, keyRef);
     let added = 0;
     let changed = 0;
     const take = (): void => {
@@ -77,10 +77,10 @@ const geodist = defineCommand({
   args: [key(), text('member1'), text('member2'), optional(UNIT)],
   run: (view, args): Reply => {
     if (args.remaining > 4) fail(SYNTAX_ERROR);
-    const place = readPlace(args);
+    const keyRef = readKeyRef(args);
     const names = [readElement(args), readElement(args)] as const;
     const unit = args.remaining > 0 ? readUnit(args) : 1;
-    const zset = findSortedSet(view, place);
+    const zset = findSortedSet(view, keyRef);
     const from = positionIn(zset, names[0]);
     const to = positionIn(zset, names[1]);
     return from === undefined || to === undefined ? null : distanceReply(distanceBetween(from, to) / unit);
@@ -118,7 +118,7 @@ const geopos = defineCommand({
 });
 
 function tellEach(view: View, args: Args, tell: (zset: Elements | undefined, name: string) => Reply): Reply {
-  const zset = findSortedSet(view, readPlace(args));
+  const zset = findSortedSet(view, readKeyRef(args));
   const replies: Reply[] = [];
   return takeArguments(
     view,

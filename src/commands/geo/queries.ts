@@ -21,8 +21,8 @@ import type { Position } from '../../values/geo/cell.ts';
 import { parseInt64Text } from '../../values/integer.ts';
 import { parseScore } from '../../values/score.ts';
 import type { Args } from '../args.ts';
-import { type Elements, readElement, readPlace } from '../elements.ts';
-import type { ChangedPlace } from '../sorted-sets/sorted-set.ts';
+import { type Elements, readElement, readKeyRef } from '../elements.ts';
+import type { ChangedKeyRef } from '../sorted-sets/sorted-set.ts';
 import { positionIn, readPosition, readUnit } from './position.ts';
 
 /** GEORADIUS and its kin name centre and radius first, GEOSEARCH and its kin behind words. */
@@ -48,7 +48,7 @@ export interface Query {
   readonly withCell: boolean;
   readonly withPosition: boolean;
   /** Null: the members are told. */
-  readonly target: ChangedPlace | null;
+  readonly target: ChangedKeyRef | null;
   /** Distances become the scores of what is stored. */
   readonly storesDistances: boolean;
 }
@@ -67,7 +67,7 @@ export function readQuery(
   args: Args,
   zset: Elements | undefined,
   { form, mayStore }: QuerySyntax,
-  target: ChangedPlace | null = null,
+  target: ChangedKeyRef | null = null,
 ): Query {
   const draft: Draft = {
     ...{ area: null, unit: 1, count: Number.POSITIVE_INFINITY, isAny: false, order: 'none' },
@@ -127,7 +127,7 @@ function readTarget(args: Args, draft: Draft): boolean {
   if (args.maybeToken('STORE')) draft.storesDistances = false;
   else if (args.maybeToken('STOREDIST')) draft.storesDistances = true;
   else return false;
-  draft.target = { ...readPlace(args), event: 'georadiusstore' };
+  draft.target = { ...readKeyRef(args), event: 'georadiusstore' };
   return true;
 }
 

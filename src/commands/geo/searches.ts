@@ -5,7 +5,7 @@ import { type Area, distanceInside, scoresAround } from '../../values/geo/area.t
 import { type Position, positionOf } from '../../values/geo/cell.ts';
 import type { CountedTree } from '../../values/collections/counted-tree.ts';
 import { type ArgSpec, type DataCommand, defineCommand } from '../define.ts';
-import { type KeyPlace, readPlace } from '../elements.ts';
+import { type KeyRef, readKeyRef } from '../elements.ts';
 import { after, block, double, integer, key, oneOf, optional, text, token } from '../grammar.ts';
 import { READS, REPLACES } from '../key-uses.ts';
 import { findSortedSet, type Member, membersInOrder, storeMembers } from '../sorted-sets/sorted-set.ts';
@@ -29,13 +29,13 @@ function* membersInside(tree: CountedTree, area: Area, countMax: number): InStep
   const found: Found[] = [];
   for (const { from, to } of scoresAround(area)) {
     const end = tree.countWhile((score) => score < to);
-    for (let place = tree.countWhile((score) => score < from); place < end; place++) {
+    for (let rank = tree.countWhile((score) => score < from); rank < end; rank++) {
       if (found.length === countMax) return found;
-      if (place % MEMBERS_PER_STEP === 0) yield;
-      const score = tree.numberAt(place);
+      if (rank % MEMBERS_PER_STEP === 0) yield;
+      const score = tree.numberAt(rank);
       const position = positionOf(score);
       const distance = distanceInside(area, position);
-      if (distance !== undefined) found.push({ name: tree.textAt(place), score, position, distance });
+      if (distance !== undefined) found.push({ name: tree.textAt(rank), score, position, distance });
     }
   }
   return found;
@@ -48,7 +48,7 @@ function* firstInOrder(found: readonly Found[], order: Query['order'], count: nu
   return yield* sortedInSteps(found, (a, b) => sign * (a.distance - b.distance), count);
 }
 
-function* searchSteps(view: View, source: KeyPlace, query: Query): InSteps<Reply> {
+function* searchSteps(view: View, source: KeyRef, query: Query): InSteps<Reply> {
   const { area, unit, count, isAny, order, target, storesDistances } = query;
   // It was looked up before, with the arguments.
   view.countsLookups = false;
@@ -108,7 +108,7 @@ const geosearch = defineCommand({
   flags: ['readonly'],
   args: [key(), CENTER, SHAPE, ORDER, COUNT, ...DETAILS],
   run: (view, args): Reply => {
-    const source = readPlace(args);
+    const source = readKeyRef(args);
     const query = readQuery(args, findSortedSet(view, source), { form: 'search', mayStore: false });
     return takeSteps(view, searchSteps(view, source, query));
   },
@@ -124,8 +124,8 @@ const geosearchstore = defineCommand({
   keyUses: [REPLACES, READS],
   args: [key('destination'), key('source'), CENTER, SHAPE, ORDER, COUNT, optional(token('STOREDIST'))],
   run: (view, args): Reply => {
-    const target = { ...readPlace(args), event: 'geosearchstore' } as const;
-    const source = readPlace(args);
+    const target = { ...readKeyRef(args), event: 'geosearchstore' } as const;
+    const source = readKeyRef(args);
     const query = readQuery(args, findSortedSet(view, source), { form: 'search', mayStore: true }, target);
     return takeSteps(view, searchSteps(view, source, query));
   },
@@ -154,7 +154,7 @@ function defineRadius(spec: {
       keyUses: [READS, REPLACES],
     }),
     run: (view, args): Reply => {
-      const source = readPlace(args);
+      const source = readKeyRef(args);
       const query = readQuery(args, findSortedSet(view, source), { form: spec.form, mayStore });
       return takeSteps(view, searchSteps(view, source, query));
     },

@@ -11,7 +11,7 @@ import type { Reply } from '../../resp/reply.ts';
 import { addLongDoubles, formatLongDouble, parseLongDouble, ZERO } from '../../values/float.ts';
 import { addInt64, parseInt64Text } from '../../values/integer.ts';
 import { defineCommand } from '../define.ts';
-import { openElements, readElement, readPlace } from '../elements.ts';
+import { openElements, readElement, readKeyRef } from '../elements.ts';
 import { double, integer, key, text } from '../grammar.ts';
 import { setExpiringField } from './hash.ts';
 
@@ -24,10 +24,10 @@ const hincrby = defineCommand({
   flags: ['write', 'denyoom', 'fast'],
   args: [key(), text('field'), integer('increment')],
   run: (view, args): Reply => {
-    const place = readPlace(args);
+    const keyRef = readKeyRef(args);
     const field = readElement(args);
     const by = args.integer();
-    const hash = openElements(view, place, 'hash');
+    const hash = openElements(view, keyRef, 'hash');
     const value = hash.get(field);
     const old = value === undefined ? 0 : (parseInt64Text(value) ?? fail(HASH_NOT_AN_INTEGER));
     const sum = addInt64(old, by) ?? fail(INCREMENT_OVERFLOW);
@@ -46,11 +46,11 @@ const hincrbyfloat = defineCommand({
   flags: ['write', 'denyoom', 'fast'],
   args: [key(), text('field'), double('increment')],
   run: (view, args): Reply => {
-    const place = readPlace(args);
+    const keyRef = readKeyRef(args);
     const field = readElement(args);
     const by = args.longDouble();
     if (typeof by === 'string') fail(NAN_OR_INFINITY);
-    const hash = openElements(view, place, 'hash');
+    const hash = openElements(view, keyRef, 'hash');
     const value = hash.get(field);
     const old = value === undefined ? ZERO : (parseLongDouble(value) ?? fail(HASH_NOT_A_FLOAT));
     const digits = formatLongDouble(addLongDoubles(old, by) ?? fail(INCREMENT_NAN));

@@ -15,7 +15,7 @@ import type { Reply } from '../../resp/reply.ts';
 import { AnswerSize } from '../answer-size.ts';
 import type { Args } from '../args.ts';
 import { defineCommand } from '../define.ts';
-import { type Elements, openElements, readElement, readPlace } from '../elements.ts';
+import { type Elements, openElements, readElement, readKeyRef } from '../elements.ts';
 import type { ExpiryUnit } from '../expiry-time.ts';
 import { block, expiration, key, oneOf, optional, text, token } from '../grammar.ts';
 import { TAKES, UPDATES } from '../key-uses.ts';
@@ -47,7 +47,7 @@ const hgetdel = defineCommand({
   countsLookups: true,
   args: [key(), fieldsGrammar()],
   run: (view, args): Reply => {
-    const hash = openElements(view, readPlace(args), 'hash');
+    const hash = openElements(view, readKeyRef(args), 'hash');
     let isChanged = false;
     const drop = (field: string): void => {
       hash.drop(field);
@@ -101,10 +101,10 @@ const hgetex = defineCommand({
   countsLookups: true,
   args: [key(), expiration(token('PERSIST')), fieldsGrammar()],
   run: (view, args): Reply => {
-    const place = readPlace(args);
-    const hash = openElements(view, place, 'hash');
+    const keyRef = readKeyRef(args);
+    const hash = openElements(view, keyRef, 'hash');
     const { time, isKept, fields } = readOptions(view, args, 'HGETEX');
-    const endsAtMs = time === null || hash.heldCount === 0 ? 0 : endOfField(view, place, time);
+    const endsAtMs = time === null || hash.heldCount === 0 ? 0 : endOfField(view, keyRef, time);
     let isChanged = false;
     const change = (field: string, value: string): void => {
       if (endsAtMs === null) hash.drop(field);
@@ -133,11 +133,11 @@ const hsetex = defineCommand({
     fieldsGrammar(block('data', text('field'), text('value'))),
   ],
   run: (view, args): Reply => {
-    const place = readPlace(args);
+    const keyRef = readKeyRef(args);
     const { presence, time, isKept, fields } = readOptions(view, args, 'HSETEX');
-    const hash = openElements(view, place, 'hash');
+    const hash = openElements(view, keyRef, 'hash');
     if (presence !== null && !isPresence(args, hash, fields, presence)) return 0;
-    const endsAtMs = time === null ? 0 : endOfField(view, place, time);
+    const endsAtMs = time === null ? 0 : endOfField(view, keyRef, time);
     const take = (): void => {
       const field = readElement(args);
       const value = readElement(args);
@@ -145,7 +145,7 @@ const hsetex = defineCommand({
       else setExpiringField(hash, field, { value, endsAtMs: isKept ? (hash.endOf(field) ?? 0) : endsAtMs });
     };
     return takeFields(view, args, fields, take, () => {
-      view.notify('hset', place.namespace, place.key);
+      view.notify('hset', keyRef.namespace, keyRef.key);
       if (time !== null) hash.notify(endsAtMs === null ? 'hdel' : 'hexpire');
       return 1;
     });

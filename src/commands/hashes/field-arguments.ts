@@ -12,7 +12,7 @@ import type { ErrorReply } from '../../resp/reply.ts';
 import { parseInt64 } from '../../values/integer.ts';
 import type { Args } from '../args.ts';
 import type { ArgSpec } from '../define.ts';
-import type { KeyPlace } from '../elements.ts';
+import type { KeyRef } from '../elements.ts';
 import { fromWall } from '../expiry-time.ts';
 import { after, block, integer, many, text } from '../grammar.ts';
 import { takeEach } from '../steps.ts';
@@ -80,8 +80,8 @@ export function readFieldTime(
 }
 
 /** The time of the key's partition at which the field expires; null if that is over. */
-export function endOfField(view: View, place: KeyPlace, { ms, isRelative }: FieldTime): number | null {
+export function endOfField(view: View, keyRef: KeyRef, { ms, isRelative }: FieldTime): number | null {
   if (isRelative) return ms === 0 ? null : view.nowMs + ms;
-  const endsAtMs = fromWall(view, ms, place);
-  return endsAtMs <= view.nowOf(place.namespace, place.key) ? null : endsAtMs;
+  const endsAtMs = fromWall(view, ms, keyRef);
+  return endsAtMs <= view.nowOf(keyRef.namespace, keyRef.key) ? null : endsAtMs;
 }

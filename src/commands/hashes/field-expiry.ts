@@ -12,7 +12,7 @@ import {
 import type { Reply } from '../../resp/reply.ts';
 import type { Args } from '../args.ts';
 import { type DataCommand, defineCommand } from '../define.ts';
-import { type Elements, openElements, readElement, readPlace } from '../elements.ts';
+import { type Elements, openElements, readElement, readKeyRef } from '../elements.ts';
 import { toWall } from '../expiry-time.ts';
 import { conditionGrammar, Conditions, passes } from '../expiry.ts';
 import { integer, key, unixTime } from '../grammar.ts';
@@ -66,11 +66,11 @@ function defineExpire(form: ExpireForm): DataCommand {
 }
 
 function expireFields(view: View, args: Args, form: ExpireForm): Reply {
-  const place = readPlace(args);
-  const hash = openElements(view, place, 'hash');
+  const keyRef = readKeyRef(args);
+  const hash = openElements(view, keyRef, 'hash');
   const time = readFieldTime(view, args.bytes(), { ...form, command: form.name });
   const { conditions, fields } = readExpireOptions(args);
-  const endsAtMs = hash.heldCount === 0 ? null : endOfField(view, place, time);
+  const endsAtMs = hash.heldCount === 0 ? null : endOfField(view, keyRef, time);
   const reply: number[] = [];
   const take = (): void => {
     reply.push(expireField(hash, readElement(args), { conditions, endsAtMs }));
@@ -155,8 +155,8 @@ function defineTtl(form: ExpireForm): DataCommand {
     flags: ['readonly', 'fast'],
     args: [key(), fieldsGrammar()],
     run: (view, args): Reply => {
-      const place = readPlace(args);
-      const hash = openElements(view, place, 'hash');
+      const keyRef = readKeyRef(args);
+      const hash = openElements(view, keyRef, 'hash');
       const fields = readFields(args);
       const reply: number[] = [];
       const take = (): void => {
@@ -165,8 +165,8 @@ function defineTtl(form: ExpireForm): DataCommand {
         else if (endsAtMs === 0) reply.push(NO_EXPIRY);
         else {
           const ms = form.isRelative
-            ? Math.max(0, endsAtMs - view.nowOf(place.namespace, place.key))
-            : toWall(view, endsAtMs, place);
+            ? Math.max(0, endsAtMs - view.nowOf(keyRef.namespace, keyRef.key))
+            : toWall(view, endsAtMs, keyRef);
           reply.push(form.inSeconds ? Math.ceil(ms / 1000) : ms);
         }
       };
@@ -212,7 +212,7 @@ const hpersist = defineCommand({
   keyUses: [UPDATES],
   args: [key(), fieldsGrammar()],
   run: (view, args): Reply => {
-    const hash = openElements(view, readPlace(args), 'hash');
+    const hash = openElements(view, readKeyRef(args), 'hash');
     const fields = readFields(args);
     const reply: number[] = [];
     const take = (): void => {

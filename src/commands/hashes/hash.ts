@@ -3,7 +3,7 @@
  * it never goes back (t_hash.c, Redis 7.2; fields that expire are those of 8.8).
  */
 import type { Args } from '../args.ts';
-import { type Elements, findElements, openElements, readPlace } from '../elements.ts';
+import { type Elements, findElements, openElements, readKeyRef } from '../elements.ts';
 import type { View } from '../view.ts';
 
 const HASH_TABLE = '\u0001';
@@ -12,12 +12,12 @@ const LISTPACK_WITH_ENDS = '\u0002';
 
 /** The hash at the key that is the next argument; undefined if it is absent. */
 export function findHash(view: View, args: Args): Elements | undefined {
-  return findElements(view, readPlace(args), 'hash');
+  return findElements(view, readKeyRef(args), 'hash');
 }
 
 /** The same to be changed; empty if it is absent. */
 export function openHash(view: View, args: Args): Elements {
-  return openElements(view, readPlace(args), 'hash');
+  return openElements(view, readKeyRef(args), 'hash');
 }
 
 /** True if the field is new. `expected`: so many come together, which Redis takes for all different. */

@@ -2,7 +2,7 @@
 import type { Reply } from '../../resp/reply.ts';
 import { waitForElements } from '../blocking.ts';
 import { type DataCommand, defineCommand } from '../define.ts';
-import { type KeyPlace, readPlace } from '../elements.ts';
+import { type KeyRef, readKeyRef } from '../elements.ts';
 import { after, double, integer, key, many, optional } from '../grammar.ts';
 import { EXTENDS, TAKES } from '../key-uses.ts';
 import type { View } from '../view.ts';
@@ -25,12 +25,12 @@ function definePop(name: string, summary: string, from: Side): DataCommand {
     waitMsOf: blockedMsOf(-1),
     aboutOne: 'one key',
     run: (view, args): Reply => {
-      const keys: KeyPlace[] = [];
-      while (args.remaining > 1) keys.push(readPlace(args));
+      const keys: KeyRef[] = [];
+      while (args.remaining > 1) keys.push(readKeyRef(args));
       const timeoutMs = readTimeoutMs(args.bytes());
-      for (const place of keys) {
-        const list = findList(view, place);
-        if (list !== undefined) return [place.key, popOne(list, from)];
+      for (const keyRef of keys) {
+        const list = findList(view, keyRef);
+        if (list !== undefined) return [keyRef.key, popOne(list, from)];
       }
       return waitForElements(view, { keys, type: 'list', timeoutMs });
     },
@@ -72,7 +72,7 @@ const brpoplpush = defineCommand({
   args: [key('source'), key('destination'), double('timeout')],
   waitMsOf: blockedMsOf(-1),
   run: (view, args): Reply => {
-    const move: Move = { from: readPlace(args), to: readPlace(args), fromSide: 'RIGHT', toSide: 'LEFT' };
+    const move: Move = { from: readKeyRef(args), to: readKeyRef(args), fromSide: 'RIGHT', toSide: 'LEFT' };
     return moveOrWait(view, move, readTimeoutMs(args.bytes()));
   },
 });
@@ -92,7 +92,7 @@ const blmpop = defineCommand({
     const timeout = args.bytes();
     const pop = readListPop(args);
     const timeoutMs = readTimeoutMs(timeout);
-    return popFromFirst(view, pop) ?? waitForElements(view, { keys: pop.places, type: 'list', timeoutMs });
+    return popFromFirst(view, pop) ?? waitForElements(view, { keys: pop.keyRefs, type: 'list', timeoutMs });
   },
 });
 

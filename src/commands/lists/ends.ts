@@ -3,7 +3,7 @@ import { fail, MUST_BE_POSITIVE, wrongArity } from '../../resp/errors.ts';
 import { NULL_ARRAY, type Reply } from '../../resp/reply.ts';
 import { clampToSafe, parseInt64 } from '../../values/integer.ts';
 import { type DataCommand, defineCommand, NEEDS_NO_CLOCK } from '../define.ts';
-import { type KeyPlace, readElement, readPlace } from '../elements.ts';
+import { type KeyRef, readElement, readKeyRef } from '../elements.ts';
 import { integer, key, many, optional, text } from '../grammar.ts';
 import { EXTENDS, INSPECTS, TAKES } from '../key-uses.ts';
 import { takeArguments, takeEach } from '../steps.ts';
@@ -30,7 +30,7 @@ function definePush(spec: {
     keyUses: [EXTENDS],
     args: [key(), many(text('element'))],
     run: (view, args): Reply => {
-      const list = openList(view, readPlace(args));
+      const list = openList(view, readKeyRef(args));
       if (spec.needsList && list.count === 0) return 0;
       const { remaining } = args;
       let bytes = 0;
@@ -93,16 +93,16 @@ function definePop(name: string, summary: string, side: Side): DataCommand {
     keyUses: [TAKES],
     args: [key(), optional(integer('count'))],
     run: (view, args): Reply => {
-      const place = readPlace(args);
+      const keyRef = readKeyRef(args);
       if (args.remaining === 0) {
-        const found = findList(view, place);
+        const found = findList(view, keyRef);
         return found === undefined ? null : popOne(found, side);
       }
       if (args.remaining > 1) fail(wrongArity(name));
       const count = clampToSafe(parseInt64(args.bytes()) ?? fail(MUST_BE_POSITIVE));
       if (count < 0) fail(MUST_BE_POSITIVE);
-      const list = findList(view, place);
-      return list === undefined ? NULL_ARRAY : popMany(view, { place, list, side, count });
+      const list = findList(view, keyRef);
+      return list === undefined ? NULL_ARRAY : popMany(view, { keyRef, list, side, count });
     },
   });
 }
@@ -117,12 +117,12 @@ export function popOne(list: List, side: Side): string {
 export function popMany(
   view: View,
   {
-    place,
+    keyRef,
     list,
     side,
     count: wanted,
   }: {
-    readonly place: KeyPlace;
+    readonly keyRef: KeyRef;
     readonly list: List;
     readonly side: Side;
     readonly count: number;
@@ -141,9 +141,9 @@ export function popMany(
       if (count > 0) list.notify(POPS[side]);
       return end(reply.end());
     }
-    view.remove(place.namespace, place.key);
-    view.notify(POPS[side], place.namespace, place.key);
-    view.notify('del', place.namespace, place.key);
+    view.remove(keyRef.namespace, keyRef.key);
+    view.notify(POPS[side], keyRef.namespace, keyRef.key);
+    view.notify('del', keyRef.namespace, keyRef.key);
     return end(reply.end());
   });
 }
@@ -160,7 +160,7 @@ const llen = defineCommand({
   flags: ['readonly', 'fast'],
   keyUses: [INSPECTS],
   args: [key()],
-  run: (view, args): Reply => findList(view, readPlace(args))?.count ?? 0,
+  run: (view, args): Reply => findList(view, readKeyRef(args))?.count ?? 0,
 });
 
 export const endCommands = [lpush, rpush, lpushx, rpushx, lpop, rpop, llen];

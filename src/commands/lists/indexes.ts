@@ -4,7 +4,7 @@ import { OK, type Reply } from '../../resp/reply.ts';
 import { clampToSafe } from '../../values/integer.ts';
 import type { Args } from '../args.ts';
 import { defineCommand } from '../define.ts';
-import { readElement, readPlace } from '../elements.ts';
+import { readElement, readKeyRef } from '../elements.ts';
 import { integer, key, text } from '../grammar.ts';
 import { REMOVES_FROM, UPDATES } from '../key-uses.ts';
 import { takeEach } from '../steps.ts';
@@ -38,7 +38,7 @@ const lindex = defineCommand({
   isQuickRead: true,
   args: [key(), integer('index')],
   run: (view, args): Reply => {
-    const list = findList(view, readPlace(args));
+    const list = findList(view, readKeyRef(args));
     if (list === undefined) return null;
     const index = readIndex(args, list.count);
     return index >= 0 && index < list.count ? list.at(index) : null;
@@ -55,7 +55,7 @@ const lset = defineCommand({
   keyUses: [UPDATES],
   args: [key(), integer('index'), text('element')],
   run: (view, args): Reply => {
-    const list = findList(view, readPlace(args)) ?? fail(NO_SUCH_KEY);
+    const list = findList(view, readKeyRef(args)) ?? fail(NO_SUCH_KEY);
     const index = readIndex(args, list.count);
     if (index < 0 || index >= list.count) fail(INDEX_OUT_OF_RANGE);
     list.set(index, readElement(args));
@@ -73,9 +73,9 @@ const lrange = defineCommand({
   flags: ['readonly'],
   args: [key(), integer('start'), integer('stop')],
   run: (view, args): Reply => {
-    const place = readPlace(args);
+    const keyRef = readKeyRef(args);
     const range = readRange(args);
-    const list = findList(view, place);
+    const list = findList(view, keyRef);
     if (list === undefined) return [];
     const { start, end } = rangeOf(range, list.count);
     const few = end - start <= SHORT_COUNT_MAX ? list.slice(start, end) : null;
@@ -99,16 +99,16 @@ const ltrim = defineCommand({
   keyUses: [REMOVES_FROM],
   args: [key(), integer('start'), integer('stop')],
   run: (view, args): Reply => {
-    const place = readPlace(args);
+    const keyRef = readKeyRef(args);
     const range = readRange(args);
-    const list = findList(view, place);
+    const list = findList(view, keyRef);
     if (list === undefined) return OK;
     const { count } = list;
     const { start, end } = rangeOf(range, count);
     if (start === end) {
-      view.remove(place.namespace, place.key);
-      view.notify('ltrim', place.namespace, place.key);
-      view.notify('del', place.namespace, place.key);
+      view.remove(keyRef.namespace, keyRef.key);
+      view.notify('ltrim', keyRef.namespace, keyRef.key);
+      view.notify('del', keyRef.namespace, keyRef.key);
       return OK;
     }
     const take = (i: number): void => {

@@ -9,7 +9,7 @@ import type { InSteps } from '../../base/in-steps.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import { ORIGIN, positionName, positionOf, SPACING } from '../../values/collections/positions.ts';
 import type { Collection } from '../../values/value.ts';
-import { type Elements, findElements, type KeyPlace, openElements } from '../elements.ts';
+import { type Elements, findElements, type KeyRef, openElements } from '../elements.ts';
 import type { KeyEventName } from '../key-events.ts';
 import type { View } from '../view.ts';
 import { LISTPACK_HEAD_BYTES, type ListpackLimit, listpackLimit, packedBytesOf } from './packed-size.ts';
@@ -335,14 +335,14 @@ function encodeShape({ first, last, strayCount, packedBytes, isQuicklist }: Shap
 }
 
 /** The list at the key; undefined if it is absent. */
-export function findList(view: View, place: KeyPlace): List | undefined {
-  const elements = findElements(view, place, 'list');
+export function findList(view: View, keyRef: KeyRef): List | undefined {
+  const elements = findElements(view, keyRef, 'list');
   return elements === undefined ? undefined : new List(elements);
 }
 
 /** The same to be changed; empty if it is absent. */
-export function openList(view: View, place: KeyPlace): List {
-  return new List(openElements(view, place, 'list'));
+export function openList(view: View, keyRef: KeyRef): List {
+  return new List(openElements(view, keyRef, 'list'));
 }
 
 export function listEncoding(list: Collection): string {

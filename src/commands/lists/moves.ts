@@ -3,7 +3,7 @@ import { fail, SYNTAX_ERROR } from '../../resp/errors.ts';
 import { NULL_ARRAY, type Reply } from '../../resp/reply.ts';
 import type { Args } from '../args.ts';
 import { type ArgSpec, defineCommand } from '../define.ts';
-import { type KeyPlace, readPlace } from '../elements.ts';
+import { type KeyRef, readKeyRef } from '../elements.ts';
 import { after, integer, key, many, oneOf, optional, token } from '../grammar.ts';
 import { EXTENDS, TAKES } from '../key-uses.ts';
 import { type MultiPop, readMultiPop } from '../multi-pops.ts';
@@ -19,8 +19,8 @@ function readSide(args: Args): Side {
 }
 
 export interface Move {
-  readonly from: KeyPlace;
-  readonly to: KeyPlace;
+  readonly from: KeyRef;
+  readonly to: KeyRef;
   readonly fromSide: Side;
   readonly toSide: Side;
 }
@@ -49,7 +49,7 @@ export function moveElement(view: View, { from, to, fromSide, toSide }: Move): s
 
 /** `source destination LEFT|RIGHT LEFT|RIGHT` */
 export function readMove(args: Args): Move {
-  return { from: readPlace(args), to: readPlace(args), fromSide: readSide(args), toSide: readSide(args) };
+  return { from: readKeyRef(args), to: readKeyRef(args), fromSide: readSide(args), toSide: readSide(args) };
 }
 
 const lmove = defineCommand({
@@ -74,7 +74,7 @@ const rpoplpush = defineCommand({
   keyUses: [TAKES, EXTENDS],
   args: [key('source'), key('destination')],
   run: (view, args): Reply =>
-    moveElement(view, { from: readPlace(args), to: readPlace(args), fromSide: 'RIGHT', toSide: 'LEFT' }) ?? null,
+    moveElement(view, { from: readKeyRef(args), to: readKeyRef(args), fromSide: 'RIGHT', toSide: 'LEFT' }) ?? null,
 });
 
 export function readListPop(args: Args): MultiPop<Side> {
@@ -82,10 +82,10 @@ export function readListPop(args: Args): MultiPop<Side> {
 }
 
 /** Answers with the first list that has elements, and the elements; undefined if none has. */
-export function popFromFirst(view: View, { places, end: side, count }: MultiPop<Side>): Reply | undefined {
-  for (const place of places) {
-    const list = findList(view, place);
-    if (list !== undefined) return popMany(view, { place, list, side, count }, (texts) => [place.key, texts]);
+export function popFromFirst(view: View, { keyRefs, end: side, count }: MultiPop<Side>): Reply | undefined {
+  for (const keyRef of keyRefs) {
+    const list = findList(view, keyRef);
+    if (list !== undefined) return popMany(view, { keyRef, list, side, count }, (texts) => [keyRef.key, texts]);
   }
   return undefined;
 }

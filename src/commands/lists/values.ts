@@ -5,7 +5,7 @@ import type { ErrorReply, Reply } from '../../resp/reply.ts';
 import { clampToSafe, INT64_MAX, parseInt64 } from '../../values/integer.ts';
 import type { Args } from '../args.ts';
 import { defineCommand } from '../define.ts';
-import { readElement, readPlace } from '../elements.ts';
+import { readElement, readKeyRef } from '../elements.ts';
 import { after, integer, key, oneOf, optional, text, token } from '../grammar.ts';
 import { EXTENDS, REMOVES_FROM } from '../key-uses.ts';
 import { takeSteps } from '../steps.ts';
@@ -21,12 +21,12 @@ const linsert = defineCommand({
   keyUses: [EXTENDS],
   args: [key(), oneOf('where', token('BEFORE'), token('AFTER')), text('pivot'), text('element')],
   run: (view, args): Reply => {
-    const place = readPlace(args);
+    const keyRef = readKeyRef(args);
     const isAfter = args.maybeToken('AFTER');
     if (!isAfter && !args.maybeToken('BEFORE')) fail(SYNTAX_ERROR);
     const pivot = readElement(args);
     const value = readElement(args);
-    const list = findList(view, place);
+    const list = findList(view, keyRef);
     return list === undefined ? 0 : takeSteps(view, insertSteps(list, { isAfter, pivot, value }));
   },
 });
@@ -53,10 +53,10 @@ const lrem = defineCommand({
   keyUses: [REMOVES_FROM],
   args: [key(), integer('count'), text('element')],
   run: (view, args): Reply => {
-    const place = readPlace(args);
+    const keyRef = readKeyRef(args);
     const count = clampToSafe(args.integer());
     const value = readElement(args);
-    const list = findList(view, place);
+    const list = findList(view, keyRef);
     return list === undefined ? 0 : takeSteps(view, removeSteps(list, value, count));
   },
 });
@@ -97,9 +97,9 @@ const lpos = defineCommand({
     optional(after('MAXLEN', integer('len'))),
   ],
   run: (view, args): Reply => {
-    const place = readPlace(args);
+    const keyRef = readKeyRef(args);
     const search = readSearch(args);
-    const list = findList(view, place);
+    const list = findList(view, keyRef);
     if (list === undefined) return search.count === undefined ? null : [];
     return takeSteps(view, searchSteps(list, search));
   },

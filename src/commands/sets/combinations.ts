@@ -7,7 +7,7 @@ import { clampToSafe, parseInt64 } from '../../values/integer.ts';
 import type { Namespace } from '../../values/value.ts';
 import type { Args } from '../args.ts';
 import { type DataCommand, defineCommand } from '../define.ts';
-import { type Elements, findElements, openElements, readPlace } from '../elements.ts';
+import { type Elements, findElements, openElements, readKeyRef } from '../elements.ts';
 import { after, integer, key, many, optional } from '../grammar.ts';
 import type { KeyEventName } from '../key-events.ts';
 import { type KeyUse, READS, REPLACES, UPDATES } from '../key-uses.ts';
@@ -87,16 +87,16 @@ function defineRead({ name, noun, complexity, members }: Combination): DataComma
 
 function defineStore({ name, noun, complexity, storeUse, event, members }: Combination): DataCommand {
   function* steps(view: View, args: Args): InSteps<Reply> {
-    const place = readPlace(args);
+    const keyRef = readKeyRef(args);
     const sets = yield* findSets(view, args.database, readKeys(args, args.remaining));
     const found = yield* members(view, sets);
-    const isReplaced = view.remove(place.namespace, place.key);
-    const destination = openElements(view, place, 'set');
+    const isReplaced = view.remove(keyRef.namespace, keyRef.key);
+    const destination = openElements(view, keyRef, 'set');
     yield* eachInSteps(found.length, (at) => {
       addMember(destination, found[at] ?? '');
     });
     if (found.length > 0) destination.notify(event);
-    else if (isReplaced) view.notify('del', place.namespace, place.key);
+    else if (isReplaced) view.notify('del', keyRef.namespace, keyRef.key);
     return found.length;
   }
   return defineCommand({

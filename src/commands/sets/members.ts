@@ -1,7 +1,7 @@
 /** Adding and removing the members of sets, and asking for them (t_set.c, Redis 7.2). A hot path: SADD (compat/bench). */
 import type { Reply } from '../../resp/reply.ts';
 import { defineCommand, NEEDS_NO_CLOCK } from '../define.ts';
-import { findElements, openElements, readElement, readPlace } from '../elements.ts';
+import { findElements, openElements, readElement, readKeyRef } from '../elements.ts';
 import { key, many, text } from '../grammar.ts';
 import { EXTENDS, INSPECTS, REMOVES_FROM, TAKES } from '../key-uses.ts';
 import { takeArguments, takeEach } from '../steps.ts';
@@ -65,8 +65,8 @@ const smove = defineCommand({
   keyUses: [TAKES, EXTENDS],
   args: [key('source'), key('destination'), text('member')],
   run: (view, args): Reply => {
-    const from = readPlace(args);
-    const to = readPlace(args);
+    const from = readKeyRef(args);
+    const to = readKeyRef(args);
     const source = findElements(view, from, 'set');
     if (source === undefined) return 0;
     const destination = openElements(view, to, 'set');

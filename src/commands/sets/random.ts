@@ -6,10 +6,10 @@ import { parseInt64 } from '../../values/integer.ts';
 import { AnswerSize } from '../answer-size.ts';
 import { defineCommand } from '../define.ts';
 import { drawElements, DRAWN_BYTES } from '../element-draws.ts';
-import { type Elements, findElements, type KeyPlace, readPlace } from '../elements.ts';
+import { type Elements, findElements, type KeyRef, readKeyRef } from '../elements.ts';
 import { integer, key, optional } from '../grammar.ts';
 import { TAKES } from '../key-uses.ts';
-import { randomPlaces } from '../random-places.ts';
+import { randomIndexes } from '../random-indexes.ts';
 import { eachInSteps, takeSteps } from '../steps.ts';
 import type { View } from '../view.ts';
 
@@ -38,9 +38,9 @@ const spop = defineCommand({
   args: [key(), optional(integer('count'))],
   run: (view, args): Reply => {
     if (args.remaining > 2) fail(SYNTAX_ERROR);
-    const place = readPlace(args);
+    const keyRef = readKeyRef(args);
     if (args.remaining === 0) {
-      const set = findElements(view, place, 'set');
+      const set = findElements(view, keyRef, 'set');
       if (set === undefined) return null;
       const members = set.all();
       const member = members.nameAt(view.random.u32() % members.count);
@@ -50,32 +50,32 @@ const spop = defineCommand({
     }
     const count = parseInt64(args.bytes());
     if (count === undefined || count < 0) return fail(MUST_BE_POSITIVE);
-    const set = findElements(view, place, 'set');
+    const set = findElements(view, keyRef, 'set');
     if (set === undefined) return new SetReply([]);
-    return takeSteps(view, popSteps(view, place, { set, count: Number(count) }));
+    return takeSteps(view, popSteps(view, keyRef, { set, count: Number(count) }));
   },
 });
 
 function* popSteps(
   view: View,
-  place: KeyPlace,
+  keyRef: KeyRef,
   { set, count: wanted }: { readonly set: Elements; readonly count: number },
 ): InSteps<Reply> {
   const all = set.all();
-  const places = randomPlaces(view, all.count, wanted);
+  const indexes = randomIndexes(view, all.count, wanted);
   const members: string[] = [];
   const size = new AnswerSize(view);
-  yield* eachInSteps(places.count, (i) => {
-    const member = all.nameAt(places.at(i));
+  yield* eachInSteps(indexes.count, (i) => {
+    const member = all.nameAt(indexes.at(i));
     size.add(DRAWN_BYTES + member.length);
     members.push(member);
   });
-  if (places.count === set.count) {
-    view.remove(place.namespace, place.key);
-    view.notify('spop', place.namespace, place.key);
-    view.notify('del', place.namespace, place.key);
-  } else if (places.count > 0) {
-    yield* eachInSteps(places.count, (i) => set.drop(members[i] ?? ''));
+  if (indexes.count === set.count) {
+    view.remove(keyRef.namespace, keyRef.key);
+    view.notify('spop', keyRef.namespace, keyRef.key);
+    view.notify('del', keyRef.namespace, keyRef.key);
+  } else if (indexes.count > 0) {
+    yield* eachInSteps(indexes.count, (i) => set.drop(members[i] ?? ''));
     set.notify('spop');
   }
   return new SetReply(members);

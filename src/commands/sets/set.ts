@@ -4,7 +4,7 @@
  */
 import { parseInt64Text } from '../../values/integer.ts';
 import type { Args } from '../args.ts';
-import { type ElementList, type Elements, findElements, openElements, readPlace } from '../elements.ts';
+import { type ElementList, type Elements, findElements, openElements, readKeyRef } from '../elements.ts';
 import type { View } from '../view.ts';
 
 /** More members are not put in order: that would take long. */
@@ -18,12 +18,12 @@ export type Members = Pick<ElementList, 'count' | 'nameAt'>;
 
 /** The set at the key that is the next argument; undefined if it is absent. */
 export function findSet(view: View, args: Args): Elements | undefined {
-  return findElements(view, readPlace(args), 'set');
+  return findElements(view, readKeyRef(args), 'set');
 }
 
 /** The same to be changed; empty if it is absent. */
 export function openSet(view: View, args: Args): Elements {
-  return openElements(view, readPlace(args), 'set');
+  return openElements(view, readKeyRef(args), 'set');
 }
 
 /** True if the member is new. `expected`: so many come together, which Redis takes for all different. */

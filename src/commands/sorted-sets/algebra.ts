@@ -18,7 +18,7 @@ import { parseInt64Text } from '../../values/integer.ts';
 import { parseScore, scoreOf } from '../../values/score.ts';
 import type { Args } from '../args.ts';
 import { type ArgSpec, type DataCommand, defineCommand } from '../define.ts';
-import { type Elements, findElements, readPlace } from '../elements.ts';
+import { type Elements, findElements, readKeyRef } from '../elements.ts';
 import { after, integer, key, many, oneOf, optional, token } from '../grammar.ts';
 import type { KeyEventName } from '../key-events.ts';
 import { READS, REPLACES } from '../key-uses.ts';
@@ -79,7 +79,7 @@ function readCombination(view: View, args: Args, accepted: Accepted): Combinatio
   if (keyCount > args.remaining) fail(SYNTAX_ERROR);
   const sources: Source[] = [];
   while (sources.length < keyCount) {
-    sources.push({ elements: findElements(view, readPlace(args), 'zset', 'set'), weight: 1 });
+    sources.push({ elements: findElements(view, readKeyRef(args), 'zset', 'set'), weight: 1 });
   }
   let aggregate = AGGREGATES.SUM;
   let withScores = false;
@@ -211,7 +211,7 @@ function defineAnswer(operation: Operation, name: string, summary: string): Data
 function* answerSteps(view: View, operation: Operation, combination: Combination): InSteps<Reply> {
   const tree = yield* sorted(yield* combine(operation, combination));
   const { withScores } = combination;
-  return yield* answerMembers(view, tree, { places: { from: 0, to: tree.size }, isReverse: false, withScores });
+  return yield* answerMembers(view, tree, { ranks: { from: 0, to: tree.size }, isReverse: false, withScores });
 }
 
 function defineStore(
@@ -235,7 +235,7 @@ function defineStore(
     keyUses: [REPLACES, READS],
     args,
     run: (view, args): Reply => {
-      const target = { ...readPlace(args), event };
+      const target = { ...readKeyRef(args), event };
       const combination = readCombination(view, args, { command: name, weights, scores: false, limit: false });
       return takeSteps(
         view,

@@ -4,7 +4,7 @@ import { DoubleReply, type Reply } from '../../resp/reply.ts';
 import type { CountedTree } from '../../values/collections/counted-tree.ts';
 import { SHORT_COUNT_MAX, shortList, TextList } from '../text-list.ts';
 import type { View } from '../view.ts';
-import type { Places } from './ranges.ts';
+import type { RankRange } from './ranges.ts';
 import type { Member } from './sorted-set.ts';
 
 /** Members that are taken between two places at which the evaluation may pause. */
@@ -13,20 +13,20 @@ const MEMBERS_PER_STEP = 500;
 /** Members at these places of a tree, which does not change meanwhile; `isReverse`: from the last to the first. */
 function* takeMembers(
   tree: CountedTree,
-  { from, to }: Places,
+  { from, to }: RankRange,
   isReverse: boolean,
   take: (name: string, score: number) => void,
 ): InSteps<void> {
   for (let i = 0; i < to - from; i++) {
     if (i % MEMBERS_PER_STEP === MEMBERS_PER_STEP - 1) yield;
-    const place = isReverse ? to - 1 - i : from + i;
-    take(tree.textAt(place), tree.numberAt(place));
+    const rank = isReverse ? to - 1 - i : from + i;
+    take(tree.textAt(rank), tree.numberAt(rank));
   }
 }
 
-export function* membersAt(tree: CountedTree, places: Places, isReverse: boolean): InSteps<Member[]> {
+export function* membersAt(tree: CountedTree, ranks: RankRange, isReverse: boolean): InSteps<Member[]> {
   const members: Member[] = [];
-  yield* takeMembers(tree, places, isReverse, (name, score) => members.push({ name, score }));
+  yield* takeMembers(tree, ranks, isReverse, (name, score) => members.push({ name, score }));
   return members;
 }
 
@@ -35,18 +35,18 @@ export function* answerMembers(
   view: View,
   tree: CountedTree,
   {
-    places,
+    ranks,
     isReverse,
     withScores,
-  }: { readonly places: Places; readonly isReverse: boolean; readonly withScores: boolean },
+  }: { readonly ranks: RankRange; readonly isReverse: boolean; readonly withScores: boolean },
 ): InSteps<Reply> {
-  if (!withScores && places.to - places.from <= SHORT_COUNT_MAX) {
-    const texts = tree.texts(places.from, places.to);
+  if (!withScores && ranks.to - ranks.from <= SHORT_COUNT_MAX) {
+    const texts = tree.texts(ranks.from, ranks.to);
     return shortList(view, isReverse ? texts.reverse() : texts);
   }
   const hasPairs = withScores && view.protocol === 3;
-  const answer = new TextList(view, 'array', (places.to - places.from) * (withScores && !hasPairs ? 2 : 1));
-  yield* takeMembers(tree, places, isReverse, (name, score) => {
+  const answer = new TextList(view, 'array', (ranks.to - ranks.from) * (withScores && !hasPairs ? 2 : 1));
+  yield* takeMembers(tree, ranks, isReverse, (name, score) => {
     if (hasPairs) answer.add([name, new DoubleReply(score)]);
     else answer.add(name);
     if (withScores && !hasPairs) answer.add(new DoubleReply(score));

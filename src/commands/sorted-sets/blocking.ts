@@ -3,7 +3,7 @@ import type { InSteps } from '../../base/in-steps.ts';
 import { DoubleReply, NULL_ARRAY, type Reply } from '../../resp/reply.ts';
 import { waitForElements } from '../blocking.ts';
 import { type DataCommand, defineCommand } from '../define.ts';
-import { type KeyPlace, readPlace } from '../elements.ts';
+import { type KeyRef, readKeyRef } from '../elements.ts';
 import { after, double, integer, key, many, oneOf, optional, token } from '../grammar.ts';
 import { TAKES } from '../key-uses.ts';
 import { takeSteps } from '../steps.ts';
@@ -25,8 +25,8 @@ function definePop(name: string, summary: string, isMax: boolean): DataCommand {
     waitMsOf: blockedMsOf(-1),
     aboutOne: 'one key',
     run: (view, args): Reply => {
-      const keys: KeyPlace[] = [];
-      while (args.remaining > 1) keys.push(readPlace(args));
+      const keys: KeyRef[] = [];
+      while (args.remaining > 1) keys.push(readKeyRef(args));
       const timeoutMs = readTimeoutMs(args.bytes());
       return takeSteps(view, popOrWait(view, { keys, timeoutMs, isMax }));
     },
@@ -35,15 +35,11 @@ function definePop(name: string, summary: string, isMax: boolean): DataCommand {
 
 function* popOrWait(
   view: View,
-  {
-    keys,
-    timeoutMs,
-    isMax,
-  }: { readonly keys: readonly KeyPlace[]; readonly timeoutMs: number; readonly isMax: boolean },
+  { keys, timeoutMs, isMax }: { readonly keys: readonly KeyRef[]; readonly timeoutMs: number; readonly isMax: boolean },
 ): InSteps<Reply> {
-  for (const place of keys) {
-    const [member] = (yield* popMembers(view, place, { isMax, count: 1 })) ?? [];
-    if (member !== undefined) return [place.key, member.name, new DoubleReply(member.score)];
+  for (const keyRef of keys) {
+    const [member] = (yield* popMembers(view, keyRef, { isMax, count: 1 })) ?? [];
+    if (member !== undefined) return [keyRef.key, member.name, new DoubleReply(member.score)];
   }
   return waitForElements(view, { keys, type: 'zset', timeoutMs });
 }
@@ -78,15 +74,15 @@ const bzmpop = defineCommand({
   aboutOne: 'one key',
   run: (view, args): Reply => {
     const timeout = args.bytes();
-    const { places, pop } = readPopFromFirst(args);
+    const { keyRefs, pop } = readPopFromFirst(args);
     const timeoutMs = readTimeoutMs(timeout);
-    return takeSteps(view, popMembersOrWait(view, places, { pop, timeoutMs }));
+    return takeSteps(view, popMembersOrWait(view, keyRefs, { pop, timeoutMs }));
   },
 });
 
 function* popMembersOrWait(
   view: View,
-  keys: readonly KeyPlace[],
+  keys: readonly KeyRef[],
   { pop, timeoutMs }: { readonly pop: Parameters<typeof popFromFirst>[2]; readonly timeoutMs: number },
 ): InSteps<Reply> {
   const reply = yield* popFromFirst(view, keys, pop);

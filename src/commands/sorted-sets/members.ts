@@ -13,7 +13,7 @@ import {
 import { DoubleReply, type Reply } from '../../resp/reply.ts';
 import type { Args } from '../args.ts';
 import { defineCommand, NEEDS_NO_CLOCK } from '../define.ts';
-import { type Elements, readElement, readPlace } from '../elements.ts';
+import { type Elements, readElement, readKeyRef } from '../elements.ts';
 import { block, double, integer, key, many, oneOf, optional, text, token } from '../grammar.ts';
 import { INSPECTS, REMOVES_FROM, UPDATES } from '../key-uses.ts';
 import { takeArguments } from '../steps.ts';
@@ -50,11 +50,11 @@ const zadd = defineCommand({
 });
 
 function addScores(view: View, args: Args, isIncrement: boolean): Reply {
-  const place = readPlace(args);
+  const keyRef = readKeyRef(args);
   const options = readAddOptions(args, isIncrement);
   const scores = readScores(args);
   const given = scores.length;
-  const zset = openSortedSet(view, place);
+  const zset = openSortedSet(view, keyRef);
   let added = 0;
   let changed = 0;
   let last: number | null = null;
@@ -126,7 +126,7 @@ const zrem = defineCommand({
   keyUses: [REMOVES_FROM],
   args: [key(), many(text('member'))],
   run: (view, args): Reply => {
-    const zset = openSortedSet(view, readPlace(args));
+    const zset = openSortedSet(view, readKeyRef(args));
     let count = 0;
     const take = (): void => {
       if (zset.drop(readElement(args))) count++;
@@ -147,7 +147,7 @@ const zcard = defineCommand({
   flags: ['readonly', 'fast'],
   keyUses: [INSPECTS],
   args: [key()],
-  run: (view, args): Reply => findSortedSet(view, readPlace(args))?.count ?? 0,
+  run: (view, args): Reply => findSortedSet(view, readKeyRef(args))?.count ?? 0,
 });
 
 const zscore = defineCommand({
@@ -158,7 +158,7 @@ const zscore = defineCommand({
   complexity: 'O(1)',
   flags: ['readonly', 'fast'],
   args: [key(), text('member')],
-  run: (view, args): Reply => scoreReply(findSortedSet(view, readPlace(args)), readElement(args)),
+  run: (view, args): Reply => scoreReply(findSortedSet(view, readKeyRef(args)), readElement(args)),
 });
 
 const zmscore = defineCommand({
@@ -170,7 +170,7 @@ const zmscore = defineCommand({
   flags: ['readonly', 'fast'],
   args: [key(), many(text('member'))],
   run: (view, args): Reply => {
-    const zset = findSortedSet(view, readPlace(args));
+    const zset = findSortedSet(view, readKeyRef(args));
     const scores: Reply[] = [];
     return takeArguments(
       view,

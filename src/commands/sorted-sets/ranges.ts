@@ -2,8 +2,8 @@
 import { BAD_LEX_RANGE, BAD_SCORE_RANGE, fail, NOT_AN_INTEGER } from '../../resp/errors.ts';
 import type { CountedTree } from '../../values/collections/counted-tree.ts';
 import { NAMES_END, type NameRange, type WantedRange } from '../../values/collections/name-ranges.ts';
-import { FIRST_PLACE } from '../../values/collections/order-counts.ts';
-import { placeOf } from '../../values/collections/stored-order.ts';
+import { FIRST_ORDER_KEY } from '../../values/collections/order-counts.ts';
+import { orderKeyOf } from '../../values/collections/stored-order.ts';
 import { parseInt64Text } from '../../values/integer.ts';
 import { parseScoreBound, scorePayload } from '../../values/score.ts';
 
@@ -11,24 +11,24 @@ import { parseScoreBound, scorePayload } from '../../values/score.ts';
 const BOUNDS = 2;
 
 /** From the first up to, not including, the last. */
-export interface Places {
+export interface RankRange {
   readonly from: number;
   readonly to: number;
 }
 
 export interface Range {
   /** Finds its places in the order of all members, or of those that `near` tells. */
-  readonly places: (tree: CountedTree) => Places;
+  readonly ranks: (tree: CountedTree) => RankRange;
   /** Members that tell the first `count` of the range as all do, or the last. */
   readonly near: (count: number, isReverse: boolean) => Finder;
   /** As `places`, for an order in which members are counted; null: only all members tell. */
-  readonly countedPlaces: (order: CountedOrder) => Places | null;
+  readonly countedRanks: (order: CountedOrder) => RankRange | null;
 }
 
 /** Members that are counted by their places in a stored order (values/collections/order-counts.ts). */
 export interface CountedOrder {
   readonly size: number;
-  readonly countBelow: (place: string) => number;
+  readonly countBelow: (orderKey: string) => number;
   /** As `Finder` gets it. */
   readonly equalScore: () => string | null;
 }
@@ -44,7 +44,7 @@ export type Near = WantedRange;
 
 /** Those at one end of all. */
 export function nearEnd(count: number, isReverse: boolean): Near {
-  return { from: FIRST_PLACE, to: NAMES_END, count, isReverse };
+  return { from: FIRST_ORDER_KEY, to: NAMES_END, count, isReverse };
 }
 
 export type RangeKind = 'rank' | 'score' | 'name';
@@ -59,31 +59,31 @@ export function parseRange(kind: RangeKind, first: string, last: string, isRever
 function rankRange(first: string, last: string, isReverse: boolean): Range {
   const start = Number(parseInt64Text(first) ?? fail(NOT_AN_INTEGER));
   const stop = Number(parseInt64Text(last) ?? fail(NOT_AN_INTEGER));
-  const places = ({ size }: Pick<CountedTree, 'size'>): Places => {
+  const ranks = ({ size }: Pick<CountedTree, 'size'>): RankRange => {
     const from = Math.max(0, start < 0 ? start + size : start);
     const to = Math.min(size, (stop < 0 ? stop + size : stop) + 1);
-    return isReverse ? placesBetween(size - to, size - from) : placesBetween(from, to);
+    return isReverse ? ranksBetween(size - to, size - from) : ranksBetween(from, to);
   };
   const near = (): Near | null => {
     if (start < 0 !== stop < 0) return null;
     return start < 0 ? nearEnd(-start, !isReverse) : nearEnd(stop + 1, isReverse);
   };
-  return { places, near: () => near, countedPlaces: places };
+  return { ranks, near: () => near, countedRanks: ranks };
 }
 
 function scoreRange(first: string, last: string): Range {
   const min = parseScoreLimit(first);
   const max = parseScoreLimit(last);
-  const places = (tree: CountedTree): Places =>
-    placesBetween(
+  const ranks = (tree: CountedTree): RankRange =>
+    ranksBetween(
       tree.countWhile((score) => (min.isOpen ? score <= min.score : score < min.score)),
       tree.countWhile((score) => (max.isOpen ? score < max.score : score <= max.score)),
     );
   const bounds = {
-    from: placeOf('', scorePayload(min.score)) + (min.isOpen ? NAMES_END : ''),
-    to: placeOf('', scorePayload(max.score)) + (max.isOpen ? '' : NAMES_END),
+    from: orderKeyOf('', scorePayload(min.score)) + (min.isOpen ? NAMES_END : ''),
+    to: orderKeyOf('', scorePayload(max.score)) + (max.isOpen ? '' : NAMES_END),
   };
-  return { places, ...storedRange(() => bounds) };
+  return { ranks, ...storedRange(() => bounds) };
 }
 
 function parseScoreLimit(text: string): { readonly score: number; readonly isOpen: boolean } {
@@ -95,15 +95,15 @@ function parseScoreLimit(text: string): { readonly score: number; readonly isOpe
 function nameRange(first: string, last: string): Range {
   const isBelow = parseNameLimit(first);
   const isAbove = parseNameLimit(last);
-  const places = (tree: CountedTree): Places =>
-    placesBetween(
+  const ranks = (tree: CountedTree): RankRange =>
+    ranksBetween(
       tree.countWhile((_, name) => isBelow(name, false)),
       tree.countWhile((_, name) => isAbove(name, true)),
     );
   const [from, to] = [nameBound(first, false), nameBound(last, true)];
   const bounds = (score: string | null): NameRange | null =>
     score === null ? null : { from: score + from, to: score + to };
-  return { places, ...storedRange((equalScore) => bounds(equalScore())) };
+  return { ranks, ...storedRange((equalScore) => bounds(equalScore())) };
 }
 
 /** The name at which members begin to lie behind a limit. */
@@ -116,15 +116,15 @@ function nameBound(text: string, isLast: boolean): string {
 /** `bounds`: the places from the first one up to, not including, the second one. */
 function storedRange(
   bounds: (equalScore: () => string | null) => NameRange | null,
-): Pick<Range, 'near' | 'countedPlaces'> {
+): Pick<Range, 'near' | 'countedRanks'> {
   return {
     near: (count, isReverse) => (equalScore) => {
       const range = bounds(equalScore);
       return range === null ? null : { ...range, count: count + BOUNDS, isReverse };
     },
-    countedPlaces: ({ equalScore, countBelow }) => {
+    countedRanks: ({ equalScore, countBelow }) => {
       const range = bounds(equalScore);
-      return range === null ? null : placesBetween(countBelow(range.from), countBelow(range.to));
+      return range === null ? null : ranksBetween(countBelow(range.from), countBelow(range.to));
     },
   };
 }
@@ -140,12 +140,12 @@ function parseNameLimit(text: string): (name: string, isLast: boolean) => boolea
   return fail(BAD_LEX_RANGE);
 }
 
-function placesBetween(from: number, to: number): Places {
+function ranksBetween(from: number, to: number): RankRange {
   return from < to ? { from, to } : { from: 0, to: 0 };
 }
 
 /** Skips and limits as LIMIT says, in the direction in which the members are told. A negative count is no limit. */
-export function limited({ from, to }: Places, limit: Limit, isReverse: boolean): Places {
+export function limited({ from, to }: RankRange, limit: Limit, isReverse: boolean): RankRange {
   const { offset, count } = limit;
   if (offset < 0 || offset >= to - from) return { from: 0, to: 0 };
   const length = count < 0 ? to - from - offset : Math.min(count, to - from - offset);

@@ -4,7 +4,7 @@ import { fail, SYNTAX_ERROR, wrongArity } from '../../resp/errors.ts';
 import { DoubleReply, NULL_ARRAY, type Reply } from '../../resp/reply.ts';
 import type { Args } from '../args.ts';
 import { type DataCommand, defineCommand } from '../define.ts';
-import { type KeyPlace, readElement, readPlace } from '../elements.ts';
+import { type KeyRef, readElement, readKeyRef } from '../elements.ts';
 import { double, key, optional, text, token } from '../grammar.ts';
 import { takeSteps } from '../steps.ts';
 import type { View } from '../view.ts';
@@ -35,11 +35,11 @@ function* rankSteps(
   { name: command, isReverse }: { readonly name: string; readonly isReverse: boolean },
 ): InSteps<Reply> {
   if (args.remaining > 3) fail(wrongArity(command));
-  const place = readPlace(args);
+  const keyRef = readKeyRef(args);
   const name = readElement(args);
   const withScore = args.maybeToken('WITHSCORE');
   if (args.remaining > 0) fail(SYNTAX_ERROR);
-  const zset = findSortedSet(view, place);
+  const zset = findSortedSet(view, keyRef);
   const score = scoreIn(zset, name);
   if (zset === undefined || score === undefined) return withScore ? NULL_ARRAY : null;
   const before = yield* rankOf(zset, { name, score });
@@ -75,15 +75,15 @@ function defineCount(spec: {
     flags: ['readonly', 'fast'],
     args: [key(), limit('min'), limit('max')],
     run: (view, args): Reply => {
-      const place = readPlace(args);
+      const keyRef = readKeyRef(args);
       const range = parseRange(spec.kind, args.text(), args.text());
-      return takeSteps(view, countSteps(view, place, range));
+      return takeSteps(view, countSteps(view, keyRef, range));
     },
   });
 }
 
-function* countSteps(view: View, place: KeyPlace, range: Range): InSteps<Reply> {
-  const zset = findSortedSet(view, place);
+function* countSteps(view: View, keyRef: KeyRef, range: Range): InSteps<Reply> {
+  const zset = findSortedSet(view, keyRef);
   return zset === undefined ? 0 : yield* countIn(zset, range);
 }
 

@@ -5,7 +5,7 @@ import { DoubleReply, NULL_ARRAY, type Reply } from '../../resp/reply.ts';
 import { parseInt64Text } from '../../values/integer.ts';
 import type { Args } from '../args.ts';
 import { type ArgSpec, type DataCommand, defineCommand } from '../define.ts';
-import { type KeyPlace, readPlace } from '../elements.ts';
+import { type KeyRef, readKeyRef } from '../elements.ts';
 import { after, double, integer, key, many, oneOf, optional, text, token } from '../grammar.ts';
 import type { KeyEventName } from '../key-events.ts';
 import { REMOVES_FROM, TAKES } from '../key-uses.ts';
@@ -14,7 +14,7 @@ import { takeSteps } from '../steps.ts';
 import type { View } from '../view.ts';
 import { membersAt } from './answer.ts';
 import { nearEnd, parseRange, type Range, type RangeKind } from './ranges.ts';
-import { type ChangedPlace, dropMembers, findSortedSet, type Member, membersIn, membersNear } from './sorted-set.ts';
+import { type ChangedKeyRef, dropMembers, findSortedSet, type Member, membersIn, membersNear } from './sorted-set.ts';
 
 export interface Pop {
   /** The members with the highest scores, the highest first. */
@@ -23,15 +23,15 @@ export interface Pop {
 }
 
 /** Takes members out of a sorted set. Null: the key is absent. */
-export function* popMembers(view: View, place: KeyPlace, { isMax, count }: Pop): InSteps<readonly Member[] | null> {
-  const zset = findSortedSet(view, place);
+export function* popMembers(view: View, keyRef: KeyRef, { isMax, count }: Pop): InSteps<readonly Member[] | null> {
+  const zset = findSortedSet(view, keyRef);
   if (zset === undefined) return null;
   if (count === 0) return [];
   const tree = yield* membersNear(zset, () => nearEnd(count, isMax));
   const length = Math.min(count, tree.size);
-  const places = isMax ? { from: tree.size - length, to: tree.size } : { from: 0, to: length };
-  const members = yield* membersAt(tree, places, isMax);
-  yield* dropMembers(view, { ...place, event: isMax ? 'zpopmax' : 'zpopmin' }, members);
+  const ranks = isMax ? { from: tree.size - length, to: tree.size } : { from: 0, to: length };
+  const members = yield* membersAt(tree, ranks, isMax);
+  yield* dropMembers(view, { ...keyRef, event: isMax ? 'zpopmax' : 'zpopmin' }, members);
   return members;
 }
 
@@ -47,18 +47,18 @@ function definePop(spec: { readonly name: string; readonly summary: string; read
     args: [key(), optional(integer('count'))],
     run: (view, args): Reply => {
       if (args.remaining > 2) fail(SYNTAX_ERROR);
-      const place = readPlace(args);
+      const keyRef = readKeyRef(args);
       const hasCount = args.remaining > 0;
       const count = hasCount ? Number(parseInt64Text(args.text()) ?? -1) : 1;
       if (count < 0) fail(MUST_BE_POSITIVE);
-      return takeSteps(view, popSteps(view, place, { isMax: spec.isMax, count, hasCount }));
+      return takeSteps(view, popSteps(view, keyRef, { isMax: spec.isMax, count, hasCount }));
     },
   });
 }
 
 /** RESP3 has pairs if a count was given. */
-function* popSteps(view: View, place: KeyPlace, pop: Pop & { readonly hasCount: boolean }): InSteps<Reply> {
-  const members = (yield* popMembers(view, place, pop)) ?? [];
+function* popSteps(view: View, keyRef: KeyRef, pop: Pop & { readonly hasCount: boolean }): InSteps<Reply> {
+  const members = (yield* popMembers(view, keyRef, pop)) ?? [];
   return view.protocol === 3 && pop.hasCount ? members.map(pairOf) : members.flatMap(pairOf);
 }
 
@@ -93,15 +93,15 @@ const zmpop = defineCommand({
     optional(after('COUNT', integer('count'))),
   ],
   run: (view, args): Reply => {
-    const { places, pop } = readPopFromFirst(args);
-    return takeSteps(view, popFromFirst(view, places, pop));
+    const { keyRefs, pop } = readPopFromFirst(args);
+    return takeSteps(view, popFromFirst(view, keyRefs, pop));
   },
 });
 
 /** `numkeys key [key …] MIN|MAX [COUNT count]` */
-export function readPopFromFirst(args: Args): { readonly places: readonly KeyPlace[]; readonly pop: Pop } {
-  const { places, end: isMax, count } = readMultiPop(args, readIsMax);
-  return { places, pop: { isMax, count } };
+export function readPopFromFirst(args: Args): { readonly keyRefs: readonly KeyRef[]; readonly pop: Pop } {
+  const { keyRefs, end: isMax, count } = readMultiPop(args, readIsMax);
+  return { keyRefs, pop: { isMax, count } };
 }
 
 function readIsMax(args: Args): boolean {
@@ -110,10 +110,10 @@ function readIsMax(args: Args): boolean {
 }
 
 /** The key and its members; a null array if all keys are absent. */
-export function* popFromFirst(view: View, places: readonly KeyPlace[], pop: Pop): InSteps<Reply> {
-  for (const place of places) {
-    const members = yield* popMembers(view, place, pop);
-    if (members !== null) return [place.key, members.map(pairOf)];
+export function* popFromFirst(view: View, keyRefs: readonly KeyRef[], pop: Pop): InSteps<Reply> {
+  for (const keyRef of keyRefs) {
+    const members = yield* popMembers(view, keyRef, pop);
+    if (members !== null) return [keyRef.key, members.map(pairOf)];
   }
   return NULL_ARRAY;
 }
@@ -139,19 +139,19 @@ function defineRemoval(spec: {
     keyUses: [REMOVES_FROM],
     args: [key(), ...spec.args],
     run: (view, args): Reply => {
-      const place = { ...readPlace(args), event: spec.event };
+      const keyRef = { ...readKeyRef(args), event: spec.event };
       const range = parseRange(spec.kind, args.text(), args.text());
-      return takeSteps(view, removalSteps(view, place, range));
+      return takeSteps(view, removalSteps(view, keyRef, range));
     },
   });
 }
 
-function* removalSteps(view: View, place: ChangedPlace, range: Range): InSteps<Reply> {
-  const zset = findSortedSet(view, place);
+function* removalSteps(view: View, keyRef: ChangedKeyRef, range: Range): InSteps<Reply> {
+  const zset = findSortedSet(view, keyRef);
   if (zset === undefined) return 0;
-  const { tree, places } = yield* membersIn(zset, range);
-  const members = yield* membersAt(tree, places, false);
-  yield* dropMembers(view, place, members);
+  const { tree, ranks } = yield* membersIn(zset, range);
+  const members = yield* membersAt(tree, ranks, false);
+  yield* dropMembers(view, keyRef, members);
   return members.length;
 }
 

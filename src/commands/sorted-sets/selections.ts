@@ -5,14 +5,14 @@ import type { Reply } from '../../resp/reply.ts';
 import { parseInt64Text } from '../../values/integer.ts';
 import type { Args } from '../args.ts';
 import { type ArgSpec, type DataCommand, defineCommand } from '../define.ts';
-import { type KeyPlace, readPlace } from '../elements.ts';
+import { type KeyRef, readKeyRef } from '../elements.ts';
 import { after, block, double, integer, key, oneOf, optional, text, token } from '../grammar.ts';
 import { READS, REPLACES } from '../key-uses.ts';
 import { takeSteps } from '../steps.ts';
 import type { View } from '../view.ts';
 import { answerMembers, membersAt } from './answer.ts';
 import { type Limit, NO_LIMIT, parseRange, type Range, type RangeKind } from './ranges.ts';
-import { type ChangedPlace, findSortedSet, membersIn, storeMembers } from './sorted-set.ts';
+import { type ChangedKeyRef, findSortedSet, membersIn, storeMembers } from './sorted-set.ts';
 
 /** Choices that the name of a command fixes already; null: an option may make them. */
 interface Fixed {
@@ -56,12 +56,12 @@ function readNumber(args: Args): number {
   return Number(parseInt64Text(args.text()) ?? fail(NOT_AN_INTEGER));
 }
 
-function* answerSteps(view: View, place: KeyPlace, selection: Selection): InSteps<Reply> {
-  const zset = findSortedSet(view, place);
+function* answerSteps(view: View, keyRef: KeyRef, selection: Selection): InSteps<Reply> {
+  const zset = findSortedSet(view, keyRef);
   if (zset === undefined) return [];
   const { range, isReverse, limit, withScores } = selection;
-  const { tree, places } = yield* membersIn(zset, range, { limit, isReverse });
-  return yield* answerMembers(view, tree, { places, isReverse, withScores });
+  const { tree, ranks } = yield* membersIn(zset, range, { limit, isReverse });
+  return yield* answerMembers(view, tree, { ranks, isReverse, withScores });
 }
 
 const LIMIT = optional(after('LIMIT', block('limit', integer('offset'), integer('count'))));
@@ -87,9 +87,9 @@ function defineSelection(spec: {
     flags: ['readonly'],
     args: [key(), ...spec.args],
     run: (view, args): Reply => {
-      const place = readPlace(args);
+      const keyRef = readKeyRef(args);
       const selection = readSelection(args, spec.fixed);
-      return takeSteps(view, answerSteps(view, place, selection));
+      return takeSteps(view, answerSteps(view, keyRef, selection));
     },
   });
 }
@@ -158,8 +158,8 @@ const zrangestore = defineCommand({
   keyUses: [REPLACES, READS],
   args: [key('dst'), key('src'), text('min'), text('max'), ...SORT_BY],
   run: (view, args): Reply => {
-    const target = { ...readPlace(args), event: 'zrangestore' } as const;
-    const source = readPlace(args);
+    const target = { ...readKeyRef(args), event: 'zrangestore' } as const;
+    const source = readKeyRef(args);
     const selection = readSelection(args, { kind: null, isReverse: null, takesScores: false });
     return takeSteps(view, storeSteps(view, { target, source }, selection));
   },
@@ -167,13 +167,13 @@ const zrangestore = defineCommand({
 
 function* storeSteps(
   view: View,
-  { target, source }: { readonly target: ChangedPlace; readonly source: KeyPlace },
+  { target, source }: { readonly target: ChangedKeyRef; readonly source: KeyRef },
   { range, isReverse, limit }: Selection,
 ): InSteps<Reply> {
   const zset = findSortedSet(view, source);
   if (zset === undefined) return yield* storeMembers(view, target, []);
-  const { tree, places } = yield* membersIn(zset, range, { limit, isReverse });
-  const members = yield* membersAt(tree, places, isReverse);
+  const { tree, ranks } = yield* membersIn(zset, range, { limit, isReverse });
+  const members = yield* membersAt(tree, ranks, isReverse);
   return yield* storeMembers(view, target, members);
 }
 

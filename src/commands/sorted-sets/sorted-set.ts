@@ -9,10 +9,10 @@ import type { InSteps } from '../../base/in-steps.ts';
 import { fail, NOT_A_FLOAT } from '../../resp/errors.ts';
 import { CountedTree } from '../../values/collections/counted-tree.ts';
 import { scoreIndexOf } from '../../values/collections/score-index.ts';
-import { placeOf } from '../../values/collections/stored-order.ts';
+import { orderKeyOf } from '../../values/collections/stored-order.ts';
 import { parseScore, scoreOf, scorePayload, sortedScore } from '../../values/score.ts';
 import type { Args } from '../args.ts';
-import { type ElementList, type Elements, findElements, type KeyPlace, openElements } from '../elements.ts';
+import { type ElementList, type Elements, findElements, type KeyRef, openElements } from '../elements.ts';
 import type { KeyEventName } from '../key-events.ts';
 import type { View } from '../view.ts';
 import {
@@ -23,7 +23,7 @@ import {
   nearEnd,
   neededBy,
   NO_LIMIT,
-  type Places,
+  type RankRange,
   type Range,
 } from './ranges.ts';
 
@@ -53,13 +53,13 @@ export function readScores(args: Args, read = readScore): readonly number[] {
 }
 
 /** The sorted set for reading; undefined if the key is absent. */
-export function findSortedSet(view: View, place: KeyPlace): Elements | undefined {
-  return findElements(view, place, 'zset');
+export function findSortedSet(view: View, keyRef: KeyRef): Elements | undefined {
+  return findElements(view, keyRef, 'zset');
 }
 
 /** The sorted set for changes; empty if the key is absent. */
-export function openSortedSet(view: View, place: KeyPlace): Elements {
-  return openElements(view, place, 'zset');
+export function openSortedSet(view: View, keyRef: KeyRef): Elements {
+  return openElements(view, keyRef, 'zset');
 }
 
 /** Undefined if there is no such member. */
@@ -106,7 +106,7 @@ export function* membersNear(zset: Elements, near: Finder): InSteps<CountedTree>
 /** Members in order, and places among them. */
 export interface Selected {
   readonly tree: CountedTree;
-  readonly places: Places;
+  readonly ranks: RankRange;
 }
 
 /** The members in a range, as LIMIT limits it. The tree is valid until the sorted set changes. */
@@ -118,17 +118,17 @@ export function* membersIn(
   const near = zset.isPartlyOrdered ? range.near(neededBy(limit), isReverse)(() => equalScore(zset)) : null;
   const members = near === null || !isTried(zset, near) ? null : nearMembers(zset, near);
   const tree = members === null ? null : yield* sorted(members);
-  if (tree !== null) return { tree, places: limited(range.places(tree), limit, isReverse) };
-  const counted = countedPlaces(zset, range);
+  if (tree !== null) return { tree, ranks: limited(range.ranks(tree), limit, isReverse) };
+  const counted = countedRanks(zset, range);
   if (counted !== null) {
     const { from, to } = limited(counted, limit, isReverse);
     if (to - from <= NEAR_MAX) {
       const found = zset.membersAt(from, to).map(memberOf);
-      return { tree: yield* sorted(found), places: { from: 0, to: found.length } };
+      return { tree: yield* sorted(found), ranks: { from: 0, to: found.length } };
     }
   }
   const all = yield* membersInOrder(zset);
-  return { tree: all, places: limited(range.places(all), limit, isReverse) };
+  return { tree: all, ranks: limited(range.ranks(all), limit, isReverse) };
 }
 
 /** True if the members from the range's end on are read without counting, though there may be too many. */
@@ -139,16 +139,16 @@ function isTried(zset: Elements, { count }: Near): boolean {
 
 /** How many members lie in a range. */
 export function* countIn(zset: Elements, range: Range): InSteps<number> {
-  const { from, to } = (zset.isCounted ? countedPlaces(zset, range) : null) ?? (yield* membersIn(zset, range)).places;
+  const { from, to } = (zset.isCounted ? countedRanks(zset, range) : null) ?? (yield* membersIn(zset, range)).ranks;
   return to - from;
 }
 
 /** The places of a range among all members; null if these must be in memory to tell. */
-function countedPlaces(zset: Elements, range: Range): Places | null {
+function countedRanks(zset: Elements, range: Range): RankRange | null {
   if (!zset.countMembers()) return null;
-  return range.countedPlaces({
+  return range.countedRanks({
     size: zset.count,
-    countBelow: (place) => zset.countBelow(place),
+    countBelow: (orderKey) => zset.countBelow(orderKey),
     equalScore: () => equalScore(zset),
   });
 }
@@ -162,7 +162,7 @@ export function* rankOf(zset: Elements, { name, score }: Member): InSteps<number
     }
     return before;
   }
-  if (zset.countMembers()) return zset.countBelow(placeOf(name, scorePayload(score)));
+  if (zset.countMembers()) return zset.countBelow(orderKeyOf(name, scorePayload(score)));
   return (yield* membersInOrder(zset)).countBefore(score, name);
 }
 
@@ -221,36 +221,36 @@ function addRun(tree: CountedTree, run: Member[]): void {
 // Many members
 
 /** A key, and what happens to it. */
-export interface ChangedPlace extends KeyPlace {
+export interface ChangedKeyRef extends KeyRef {
   readonly event: KeyEventName;
 }
 
 /** Makes the members the value of a key, whatever it was. Returns how many they are; none: the key is absent. */
-export function* storeMembers(view: View, place: ChangedPlace, members: readonly Member[]): InSteps<number> {
-  const isReplaced = view.remove(place.namespace, place.key);
-  const zset = openSortedSet(view, place);
+export function* storeMembers(view: View, keyRef: ChangedKeyRef, members: readonly Member[]): InSteps<number> {
+  const isReplaced = view.remove(keyRef.namespace, keyRef.key);
+  const zset = openSortedSet(view, keyRef);
   for (const [i, { name, score }] of members.entries()) {
     if (i % MEMBERS_PER_STEP === MEMBERS_PER_STEP - 1) yield;
     setScore(zset, name, score);
   }
-  if (members.length > 0) zset.notify(place.event);
-  else if (isReplaced) view.notify('del', place.namespace, place.key);
+  if (members.length > 0) zset.notify(keyRef.event);
+  else if (isReplaced) view.notify('del', keyRef.namespace, keyRef.key);
   return members.length;
 }
 
 /** The last member takes the key along. */
-export function* dropMembers(view: View, place: ChangedPlace, members: readonly Member[]): InSteps<void> {
+export function* dropMembers(view: View, keyRef: ChangedKeyRef, members: readonly Member[]): InSteps<void> {
   if (members.length === 0) return;
-  const zset = openSortedSet(view, place);
+  const zset = openSortedSet(view, keyRef);
   if (members.length === zset.count) {
-    view.remove(place.namespace, place.key);
-    view.notify(place.event, place.namespace, place.key);
-    view.notify('del', place.namespace, place.key);
+    view.remove(keyRef.namespace, keyRef.key);
+    view.notify(keyRef.event, keyRef.namespace, keyRef.key);
+    view.notify('del', keyRef.namespace, keyRef.key);
     return;
   }
   for (const [i, { name }] of members.entries()) {
     if (i % MEMBERS_PER_STEP === MEMBERS_PER_STEP - 1) yield;
     zset.drop(name);
   }
-  zset.notify(place.event);
+  zset.notify(keyRef.event);
 }

@@ -6,7 +6,7 @@ import { isCollection } from '../../values/codec.ts';
 import { parseScore } from '../../values/score.ts';
 import { latin1 } from '../../values/string.ts';
 import { type DataCommand, defineCommand } from '../define.ts';
-import { findElements, type KeyPlace, readPlace } from '../elements.ts';
+import { findElements, type KeyRef, readKeyRef } from '../elements.ts';
 import { after, block, integer, key, many, oneOf, optional, pattern, token } from '../grammar.ts';
 import { READS, REPLACES } from '../key-uses.ts';
 import { List, openList } from '../lists/list.ts';
@@ -65,34 +65,34 @@ function defineSort(spec: {
       ...(spec.isWrite ? [optional(after('STORE', key('destination')))] : []),
     ],
     run: (view, args): Reply => {
-      const place = readPlace(args);
-      return takeSteps(view, sortSteps(view, place, readSortOptions(args, spec.isWrite)));
+      const keyRef = readKeyRef(args);
+      return takeSteps(view, sortSteps(view, keyRef, readSortOptions(args, spec.isWrite)));
     },
   });
 }
 
-function* sortSteps(view: View, place: KeyPlace, options: SortOptions): InSteps<Reply> {
-  const { type, texts } = yield* elementsOf(view, place);
+function* sortSteps(view: View, keyRef: KeyRef, options: SortOptions): InSteps<Reply> {
+  const { type, texts } = yield* elementsOf(view, keyRef);
   const { gets, destination } = options;
   // Redis stores a set that is not to be sorted in the order of its texts.
   const isUnordered = !options.isSorted && type === 'set' && destination !== null;
   const order = isUnordered ? { ...options, isSorted: true, isAlphabetic: true, by: null } : options;
   const { first, end } = rangeOf(texts.length, options);
   let chosen: readonly string[];
-  if (order.isSorted) chosen = yield* inOrder(view, place, texts, order);
+  if (order.isSorted) chosen = yield* inOrder(view, keyRef, texts, order);
   else if (options.isDescending && type !== 'set') {
     chosen = texts.slice(texts.length - end, texts.length - first).reverse();
   } else chosen = texts.slice(first, end);
-  yield* expectKeys(view, place, chosen, gets);
+  yield* expectKeys(view, keyRef, chosen, gets);
 
   const count = chosen.length * Math.max(1, gets.length);
   const answerAt = (i: number): string | Uint8Array | null => {
     if (gets.length === 0) return chosen[i] ?? '';
     const element = chosen[Math.floor(i / gets.length)] ?? '';
-    return (gets[i % gets.length] as Pattern).find(view, place.namespace, element);
+    return (gets[i % gets.length] as Pattern).find(view, keyRef.namespace, element);
   };
   if (destination !== null)
-    return yield* store(view, { namespace: place.namespace, key: destination }, count, answerAt);
+    return yield* store(view, { namespace: keyRef.namespace, key: destination }, count, answerAt);
   const reply = new TextList(view, 'array', count);
   yield* eachInSteps(count, (i) => {
     reply.add(answerAt(i));
@@ -105,15 +105,15 @@ type Sortable = 'list' | 'set' | 'zset' | null;
 /** As they stand: sorted sets by their scores. */
 function* elementsOf(
   view: View,
-  place: KeyPlace,
+  keyRef: KeyRef,
 ): InSteps<{ readonly type: Sortable; readonly texts: readonly string[] }> {
-  const value = view.find(place.namespace, place.key)?.value;
+  const value = view.find(keyRef.namespace, keyRef.key)?.value;
   if (value === undefined) return { type: null, texts: [] };
   const type = isCollection(value) ? value.type : fail(WRONG_TYPE);
   if (type !== 'list' && type !== 'set' && type !== 'zset') return fail(WRONG_TYPE);
   // This look-up is the second one.
   view.countsLookups = false;
-  const elements = findElements(view, place, type) ?? fail(WRONG_TYPE);
+  const elements = findElements(view, keyRef, type) ?? fail(WRONG_TYPE);
   const texts: string[] = [];
   if (type === 'list') {
     const list = new List(elements);
@@ -149,17 +149,17 @@ interface Weighted {
 /** The elements that LIMIT leaves, in order. */
 function* inOrder(
   view: View,
-  place: KeyPlace,
+  keyRef: KeyRef,
   texts: readonly string[],
   options: SortOptions,
 ): InSteps<readonly string[]> {
   const { by, isAlphabetic, isDescending } = options;
-  if (by !== null) yield* expectKeys(view, place, texts, [by]);
+  if (by !== null) yield* expectKeys(view, keyRef, texts, [by]);
   const items: Weighted[] = [];
   const seen = { isUnsortable: false };
   yield* eachInSteps(texts.length, (i) => {
     const text = texts[i] ?? '';
-    const found = by === null ? text : by.find(view, place.namespace, text);
+    const found = by === null ? text : by.find(view, keyRef.namespace, text);
     const weight = found instanceof Uint8Array ? latin1(found) : found;
     const number = isAlphabetic || weight === null ? 0 : numberIn(weight);
     if (number === undefined) seen.isUnsortable = true;
@@ -198,13 +198,13 @@ function numberIn(text: string): number | undefined {
 /** Before the keys are looked up that patterns name for elements: so those of other partitions come together. */
 function* expectKeys(
   view: View,
-  { namespace }: KeyPlace,
+  { namespace }: KeyRef,
   elements: readonly string[],
   patterns: readonly Pattern[],
 ): InSteps<void> {
   let different: readonly string[] | null = null;
   for (const each of patterns) {
-    if (!each.hasPlace) continue;
+    if (!each.hasWildcard) continue;
     for (let at = 0; at < elements.length; at += KEYS_PER_FETCH) {
       if (at > 0) yield;
       view.expect(() => {
@@ -218,7 +218,7 @@ function* expectKeys(
 /** Makes the answer the list at a key, whatever it held. */
 function* store(
   view: View,
-  place: KeyPlace,
+  keyRef: KeyRef,
   count: number,
   answerAt: (i: number) => string | Uint8Array | null,
 ): InSteps<number> {
@@ -227,13 +227,13 @@ function* store(
     const text = answerAt(i) ?? '';
     texts.push(typeof text === 'string' ? text : latin1(text));
   });
-  const isReplaced = view.remove(place.namespace, place.key);
-  const list = openList(view, place);
+  const isReplaced = view.remove(keyRef.namespace, keyRef.key);
+  const list = openList(view, keyRef);
   yield* eachInSteps(count, (i) => {
     list.push('RIGHT', texts[i] ?? '');
   });
   if (count > 0) list.notify('sortstore');
-  else if (isReplaced) view.notify('del', place.namespace, place.key);
+  else if (isReplaced) view.notify('del', keyRef.namespace, keyRef.key);
   return count;
 }
 

@@ -39,7 +39,7 @@ export function readSortOptions(args: Args, takesDestination: boolean): SortOpti
     } else if (takesDestination && args.remaining > 1 && args.maybeToken('STORE')) destination = args.key();
     else if (args.remaining > 1 && args.maybeToken('BY')) {
       by = new Pattern(args.text());
-      if (!by.hasPlace) isSorted = false;
+      if (!by.hasWildcard) isSorted = false;
     } else if (args.remaining > 1 && args.maybeToken('GET')) gets.push(new Pattern(args.text()));
     else fail(SYNTAX_ERROR);
   }

@@ -30,7 +30,7 @@ import {
 import { AnswerSize } from '../answer-size.ts';
 import type { Args } from '../args.ts';
 import { type DataCommand, defineCommand } from '../define.ts';
-import { readElement, readPlace } from '../elements.ts';
+import { readElement, readKeyRef } from '../elements.ts';
 import { after, block, integer, key, many, oneOf, optional, text, token } from '../grammar.ts';
 import { INSPECTS, REMOVES_FROM, UPDATES } from '../key-uses.ts';
 import { takeEach, takeSteps } from '../steps.ts';
@@ -57,7 +57,7 @@ const xadd = defineCommand({
     many(block('data', text('field'), text('value'))),
   ],
   run: (view, args): Reply => {
-    const place = readPlace(args);
+    const keyRef = readKeyRef(args);
     const options = { isCreated: true };
     let written: WrittenId | null = null;
     const trim = readTrim(args, () => {
@@ -71,7 +71,7 @@ const xadd = defineCommand({
     });
     if (args.remaining < 2 || args.remaining % 2 !== 0) fail(wrongArity('XADD'));
     if (isZero(written)) fail(STREAM_ID_ZERO);
-    const stream = options.isCreated ? openStream(view, place) : findStream(view, place);
+    const stream = options.isCreated ? openStream(view, keyRef) : findStream(view, keyRef);
     if (stream === undefined) return null;
     if (stream.lastId === ID_MAX) fail(STREAM_IDS_EXHAUSTED);
     const id = newId(stream, written, view);
@@ -112,7 +112,7 @@ const xlen = defineCommand({
   flags: ['readonly', 'fast'],
   keyUses: [INSPECTS],
   args: [key()],
-  run: (view, args): Reply => findStream(view, readPlace(args))?.length ?? 0,
+  run: (view, args): Reply => findStream(view, readKeyRef(args))?.length ?? 0,
 });
 
 function defineRange(spec: Pick<DataCommand, 'name' | 'summary' | 'complexity'>, isReverse: boolean): DataCommand {
@@ -124,14 +124,14 @@ function defineRange(spec: Pick<DataCommand, 'name' | 'summary' | 'complexity'>,
     flags: ['readonly'],
     args: [key(), text(first), text(second), optional(after('COUNT', integer('count')))],
     run: (view, args): Reply => {
-      const place = readPlace(args);
+      const keyRef = readKeyRef(args);
       const range = readRange(args, isReverse);
       let count = Number.POSITIVE_INFINITY;
       while (args.remaining > 0) {
         if (args.remaining < 2 || !args.maybeToken('COUNT')) fail(SYNTAX_ERROR);
         count = Math.max(0, clampToSafe(args.integer()));
       }
-      const stream = findStream(view, place);
+      const stream = findStream(view, keyRef);
       if (stream === undefined) return [];
       return count === 0
         ? NULL_ARRAY
@@ -168,7 +168,7 @@ const xdel = defineCommand({
   keyUses: [REMOVES_FROM],
   args: [key(), many(text('id'))],
   run: (view, args): Reply => {
-    const stream = findStream(view, readPlace(args));
+    const stream = findStream(view, readKeyRef(args));
     if (stream === undefined) return 0;
     const ids = readIds(args);
     let count = 0;
@@ -198,9 +198,9 @@ const xtrim = defineCommand({
   keyUses: [REMOVES_FROM],
   args: [key(), trimGrammar],
   run: (view, args): Reply => {
-    const place = readPlace(args);
+    const keyRef = readKeyRef(args);
     const trim = readOnlyTrim(args);
-    const stream = findStream(view, place);
+    const stream = findStream(view, keyRef);
     if (stream === undefined) return 0;
     return trimStream(view, stream, trim, (count) => {
       if (count > 0) {
@@ -227,7 +227,7 @@ const xsetid = defineCommand({
     optional(after('MAXDELETEDID', text('max-deleted-id'))),
   ],
   run: (view, args): Reply => {
-    const place = readPlace(args);
+    const keyRef = readKeyRef(args);
     const id = exactId(args.text());
     let entriesAdded: Int64 | null = null;
     let maxDeletedId = ID_MIN;
@@ -241,7 +241,7 @@ const xsetid = defineCommand({
         if (id < maxDeletedId) fail(lastIdSmall('the provided max_deleted_entry_id'));
       } else fail(SYNTAX_ERROR);
     }
-    const stream = findStream(view, place) ?? fail(NO_SUCH_KEY);
+    const stream = findStream(view, keyRef) ?? fail(NO_SUCH_KEY);
     if (id < stream.maxDeletedId) fail(lastIdSmall('current max_deleted_entry_id'));
     const { topId } = stream;
     if (topId !== undefined && id < topId) fail(lastIdSmall('the target stream top item'));

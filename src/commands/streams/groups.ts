@@ -12,7 +12,7 @@ import type { Int64 } from '../../values/integer.ts';
 import { ID_MIN } from '../../values/streams/stream-id.ts';
 import type { Args } from '../args.ts';
 import { defineCommand, defineContainer } from '../define.ts';
-import { type KeyPlace, readPlace } from '../elements.ts';
+import { type KeyRef, readKeyRef } from '../elements.ts';
 import { after, integer, key, many, oneOf, optional, text, token } from '../grammar.ts';
 import { EXTENDS, REMOVES_FROM, UPDATES } from '../key-uses.ts';
 import { takeEach } from '../steps.ts';
@@ -41,15 +41,15 @@ const create = defineCommand({
     optional(after('ENTRIESREAD', integer('entries-read'))),
   ],
   run: (view, args): Reply => {
-    const place = readPlace(args);
+    const keyRef = readKeyRef(args);
     const name = args.text();
     const id = args.text();
     const { makesStream, entriesRead } = readOptions(args, 'create');
-    const found = findStream(view, place);
+    const found = findStream(view, keyRef);
     if (found === undefined && !makesStream) fail(GROUP_NEEDS_KEY);
     refuseMoreThan(args, 8);
     const lastId = id === '$' ? (found?.lastId ?? ID_MIN) : exactId(id);
-    const stream = found ?? openStream(view, place);
+    const stream = found ?? openStream(view, keyRef);
     if (found === undefined) stream.save();
     if (findGroup(stream, name) !== undefined) fail(GROUP_EXISTS);
     new Group(stream, name, { lastId, entriesRead }).save();
@@ -68,11 +68,11 @@ const setId = defineCommand({
   keyUses: [UPDATES],
   args: [key(), text('group'), idSelector, optional(after('ENTRIESREAD', integer('entriesread')))],
   run: (view, args): Reply => {
-    const place = readPlace(args);
+    const keyRef = readKeyRef(args);
     const name = args.text();
     const id = args.text();
     const { entriesRead } = readOptions(args, 'setid');
-    const { stream, group } = mustFind(view, place, name);
+    const { stream, group } = mustFind(view, keyRef, name);
     refuseMoreThan(args, 7);
     group.lastId = id === '$' ? stream.lastId : looseId(id);
     group.entriesRead = entriesRead;
@@ -92,7 +92,7 @@ const destroy = defineCommand({
   keyUses: [REMOVES_FROM],
   args: [key(), text('group')],
   run: (view, args): Reply => {
-    const stream = findStream(view, readPlace(args)) ?? fail(GROUP_NEEDS_KEY);
+    const stream = findStream(view, readKeyRef(args)) ?? fail(GROUP_NEEDS_KEY);
     const group = findGroup(stream, args.text());
     if (group === undefined) return 0;
     return dropAll(view, stream, group.elementNames(), () => {
@@ -112,11 +112,11 @@ const createConsumer = defineCommand({
   keyUses: [EXTENDS],
   args: [key(), text('group'), text('consumer')],
   run: (view, args): Reply => {
-    const place = readPlace(args);
-    const { stream, group } = mustFind(view, place, args.text());
+    const keyRef = readKeyRef(args);
+    const { stream, group } = mustFind(view, keyRef, args.text());
     const name = args.text();
     if (group.consumer(name) !== undefined) return 0;
-    group.setConsumer(name, { seenAtMs: view.nowOf(place.namespace, place.key), activeAtMs: -1 });
+    group.setConsumer(name, { seenAtMs: view.nowOf(keyRef.namespace, keyRef.key), activeAtMs: -1 });
     stream.notify('xgroup-createconsumer');
     return 1;
   },
@@ -132,8 +132,8 @@ const deleteConsumer = defineCommand({
   keyUses: [REMOVES_FROM],
   args: [key(), text('group'), text('consumer')],
   run: (view, args): Reply => {
-    const place = readPlace(args);
-    const { stream, group } = mustFind(view, place, args.text());
+    const keyRef = readKeyRef(args);
+    const { stream, group } = mustFind(view, keyRef, args.text());
     const consumer = args.text();
     if (group.consumer(consumer) === undefined) return 0;
     const all = group.allPending();
@@ -156,9 +156,9 @@ function dropAll(view: View, stream: Stream, names: readonly string[], end: () =
   return takeEach(view, names.length, drop, end);
 }
 
-function mustFind(view: View, place: KeyPlace, name: string): { readonly stream: Stream; readonly group: Group } {
-  const stream = findStream(view, place) ?? fail(GROUP_NEEDS_KEY);
-  return { stream, group: findGroup(stream, name) ?? fail(noGroupOf(name, place.key)) };
+function mustFind(view: View, keyRef: KeyRef, name: string): { readonly stream: Stream; readonly group: Group } {
+  const stream = findStream(view, keyRef) ?? fail(GROUP_NEEDS_KEY);
+  return { stream, group: findGroup(stream, name) ?? fail(noGroupOf(name, keyRef.key)) };
 }
 
 function readOptions(
@@ -192,7 +192,7 @@ const xack = defineCommand({
   keyUses: [UPDATES],
   args: [key(), text('group'), many(text('id'))],
   run: (view, args): Reply => {
-    const stream = findStream(view, readPlace(args));
+    const stream = findStream(view, readKeyRef(args));
     const group = stream === undefined ? undefined : findGroup(stream, args.text());
     if (group === undefined) return 0;
     const ids = readIds(args);

@@ -7,7 +7,7 @@ import { formatStreamId, ID_MAX, ID_MIN, type StreamId } from '../../values/stre
 import { AnswerSize } from '../answer-size.ts';
 import type { Args } from '../args.ts';
 import { defineCommand, defineContainer } from '../define.ts';
-import { type KeyPlace, readPlace } from '../elements.ts';
+import { type KeyRef, readKeyRef } from '../elements.ts';
 import { toWall } from '../expiry-time.ts';
 import { after, block, integer, key, optional, text, token } from '../grammar.ts';
 import { takeSteps } from '../steps.ts';
@@ -33,10 +33,10 @@ const streamInfo = defineCommand({
   flags: ['readonly'],
   args: [key(), optional(block('full-block', token('FULL'), optional(after('COUNT', integer('count')))))],
   run: (view, args): Reply => {
-    const place = readPlace(args);
+    const keyRef = readKeyRef(args);
     const count = args.remaining === 0 ? null : readFull(args);
-    const stream = findStream(view, place) ?? fail(NO_SUCH_KEY);
-    if (count !== null) return takeSteps(view, fullSteps(view, { place, stream, count }));
+    const stream = findStream(view, keyRef) ?? fail(NO_SUCH_KEY);
+    if (count !== null) return takeSteps(view, fullSteps(view, { keyRef, stream, count }));
     const size = new AnswerSize(view);
     return new MapReply([
       ...headOf(stream),
@@ -77,12 +77,12 @@ function entryAt(stream: Stream, id: StreamId | undefined, size: AnswerSize): Re
 }
 
 interface FullInfo {
-  readonly place: KeyPlace;
+  readonly keyRef: KeyRef;
   readonly stream: Stream;
   readonly count: number;
 }
 
-function* fullSteps(view: View, { place, stream, count }: FullInfo): InSteps<Reply> {
+function* fullSteps(view: View, { keyRef, stream, count }: FullInfo): InSteps<Reply> {
   const entries = yield* entrySteps(stream, { from: ID_MIN, to: ID_MAX, count }, new AnswerSize(view));
   const groups: Reply[] = [];
   for (const group of groupsOf(stream)) {
@@ -91,10 +91,10 @@ function* fullSteps(view: View, { place, stream, count }: FullInfo): InSteps<Rep
       const own = pending.byConsumer.get(consumer.name);
       return new MapReply([
         ['name', consumer.name],
-        ['seen-time', toWall(view, consumer.seenAtMs, place)],
-        ['active-time', consumer.activeAtMs === -1 ? -1 : toWall(view, consumer.activeAtMs, place)],
+        ['seen-time', toWall(view, consumer.seenAtMs, keyRef)],
+        ['active-time', consumer.activeAtMs === -1 ? -1 : toWall(view, consumer.activeAtMs, keyRef)],
         ['pel-count', own?.count ?? 0],
-        ['pending', (own?.first ?? []).map((one) => [formatStreamId(one.id), ...timesOf(view, one, place)])],
+        ['pending', (own?.first ?? []).map((one) => [formatStreamId(one.id), ...timesOf(view, one, keyRef)])],
       ]);
     });
     groups.push(
@@ -104,7 +104,7 @@ function* fullSteps(view: View, { place, stream, count }: FullInfo): InSteps<Rep
         ['entries-read', group.entriesRead === UNKNOWN ? null : group.entriesRead],
         ['lag', lagOf(group, stream)],
         ['pel-count', pending.count],
-        ['pending', pending.first.map((one) => [formatStreamId(one.id), one.consumer, ...timesOf(view, one, place)])],
+        ['pending', pending.first.map((one) => [formatStreamId(one.id), one.consumer, ...timesOf(view, one, keyRef)])],
         ['consumers', consumers],
       ]),
     );
@@ -112,8 +112,8 @@ function* fullSteps(view: View, { place, stream, count }: FullInfo): InSteps<Rep
   return new MapReply([...headOf(stream), ['entries', entries], ['groups', groups]]);
 }
 
-function timesOf(view: View, { deliveredAtMs, count }: PendingEntry, place: KeyPlace): readonly Reply[] {
-  return [toWall(view, deliveredAtMs, place), count];
+function timesOf(view: View, { deliveredAtMs, count }: PendingEntry, keyRef: KeyRef): readonly Reply[] {
+  return [toWall(view, deliveredAtMs, keyRef), count];
 }
 
 type Pending = PendingEntry & { readonly id: StreamId };
@@ -154,7 +154,7 @@ const groupsInfo = defineCommand({
   flags: ['readonly'],
   args: [key()],
   run: (view, args): Reply => {
-    const stream = findStream(view, readPlace(args)) ?? fail(NO_SUCH_KEY);
+    const stream = findStream(view, readKeyRef(args)) ?? fail(NO_SUCH_KEY);
     return groupsOf(stream).map(
       (group) =>
         new MapReply([
@@ -178,11 +178,11 @@ const consumersInfo = defineCommand({
   flags: ['readonly'],
   args: [key(), text('group')],
   run: (view, args): Reply => {
-    const place = readPlace(args);
-    const stream = findStream(view, place) ?? fail(NO_SUCH_KEY);
+    const keyRef = readKeyRef(args);
+    const stream = findStream(view, keyRef) ?? fail(NO_SUCH_KEY);
     const name = args.text();
-    const group = findGroup(stream, name) ?? fail(noGroupOf(name, place.key));
-    return takeSteps(view, consumerSteps(group, view.nowOf(place.namespace, place.key)));
+    const group = findGroup(stream, name) ?? fail(noGroupOf(name, keyRef.key));
+    return takeSteps(view, consumerSteps(group, view.nowOf(keyRef.namespace, keyRef.key)));
   },
 });
 

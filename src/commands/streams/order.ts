@@ -16,12 +16,12 @@ export function elementsOf(elements: Elements, wanted: WantedRange): ElementList
 }
 
 function partOf(collection: LargeCollection, wanted: WantedRange): ElementList {
-  const { first, end } = collection.placesOf(wanted);
+  const { first, end } = collection.indexRangeOf(wanted);
   return new Part(collection, first, end - first);
 }
 
 function copied(collection: LargeCollection, wanted: WantedRange): ElementList {
-  const { first, end } = collection.placesOf(wanted);
+  const { first, end } = collection.indexRangeOf(wanted);
   const names: string[] = [];
   const payloads: string[] = [];
   for (let at = first; at < end; at++) {

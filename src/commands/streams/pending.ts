@@ -7,7 +7,7 @@ import { formatStreamId, ID_MIN, type StreamId } from '../../values/streams/stre
 import { AnswerSize } from '../answer-size.ts';
 import type { Args } from '../args.ts';
 import { defineCommand } from '../define.ts';
-import { type KeyPlace, readPlace } from '../elements.ts';
+import { type KeyRef, readKeyRef } from '../elements.ts';
 import { fromWall } from '../expiry-time.ts';
 import { after, block, integer, key, many, optional, text, token, unixTime } from '../grammar.ts';
 import { REMOVES_FROM, UPDATES } from '../key-uses.ts';
@@ -28,10 +28,10 @@ interface Membership {
   readonly group: Group;
 }
 
-function mustFind(view: View, place: KeyPlace, name: string): Membership {
-  const stream = findStream(view, place);
+function mustFind(view: View, keyRef: KeyRef, name: string): Membership {
+  const stream = findStream(view, keyRef);
   const group = stream === undefined ? undefined : findGroup(stream, name);
-  return stream === undefined || group === undefined ? fail(noGroup(place.key, name)) : { stream, group };
+  return stream === undefined || group === undefined ? fail(noGroup(keyRef.key, name)) : { stream, group };
 }
 
 const xpending = defineCommand({
@@ -56,12 +56,12 @@ const xpending = defineCommand({
     ),
   ],
   run: (view, args): Reply => {
-    const place = readPlace(args);
+    const keyRef = readKeyRef(args);
     const name = args.text();
     const filter = args.remaining === 0 ? null : readFilter(args);
-    const { group } = mustFind(view, place, name);
+    const { group } = mustFind(view, keyRef, name);
     if (filter === null) return takeSteps(view, summarySteps(group));
-    return takeSteps(view, pendingSteps(group, filter, view.nowOf(place.namespace, place.key)));
+    return takeSteps(view, pendingSteps(group, filter, view.nowOf(keyRef.namespace, keyRef.key)));
   },
 });
 
@@ -179,13 +179,13 @@ const xclaim = defineCommand({
     optional(after('LASTID', text('lastid'))),
   ],
   run: (view, args): Reply => {
-    const place = readPlace(args);
-    const membership = mustFind(view, place, args.text());
-    const nowMs = view.nowOf(place.namespace, place.key);
+    const keyRef = readKeyRef(args);
+    const membership = mustFind(view, keyRef, args.text());
+    const nowMs = view.nowOf(keyRef.namespace, keyRef.key);
     const consumer = args.text();
     const minIdleMs = readIdle(args, 'XCLAIM');
     const ids = readClaimedIds(args);
-    const { lastId, ...options } = readClaimOptions(view, args, { ...place, nowMs });
+    const { lastId, ...options } = readClaimOptions(view, args, { ...keyRef, nowMs });
     const { group } = membership;
     if (lastId > group.lastId) {
       group.lastId = lastId;
@@ -216,9 +216,9 @@ function readClaimedIds(args: Args): readonly StreamId[] {
 function readClaimOptions(
   view: View,
   args: Args,
-  place: KeyPlace & { readonly nowMs: number },
+  keyRef: KeyRef & { readonly nowMs: number },
 ): Pick<Claim, 'deliveredAtMs' | 'count' | 'isForced' | 'onlyIds'> & { readonly lastId: StreamId } {
-  const { nowMs } = place;
+  const { nowMs } = keyRef;
   let deliveredAtMs = nowMs;
   let count: number | null = null;
   let isForced = false;
@@ -231,7 +231,7 @@ function readClaimOptions(
     if (args.maybeToken('FORCE')) isForced = true;
     else if (args.maybeToken('JUSTID')) onlyIds = true;
     else if (hasValue && args.maybeToken('IDLE')) deliveredAtMs = nowMs - readOption('IDLE');
-    else if (hasValue && args.maybeToken('TIME')) deliveredAtMs = fromWall(view, readOption('TIME'), place);
+    else if (hasValue && args.maybeToken('TIME')) deliveredAtMs = fromWall(view, readOption('TIME'), keyRef);
     else if (hasValue && args.maybeToken('RETRYCOUNT')) {
       const given = readOption('RETRYCOUNT');
       count = given < 0 ? null : given;
@@ -276,7 +276,7 @@ const xautoclaim = defineCommand({
     optional(token('JUSTID')),
   ],
   run: (view, args): Reply => {
-    const place = readPlace(args);
+    const keyRef = readKeyRef(args);
     const name = args.text();
     const consumer = args.text();
     const minIdleMs = readIdle(args, 'XAUTOCLAIM');
@@ -290,8 +290,8 @@ const xautoclaim = defineCommand({
       } else if (args.maybeToken('JUSTID')) onlyIds = true;
       else fail(SYNTAX_ERROR);
     }
-    const membership = mustFind(view, place, name);
-    const nowMs = view.nowOf(place.namespace, place.key);
+    const membership = mustFind(view, keyRef, name);
+    const nowMs = view.nowOf(keyRef.namespace, keyRef.key);
     const size = new AnswerSize(view);
     const claim = { consumer, minIdleMs, deliveredAtMs: nowMs, count: null, isForced: false, onlyIds, nowMs, size };
     return takeSteps(view, autoclaimSteps(membership, { from, count }, claim));

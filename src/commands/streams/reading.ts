@@ -28,7 +28,7 @@ import { AnswerSize } from '../answer-size.ts';
 import { Args, isToken } from '../args.ts';
 import { waitForElements } from '../blocking.ts';
 import { defineCommand } from '../define.ts';
-import type { KeyPlace } from '../elements.ts';
+import type { KeyRef } from '../elements.ts';
 import { after, block, integer, key, many, optional, text, token } from '../grammar.ts';
 import { READS } from '../key-uses.ts';
 import { takeSteps } from '../steps.ts';
@@ -56,7 +56,7 @@ interface Reader {
   readonly isTrusted: boolean;
 }
 
-interface Source extends KeyPlace {
+interface Source extends KeyRef {
   /** As it was written. */
   readonly id: string;
 }
@@ -293,8 +293,8 @@ function mustFind(
 }
 
 /** True if the group has something to deliver from the stream, or if a reader must learn that one of them is gone. */
-export function hasNews(view: View, place: KeyPlace, groupName: string): boolean {
-  const stream = findStream(view, place);
+export function hasNews(view: View, keyRef: KeyRef, groupName: string): boolean {
+  const stream = findStream(view, keyRef);
   const group = stream === undefined ? undefined : findGroup(stream, groupName);
   if (stream === undefined || group === undefined) return true;
   const from = nextStreamId(group.lastId);

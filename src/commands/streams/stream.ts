@@ -16,7 +16,7 @@ import type { WantedRange } from '../../values/collections/name-ranges.ts';
 import { unpackEntry } from '../../values/streams/entry.ts';
 import { ID_BYTES, ID_MAX, ID_MIN, type StreamId, formatStreamId } from '../../values/streams/stream-id.ts';
 import type { AnswerSize } from '../answer-size.ts';
-import { type ElementList, type Elements, findElements, type KeyPlace, openElements } from '../elements.ts';
+import { type ElementList, type Elements, findElements, type KeyRef, openElements } from '../elements.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { KeyEventName } from '../key-events.ts';
 import type { View } from '../view.ts';
@@ -135,14 +135,14 @@ export class Stream {
 }
 
 /** Undefined if the key is absent; WRONGTYPE if it holds something else. */
-export function findStream(view: View, place: KeyPlace): Stream | undefined {
-  const elements = findElements(view, place, 'stream');
+export function findStream(view: View, keyRef: KeyRef): Stream | undefined {
+  const elements = findElements(view, keyRef, 'stream');
   return elements === undefined ? undefined : new Stream(elements);
 }
 
 /** To be changed: without entries if the key is absent; `save` creates it. */
-export function openStream(view: View, place: KeyPlace): Stream {
-  return new Stream(openElements(view, place, 'stream'));
+export function openStream(view: View, keyRef: KeyRef): Stream {
+  return new Stream(openElements(view, keyRef, 'stream'));
 }
 
 /** The id at the end of an element's name. */

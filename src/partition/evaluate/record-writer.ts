@@ -22,7 +22,7 @@ import { markHistoryStart, SEAL_BYTES } from '../../storage/data/records.ts';
 import { changedPages, encodedSize, encodeKeyRecordInto, type PageChange } from '../../values/codec.ts';
 import { endOf, storedPayload } from '../../values/collections/ends.ts';
 import type { LargeCollection } from '../../values/collections/large.ts';
-import { placeOf } from '../../values/collections/stored-order.ts';
+import { orderKeyOf } from '../../values/collections/stored-order.ts';
 import { PAGE_BYTES, pagesIdOf } from '../../values/string.ts';
 import type { Namespace, Value } from '../../values/value.ts';
 import { CHANGE_OPS } from '../records/entry-format.ts';
@@ -139,8 +139,8 @@ export function moveMember(
   { name, before, after }: MovedMember,
 ): void {
   if (before === after) return;
-  const from = before === undefined ? undefined : placeOf(name, before);
-  const to = after === undefined ? undefined : placeOf(name, after);
+  const from = before === undefined ? undefined : orderKeyOf(name, before);
+  const to = after === undefined ? undefined : orderKeyOf(name, after);
   const isReplaced = from === to;
   if (from !== undefined && !isReplaced)
     deleteElementRecord(batch, { slot, id, storedName: from, timestamp, isReplaced: true });

@@ -179,7 +179,7 @@ export class KeyWaits {
 
   /** True if no more requests may wait. */
   get isFull(): boolean {
-    return this.parked.placeCount + this.#strands.jobCount >= PARKED_REQUESTS_MAX;
+    return this.parked.entryCount + this.#strands.jobCount >= PARKED_REQUESTS_MAX;
   }
 
   /** Ends the job's wait for a key, or for all prepared parts. False if it did not wait. */

@@ -12,7 +12,7 @@ import { KahunaError } from '../../base/errors.ts';
 import type { Slot } from '../../base/ids.ts';
 import { tryAgain } from '../../resp/errors.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
-import { OrderCounts, type ReadPlaces } from '../../values/collections/order-counts.ts';
+import { OrderCounts, type ReadOrderKeys } from '../../values/collections/order-counts.ts';
 import { scoreIndexOf } from '../../values/collections/score-index.ts';
 import { mayOrderPart, NO_ORDER, partialOrderOf } from '../../values/collections/stored-order.ts';
 import { ElementsNotResident, KeyNotResident, RangeNotResident } from '../evaluate/evaluation-ends.ts';
@@ -203,8 +203,8 @@ export class Loads {
     this.#host.wake();
     await this.#around.past.reached(resident.changedIndex);
     const { id } = mustExist(zset.storedOrder, 'the members are stored in order');
-    const take = (places: ReadPlaces): void => {
-      counts.read(places);
+    const take = (orderKeys: ReadOrderKeys): void => {
+      counts.read(orderKeys);
       this.#host.noteProgress();
     };
     await this.#host.reader.readNames(this.#host.slotOf(resident.key), { id, take }, isOver);

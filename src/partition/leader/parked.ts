@@ -29,7 +29,7 @@ export class Parked {
   readonly #byJob = new Map<Job, Waiter>();
 
   /** Places in all queues. */
-  placeCount = 0;
+  entryCount = 0;
   /** Jobs that any change of a key wakes. */
   #anyTypeCount = 0;
 
@@ -40,8 +40,8 @@ export class Parked {
   /** Number of jobs that wait for the key. If `job` is one of them, only those before it count. */
   waitersBefore(job: Job | null, namespace: Namespace, key: string): number {
     const queue = this.#waitersOf(namespace, key);
-    const place = queue.findIndex((waiter) => waiter.job === job);
-    return place === -1 ? queue.length : place;
+    const index = queue.findIndex((waiter) => waiter.job === job);
+    return index === -1 ? queue.length : index;
   }
 
   hasWaiters(namespace: Namespace, key: string): boolean {
@@ -85,7 +85,7 @@ export class Parked {
   }
 
   #enqueue(waiter: Waiter, keys: readonly KeyName[]): void {
-    this.placeCount += keys.length;
+    this.entryCount += keys.length;
     for (const { namespace, key } of keys) {
       const name = nameOf(namespace, key);
       const queue = this.#byKey.get(name);
@@ -99,7 +99,7 @@ export class Parked {
     const waiter = this.#byJob.get(job);
     if (waiter === undefined) return false;
     this.#byJob.delete(job);
-    this.placeCount -= waiter.keys.length;
+    this.entryCount -= waiter.keys.length;
     if (waiter.type === null) this.#anyTypeCount--;
     for (const { namespace, key } of waiter.keys) {
       const name = nameOf(namespace, key);
@@ -159,16 +159,16 @@ export class Parked {
     const { jobs } = this;
     this.#byKey.clear();
     this.#byJob.clear();
-    this.placeCount = 0;
+    this.entryCount = 0;
     this.#anyTypeCount = 0;
     return jobs;
   }
 }
 
 function placeOf(job: Job, queue: readonly Waiter[]): number {
-  let place = queue.length;
-  if (job.waitedMs > 0) while (place > 0 && (queue[place - 1] as Waiter).job.firstRunMs > job.firstRunMs) place--;
-  return place;
+  let index = queue.length;
+  if (job.waitedMs > 0) while (index > 0 && (queue[index - 1] as Waiter).job.firstRunMs > job.firstRunMs) index--;
+  return index;
 }
 
 /** The keys that are not among the others. There may be thousands, but then they usually stand in the same order. */

@@ -89,8 +89,8 @@ export class StoredOrders {
 /** Writes the records of the next members; false: all have one. */
 function writeMembers(batch: Batch, target: AheadTarget, zset: LargeCollection): boolean {
   const { reached } = mustExist(zset.storedOrder, 'the order was begun');
-  const { places, next } = mustExist(zset.page(reached, MEMBERS_PER_STEP), 'all members are in memory');
-  for (const at of places)
+  const { indexes, next } = mustExist(zset.page(reached, MEMBERS_PER_STEP), 'all members are in memory');
+  for (const at of indexes)
     moveMember(batch, target, { name: zset.nameAt(at), before: undefined, after: zset.payloadAt(at) });
   zset.storedOrder = { id: target.id, reached: next === 0 ? ORDER_END : next, isComplete: false };
   return next !== 0;

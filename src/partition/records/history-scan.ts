@@ -16,7 +16,7 @@ import { PastScan } from '../../storage/data/versions.ts';
 import { SCAN_CURSORS_MAX } from '../limits.ts';
 import { flushedBefore, flushesOf, type PartitionState } from './partition-state.ts';
 import { isElement, keyRecordAt, keysEnd, slotEnd, slotStart, startAfter } from './record-reader.ts';
-import { cursorAfter, cursorAtSlot, FROM_SLOT_START, placeOfCursor } from './scanner.ts';
+import { cursorAfter, cursorAtSlot, FROM_SLOT_START, positionOfCursor } from './scanner.ts';
 
 /** Records and versions that a page may visit, and their bytes: a page that finds too few keys ends early. */
 const RECORDS_PER_PAGE_MAX = 20_000;
@@ -33,7 +33,7 @@ export interface HistoryScannerHost {
 export class HistoryScanner {
   readonly #host: HistoryScannerHost;
   /** Recent cursors, each with the record key at which it continues, oldest first. */
-  readonly #places = new Map<bigint, Uint8Array>();
+  readonly #cursorKeys = new Map<bigint, Uint8Array>();
 
   constructor(host: HistoryScannerHost) {
     this.#host = host;
@@ -88,13 +88,13 @@ export class HistoryScanner {
 
   async #startOf(cursor: bigint, snapshot: DataSnapshot): Promise<Uint8Array> {
     const { first, last } = this.#host.slots;
-    const place = placeOfCursor(cursor);
-    if (cursor === 0n || place.slot < first) return slotStart(first);
-    if (place.slot > last) return slotEnd(last);
-    if (place.hash === FROM_SLOT_START) return slotStart(place.slot);
-    const known = this.#places.get(cursor);
+    const position = positionOfCursor(cursor);
+    if (cursor === 0n || position.slot < first) return slotStart(first);
+    if (position.slot > last) return slotEnd(last);
+    if (position.hash === FROM_SLOT_START) return slotStart(position.slot);
+    const known = this.#cursorKeys.get(cursor);
     if (known !== undefined) return known;
-    const range = { start: slotStart(place.slot), end: keysEnd(place.slot) };
+    const range = { start: slotStart(position.slot), end: keysEnd(position.slot) };
     const iterator = snapshot.iterate(range, { keysOnly: true, withVersions: true });
     try {
       for (;;) {
@@ -102,7 +102,7 @@ export class HistoryScanner {
         if (records.length === 0) return range.start;
         for (const { key } of records) {
           const recordKey = key.subarray(0, recordKeyLength(key));
-          if (cursorAfter(place.slot, recordKey) === cursor) return startAfter(recordKey);
+          if (cursorAfter(position.slot, recordKey) === cursor) return startAfter(recordKey);
         }
       }
     } finally {
@@ -112,11 +112,11 @@ export class HistoryScanner {
 
   #cursorAfter(recordKey: Uint8Array): bigint {
     const cursor = cursorAfter(slotOfRecord(recordKey), recordKey);
-    this.#places.delete(cursor);
-    this.#places.set(cursor, startAfter(recordKey));
-    if (this.#places.size > SCAN_CURSORS_MAX) {
-      const [oldest] = this.#places.keys();
-      if (oldest !== undefined) this.#places.delete(oldest);
+    this.#cursorKeys.delete(cursor);
+    this.#cursorKeys.set(cursor, startAfter(recordKey));
+    if (this.#cursorKeys.size > SCAN_CURSORS_MAX) {
+      const [oldest] = this.#cursorKeys.keys();
+      if (oldest !== undefined) this.#cursorKeys.delete(oldest);
     }
     return cursor;
   }

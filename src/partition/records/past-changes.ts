@@ -97,7 +97,7 @@ export async function readPastChanges(
   try {
     for (;;) {
       const found = await walk.next();
-      if (found === null) return { changes, flushes, next: walk.place };
+      if (found === null) return { changes, flushes, next: walk.position };
       for (const change of found.changes(wanted, moments)) changes.push(change);
     }
   } finally {
@@ -157,7 +157,7 @@ class Walk {
   #iterator: RecordIterator | null = null;
   #ready: RawRecord[] = [];
   /** Everything before this place was read; null at the end. */
-  #place: Uint8Array | null;
+  #position: Uint8Array | null;
   #records = 0;
   #bytes = 0;
 
@@ -165,12 +165,12 @@ class Walk {
     this.#snapshot = snapshot;
     this.#wanted = wanted;
     this.#slots = slots;
-    this.#place = this.#placeFrom(wanted.start);
+    this.#position = this.#positionFrom(wanted.start);
   }
 
   /** Where the next page begins; empty after the last. */
-  get place(): Uint8Array {
-    return this.#place ?? NOWHERE;
+  get position(): Uint8Array {
+    return this.#position ?? NOWHERE;
   }
 
   /** The next key that matches; null at the end of the page. */
@@ -187,7 +187,7 @@ class Walk {
       this.#records++;
       this.#bytes += record.key.length + record.sealed.length;
       if (found === null) {
-        this.#place = afterRecord(recordKey);
+        this.#position = afterRecord(recordKey);
         if (!this.#matches(recordKey)) continue;
         found = new Versions(Buffer.from(recordKey), this.#wanted.after);
       }
@@ -203,17 +203,17 @@ class Walk {
 
   /** Reads on; if nothing more is needed of the key `at`, from the next place that is of interest. Null at the end. */
   async #read(at: Versions | null): Promise<RawRecord | null> {
-    if (at?.isSettled !== false && this.#place !== null) {
+    if (at?.isSettled !== false && this.#position !== null) {
       await this.close();
-      this.#place = this.#placeFrom(this.#place);
-      if (this.#place === null) return null;
-      const range = { start: this.#place, end: slotEnd(this.#slots.only ?? this.#slots.last) };
+      this.#position = this.#positionFrom(this.#position);
+      if (this.#position === null) return null;
+      const range = { start: this.#position, end: slotEnd(this.#slots.only ?? this.#slots.last) };
       this.#iterator = this.#snapshot.iterate(range, { withVersions: true });
     }
     const records = (await this.#iterator?.next(RECORDS_PER_READ, BYTES_PER_READ)) ?? [];
     if (records.length === 0) {
       await this.close();
-      this.#place = null;
+      this.#position = null;
     }
     this.#ready = [...records].reverse();
     return this.#ready.pop() ?? null;
@@ -224,7 +224,7 @@ class Walk {
   }
 
   /** The first place from `key` on where a record can match; null if there is none. */
-  #placeFrom(key: Uint8Array): Uint8Array | null {
+  #positionFrom(key: Uint8Array): Uint8Array | null {
     const { first, last, only } = this.#slots;
     if (key.length === 0) return this.#rangeIn(only ?? first).start;
     const slot = slotOfRecord(key);

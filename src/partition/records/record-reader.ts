@@ -41,7 +41,7 @@ import { ORDER_END } from '../../values/collections/element-table.ts';
 import { earlierOf, endOf, hasEnded } from '../../values/collections/ends.ts';
 import { LargeCollection, orderOfStored, storedOrder } from '../../values/collections/large.ts';
 import { NAMES_END, type NameRange, type WantedRange } from '../../values/collections/name-ranges.ts';
-import { FIRST_PLACE, type ReadPlaces } from '../../values/collections/order-counts.ts';
+import { FIRST_ORDER_KEY, type ReadOrderKeys } from '../../values/collections/order-counts.ts';
 import { mayOrderPart, memberAt, partialOrderOf } from '../../values/collections/stored-order.ts';
 import { PAGE_BYTES } from '../../values/string.ts';
 import { type Namespace, VALUE_TYPES, type Value } from '../../values/value.ts';
@@ -289,8 +289,8 @@ export class RecordReader {
       id: mustExist(zset.storedOrder, 'the order is stored').id,
       wanted,
       isOver,
-      admit: (place, payload) => {
-        zset.admit(memberAt(place), payload);
+      admit: (orderKey, payload) => {
+        zset.admit(memberAt(orderKey), payload);
       },
       isKnown: (range) => {
         // All members are being loaded, or have been.
@@ -305,10 +305,10 @@ export class RecordReader {
   /** Tells all names under an id in order, as they are in this turn, and at last none. */
   async readNames(
     slot: Slot,
-    { id, take }: { readonly id: string; readonly take: (names: ReadPlaces) => void },
+    { id, take }: { readonly id: string; readonly take: (names: ReadOrderKeys) => void },
     isOver: () => boolean,
   ): Promise<void> {
-    const range = elementsBetween(slot, id, { from: FIRST_PLACE, to: NAMES_END });
+    const range = elementsBetween(slot, id, { from: FIRST_ORDER_KEY, to: NAMES_END });
     const iterator = this.#data.iterate(range, { keysOnly: true });
     try {
       for (;;) {

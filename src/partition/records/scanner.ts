@@ -78,7 +78,7 @@ export class Scanner {
   /** Greatest slot of all partitions, where the scan of the whole keyspace ends. */
   readonly endSlot: Slot;
   /** Recent cursors, each with its record key, oldest first. */
-  readonly #places = new Map<bigint, Uint8Array>();
+  readonly #cursorKeys = new Map<bigint, Uint8Array>();
 
   /** The slots may change at any time. */
   constructor(data: DataStore, slots: SlotSpan, endSlot: Slot) {
@@ -157,7 +157,7 @@ export class Scanner {
     if (last === null) return { ...from, request, end: rangeEnd, keys, next: this.#afterPartition() };
     const end = startAfter(last.recordKey);
     const next = cursorAfter(last.slot, last.recordKey);
-    this.#rememberPlace(next, end);
+    this.#rememberCursor(next, end);
     return { ...from, request, end, keys, next };
   }
 
@@ -168,7 +168,7 @@ export class Scanner {
     if (slot > this.#lastSlot) return slotEnd(this.#lastSlot);
     const hash = cursor & HASH_MASK;
     if (hash === FROM_SLOT_START) return slotStart(slot);
-    const known = this.#places.get(cursor);
+    const known = this.#cursorKeys.get(cursor);
     if (known !== undefined) return known;
     const iterator = this.#data.iterate({ start: slotStart(slot), end: keysEnd(slot) }, { keysOnly: true });
     try {
@@ -187,12 +187,12 @@ export class Scanner {
     return this.#lastSlot >= this.endSlot ? 0n : cursorAtSlot(this.#lastSlot + 1);
   }
 
-  #rememberPlace(cursor: bigint, place: Uint8Array): void {
-    this.#places.delete(cursor);
-    this.#places.set(cursor, place);
-    if (this.#places.size <= SCAN_CURSORS_MAX) return;
-    for (const oldest of this.#places.keys()) {
-      this.#places.delete(oldest);
+  #rememberCursor(cursor: bigint, position: Uint8Array): void {
+    this.#cursorKeys.delete(cursor);
+    this.#cursorKeys.set(cursor, position);
+    if (this.#cursorKeys.size <= SCAN_CURSORS_MAX) return;
+    for (const oldest of this.#cursorKeys.keys()) {
+      this.#cursorKeys.delete(oldest);
       return;
     }
   }
@@ -214,7 +214,7 @@ export function slotOfCursor(cursor: bigint): Slot {
   return Number(BigInt.asUintN(64, cursor) >> HASH_BITS);
 }
 
-export function placeOfCursor(cursor: bigint): { readonly slot: Slot; readonly hash: bigint } {
+export function positionOfCursor(cursor: bigint): { readonly slot: Slot; readonly hash: bigint } {
   return { slot: slotOfCursor(cursor), hash: BigInt.asUintN(64, cursor) & HASH_MASK };
 }
 

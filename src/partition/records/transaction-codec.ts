@@ -345,14 +345,14 @@ export function decodeCalls(bytes: Uint8Array): CallRequest {
   return { id, isConfirmed, term, protocol, checks, writes, calls };
 }
 
-export function encodeCopy({ id, isConfirmed, term, check, place }: CopyRequest): Buffer {
+export function encodeCopy({ id, isConfirmed, term, check, position }: CopyRequest): Buffer {
   const writer = beginMessage();
   writeId(writer, id);
   writer.u8(isConfirmed ? 1 : 0);
   writer.u64(term);
   writeKey(writer, check);
   writer.u64(check.version);
-  writer.u64(place);
+  writer.u64(position);
   return endMessage(writer);
 }
 
@@ -362,16 +362,16 @@ export function decodeCopy(bytes: Uint8Array): CopyRequest {
   const isConfirmed = oneOf(reader.u8(), 1, 'flags') === 1;
   const term = reader.u64();
   const check = { ...readKey(reader), version: reader.u64() };
-  const place = reader.u64();
+  const position = reader.u64();
   reader.expectEnd();
-  return { id, isConfirmed, term, check, place };
+  return { id, isConfirmed, term, check, position };
 }
 
-export function encodeDraft({ id, name, place, elements, isLast }: DraftRequest): Buffer {
+export function encodeDraft({ id, name, position, elements, isLast }: DraftRequest): Buffer {
   const writer = beginMessage();
   writeId(writer, id);
   writeKey(writer, name);
-  writer.u64(place);
+  writer.u64(position);
   writer.u8((elements === null ? 0 : 1) | (isLast ? 2 : 0));
   if (elements !== null) writeWhole(writer, { value: elements, expiresAtMs: 0 });
   return endMessage(writer);
@@ -381,12 +381,12 @@ export function decodeDraft(bytes: Uint8Array): DraftRequest {
   const reader = new ByteReader(bytes);
   const id = readId(reader);
   const name = readKey(reader);
-  const place = reader.u64();
+  const position = reader.u64();
   const flags = oneOf(reader.u8(), 3, 'flags');
   const elements = flags % 2 === 0 ? null : readWhole(reader).value;
   reader.expectEnd();
   if (elements === null || elements instanceof PackedCollection)
-    return { id, name, place, elements, isLast: flags >= 2 };
+    return { id, name, position, elements, isLast: flags >= 2 };
   throw new KahunaError('REQUEST_MALFORMED', 'a message of a transaction cannot be read: a draft is no collection');
 }
 

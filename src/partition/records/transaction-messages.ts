@@ -74,7 +74,7 @@ export interface CopyRequest {
   /** The key of a large collection: it is not copied if it has changed. */
   readonly check: KeyCheck;
   /** Of the first element that is wanted; 0 for a new copy. */
-  readonly place: number;
+  readonly position: number;
 }
 
 export interface CopyAnswer {
@@ -89,7 +89,7 @@ export interface DraftRequest {
   readonly id: TransactionId;
   readonly name: KeyName;
   /** Elements that were sent before. */
-  readonly place: number;
+  readonly position: number;
   /** Null: asks how far it is. */
   readonly elements: PackedCollection | null;
   readonly isLast: boolean;

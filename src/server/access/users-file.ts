@@ -99,20 +99,20 @@ function readUsers(text: string, path: string, context: RuleContext): ReadonlyMa
   const users = new Map<string, UserRules>();
   const problems: string[] = [];
   text.split('\n').forEach((line, i) => {
-    const place = `${path}:${i + 1}`;
+    const location = `${path}:${i + 1}`;
     const trimmed = line.replace(/^[ \t\r]+|[ \t\r]+$/g, '');
     if (trimmed === '') return;
     const [word, name, ...words] = trimmed.split(' ');
     if (word !== 'user' || name === undefined) {
-      problems.push(`${place} should start with user keyword followed by the username.`);
+      problems.push(`${location} should start with user keyword followed by the username.`);
     } else if (hasBlanks(name)) {
-      problems.push(`'${place}: username '${name}' contains invalid characters.`);
+      problems.push(`'${location}: username '${name}' contains invalid characters.`);
     } else if (users.has(name)) {
       problems.push(`WARNING: Duplicate user '${name}' found on line ${i + 1}.`);
     } else {
       const { rules, problems: wrong } = rulesOfWords(words, context);
       users.set(name, rules);
-      problems.push(...wrong.map((reason) => `${place}: ${reason}.`));
+      problems.push(...wrong.map((reason) => `${location}: ${reason}.`));
     }
   });
   if (problems.length > 0) throw new ReplyError(genericError([...problems, NOTHING_CHANGED].join(' ')));

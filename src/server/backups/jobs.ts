@@ -24,7 +24,7 @@ export interface BackupJobsOptions {
 export interface JobReport {
   readonly action: BackupTask['action'];
   /** Its name in `backup-place`. */
-  readonly place: string;
+  readonly target: string;
   readonly startedWallMs: number;
   /** So far, if it runs. */
   readonly tookMs: number;
@@ -67,14 +67,14 @@ export class BackupJobs {
   }
 
   /** Resolves with the task's result, when the next job may begin. Rejects with ReplyError. */
-  async run(place: string, wanted: BackupTask): Promise<unknown> {
+  async run(target: string, wanted: BackupTask): Promise<unknown> {
     const { runner, cluster, platform, commandTimeoutMs } = this.#options;
     const { action } = wanted;
     const lane = action === 'list' ? 'list' : 'work';
     const other = this.#jobs.get(lane)?.report();
     if (runner === null) return fail(NO_BACKUP_RUNNER);
     if (this.#isClosed) return fail(backupFailed(SHUTTING_DOWN));
-    if (other !== undefined) return fail(backupRunning(other.action.toUpperCase(), other.place));
+    if (other !== undefined) return fail(backupRunning(other.action.toUpperCase(), other.target));
 
     const { clock } = platform;
     const [startedMs, startedWallMs] = [clock.monotonicMs(), Math.floor(clock.wallMs())];
@@ -82,7 +82,7 @@ export class BackupJobs {
     const task = runner(wanted, (argv) => reader.ask(argv));
     const report = (error: string | null = null): JobReport => {
       const tookMs = Math.round(clock.monotonicMs() - startedMs);
-      return { action, place, startedWallMs, tookMs, readBytes: reader.readBytes, error };
+      return { action, target, startedWallMs, tookMs, readBytes: reader.readBytes, error };
     };
     const failure = task.result.then(
       () => null,
@@ -123,14 +123,14 @@ export class BackupJobs {
   }
 
   #record(report: JobReport): void {
-    const { action, place, tookMs, error } = report;
+    const { action, target, tookMs, error } = report;
     const { log } = this.#options;
     this.last = report;
     if (action === 'create') this.wasLastCreateGood = error === null;
-    if (action === 'create' && error === null) this.createdWallMs.set(place, report.startedWallMs);
+    if (action === 'create' && error === null) this.createdWallMs.set(target, report.startedWallMs);
     if (action !== 'delete' && error !== null) this.failureCount++;
-    if (error === null) log.info('a backup command has ended', { action, place, tookMs });
-    else log.warn('a backup command has failed', { action, place, tookMs, error });
+    if (error === null) log.info('a backup command has ended', { action, place: target, tookMs });
+    else log.warn('a backup command has failed', { action, place: target, tookMs, error });
   }
 }
 

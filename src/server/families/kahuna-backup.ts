@@ -1,4 +1,4 @@
-/** KAHUNA.BACKUP: hands out one moment of the whole cluster, and what has changed since. kahuna-backup-places.ts has the sub-commands that store it. */
+/** KAHUNA.BACKUP: hands out one moment of the whole cluster, and what has changed since. kahuna-backup-targets.ts has the sub-commands that store it. */
 import { mustExist } from '../../base/assert.ts';
 import type { Timestamp } from '../../base/ids.ts';
 import { integer, text } from '../../commands/grammar.ts';
@@ -11,7 +11,7 @@ import { sessionCommand } from '../session/session-command.ts';
 import { sessionContainer } from '../session/session-container.ts';
 import type { Session } from '../session/session.ts';
 import { helpCommand } from './help.ts';
-import { backupPlaceCommands } from './kahuna-backup-places.ts';
+import { backupTargetCommands } from './kahuna-backup-targets.ts';
 
 const FAMILY = { group: 'kahuna', since: '0.1.0' } as const;
 
@@ -80,6 +80,6 @@ function momentAt(argv: readonly Buffer[], index: number): Timestamp {
 export const kahunaBackupCommands = [
   sessionContainer(
     { ...FAMILY, name: 'KAHUNA.BACKUP', summary: 'A container for commands that create and manage backups.' },
-    [...backupPlaceCommands, changes, helpCommand('KAHUNA.BACKUP', FAMILY), moment, page],
+    [...backupTargetCommands, changes, helpCommand('KAHUNA.BACKUP', FAMILY), moment, page],
   ),
 ] as const;

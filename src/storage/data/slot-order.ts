@@ -17,16 +17,16 @@ const TWO_32 = 0x1_0000_0000;
  */
 export function inSlotOrder(changes: readonly RecordChange[]): readonly RecordChange[] {
   if (changes.length < CHANGES_MIN) return changes;
-  const places = new Float64Array(changes.length);
+  const positions = new Float64Array(changes.length);
   for (let i = 0; i < changes.length; i++) {
     const key = changes[i]?.key;
-    places[i] = (((key?.[0] ?? 0) << 8) | (key?.[1] ?? 0)) * TWO_32 + i;
+    positions[i] = (((key?.[0] ?? 0) << 8) | (key?.[1] ?? 0)) * TWO_32 + i;
   }
-  places.sort();
+  positions.sort();
   const ordered: RecordChange[] = [];
   let last: RecordChange | undefined;
-  for (const place of places) {
-    const change = changes[place % TWO_32] as RecordChange;
+  for (const position of positions) {
+    const change = changes[position % TWO_32] as RecordChange;
     if (last !== undefined && equalBytes(last.key, change.key)) ordered.pop();
     ordered.push(change);
     last = change;

@@ -191,8 +191,8 @@ export class StagingBuffer {
       const sector = at / SECTOR_BYTES - 1;
       const position = Math.floor((sector - 1) / TABLE_SUMS_PER_SECTOR);
       const slot = (sector - 1) % TABLE_SUMS_PER_SECTOR;
-      const place = contentEnd + position * SECTOR_BYTES + TABLE_HEADER_BYTES + 4 * slot;
-      putU32(this.#bytes, place, sectorSum(words, (at - from) / 4, sectorSeed(flush, sector)));
+      const entryAt = contentEnd + position * SECTOR_BYTES + TABLE_HEADER_BYTES + 4 * slot;
+      putU32(this.#bytes, entryAt, sectorSum(words, (at - from) / 4, sectorSeed(flush, sector)));
     }
   }
 

@@ -16,7 +16,7 @@ import { SLOT_COUNT, type Slot } from '../../base/ids.ts';
 import { slotOfKey } from '../../base/slots.ts';
 import type { ScanPage } from '../../commands/view.ts';
 import { recordKeyOf } from '../../partition/records/record-reader.ts';
-import { cursorAfter, FROM_SLOT_START, placeOfCursor, slotOfCursor } from '../../partition/records/scanner.ts';
+import { cursorAfter, FROM_SLOT_START, positionOfCursor, slotOfCursor } from '../../partition/records/scanner.ts';
 import type { Namespace } from '../../values/value.ts';
 
 const STRETCH_GROWTH = 4;
@@ -48,7 +48,7 @@ export class Walk {
   /** Places of the keys that the partitions have listed, in order. */
   readonly #stored: string[] = [];
   /** The ends of the stretches. */
-  readonly #ends: { readonly place: string; readonly cursor: bigint }[] = [];
+  readonly #ends: { readonly position: string; readonly cursor: bigint }[] = [];
   /** Places of the matching keys among the first `#takenCount` of `#setKeys`, in order. */
   #own: string[] = [];
   #setKeys: readonly string[] = [];
@@ -72,11 +72,11 @@ export class Walk {
   }
 
   add({ keys, next }: ScanPage): void {
-    for (const place of keys.map(placeOf).sort()) this.#stored.push(place);
+    for (const position of keys.map(positionOf).sort()) this.#stored.push(position);
     // If it ends within a slot, only the partition knows where.
     const slotStart = startOf(next === 0n ? SLOT_COUNT : slotOfCursor(next));
     const last = this.#stored.at(-1) ?? slotStart;
-    this.#ends.push({ place: last > slotStart ? last : slotStart, cursor: next });
+    this.#ends.push({ position: last > slotStart ? last : slotStart, cursor: next });
   }
 
   /** Up to `count` keys, and the position that the cursor of the page stands for. */
@@ -85,17 +85,17 @@ export class Walk {
     this.#take(own);
     const keys: string[] = [];
     let last = after;
-    for (const place of merged(this.#stored, this.#own, after)) {
-      if (place > end.place) break;
-      const key = place.slice(SLOT_LENGTH);
-      if (!(own.isShown(key) ?? this.#isStored(place))) continue;
+    for (const position of merged(this.#stored, this.#own, after)) {
+      if (position > end.position) break;
+      const key = position.slice(SLOT_LENGTH);
+      if (!(own.isShown(key) ?? this.#isStored(position))) continue;
       if (keys.length >= count && this.#mayEndAt(last, stretch)) {
         return { keys, next: this.#cursorAfter(last), position: { walk: this, after: last, stretch } };
       }
       keys.push(key);
-      last = place;
+      last = position;
     }
-    return { keys, next: end.cursor, position: { walk: this, after: end.place, stretch: stretch + 1 } };
+    return { keys, next: end.cursor, position: { walk: this, after: end.position, stretch: stretch + 1 } };
   }
 
   #take(own: OwnChanges): void {
@@ -106,29 +106,29 @@ export class Walk {
     }
     const keys = own.setKeys.slice(this.#takenCount).filter((key) => own.matches(key));
     this.#takenCount = own.setKeys.length;
-    for (const place of keys.map(placeOf).sort()) {
-      const at = firstAfter(this.#own, place);
-      if (this.#own[at - 1] !== place) this.#own.splice(at, 0, place);
+    for (const position of keys.map(positionOf).sort()) {
+      const at = firstAfter(this.#own, position);
+      if (this.#own[at - 1] !== position) this.#own.splice(at, 0, position);
     }
   }
 
-  #isStored(place: string): boolean {
-    return this.#stored[firstAfter(this.#stored, place) - 1] === place;
+  #isStored(position: string): boolean {
+    return this.#stored[firstAfter(this.#stored, position) - 1] === position;
   }
 
   /**
    * No page may lead back behind the first cursor. If that lies within a slot, keys that the transaction has set may stand
    * before it; and so may those of the first stretch, if the partition has not found its key.
    */
-  #mayEndAt(place: string, stretch: number): boolean {
-    const { slot, hash } = placeOfCursor(this.#firstCursor);
-    if (hash <= FROM_SLOT_START || place > startOf(slot + 1)) return true;
+  #mayEndAt(position: string, stretch: number): boolean {
+    const { slot, hash } = positionOfCursor(this.#firstCursor);
+    if (hash <= FROM_SLOT_START || position > startOf(slot + 1)) return true;
     const [firstStored] = this.#stored;
-    return stretch > 0 && firstStored !== undefined && place >= firstStored;
+    return stretch > 0 && firstStored !== undefined && position >= firstStored;
   }
 
-  #cursorAfter(place: string): bigint {
-    const key = place.slice(SLOT_LENGTH);
+  #cursorAfter(position: string): bigint {
+    const key = position.slice(SLOT_LENGTH);
     const slot = slotOfKey(key);
     return cursorAfter(slot, recordKeyOf(slot, this.#storedAs, key));
   }
@@ -139,7 +139,7 @@ function startOf(slot: Slot): string {
   return twoBytes(2 * slot);
 }
 
-function placeOf(key: string): string {
+function positionOf(key: string): string {
   return twoBytes(2 * slotOfKey(key) + 1) + key;
 }
 
@@ -153,20 +153,20 @@ function* merged(some: readonly string[], others: readonly string[], after: stri
   let j = firstAfter(others, after);
   for (;;) {
     const [one, other] = [some[i], others[j]];
-    const place = one === undefined || (other !== undefined && other < one) ? other : one;
-    if (place === undefined) return;
-    if (place === one) i++;
-    if (place === other) j++;
-    yield place;
+    const position = one === undefined || (other !== undefined && other < one) ? other : one;
+    if (position === undefined) return;
+    if (position === one) i++;
+    if (position === other) j++;
+    yield position;
   }
 }
 
 /** Index of the first of the sorted places that is greater. */
-function firstAfter(places: readonly string[], place: string): number {
-  let [low, high] = [0, places.length];
+function firstAfter(positions: readonly string[], position: string): number {
+  let [low, high] = [0, positions.length];
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if ((places[middle] ?? '') <= place) low = middle + 1;
+    if ((positions[middle] ?? '') <= position) low = middle + 1;
     else high = middle;
   }
   return low;

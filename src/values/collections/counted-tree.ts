@@ -94,7 +94,7 @@ export class CountedTree {
       for (let i = 0; i < at; i++) count += node.counts[i] as number;
       node = node.children[at] as Node;
     }
-    return count + placeOfEntry(node, number, text);
+    return count + rankOfEntry(node, number, text);
   }
 
   /** How many entries fulfil a condition that holds for none behind one for which it does not hold. */
@@ -117,37 +117,37 @@ export class CountedTree {
   }
 
   /** `place`: 0 up to, not including, `size`. */
-  numberAt(place: number): number {
-    const leaf = this.#leafOf(place);
-    return leaf.numbers[place - this.#readFrom] as number;
+  numberAt(rank: number): number {
+    const leaf = this.#leafOf(rank);
+    return leaf.numbers[rank - this.#readFrom] as number;
   }
 
-  textAt(place: number): string {
-    const leaf = this.#leafOf(place);
-    return leaf.texts[place - this.#readFrom] as string;
+  textAt(rank: number): string {
+    const leaf = this.#leafOf(rank);
+    return leaf.texts[rank - this.#readFrom] as string;
   }
 
   /** The texts from a place up to, not including, another. */
   texts(from: number, to: number): string[] {
     const found: string[] = [];
-    for (let place = from; place < to; ) {
-      const { texts } = this.#leafOf(place);
+    for (let rank = from; rank < to; ) {
+      const { texts } = this.#leafOf(rank);
       const end = Math.min(texts.length, to - this.#readFrom);
-      for (let at = place - this.#readFrom; at < end; at++) found.push(texts[at] as string);
-      place = this.#readFrom + end;
+      for (let at = rank - this.#readFrom; at < end; at++) found.push(texts[at] as string);
+      rank = this.#readFrom + end;
     }
     return found;
   }
 
-  #leafOf(place: number): Node {
+  #leafOf(rank: number): Node {
     const read = this.#read;
-    if (read !== null && place >= this.#readFrom && place < this.#readFrom + read.numbers.length) return read;
-    assert(place >= 0 && place < this.size, 'there is no such entry');
+    if (read !== null && rank >= this.#readFrom && rank < this.#readFrom + read.numbers.length) return read;
+    assert(rank >= 0 && rank < this.size, 'there is no such entry');
     let node = this.#root;
     let from = 0;
     while (node.children.length > 0) {
       let at = 0;
-      while (place >= from + (node.counts[at] as number)) from += node.counts[at++] as number;
+      while (rank >= from + (node.counts[at] as number)) from += node.counts[at++] as number;
       node = node.children[at] as Node;
     }
     this.#read = node;
@@ -172,7 +172,7 @@ function countOf(node: Node): number {
 // Places within a node
 
 /** The first key that is not below this one. */
-function placeFor({ numbers, texts }: Node, number: number, text: string): number {
+function rankFor({ numbers, texts }: Node, number: number, text: string): number {
   let from = 0;
   let to = numbers.length;
   while (from < to) {
@@ -185,7 +185,7 @@ function placeFor({ numbers, texts }: Node, number: number, text: string): numbe
 }
 
 /** Where an entry of this leaf stands. Texts lie anywhere in memory: only those of equal numbers are read. */
-function placeOfEntry(leaf: Node, number: number, text: string): number {
+function rankOfEntry(leaf: Node, number: number, text: string): number {
   const { numbers } = leaf;
   let from = 0;
   let to = numbers.length - 1;
@@ -194,23 +194,23 @@ function placeOfEntry(leaf: Node, number: number, text: string): number {
     if ((numbers[middle] as number) < number) from = middle + 1;
     else to = middle;
   }
-  return numbers[from + 1] === number ? placeFor(leaf, number, text) : from;
+  return numbers[from + 1] === number ? rankFor(leaf, number, text) : from;
 }
 
 /** The child that holds the entry, or would. */
 function childFor(node: Node, number: number, text: string): number {
-  const place = placeFor(node, number, text);
-  return isAt(node, place, number, text) ? place : Math.max(0, place - 1);
+  const rank = rankFor(node, number, text);
+  return isAt(node, rank, number, text) ? rank : Math.max(0, rank - 1);
 }
 
-function isAt(node: Node, place: number, number: number, text: string): boolean {
-  return node.numbers[place] === number && node.texts[place] === text;
+function isAt(node: Node, rank: number, number: number, text: string): boolean {
+  return node.numbers[rank] === number && node.texts[rank] === text;
 }
 
-function insertAt<T>(values: T[], place: number, value: T): void {
+function insertAt<T>(values: T[], rank: number, value: T): void {
   values.push(value);
-  for (let i = values.length - 1; i > place; i--) values[i] = values[i - 1] as T;
-  values[place] = value;
+  for (let i = values.length - 1; i > rank; i--) values[i] = values[i - 1] as T;
+  values[rank] = value;
 }
 
 // ---------------------------------------------------------------------------------------------------------------
@@ -228,14 +228,14 @@ interface Addition {
 function addBelow(node: Node, addition: Addition): Node | null {
   const { number, text, isFirst, isLast } = addition;
   if (node.children.length === 0) {
-    const place = placeFor(node, number, text);
-    assert(!isAt(node, place, number, text), 'the entry is there already');
-    insertAt(node.numbers, place, number);
-    insertAt(node.texts, place, text);
-    return divided(node, place, addition);
+    const rank = rankFor(node, number, text);
+    assert(!isAt(node, rank, number, text), 'the entry is there already');
+    insertAt(node.numbers, rank, number);
+    insertAt(node.texts, rank, text);
+    return divided(node, rank, addition);
   }
   const at = childFor(node, number, text);
-  if (at === 0 && placeFor(node, number, text) === 0) {
+  if (at === 0 && rankFor(node, number, text) === 0) {
     node.numbers[0] = number;
     node.texts[0] = text;
   }
@@ -273,10 +273,10 @@ function divided(node: Node, changed: number, { isFirst, isLast }: Addition): No
 
 function removeBelow(node: Node, number: number, text: string): void {
   if (node.children.length === 0) {
-    const place = placeOfEntry(node, number, text);
-    assert(isAt(node, place, number, text), 'there is no such entry');
-    node.numbers.splice(place, 1);
-    node.texts.splice(place, 1);
+    const rank = rankOfEntry(node, number, text);
+    assert(isAt(node, rank, number, text), 'there is no such entry');
+    node.numbers.splice(rank, 1);
+    node.texts.splice(rank, 1);
     return;
   }
   const at = childFor(node, number, text);

@@ -122,18 +122,18 @@ export class ElementTable {
   /**
    * Places of the elements from an order on, up to `end`: `count` or a few more. The page that follows begins at `next`.
    */
-  page(start: number, count: number, end = ORDER_END): { readonly places: readonly number[]; readonly next: number } {
-    const places: number[] = [];
+  page(start: number, count: number, end = ORDER_END): { readonly indexes: readonly number[]; readonly next: number } {
+    const indexes: number[] = [];
     let next = start;
-    while (next < end && places.length < count) {
+    while (next < end && indexes.length < count) {
       const bucket = this.#bucketOf(reversed(next));
       for (let link = this.#heads.at(bucket); link !== 0; link = this.#nexts.at(link - 1)) {
         const order = reversed(this.#hashes.at(link - 1));
-        if (order >= start && order < end) places.push(link - 1);
+        if (order >= start && order < end) indexes.push(link - 1);
       }
       next = this.#orderBehind(bucket);
     }
-    return { places, next: Math.min(next, end) };
+    return { indexes, next: Math.min(next, end) };
   }
 
   /** Where the orders end that fall into a bucket. */

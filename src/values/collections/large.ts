@@ -15,7 +15,7 @@ import { u32At, u32Text } from '../../base/u32-text.ts';
 import { CountedTree } from './counted-tree.ts';
 import { ElementTable, ORDER_END } from './element-table.ts';
 import { endOf, hasEnded, payloadBytes } from './ends.ts';
-import { type NameRange, PartialTable, type Places, type WantedRange } from './name-ranges.ts';
+import { type NameRange, PartialTable, type IndexRange, type WantedRange } from './name-ranges.ts';
 import { PackedCollection, pack } from './packed.ts';
 import { SortedTable } from './sorted-table.ts';
 import { type CollectionType, isSorted } from './types.ts';
@@ -165,8 +165,8 @@ export class LargeCollection implements CollectionHead {
   }
 
   /** The places of what is wanted, which is in memory. */
-  placesOf(wanted: WantedRange): Places {
-    return this.#partialTable.placesOf(wanted);
+  indexRangeOf(wanted: WantedRange): IndexRange {
+    return this.#partialTable.indexRangeOf(wanted);
   }
 
   get #partialTable(): PartialTable {
@@ -221,12 +221,12 @@ export class LargeCollection implements CollectionHead {
    * beginning, and end. Elements that stay come once, whatever comes and goes meanwhile, also if the cursor was given by
    * another replica. Undefined: the elements there must be read first.
    */
-  page(cursor: number, count: number): { readonly places: readonly number[]; readonly next: number } | undefined {
+  page(cursor: number, count: number): { readonly indexes: readonly number[]; readonly next: number } | undefined {
     const { start, end } = this.isWhole ? ALL : this.#scanned;
-    if (cursor >= ORDER_END) return { places: [], next: 0 };
+    if (cursor >= ORDER_END) return { indexes: [], next: 0 };
     if (cursor < start || cursor >= end) return undefined;
-    const { places, next } = this.#scannedTable.page(cursor, count, end);
-    return { places, next: next === ORDER_END ? 0 : next };
+    const { indexes, next } = this.#scannedTable.page(cursor, count, end);
+    return { indexes, next: next === ORDER_END ? 0 : next };
   }
 
   /**
@@ -311,7 +311,7 @@ export class LargeCollection implements CollectionHead {
   /** The first of them, at most `countMax`. */
   ended(nowMs: number, countMax: number): readonly string[] {
     const count = Math.min(countMax, this.endedCount(nowMs));
-    return Array.from({ length: count }, (_, place) => this.#ends?.textAt(place) ?? '');
+    return Array.from({ length: count }, (_, index) => this.#ends?.textAt(index) ?? '');
   }
 
   /** When the last element ends; 0 = never, if one of them does not end. While some are not in memory, perhaps later. */

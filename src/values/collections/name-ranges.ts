@@ -22,7 +22,7 @@ export interface WantedRange extends NameRange {
 const RANGES_MAX = 64;
 
 /** From the first up to, not including, the end. */
-export interface Places {
+export interface IndexRange {
   readonly first: number;
   readonly end: number;
 }
@@ -63,7 +63,7 @@ export class PartialTable {
   }
 
   /** The places of what is wanted, which is in memory. */
-  placesOf(wanted: WantedRange): Places {
+  indexRangeOf(wanted: WantedRange): IndexRange {
     const { first, end } = this.#between(wanted);
     if (end - first <= wanted.count) return { first, end };
     return wanted.isReverse === true ? { first: end - wanted.count, end } : { first, end: first + wanted.count };
@@ -75,7 +75,7 @@ export class PartialTable {
     return end - first;
   }
 
-  #between({ from, to }: NameRange): Places {
+  #between({ from, to }: NameRange): IndexRange {
     const first = this.#table.countBelow(from);
     const end = this.#table.countBelow(to) + (this.#table.get(to) === undefined ? 0 : 1);
     return { first, end: Math.max(first, end) };

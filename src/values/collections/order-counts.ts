@@ -10,7 +10,7 @@ import { NAMES_END } from './name-ranges.ts';
 import { SortedTable } from './sorted-table.ts';
 
 /** Below the places of all members. */
-export const FIRST_PLACE = '\0';
+export const FIRST_ORDER_KEY = '\0';
 
 const BLOCK_MEMBERS = 128;
 /** Memory of a block. */
@@ -29,7 +29,7 @@ export interface Block {
 }
 
 /** Places in order, as they were read. */
-export interface ReadPlaces {
+export interface ReadOrderKeys {
   readonly length: number;
   at(index: number): string;
 }
@@ -53,16 +53,16 @@ export class OrderCounts {
   }
 
   /** The next places of the snapshot; none: there are no more. */
-  read(places: ReadPlaces): void {
-    const { length } = places;
-    const reached = length === 0 ? NAMES_END : places.at(length - 1);
+  read(orderKeys: ReadOrderKeys): void {
+    const { length } = orderKeys;
+    const reached = length === 0 ? NAMES_END : orderKeys.at(length - 1);
     const noted = this.#notedUpTo(reached);
-    if (noted.size === 0) this.#appendAll(places);
+    if (noted.size === 0) this.#appendAll(orderKeys);
     else {
-      const present = new Set(Array.from({ length }, (_, i) => places.at(i)));
-      for (const [place, state] of noted) {
-        if (state === PRESENT) present.add(place);
-        else present.delete(place);
+      const present = new Set(Array.from({ length }, (_, i) => orderKeys.at(i)));
+      for (const [orderKey, state] of noted) {
+        if (state === PRESENT) present.add(orderKey);
+        else present.delete(orderKey);
       }
       const sorted = [...present].sort((a, b) => (a < b ? -1 : 1));
       this.#appendAll({ length: sorted.length, at: (index) => sorted[index] as string });
@@ -80,17 +80,17 @@ export class OrderCounts {
   }
 
   /** Places behind all others. Only the last one of a block is looked at. */
-  #appendAll(places: ReadPlaces): void {
-    for (let from = 0; from < places.length; ) {
+  #appendAll(orderKeys: ReadOrderKeys): void {
+    for (let from = 0; from < orderKeys.length; ) {
       const at = this.#counts.length - 1;
       const room = BLOCK_MEMBERS - (this.#counts[at] as number);
       if (room <= 0) {
         this.#beginBlock();
         continue;
       }
-      const to = Math.min(places.length, from + room);
+      const to = Math.min(orderKeys.length, from + room);
       (this.#counts[at] as number) += to - from;
-      this.#last = places.at(to - 1);
+      this.#last = orderKeys.at(to - 1);
       from = to;
     }
   }
@@ -103,24 +103,24 @@ export class OrderCounts {
   }
 
   /** A member has come to a place, or left it. */
-  changed(place: string, isPresent: boolean): void {
-    if (place > this.#reached) {
-      this.#noted.set(place, isPresent ? PRESENT : ABSENT);
+  changed(orderKey: string, isPresent: boolean): void {
+    if (orderKey > this.#reached) {
+      this.#noted.set(orderKey, isPresent ? PRESENT : ABSENT);
       return;
     }
-    const isLast = place > this.#last;
+    const isLast = orderKey > this.#last;
     if (isLast && isPresent && (this.#counts.at(-1) as number) >= BLOCK_MEMBERS) this.#beginBlock();
-    (this.#counts[this.#indexOf(place)] as number) += isPresent ? 1 : -1;
-    if (isLast && isPresent) this.#last = place;
+    (this.#counts[this.#indexOf(orderKey)] as number) += isPresent ? 1 : -1;
+    if (isLast && isPresent) this.#last = orderKey;
   }
 
   /** The first block that ends at or behind the place. */
-  #indexOf(place: string): number {
+  #indexOf(orderKey: string): number {
     let low = 0;
     let high = this.#ends.length - 1;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if ((this.#ends[middle] as string) < place) low = middle + 1;
+      if ((this.#ends[middle] as string) < orderKey) low = middle + 1;
       else high = middle;
     }
     return low;
@@ -131,8 +131,8 @@ export class OrderCounts {
   }
 
   /** The block in which a place lies. */
-  blockAt(place: string): Block {
-    const index = this.#indexOf(place);
+  blockAt(orderKey: string): Block {
+    const index = this.#indexOf(orderKey);
     let before = 0;
     for (let i = 0; i < index; i++) before += this.#counts[i] as number;
     return this.#block(index, before);
@@ -147,7 +147,7 @@ export class OrderCounts {
   }
 
   #block(index: number, before: number): Block {
-    const from = index === 0 ? FIRST_PLACE : `${this.#ends[index - 1] as string}\0`;
+    const from = index === 0 ? FIRST_ORDER_KEY : `${this.#ends[index - 1] as string}\0`;
     return { from, to: this.#ends[index] as string, count: this.#counts[index] as number, before };
   }
 }

@@ -70,17 +70,17 @@ export class PackedCollection {
   }
 
   /** The element at a place, counted from 0. */
-  nameAt(place: number): string {
-    return nameAt(this.body, this.#skip(place));
+  nameAt(index: number): string {
+    return nameAt(this.body, this.#skip(index));
   }
 
-  payloadAt(place: number): string {
-    return payloadAt(this.body, this.#skip(place));
+  payloadAt(index: number): string {
+    return payloadAt(this.body, this.#skip(index));
   }
 
-  #skip(places: number): number {
+  #skip(positions: number): number {
     let at = 0;
-    for (let left = places; left > 0; left--) at = endAt(this.body, at);
+    for (let left = positions; left > 0; left--) at = endAt(this.body, at);
     return at;
   }
 
@@ -91,8 +91,8 @@ export class PackedCollection {
     const element = packed(name, payload);
     const mayEnd = this.nextEndMs !== 0 || endOf(payload) !== 0;
     if (at !== -1) return this.#changed(count, body.slice(0, at) + element + body.slice(endAt(body, at)), mayEnd);
-    const place = isSorted(this.type) ? this.#placeOf(name) : body.length;
-    return this.#changed(count + 1, body.slice(0, place) + element + body.slice(place), mayEnd);
+    const index = isSorted(this.type) ? this.#positionOf(name) : body.length;
+    return this.#changed(count + 1, body.slice(0, index) + element + body.slice(index), mayEnd);
   }
 
   /** Without this element; the same object if there is none. */
@@ -134,7 +134,7 @@ export class PackedCollection {
   }
 
   /** Where an element begins before which the name belongs. */
-  #placeOf(name: string): number {
+  #positionOf(name: string): number {
     const { body } = this;
     let at = 0;
     while (at < body.length && nameAt(body, at) < name) at = endAt(body, at);

@@ -35,8 +35,11 @@ export class ScoreIndex implements ElementIndex {
   *build(): InSteps<void> {
     const { tree } = this;
     while (!this.isComplete) {
-      const { places, next } = mustExist(this.#zset.page(this.#reached, MEMBERS_PER_STEP), 'all members are in memory');
-      const members = places.map((at) => ({ name: this.#zset.nameAt(at), score: scoreOf(this.#zset.payloadAt(at)) }));
+      const { indexes, next } = mustExist(
+        this.#zset.page(this.#reached, MEMBERS_PER_STEP),
+        'all members are in memory',
+      );
+      const members = indexes.map((at) => ({ name: this.#zset.nameAt(at), score: scoreOf(this.#zset.payloadAt(at)) }));
       // Neighbours are added faster than members at random places.
       members.sort((a, b) => (a.score === b.score ? (a.name < b.name ? -1 : 1) : a.score - b.score));
       for (const { name, score } of members) tree.add(score, name);

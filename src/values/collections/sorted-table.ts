@@ -45,7 +45,7 @@ class Run {
   }
 
   /** Where the name stands, or belongs. */
-  placeOf(name: string): number {
+  positionOf(name: string): number {
     const { names, from, to } = this;
     if (from === to || name > (names[to - 1] as string)) return to;
     let low = from;
@@ -58,48 +58,48 @@ class Run {
     return low;
   }
 
-  isAt(place: number, name: string): boolean {
-    return place < this.to && this.names[place] === name;
+  isAt(index: number, name: string): boolean {
+    return index < this.to && this.names[index] === name;
   }
 
   /** There must be room. */
-  insert(place: number, name: string, payload: string): void {
-    const isEarly = place - this.from < this.to - place;
+  insert(index: number, name: string, payload: string): void {
+    const isEarly = index - this.from < this.to - index;
     if (this.from > 0 && (isEarly || this.to === RUN_MAX)) {
-      for (let at = this.from--; at < place; at++) this.#copy(at, at - 1);
-      this.#put(place - 1, name, payload);
+      for (let at = this.from--; at < index; at++) this.#copy(at, at - 1);
+      this.#put(index - 1, name, payload);
     } else {
-      for (let at = this.to++; at > place; at--) this.#copy(at - 1, at);
-      this.#put(place, name, payload);
+      for (let at = this.to++; at > index; at--) this.#copy(at - 1, at);
+      this.#put(index, name, payload);
     }
   }
 
-  remove(place: number): void {
-    if (place - this.from < this.to - 1 - place) {
-      for (let at = place; at > this.from; at--) this.#copy(at - 1, at);
+  remove(index: number): void {
+    if (index - this.from < this.to - 1 - index) {
+      for (let at = index; at > this.from; at--) this.#copy(at - 1, at);
       this.#put(this.from++, '', '');
     } else {
-      for (let at = place + 1; at < this.to; at++) this.#copy(at, at - 1);
+      for (let at = index + 1; at < this.to; at++) this.#copy(at, at - 1);
       this.#put(--this.to, '', '');
     }
   }
 
   /** Gives the elements from a place on to an empty run. */
-  give(place: number, other: Run): void {
-    for (let at = place; at < this.to; at++) {
+  give(index: number, other: Run): void {
+    for (let at = index; at < this.to; at++) {
       other.#put(other.to++, this.names[at] as string, this.payloads[at] as string);
       this.#put(at, '', '');
     }
-    this.to = place;
+    this.to = index;
   }
 
   #copy(from: number, to: number): void {
     this.#put(to, this.names[from] as string, this.payloads[from] as string);
   }
 
-  #put(place: number, name: string, payload: string): void {
-    this.names[place] = name;
-    this.payloads[place] = payload;
+  #put(index: number, name: string, payload: string): void {
+    this.names[index] = name;
+    this.payloads[index] = payload;
   }
 }
 
@@ -125,25 +125,25 @@ export class SortedTable {
 
   get(name: string): string | undefined {
     const run = this.#runAt(this.#runOf(name));
-    const place = run.placeOf(name);
-    return run.isAt(place, name) ? run.payloads[place] : undefined;
+    const index = run.positionOf(name);
+    return run.isAt(index, name) ? run.payloads[index] : undefined;
   }
 
   /** Adds the element, or replaces its payload. */
   set(name: string, payload: string): void {
     let index = this.#runOf(name);
     let run = this.#runAt(index);
-    let place = run.placeOf(name);
-    if (run.isAt(place, name)) {
-      run.payloads[place] = payload;
+    let position = run.positionOf(name);
+    if (run.isAt(position, name)) {
+      run.payloads[position] = payload;
       return;
     }
     if (run.size === RUN_MAX) {
-      index = this.#makeRoom(index, place);
+      index = this.#makeRoom(index, position);
       run = this.#runAt(index);
-      place = run.placeOf(name);
+      position = run.positionOf(name);
     }
-    run.insert(place, name, payload);
+    run.insert(position, name, payload);
     this.size++;
     this.#renumber(index, 1);
   }
@@ -151,9 +151,9 @@ export class SortedTable {
   delete(name: string): void {
     const index = this.#runOf(name);
     const run = this.#runAt(index);
-    const place = run.placeOf(name);
-    if (!run.isAt(place, name)) return;
-    run.remove(place);
+    const position = run.positionOf(name);
+    if (!run.isAt(position, name)) return;
+    run.remove(position);
     this.size--;
     this.#renumber(index, -1);
     if (run.size < SPARSE && this.#runs.length > 1) this.#thin(index);
@@ -162,12 +162,12 @@ export class SortedTable {
   /** `at`: 0 up to, not including, `size`. */
   nameAt(at: number): string {
     const run = this.#runWith(at);
-    return run.names[this.#placeIn(run, at)] as string;
+    return run.names[this.#positionIn(run, at)] as string;
   }
 
   payloadAt(at: number): string {
     const run = this.#runWith(at);
-    return run.payloads[this.#placeIn(run, at)] as string;
+    return run.payloads[this.#positionIn(run, at)] as string;
   }
 
   /** The payloads from a place up to, not including, another. */
@@ -175,9 +175,9 @@ export class SortedTable {
     const found: string[] = [];
     for (let at = from; at < to; ) {
       const run = this.#runWith(at);
-      const first = this.#placeIn(run, at);
+      const first = this.#positionIn(run, at);
       const end = Math.min(run.to, first + to - at);
-      for (let place = first; place < end; place++) found.push(run.payloads[place] as string);
+      for (let index = first; index < end; index++) found.push(run.payloads[index] as string);
       at += end - first;
     }
     return found;
@@ -186,7 +186,7 @@ export class SortedTable {
   /** How many elements have lower names. */
   countBelow(name: string): number {
     const run = this.#runAt(this.#runOf(name));
-    return run.number - this.#runAt(0).number + run.placeOf(name) - run.from;
+    return run.number - this.#runAt(0).number + run.positionOf(name) - run.from;
   }
 
   #runAt(index: number): Run {
@@ -208,7 +208,7 @@ export class SortedTable {
     return low;
   }
 
-  #placeIn(run: Run, at: number): number {
+  #positionIn(run: Run, at: number): number {
     return run.from + at + this.#runAt(0).number - run.number;
   }
 
@@ -236,19 +236,19 @@ export class SortedTable {
   }
 
   /** Finds room for an element at a place of a run that is full. Returns the run in which it belongs. */
-  #makeRoom(index: number, place: number): number {
+  #makeRoom(index: number, position: number): number {
     const run = this.#runAt(index);
     // At the ends runs stay full, since more will come there.
-    if (index === 0 && place === run.from) {
+    if (index === 0 && position === run.from) {
       this.#runs.unshift(emptyRun(RUN_MAX, run.number));
       return 0;
     }
-    const isAtEnd = index === this.#runs.length - 1 && place === run.to;
+    const isAtEnd = index === this.#runs.length - 1 && position === run.to;
     const from = isAtEnd ? run.to : RUN_MAX >>> 1;
     const added = emptyRun(0, run.number + from - run.from);
     run.give(from, added);
     this.#runs.splice(index + 1, 0, added);
-    return place >= from ? index + 1 : index;
+    return position >= from ? index + 1 : index;
   }
 
   /** The run has few elements, or none. */

@@ -18,32 +18,32 @@ const SCORE_BYTES = 8;
 const ORDERED_AT_ONCE_MAX = 4_000;
 
 /** Where a member stands among the others: they are sorted by this text. */
-export function placeOf(name: string, payload: string): string {
+export function orderKeyOf(name: string, payload: string): string {
   return sortedScore(payload) + name;
 }
 
 /** The reverse. */
-export function memberAt(place: string): string {
-  return place.slice(SCORE_BYTES);
+export function memberAt(orderKey: string): string {
+  return orderKey.slice(SCORE_BYTES);
 }
 
 /** The members in memory of a sorted set, in order, while others are not in memory. */
 export class PartialOrder implements ElementIndex {
-  readonly #places = new SortedTable();
-  readonly #partial = new PartialTable(this.#places);
+  readonly #positions = new SortedTable();
+  readonly #partial = new PartialTable(this.#positions);
   /** Of all members, in memory or not; null before a rank is asked for. */
   counts: OrderCounts | null = null;
 
   admitted(name: string, payload: string): void {
-    this.#places.set(placeOf(name, payload), payload);
+    this.#positions.set(orderKeyOf(name, payload), payload);
   }
 
   changed(name: string, before: string | undefined, after: string | undefined): void {
     if (before === after) return;
-    const from = before === undefined ? undefined : placeOf(name, before);
-    const to = after === undefined ? undefined : placeOf(name, after);
-    if (from !== undefined) this.#places.delete(from);
-    if (to !== undefined) this.#places.set(to, after ?? '');
+    const from = before === undefined ? undefined : orderKeyOf(name, before);
+    const to = after === undefined ? undefined : orderKeyOf(name, after);
+    if (from !== undefined) this.#positions.delete(from);
+    if (to !== undefined) this.#positions.set(to, after ?? '');
     if (this.counts === null || from === to) return;
     if (from !== undefined) this.counts.changed(from, false);
     if (to !== undefined) this.counts.changed(to, true);
@@ -68,16 +68,16 @@ export class PartialOrder implements ElementIndex {
   }
 
   /** How many members lie below a place of this block, which is in memory. */
-  countBelow(place: string, { from, before }: Block): number {
-    return before + this.#places.countBelow(place) - this.#places.countBelow(from);
+  countBelow(orderKey: string, { from, before }: Block): number {
+    return before + this.#positions.countBelow(orderKey) - this.#positions.countBelow(from);
   }
 
   /** The wanted members with their payloads, in order. */
   members(wanted: WantedRange): readonly (readonly [name: string, payload: string])[] {
-    const { first, end } = this.#partial.placesOf(wanted);
+    const { first, end } = this.#partial.indexRangeOf(wanted);
     return Array.from({ length: end - first }, (_, i) => [
-      memberAt(this.#places.nameAt(first + i)),
-      this.#places.payloadAt(first + i),
+      memberAt(this.#positions.nameAt(first + i)),
+      this.#positions.payloadAt(first + i),
     ]);
   }
 }

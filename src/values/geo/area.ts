@@ -5,7 +5,15 @@
  *
  * Redis's squares do not always cover an area that is large or near a pole; then larger ones are taken here.
  */
-import { beginningOf, cellNumber, DIVISIONS_MAX, LATITUDE_MAX, LONGITUDE_MAX, type Position, placeOf } from './cell.ts';
+import {
+  beginningOf,
+  cellNumber,
+  DIVISIONS_MAX,
+  LATITUDE_MAX,
+  LONGITUDE_MAX,
+  type Position,
+  cellIndexOf,
+} from './cell.ts';
 import { distanceBetween, EARTH_RADIUS, latitudeDistance, toDegrees, toRadians } from './distance.ts';
 
 /** A circle has one radius; a box reaches so far to the east and west, and to the north and south. In metres. */
@@ -98,8 +106,8 @@ function squareFor(area: Area, bounds: Bounds): Square {
 function squareAt({ longitude, latitude }: Position, divisions: number): Square {
   const last = 2 ** divisions - 1;
   return {
-    column: Math.min(last, placeOf(longitude, LONGITUDE_MAX, divisions)),
-    row: Math.min(last, placeOf(latitude, LATITUDE_MAX, divisions)),
+    column: Math.min(last, cellIndexOf(longitude, LONGITUDE_MAX, divisions)),
+    row: Math.min(last, cellIndexOf(latitude, LATITUDE_MAX, divisions)),
     divisions,
   };
 }

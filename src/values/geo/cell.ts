@@ -26,8 +26,8 @@ export function isOnMap({ longitude, latitude }: Position): boolean {
 
 /** A position on the eastern or northern edge of the map is in a column or row of its own, behind the last. */
 export function cellAt(position: Position): number {
-  const column = placeOf(position.longitude, LONGITUDE_MAX, DIVISIONS_MAX);
-  const row = placeOf(position.latitude, LATITUDE_MAX, DIVISIONS_MAX);
+  const column = cellIndexOf(position.longitude, LONGITUDE_MAX, DIVISIONS_MAX);
+  const row = cellIndexOf(position.latitude, LATITUDE_MAX, DIVISIONS_MAX);
   return cellNumber(column, row);
 }
 
@@ -44,7 +44,7 @@ export function positionOf(score: number): Position {
 /** The standard name of the place (https://en.wikipedia.org/wiki/Geohash). Its map reaches to the poles. */
 export function geohashOf(score: number): string {
   const { longitude, latitude } = positionOf(score);
-  const cell = cellNumber(placeOf(longitude, 180, DIVISIONS_MAX), placeOf(latitude, 90, DIVISIONS_MAX));
+  const cell = cellNumber(cellIndexOf(longitude, 180, DIVISIONS_MAX), cellIndexOf(latitude, 90, DIVISIONS_MAX));
   let text = '';
   for (let bits = 47; bits > 0; bits -= 5) text += ALPHABET.charAt(Math.floor(cell / 2 ** bits) % 32);
   // The eleventh letter would need three bits more than there are.
@@ -52,13 +52,13 @@ export function geohashOf(score: number): string {
 }
 
 /** The column or row of a coordinate, if the map from -max to max is divided so often. */
-export function placeOf(degrees: number, max: number, divisions: number): number {
+export function cellIndexOf(degrees: number, max: number, divisions: number): number {
   return Math.floor(((degrees + max) / (2 * max)) * 2 ** divisions);
 }
 
 /** Where a column or row begins. */
-export function beginningOf(place: number, max: number, divisions: number): number {
-  return (place / 2 ** divisions) * (2 * max) - max;
+export function beginningOf(cellIndex: number, max: number, divisions: number): number {
+  return (cellIndex / 2 ** divisions) * (2 * max) - max;
 }
 
 export function cellNumber(column: number, row: number): number {
@@ -66,9 +66,9 @@ export function cellNumber(column: number, row: number): number {
   return high * 2 ** 32 + spread(column & 0xffff) * 2 + spread(row & 0xffff);
 }
 
-function middleOf(place: number, max: number): number {
-  const from = beginningOf(place, max, DIVISIONS_MAX);
-  const to = beginningOf(place + 1, max, DIVISIONS_MAX);
+function middleOf(cellIndex: number, max: number): number {
+  const from = beginningOf(cellIndex, max, DIVISIONS_MAX);
+  const to = beginningOf(cellIndex + 1, max, DIVISIONS_MAX);
   return Math.max(-max, Math.min(max, (from + to) / 2));
 }
 

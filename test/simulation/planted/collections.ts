@@ -12,7 +12,7 @@ import { ElementTable, ORDER_END } from '../../../src/values/collections/element
 import { LargeCollection } from '../../../src/values/collections/large.ts';
 import { NAMES_END } from '../../../src/values/collections/name-ranges.ts';
 import { ScoreIndex } from '../../../src/values/collections/score-index.ts';
-import { FIRST_PLACE } from '../../../src/values/collections/order-counts.ts';
+import { FIRST_ORDER_KEY } from '../../../src/values/collections/order-counts.ts';
 import { PartialOrder } from '../../../src/values/collections/stored-order.ts';
 import { aimed, type PlantedBug } from './bug.ts';
 import { all, getter, method, type Undo } from './patch.ts';
@@ -165,7 +165,7 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
     plant: () =>
       method(PartialOrder.prototype, 'complete', (complete) => {
         return function (this: PartialOrder) {
-          complete.call(this, { from: FIRST_PLACE, to: NAMES_END });
+          complete.call(this, { from: FIRST_ORDER_KEY, to: NAMES_END });
         };
       }),
     options: aimed({ ...hashing, workloads: ['sortedSet'], readChance: 0.7 }),

@@ -24,13 +24,13 @@ const GONE = encodeCopied(null);
 /** Answers with a page of a copy, which the request for the first page makes. */
 export const copySpec = spec('%TXCOPY', 'readonly', decodeCopy, (view, request) => {
   const { participants } = view;
-  const participant = request.place === 0 ? begin(view, request) : participants.locks.participant(request.id);
+  const participant = request.position === 0 ? begin(view, request) : participants.locks.participant(request.id);
   const copy = participant?.copy ?? null;
   if (participant === undefined || participant === null || copy === null) return GONE;
   participants.lease(participant, COPY_LEASE_MS);
   // The first page has told that the copy is right.
-  view.isUnconfirmed = request.place > 0 || !request.isConfirmed;
-  return page(view, participant, { copy, place: request.place });
+  view.isUnconfirmed = request.position > 0 || !request.isConfirmed;
+  return page(view, participant, { copy, place: request.position });
 });
 
 /** Null if the key has changed, or if there are too many copies. */

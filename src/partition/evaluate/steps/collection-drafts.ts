@@ -27,7 +27,7 @@ export const draftSpec = spec('%TXDRAFT', 'readonly', decodeDraft, (view, reques
   if (participant === null || draft === null) return DRAFT_STATES.gone;
   const { collection } = draft;
   // A page may arrive twice.
-  if (collection.count < request.place) return DRAFT_STATES.gone;
+  if (collection.count < request.position) return DRAFT_STATES.gone;
   view.participants.lease(participant, COPY_LEASE_MS);
   if (draft.isComplete) return collection.id === '' ? DRAFT_STATES.open : DRAFT_STATES.written;
   for (const [name, payload] of request.elements?.entries() ?? []) collection.set(name, payload);
@@ -41,11 +41,11 @@ export const draftSpec = spec('%TXDRAFT', 'readonly', decodeDraft, (view, reques
 });
 
 /** The part with the draft, which the first page begins; null if it is gone or there is no room. */
-function participantOf(view: EvaluationView, { id, name, place, elements }: DraftRequest): Participant | null {
+function participantOf(view: EvaluationView, { id, name, position, elements }: DraftRequest): Participant | null {
   const { locks } = view.participants;
   const present = locks.participant(id);
   if (present !== undefined && (present.draft !== null || present.isPrepared)) return present;
-  if (place > 0 || elements === null) return null;
+  if (position > 0 || elements === null) return null;
   // The coordinator then sends the collection with the commit, which is refused with this error.
   if (view.disks?.isLow === true) fail(DISK_LOW);
   let bytes = 0;

@@ -160,7 +160,7 @@ class ChangeWalk {
       const isOldest = before === null || before.timestamp <= after;
       this.#addHead(name, version, isBegun);
       if (runEnd === 0) runEnd = timestamp;
-      if (decoded !== null && placeOf(decoded) !== null && (isBegun || isOldest)) {
+      if (decoded !== null && positionOf(decoded) !== null && (isBegun || isOldest)) {
         const run = { decoded, isBegun, after: isBegun ? timestamp : after, upTo: runEnd };
         const rest = await this.#parts(name, run, parts);
         if (rest !== null) return { ...rest, headAt: timestamp, runEnd };
@@ -177,8 +177,8 @@ class ChangeWalk {
     { before, version }: { readonly before: Version; readonly version: Version },
   ): boolean {
     if (before.decoded === null || version.decoded === null) return false;
-    const place = placeOf(version.decoded);
-    if (place === null || place !== placeOf(before.decoded)) return false;
+    const position = positionOf(version.decoded);
+    if (position === null || position !== positionOf(before.decoded)) return false;
     // `spaces` has made sure that the flushes of the interval are known.
     const isFlushed = before.timestamp <= (flushedBefore(this.#source.state, namespace, version.timestamp) ?? 0);
     return !isFlushed && !hasEnded(before.decoded.expiresAtMs, msOfTimestamp(version.timestamp));
@@ -239,7 +239,7 @@ function opened({ timestamp, payload }: PastRecord): Version {
 }
 
 /** The id under which the parts lie, '' if they lie under the key, and null if there are none. */
-function placeOf(decoded: DecodedKey): string | null {
+function positionOf(decoded: DecodedKey): string | null {
   if (decoded.value === undefined) return pagesIdOf(decoded);
   return decoded.value instanceof LargeCollection ? decoded.value.id : null;
 }
@@ -251,7 +251,7 @@ function isLeftOver(subkey: string, { value, firstPage, pageCount }: DecodedKey)
 
 /** The records of the parts that are still to be read. */
 function partsFrom({ slot, namespace, key }: EntryName, decoded: DecodedKey, { subkey, subkeyAt }: Rest): RecordRange {
-  const id = placeOf(decoded) ?? '';
+  const id = positionOf(decoded) ?? '';
   const head = recordKeyOf(slot, namespace, key);
   const { end } = id === '' ? keyRange(slot, namespace, key) : elementRange(slot, id);
   // Under an id, the element without a name only says whose the others are.

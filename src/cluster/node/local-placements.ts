@@ -13,7 +13,7 @@ import { standingOf } from '../metadata/merge-list.ts';
 import { holdersOf } from '../metadata/placement.ts';
 import { type LiveTopology, type MemberList, spansOf } from '../topology.ts';
 
-export interface Place {
+export interface LocalPlacement {
   readonly id: GroupId;
   /** The slots that the group has now, as far as is known. */
   readonly slots: SlotSpan;
@@ -21,7 +21,7 @@ export interface Place {
   readonly hasOthers: boolean;
 }
 
-export interface PlacesHost {
+export interface LocalPlacementsHost {
   readonly node: NodeId;
   readonly topology: LiveTopology;
   readonly data: Pick<DataStore, 'recovered'>;
@@ -30,26 +30,30 @@ export interface PlacesHost {
 }
 
 /** Older groups first: a new group comes after the partitions that had its slots. */
-export function placesHere({ node, topology, data, logs }: PlacesHost): readonly Place[] {
-  const places = new Map<GroupId, Place>();
+export function localPlacements({ node, topology, data, logs }: LocalPlacementsHost): readonly LocalPlacement[] {
+  const placements = new Map<GroupId, LocalPlacement>();
   for (const { id, firstSlot, lastSlot } of [topology.metadata, ...topology.partitions]) {
     const holders = id === METADATA_GROUP ? topology.nodes.map((one) => one.id) : holdersOf(topology.list, id);
     if (!holders.includes(node) && !logs.has(id)) continue;
-    places.set(id, { id, slots: { first: firstSlot, last: lastSlot }, hasOthers: holders.some((one) => one !== node) });
+    placements.set(id, {
+      id,
+      slots: { first: firstSlot, last: lastSlot },
+      hasOthers: holders.some((one) => one !== node),
+    });
   }
   for (const [id, { checkpoint }] of logs) {
     const standing = standingOf(topology.list, id);
     if (standing === 'planned' || standing === 'abandoned') continue;
     const last = standing === 'merged' ? spansOf(topology.list)[id - 1] : undefined;
-    if (last !== undefined) places.set(id, { id, slots: last, hasOthers: true });
+    if (last !== undefined) placements.set(id, { id, slots: last, hasOthers: true });
     const inData = data.recovered.get(id)?.state ?? NOTHING;
     const stored = inData.length > 0 ? inData : checkpoint.state;
     const state = stored.length === 0 ? null : decodePartitionState(stored);
     if (state === null || state.slots === null || id === METADATA_GROUP) continue;
     const hasOthers = state.confState.voters.length > 1;
-    places.set(id, { id, slots: state.slots, hasOthers: places.get(id)?.hasOthers ?? hasOthers });
+    placements.set(id, { id, slots: state.slots, hasOthers: placements.get(id)?.hasOthers ?? hasOthers });
   }
-  return [...places.values()].sort((a, b) => a.id - b.id);
+  return [...placements.values()].sort((a, b) => a.id - b.id);
 }
 
 /** True from the entry that freezes a partition for a merge, until the list says that the attempt was abandoned. */

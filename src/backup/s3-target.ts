@@ -4,7 +4,7 @@ import { basename } from 'node:path/posix';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { AwsClient } from 'aws4fetch';
 import { XMLParser } from 'fast-xml-parser';
-import { FileTooLong, type Place } from './place.ts';
+import { FileTooLong, type BackupTarget } from './target.ts';
 
 const ATTEMPTS_MAX = 6;
 const FIRST_PAUSE_MS = 200;
@@ -45,7 +45,7 @@ interface S3Document {
   };
 }
 
-export class S3Place implements Place {
+export class S3Target implements BackupTarget {
   readonly name: string;
   readonly #options: S3Options;
   readonly #client: AwsClient;

@@ -1,6 +1,6 @@
-import type { Place } from '../../src/backup/place.ts';
+import type { BackupTarget } from '../../src/backup/target.ts';
 
-export class MemoryPlace implements Place {
+export class MemoryTarget implements BackupTarget {
   readonly name = 'memory';
   readonly stored = new Map<string, Buffer>();
 

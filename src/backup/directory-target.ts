@@ -2,9 +2,9 @@
 import { readFile, rmdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { nodeDisk } from '../node/platform-disk.ts';
-import { FileTooLong, type Place } from './place.ts';
+import { FileTooLong, type BackupTarget } from './target.ts';
 
-export class DirectoryPlace implements Place {
+export class DirectoryTarget implements BackupTarget {
   readonly name: string;
 
   constructor(path: string) {

@@ -1,5 +1,5 @@
 /** Where backups are kept: one folder for each, with files that are written once. */
-export interface Place {
+export interface BackupTarget {
   /** For messages; holds no secret. */
   readonly name: string;
   folders(): Promise<readonly string[]>;
@@ -13,8 +13,8 @@ export interface Place {
   remove(folder: string, file: string): Promise<void>;
 }
 
-export async function hasFiles(place: Place, folder: string): Promise<boolean> {
-  return (await place.files(folder)).length > 0;
+export async function hasFiles(target: BackupTarget, folder: string): Promise<boolean> {
+  return (await target.files(folder)).length > 0;
 }
 
 /** The files were read, and are wrong. Other errors say nothing about the backup. */

@@ -10,10 +10,10 @@ import {
   BAD_BACKUP_ID,
   BAD_BACKUP_RATE,
   fail,
-  NO_BACKUP_PLACES,
+  NO_BACKUP_TARGETS,
   noPermission,
   SYNTAX_ERROR,
-  unknownBackupPlace,
+  unknownBackupTarget,
 } from '../../resp/errors.ts';
 import { MapReply, type Reply } from '../../resp/reply.ts';
 import { textAt, upperAt } from '../arguments.ts';
@@ -117,11 +117,11 @@ async function runAt(
   argv: readonly Buffer[],
   taskAt: (location: string) => BackupTask,
 ): Promise<Reply> {
-  const places = settings.values['backup-place'];
-  if (places.size === 0) fail(NO_BACKUP_PLACES);
-  const place = textAt(argv, 2);
-  const location = places.get(place) ?? fail(unknownBackupPlace([...places.keys()]));
-  return replyOf(await backupJobs.run(place, taskAt(location)));
+  const targets = settings.values['backup-place'];
+  if (targets.size === 0) fail(NO_BACKUP_TARGETS);
+  const target = textAt(argv, 2);
+  const location = targets.get(target) ?? fail(unknownBackupTarget([...targets.keys()]));
+  return replyOf(await backupJobs.run(target, taskAt(location)));
 }
 
 /** A user who may only read has `+kahuna.backup` to make backups. That must not let him destroy them. */
@@ -148,8 +148,8 @@ function idOf(argv: readonly Buffer[]): string {
 
 function factsOf(job: JobReport | null): unknown {
   if (job === null) return null;
-  const { action, place, startedWallMs, tookMs, readBytes, error } = job;
-  return { action, place, started: startedWallMs, milliseconds: tookMs, 'bytes-read': readBytes, error };
+  const { action, target, startedWallMs, tookMs, readBytes, error } = job;
+  return { action, place: target, started: startedWallMs, milliseconds: tookMs, 'bytes-read': readBytes, error };
 }
 
 /** Objects become maps, so that a reply has the fields of `kahuna-cli backup … --json`. */
@@ -161,4 +161,4 @@ function replyOf(facts: unknown): Reply {
   return new MapReply(Object.entries(facts).map(([name, value]) => [name, replyOf(value)]));
 }
 
-export const backupPlaceCommands = [cancel, create, list, remove, status, verify] as const;
+export const backupTargetCommands = [cancel, create, list, remove, status, verify] as const;

@@ -6,7 +6,7 @@ import type { View } from './view.ts';
  * them. For a negative count each is drawn from all places. The caller must ask `at` for each place once, from the
  * first to the last.
  */
-export function randomPlaces(
+export function randomIndexes(
   { random }: Pick<View, 'random'>,
   size: number,
   count: number,
@@ -17,9 +17,9 @@ export function randomPlaces(
   const exchanged = new Map<number, number>();
   const at = (i: number): number => {
     const drawn = i + (random.u32() % (size - i));
-    const place = exchanged.get(drawn) ?? drawn;
+    const index = exchanged.get(drawn) ?? drawn;
     exchanged.set(drawn, exchanged.get(i) ?? i);
-    return place;
+    return index;
   };
   return { count, at };
 }

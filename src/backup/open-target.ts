@@ -1,0 +1,15 @@
+/** Finds the place that a command line or a setting names. */
+import { DirectoryTarget } from './directory-target.ts';
+import type { BackupTarget } from './target.ts';
+import { type Environment, type TargetOptions, s3OptionsOf } from './s3-options.ts';
+
+export async function openTarget(
+  name: string,
+  options: TargetOptions,
+  environment: Environment,
+): Promise<BackupTarget> {
+  const s3 = s3OptionsOf(name, options, environment);
+  if (s3 === null) return new DirectoryTarget(name);
+  const { S3Target } = await import('./s3-target.ts');
+  return new S3Target(s3);
+}
