@@ -113,8 +113,8 @@ export async function restore(call: Invocation, path: string, flags: RestoreFlag
   const target = await targetOf(call);
   const plan = await planRestore(target, flags);
   const directory = resolve(path);
-  const { restoreMoment } = await import('./restore.ts');
-  const keys = await restoreMoment(target, plan, { ...flags, directory });
+  const { restorePointInTime } = await import('./restore.ts');
+  const keys = await restorePointInTime(target, plan, { ...flags, directory });
   const segments = plan.archived?.segments.length ?? 0;
   const facts = { ...factsOf(plan.backup), time: timeOf(plan.at), timestamp: plan.at, keys, segments };
   const shape = `--node-id ${flags.nodeId} --partitions ${flags.partitions} --replication-factor ${flags.replicationFactor}`;

@@ -18,7 +18,7 @@ import { abandonHold, acquireHold, type Hold, listHolds, releaseHold, renewHold,
 import { newId } from './manifest.ts';
 import type { BackupTarget } from './target.ts';
 import { archiveFolder, writeSegment } from './segments.ts';
-import { pause, presentMoment, readPages, type Source } from './source.ts';
+import { pause, presentTimestamp, readPages, type Source } from './source.ts';
 
 /** After a failure the pause doubles up to this length, unless the interval is longer. */
 const RETRY_MS_MAX = 60_000;
@@ -122,7 +122,7 @@ export class Archiver {
   async #begin(): Promise<void> {
     const source = this.#source;
     const { leaseMs, bytesPerSecond, report } = this.#options;
-    const folder = archiveFolder(newId(await presentMoment(source)));
+    const folder = archiveFolder(newId(await presentTimestamp(source)));
     const hold = await acquireHold(source, { holder: folder, at: 0 }, leaseMs);
     this.#position = { hold, end: 0 };
     try {
@@ -143,7 +143,7 @@ export class Archiver {
     const { holder: folder } = hold;
     try {
       await this.#mustRenew(hold);
-      const upTo = Math.max(after, await presentMoment(source));
+      const upTo = Math.max(after, await presentTimestamp(source));
       const changes = await writeSegment(this.#target, { folder, after, upTo }, this.#changes(hold, { after, upTo }));
       this.#position = { hold, end: upTo };
       this.#options.report({ event: 'segment', archive: folder, timestamp: upTo, changes });

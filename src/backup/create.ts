@@ -3,7 +3,7 @@ import type { Timestamp } from '../base/ids.ts';
 import { CHAIN_LENGTH_MAX, chainOf, newestChain, readBackup } from './catalog.ts';
 import { CHUNK_BYTES, chunkFile, writeChunks } from './chunks.ts';
 import { differences } from './differences.ts';
-import { listHolds, withHeldMoment } from './holds.ts';
+import { listHolds, withHeldTimestamp } from './holds.ts';
 import { type Manifest, newId, writeManifest } from './manifest.ts';
 import type { BackupTarget } from './target.ts';
 import { isArchiveFolder } from './segments.ts';
@@ -23,7 +23,7 @@ export interface CreateOptions {
 export async function createBackup(source: Source, target: BackupTarget, options: CreateOptions): Promise<Manifest> {
   const newest = options.isIncremental ? await newestChain(target) : null;
   const bases = newest !== null && newest.length < CHAIN_LENGTH_MAX ? newest : null;
-  const manifest = await withHeldMoment(source, options.at, async (at): Promise<Manifest> => {
+  const manifest = await withHeldTimestamp(source, options.at, async (at): Promise<Manifest> => {
     const id = newId(at);
     const archives = [...new Set((await listHolds(source)).map(({ holder }) => holder))].filter(isArchiveFolder);
     const tally = new Tally();

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { rethrowIfBug } from '../base/assert.ts';
 import type { Timestamp } from '../base/ids.ts';
 import type { TimerHandle } from '../base/platform.ts';
-import { ask, listOf, presentMoment, type Source } from './source.ts';
+import { ask, listOf, presentTimestamp, type Source } from './source.ts';
 
 /** If a backup is killed, the cluster keeps old versions for this long. */
 const BACKUP_LEASE_MS = 180_000;
@@ -57,7 +57,7 @@ export async function whileRenewing<T>(
 }
 
 /** Holds a moment, by default the present, while `use` runs. */
-export async function withHeldMoment<T>(
+export async function withHeldTimestamp<T>(
   source: Source,
   at: Timestamp | undefined,
   use: (at: Timestamp) => Promise<T>,
@@ -65,7 +65,7 @@ export async function withHeldMoment<T>(
   const hold = await acquireHold(source, { holder: `backup ${randomUUID()}`, at: at ?? 0 }, BACKUP_LEASE_MS);
   try {
     const lease = { current: () => hold, leaseMs: BACKUP_LEASE_MS };
-    return await whileRenewing(source, lease, async () => use(at ?? (await presentMoment(source))));
+    return await whileRenewing(source, lease, async () => use(at ?? (await presentTimestamp(source))));
   } finally {
     await abandonHold(source, hold);
   }

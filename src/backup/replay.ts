@@ -28,7 +28,7 @@ interface Pair {
  * Reads and checks the segments of the plan. Resolves with a function that reads the entries of its moment, as often as
  * it is called; those throw if the backup is damaged.
  */
-export async function openMoment(target: BackupTarget, plan: Plan, newest: NewestChanges): Promise<() => Entries> {
+export async function openPointInTime(target: BackupTarget, plan: Plan, newest: NewestChanges): Promise<() => Entries> {
   const { at, backup, archived } = plan;
   const chain = await chainOf(target, backup);
   if (archived === null) return () => readBackup(target, chain);

@@ -13,7 +13,7 @@ import { DirectoryTarget } from './directory-target.ts';
 import { loadDirectory, markFinished, markUnfinished, mustBeEmpty, type NewDirectory } from './new-directory.ts';
 import { NewestChanges } from './newest-changes.ts';
 import type { BackupTarget } from './target.ts';
-import { openMoment } from './replay.ts';
+import { openPointInTime } from './replay.ts';
 import { Tally } from './tally.ts';
 
 export interface RestoreOptions extends NewDirectory {
@@ -22,7 +22,7 @@ export interface RestoreOptions extends NewDirectory {
 }
 
 /** Resolves with the number of keys. */
-export async function restoreMoment(target: BackupTarget, plan: Plan, options: RestoreOptions): Promise<number> {
+export async function restorePointInTime(target: BackupTarget, plan: Plan, options: RestoreOptions): Promise<number> {
   await mustBeEmpty(options.directory, 'restore');
   if (plan.archived === null) {
     const chain = await chainOf(target, plan.backup);
@@ -31,7 +31,7 @@ export async function restoreMoment(target: BackupTarget, plan: Plan, options: R
   const scratch = await mkdtemp(join(tmpdir(), 'kahuna-restore-'));
   try {
     return await restoreEntries(
-      await openMoment(target, plan, new NewestChanges(new DirectoryTarget(scratch))),
+      await openPointInTime(target, plan, new NewestChanges(new DirectoryTarget(scratch))),
       options,
     );
   } finally {

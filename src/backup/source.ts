@@ -19,7 +19,7 @@ export interface Source extends Pick<Platform, 'clock' | 'timers'> {
 }
 
 /** Contains everything that was acknowledged before. */
-export async function presentMoment(source: Source): Promise<Timestamp> {
+export async function presentTimestamp(source: Source): Promise<Timestamp> {
   return Number(await ask(source, 'KAHUNA.BACKUP', 'MOMENT'));
 }
 

@@ -288,7 +288,7 @@ export interface ChangeFeed {
 /** The operations of KAHUNA.BACKUP. Both reject with ReplyError. */
 export interface Backups {
   /** As `Cluster.timestamp`, but changes of users, functions and scripts count too. */
-  moment(deadlineMs: number): Promise<Timestamp>;
+  timestamp(deadlineMs: number): Promise<Timestamp>;
   /** Entries (partition/records/backup/entries.ts) as of a timestamp. The first and the last cursor are '0'. */
   page(
     at: Timestamp,

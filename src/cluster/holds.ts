@@ -357,14 +357,14 @@ export class Holds implements HoldsApi {
   async #tellAll(held: Changed, deadlineMs: number): Promise<Timestamp> {
     const wanted = held.at;
     const { groups } = this.#host;
-    const moments = await Promise.all(groups.map((group) => this.#tell(group, held, deadlineMs)));
+    const timestamps = await Promise.all(groups.map((group) => this.#tell(group, held, deadlineMs)));
     // A partition that was split off meanwhile may not know the hold.
     if (groups !== this.#host.groups) return this.#tellAll(held, deadlineMs);
     // If the metadata group kept no history before, it begins with this change of the list, or with an earlier hold,
     // even one that was not acknowledged.
-    const isLater = moments.some((moment) => moment > wanted);
+    const isLater = timestamps.some((timestamp) => timestamp > wanted);
     const passed = this.#host.retentionMs() === 0 ? held.passed : 0;
-    return Math.max(wanted, ...moments, passed, isLater ? held.revision : 0);
+    return Math.max(wanted, ...timestamps, passed, isLater ? held.revision : 0);
   }
 
   async #tell(

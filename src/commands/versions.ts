@@ -10,7 +10,7 @@
  */
 import { msOfTimestamp } from '../base/hlc.ts';
 import type { Timestamp } from '../base/ids.ts';
-import { BAD_MOMENT, BAD_REVISION, SYNTAX_ERROR, badHistoryCount, fail } from '../resp/errors.ts';
+import { BAD_TIMESTAMP, BAD_REVISION, SYNTAX_ERROR, badHistoryCount, fail } from '../resp/errors.ts';
 import { MapReply, NULL_ARRAY, type Reply } from '../resp/reply.ts';
 import { parseInt64 } from '../values/integer.ts';
 import { equalsBytes, toReply } from '../values/string.ts';
@@ -63,12 +63,12 @@ const get = defineCommand({
     }
     const isRevision = args.maybeToken('REVISION');
     if (!isRevision && !args.maybeToken('ASOF')) fail(SYNTAX_ERROR);
-    const moment = readMoment(args);
+    const timestamp = readTimestamp(args);
     args.end();
     const found = isRevision
-      ? view.past.revision(args.database, name, moment)
-      : view.past.keyAt(args.database, name, moment);
-    return found === undefined ? NULL_ARRAY : shown(found, msOfTimestamp(moment));
+      ? view.past.revision(args.database, name, timestamp)
+      : view.past.keyAt(args.database, name, timestamp);
+    return found === undefined ? NULL_ARRAY : shown(found, msOfTimestamp(timestamp));
   },
 });
 
@@ -197,7 +197,7 @@ const scan = defineCommand({
     while (args.remaining > 0) {
       if (prefix === null && args.maybeToken('PREFIX')) prefix = args.text();
       else if (count === null && args.maybeToken('COUNT')) count = readScanCount(args);
-      else if (at === null && args.maybeToken('ASOF')) at = readMoment(args);
+      else if (at === null && args.maybeToken('ASOF')) at = readTimestamp(args);
       else fail(SYNTAX_ERROR);
     }
     if (prefix === null) fail(SYNTAX_ERROR);
@@ -223,9 +223,9 @@ function shown({ value, version, expiresAtMs }: PastKey, nowMs: number): Reply {
 }
 
 /** A timestamp as KAHUNA.TIME answers it. */
-function readMoment(args: Args): Timestamp {
-  const moment = parseInt64(args.bytes());
-  return typeof moment === 'number' && moment >= 1 ? moment : fail(BAD_MOMENT);
+function readTimestamp(args: Args): Timestamp {
+  const timestamp = parseInt64(args.bytes());
+  return typeof timestamp === 'number' && timestamp >= 1 ? timestamp : fail(BAD_TIMESTAMP);
 }
 
 function readRevision(args: Args): number {

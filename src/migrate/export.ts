@@ -10,7 +10,7 @@ import { hasExpiringFields, inFormsOf7_0, VERSION_7_0 } from '../values/rdb/rewr
 import { DumpWriter } from '../values/rdb/writer.ts';
 import { type Connection, sumOf } from './connection.ts';
 import type { Job } from './loader.ts';
-import { chooseMoment, withoutRepeats } from './moment.ts';
+import { choosePointInTime, withoutRepeats } from './point-in-time.ts';
 import { openSourceFile, readSourceFile } from './source-files.ts';
 import { counted, printable } from './words.ts';
 
@@ -35,7 +35,7 @@ export async function exportFile(job: Job, path: string, options: ExportOptions)
   if (present !== undefined && !options.force) throw new Error(`${path} exists. --force replaces it.`);
   const partial = `${path}.${randomUUID()}.partial`;
   try {
-    const count = await writeWithChecksum(partial, (write) => writeMoment(job, VERSIONS[options.redis], write));
+    const count = await writeWithChecksum(partial, (write) => writePointInTime(job, VERSIONS[options.redis], write));
     await mustHaveKeys(partial, count);
     await rename(partial, path);
     return `Exported ${counted(count, 'key')} to ${path}, for Redis ${options.redis} and later.`;
@@ -77,7 +77,7 @@ async function writeWithChecksum<T>(path: string, fill: (write: Write) => Promis
   }
 }
 
-async function writeMoment({ kahuna, progress, signal }: Job, version: number, write: Write): Promise<number> {
+async function writePointInTime({ kahuna, progress, signal }: Job, version: number, write: Write): Promise<number> {
   const [, id] = await kahuna.call<[Buffer, string]>(
     'KAHUNA.HOLD',
     'ACQUIRE',
@@ -91,7 +91,7 @@ async function writeMoment({ kahuna, progress, signal }: Job, version: number, w
     kahuna.call('KAHUNA.HOLD', 'RENEW', id, 'PX', LEASE_MS).catch((error: unknown) => progress.say(messageOf(error)));
   }, LEASE_MS / 5);
   try {
-    const { timestamp, sizes } = await chooseMoment(kahuna);
+    const { timestamp, sizes } = await choosePointInTime(kahuna);
     const libraries = await kahuna.call<Buffer>('FUNCTION', 'DUMP');
     await write([Buffer.from(`REDIS${String(version).padStart(4, '0')}`), libraries.subarray(0, -FOOTER_BYTES)]);
     await kahuna.call('KAHUNA.ASOF', timestamp);

@@ -163,7 +163,7 @@ export const CLOCK_AHEAD_MAX_MS = 60_000;
  * were read, it would become the present of all partitions, and keys that expire before it would vanish from every
  * snapshot.
  */
-export const MOMENT_AHEAD_MAX_MS = 5_000;
+export const TIMESTAMP_AHEAD_MAX_MS = 5_000;
 /** Maximum time for which an unprepared part holds its keys if its coordinator does not renew it, in ms. */
 export const LOCK_LEASE_MAX_MS = 600_000;
 /** Time for which a part that has many keys to lock keeps them until it is prepared, in ms. */

@@ -572,9 +572,9 @@ export const conflict = (reason: string): ErrorReply => error(`CONFLICT ${reason
 // The past of keys
 
 /** `oldest` is the oldest moment that can be read. */
-export const historyGone = (moment: number, oldest: number): ErrorReply =>
+export const historyGone = (timestamp: number, oldest: number): ErrorReply =>
   error(
-    `HISTORYGONE ${moment} lies before the oldest moment that is kept, ${oldest}; keep more with version-retention on all ` +
+    `HISTORYGONE ${timestamp} lies before the oldest moment that is kept, ${oldest}; keep more with version-retention on all ` +
       'nodes, or take a KAHUNA.HOLD beforehand',
   );
 export const databaseSwapped = (database: number, at: number): ErrorReply =>
@@ -582,10 +582,14 @@ export const databaseSwapped = (database: number, at: number): ErrorReply =>
 export const tooManyChangesAt = (at: number): ErrorReply =>
   error(`HISTORYGONE the transaction at ${at} has changed too many keys; read them anew, and go on from there`);
 export const NO_HISTORY = error('ERR no past is kept: set version-retention on all nodes');
-export const futureMoment = (aheadMs: number): ErrorReply =>
+export const futureTimestamp = (aheadMs: number): ErrorReply =>
   error(`ERR the moment lies ${aheadMs} ms ahead of the cluster's time; KAHUNA.TIME tells the latest that can be read`);
-export const MOMENT_NOT_OVER = error('ERR ASOF asks for a moment that is not before the changes of this transaction');
-export const BAD_MOMENT = error('ERR a timestamp or revision must be an integer of at least 1, as KAHUNA.TIME answers');
+export const TIMESTAMP_NOT_OVER = error(
+  'ERR ASOF asks for a moment that is not before the changes of this transaction',
+);
+export const BAD_TIMESTAMP = error(
+  'ERR a timestamp or revision must be an integer of at least 1, as KAHUNA.TIME answers',
+);
 export const BAD_REVISION = error('ERR IFREV needs a revision, or 0 for a key that must be absent');
 export const badHistoryCount = (most: number): ErrorReply => error(`ERR COUNT must be 1 to ${most}`);
 export const historyTooLong = (bytesMax: number): ErrorReply =>
@@ -613,14 +617,14 @@ export const backupRunning = (action: string, location: string): ErrorReply =>
 /** `reason` may have any characters. */
 export const backupFailed = (reason: string): ErrorReply =>
   error(`ERR the backup command has failed: ${Buffer.from(reason.replace(/[\r\n]/g, ' ')).toString('latin1')}`);
-export const MOMENT_READ_ONLY = error(
+export const AS_OF_READ_ONLY = error(
   'ERR this connection reads a moment of the past and changes nothing; KAHUNA.ASOF OFF returns to the present',
 );
-export const MOMENT_NAMED = error(
+export const AS_OF_NAMED = error(
   'ERR KAHUNA.GET with REVISION or ASOF, KAHUNA.HISTORY and KAHUNA.SCAN with ASOF name moments of their own; KAHUNA.ASOF OFF first',
 );
-export const MOMENT_BUSY = error('ERR KAHUNA.ASOF inside MULTI or KAHUNA.TX, or with watched keys; end that first');
-export const MOMENT_CHOSEN = error('ERR this connection reads a moment of the past; KAHUNA.ASOF OFF first');
+export const AS_OF_BUSY = error('ERR KAHUNA.ASOF inside MULTI or KAHUNA.TX, or with watched keys; end that first');
+export const AS_OF_CHOSEN = error('ERR this connection reads a moment of the past; KAHUNA.ASOF OFF first');
 export const PAST_ACROSS_PARTITIONS = error(
   'ERR KAHUNA.GET with REVISION or ASOF, KAHUNA.HISTORY and KAHUNA.SCAN cannot be part of a KAHUNA.TX, nor of a transaction or ' +
     'script over several partitions',

@@ -13,8 +13,8 @@ import {
   fail,
   genericError,
   LOADING,
-  MOMENT_CHOSEN,
-  MOMENT_READ_ONLY,
+  AS_OF_CHOSEN,
+  AS_OF_READ_ONLY,
   NOT_ALLOWED_IN_MULTI,
   NOT_BEGUN,
   NO_AUTH,
@@ -283,7 +283,7 @@ export class Dispatcher {
       return false;
     }
     const refusal =
-      ((gate & (GATE.moment | GATE.open | GATE.unbegun)) === 0 ? null : refusalOf(session, entry, gate)) ??
+      ((gate & (GATE.asOf | GATE.open | GATE.unbegun)) === 0 ? null : refusalOf(session, entry, gate)) ??
       ((gate & (GATE.open | GATE.tracking)) === 0 ? null : ephemeralRefusal(session, entry, argv));
     if (refusal !== null) {
       this.#reject(session, entry, refusal);
@@ -296,7 +296,7 @@ export class Dispatcher {
     }
     if ((gate & GATE.tracking) !== 0) {
       session.tracking?.begin(entry, isInMulti);
-      this.#context.tracking.command(session, { entry, argv }, (gate & (GATE.open | GATE.moment)) === 0);
+      this.#context.tracking.command(session, { entry, argv }, (gate & (GATE.open | GATE.asOf)) === 0);
     }
     if ((gate & GATE.open) !== 0 && entry.data !== null) {
       session.commandCount++;
@@ -487,9 +487,9 @@ function refusalOf(session: Session, entry: CommandEntry, gate: number): ErrorRe
     if (entry.fullName === 'multi') session.setUnbegun('MULTI');
     return NOT_IN_TRANSACTION;
   }
-  if ((gate & GATE.moment) === 0) return null;
-  if ((entry.bits & ENTRY.write) !== 0) return MOMENT_READ_ONLY;
-  return entry.fullName === 'watch' || entry.fullName === 'kahuna.tx|begin' ? MOMENT_CHOSEN : null;
+  if ((gate & GATE.asOf) === 0) return null;
+  if ((entry.bits & ENTRY.write) !== 0) return AS_OF_READ_ONLY;
+  return entry.fullName === 'watch' || entry.fullName === 'kahuna.tx|begin' ? AS_OF_CHOSEN : null;
 }
 
 const TOO_MANY_ARGUMENTS = genericError(`too many arguments for this command (at most ${SESSION_ARGUMENTS_MAX})`);

@@ -42,7 +42,7 @@ export class Attempt {
   /** Monotonic ms up to which leaders keep its locks. */
   leaseUntilMs: number;
   /** Everything that it has read was current when it began to read (closed-timestamps.ts). */
-  isOfOneMoment = true;
+  isOfOneSnapshot = true;
   /** Memory for the elements of large collections that it has fetched in pages, in bytes. */
   elementBytes = 0;
 
@@ -107,12 +107,12 @@ export class Attempt {
       participant.term = fetched.term;
     }
     participant.nowMs = fetched.nowMs;
-    if (fetched.term !== participant.closedTerm) this.isOfOneMoment = false;
+    if (fetched.term !== participant.closedTerm) this.isOfOneSnapshot = false;
     this.view.heard(fetched.nowMs, fetched.wallMs);
     assert(fetched.objects.length === names.length, 'a leader answers for each key');
     for (let i = 0; i < names.length; i++) {
       const object = mustExist(fetched.objects[i], 'a leader answers for each key');
-      if (changeOf(object) > participant.closed) this.isOfOneMoment = false;
+      if (changeOf(object) > participant.closed) this.isOfOneSnapshot = false;
       this.view.fetched(mustExist(names[i], 'a key was asked for'), object, fetched);
     }
     return true;

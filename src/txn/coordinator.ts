@@ -247,7 +247,7 @@ export class Coordinator {
       const isIncomplete = 'missing' in evaluation || 'questions' in evaluation;
       if (isIncomplete && rounds >= FETCH_ROUNDS_MAX) return { reply: tooManyRounds(evaluation) };
       if ('questions' in evaluation) {
-        const copied = (): Promise<boolean> => this.#confirmMoment(attempt);
+        const copied = (): Promise<boolean> => this.#confirmSnapshot(attempt);
         if (!(await this.#steps.questions.ask(attempt, evaluation.questions, copied))) return CONFLICT;
         continue;
       }
@@ -257,7 +257,7 @@ export class Coordinator {
         continue;
       }
       if ('waitsFor' in evaluation) return this.#waitAfter(request, attempt, { first, ...evaluation });
-      if (!attempt.isOfOneMoment && !(await this.#steps.confirm(attempt, view.reads()))) return CONFLICT;
+      if (!attempt.isOfOneSnapshot && !(await this.#steps.confirm(attempt, view.reads()))) return CONFLICT;
       this.#count(view);
       this.#participants.publish(view.outbox.publications);
       return evaluation;
@@ -265,9 +265,9 @@ export class Coordinator {
   }
 
   /** From now on, all that the attempt has read counts as of this moment. False if something has changed. */
-  async #confirmMoment(attempt: Attempt): Promise<boolean> {
-    attempt.isOfOneMoment ||= await this.#steps.confirm(attempt, attempt.view.allFetched());
-    return attempt.isOfOneMoment;
+  async #confirmSnapshot(attempt: Attempt): Promise<boolean> {
+    attempt.isOfOneSnapshot ||= await this.#steps.confirm(attempt, attempt.view.allFetched());
+    return attempt.isOfOneSnapshot;
   }
 
   /**
@@ -278,7 +278,7 @@ export class Coordinator {
     attempt: Attempt,
     { isReadOnly, isOrdered }: { isReadOnly: boolean; isOrdered: boolean },
   ): Promise<boolean> {
-    if (isReadOnly && !(await this.#confirmMoment(attempt))) return false;
+    if (isReadOnly && !(await this.#confirmSnapshot(attempt))) return false;
     if (isReadOnly || !isOrdered) this.#steps.release(attempt);
     return true;
   }
@@ -332,7 +332,7 @@ export class Coordinator {
         return this.#waitAfter(request, attempt, { first, ...evaluation });
       }
       if (!view.hasChanged) {
-        const isConfirmed = attempt.isOfOneMoment || (await this.#steps.confirm(attempt, view.reads()));
+        const isConfirmed = attempt.isOfOneSnapshot || (await this.#steps.confirm(attempt, view.reads()));
         this.#steps.release(attempt);
         if (!isConfirmed) return CONFLICT;
         this.#count(view);

@@ -17,7 +17,7 @@
  * correctness depends on no clock and on no lock in a leader's memory. A change of leader does no harm, unless a lock
  * was lost and another transaction used that: then the answer is CONFLICT.
  *
- * Snapshot: all reads show one moment, that of BEGIN, whatever is committed meanwhile (moment-reads.ts). Others must
+ * Snapshot: all reads show one moment, that of BEGIN, whatever is committed meanwhile (as-of-reads.ts). Others must
  * not have changed the keys that the transaction writes (first committer wins, Berenson et al. 1995, §4.2); they may
  * have changed keys that it only read. Locks are the exception: a lock that the transaction has looked at must be
  * unchanged, and a fence must hold at the commit. A read-only transaction evaluates its commands on the moment itself,
@@ -41,7 +41,7 @@ import { CallsElsewhere } from './calls-elsewhere.ts';
 import { declaredKeys, evaluate } from './evaluate.ts';
 import { Fences } from './fences.ts';
 import { FETCH_ROUNDS_MAX, READ_BYTES_MAX, TRANSACTION_KEYS_MAX, WRITTEN_BYTES_MAX } from './limits.ts';
-import type { MomentReads } from './moment-reads.ts';
+import type { AsOfReads } from './as-of-reads.ts';
 import type { Mark, Participants } from './participants.ts';
 import { CONFLICT, type Steps } from './steps.ts';
 import { TransactionView } from './transaction-view.ts';
@@ -50,7 +50,7 @@ export interface TransactionOptions {
   readonly mode: 'optimistic' | 'pessimistic';
   readonly isolation: 'serializable' | 'snapshot';
   /** The moment that is read; 0 = the present, for a serializable transaction. */
-  readonly moment: Timestamp;
+  readonly timestamp: Timestamp;
   readonly isReadOnly: boolean;
   /** The server rolls back after this time, ms. */
   readonly timeoutMs: number;
@@ -71,7 +71,7 @@ const ANY_KEY: KeyName = { namespace: 0, key: '' };
 export class InteractiveTransaction {
   readonly #participants: Participants;
   readonly #steps: Steps;
-  readonly #moments: MomentReads;
+  readonly #asOfReads: AsOfReads;
   readonly #options: TransactionOptions;
   readonly #view: TransactionView;
   readonly #attempt: Attempt;
@@ -85,21 +85,21 @@ export class InteractiveTransaction {
   #isOver = false;
 
   constructor(
-    { participants, steps, moments }: { participants: Participants; steps: Steps; moments: MomentReads },
+    { participants, steps, asOfReads }: { participants: Participants; steps: Steps; asOfReads: AsOfReads },
     { options, mark }: { options: TransactionOptions; mark: Mark },
   ) {
     this.#participants = participants;
     this.#steps = steps;
-    this.#moments = moments;
+    this.#asOfReads = asOfReads;
     this.#options = options;
     this.#deadlineMs = participants.clock.monotonicMs() + options.timeoutMs;
     this.#view = new TransactionView(participants, ANY_KEY);
     this.#view.begin(2);
     this.#view.elsewhere = new CallsElsewhere(this.#view, (key) => participants.groupOf(key));
     this.#view.fetchesWrites = options.mode === 'pessimistic';
-    if (options.moment !== 0) {
-      const momentMs = msOfTimestamp(options.moment);
-      this.#view.heard(momentMs, momentMs + steady(participants.clock.wallMs() - momentMs, 0));
+    if (options.timestamp !== 0) {
+      const timestampMs = msOfTimestamp(options.timestamp);
+      this.#view.heard(timestampMs, timestampMs + steady(participants.clock.wallMs() - timestampMs, 0));
     }
     this.#attempt = steps.begin(this.#view, {
       sessionMark: mark,
@@ -149,7 +149,7 @@ export class InteractiveTransaction {
   }
 
   async #run(call: JobCall, protocol: Protocol): Promise<Reply> {
-    if (this.#options.isReadOnly && this.#options.moment !== 0) return this.#runAtMoment(call, protocol);
+    if (this.#options.isReadOnly && this.#options.timestamp !== 0) return this.#runAtTimestamp(call, protocol);
     const view = this.#view;
     view.elsewhere?.forget();
     for (let rounds = 0; rounds < FETCH_ROUNDS_MAX; rounds++) {
@@ -180,7 +180,7 @@ export class InteractiveTransaction {
         names.addAll(evaluation.missing);
       }
       if (!(await this.#fetch(names.names))) {
-        return this.#fail(await this.#fencedOr(this.#options.moment === 0 ? CHANGED : TAKEN_LATE));
+        return this.#fail(await this.#fencedOr(this.#options.timestamp === 0 ? CHANGED : TAKEN_LATE));
       }
       this.#readBytes += view.bytesOf(names.names);
       // Meanwhile the transaction may have expired, or its client may have gone. Locks granted after that must be
@@ -201,19 +201,19 @@ export class InteractiveTransaction {
     return this.#failure;
   }
 
-  #runAtMoment(call: JobCall, protocol: Protocol): Promise<Reply> {
+  #runAtTimestamp(call: JobCall, protocol: Protocol): Promise<Reply> {
     this.#startStep();
     const { deadlineMs, sessionMark: mark } = this.#attempt;
     const request = { call, transaction: null, protocol, isNoTouch: false, deadlineMs, mark };
-    return this.#moments.run(request, this.#options.moment);
+    return this.#asOfReads.run(request, this.#options.timestamp);
   }
 
   /** False if a key that was read earlier has changed. */
   async #fetch(names: readonly KeyName[]): Promise<boolean> {
-    const { moment } = this.#options;
-    if (moment !== 0) {
+    const { timestamp } = this.#options;
+    if (timestamp !== 0) {
       if (this.#options.mode === 'pessimistic' && !(await this.#lockForSnapshot(names))) return false;
-      const objects = await this.#moments.fetch(names, { at: moment, deadlineMs: this.#attempt.deadlineMs });
+      const objects = await this.#asOfReads.fetch(names, { at: timestamp, deadlineMs: this.#attempt.deadlineMs });
       names.forEach((name, i) => {
         const object = objects[i] ?? null;
         this.#view.fetched(name, { version: object?.version ?? 0, object });
@@ -224,7 +224,7 @@ export class InteractiveTransaction {
     if (this.#attempt.participants.size === 0) this.#steps.noteAllClosed(this.#attempt);
     await this.#steps.read(this.#attempt, names);
     // Either all reads are current as of the first one, or the transaction is over.
-    if (this.#attempt.isOfOneMoment || this.#failure !== null) return true;
+    if (this.#attempt.isOfOneSnapshot || this.#failure !== null) return true;
     this.#view.forgetUnread(names);
     // Objects from one leader belong to one moment, so only the earlier reads must be checked against it.
     const earlier = this.#view.reads();
@@ -249,7 +249,7 @@ export class InteractiveTransaction {
   async #lockForSnapshot(names: readonly KeyName[]): Promise<boolean> {
     const view = new TransactionView(this.#participants, ANY_KEY);
     const locked = await this.#steps.lockInOrder(this.#attempt.over(view), names);
-    return locked && !view.hasChangedSince(this.#options.moment, names);
+    return locked && !view.hasChangedSince(this.#options.timestamp, names);
   }
 
   #checked(reply: Reply): Reply {
@@ -289,11 +289,11 @@ export class InteractiveTransaction {
   }
 
   async #commit(): Promise<Reply> {
-    const { moment } = this.#options;
-    const reads = moment === 0 ? this.#view.reads() : [];
+    const { timestamp } = this.#options;
+    const reads = timestamp === 0 ? this.#view.reads() : [];
     const writes = this.#view.writes();
-    if (writes.length === 0 && moment !== 0) return moment;
-    if (moment !== 0) return this.#commitSnapshot(writes);
+    if (writes.length === 0 && timestamp !== 0) return timestamp;
+    if (timestamp !== 0) return this.#commitSnapshot(writes);
     if (writes.length === 0) {
       if (reads.length > 0 && !(await this.#isStillSo(reads))) return CHANGED;
       return reads.reduce<Timestamp>((latest, { version }) => Math.max(latest, version), 0);
@@ -324,7 +324,7 @@ export class InteractiveTransaction {
     const attempt = this.#attempt.over(view);
     const isLocked = await this.#steps.lockInOrder(attempt, writes);
     const isLate = (): boolean =>
-      view.hasChangedSince(this.#options.moment, writes) || this.#view.hasSeenEndOf(writes, view);
+      view.hasChangedSince(this.#options.timestamp, writes) || this.#view.hasSeenEndOf(writes, view);
     if (!isLocked || isLate()) {
       this.#steps.release(attempt);
       return OVERTAKEN;
@@ -345,7 +345,7 @@ export class InteractiveTransaction {
     const view = await this.#readAgain(names);
     const fenced = new Set(this.#fences.names.map(({ key }) => key));
     const checks = view.checksOf(names);
-    if (checks.some(({ key, version }) => !fenced.has(key) && version > this.#options.moment)) return OVERTAKEN;
+    if (checks.some(({ key, version }) => !fenced.has(key) && version > this.#options.timestamp)) return OVERTAKEN;
     return this.#fences.broken(view, this.#participants.log) ?? checks;
   }
 

@@ -300,10 +300,10 @@ export class TransactionView implements View {
   }
 
   /** True if one of the keys, which were fetched, may have changed since the moment. */
-  hasChangedSince(moment: Timestamp, names: readonly KeyName[]): boolean {
+  hasChangedSince(timestamp: Timestamp, names: readonly KeyName[]): boolean {
     return names.some(({ namespace, key }) => {
       const { fetched } = mustExist(this.#states.get(namespace, key), 'the key was fetched');
-      return changeOf(mustExist(fetched, 'the key was fetched')) > moment;
+      return changeOf(mustExist(fetched, 'the key was fetched')) > timestamp;
     });
   }
 

@@ -13,8 +13,8 @@ import { coveredSpans, planRestore } from '../../src/backup/coverage.ts';
 import { createBackup } from '../../src/backup/create.ts';
 import { loadEntries } from '../../src/backup/load.ts';
 import { NewestChanges } from '../../src/backup/newest-changes.ts';
-import { openMoment } from '../../src/backup/replay.ts';
-import { presentMoment, readPages, type Source } from '../../src/backup/source.ts';
+import { openPointInTime } from '../../src/backup/replay.ts';
+import { presentTimestamp, readPages, type Source } from '../../src/backup/source.ts';
 import { msOfTimestamp } from '../../src/base/hlc.ts';
 import { decodeContent, type Head } from '../../src/partition/records/backup/entries.ts';
 import { hasEnded } from '../../src/values/collections/ends.ts';
@@ -57,14 +57,14 @@ async function linesOf(entries: Entries, at: number): Promise<string[]> {
 
 /** Everything that the cluster holds now. */
 async function note({ cluster, source }: World) {
-  const at = await cluster.finished(presentMoment(source()));
+  const at = await cluster.finished(presentTimestamp(source()));
   return { at, lines: await cluster.finished(linesOf(readPages(source(), ['PAGE', String(at)], 0), at)) };
 }
 
 /** With so little memory that changes are sorted in files. */
 async function entriesAt(target: MemoryTarget, at: number) {
   const plan = await planRestore(target, { at: only(at) });
-  return (await openMoment(target, plan, new NewestChanges(new MemoryTarget(), 1_000_000)))();
+  return (await openPointInTime(target, plan, new NewestChanges(new MemoryTarget(), 1_000_000)))();
 }
 
 async function mustGiveBack(target: MemoryTarget, notes: readonly { at: number; lines: string[] }[]) {

@@ -11,7 +11,7 @@ import { mustFindChain } from '../../src/backup/catalog.ts';
 import { planRestore } from '../../src/backup/coverage.ts';
 import { DirectoryTarget } from '../../src/backup/directory-target.ts';
 import { writeManifest } from '../../src/backup/manifest.ts';
-import { restoreMoment } from '../../src/backup/restore.ts';
+import { restorePointInTime } from '../../src/backup/restore.ts';
 import { silentLogger } from '../../src/base/log.ts';
 import { addBackupCommands } from '../../src/bin/tools/backup.ts';
 import { defaultValues, Settings } from '../../src/config/live.ts';
@@ -324,7 +324,7 @@ describe('kahuna-cli backup and restore', () => {
       }
     })(FORMAT_1);
     const options = { directory, nodeId: 'n1', partitions: 1, replicationFactor: 3, advance: 0 };
-    await assert.rejects(restoreMoment(target, await planRestore(target, {}), options), /failed: unplugged/);
+    await assert.rejects(restorePointInTime(target, await planRestore(target, {}), options), /failed: unplugged/);
     await assert.rejects(
       presentTopology({ ...defaultValues(), dir: directory }, { platform, log: silentLogger }),
       /restore/,

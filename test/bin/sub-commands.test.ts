@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { latin1 } from '../../src/bin/cli-connection.ts';
 import { DEFAULT_OPTIONS } from '../../src/bin/cli-options.ts';
-import { readMoment } from '../../src/bin/tools/arguments.ts';
+import { readTimestamp } from '../../src/bin/tools/arguments.ts';
 import { completeLine } from '../../src/bin/tools/completion.ts';
 import { ToolContext, type ToolHost } from '../../src/bin/tools/context.ts';
 import { diagnose, type NodeFacts } from '../../src/bin/tools/doctor-checks.ts';
@@ -97,9 +97,9 @@ describe('sub-commands of kahuna-cli', () => {
   });
 
   it('take only times that exist and have a zone', () => {
-    assert.equal(readMoment('1970-01-01T01:00:01+01:00'), '4096000');
+    assert.equal(readTimestamp('1970-01-01T01:00:01+01:00'), '4096000');
     for (const wrong of ['2026-02-30T00:00Z', '2026-01-01T00:00', 'now'])
-      assert.throws(() => readMoment(wrong), /must be/);
+      assert.throws(() => readTimestamp(wrong), /must be/);
   });
 
   it('show hostile and wide text in straight columns', () => {

@@ -6,7 +6,7 @@ import type { GroupId } from '../../src/base/ids.ts';
 import type { Work } from '../../src/cluster/api.ts';
 import { timestampSpec } from '../../src/cluster/metadata/internal-specs.ts';
 import { GroupCalls } from '../../src/cluster/requests/group-calls.ts';
-import { decodeKeysAt } from '../../src/partition/records/moment-codec.ts';
+import { decodeKeysAt } from '../../src/partition/records/as-of-codec.ts';
 import { encodeReply } from '../../src/resp/encode.ts';
 import { EncodedReply, ErrorReply, type Reply } from '../../src/resp/reply.ts';
 

@@ -45,7 +45,7 @@ import { DiskReports } from '../../src/cluster/members/disk-reports.ts';
 import { ADVISORY_MESSAGES, newestOf, VERSIONS } from '../../src/cluster/versions.ts';
 import { dataCommands } from '../../src/commands/index.ts';
 import { floorSpec, holdSpec } from '../../src/partition/evaluate/hold-specs.ts';
-import { momentSpecs } from '../../src/partition/evaluate/as-of-specs.ts';
+import { asOfSpecs } from '../../src/partition/evaluate/as-of-specs.ts';
 import { participantSpecs } from '../../src/partition/evaluate/steps/participant.ts';
 import { encodeCarriedAnswers } from '../../src/partition/records/carried-answers.ts';
 import { emptyPartitionState, encodePartitionState } from '../../src/partition/records/partition-state.ts';
@@ -479,7 +479,7 @@ describe('messages between nodes', () => {
   });
 
   it('may be each internal command that released nodes know', () => {
-    const own = [...internalSpecs, ...holdSpecs, ...participantSpecs, ...momentSpecs, holdSpec, floorSpec];
+    const own = [...internalSpecs, ...holdSpecs, ...participantSpecs, ...asOfSpecs, holdSpec, floorSpec];
     const names = new Set(own.map(({ name }) => name));
     assert.deepEqual(
       RELEASED_COMMANDS.filter((name) => !names.has(name)),

@@ -281,7 +281,7 @@ export class MemoryCluster implements Cluster {
   };
 
   readonly backups: Cluster['backups'] = {
-    moment: () => Promise.resolve(5),
+    timestamp: () => Promise.resolve(5),
     page: () => Promise.resolve({ next: '0', entries: new Uint8Array(0) }),
     changes: () => Promise.resolve({ next: '0', entries: new Uint8Array(0) }),
   };

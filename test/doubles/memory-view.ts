@@ -24,7 +24,7 @@ import type {
   ScanRequest,
   View,
 } from '../../src/commands/view.ts';
-import { fail, futureMoment, historyGone } from '../../src/resp/errors.ts';
+import { fail, futureTimestamp, historyGone } from '../../src/resp/errors.ts';
 import type { ErrorReply, Protocol, Reply } from '../../src/resp/reply.ts';
 import { typeOf } from '../../src/values/codec.ts';
 import { fitted, LargeCollection, packAll, unpack, withoutEnded } from '../../src/values/collections/large.ts';
@@ -126,7 +126,7 @@ class Log implements PastView {
 
   #checkMoment(at: Timestamp): void {
     const aheadMs = msOfTimestamp(at) - this.#view.nowMs;
-    if (aheadMs > 60_000) fail(futureMoment(aheadMs));
+    if (aheadMs > 60_000) fail(futureTimestamp(aheadMs));
     if (at < this.floor) fail(historyGone(at, this.floor));
   }
 

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { readChange } from '../../src/migrate/change-reader.ts';
 import { Suspension } from '../../src/migrate/expiries.ts';
 import { Input, InputEnded } from '../../src/migrate/input.ts';
-import { withoutRepeats } from '../../src/migrate/moment.ts';
+import { withoutRepeats } from '../../src/migrate/point-in-time.ts';
 import { describeWork } from '../../src/migrate/progress.ts';
 import { parseSource } from '../../src/migrate/replica-link.ts';
 import { readSnapshot, type SnapshotRecord } from '../../src/migrate/snapshot-reader.ts';

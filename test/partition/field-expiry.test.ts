@@ -6,7 +6,7 @@ import { strict as assert } from 'node:assert';
 import { Args } from '../../src/commands/args.ts';
 import type { View } from '../../src/commands/view.ts';
 import { decodeHeader } from '../../src/partition/records/entry-format.ts';
-import { decodeObjects, encodeKeysAt } from '../../src/partition/records/moment-codec.ts';
+import { decodeObjects, encodeKeysAt } from '../../src/partition/records/as-of-codec.ts';
 import { isElement } from '../../src/partition/records/record-reader.ts';
 import { ReplyError } from '../../src/resp/reply.ts';
 import { allRecords } from '../../src/storage/data/keys.ts';

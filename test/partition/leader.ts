@@ -15,7 +15,7 @@ import { Job, type JobOwner } from '../../src/partition/evaluate/job.ts';
 import type { Announcement } from '../../src/commands/publication.ts';
 import { EventDemand } from '../../src/partition/evaluate/event-demand.ts';
 import { KeyspaceStats } from '../../src/partition/evaluate/keyspace-stats.ts';
-import { momentSpecs } from '../../src/partition/evaluate/as-of-specs.ts';
+import { asOfSpecs } from '../../src/partition/evaluate/as-of-specs.ts';
 import { participantSpecs } from '../../src/partition/evaluate/steps/participant.ts';
 import { MemoryBudget } from '../../src/partition/evaluate/resident.ts';
 import type { LeaderHost } from '../../src/partition/leader/leader-host.ts';
@@ -45,7 +45,7 @@ const SLOTS = { first: 0, last: 16_383 };
 const WAKE_GAP_MS = 20;
 
 const specs = new Map<string, DataCommand>();
-for (const spec of [...dataCommands, ...participantSpecs, ...momentSpecs, holdSpec, floorSpec]) {
+for (const spec of [...dataCommands, ...participantSpecs, ...asOfSpecs, holdSpec, floorSpec]) {
   specs.set(spec.name, spec);
   for (const sub of spec.subcommands) specs.set(sub.name, sub);
 }

@@ -5,7 +5,7 @@
 import { strict as assert } from 'node:assert';
 import { eventBitsOf, KEY_EVENTS } from '../../src/commands/key-events.ts';
 import { decodeEntry, decodeHeader } from '../../src/partition/records/entry-format.ts';
-import { decodeObjects, encodeKeysAt } from '../../src/partition/records/moment-codec.ts';
+import { decodeObjects, encodeKeysAt } from '../../src/partition/records/as-of-codec.ts';
 import { hasPublications, splitPublications } from '../../src/partition/records/publications.ts';
 import { isElement } from '../../src/partition/records/record-reader.ts';
 import { allRecords } from '../../src/storage/data/keys.ts';

@@ -209,7 +209,7 @@ describe('partition state', () => {
       [16, 17, 90].map((moment) => flushedBefore(state, 2, moment)),
       [5, 17, 17],
     );
-    assert.deepEqual(flushesOf(state, 2), { from: 5, moments: [17] });
+    assert.deepEqual(flushesOf(state, 2), { from: 5, timestamps: [17] });
     assert.deepEqual(
       [9, 10, 41].map((moment) => flushedBefore(state, 3, moment)),
       [0, 10, 41],

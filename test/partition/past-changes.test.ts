@@ -16,7 +16,7 @@ import {
   type KeyRevision,
   type RevisionValues,
 } from '../../src/partition/records/past-changes-codec.ts';
-import { encodeTimestamp } from '../../src/partition/records/moment-codec.ts';
+import { encodeTimestamp } from '../../src/partition/records/as-of-codec.ts';
 import { encodeIntent } from '../../src/partition/records/transaction-codec.ts';
 import { BLANK_CONF } from '../../src/raft/membership.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';

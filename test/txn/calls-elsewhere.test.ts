@@ -9,7 +9,7 @@ import { SENT_COLLECTION_BYTES_MAX } from '../../src/partition/limits.ts';
 import { tryAgain } from '../../src/resp/errors.ts';
 import type { Reply } from '../../src/resp/reply.ts';
 import { InteractiveTransaction } from '../../src/txn/interactive.ts';
-import { MomentReads } from '../../src/txn/moment-reads.ts';
+import { AsOfReads } from '../../src/txn/as-of-reads.ts';
 import { Recovery } from '../../src/txn/recovery.ts';
 import { createTestHost } from '../scripting/script-client.ts';
 import { addSpecs, callOf, Partitions } from './partitions.ts';
@@ -329,12 +329,12 @@ describe('a transaction with a large collection elsewhere', () => {
   ] as const) {
     it(`that a client conducts (${mode}, ${isolation}) prepares the changed elements alone`, async () => {
       const world = await withLarge();
-      const moments = new MomentReads(world, () => 1);
+      const asOfReads = new AsOfReads(world, () => 1);
       const begin = (): InteractiveTransaction => {
-        const moment = isolation === 'snapshot' ? world.leader(2).leaderState.view.clock.last : 0;
-        const options = { mode, isolation, moment, isReadOnly: false, timeoutMs: 60_000 };
+        const timestamp = isolation === 'snapshot' ? world.leader(2).leaderState.view.clock.last : 0;
+        const options = { mode, isolation, timestamp, isReadOnly: false, timeoutMs: 60_000 };
         return new InteractiveTransaction(
-          { participants: world, steps: world.steps, moments },
+          { participants: world, steps: world.steps, asOfReads },
           { options, mark: world.newMark() },
         );
       };

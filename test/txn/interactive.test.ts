@@ -8,7 +8,7 @@ import { encodeFetched } from '../../src/partition/records/transaction-codec.ts'
 import type { Reply } from '../../src/resp/reply.ts';
 import { InteractiveTransaction, type TransactionOptions } from '../../src/txn/interactive.ts';
 import { READ_BYTES_MAX } from '../../src/txn/limits.ts';
-import { MomentReads } from '../../src/txn/moment-reads.ts';
+import { AsOfReads } from '../../src/txn/as-of-reads.ts';
 import { stringFromBytes } from '../../src/values/string.ts';
 import { callOf, Partitions } from './partitions.ts';
 
@@ -16,12 +16,12 @@ const OPTIONS: TransactionOptions = {
   mode: 'optimistic',
   isolation: 'serializable',
   isReadOnly: false,
-  moment: 0,
+  timestamp: 0,
   timeoutMs: 60_000,
 };
 
 function open(world: Partitions, options: Partial<TransactionOptions>): InteractiveTransaction {
-  const tools = { participants: world, steps: world.steps, moments: new MomentReads(world, () => 1) };
+  const tools = { participants: world, steps: world.steps, asOfReads: new AsOfReads(world, () => 1) };
   return new InteractiveTransaction(tools, { options: { ...OPTIONS, ...options }, mark: world.newMark() });
 }
 
@@ -327,7 +327,7 @@ describe('a snapshot transaction', () => {
     const aheadMs = 3_000;
     const begin = (): ReturnType<typeof commandsOf> => {
       const moment = timestampFromMs(world.leader(1).time.now() + aheadMs);
-      return commandsOf(world, open(world, { isolation: 'snapshot', moment }));
+      return commandsOf(world, open(world, { isolation: 'snapshot', timestamp: moment }));
     };
     const take = [
       ['KAHUNA.LOCK', 'ACQUIRE', '1r', 'me', 'PX', '1000'],
@@ -353,7 +353,7 @@ describe('a snapshot transaction', () => {
       world.settled(world.submit(1, ['KAHUNA.LOCK', 'ACQUIRE', '1r', owner, 'PX', '100']));
     assert.equal(await acquire('me'), ':1');
     const moment = timestampFromMs(world.leader(1).time.now() + 1);
-    const run = commandsOf(world, open(world, { isolation: 'snapshot', moment }));
+    const run = commandsOf(world, open(world, { isolation: 'snapshot', timestamp: moment }));
     for (const token of ['1', '7']) assert.equal(await run('KAHUNA.FENCE', '1r', token), '+OK');
     await run('SET', '2a', 'x');
     await world.pass(200);

@@ -37,7 +37,7 @@ export function readDuration(text: string): number {
 }
 
 /** A timestamp of the cluster, given as such or as a time with its zone. */
-export function readMoment(text: string): string {
+export function readTimestamp(text: string): string {
   if (/^\d{1,16}$/.test(text)) return text;
   const [, date = ''] = /^(\d{4}-\d\d-\d\d)T[\d:.]+(?:Z|[+-]\d\d:\d\d)$/.exec(text) ?? [];
   const ms = Date.parse(text);

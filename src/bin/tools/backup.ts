@@ -5,7 +5,7 @@ import type { Span } from '../../backup/archives.ts';
 import { timestampFromMs } from '../../base/hlc.ts';
 import { InvalidValue, integer, memory, showDuration, type ValueKind } from '../../config/kinds.ts';
 import { SETTINGS } from '../../config/settings.ts';
-import { readDuration, readMoment } from './arguments.ts';
+import { readDuration, readTimestamp } from './arguments.ts';
 
 const RATE = memory({ min: 0, max: 2 ** 40 });
 const DEFAULT_RATE = 32 * 1024 * 1024;
@@ -146,7 +146,7 @@ export function reader<T>(kind: ValueKind<T>): (text: string, current: T) => T {
 
 /** A time stands for all timestamps of its millisecond. */
 function readSpan(text: string): Span {
-  const from = Number(readMoment(text));
+  const from = Number(readTimestamp(text));
   if (!Number.isSafeInteger(from) || from < 1) throw new InvalidArgumentError('It must lie between 1970 and 2039.');
   return { from, to: /^\d+$/.test(text) ? from : from + timestampFromMs(1) - 1 };
 }

@@ -1,7 +1,7 @@
 /** `versions`, `timestamp` and `holds`: revisions of keys, and moments of the past. */
 import { type Command, Option } from 'commander';
 import { msOfTimestamp } from '../../base/hlc.ts';
-import { addTool, given, readDuration, readInteger, readMoment } from './arguments.ts';
+import { addTool, given, readDuration, readInteger, readTimestamp } from './arguments.ts';
 import { type ToolContext, unlessDeclined } from './context.ts';
 import { limitOption, listNames, PAGE_COUNT } from './listing.ts';
 import { cell, type Row, rowsOf } from './tables.ts';
@@ -19,7 +19,7 @@ interface SetFlags {
 
 export function atOption(): Option {
   return new Option('--at <moment>', 'a timestamp, or a time such as 2026-01-31T12:00:00Z (default: now)').argParser(
-    readMoment,
+    readTimestamp,
   );
 }
 

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { type Command, Option } from 'commander';
 import { itemsOf, rawText } from '../cli-docs.ts';
 import { Failure } from '../cli-outcome.ts';
-import { addTool, given, readCount, readMoment } from './arguments.ts';
+import { addTool, given, readCount, readTimestamp } from './arguments.ts';
 import type { ToolContext } from './context.ts';
 import { cell, mapOf, rowOf } from './tables.ts';
 
@@ -21,7 +21,7 @@ export function addWatchCommand(program: Command, context: ToolContext): void {
   addTool(program, 'watch', 'print changes of keys as they happen; needs version-retention or a hold')
     .addOption(new Option('--key <key>', 'follow this key').conflicts('prefix'))
     .option('--prefix <prefix>', "follow the keys that begin so; '' for all")
-    .option('--since <moment>', 'begin after this revision or time (default: now)', readMoment)
+    .option('--since <moment>', 'begin after this revision or time (default: now)', readTimestamp)
     .option('--values', 'print the values of strings too')
     .option('--count <count>', 'end after so many changes, and those of the same revision', readCount)
     .action((flags: WatchFlags) => context.untilInterrupted(() => follow(context, flags)));

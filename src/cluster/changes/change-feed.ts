@@ -7,7 +7,7 @@
 import { timestampFromMs } from '../../base/hlc.ts';
 import type { GroupId, Timestamp } from '../../base/ids.ts';
 import type { TimerHandle } from '../../base/platform.ts';
-import { databaseSwapped, fail, futureMoment, tryAgain } from '../../resp/errors.ts';
+import { databaseSwapped, fail, futureTimestamp, tryAgain } from '../../resp/errors.ts';
 import type { ChangeFeed, FeedPage, FeedRequest, KeyChange, KeyChanges } from '../api.ts';
 import { ChangeLog, type ChangeLogHost, positionAfter } from './change-log.ts';
 import { type ChangeValuesHost, valuesOf } from './change-values.ts';
@@ -90,7 +90,7 @@ export class ClusterChangeFeed implements ChangeFeed {
 
   async #mustBeOver(at: Timestamp): Promise<void> {
     const now = await this.#host.latestTimestamp();
-    if (at > now) fail(futureMoment(Math.ceil((at - now) / timestampFromMs(1))));
+    if (at > now) fail(futureTimestamp(Math.ceil((at - now) / timestampFromMs(1))));
   }
 
   #sleep(forMs: number): Promise<void> {

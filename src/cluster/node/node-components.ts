@@ -11,7 +11,7 @@ import type { Job } from '../../partition/evaluate/job.ts';
 import { floorSpec, holdSpec } from '../../partition/evaluate/hold-specs.ts';
 import { EventDemand } from '../../partition/evaluate/event-demand.ts';
 import { KeyspaceStats } from '../../partition/evaluate/keyspace-stats.ts';
-import { momentSpecs } from '../../partition/evaluate/as-of-specs.ts';
+import { asOfSpecs } from '../../partition/evaluate/as-of-specs.ts';
 import { participantSpecs } from '../../partition/evaluate/steps/participant.ts';
 import type { WholePartition } from '../../partition/records/open-transactions.ts';
 import { RecordReader } from '../../partition/records/record-reader.ts';
@@ -398,7 +398,7 @@ export class NodeComponents {
       },
       readEach: (...asked) => this.groupReads.read(...asked),
     });
-    this.asOfRequests = new AsOfRequests(this.transactions.moments, log);
+    this.asOfRequests = new AsOfRequests(this.transactions.asOfReads, log);
     const wake = (): void => {
       this.peers.wake();
     };
@@ -595,7 +595,7 @@ export class NodeComponents {
       ...internalSpecs,
       ...holdSpecs,
       ...participantSpecs,
-      ...momentSpecs,
+      ...asOfSpecs,
       holdSpec,
       floorSpec,
     ]) {

@@ -5,14 +5,14 @@
 import type { Timestamp } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import { tryAgain } from '../../resp/errors.ts';
-import type { MomentReads } from '../../txn/moment-reads.ts';
+import type { AsOfReads } from '../../txn/as-of-reads.ts';
 import type { Work } from '../api.ts';
 
 export class AsOfRequests {
-  readonly #reads: MomentReads;
+  readonly #reads: AsOfReads;
   readonly #log: Logger;
 
-  constructor(reads: MomentReads, log: Logger) {
+  constructor(reads: AsOfReads, log: Logger) {
     this.#reads = reads;
     this.#log = log;
   }

@@ -12,8 +12,8 @@ import {
   type Interval,
 } from '../../partition/records/backup/change-cursor.ts';
 import { decodeBackupPage, decodeCursor, encodeBackupRequest } from '../../partition/records/backup/cursor.ts';
-import { encodeKeysAt } from '../../partition/records/moment-codec.ts';
-import { fail, futureMoment, INVALID_CURSOR } from '../../resp/errors.ts';
+import { encodeKeysAt } from '../../partition/records/as-of-codec.ts';
+import { fail, futureTimestamp, INVALID_CURSOR } from '../../resp/errors.ts';
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import { METADATA_SLOT } from '../../storage/data/keys.ts';
 import type { Backups } from '../api.ts';
@@ -32,7 +32,7 @@ export class BackupRequests implements Backups {
     this.#topology = topology;
   }
 
-  async moment(deadlineMs: number): Promise<Timestamp> {
+  async timestamp(deadlineMs: number): Promise<Timestamp> {
     const ofMetadata = answered(await this.#calls.call(METADATA_GROUP, timestampSpec, [], { deadlineMs }));
     const at = Math.max(Number(ofMetadata), await this.#calls.latestTimestamp(deadlineMs));
     await this.#calls.pass(at, deadlineMs);
@@ -65,7 +65,7 @@ export class BackupRequests implements Backups {
   async #mustBePast(at: Timestamp, deadlineMs: number): Promise<void> {
     if (at <= this.#reached) return;
     const now = await this.#calls.latestTimestamp(deadlineMs);
-    if (at > now) fail(futureMoment(Math.ceil((at - now) / timestampFromMs(1))));
+    if (at > now) fail(futureTimestamp(Math.ceil((at - now) / timestampFromMs(1))));
     this.#reached = now;
   }
 

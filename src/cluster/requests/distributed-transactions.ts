@@ -24,7 +24,7 @@ import { EncodedReply, type Reply } from '../../resp/reply.ts';
 import { Coordinator } from '../../txn/coordinator.ts';
 import { InteractiveTransaction, type TransactionOptions } from '../../txn/interactive.ts';
 import { SETTLED_KEPT_MS } from '../../txn/limits.ts';
-import { MomentReads } from '../../txn/moment-reads.ts';
+import { AsOfReads } from '../../txn/as-of-reads.ts';
 import type { EndOfWait, Participants, Request, StepOptions, PartitionStep } from '../../txn/participants.ts';
 import { type LedPartition, Recovery } from '../../txn/recovery.ts';
 import { Steps } from '../../txn/steps.ts';
@@ -88,7 +88,7 @@ export class DistributedTransactions implements Participants {
   readonly commandTimeoutMs: number;
   readonly stats = new TransactionStats();
   readonly #host: DistributedTransactionsHost;
-  readonly moments: MomentReads;
+  readonly asOfReads: AsOfReads;
   readonly #steps: Steps;
   readonly #coordinator: Coordinator;
   readonly #recovery: Recovery;
@@ -109,7 +109,7 @@ export class DistributedTransactions implements Participants {
     this.eventDemand = host.eventDemand;
     this.encodingLimits = host.encodingLimits;
     this.commandTimeoutMs = host.commandTimeoutMs;
-    this.moments = new MomentReads(this, (cursor) => host.groupOfCursor(cursor));
+    this.asOfReads = new AsOfReads(this, (cursor) => host.groupOfCursor(cursor));
     this.#steps = new Steps(this);
     this.#coordinator = new Coordinator(this, this.#steps);
     this.#recovery = new Recovery(this, (id) => this.#isLost(id));
@@ -170,7 +170,7 @@ export class DistributedTransactions implements Participants {
 
   /** Begins an interactive transaction of a session. */
   begin(options: TransactionOptions, mark: WriteMark): InteractiveTransaction {
-    const tools = { participants: this, steps: this.#steps, moments: this.moments };
+    const tools = { participants: this, steps: this.#steps, asOfReads: this.asOfReads };
     return new InteractiveTransaction(tools, { options, mark });
   }
 

@@ -9,7 +9,7 @@ import type { ScriptKind } from '../../commands/view.ts';
 import { floorSpec } from '../../partition/evaluate/hold-specs.ts';
 import type { KeyspaceCounts } from '../../partition/evaluate/keyspace-stats.ts';
 import { changesSpec, closeSpec, keysAtSpec, revisionsSpec } from '../../partition/evaluate/as-of-specs.ts';
-import { encodeKeysAt, encodeTimestamp } from '../../partition/records/moment-codec.ts';
+import { encodeKeysAt, encodeTimestamp } from '../../partition/records/as-of-codec.ts';
 import type { ChangesPage } from '../../partition/records/past-changes.ts';
 import {
   type ChangesSince,

@@ -1,5 +1,5 @@
 /**
- * Internal commands with which nodes read earlier versions for sessions (txn/moment-reads.ts). Clients cannot call
+ * Internal commands with which nodes read earlier versions for sessions (txn/as-of-reads.ts). Clients cannot call
  * them.
  */
 import { assert } from '../../base/assert.ts';
@@ -13,7 +13,7 @@ import {
   encodeFound,
   encodeObjects,
   type ObjectAt,
-} from '../records/moment-codec.ts';
+} from '../records/as-of-codec.ts';
 import {
   decodeChangesSince,
   decodeRevisions,
@@ -86,7 +86,7 @@ export const revisionsSpec = spec('%REVISIONS', 'readonly', decodeRevisions, (vi
   return encodeRevisionValues(pastOf(view).revisions(namespace, names));
 });
 
-export const momentSpecs: readonly DataCommand[] = [keysAtSpec, pageAtSpec, closeSpec, changesSpec, revisionsSpec];
+export const asOfSpecs: readonly DataCommand[] = [keysAtSpec, pageAtSpec, closeSpec, changesSpec, revisionsSpec];
 
 export function pastOf(view: EvaluationView): HistoryReads {
   assert(view.past instanceof HistoryReads, 'a leader reads the past from its own data');

@@ -12,9 +12,9 @@
 import { assert } from '../../base/assert.ts';
 import { msOfTimestamp, nextTimestamp, timestampFromMs } from '../../base/hlc.ts';
 import type { LogIndex, Timestamp } from '../../base/ids.ts';
-import { clockAhead, futureMoment, MOMENT_NOT_OVER } from '../../resp/errors.ts';
+import { clockAhead, futureTimestamp, TIMESTAMP_NOT_OVER } from '../../resp/errors.ts';
 import { ReplyError } from '../../resp/reply.ts';
-import { CLOCK_AHEAD_MAX_MS, MOMENT_AHEAD_MAX_MS } from '../limits.ts';
+import { CLOCK_AHEAD_MAX_MS, TIMESTAMP_AHEAD_MAX_MS } from '../limits.ts';
 import type { Batch } from './batch.ts';
 import type { EvaluationHost } from './evaluation-context.ts';
 
@@ -121,12 +121,12 @@ export class CommitClock {
    * client has named `at`, and nothing has checked it yet.
    */
   promise(at: Timestamp, isNamed = false): boolean {
-    if (this.#present !== 0 && at >= this.#present) throw new ReplyError(MOMENT_NOT_OVER);
+    if (this.#present !== 0 && at >= this.#present) throw new ReplyError(TIMESTAMP_NOT_OVER);
     if (at <= this.#host.appliedState.lastTimestamp) return false;
     const atMs = msOfTimestamp(at);
     const aheadMs = atMs - this.nowMs;
-    const isNew = isNamed && atMs - Math.max(this.nowMs, msOfTimestamp(this.#logged)) > MOMENT_AHEAD_MAX_MS;
-    if (at > this.#logged && (isNew || aheadMs > CLOCK_AHEAD_MAX_MS)) throw new ReplyError(futureMoment(aheadMs));
+    const isNew = isNamed && atMs - Math.max(this.nowMs, msOfTimestamp(this.#logged)) > TIMESTAMP_AHEAD_MAX_MS;
+    if (at > this.#logged && (isNew || aheadMs > CLOCK_AHEAD_MAX_MS)) throw new ReplyError(futureTimestamp(aheadMs));
     this.#pass(at);
     return true;
   }

@@ -62,13 +62,8 @@ interface Wanted {
 }
 
 export type PastRequest =
-  | { readonly kind: 'moments'; readonly keys: readonly Wanted[]; readonly at: Timestamp }
-  | {
-      readonly kind: 'moment' | 'revision';
-      readonly namespace: Namespace;
-      readonly key: string;
-      readonly at: Timestamp;
-    }
+  | { readonly kind: 'manyAsOf'; readonly keys: readonly Wanted[]; readonly at: Timestamp }
+  | { readonly kind: 'asOf' | 'revision'; readonly namespace: Namespace; readonly key: string; readonly at: Timestamp }
   | { readonly kind: 'history'; readonly namespace: Namespace; readonly key: string; readonly count: number }
   | { readonly kind: 'scan'; readonly scan: ScanRequest; readonly at: Timestamp }
   | { readonly kind: 'backup'; readonly read: BackupRead; readonly wallAheadMs: number }
@@ -174,14 +169,14 @@ export class HistoryReads implements PastView {
     const state = this.#host.appliedState;
     try {
       switch (request.kind) {
-        case 'moments':
+        case 'manyAsOf':
           for (const { namespace, key } of request.keys) {
-            const one = { kind: 'moment', namespace, key, at: request.at } as const;
-            answers.keys.set(nameOf(one), await answerOf(this.#moment(snapshot, state, one)));
+            const one = { kind: 'asOf', namespace, key, at: request.at } as const;
+            answers.keys.set(nameOf(one), await answerOf(this.#keyAsOf(snapshot, state, one)));
           }
           return;
-        case 'moment':
-          answers.keys.set(nameOf(request), await answerOf(this.#moment(snapshot, state, request)));
+        case 'asOf':
+          answers.keys.set(nameOf(request), await answerOf(this.#keyAsOf(snapshot, state, request)));
           return;
         case 'revision':
           answers.keys.set(nameOf(request), await answerOf(this.#revision(snapshot, request)));
@@ -245,7 +240,7 @@ export class HistoryReads implements PastView {
   keyAt(named: Namespace, key: string, at: Timestamp): PastKey | undefined {
     this.#view.promise(at, true);
     const namespace = this.#namespaceAt(named, at);
-    const request = { kind: 'moment', namespace, key, at } as const;
+    const request = { kind: 'asOf', namespace, key, at } as const;
     if (this.#active?.keys.has(nameOf(request)) === true) return known(this.#active.keys.get(nameOf(request)));
     const newest = this.#view.newest(namespace, key);
     if (isAnswer(newest) && newest.version <= at) return liveAt(newest, at);
@@ -259,14 +254,14 @@ export class HistoryReads implements PastView {
     const found: (PastKey | undefined)[] = [];
     const missing: Wanted[] = [];
     for (const { namespace, key } of keys) {
-      const name = nameOf({ kind: 'moment', namespace, key, at });
+      const name = nameOf({ kind: 'asOf', namespace, key, at });
       const newest = this.#view.newest(namespace, key);
       if (this.#active?.keys.has(name) === true) found.push(known(this.#active.keys.get(name)));
       else if (isAnswer(newest) && newest.version <= at && !(newest.value instanceof LargeCollection))
         found.push(liveAt(newest, at));
       else missing.push({ namespace, key });
     }
-    if (missing.length > 0) throw this.#missing({ kind: 'moments', keys: missing, at }, at);
+    if (missing.length > 0) throw this.#missing({ kind: 'manyAsOf', keys: missing, at }, at);
     return found;
   }
 
@@ -399,10 +394,10 @@ export class HistoryReads implements PastView {
     });
   }
 
-  async #moment(
+  async #keyAsOf(
     snapshot: DataSnapshot,
     state: PartitionState,
-    { namespace, key, at }: PastRequest & { readonly kind: 'moment' | 'revision' },
+    { namespace, key, at }: PastRequest & { readonly kind: 'asOf' | 'revision' },
   ): Promise<PastKey | undefined> {
     const found = await this.#host.reader.readPastKey(snapshot, { namespace, key }, at);
     if (found === undefined) return undefined;
@@ -438,7 +433,7 @@ export class HistoryReads implements PastView {
 
   async #revision(
     snapshot: DataSnapshot,
-    { namespace, key, at }: PastRequest & { readonly kind: 'moment' | 'revision' },
+    { namespace, key, at }: PastRequest & { readonly kind: 'asOf' | 'revision' },
   ): Promise<PastKey | undefined> {
     const floor = snapshot.historyFloor;
     const found = await this.#host.reader.readPastKey(snapshot, { namespace, key }, Math.max(at, floor));
@@ -454,19 +449,19 @@ export class HistoryReads implements PastView {
   ): Promise<readonly PastKey[]> {
     const wanted = { upTo: Number.MAX_SAFE_INTEGER - 1, countMax: count + 1, bytesMax: HISTORY_BYTES_MAX };
     const { versions, isCut } = await this.#host.reader.readVersions(snapshot, { namespace, key }, wanted);
-    const { from, moments } = flushesOf(state, namespace);
+    const { from, timestamps } = flushesOf(state, namespace);
     const shown: PastKey[] = [];
     // From the oldest to the newest: a flush deletes the version before it, and the sweep only removes versions that
     // were already deleted.
     for (const version of [...versions].reverse()) {
       if (version.version <= from) continue;
       const before = shown.at(-1);
-      if (before?.value !== undefined) pushFlush(shown, moments, { from: before.version, to: version.version });
+      if (before?.value !== undefined) pushFlush(shown, timestamps, { from: before.version, to: version.version });
       const isGoneAlready = shown.length > 0 && shown.at(-1)?.value === undefined;
       if (version.value !== undefined || !isGoneAlready) shown.push(version);
     }
     const last = shown.at(-1);
-    if (last?.value !== undefined) pushFlush(shown, moments, { from: last.version, to: Number.MAX_SAFE_INTEGER });
+    if (last?.value !== undefined) pushFlush(shown, timestamps, { from: last.version, to: Number.MAX_SAFE_INTEGER });
     if (isCut && shown.length < count) fail(historyTooLong(HISTORY_BYTES_MAX));
     return shown.reverse().slice(0, count);
   }
@@ -475,10 +470,10 @@ export class HistoryReads implements PastView {
 /** Adds a deletion if a flush between `from` (inclusive) and `to` deleted the key. */
 function pushFlush(
   shown: PastKey[],
-  moments: readonly Timestamp[],
+  timestamps: readonly Timestamp[],
   { from, to }: { readonly from: Timestamp; readonly to: Timestamp },
 ): void {
-  const flushedAt = moments.find((moment) => moment >= from && moment < to);
+  const flushedAt = timestamps.find((keyAsOf) => keyAsOf >= from && keyAsOf < to);
   if (flushedAt !== undefined) shown.push({ value: undefined, expiresAtMs: 0, version: flushedAt });
 }
 
@@ -520,8 +515,8 @@ function revisionName(name: KeyRevision | undefined): string {
 }
 
 function nameOf(
-  request: Exclude<PastRequest, { kind: 'scan' | 'moments' | 'backup' | 'changes' | 'revisions' }>,
+  request: Exclude<PastRequest, { kind: 'scan' | 'manyAsOf' | 'backup' | 'changes' | 'revisions' }>,
 ): string {
-  const moment = request.kind === 'history' ? request.count : request.at;
-  return `${request.kind} ${moment} ${request.namespace} ${request.key}`;
+  const keyAsOf = request.kind === 'history' ? request.count : request.at;
+  return `${request.kind} ${keyAsOf} ${request.namespace} ${request.key}`;
 }

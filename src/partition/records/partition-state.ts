@@ -162,11 +162,11 @@ export function flushedBefore(state: PartitionState, namespace: Namespace, at: T
 export function flushesOf(
   state: PartitionState,
   namespace: Namespace,
-): { readonly from: Timestamp; readonly moments: readonly Timestamp[] } {
-  const moments = state.flushes
+): { readonly from: Timestamp; readonly timestamps: readonly Timestamp[] } {
+  const timestamps = state.flushes
     .filter((flush) => isFlushed(namespace, flush.namespace))
     .map(({ timestamp }) => timestamp);
-  return { from: state.earlierFlushes[namespace] ?? 0, moments: namespace < DATABASE_COUNT ? moments : [] };
+  return { from: state.earlierFlushes[namespace] ?? 0, timestamps: namespace < DATABASE_COUNT ? timestamps : [] };
 }
 
 function count(counts: number[], at: number, change: number): void {

@@ -89,16 +89,17 @@ export async function readPastChanges(
 ): Promise<ChangesPage> {
   const { after, upTo, namespace } = wanted;
   if (after < snapshot.historyFloor) throw new HistoryGone(after, snapshot.historyFloor);
-  const { from, moments } = flushesOf(state, namespace);
+  const { from, timestamps } = flushesOf(state, namespace);
   if (after < from) throw new HistoryGone(after, from);
-  const flushes = wanted.start.length > 0 ? [] : moments.filter((moment) => moment > after && moment <= upTo);
+  const flushes =
+    wanted.start.length > 0 ? [] : timestamps.filter((timestamp) => timestamp > after && timestamp <= upTo);
   const changes: PastChange[] = [];
   const walk = new Walk(snapshot, wanted, slots);
   try {
     for (;;) {
       const found = await walk.next();
       if (found === null) return { changes, flushes, next: walk.position };
-      for (const change of found.changes(wanted, moments)) changes.push(change);
+      for (const change of found.changes(wanted, timestamps)) changes.push(change);
     }
   } finally {
     await walk.close();
@@ -143,7 +144,7 @@ class Versions {
       const isSwept =
         type === 0 &&
         replaced !== undefined &&
-        flushes.some((moment) => moment >= replaced.timestamp && moment < timestamp);
+        flushes.some((readAt) => readAt >= replaced.timestamp && readAt < timestamp);
       if (!isSwept) changes.push({ key, timestamp, type });
     });
     return changes;

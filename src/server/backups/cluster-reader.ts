@@ -49,7 +49,7 @@ export class ClusterReader {
     const request = `${command} ${subcommand}`;
     switch (request) {
       case 'KAHUNA.BACKUP MOMENT':
-        return backups.moment(deadlineMs);
+        return backups.timestamp(deadlineMs);
       case 'KAHUNA.BACKUP PAGE': {
         const { next, entries } = await backups.page(Number(first), second, deadlineMs);
         this.readBytes += entries.length;

@@ -235,7 +235,7 @@ const reset = sessionCommand({
     session.name = '';
     session.isNoEvict = false;
     session.isNoTouch = false;
-    session.setMoment(0);
+    session.setAsOf(0);
     session.isReadOnly = false;
     if (session.isMonitor) {
       session.isMonitor = false;

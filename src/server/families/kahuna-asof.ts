@@ -1,7 +1,7 @@
-/** KAHUNA.ASOF: later commands of the connection read one moment of the past (txn/moment-reads.ts). */
+/** KAHUNA.ASOF: later commands of the connection read one moment of the past (txn/as-of-reads.ts). */
 import { timestampFromMs } from '../../base/hlc.ts';
 import { integer, oneOf, token } from '../../commands/grammar.ts';
-import { BAD_MOMENT, fail, futureMoment, MOMENT_BUSY } from '../../resp/errors.ts';
+import { BAD_TIMESTAMP, fail, futureTimestamp, AS_OF_BUSY } from '../../resp/errors.ts';
 import { OK, type Reply } from '../../resp/reply.ts';
 import { parseInt64 } from '../../values/integer.ts';
 import { upperAt } from '../arguments.ts';
@@ -20,7 +20,7 @@ const asof = sessionCommand({
   isAfterEarlier: true,
   run: (session, argv): Reply | Promise<Reply> => {
     if (upperAt(argv, 1) !== 'OFF') return choose(session, argv[1] ?? Buffer.alloc(0));
-    session.setMoment(0);
+    session.setAsOf(0);
     return OK;
   },
 });
@@ -28,11 +28,11 @@ const asof = sessionCommand({
 /** Refuses a moment that is not over in any partition: writes may still be committed at it. */
 async function choose(session: Session, word: Buffer): Promise<Reply> {
   const at = parseInt64(word);
-  if (typeof at !== 'number' || at < 1) return fail(BAD_MOMENT);
-  if (session.openTransaction !== null || session.watched.length > 0) return fail(MOMENT_BUSY);
+  if (typeof at !== 'number' || at < 1) return fail(BAD_TIMESTAMP);
+  if (session.openTransaction !== null || session.watched.length > 0) return fail(AS_OF_BUSY);
   const now = await session.context.cluster.latestTimestamp(session.nowMs + session.commandTimeoutMs);
-  if (at > now) return fail(futureMoment(Math.ceil((at - now) / timestampFromMs(1))));
-  session.setMoment(at);
+  if (at > now) return fail(futureTimestamp(Math.ceil((at - now) / timestampFromMs(1))));
+  session.setAsOf(at);
   return OK;
 }
 

@@ -2,7 +2,7 @@
 import { mustExist } from '../../base/assert.ts';
 import type { Timestamp } from '../../base/ids.ts';
 import { integer, text } from '../../commands/grammar.ts';
-import { BAD_MOMENT, fail, noPermission, SYNTAX_ERROR } from '../../resp/errors.ts';
+import { BAD_TIMESTAMP, fail, noPermission, SYNTAX_ERROR } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { parseInt64Text } from '../../values/integer.ts';
 import { textAt } from '../arguments.ts';
@@ -15,7 +15,7 @@ import { backupTargetCommands } from './kahuna-backup-targets.ts';
 
 const FAMILY = { group: 'kahuna', since: '0.1.0' } as const;
 
-const moment = sessionCommand({
+const timestamp = sessionCommand({
   ...FAMILY,
   name: 'KAHUNA.BACKUP|MOMENT',
   summary: 'Returns the current timestamp of all keys, users, functions and scripts. Acquire a hold first.',
@@ -24,7 +24,7 @@ const moment = sessionCommand({
   arity: 2,
   args: [],
   isAfterEarlier: true,
-  run: (session): Promise<Reply> => session.context.cluster.backups.moment(session.nowMs + session.commandTimeoutMs),
+  run: (session): Promise<Reply> => session.context.cluster.backups.timestamp(session.nowMs + session.commandTimeoutMs),
 });
 
 const page = sessionCommand({
@@ -40,7 +40,7 @@ const page = sessionCommand({
     mustReadAllKeys(session, server.table.findByFullName('kahuna.backup|page'), argv);
     const deadlineMs = session.nowMs + session.commandTimeoutMs;
     const { next, entries } = await session.context.cluster.backups.page(
-      momentAt(argv, 2),
+      timestampAt(argv, 2),
       textAt(argv, 3),
       deadlineMs,
     );
@@ -59,7 +59,7 @@ const changes = sessionCommand({
   isAfterEarlier: true,
   run: async (session, argv, server): Promise<Reply> => {
     mustReadAllKeys(session, server.table.findByFullName('kahuna.backup|changes'), argv);
-    const interval = { after: momentAt(argv, 2), upTo: momentAt(argv, 3) };
+    const interval = { after: timestampAt(argv, 2), upTo: timestampAt(argv, 3) };
     if (interval.after > interval.upTo) fail(SYNTAX_ERROR);
     const deadlineMs = session.nowMs + session.commandTimeoutMs;
     const { next, entries } = await session.context.cluster.backups.changes(interval, textAt(argv, 4), deadlineMs);
@@ -72,14 +72,14 @@ function mustReadAllKeys(session: Session, found: CommandEntry | undefined, argv
     fail(noPermission('A backup needs the right to read all keys'));
 }
 
-function momentAt(argv: readonly Buffer[], index: number): Timestamp {
+function timestampAt(argv: readonly Buffer[], index: number): Timestamp {
   const at = parseInt64Text(textAt(argv, index));
-  return typeof at === 'number' && at >= 1 ? at : fail(BAD_MOMENT);
+  return typeof at === 'number' && at >= 1 ? at : fail(BAD_TIMESTAMP);
 }
 
 export const kahunaBackupCommands = [
   sessionContainer(
     { ...FAMILY, name: 'KAHUNA.BACKUP', summary: 'A container for commands that create and manage backups.' },
-    [...backupTargetCommands, changes, helpCommand('KAHUNA.BACKUP', FAMILY), moment, page],
+    [...backupTargetCommands, changes, helpCommand('KAHUNA.BACKUP', FAMILY), timestamp, page],
   ),
 ] as const;

@@ -1,7 +1,15 @@
 /** KAHUNA.HOLD: keeps a moment readable for as long as the client renews a lease. */
 import { timestampFromMs } from '../../base/hlc.ts';
 import { after, integer, text } from '../../commands/grammar.ts';
-import { BAD_HOLD_ID, BAD_MOMENT, badHolder, badLease, fail, futureMoment, SYNTAX_ERROR } from '../../resp/errors.ts';
+import {
+  BAD_HOLD_ID,
+  BAD_TIMESTAMP,
+  badHolder,
+  badLease,
+  fail,
+  futureTimestamp,
+  SYNTAX_ERROR,
+} from '../../resp/errors.ts';
 import { MapReply, type Reply } from '../../resp/reply.ts';
 import { parseInt64 } from '../../values/integer.ts';
 import { textAt, upperAt } from '../arguments.ts';
@@ -28,12 +36,12 @@ const acquire = sessionCommand({
     const holder = textAt(argv, 2);
     if (holder.length < 1 || holder.length > HOLDER_BYTES_MAX) return fail(badHolder(HOLDER_BYTES_MAX));
     const at = parseInt64(argv[3] ?? NOTHING);
-    if (typeof at !== 'number' || at < 0) return fail(BAD_MOMENT);
+    if (typeof at !== 'number' || at < 0) return fail(BAD_TIMESTAMP);
     const leaseMs = leaseAt(argv, 4);
     const { cluster } = session.context;
     const deadlineMs = deadlineOf(session);
     const now = at === 0 ? 0 : await cluster.latestTimestamp(deadlineMs);
-    if (at > now) return fail(futureMoment(Math.ceil((at - now) / timestampFromMs(1))));
+    if (at > now) return fail(futureTimestamp(Math.ceil((at - now) / timestampFromMs(1))));
     const hold = await cluster.holds.acquire(holder, { at, leaseMs }, deadlineMs);
     return new MapReply([
       ['id', hold.id],

@@ -4,11 +4,11 @@ import type { OpenTransaction } from '../../cluster/api.ts';
 import { after, integer, oneOf, optional, token } from '../../commands/grammar.ts';
 import {
   ASOF_NEEDS_READONLY,
-  BAD_MOMENT,
+  BAD_TIMESTAMP,
   badTransactionTimeout,
   fail,
-  futureMoment,
-  MOMENT_BUSY,
+  futureTimestamp,
+  AS_OF_BUSY,
   NO_TRANSACTION,
   SYNTAX_ERROR,
   TRANSACTION_OPEN,
@@ -47,9 +47,11 @@ const begin = sessionCommand({
     try {
       if (session.openTransaction !== null) return fail(TRANSACTION_OPEN);
       if (session.watched.length > 0) return fail(TRANSACTION_UNWATCHED);
-      if (session.asOf !== 0) return fail(MOMENT_BUSY);
+      if (session.asOf !== 0) return fail(AS_OF_BUSY);
       const options = readOptions(argv);
-      return options.isolation === 'snapshot' ? openAtMoment(session, options).catch(refused) : open(session, options);
+      return options.isolation === 'snapshot'
+        ? openAtTimestamp(session, options).catch(refused)
+        : open(session, options);
     } catch (error) {
       return refused(error);
     }
@@ -106,7 +108,7 @@ const status = sessionCommand({
       ['state', now.state],
       ['mode', now.mode],
       ['isolation', now.isolation],
-      ['moment', now.moment === 0 ? null : now.moment],
+      ['moment', now.timestamp === 0 ? null : now.timestamp],
       ['readonly', now.isReadOnly ? 1 : 0],
       ['timeout', now.timeoutMs],
       ['ttl', now.leftMs],
@@ -129,14 +131,14 @@ function open(session: Session, options: Options): Reply {
 }
 
 /** The present moment, or that of ASOF, which must be over. */
-async function openAtMoment(session: Session, options: Options): Promise<Reply> {
+async function openAtTimestamp(session: Session, options: Options): Promise<Reply> {
   const { cluster } = session.context;
   const deadlineMs = session.nowMs + session.commandTimeoutMs;
-  const isPresent = options.moment === 0;
+  const isPresent = options.timestamp === 0;
   const now = await (isPresent ? cluster.keptTimestamp(options.timeoutMs, deadlineMs) : cluster.timestamp(deadlineMs));
-  if (options.moment > now) return fail(futureMoment(Math.ceil((options.moment - now) / timestampFromMs(1))));
+  if (options.timestamp > now) return fail(futureTimestamp(Math.ceil((options.timestamp - now) / timestampFromMs(1))));
   if (session.isClosed) return null;
-  return open(session, isPresent ? { ...options, moment: now } : options);
+  return open(session, isPresent ? { ...options, timestamp: now } : options);
 }
 
 function mustBeOpen(session: Session): OpenTransaction {
@@ -149,7 +151,7 @@ type Options = Parameters<Session['context']['cluster']['beginTransaction']>[0];
 function readOptions(argv: readonly Buffer[]): Options {
   const words = new Set<string>();
   let timeoutMs = TRANSACTION_TIMEOUT_DEFAULT_MS;
-  let moment = 0;
+  let timestamp = 0;
   for (let i = 2; i < argv.length; i++) {
     const word = upperAt(argv, i);
     const kind = KINDS[word] ?? fail(SYNTAX_ERROR);
@@ -159,18 +161,18 @@ function readOptions(argv: readonly Buffer[]): Options {
     i++;
     const argument = argv[i] ?? fail(SYNTAX_ERROR);
     if (word === 'TIMEOUT') timeoutMs = readTimeout(argument);
-    else moment = readMoment(argument);
+    else timestamp = readTimestamp(argument);
   }
   const mode = words.has('PESSIMISTIC') ? 'pessimistic' : 'optimistic';
-  if (moment !== 0 && !words.has('READONLY')) fail(ASOF_NEEDS_READONLY);
-  if (moment !== 0 && words.has('SERIALIZABLE')) fail(SYNTAX_ERROR);
-  const isolation = moment !== 0 || words.has('SNAPSHOT') ? 'snapshot' : 'serializable';
-  return { mode, isolation, moment, isReadOnly: words.has('READONLY'), timeoutMs };
+  if (timestamp !== 0 && !words.has('READONLY')) fail(ASOF_NEEDS_READONLY);
+  if (timestamp !== 0 && words.has('SERIALIZABLE')) fail(SYNTAX_ERROR);
+  const isolation = timestamp !== 0 || words.has('SNAPSHOT') ? 'snapshot' : 'serializable';
+  return { mode, isolation, timestamp, isReadOnly: words.has('READONLY'), timeoutMs };
 }
 
-function readMoment(bytes: Buffer): number {
+function readTimestamp(bytes: Buffer): number {
   const at = parseInt64(bytes);
-  return typeof at === 'number' && at >= 1 ? at : fail(BAD_MOMENT);
+  return typeof at === 'number' && at >= 1 ? at : fail(BAD_TIMESTAMP);
 }
 
 /** The option that each word sets. */

@@ -7,10 +7,10 @@ import { isToken } from '../../commands/args.ts';
 import { after, integer, key, oneOf, optional, text, token } from '../../commands/grammar.ts';
 import { timeoutMsOf } from '../../commands/waiting-time.ts';
 import {
-  BAD_MOMENT,
+  BAD_TIMESTAMP,
   badHistoryCount,
   fail,
-  MOMENT_CHOSEN,
+  AS_OF_CHOSEN,
   notEphemeral,
   SYNTAX_ERROR,
   UNBLOCKED,
@@ -50,7 +50,7 @@ const watch = sessionCommand({
   },
   isAfterEarlier: true,
   run: async (session, argv, server): Promise<Reply> => {
-    if (session.asOf !== 0) fail(MOMENT_CHOSEN);
+    if (session.asOf !== 0) fail(AS_OF_CHOSEN);
     const wanted = readArguments(session, argv);
     const page = await new Watch(session, wanted).run();
     // The rights of the user may have changed while it waited.
@@ -76,7 +76,7 @@ function readArguments(session: Session, argv: readonly Buffer[]): Wanted {
   if (session.database === EPHEMERAL_DATABASE) fail(notEphemeral('KAHUNA.WATCH'));
   const from = textAt(argv, 1);
   const revision = maybeInteger(from) ?? 0;
-  if (from !== '$' && revision < 1) fail(BAD_MOMENT);
+  if (from !== '$' && revision < 1) fail(BAD_TIMESTAMP);
   const word = upperAt(argv, 2);
   if (word !== 'KEY' && word !== 'PREFIX') fail(SYNTAX_ERROR);
   let countMax = COUNT_DEFAULT;

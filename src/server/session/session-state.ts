@@ -20,7 +20,7 @@ export const GATE = {
   reply: 4,
   ending: 8,
   open: 16,
-  moment: 32,
+  asOf: 32,
   unbegun: 64,
   restricted: 4096,
   subscribed: 128,
@@ -152,9 +152,9 @@ export abstract class SessionState implements Asker {
   }
 
   /** 0 = the present. */
-  setMoment(asOf: Timestamp): void {
+  setAsOf(asOf: Timestamp): void {
     this.asOf = asOf;
-    this.#setGate(GATE.moment, asOf !== 0);
+    this.#setGate(GATE.asOf, asOf !== 0);
   }
 
   setOpenTransaction(transaction: OpenTransaction | null): void {

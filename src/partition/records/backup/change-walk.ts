@@ -105,9 +105,9 @@ class ChangeWalk {
     const lastSlot = slots.last;
     for (let namespace = 0; namespace < DATABASE_COUNT; namespace++) {
       const name = { slot: slots.first, namespace, key: '', subkey: '' };
-      const { from, moments } = flushesOf(state, namespace);
+      const { from, timestamps } = flushesOf(state, namespace);
       if (after < from) throw new HistoryGone(after, from);
-      for (const timestamp of moments)
+      for (const timestamp of timestamps)
         if (timestamp > after && timestamp <= upTo) this.#add(name, { kind: 'flush', timestamp, lastSlot });
       for (const { since: timestamp, namespaces } of this.#numberings.slice(1))
         this.#add(name, { kind: 'swap', timestamp, lastSlot, database: namespaces.indexOf(namespace) });

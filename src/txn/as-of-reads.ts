@@ -22,13 +22,13 @@ import {
   encodeKeysAt,
   encodePageAt,
   type ObjectAt,
-} from '../partition/records/moment-codec.ts';
+} from '../partition/records/as-of-codec.ts';
 import { INTERNAL_ERROR, tryAgain } from '../resp/errors.ts';
 import { ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';
 import { declaredKeys, inTurns } from './evaluate.ts';
 import { keysByGroup } from './keys-by-group.ts';
 import { FETCH_ROUNDS_MAX } from './limits.ts';
-import { MomentView, PageNotFetched, type PageRequest } from './moment-view.ts';
+import { AsOfView, PageNotFetched, type PageRequest } from './as-of-view.ts';
 import type { Participants, Request, StepOptions } from './participants.ts';
 import { NotFetched } from './transaction-view.ts';
 
@@ -36,7 +36,7 @@ const UNREADABLE = tryAgain('what a partition answered cannot be read');
 /** Keys in one fetched page; KEYS and DBSIZE fetch many pages. */
 const PAGE_KEYS_MAX = 10_000;
 
-export class MomentReads {
+export class AsOfReads {
   readonly #participants: Participants;
   readonly #groupOfCursor: (cursor: bigint) => GroupId;
 
@@ -58,7 +58,7 @@ export class MomentReads {
 
   async #run(request: Request, at: Timestamp): Promise<Reply> {
     const { keyspaceStats } = this.#participants;
-    const view = new MomentView(at, this.#participants.random);
+    const view = new AsOfView(at, this.#participants.random);
     const options = { deadlineMs: request.deadlineMs, mark: this.#participants.newMark() };
     await this.#fetch(view, declaredKeys(request), options);
     for (let rounds = 0; rounds < FETCH_ROUNDS_MAX; rounds++) {
@@ -89,7 +89,7 @@ export class MomentReads {
 
   async #evaluate(
     { call, transaction, protocol }: Request,
-    view: MomentView,
+    view: AsOfView,
   ): Promise<{ readonly reply: Reply } | NotFetched | PageNotFetched> {
     const args = new Args();
     view.begin(protocol);

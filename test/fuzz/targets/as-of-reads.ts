@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { decodeHolds, encodeHolds } from '../../../src/cluster/holds.ts';
-import { momentSpecs } from '../../../src/partition/evaluate/as-of-specs.ts';
+import { asOfSpecs } from '../../../src/partition/evaluate/as-of-specs.ts';
 import {
   decodeFound,
   decodeKeysAt,
@@ -14,7 +14,7 @@ import {
   encodeKeysAt,
   encodeObjects,
   encodePageAt,
-} from '../../../src/partition/records/moment-codec.ts';
+} from '../../../src/partition/records/as-of-codec.ts';
 import { PAGE_BYTES, stringFromBytes } from '../../../src/values/string.ts';
 import { TestLeader } from '../../partition/leader.ts';
 import type { FuzzTarget } from '../target.ts';
@@ -84,7 +84,7 @@ const leader: FuzzTarget = {
       await world.ask('SET', 'k', 'v');
       await world.ask('SETRANGE', 'other', String(PAGE_BYTES), 'v');
       await world.ask('DEL', 'k');
-      const { name } = momentSpecs[(input[0] ?? 0) % momentSpecs.length] ?? { name: '' };
+      const { name } = asOfSpecs[(input[0] ?? 0) % asOfSpecs.length] ?? { name: '' };
       assert.notEqual(await world.ask(name, input.subarray(1).toString('latin1')), '', 'it is answered');
       assert.equal(await world.ask('SET', 'k', 'w'), '+OK');
       assert.equal(await world.ask('GET', 'k'), '$1 w');

@@ -13,7 +13,7 @@ import {
   encodeKeysAt,
   encodeObjects,
   encodePageAt,
-} from '../../src/partition/records/moment-codec.ts';
+} from '../../src/partition/records/as-of-codec.ts';
 import { stringFromBytes } from '../../src/values/string.ts';
 import { NAMESPACE_COUNT } from '../../src/values/value.ts';
 import { type Case, codec, describeCodecs } from './codec-suite.ts';

@@ -24,9 +24,9 @@ import {
 } from '../commands/view.ts';
 import { RequestAborted, WaitForKeys } from '../partition/evaluate/evaluation-ends.ts';
 import type { KeyName } from '../partition/records/key-locks.ts';
-import type { ObjectAt } from '../partition/records/moment-codec.ts';
+import type { ObjectAt } from '../partition/records/as-of-codec.ts';
 import { cursorAtSlot } from '../partition/records/scanner.ts';
-import { MOMENT_NAMED, MOMENT_READ_ONLY } from '../resp/errors.ts';
+import { AS_OF_NAMED, AS_OF_READ_ONLY } from '../resp/errors.ts';
 import { type ErrorReply, type Protocol, type Reply, ReplyError } from '../resp/reply.ts';
 import { fitted, LargeCollection } from '../values/collections/large.ts';
 import type { CollectionType } from '../values/collections/types.ts';
@@ -50,7 +50,7 @@ export class PageNotFetched extends NotResident {
 const RANDOM_PAGE_KEYS = 64;
 const NOTHING: Savepoint = { opaque: 'savepoint' };
 
-export class MomentView implements View {
+export class AsOfView implements View {
   readonly nowMs: number;
   readonly random: Random;
   readonly encodingLimits = DEFAULT_ENCODING_LIMITS;
@@ -65,7 +65,7 @@ export class MomentView implements View {
   readonly waits = 0;
   remembered = '';
   readonly timestamp: Timestamp;
-  readonly past = ITS_OWN_MOMENT;
+  readonly past = ITS_OWN_TIMESTAMP;
   readonly #objects = new Map<string, ObjectAt>();
   readonly #pages: { readonly request: PageRequest; readonly page: ScanPage }[] = [];
   /** The same in every evaluation of a request. */
@@ -79,7 +79,7 @@ export class MomentView implements View {
   }
 
   // -------------------------------------------------------------------------------------------------------------
-  // For MomentReads
+  // For AsOfReads
 
   fetched({ namespace, key }: KeyName, object: ObjectAt): void {
     const held = object === null ? null : { ...object, value: fitted(object.value, this.random) };
@@ -253,7 +253,7 @@ export class MomentView implements View {
   }
 
   publish(): never {
-    throw new ReplyError(MOMENT_READ_ONLY);
+    throw new ReplyError(AS_OF_READ_ONLY);
   }
 
   notify(): void {
@@ -288,7 +288,7 @@ export class MomentView implements View {
 }
 
 /** A command that names a moment itself is refused on a connection that reads another one. */
-const ITS_OWN_MOMENT: PastView = {
+const ITS_OWN_TIMESTAMP: PastView = {
   keyAt: refuseNamed,
   revision: refuseNamed,
   history: refuseNamed,
@@ -303,11 +303,11 @@ function isSame(a: PageRequest, b: PageRequest): boolean {
 }
 
 function refuse(): never {
-  throw new ReplyError(MOMENT_READ_ONLY);
+  throw new ReplyError(AS_OF_READ_ONLY);
 }
 
 function refuseNamed(): never {
-  throw new ReplyError(MOMENT_NAMED);
+  throw new ReplyError(AS_OF_NAMED);
 }
 
 function nameOf(namespace: Namespace, key: string): string {

@@ -3,7 +3,7 @@ import { messageOf } from '../base/errors.ts';
 import { slotOfKey } from '../base/slots.ts';
 import type { Connection } from './connection.ts';
 
-export interface Moment {
+export interface PointInTime {
   readonly timestamp: string;
   /** The databases that may have keys then, each with its size shortly before. */
   readonly sizes: ReadonlyMap<number, number>;
@@ -13,7 +13,7 @@ export interface Moment {
  * A scan walks the keys of all databases, so 15 empty ones would take most of an export's time. A database is left out if
  * it was empty before the moment, and the feed of changes shows that it stayed so.
  */
-export async function chooseMoment(kahuna: Connection): Promise<Moment> {
+export async function choosePointInTime(kahuna: Connection): Promise<PointInTime> {
   const [since] = await kahuna.call<[string]>('KAHUNA.WATCH', '$', 'PREFIX', '');
   const sizes = new Map((await kahuna.databaseSizes()).entries());
   const timestamp = await kahuna.call<string>('KAHUNA.TIME');
