@@ -24,7 +24,7 @@ export interface Timers {
   /** Calls `callback` once, not before `delayMs` have passed. */
   after(delayMs: number, callback: () => void): TimerHandle;
   /** Calls `callback` once everything that is ready in this turn of the event loop has been handled. */
-  endOfTurn(callback: () => void): void;
+  endOfTick(callback: () => void): void;
 }
 
 export interface Random {

@@ -345,7 +345,7 @@ async function openStores(
     machineBootId: platform.process.machineBootId,
     process: platform.process,
     disk: platform.disk,
-    turns: platform,
+    eventLoop: platform,
     directory: dataDirectory,
     log,
     // The engine sets the history, because it knows which moments are held (partition/replica/history-keeper.ts).

@@ -34,7 +34,7 @@ class NodeTimers implements Timers {
     };
   }
 
-  endOfTurn(callback: () => void): void {
+  endOfTick(callback: () => void): void {
     this.#due.push(callback);
     if (this.#due.length === 1) setImmediate(this.#run);
   }

@@ -33,7 +33,7 @@ export function rehearse(cluster: Cluster, spec: DataCommand, { clock, timers }:
       isNoTouch: true,
       deadlineMs: clock.monotonicMs() + TIMEOUT_MS,
       mark,
-      complete: () => timers.endOfTurn(next),
+      complete: () => timers.endOfTick(next),
     });
   };
   next();

@@ -116,7 +116,7 @@ export const EXPIRED_PER_CYCLE_MAX = 1_000;
 export const TOMBSTONES_MAX = 4_096;
 export const BYTES_PER_TOMBSTONE = 8_192;
 /** Resident keys looked at by one turn of eviction. */
-export const EVICTION_STEPS_PER_TURN = 20_000;
+export const EVICTION_STEPS_PER_TICK = 20_000;
 /**
  * Elements of a large collection, in bytes, that are sent at once to a command which also needs keys of other partitions,
  * as SUNION may. A larger collection is copied, and sent in pages. Commands with keys in one partition travel to the
@@ -172,7 +172,7 @@ export const PREPARING_LEASE_MS = 10_000;
  * Time after which a client that was called to take something has lost its turn, in ms. Its request for it usually comes
  * within a round trip.
  */
-export const TURN_LEASE_MS = 1_000;
+export const GRANT_LEASE_MS = 1_000;
 /** The rest of that time once a flush or a swap of databases waits for the whole partition, in ms. */
 export const HURRIED_LEASE_MS = 200;
 /**

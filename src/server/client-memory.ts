@@ -69,7 +69,7 @@ export class ClientMemory {
   checkLimit(): void {
     if (this.#isEvictionDue || this.#heldBytes <= this.#options.limit.clientBytesMax) return;
     this.#isEvictionDue = true;
-    this.#options.timers.endOfTurn(() => {
+    this.#options.timers.endOfTick(() => {
       this.#isEvictionDue = false;
       this.#evict();
     });

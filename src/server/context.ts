@@ -25,7 +25,7 @@ import type { ServerStats } from './observe/stats.ts';
 import type { Pause } from './pause.ts';
 import type { SubscriberRegistry } from './pubsub/subscribers.ts';
 import type { ScriptDigests } from './script-digests.ts';
-import type { TurnQueue } from './session/turn.ts';
+import type { TickQueue } from './session/tick-queue.ts';
 import type { Tls } from './tls.ts';
 import type { Tracking } from './tracking/tracking.ts';
 
@@ -57,7 +57,7 @@ export interface ServerContext {
   /** The internal row that WATCH reads versions with. */
   readonly watchVersions: DataCommand | null;
   readonly clientMemory: ClientMemory;
-  readonly turn: TurnQueue;
+  readonly tickQueue: TickQueue;
   readonly requestNames: RequestNames;
   readonly pause: Pause;
   readonly slowLog: SlowLog;

@@ -63,7 +63,7 @@ export const HELD_BYTES_MAX = 16 * 1024 * 1024;
  * megabytes, and a piece of input holds thousands of them. Bytes; an answer of this node itself counts for ANSWER_BYTES_MIN at least, which
  * stands for its time.
  */
-export const TURN_ANSWER_BYTES = 1024 * 1024;
+export const TICK_ANSWER_BYTES = 1024 * 1024;
 export const ANSWER_BYTES_MIN = 100;
 
 /** Past this size, collected replies are written before the end of the turn, so that large ones do not pile up. Bytes. */
@@ -106,7 +106,7 @@ export const PATTERNS_ALIKE_MAX = 10_000;
  */
 export const TRACKED_KEYS_MAX = 10_000_000;
 export const TRACKED_BYTES_MAX = 256 * 1024 * 1024;
-export const TRACKING_EVICTIONS_PER_TURN = 10_000;
+export const TRACKING_EVICTIONS_PER_TICK = 10_000;
 /** Up to so many remembered keys, clients hear which of them may have changed unnoticed; otherwise that all have. */
 export const TRACKED_KEYS_LISTED_MAX = 10_000;
 

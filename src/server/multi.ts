@@ -29,7 +29,7 @@ import { callOf, checkedQueue, isLogin } from './access/session-access.ts';
 import { selectedDatabase } from './arguments.ts';
 import { ANY_SCRIPT } from './command-entry.ts';
 import type { CommandEntry } from './command-entry.ts';
-import { ANSWER_BYTES_MIN, EXEC_ANSWER_BYTES_MAX, TURN_ANSWER_BYTES, WATCHED_KEYS_MAX } from './limits.ts';
+import { ANSWER_BYTES_MIN, EXEC_ANSWER_BYTES_MAX, TICK_ANSWER_BYTES, WATCHED_KEYS_MAX } from './limits.ts';
 import { ensureScript, isScriptKnown, loadScript, scriptRefusal } from './script-bodies.ts';
 import type { ServerComponents } from './server-components.ts';
 import { TransactionWork } from './session/pending.ts';
@@ -197,7 +197,7 @@ class SessionAnswers {
   readonly #session: Session;
   readonly #server: ServerComponents;
   #bytes = 0;
-  #turnBytes = 0;
+  #tickBytes = 0;
 
   constructor(session: Session, server: ServerComponents) {
     this.#session = session;
@@ -208,14 +208,14 @@ class SessionAnswers {
     const session = this.#session;
     const { dispatcher, platform } = this.#server;
     if (this.#bytes > EXEC_ANSWER_BYTES_MAX) return EXEC_ANSWER_TOO_LARGE;
-    if (this.#turnBytes > TURN_ANSWER_BYTES) {
-      this.#turnBytes = 0;
-      await new Promise<void>((resolve) => platform.timers.endOfTurn(resolve));
+    if (this.#tickBytes > TICK_ANSWER_BYTES) {
+      this.#tickBytes = 0;
+      await new Promise<void>((resolve) => platform.timers.endOfTick(resolve));
     }
     const reply = compactReply(await dispatcher.runInExec(session, entry, argv), session.protocol);
     const bytes = bulkBytes(reply);
     this.#bytes += bytes;
-    this.#turnBytes += bytes + ANSWER_BYTES_MIN;
+    this.#tickBytes += bytes + ANSWER_BYTES_MIN;
     return reply;
   }
 }

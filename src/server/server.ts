@@ -42,7 +42,7 @@ import { ScriptDigests } from './script-digests.ts';
 import type { ServerComponents } from './server-components.ts';
 import { Farewell } from './session/farewell.ts';
 import { runOf } from './session/session-command.ts';
-import { TurnQueue } from './session/turn.ts';
+import { TickQueue } from './session/tick-queue.ts';
 import { noTls, type Tls } from './tls.ts';
 import { Tracking } from './tracking/tracking.ts';
 
@@ -122,7 +122,7 @@ export function createServer(options: ServerOptions): Server {
     },
     finish: async (timeoutMs) => {
       // Connections that the operating system has accepted already reach the listener in this turn.
-      platform.timers.endOfTurn(() => void listener.close());
+      platform.timers.endOfTick(() => void listener.close());
       await Promise.all([context.backupJobs.close(), new Farewell(context).letAllGo(timeoutMs)]);
     },
     close: async () => {
@@ -178,7 +178,7 @@ function buildComponents(
     users.passwordChanged();
   });
   const live = new LiveSettings(settings);
-  const turn = new TurnQueue(platform.timers);
+  const tickQueue = new TickQueue(platform.timers);
   const subscribers = new SubscriberRegistry();
   options.cluster.pubsub.attach(subscribers);
   void options.cluster.pubsub.wantEvents(eventBitsOf(settings.values['notify-keyspace-events']));
@@ -199,7 +199,7 @@ function buildComponents(
       limit: live,
       holders: () => clients.all(),
     }),
-    turn,
+    tickQueue,
     requestNames: new RequestNames(),
     pause,
     monitors,
@@ -228,7 +228,7 @@ function buildComponents(
     tracking: new Tracking({
       cluster: options.cluster,
       timers: platform.timers,
-      turn,
+      tickQueue,
       keysMax: () => settings.values['tracking-table-max-keys'],
       client: (id) => clients.get(id),
     }),

@@ -25,7 +25,7 @@ import {
 } from '../partition/records/as-of-codec.ts';
 import { INTERNAL_ERROR, tryAgain } from '../resp/errors.ts';
 import { ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';
-import { declaredKeys, inTurns } from './evaluate.ts';
+import { declaredKeys, overTicks } from './evaluate.ts';
 import { keysByGroup } from './keys-by-group.ts';
 import { FETCH_ROUNDS_MAX } from './limits.ts';
 import { AsOfView, PageNotFetched, type PageRequest } from './as-of-view.ts';
@@ -100,7 +100,7 @@ export class AsOfReads {
       return call.command.run(view, args);
     };
     try {
-      return { reply: await inTurns(view, { participants: this.#participants, isWanted: () => true }, run) };
+      return { reply: await overTicks(view, { participants: this.#participants, isWanted: () => true }, run) };
     } catch (thrown) {
       if (thrown instanceof NotFetched || thrown instanceof PageNotFetched) return thrown;
       if (thrown instanceof ReplyError || thrown instanceof RequestAborted) return { reply: thrown.reply };

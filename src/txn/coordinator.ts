@@ -56,7 +56,7 @@ import {
 import type { Participants, Request } from './participants.ts';
 import { CONFLICT, type Steps } from './steps.ts';
 import { TransactionView } from './transaction-view.ts';
-import { takeFromFirst, type Waiting, waitInTurn } from './waiting.ts';
+import { takeFromFirst, type Waiting, waitForGrant } from './waiting.ts';
 
 /**
  * The outcome of one attempt: an answer, a conflict with another transaction (the attempt is repeated), or a wait for a
@@ -69,7 +69,7 @@ interface Try {
   readonly count: number;
   readonly mayWait: boolean;
   /** Holds the turn of a key for which the request has waited; null if there is none. */
-  readonly turn: Attempt | null;
+  readonly grant: Attempt | null;
 }
 
 /** The partition of this key gives the time to scripts that name no key. */
@@ -155,20 +155,20 @@ export class Coordinator {
    */
   async #again(request: Request, attempt: (one: Try) => Promise<Result>): Promise<Reply> {
     const mayWait = request.call !== null;
-    let turn: Attempt | null = null;
+    let grant: Attempt | null = null;
     for (let count = 0; ; count++) {
       if (count > 1) await this.#pause(count);
       if (this.#participants.clock.monotonicMs() >= request.deadlineMs) {
         return tryAgain('other transactions kept its keys; nothing was applied');
       }
-      const result = await attempt({ count, mayWait, turn }).catch(conflictAfterSplit);
-      turn = null;
+      const result = await attempt({ count, mayWait, grant }).catch(conflictAfterSplit);
+      grant = null;
       if (result === CONFLICT) continue;
       if ('reply' in result) return result.reply;
-      const end = await waitInTurn(this.#participants, request, result.waitsFor);
+      const end = await waitForGrant(this.#participants, request, result.waitsFor);
       if ('reply' in end) return end.reply;
-      turn = end.turn;
-      if (turn !== null) this.#steps.renew(turn);
+      grant = end.grant;
+      if (grant !== null) this.#steps.renew(grant);
       count = -1;
     }
   }
@@ -286,10 +286,10 @@ export class Coordinator {
   async #write(
     request: Request,
     keys: KeySet,
-    { count, mayWait, turn, first }: Try & { readonly first: FirstAttempt },
+    { count, mayWait, grant, first }: Try & { readonly first: FirstAttempt },
   ): Promise<Result> {
     const isOrdered = count > 0;
-    const attempt = turn ?? this.#begin(request, keys, first);
+    const attempt = grant ?? this.#begin(request, keys, first);
     const { view } = attempt;
     view.mayWait = mayWait;
     view.firstAttemptMs = first.ms;

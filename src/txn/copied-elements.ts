@@ -16,7 +16,7 @@ import { LargeCollection } from '../values/collections/large.ts';
 import { scoreIndexOf } from '../values/collections/score-index.ts';
 import type { PackedCollection } from '../values/collections/packed.ts';
 import type { Attempt } from './attempt.ts';
-import { nextTurn } from './next-turn.ts';
+import { yieldTick } from './yield-tick.ts';
 import type { Mark, Participants } from './participants.ts';
 import { copiedOf } from './step-replies.ts';
 import type { Question, Written } from './elsewhere.ts';
@@ -67,7 +67,7 @@ export class CopiedElements {
       const following: Promise<CopyAnswer | null> | null = next === 0 ? null : this.#page(next);
       // It is awaited below.
       void whenSettled(following);
-      if (elements !== null) await this.#overTurns(this.#take(elements));
+      if (elements !== null) await this.#overTicks(this.#take(elements));
       if (following === null) return this.#completed();
       goesOn();
       page = await following;
@@ -86,16 +86,16 @@ export class CopiedElements {
   /** With what the transaction has changed. */
   async #completed(): Promise<LargeCollection> {
     for (const [name, payload] of this.#written?.elements ?? []) this.#collection.set(name, payload);
-    if (this.#isIndexed) await this.#overTurns(scoreIndexOf(this.#collection).build());
+    if (this.#isIndexed) await this.#overTicks(scoreIndexOf(this.#collection).build());
     return this.#collection;
   }
 
-  async #overTurns(steps: InSteps<void>): Promise<void> {
+  async #overTicks(steps: InSteps<void>): Promise<void> {
     const { clock } = this.#participants;
     let sinceMs = clock.monotonicMs();
     while (steps.next().done !== true) {
       if (!isPauseDue(clock, sinceMs)) continue;
-      await nextTurn(this.#participants);
+      await yieldTick(this.#participants);
       sinceMs = clock.monotonicMs();
     }
   }

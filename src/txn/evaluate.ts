@@ -14,7 +14,7 @@ import { INTERNAL_ERROR, tooManyCalls, tryAgain } from '../resp/errors.ts';
 import { type ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';
 import { AllKeysNeeded, NotListed } from './all-keys/ends.ts';
 import { FETCH_ROUNDS_MAX } from './limits.ts';
-import { nextTurn } from './next-turn.ts';
+import { yieldTick } from './yield-tick.ts';
 import type { Participants } from './participants.ts';
 import type { Question } from './elsewhere.ts';
 import { NotFetched, type TransactionView } from './transaction-view.ts';
@@ -51,7 +51,7 @@ export async function evaluate(
   const args = new Args();
   view.elsewhere?.begin(request.transaction?.calls ?? []);
   try {
-    return { reply: await inTurns(view, { participants, isWanted }, () => run(request, view, args)) };
+    return { reply: await overTicks(view, { participants, isWanted }, () => run(request, view, args)) };
   } catch (thrown) {
     const questions = view.elsewhere?.questionsFor(thrown) ?? [];
     view.rollback(start);
@@ -67,7 +67,7 @@ export interface PausingView extends Pick<View, 'isPauseDue'> {
 /**
  * Evaluates on the view, over as many turns of the event loop as it takes. Null if the answer is not wanted any more.
  */
-export async function inTurns(
+export async function overTicks(
   view: PausingView,
   {
     participants,
@@ -89,7 +89,7 @@ export async function inTurns(
     } finally {
       view.pauses = null;
     }
-    await nextTurn(participants);
+    await yieldTick(participants);
   }
 }
 

@@ -6,10 +6,10 @@ import type { KeyWrite } from '../partition/records/transaction-messages.ts';
 import { earlierOf } from '../values/collections/ends.ts';
 import { LargeCollection } from '../values/collections/large.ts';
 import { pack, PackedCollection } from '../values/collections/packed.ts';
-import { nextTurn } from './next-turn.ts';
+import { yieldTick } from './yield-tick.ts';
 import type { Participants } from './participants.ts';
 
-const ELEMENTS_PER_TURN = 4_000;
+const ELEMENTS_PER_TICK = 4_000;
 
 export async function packedWrites(
   writes: readonly KeyWrite[],
@@ -19,21 +19,21 @@ export async function packedWrites(
     elements === undefined &&
     object?.value instanceof LargeCollection &&
     object.value.isWhole &&
-    object.value.count > ELEMENTS_PER_TURN;
+    object.value.count > ELEMENTS_PER_TICK;
   if (!writes.some(isLong)) return writes;
   const packed: KeyWrite[] = [];
   for (const write of writes) {
     const { object } = write;
     if (!isLong(write) || object === null) packed.push(write);
     else {
-      const value = await packedOverTurns(object.value as LargeCollection, participants);
+      const value = await packedOverTicks(object.value as LargeCollection, participants);
       packed.push({ ...write, object: { ...object, value } });
     }
   }
   return packed;
 }
 
-async function packedOverTurns(
+async function packedOverTicks(
   collection: LargeCollection,
   participants: Pick<Participants, 'after'>,
 ): Promise<PackedCollection> {
@@ -49,9 +49,9 @@ async function packedOverTurns(
   };
   for (const element of collection.entries()) {
     elements.push(element);
-    if (elements.length < ELEMENTS_PER_TURN) continue;
+    if (elements.length < ELEMENTS_PER_TICK) continue;
     add();
-    await nextTurn(participants);
+    await yieldTick(participants);
   }
   add();
   return new PackedCollection(type, { state, count, body, nextEndMs });

@@ -1,5 +1,5 @@
 /**
- * How a request waits for keys of several partitions: in the queue of each, at the leaders (partition/evaluate/steps/turns.ts).
+ * How a request waits for keys of several partitions: in the queue of each, at the leaders (partition/evaluate/steps/grants.ts).
  *
  * The first partition that has something calls the request. It is then withdrawn from the queues of the others, and takes
  * an element by an ordinary request to the partition that called, which is applied once whatever happens. If something
@@ -14,7 +14,7 @@ import type { GroupId } from '../base/ids.ts';
 import { keyIndices } from '../commands/key-indices.ts';
 import type { JobCall } from '../partition/evaluate/job.ts';
 import { releaseSpec } from '../partition/evaluate/steps/participant.ts';
-import { awaitSpec, findSpec } from '../partition/evaluate/steps/turns.ts';
+import { awaitSpec, findSpec } from '../partition/evaluate/steps/grants.ts';
 import type { KeyName } from '../partition/records/key-locks.ts';
 import { encodeAwait, encodeIds, encodeKeys } from '../partition/records/transaction-codec.ts';
 import type { KeyCheck } from '../partition/records/transaction-messages.ts';
@@ -40,7 +40,7 @@ export interface Waiting {
 }
 
 /** The answer, or the attempt with which the request is to be evaluated again; null: with a new one. */
-export type EndOfWaiting = { readonly reply: Reply } | { readonly turn: Attempt | null };
+export type EndOfWaiting = { readonly reply: Reply } | { readonly grant: Attempt | null };
 
 interface Call {
   readonly group: GroupId;
@@ -48,7 +48,7 @@ interface Call {
 }
 
 /** Waits until the request can be answered or evaluated again. */
-export async function waitInTurn(
+export async function waitForGrant(
   participants: Participants,
   request: Request,
   waiting: Waiting,
@@ -66,11 +66,11 @@ export async function waitInTurn(
     if (end instanceof ErrorReply && isElsewhere(end)) continue;
     if (end instanceof ErrorReply) return { reply: end };
     const { group, key } = end;
-    if (!takes) return { turn: null };
+    if (!takes) return { grant: null };
     const alone = aboutOne(call, key);
     if (alone === null) {
       attempt.participant(group).isLocked = true;
-      return { turn: attempt };
+      return { grant: attempt };
     }
     const release = { command: releaseSpec, argv: [STEP_NAME, encodeIds([attempt.id])], database: 0 };
     const reply = firstOf(await participants.runIn(group, [alone, release], request));
@@ -90,7 +90,7 @@ export async function takeFromFirst(participants: Participants, request: Request
     if (first instanceof ErrorReply && isElsewhere(first)) continue;
     if (first instanceof ErrorReply) return first;
     if (first === null) {
-      const end = await waitInTurn(participants, request, waiting);
+      const end = await waitForGrant(participants, request, waiting);
       assert('reply' in end, 'who takes from one key needs no other');
       return end.reply;
     }

@@ -140,8 +140,8 @@ class Bench {
       sendUnblock: (...unblock) => {
         peers.sendUnblock(...unblock);
       },
-      endOfTurn: (callback) => {
-        this.time.endOfTurn(callback);
+      endOfTick: (callback) => {
+        this.time.endOfTick(callback);
       },
       leaderChanged: () => undefined,
       wakeAt: () => undefined,

@@ -7,7 +7,7 @@ import { ByteWriter } from '../../src/base/bytes.ts';
 import { silentLogger } from '../../src/base/log.ts';
 import type { Subscribed, Subscribers } from '../../src/cluster/api.ts';
 import { MESSAGE_KINDS } from '../../src/cluster/message-kinds.ts';
-import { ANSWER_MS, SENT_PER_TURN, UNTAKEN_BYTES_MAX } from '../../src/cluster/pubsub/message-bus.ts';
+import { ANSWER_MS, SENT_PER_TICK, UNTAKEN_BYTES_MAX } from '../../src/cluster/pubsub/message-bus.ts';
 import { ClusterPubSub } from '../../src/cluster/pubsub/pubsub.ts';
 import { eventBitsOf, KEY_EVENTS } from '../../src/commands/key-events.ts';
 import type { Publication } from '../../src/commands/publication.ts';
@@ -263,7 +263,7 @@ describe('events of keys', () => {
     const world = new World();
     await want(world, 1, 'Kg');
     const { pubsub, listeners } = world.node(1);
-    const count = 2 * SENT_PER_TURN + 1;
+    const count = 2 * SENT_PER_TICK + 1;
     pubsub.publishAll(Array.from({ length: count }, (_, i) => ({ ...del, key: String(i) })));
     pubsub.publishAll([publication('behind')]);
     assert.equal(listeners.heard.length, 0);

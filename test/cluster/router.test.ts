@@ -80,7 +80,7 @@ class World {
       isServingHere: () => this.isServingHere,
       submitAcross: () => assert.fail('there is one partition'),
       sessionIsIdle: () => assert.fail('there is one partition'),
-      endOfTurn: (callback) => this.#due.push(callback),
+      endOfTick: (callback) => this.#due.push(callback),
       leaderChanged: () => undefined,
       wakeAt: (atMs) => {
         this.#wakeAtMs = Math.min(this.#wakeAtMs, atMs);
@@ -480,7 +480,7 @@ describe('router', () => {
       isServingHere: () => true,
       submitAcross: (work) => across.push(work),
       sessionIsIdle: () => assert.fail('there is one partition'),
-      endOfTurn: () => undefined,
+      endOfTick: () => undefined,
       leaderChanged: () => undefined,
       wakeAt: () => undefined,
     });

@@ -99,7 +99,7 @@ class World {
       sessionIsIdle: (mark) => {
         this.transactions.mayBegin(mark);
       },
-      endOfTurn: (callback) => void setImmediate(callback),
+      endOfTick: (callback) => void setImmediate(callback),
       leaderChanged: () => undefined,
       wakeAt: () => undefined,
     });
@@ -107,7 +107,7 @@ class World {
       node: 1,
       bootEpoch: 1,
       clock,
-      timers: { after: () => ({ cancel: () => undefined }), endOfTurn: (callback) => void setImmediate(callback) },
+      timers: { after: () => ({ cancel: () => undefined }), endOfTick: (callback) => void setImmediate(callback) },
       random: new SeededRandom(1),
       log: {
         ...silentLogger,

@@ -46,7 +46,7 @@ export interface SimMachineOptions {
   readonly diskBytes?: number | undefined;
   readonly diskMs: () => number;
   readonly storeMs: () => number;
-  /** From the first call of `endOfTurn` in a turn to the end of that turn. */
+  /** From the first call of `endOfTick` in a turn to the end of that turn. */
   readonly turnMs: () => number;
   /** Monotonic ms a simulated ms; 1 = exact. */
   readonly clockRate: number;
@@ -294,7 +294,7 @@ export class SimBoot implements Platform {
         if (!this.isAlive || delayMs === Number.POSITIVE_INFINITY) return { cancel: () => undefined };
         return new BootTimer(this, delayMs / machine.clockRate, callback);
       },
-      endOfTurn: (callback) => {
+      endOfTick: (callback) => {
         this.#dueAtEnd.push(callback);
         if (this.#dueAtEnd.length === 1) scheduler.after(machine.options.turnMs(), this.#enterEndTurn);
       },

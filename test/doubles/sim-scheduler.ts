@@ -59,7 +59,7 @@ export class SimScheduler implements Timers {
     return event;
   }
 
-  endOfTurn(callback: () => void): void {
+  endOfTick(callback: () => void): void {
     this.after(0, callback);
   }
 

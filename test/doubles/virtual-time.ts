@@ -18,7 +18,7 @@ export class VirtualTime implements Clock, Timers {
   #sequence = 0;
   /** Sorted by time, then by sequence. */
   readonly #waiting: Waiting[] = [];
-  #endOfTurn: (() => void)[] = [];
+  #endOfTick: (() => void)[] = [];
 
   /** `wallMs` is the initial time of the wall clock. */
   constructor(wallMs = 1_700_000_000_000) {
@@ -55,8 +55,8 @@ export class VirtualTime implements Clock, Timers {
     };
   }
 
-  endOfTurn(callback: () => void): void {
-    this.#endOfTurn.push(callback);
+  endOfTick(callback: () => void): void {
+    this.#endOfTick.push(callback);
   }
 
   /** Timers that are set and not cancelled. */
@@ -69,9 +69,9 @@ export class VirtualTime implements Clock, Timers {
     for (let turns = 0; ; turns++) {
       if (turns > 1_000_000) throw new Error('the turns do not end');
       await drainPromises();
-      if (!this.#runDue() && this.#endOfTurn.length === 0) return;
-      const callbacks = this.#endOfTurn;
-      this.#endOfTurn = [];
+      if (!this.#runDue() && this.#endOfTick.length === 0) return;
+      const callbacks = this.#endOfTick;
+      this.#endOfTick = [];
       for (const callback of callbacks) callback();
     }
   }

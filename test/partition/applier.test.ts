@@ -48,7 +48,7 @@ class Bench {
         this.due.push(callback);
         return { cancel: () => this.due.splice(this.due.indexOf(callback), 1) };
       },
-      endOfTurn: (callback) => this.due.push(callback),
+      endOfTick: (callback) => this.due.push(callback),
     };
     const data = {
       apply: (_: number, changes: readonly RecordChange[], applied: AppliedState, done: () => void) => {

@@ -10,7 +10,7 @@ function hasTurn(stagedBytes: number, unstagedBytes: number): boolean {
   const due: (() => void)[] = [];
   const platform = {
     clock: { monotonicMs: () => 0, wallMs: () => 0 },
-    timers: { endOfTurn: (callback: () => void) => due.push(callback) },
+    timers: { endOfTick: (callback: () => void) => due.push(callback) },
   } as unknown as Platform;
   const engine = new Engine({
     platform,
@@ -20,11 +20,11 @@ function hasTurn(stagedBytes: number, unstagedBytes: number): boolean {
     history: { retentionMs: () => 0, versionsMax: () => 0 },
   } as unknown as EngineOptions);
   let turns = 0;
-  const turn = (): null => {
+  const handleReady = (): null => {
     turns++;
     return null;
   };
-  const replica = { core: { unstagedBytes }, turn } as unknown as Replica;
+  const replica = { core: { unstagedBytes }, handleReady } as unknown as Replica;
   engine.add(replica);
   engine.wake(replica);
   for (const callback of due) callback();

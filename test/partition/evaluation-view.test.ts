@@ -80,7 +80,7 @@ class Bench implements EvaluationContext {
 
   constructor(data: DataStore) {
     this.#data = data;
-    const timers = { after: () => ({ cancel: () => undefined }), endOfTurn: () => undefined };
+    const timers = { after: () => ({ cancel: () => undefined }), endOfTick: () => undefined };
     this.host = {
       appliedState: this.#state,
       clock: { monotonicMs: () => 0, wallMs: () => 0 },

@@ -173,7 +173,7 @@ export class TestLeader implements LeaderHost {
         soon(work);
         return { cancel: () => undefined };
       },
-      endOfTurn: soon,
+      endOfTick: soon,
     };
     this.reader = new RecordReader(data, { process: new MemoryProcess(), timers }, (key) => this.slotOf(key));
     this.scanner = new Scanner(data, SLOTS, SLOTS.last);

@@ -29,7 +29,7 @@ describe('a leader that reads which transactions are open', () => {
     const failures: unknown[] = [];
     const platform = {
       process: new MemoryProcess(),
-      timers: { after: () => assert.fail('nothing waits'), endOfTurn: scheduler.schedule },
+      timers: { after: () => assert.fail('nothing waits'), endOfTick: scheduler.schedule },
     };
     const reader = new RecordReader(data, platform, () => SLOT);
     reader.onDamage = (error) => failures.push(error) > 0;

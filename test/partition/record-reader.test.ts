@@ -29,7 +29,7 @@ describe('a long value that is read in steps', () => {
     const turns = new StepScheduler();
     const platform = {
       process: new MemoryProcess(),
-      timers: { after: () => assert.fail('nothing waits'), endOfTurn: turns.schedule },
+      timers: { after: () => assert.fail('nothing waits'), endOfTick: turns.schedule },
     };
     const reader = new RecordReader(data, platform, () => SLOT);
     const read = reader.readLongKey(0, 'long', isOver);

@@ -66,7 +66,7 @@ class Group {
         setImmediate(work);
         return { cancel: () => undefined };
       },
-      endOfTurn: (work) => void setImmediate(work),
+      endOfTick: (work) => void setImmediate(work),
     };
     const nothing = (): void => undefined;
     const host: ReplicaHost = {
@@ -156,7 +156,7 @@ class Group {
   /** Runs turns and delivers messages until there are no more. */
   async settle(): Promise<void> {
     for (let rounds = 0; rounds < 40; rounds++) {
-      const ready = this.replica.turn(false);
+      const ready = this.replica.handleReady(false);
       if (ready !== null) this.replica.persisted(ready);
       const messages = this.#messages;
       this.#messages = [];

@@ -39,7 +39,7 @@ describe('the cost of a pipelined command', () => {
       let due: (() => void)[] = [];
       const timers: Timers = {
         after: () => ({ cancel: () => undefined }),
-        endOfTurn: (callback) => due.push(callback),
+        endOfTick: (callback) => due.push(callback),
       };
       const cluster = new LateCluster(timers);
       const handlers = await startServer(cluster, timers);

@@ -86,12 +86,12 @@ describe('a session', () => {
       const look = (): void => {
         most = Math.max(most, stats.commandsProcessed - before);
         before = stats.commandsProcessed;
-        if (before < requests.length) world.time.endOfTurn(look);
+        if (before < requests.length) world.time.endOfTick(look);
       };
       if (isInExec) await client.send('MULTI', ...requests);
       before = 0;
       stats.commandsProcessed = 0;
-      world.time.endOfTurn(look);
+      world.time.endOfTick(look);
       const received = await client.send(...(isInExec ? ['EXEC'] : requests));
       assert.ok(most > 0 && most < 50, `${most} commands in one turn, of ${received.length} bytes`);
     });

@@ -1,5 +1,5 @@
 /** Runs one seed, from the start to the result. */
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as yieldTick } from 'node:timers/promises';
 import { partitionRange } from '../../src/partition/records/ranges.ts';
 import { createScriptHost, type ScriptHost } from '../../src/scripting/host.ts';
 import { ProcessEnded } from '../doubles/memory-process.ts';
@@ -88,7 +88,7 @@ export async function runSeed(seed: number, options: RunOptions = {}): Promise<R
     options.onEnd?.(world);
   } finally {
     // A process that ended last has rejected promises, of which Node.js tells at the end of its turn.
-    await nextTurn();
+    await yieldTick();
     unwatch();
     process.off('unhandledRejection', onRejection);
     for (const other of others) process.on('unhandledRejection', other);

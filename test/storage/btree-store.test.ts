@@ -3,7 +3,7 @@ import { writeBatch } from '../../src/storage/data/key-value-store.ts';
 import { BTreeStore } from '../../src/storage/memory/btree-store.ts';
 import { describeKeyValueStore } from '../contracts/key-value-store.ts';
 
-const timers = { endOfTurn: (callback: () => void) => void setImmediate(callback) };
+const timers = { endOfTick: (callback: () => void) => void setImmediate(callback) };
 
 describeKeyValueStore(
   'a B-tree in memory',

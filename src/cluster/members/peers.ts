@@ -151,7 +151,7 @@ export class Peers {
   wake(): void {
     if (this.#isFlushScheduled) return;
     this.#isFlushScheduled = true;
-    this.#host.platform.timers.endOfTurn(() => {
+    this.#host.platform.timers.endOfTick(() => {
       this.#isFlushScheduled = false;
       this.#host.transport.flush();
     });

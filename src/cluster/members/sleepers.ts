@@ -225,7 +225,7 @@ export class Sleepers {
     partner.roused.push(group);
     if (this.#isFlushScheduled) return;
     this.#isFlushScheduled = true;
-    this.#host.platform.timers.endOfTurn(() => {
+    this.#host.platform.timers.endOfTick(() => {
       this.#isFlushScheduled = false;
       for (const one of this.#partners.values()) this.#sendAwake(one);
       this.#host.transport.flush();

@@ -75,7 +75,7 @@ export class EphemeralReplica implements OpenedReplica {
       disk: this.#files,
       directory: 'data',
       log: this.#log,
-      turns: platform,
+      eventLoop: platform,
     }).then((data) => {
       if (!this.#isClosed) this.#start(data);
     });
@@ -241,7 +241,7 @@ export class EphemeralReplica implements OpenedReplica {
       installSnapshot: (replica) => installer.install(replica),
       servingChanged: (replica, isServing) => components.servingChanged(replica, isServing),
       // Not within the evaluation that has found the damage.
-      quarantined: () => timers.endOfTurn(this.#opening.damaged),
+      quarantined: () => timers.endOfTick(this.#opening.damaged),
       rebuilt: ignore,
       isListed: () => true,
       // The class has no holds, splits, merges or transactions with other groups.

@@ -300,8 +300,8 @@ export class NodeComponents {
       },
       released: (reply) => this.pubsub.released(reply),
       isServingHere: (group) => this.#replicaOf(group)?.isServing ?? false,
-      endOfTurn: (callback) => {
-        platform.timers.endOfTurn(callback);
+      endOfTick: (callback) => {
+        platform.timers.endOfTick(callback);
       },
       leaderChanged: (group) => {
         this.groupReads.leaderChanged(group);

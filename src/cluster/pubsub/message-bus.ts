@@ -38,8 +38,8 @@ export const ANSWER_MS = 2_000;
 /** Messages on their way to one node, in bytes. */
 export const UNTAKEN_BYTES_MAX = 64 * 1024 * 1024;
 /** Messages of transactions that leave in one turn, and turns that may be owed: beyond that, all leave at once. */
-export const SENT_PER_TURN = 5_000;
-const BACKLOG_TURNS_MAX = 1_000;
+export const SENT_PER_TICK = 5_000;
+const BACKLOG_TICKS_MAX = 1_000;
 /** Memory of a message besides its bytes. */
 const MESSAGE_BYTES = 128;
 
@@ -138,14 +138,14 @@ export class MessageBus {
    * loop, and later ones behind them.
    */
   publishAll(publications: readonly Announcement[]): void {
-    if (this.#backlog.length === 0 && publications.length <= SENT_PER_TURN) {
+    if (this.#backlog.length === 0 && publications.length <= SENT_PER_TICK) {
       this.#publishNow(publications);
       return;
     }
-    for (let at = 0; at < publications.length; at += SENT_PER_TURN) {
-      this.#backlog.push(publications.slice(at, at + SENT_PER_TURN));
+    for (let at = 0; at < publications.length; at += SENT_PER_TICK) {
+      this.#backlog.push(publications.slice(at, at + SENT_PER_TICK));
     }
-    if (this.#backlog.length > BACKLOG_TURNS_MAX) this.#catchUp();
+    if (this.#backlog.length > BACKLOG_TICKS_MAX) this.#catchUp();
     else this.#goOnLater();
   }
 

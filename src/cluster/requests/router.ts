@@ -59,7 +59,7 @@ export interface RouterHost {
   released(reply: Reply): Reply;
   /** True if this node leads the group and takes requests. */
   isServingHere(group: GroupId): boolean;
-  endOfTurn(callback: () => void): void;
+  endOfTick(callback: () => void): void;
   /**
    * Runs work whose keys are in several partitions. `count`: its number as a request of one, if that turned out late;
    * else Infinity.
@@ -318,7 +318,7 @@ export class Router implements JobOwner {
     const { route } = job;
     if (route.isDrainDue) return;
     route.isDrainDue = true;
-    this.#host.endOfTurn(() => {
+    this.#host.endOfTick(() => {
       route.isDrainDue = false;
       this.#drain(route);
     });

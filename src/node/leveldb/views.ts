@@ -124,7 +124,7 @@ class Cursor {
   }
 
   get(key: Uint8Array): Promise<Uint8Array | undefined> {
-    return this.#inTurn(async () => {
+    return this.#enqueue(async () => {
       this.#seek(key);
       const [entry] = await this.#iterator.nextv(1);
       await this.#checkStatus();
@@ -139,7 +139,7 @@ class Cursor {
     this.#userCount++;
     return {
       nextv: (countMax) =>
-        this.#inTurn(() => this.#read(reader, countMax)).catch((error: unknown) => {
+        this.#enqueue(() => this.#read(reader, countMax)).catch((error: unknown) => {
           throw unreadableRange(options, error);
         }),
       close: () => {
@@ -151,7 +151,7 @@ class Cursor {
   }
 
   release(): void {
-    if (--this.#userCount === 0) void this.#inTurn(() => this.#iterator.close());
+    if (--this.#userCount === 0) void this.#enqueue(() => this.#iterator.close());
   }
 
   async #read(reader: Reader, countMax: number): Promise<readonly StoreEntry[]> {
@@ -194,7 +194,7 @@ class Cursor {
     this.#iterator.seek(key);
   }
 
-  #inTurn<T>(read: () => Promise<T>): Promise<T> {
+  #enqueue<T>(read: () => Promise<T>): Promise<T> {
     const result = this.#lastRead.then(read, read);
     this.#lastRead = result;
     return result;

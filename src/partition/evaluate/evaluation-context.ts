@@ -71,8 +71,8 @@ export interface EvaluationContext {
     wakeAtTime(timeMs: number): void;
   };
   readonly waits: {
-    /** A transaction has released a key. `isTurn`: it was its turn, so those behind it may not have looked at the key. */
-    released(name: KeyName, isTurn?: boolean): void;
+    /** A transaction has released a key. `isGrant`: it was its turn, so those behind it may not have looked at the key. */
+    released(name: KeyName, isGrant?: boolean): void;
     /** Number of requests that wait for the key. If the present request is one of them, only those before it count. */
     waiterCount(namespace: Namespace, key: string): number;
     /** True if a request that arrived before the present one waits until no part is prepared. */

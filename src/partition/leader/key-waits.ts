@@ -86,10 +86,10 @@ export class KeyWaits {
   }
 
   /** A transaction has released the key. The deletion of expired keys may have waited for that, too. */
-  released(name: KeyName, isTurn = false): void {
+  released(name: KeyName, isGrant = false): void {
     const { residents } = this.#leaderState.view;
     // Its type is not known if it has left memory since.
-    if (isTurn && residents.get(name.namespace, name.key) === undefined) this.touched({ ...name, isMoved: true });
+    if (isGrant && residents.get(name.namespace, name.key) === undefined) this.touched({ ...name, isMoved: true });
     else this.touched(name);
     this.#expiries.takeUpHeld();
   }
@@ -105,7 +105,7 @@ export class KeyWaits {
         const type = this.#typeOf(next);
         if (next.isMoved !== true && !this.parked.isAnyAwaited(type)) break;
         // Requests that only read a stream need not wait for those that take from it.
-        if (type !== 'stream' && this.#isTurn(next)) break;
+        if (type !== 'stream' && this.#isGrant(next)) break;
         const isAwaited = next.isMoved === true || this.parked.isAwaited(job, type);
         if (isAwaited && this.parked.isParked(job) && !job.isCancelled) this.#leaderState.evaluate(job);
       }
@@ -114,7 +114,7 @@ export class KeyWaits {
   }
 
   /** A request was called to take something from the key: the others are woken when it has done so, or does not want to. */
-  #isTurn({ namespace, key }: KeyName): boolean {
+  #isGrant({ namespace, key }: KeyName): boolean {
     const { locks } = this.#leaderState;
     return !locks.isEmpty && (locks.find(namespace, key)?.taker ?? null) !== null;
   }

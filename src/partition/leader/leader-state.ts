@@ -47,7 +47,7 @@ import { HistoryReads, PastNotRead } from '../evaluate/history-reads.ts';
 import type { DirectCall, Job, JobCall, Unblocking } from '../evaluate/job.ts';
 import { LeavingKeys } from '../evaluate/leaving-keys.ts';
 import { runTransaction } from '../evaluate/multi-exec.ts';
-import { BATCH_BYTES_MAX, EVICTION_STEPS_PER_TURN, LONG_ANSWER_BYTES } from '../limits.ts';
+import { BATCH_BYTES_MAX, EVICTION_STEPS_PER_TICK, LONG_ANSWER_BYTES } from '../limits.ts';
 import { ALL_PARTICIPANTS, KeyLocks, type Participant } from '../records/key-locks.ts';
 import type { OpenDecision, StoredTransactions } from '../records/open-transactions.ts';
 import type { PartitionState } from '../records/partition-state.ts';
@@ -636,7 +636,7 @@ export class LeaderState implements EvaluationContext {
   #tidy(appliedIndex: LogIndex): void {
     const { budget, keyspaceStats } = this.host;
     if (budget.isExceeded) {
-      keyspaceStats.residentEvictions += this.view.residents.evict(appliedIndex, EVICTION_STEPS_PER_TURN);
+      keyspaceStats.residentEvictions += this.view.residents.evict(appliedIndex, EVICTION_STEPS_PER_TICK);
     }
     this.expiries.compact(this.residentKeys);
   }

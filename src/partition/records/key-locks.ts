@@ -13,7 +13,7 @@
  * (evaluate/whole/global-lock-specs.ts).
  *
  * A part may also hold the *turn* of a key: a client that waits for keys of several partitions was called, because this
- * key has something for it (evaluate/steps/turns.ts). Until the part is closed, nobody else takes anything from the key; it can
+ * key has something for it (evaluate/steps/grants.ts). Until the part is closed, nobody else takes anything from the key; it can
  * be read, and more can be added.
  *
  * Correctness does not depend on unprepared locks, because preparing a part compares versions, or checks the halt. So they
@@ -68,7 +68,7 @@ export class Participant {
   /** The locks that it holds, with their mode. */
   readonly held = new Map<KeyLock, LockMode>();
   /** The key whose turn it has; null if it has none. */
-  turn: KeyLock | null = null;
+  grant: KeyLock | null = null;
   /** The content of its record once it is prepared; null before. */
   intent: Intent | null = null;
   /** Partition time in ms at which this leader learned that it was prepared. */
@@ -256,11 +256,11 @@ export class KeyLocks {
   call(participant: Participant, name: KeyName): KeyLock {
     const lock = this.#lockOf(name);
     assert(
-      participant.turn === null && lock.isFree(participant, 'write'),
+      participant.grant === null && lock.isFree(participant, 'write'),
       'a turn is given once, and while no other holds the key',
     );
     lock.taker = participant;
-    participant.turn = lock;
+    participant.grant = lock;
     if (!participant.held.has(lock)) participant.held.set(lock, 'read');
     return lock;
   }

@@ -137,7 +137,7 @@ export class RecordReader {
     const assembly = new ValueAssembly(decoded);
     while (assembly.pageCount < decoded.pageCount) {
       // Lets other work of the node run between the steps; the key may change meanwhile.
-      if (assembly.pageCount > 0) await new Promise<void>((resolve) => this.#timers.endOfTurn(resolve));
+      if (assembly.pageCount > 0) await new Promise<void>((resolve) => this.#timers.endOfTick(resolve));
       if (isOver() || this.#get(recordKey)?.timestamp !== timestamp) return undefined;
       const count = Math.min(PAGES_PER_STEP, decoded.pageCount - assembly.pageCount);
       const first = decoded.firstPage + assembly.pageCount;

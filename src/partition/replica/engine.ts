@@ -87,7 +87,7 @@ export class Engine {
   readonly #awake = new Set<Replica>();
   /** Replicas that had a turn while the log was busy: their open batch may wait for the next flush. */
   readonly #held = new Set<Replica>();
-  #isTurnScheduled = false;
+  #isReadyScheduled = false;
   /** Readies that wait for the next flush, and those that the present flush makes durable. */
   #staged: Pending[] = [];
   #flushing: Pending[] = [];
@@ -182,11 +182,11 @@ export class Engine {
   /** Asks for a turn of this replica at the end of the present event-loop turn. */
   wake(replica: Replica): void {
     this.#awake.add(replica);
-    if (this.#isTurnScheduled) return;
-    this.#isTurnScheduled = true;
-    this.#options.platform.timers.endOfTurn(() => {
-      this.#isTurnScheduled = false;
-      this.#turn();
+    if (this.#isReadyScheduled) return;
+    this.#isReadyScheduled = true;
+    this.#options.platform.timers.endOfTick(() => {
+      this.#isReadyScheduled = false;
+      this.#handleReady();
     });
   }
 
@@ -238,7 +238,7 @@ export class Engine {
     for (const replica of this.replicas.values()) replica.nodeLost(node);
   }
 
-  #turn(): void {
+  #handleReady(): void {
     if (this.#isClosed) return;
     const { raftLog, events } = this.#options;
     const isLogBusy = raftLog.isFlushing;
@@ -249,7 +249,7 @@ export class Engine {
       const isLogFull = raftLog.stagedBytes > STAGED_BYTES_MAX;
       if (isLogBusy || isLogFull) this.#held.add(replica);
       if (isLogFull && this.#mustWait(replica)) continue;
-      const ready = replica.turn(isLogBusy || isLogFull);
+      const ready = replica.handleReady(isLogBusy || isLogFull);
       if (ready === null) continue;
       // Readies of one replica are reported in order: one that needs no sync waits for earlier ones.
       if (ready.mustSync || replica.unpersistedReadies > 1) this.#staged.push({ replica, ready });
@@ -297,7 +297,7 @@ export class Engine {
       // The log is idle: writes what has collected during the flush now, instead of at the end of the turn.
       for (const replica of this.#held) this.#awake.add(replica);
       this.#held.clear();
-      this.#turn();
+      this.#handleReady();
     }, !this.#leadsOthers);
   }
 

@@ -600,7 +600,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
    * One turn: closes the batch unless the log is busy (then more joins it), and hands out what Raft wants done. Returns
    * the Ready whose persistence the engine must report with `persisted`, or null if there was nothing.
    */
-  turn(isLogBusy: boolean): Ready | null {
+  handleReady(isLogBusy: boolean): Ready | null {
     const leaderState = this.#leadership.activeLeaderState();
     if (this.isQuarantined) this.replacement.leaveOffice();
     let isBatchClosed = leaderState === null;

@@ -59,7 +59,7 @@ export class Allowance {
     this.#clients.set(client, bytes);
     if (this.limit.bytes === 0 || this.#heldBytes <= this.limit.bytes || this.#isEvictionDue) return;
     this.#isEvictionDue = true;
-    this.#host.platform.timers.endOfTurn(() => {
+    this.#host.platform.timers.endOfTick(() => {
       this.#isEvictionDue = false;
       this.#evict();
     });

@@ -94,6 +94,6 @@ export class ConsoleClient {
     this.#end = reason;
     for (const resolve of this.#waiting.splice(0)) resolve(reason);
     // As with a socket, the session learns of the end after its own call has returned.
-    this.#server.platform.timers.endOfTurn(() => this.#session.onClose());
+    this.#server.platform.timers.endOfTick(() => this.#session.onClose());
   }
 }

@@ -169,7 +169,7 @@ async function restoredLibraries({ platform, loadLibrary }: ServerContext, paylo
   let restored = Libraries.none;
   for (const code of codes) {
     // Each library may take as much time as FUNCTION LOAD: others get their turn in between.
-    if (libraries.length > 0) await new Promise<void>((resolve) => platform.timers.endOfTurn(resolve));
+    if (libraries.length > 0) await new Promise<void>((resolve) => platform.timers.endOfTick(resolve));
     const library = loadLibrary(code);
     if (library instanceof ErrorReply) return fail(library);
     if (restored.has(library.name)) return fail(genericError(`Library '${library.name}' already exists`));

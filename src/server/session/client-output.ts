@@ -56,7 +56,7 @@ export class ClientOutput {
 
   /** Takes replies until the next `flush`. */
   get buffer(): ReplyBuffer {
-    return (this.#buffer ??= this.#context.turn.borrowBuffer());
+    return (this.#buffer ??= this.#context.tickQueue.borrowBuffer());
   }
 
   /** Writes the collected replies. Returns the number of bytes that the client has not read. */
@@ -69,7 +69,7 @@ export class ClientOutput {
       this.#context.stats.outputBytes += bytes;
       if (bytes > this.#peakBytes) this.#peakBytes = bytes;
       const chunks = output.take();
-      this.#context.turn.returnBuffer(output);
+      this.#context.tickQueue.returnBuffer(output);
       const [first] = chunks;
       if (chunks.length === 1 && first !== undefined) {
         connection.write(first);
@@ -86,7 +86,7 @@ export class ClientOutput {
   drop(): void {
     if (this.#buffer === null) return;
     this.#buffer.take();
-    this.#context.turn.returnBuffer(this.#buffer);
+    this.#context.tickQueue.returnBuffer(this.#buffer);
     this.#buffer = null;
   }
 

@@ -3,7 +3,7 @@
  * `completed` runs once a command and allocates nothing. Bench: test/server/dispatch-cost.)
  *
  * Replies. A reply that is ready while nothing is pending goes straight into the output (client-output.ts). Otherwise it waits in its slot
- * until every earlier one is done (reply-queue.ts). Output leaves once per turn of the event loop (turn.ts).
+ * until every earlier one is done (reply-queue.ts). Output leaves once per turn of the event loop (tick-queue.ts).
  *
  * Waiting. A session stops dispatching for one or more reasons at once, the bits of STALL; the reader then keeps what
  * it has, and the socket is read ahead up to HELD_BYTES_MAX, so that the end of a waiting client is noticed and a
@@ -33,7 +33,7 @@ import {
   OUTPUT_UNAUTHENTICATED_BYTES,
   PENDING_BYTES_MAX,
   PENDING_COMMANDS_MAX,
-  TURN_ANSWER_BYTES,
+  TICK_ANSWER_BYTES,
 } from '../limits.ts';
 import { ClientOutput } from './client-output.ts';
 import { ClusterSlot, Mark, SideWork, Slot } from './pending.ts';
@@ -55,7 +55,7 @@ export const STALL = {
   /** A command whose reply depends on all earlier ones: WAIT. */
   earlier: 16,
   /** Other sessions get their turn first. */
-  turn: 32,
+  tick: 32,
   /** Its user has sent more commands than `user-limits` allows. */
   rate: 64,
 } as const;
@@ -102,7 +102,7 @@ export class Session extends SessionState implements ConnectionHandler {
   #toldExpectedBytes = 0;
   #stall = 0;
   /** Replies since the last end of a turn; those of this node itself count for more (`#countAnswer`). */
-  #turnBytes = 0;
+  #tickBytes = 0;
   /** To be called once more behind the reply to the blocking read. */
   readonly #behindBlocked: (() => void)[] = [];
   /** The class of its last data command. */
@@ -259,7 +259,7 @@ export class Session extends SessionState implements ConnectionHandler {
   /** `printf 'SET a b' | nc` half-closes: its requests are answered, but a command that would wait ends at once. */
   onEnd(): void {
     this.#isPeerDone = true;
-    this.context.turn.mark(this);
+    this.context.tickQueue.mark(this);
   }
 
   onClose(error?: Error): void {
@@ -290,7 +290,7 @@ export class Session extends SessionState implements ConnectionHandler {
       const before = buffer.byteLength;
       buffer.write(reply, this.protocol);
       this.#countAnswer(buffer.byteLength - before);
-      this.context.turn.mark(this);
+      this.context.tickQueue.mark(this);
     }
   }
 
@@ -307,10 +307,10 @@ export class Session extends SessionState implements ConnectionHandler {
   }
 
   #countAnswer(bytes: number): void {
-    this.#turnBytes += bytes + ANSWER_BYTES_MIN;
-    if (this.#turnBytes <= TURN_ANSWER_BYTES) return;
-    this.#stall |= STALL.turn;
-    this.context.turn.mark(this);
+    this.#tickBytes += bytes + ANSWER_BYTES_MIN;
+    if (this.#tickBytes <= TICK_ANSWER_BYTES) return;
+    this.#stall |= STALL.tick;
+    this.context.tickQueue.mark(this);
   }
 
   /** Reserves the place of a reply that comes later, by `settle` or from the cluster. */
@@ -337,7 +337,7 @@ export class Session extends SessionState implements ConnectionHandler {
       this.#drain();
     } else if (this.#replies.waitingBytes > EARLY_FLUSH_BYTES) {
       if (this.#replies.waitingBytes > this.context.clientMemory.outputStallBytes) this.#stall |= STALL.output;
-      this.context.turn.mark(this);
+      this.context.tickQueue.mark(this);
     }
   }
 
@@ -394,7 +394,7 @@ export class Session extends SessionState implements ConnectionHandler {
     if ((this.#stall & reason) === 0) return;
     this.#stall &= ~reason;
     // Other sessions had their turn when this one ends, so this session must be called again at the end of the turn.
-    if ((this.#stall & ~STALL.turn) === 0 && !this.#isFeeding && !this.#isClosed) this.context.turn.mark(this);
+    if ((this.#stall & ~STALL.tick) === 0 && !this.#isFeeding && !this.#isClosed) this.context.tickQueue.mark(this);
   }
 
   /** Keeps the request until the session goes on; then it is dispatched first. */
@@ -420,7 +420,7 @@ export class Session extends SessionState implements ConnectionHandler {
     const { buffer } = this.#output;
     buffer.write(message, this.protocol);
     if (buffer.byteLength > EARLY_FLUSH_BYTES) this.#flush();
-    this.context.turn.mark(this);
+    this.context.tickQueue.mark(this);
   }
 
   /** Puts something that is ready behind the replies to earlier requests, but before that to one that waits by intention. */
@@ -475,7 +475,7 @@ export class Session extends SessionState implements ConnectionHandler {
 
   override setUnbegun(unbegun: SessionState['unbegun']): void {
     super.setUnbegun(unbegun);
-    if (unbegun !== null) this.context.turn.mark(this);
+    if (unbegun !== null) this.context.tickQueue.mark(this);
   }
 
   /** Handles no further request, sends the replies that are owed, then closes. */
@@ -483,7 +483,7 @@ export class Session extends SessionState implements ConnectionHandler {
     if (this.#isEnding || this.#isClosed) return;
     this.#isEnding = true;
     this.gate |= GATE.ending;
-    this.context.turn.mark(this);
+    this.context.tickQueue.mark(this);
   }
 
   /** Sends the replies that are ready and closes; pending work is cancelled. The server is shutting down. */
@@ -535,19 +535,19 @@ export class Session extends SessionState implements ConnectionHandler {
    * Sends the replies that are owed, and continues after a wait. True if the session may continue again, because
    * sending has ended the wait.
    */
-  endOfTurn(): boolean {
+  endOfTick(): boolean {
     try {
-      return this.#endOfTurn();
+      return this.#endOfTick();
     } catch (error) {
       this.fail(error);
       return false;
     }
   }
 
-  #endOfTurn(): boolean {
+  #endOfTick(): boolean {
     if (this.#isClosed) return false;
-    this.#turnBytes = 0;
-    this.#stall &= ~STALL.turn;
+    this.#tickBytes = 0;
+    this.#stall &= ~STALL.tick;
     if (this.#stall === 0 && !this.#isEnding && (this.#parked !== null || this.#reader.isPaused)) {
       this.nowMs = this.context.platform.clock.monotonicMs();
       this.#feed(null);
@@ -559,7 +559,7 @@ export class Session extends SessionState implements ConnectionHandler {
     }
     this.tellMemory();
     if (this.#isPeerDone && !this.#isEnding) this.#endWithPeer();
-    if (!this.#isEnding) return (this.#stall & ~STALL.turn) === 0 && (this.#parked !== null || this.#reader.isPaused);
+    if (!this.#isEnding) return (this.#stall & ~STALL.tick) === 0 && (this.#parked !== null || this.#reader.isPaused);
     if (this.#replies.isEmpty) this.#end();
     return false;
   }
@@ -654,11 +654,11 @@ export class Session extends SessionState implements ConnectionHandler {
   #answered(count: number, bytes: number): void {
     const output = this.#output.buffer;
     this.#window.answered(count, bytes);
-    this.#turnBytes += bytes;
-    if (this.#turnBytes > TURN_ANSWER_BYTES) this.#stall |= STALL.turn;
+    this.#tickBytes += bytes;
+    if (this.#tickBytes > TICK_ANSWER_BYTES) this.#stall |= STALL.tick;
     if (output.byteLength > EARLY_FLUSH_BYTES) this.#flush();
     else if (output.byteLength > this.context.clientMemory.outputStallBytes) this.#stall |= STALL.output;
-    this.context.turn.mark(this);
+    this.context.tickQueue.mark(this);
   }
 
   #flush(): void {

@@ -22,10 +22,10 @@ import {
   TRACKED_BYTES_MAX,
   TRACKED_KEYS_LISTED_MAX,
   TRACKED_KEYS_MAX,
-  TRACKING_EVICTIONS_PER_TURN,
+  TRACKING_EVICTIONS_PER_TICK,
 } from '../limits.ts';
 import type { QueuedCommand } from '../session/queued-transaction.ts';
-import type { TurnMember } from '../session/turn.ts';
+import type { TickMember } from '../session/tick-queue.ts';
 import { ClientTracking, type TrackingClient, type TrackingOptions } from './client-tracking.ts';
 import { ALL_OUTDATED, Invalidation } from './invalidation.ts';
 import { Prefixes } from './prefixes.ts';
@@ -37,7 +37,7 @@ const COMPLETE_MS = 1_000;
 export interface TrackingHost {
   readonly cluster: Pick<Cluster, 'changes' | 'partitions' | 'partitionOfSlot' | 'self'>;
   readonly timers: Timers;
-  readonly turn: { mark(member: TurnMember): void };
+  readonly tickQueue: { mark(member: TickMember): void };
   /** `tracking-table-max-keys`; 0 = no limit. */
   keysMax(): number;
   client(id: number): TrackingClient | undefined;
@@ -50,7 +50,7 @@ interface Outdated {
   isAll: boolean;
 }
 
-export class Tracking implements ChangeListener, TurnMember {
+export class Tracking implements ChangeListener, TickMember {
   isMarked = false;
   readonly #host: TrackingHost;
   readonly #clients = new Set<TrackingClient>();
@@ -189,7 +189,7 @@ export class Tracking implements ChangeListener, TurnMember {
     }
     this.#keys.add(key, client.id);
     this.#partitions.add(partition);
-    if (this.#isFull) this.#host.turn.mark(this);
+    if (this.#isFull) this.#host.tickQueue.mark(this);
   }
 
   get #keysMax(): number {
@@ -214,7 +214,7 @@ export class Tracking implements ChangeListener, TurnMember {
   }
 
   #outdatedOf(client: TrackingClient): Outdated {
-    this.#host.turn.mark(this);
+    this.#host.tickQueue.mark(this);
     let outdated = this.#outdated.get(client);
     if (outdated === undefined) {
       outdated = { messages: [], isAll: false };
@@ -264,7 +264,7 @@ export class Tracking implements ChangeListener, TurnMember {
   #keyChanged(key: string, by: number): void {
     if (this.#prefixes.size > 0) {
       this.#prefixes.changed(key, by);
-      this.#host.turn.mark(this);
+      this.#host.tickQueue.mark(this);
     }
     this.#outdateKey(key, by);
   }
@@ -307,7 +307,7 @@ export class Tracking implements ChangeListener, TurnMember {
   // -------------------------------------------------------------------------------------------------------------
   // The end of a turn
 
-  endOfTurn(): boolean {
+  endOfTick(): boolean {
     const isStillFull = this.#evict();
     this.#prefixes.takeChanges((clients, keys) => {
       const message = new Invalidation(keys.map(([key]) => key));
@@ -320,7 +320,7 @@ export class Tracking implements ChangeListener, TurnMember {
     for (const [client, outdated] of this.#outdated) {
       client.afterReplies(() => {
         this.#due.push([client, outdated]);
-        this.#host.turn.mark(this);
+        this.#host.tickQueue.mark(this);
       });
     }
     this.#outdated.clear();
@@ -343,7 +343,7 @@ export class Tracking implements ChangeListener, TurnMember {
     const wantedBytes = TRACKED_BYTES_MAX - TRACKED_BYTES_MAX / SLACK;
     for (const key of this.#keys.names()) {
       if (this.#keys.keyCount <= wanted && this.#keys.bytes <= wantedBytes) break;
-      if (count++ === TRACKING_EVICTIONS_PER_TURN) return true;
+      if (count++ === TRACKING_EVICTIONS_PER_TICK) return true;
       this.#outdateKey(key, 0);
     }
     return false;

@@ -36,7 +36,7 @@ export interface DataStoreOptions {
   readonly history?: HistoryPolicy | null;
   readonly garbageLimits?: GarbageLimits;
   /** Lets long work pause between turns of the event loop. Default: it does not pause. */
-  readonly turns?: { readonly clock: Clock; readonly timers: Timers };
+  readonly eventLoop?: { readonly clock: Clock; readonly timers: Timers };
   /** Size of the batches in which long entries are written. Default: 1 MiB. */
   readonly chunkBytes?: number;
 }

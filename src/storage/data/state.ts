@@ -189,10 +189,10 @@ class KeyValueDataStore implements DataStore {
   }
 
   applyLong(group: GroupId, changes: LongChanges, applied: () => AppliedState, done: () => void): void {
-    const { turns, chunkBytes = CHUNK_BYTES } = this.#options;
+    const { eventLoop, chunkBytes = CHUNK_BYTES } = this.#options;
     const { pieces, timestampMax, index } = changes;
     // Versions need coordination with syncs and with the collector, which could run between the turns.
-    if (turns === undefined || this.#history.mode !== 'off') {
+    if (eventLoop === undefined || this.#history.mode !== 'off') {
       const all: RecordChange[] = [];
       for (let piece = pieces.next(); piece.done !== true; piece = pieces.next())
         for (const one of piece.value) all.push(one);
@@ -209,7 +209,7 @@ class KeyValueDataStore implements DataStore {
     let chunkCount = 0;
     const goOn = (): void => {
       if (this.#isClosed) return;
-      const sinceMs = turns.clock.monotonicMs();
+      const sinceMs = eventLoop.clock.monotonicMs();
       for (let piece = pieces.next(); piece.done !== true; piece = pieces.next()) {
         for (const change of piece.value) {
           addChange(batch, change);
@@ -223,8 +223,8 @@ class KeyValueDataStore implements DataStore {
           bytes = 0;
           return;
         }
-        if (isPauseDue(turns.clock, sinceMs)) {
-          turns.timers.endOfTurn(goOn);
+        if (isPauseDue(eventLoop.clock, sinceMs)) {
+          eventLoop.timers.endOfTick(goOn);
           return;
         }
       }

@@ -25,11 +25,11 @@ type Tree = BTreeEx<string, string>;
 const ENTRY_BYTES = 64;
 
 export class BTreeStore implements KeyValueStore {
-  readonly #timers: Pick<Timers, 'endOfTurn'>;
+  readonly #timers: Pick<Timers, 'endOfTick'>;
   readonly #tree: Tree = new BTreeEx<string, string>(undefined, (a, b) => (a < b ? -1 : a === b ? 0 : 1));
   #usedBytes = 0;
 
-  constructor(timers: Pick<Timers, 'endOfTurn'>) {
+  constructor(timers: Pick<Timers, 'endOfTick'>) {
     this.#timers = timers;
   }
 
@@ -52,7 +52,7 @@ export class BTreeStore implements KeyValueStore {
         changes.set(textOf(key), undefined);
       },
       write: (done) => {
-        this.#timers.endOfTurn(() => {
+        this.#timers.endOfTick(() => {
           for (const [key, value] of changes) this.#change(key, value);
           done(null);
         });
@@ -79,7 +79,7 @@ export class BTreeStore implements KeyValueStore {
     return {
       nextv: async (countMax) => {
         // Without a pause, a reader of a long range would keep the event loop to itself.
-        await new Promise<void>((resolve) => this.#timers.endOfTurn(resolve));
+        await new Promise<void>((resolve) => this.#timers.endOfTick(resolve));
         const entries: StoreEntry[] = [];
         for (let bytes = 0; entries.length < countMax && bytes <= READ_BYTES_MAX; ) {
           const next = pairs.next();

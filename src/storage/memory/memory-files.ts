@@ -4,9 +4,9 @@ import type { Disk, Timers } from '../../base/platform.ts';
 /** Whole files in memory, for the snapshots that a replica of the ephemeral class receives. */
 export class MemoryFiles implements Omit<Disk, 'openForWriting' | 'lock' | 'space' | 'fileBytes' | 'removeNow'> {
   readonly #files = new Map<string, Buffer>();
-  readonly #timers: Pick<Timers, 'endOfTurn'>;
+  readonly #timers: Pick<Timers, 'endOfTick'>;
 
-  constructor(timers: Pick<Timers, 'endOfTurn'>) {
+  constructor(timers: Pick<Timers, 'endOfTick'>) {
     this.#timers = timers;
   }
 
@@ -21,7 +21,7 @@ export class MemoryFiles implements Omit<Disk, 'openForWriting' | 'lock' | 'spac
 
   async readFile(path: string): Promise<Buffer> {
     // Without a pause, a reader of many files would keep the event loop to itself.
-    await new Promise<void>((resolve) => this.#timers.endOfTurn(resolve));
+    await new Promise<void>((resolve) => this.#timers.endOfTick(resolve));
     return mustExist(this.#files.get(path), `${path} was written`);
   }
 

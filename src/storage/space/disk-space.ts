@@ -237,7 +237,7 @@ export class DiskSpace implements DiskReport {
       log.warn('free disk space is below disk-reserve: delete keys or add space', fields);
     }
     this.level = level;
-    platform.timers.endOfTurn(() => {
+    platform.timers.endOfTick(() => {
       this.onChange();
     });
   }

@@ -87,7 +87,7 @@ function keepsTurns(): Undo {
   const kept = new WeakSet<Participant>();
   return method(LocalParticipants.prototype, 'close', (close) => {
     return function (this: LocalParticipants, participant) {
-      if (participant.turn === null || kept.has(participant)) close.call(this, participant);
+      if (participant.grant === null || kept.has(participant)) close.call(this, participant);
       else kept.add(participant);
     };
   });

@@ -47,7 +47,7 @@ function keepsResidents(): Undo {
       replica = entered;
     }, () => {
       replica = null;
-    }, ['turn', 'applied', 'submit', 'cancel', 'runDue']),
+    }, ['handleReady', 'applied', 'submit', 'cancel', 'runDue']),
     method(LeaderState.prototype, 'end', (end) => {
       return function (this: LeaderState) {
         isEnding = true;
@@ -101,7 +101,7 @@ function servesTooEarly(): Undo {
       isInTurn = true;
     }, () => {
       isInTurn = false;
-    }, ['turn']),
+    }, ['handleReady']),
     getter(Applier.prototype, 'index', (index) => {
       return function (this: object) {
         return isInTurn ? Number.MAX_SAFE_INTEGER : index.call(this);

@@ -119,7 +119,9 @@ export class Model {
     const checkpoints = new Map(this.groups.map((group) => [group.id, { index: group.durableIndex }]));
     const garbageLimits = { supersededCountMax: 8, tombstoneCountMax: 4 };
     const turns = this.#turns();
-    this.data = await this.run(this.node.open({ history: this.policy, checkpoints, garbageLimits, turns, ...options }));
+    this.data = await this.run(
+      this.node.open({ history: this.policy, checkpoints, garbageLimits, eventLoop: turns, ...options }),
+    );
     for (const group of this.groups) {
       group.isApplying = false;
       const found = this.data.recovered.get(group.id)?.index ?? 0;
@@ -129,8 +131,8 @@ export class Model {
   }
 
   /** Long batches are built over several steps of the scheduler. */
-  #turns(): NonNullable<DataStoreOptions['turns']> {
-    const endOfTurn = (callback: () => void): void => {
+  #turns(): NonNullable<DataStoreOptions['eventLoop']> {
+    const endOfTick = (callback: () => void): void => {
       const { data } = this;
       // Pending work of a dead process is dropped.
       this.scheduler.schedule(() => {
@@ -139,7 +141,7 @@ export class Model {
     };
     return {
       clock: { monotonicMs: () => 0, wallMs: () => 0, isPauseDue: () => this.#pauses.chance(0.5) },
-      timers: { endOfTurn, after: () => assert.fail('nothing here waits for a time') },
+      timers: { endOfTick, after: () => assert.fail('nothing here waits for a time') },
     };
   }
 

@@ -68,7 +68,7 @@ import { draftSpec } from './collection-drafts.ts';
 import { mustFitOnDisk } from './disk-check.ts';
 import { apply, everyFew, everyOf, located, mustBeWritable, spec } from './transaction-steps.ts';
 import type { LocalParticipants } from '../local-participants.ts';
-import { awaitSpec, findSpec } from './turns.ts';
+import { awaitSpec, findSpec } from './grants.ts';
 import { haltSpecs } from '../whole/global-lock-specs.ts';
 
 const REFUSED = encodeOutcome({ isDone: false, timestamp: 0 });

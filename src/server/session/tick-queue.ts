@@ -5,19 +5,19 @@
 import type { Timers } from '../../base/platform.ts';
 import { ReplyBuffer } from '../../resp/encode.ts';
 
-export interface TurnMember {
-  /** Owned by the TurnQueue. */
+export interface TickMember {
+  /** Owned by the TickQueue. */
   isMarked: boolean;
   /** True asks for another call in the next turn. */
-  endOfTurn(): boolean;
+  endOfTick(): boolean;
 }
 
 /** Reply buffers that lie ready; more are built when more sessions answer in one turn. */
 const SPARE_BUFFERS_MAX = 64;
 
-export class TurnQueue {
+export class TickQueue {
   readonly #timers: Timers;
-  #marked: TurnMember[] = [];
+  #marked: TickMember[] = [];
   #isScheduled = false;
   readonly #spareBuffers: ReplyBuffer[] = [];
   readonly #run: () => void;
@@ -29,14 +29,14 @@ export class TurnQueue {
     };
   }
 
-  /** `endOfTurn` of the member will be called once, at the end of this turn. */
-  mark(member: TurnMember): void {
+  /** `endOfTick` of the member will be called once, at the end of this turn. */
+  mark(member: TickMember): void {
     if (member.isMarked) return;
     member.isMarked = true;
     this.#marked.push(member);
     if (this.#isScheduled) return;
     this.#isScheduled = true;
-    this.#timers.endOfTurn(this.#run);
+    this.#timers.endOfTick(this.#run);
   }
 
   /** Sessions hold a buffer only between their first reply of a turn and its end, so idle ones cost none. */
@@ -55,7 +55,7 @@ export class TurnQueue {
     this.#isScheduled = false;
     for (const member of members) {
       // Stays marked until the call returns: marks that it sets on itself belong to this run.
-      const wantsAnother = member.endOfTurn();
+      const wantsAnother = member.endOfTick();
       member.isMarked = false;
       if (wantsAnother) this.mark(member);
     }

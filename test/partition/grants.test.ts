@@ -4,7 +4,7 @@
  */
 import { strict as assert } from 'node:assert';
 import type { TransactionId } from '../../src/partition/records/key-locks.ts';
-import { TURN_LEASE_MS } from '../../src/partition/limits.ts';
+import { GRANT_LEASE_MS } from '../../src/partition/limits.ts';
 import { encodeAwait, encodeIds } from '../../src/partition/records/transaction-codec.ts';
 import type { AwaitRequest } from '../../src/partition/records/transaction-messages.ts';
 import type { Reply } from '../../src/resp/reply.ts';
@@ -116,7 +116,7 @@ describe('the turn of a client that waits in several partitions', () => {
     await stand(A, ['k'])();
     const second = stand(B, ['k']);
     const third = world.plain('BLPOP', 'k', '0');
-    world.leader.pass(TURN_LEASE_MS - 100);
+    world.leader.pass(GRANT_LEASE_MS - 100);
     assert.equal(await second(), WAITING);
     world.leader.pass(200);
     assert.deepEqual([await second(), await third()], [0, WAITING]);

@@ -7,14 +7,14 @@
  * Invariants:
  * - From the call until then, the turn keeps everybody else from taking from the key (records/key-locks.ts). So a client
  *   behind it, in this partition or in several, cannot overtake it.
- * - A turn ends after TURN_LEASE_MS, or when the client's node or this leader is lost. Nothing is lost with it: until it
+ * - A turn ends after GRANT_LEASE_MS, or when the client's node or this leader is lost. Nothing is lost with it: until it
  *   is taken, the element is in its key.
  */
 import { findLock, isHeld } from '../../../commands/lock-tokens.ts';
 import { hasNews } from '../../../commands/streams/reading.ts';
 import { isCollection } from '../../../values/codec.ts';
 import { LOCK_NAMESPACE } from '../../../values/value.ts';
-import { TURN_LEASE_MS } from '../../limits.ts';
+import { GRANT_LEASE_MS } from '../../limits.ts';
 import type { KeyName, TransactionId } from '../../records/key-locks.ts';
 import { decodeAwait, decodeKeys } from '../../records/transaction-codec.ts';
 import type { AwaitRequest, KeyCheck } from '../../records/transaction-messages.ts';
@@ -70,10 +70,10 @@ function readyAt(
 function claim({ participants }: EvaluationView, id: TransactionId, key: KeyName): boolean {
   const present = participants.locks.participant(id) ?? null;
   // A request that is repeated may have been called before.
-  if (present !== null && present.turn !== null) return true;
+  if (present !== null && present.grant !== null) return true;
   if (!participants.locks.isFree(present, key, 'write')) return false;
   const participant = present ?? participants.locks.open(id, 0);
-  participants.lease(participant, TURN_LEASE_MS);
+  participants.lease(participant, GRANT_LEASE_MS);
   participants.call(participant, key);
   return true;
 }
