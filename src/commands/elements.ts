@@ -187,8 +187,8 @@ export class Elements {
   }
 
   /** The collection if it is large and all of it is in memory. */
-  get whole(): LargeCollection | null {
-    return this.#value instanceof LargeCollection && this.#value.isWhole ? this.#value : null;
+  get fullyLoaded(): LargeCollection | null {
+    return this.#value instanceof LargeCollection && this.#value.isFullyLoaded ? this.#value : null;
   }
 
   /** All elements, in the order in which they were added as long as there are few. */
@@ -229,7 +229,7 @@ export class Elements {
   /** Members of a sorted set in a range of their stored order; null if all are in memory. */
   partOfOrder(members: WantedRange): readonly (readonly [name: string, payload: string])[] | null {
     const zset = this.#view.allElements(this.#keyRef.namespace, this.#keyRef.key, { members });
-    return zset.isWhole ? null : partialOrderOf(zset).members(members);
+    return zset.isFullyLoaded ? null : partialOrderOf(zset).members(members);
   }
 
   /** True if `countMembers` has nothing to do. */
@@ -239,7 +239,9 @@ export class Elements {
 
   /** Counts the members of a sorted set in its stored order, for `countBelow` and `membersAt`. False if all are in memory. */
   countMembers(): boolean {
-    return this.isPartlyOrdered && !this.#view.allElements(this.#keyRef.namespace, this.#keyRef.key, 'counts').isWhole;
+    return (
+      this.isPartlyOrdered && !this.#view.allElements(this.#keyRef.namespace, this.#keyRef.key, 'counts').isFullyLoaded
+    );
   }
 
   /** How many members come before a place of the order, which need not be that of a member. */

@@ -7,7 +7,7 @@
  */
 import type { GroupId, Timestamp } from '../base/ids.ts';
 import type { DecodedEntry } from '../partition/records/entry-format.ts';
-import { isWhole } from '../partition/records/key-locks.ts';
+import { isPartitionLock } from '../partition/records/key-locks.ts';
 import { decodeDecision, decodeIntent } from '../partition/records/transaction-codec.ts';
 import type { Intent } from '../partition/records/transaction-messages.ts';
 import { decodeRecordKey, isKeyRecord } from '../storage/data/keys.ts';
@@ -69,9 +69,9 @@ export class LoggedOutcomes {
     this.#prepared.delete(name);
     if (intent === undefined) return;
     const changed = new Set(keys);
-    // Other changes of a transaction get the timestamp after that of its flushes (partition/evaluate/whole/flushes.ts).
+    // Other changes of a transaction get the timestamp after that of its flushes (partition/evaluate/partition-wide/flushes.ts).
     const whole = [...entry.flushes, ...entry.swaps].find((change) => [0, 1].includes(timestamp - change.timestamp));
-    const at = intent.writes.some(isWhole) ? whole?.timestamp : undefined;
+    const at = intent.writes.some(isPartitionLock) ? whole?.timestamp : undefined;
     if (at === undefined && !intent.writes.some(({ key }) => changed.has(key))) return;
     const groups = [this.#group, intent.anchor];
     this.commits.set(name, { timestamp: at ?? timestamp, groups, keys: keys.slice(0, KEYS_SHOWN) });

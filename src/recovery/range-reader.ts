@@ -14,8 +14,8 @@ import { elementOf, headOf, isInBackup, pieceOf } from '../partition/records/bac
 import { type Content, type Entry, type EntryName, encodeContent } from '../partition/records/backup/entries.ts';
 import { shiftedTime } from '../partition/records/backup/times.ts';
 import { exchanged } from '../partition/records/databases.ts';
-import { isWhole } from '../partition/records/key-locks.ts';
-import { wholeChangeOf } from '../partition/records/open-transactions.ts';
+import { isPartitionLock } from '../partition/records/key-locks.ts';
+import { partitionWideChangeOf } from '../partition/records/open-transactions.ts';
 import type { PartitionState } from '../partition/records/partition-state.ts';
 import { keysEnd, type RecordReader, slotStart } from '../partition/records/record-reader.ts';
 import { hasSlot, type SlotSpan } from '../partition/records/splits.ts';
@@ -28,7 +28,7 @@ import { endOf, valueOf } from '../values/collections/ends.ts';
 import { LargeCollection } from '../values/collections/large.ts';
 import { PagedString } from '../values/string.ts';
 import { DATABASE_COUNT, SEQUENCE_NAMESPACE, type Namespace } from '../values/value.ts';
-import type { WholeObject } from '../values/whole.ts';
+import type { ValueBlob } from '../values/blob.ts';
 
 const RECORDS_PER_READ = 256;
 
@@ -57,7 +57,9 @@ export class RangeReader {
     this.#flushedAt = [...source.state.flushedAt];
     let { namespaces } = source.state.databases;
     for (const write of source.writes) {
-      const change = isWhole(write) ? mustExist(wholeChangeOf(write.key), 'a prepared change was checked') : null;
+      const change = isPartitionLock(write)
+        ? mustExist(partitionWideChangeOf(write.key), 'a prepared change was checked')
+        : null;
       if (change === null) {
         if (hasSlot(source.slots, slotOfKey(write.key))) this.#writes.set(idOf(write), write);
       } else if (change.kind === 'swap') namespaces = exchanged(namespaces, change);
@@ -119,12 +121,12 @@ export class RangeReader {
     for await (const [recordKey, sealed] of this.#records(elementRange(slot, id))) openRecord(recordKey, sealed);
   }
 
-  async #longValue({ namespace, key }: EntryName): Promise<WholeObject['value']> {
+  async #longValue({ namespace, key }: EntryName): Promise<ValueBlob['value']> {
     return mustExist(await this.#source.reader.readLongKey(namespace, key), 'nothing changes the copy').value;
   }
 
   /** The head of a key, and the pieces of a long string. */
-  *#value(name: EntryName, { value, expiresAtMs }: WholeObject): Generator<Entry> {
+  *#value(name: EntryName, { value, expiresAtMs }: ValueBlob): Generator<Entry> {
     const database = name.namespace < DATABASE_COUNT ? this.#namespaces.indexOf(name.namespace) : name.namespace;
     const isLong = value instanceof PagedString;
     yield entryOf(name, headOf({ value: isLong ? undefined : value, expiresAtMs }, database, this.#source.wallAheadMs));

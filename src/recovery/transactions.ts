@@ -10,7 +10,7 @@ import { msOfTimestamp } from '../base/hlc.ts';
 import type { GroupId } from '../base/ids.ts';
 import { mergeOf } from '../cluster/metadata/merge-list.ts';
 import type { MemberList } from '../cluster/topology.ts';
-import { isWhole, transactionName } from '../partition/records/key-locks.ts';
+import { isPartitionLock, transactionName } from '../partition/records/key-locks.ts';
 import type { StoredTransactions } from '../partition/records/open-transactions.ts';
 import type { Intent, KeyWrite } from '../partition/records/transaction-messages.ts';
 import { type Commit, KEYS_SHOWN } from './outcomes.ts';
@@ -118,6 +118,6 @@ function isCertainlyUndecided(parts: Prepared, byGroup: ReadonlyMap<GroupId, Par
 }
 
 function keysOf(parts: Prepared): readonly string[] {
-  const writes = parts.flatMap(({ intent }) => intent.writes).filter((write) => !isWhole(write));
+  const writes = parts.flatMap(({ intent }) => intent.writes).filter((write) => !isPartitionLock(write));
   return writes.slice(0, KEYS_SHOWN).map(({ key }) => key);
 }

@@ -178,7 +178,7 @@ export class AsOfView implements View {
   /** Fetched collections have all of their elements. */
   allElements(namespace: Namespace, key: string): LargeCollection {
     const value = this.#objects.get(nameOf(namespace, key))?.value;
-    assert(value instanceof LargeCollection && value.isWhole, 'a large collection was fetched whole');
+    assert(value instanceof LargeCollection && value.isFullyLoaded, 'a large collection was fetched whole');
     return value;
   }
 

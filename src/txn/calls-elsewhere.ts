@@ -141,7 +141,7 @@ export class CallsElsewhere implements Elsewhere {
     if (kind === 'elements') {
       names.forEach((name, i) => {
         const found = writes.find((write) => isSameName(write, name));
-        this.#view.fetchedWhole(name, written[i] ?? null, found?.object ?? null);
+        this.#view.fetchedBlob(name, written[i] ?? null, found?.object ?? null);
       });
       return;
     }

@@ -36,7 +36,7 @@
 import { TAKES } from '../commands/key-uses.ts';
 import type { WaitForKeys } from '../partition/evaluate/evaluation-ends.ts';
 import type { KeyName } from '../partition/records/key-locks.ts';
-import { wholeKey } from '../partition/records/open-transactions.ts';
+import { partitionLockKey } from '../partition/records/open-transactions.ts';
 import { INTERNAL_ERROR, tryAgain } from '../resp/errors.ts';
 import { isElsewhere } from '../resp/key-elsewhere.ts';
 import { ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';
@@ -178,24 +178,24 @@ export class Coordinator {
   }
 
   /** Carries out FLUSHALL, FLUSHDB or SWAPDB in every partition at one moment. */
-  async changeWhole(request: Request): Promise<Reply> {
+  async changeAllPartitions(request: Request): Promise<Reply> {
     const view = new TransactionView(this.#participants, ANY_KEY);
     view.begin(request.protocol);
-    view.mayChangeWhole = true;
+    view.mayChangeAllPartitions = true;
     const evaluation = evaluateAtOnce(request, view, this.#participants.log);
-    const { whole } = view;
+    const { partitionWideChange } = view;
     if (!('reply' in evaluation)) return INTERNAL_ERROR;
-    if (whole === null) return evaluation.reply;
+    if (partitionWideChange === null) return evaluation.reply;
     const sinceMs = this.#participants.clock.monotonicMs();
     try {
       const done = await this.#again(request, ({ count }) => {
-        const { wholes } = this.#participants;
-        const names = wholes.map((partition) => ({
+        const { lockablePartitions } = this.#participants;
+        const names = lockablePartitions.map((partition) => ({
           namespace: TRANSACTION_NAMESPACE,
-          key: wholeKey(partition, whole),
+          key: partitionLockKey(partition, partitionWideChange),
         }));
         const attempt = this.#begin(request, new KeySet(names), { sinceMs });
-        return this.#changeWhole(attempt, names, count > 0);
+        return this.#changeAllPartitions(attempt, names, count > 0);
       });
       return done instanceof ErrorReply ? done : evaluation.reply;
     } catch (thrown) {
@@ -204,7 +204,7 @@ export class Coordinator {
     }
   }
 
-  async #changeWhole(attempt: Attempt, names: readonly KeyName[], isOrdered: boolean): Promise<Result> {
+  async #changeAllPartitions(attempt: Attempt, names: readonly KeyName[], isOrdered: boolean): Promise<Result> {
     if (isOrdered && !(await this.#steps.lockInOrder(attempt, names))) {
       this.#steps.release(attempt);
       return CONFLICT;

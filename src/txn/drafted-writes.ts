@@ -71,7 +71,7 @@ function longest(writes: readonly KeyWrite[]): LongWrite | null {
   let found: LongWrite | null = null;
   for (const write of writes) {
     const collection = write.object?.value;
-    if (write.elements !== undefined || !(collection instanceof LargeCollection) || !collection.isWhole) continue;
+    if (write.elements !== undefined || !(collection instanceof LargeCollection) || !collection.isFullyLoaded) continue;
     const isLong = collection.count > COMMITTED_ELEMENTS_MAX || collection.bytes > COMMITTED_BYTES_MAX;
     if (isLong && (found === null || collection.bytes > found.collection.bytes)) found = { write, collection };
   }

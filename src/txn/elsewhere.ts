@@ -6,12 +6,12 @@ import type { JobCall } from '../partition/evaluate/job.ts';
 import type { KeyName } from '../partition/records/key-locks.ts';
 import type { SentCall } from '../partition/records/transaction-messages.ts';
 import type { Protocol, Reply } from '../resp/reply.ts';
-import type { WholeObject } from '../values/whole.ts';
+import type { ValueBlob } from '../values/blob.ts';
 import type { Called } from './step-replies.ts';
 
 /** A change of a key; the same object stands for the same change in later evaluations of the transaction. */
 export interface Written {
-  readonly object: WholeObject | null;
+  readonly object: ValueBlob | null;
   readonly forgetsPast: boolean;
   /** As in KeyWrite; null: the object has all that the key holds. */
   readonly elements: Map<string, string | undefined> | null;

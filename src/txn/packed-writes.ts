@@ -18,7 +18,7 @@ export async function packedWrites(
   const isLong = ({ object, elements }: KeyWrite): boolean =>
     elements === undefined &&
     object?.value instanceof LargeCollection &&
-    object.value.isWhole &&
+    object.value.isFullyLoaded &&
     object.value.count > ELEMENTS_PER_TICK;
   if (!writes.some(isLong)) return writes;
   const packed: KeyWrite[] = [];

@@ -8,7 +8,7 @@ import type { Announcement } from '../commands/publication.ts';
 import type { EventDemand } from '../partition/evaluate/event-demand.ts';
 import type { JobCall, JobTransaction, Unblocking } from '../partition/evaluate/job.ts';
 import type { KeyspaceStats } from '../partition/evaluate/keyspace-stats.ts';
-import type { WholePartition } from '../partition/records/open-transactions.ts';
+import type { LockablePartition } from '../partition/records/open-transactions.ts';
 import type { Protocol, Reply } from '../resp/reply.ts';
 import type { TransactionStats } from './transaction-stats.ts';
 
@@ -53,7 +53,7 @@ export interface Participants {
   /** The partitions. Another array means that one was split. */
   readonly groups: readonly GroupId[];
   /** The same, for changes of whole databases. */
-  readonly wholes: readonly WholePartition[];
+  readonly lockablePartitions: readonly LockablePartition[];
   /** False while a node runs a build that cannot halt its partitions (all-keys/attempt.ts). */
   readonly mayHalt: boolean;
   newMark(): Mark;

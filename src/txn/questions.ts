@@ -48,7 +48,7 @@ export class Questions {
   ): Promise<boolean> {
     const short = questions.filter(({ kind }) => kind !== 'copy');
     const long = questions.filter(({ kind }) => kind === 'copy');
-    for (const question of long) this.#hold(attempt, attempt.view.headAt(keyOf(question)).wholeMemoryBytes);
+    for (const question of long) this.#hold(attempt, attempt.view.headAt(keyOf(question)).fullyLoadedBytes);
     const copies = long.map((question) => new CopiedElements(this.#participants, attempt, question, this.#newId()));
     const [answers, areCopied] = await Promise.all([
       Promise.all(short.map((question) => this.#ask(attempt, question))),
@@ -70,7 +70,7 @@ export class Questions {
     long.forEach((question, i) => {
       const value = collections[i] ?? null;
       const [written = null] = question.written;
-      if (value !== null) attempt.view.fetchedWhole(keyOf(question), written, { value, expiresAtMs: 0 });
+      if (value !== null) attempt.view.fetchedBlob(keyOf(question), written, { value, expiresAtMs: 0 });
     });
     return !collections.includes(null);
   }

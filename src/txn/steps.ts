@@ -33,7 +33,7 @@ import type { Intent, KeyCheck, KeyWrite, Outcome } from '../partition/records/t
 import { transactionTooLarge, tryAgain } from '../resp/errors.ts';
 import { isElsewhere } from '../resp/key-elsewhere.ts';
 import { ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';
-import { wholeSize } from '../values/whole.ts';
+import { blobSize } from '../values/blob.ts';
 import { Attempt, byKey } from './attempt.ts';
 import { ClosedTimestamps } from './closed-timestamps.ts';
 import { RESOLVE_TRIES_MAX, SETTLED_MAX, WRITTEN_BYTES_MAX } from './limits.ts';
@@ -503,7 +503,7 @@ function decisive(writes: readonly KeyWrite[]): KeyWrite {
 
 /** Names count too, because they may be long. */
 function sizeOf({ key, object, elements }: KeyWrite): number {
-  return key.length + (object === null ? 0 : wholeSize(object)) + elementsSize(elements ?? []);
+  return key.length + (object === null ? 0 : blobSize(object)) + elementsSize(elements ?? []);
 }
 
 function isUncertain({ text }: ErrorReply): boolean {

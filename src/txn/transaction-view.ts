@@ -37,7 +37,7 @@ import { RequestAborted, WaitForKeys } from '../partition/evaluate/evaluation-en
 import { Outbox } from '../partition/evaluate/outbox.ts';
 import { SENT_COLLECTION_BYTES_MAX } from '../partition/limits.ts';
 import type { KeyName } from '../partition/records/key-locks.ts';
-import type { WholeChange } from '../partition/records/open-transactions.ts';
+import type { PartitionWideChange } from '../partition/records/open-transactions.ts';
 import {
   changeOf,
   type Fetched,
@@ -52,7 +52,7 @@ import type { CollectionType } from '../values/collections/types.ts';
 import { Lock } from '../values/lock.ts';
 import { residentBytes } from '../values/memory.ts';
 import { DATABASE_COUNT, type Namespace, type Value } from '../values/value.ts';
-import { type WholeObject, wholeSize } from '../values/whole.ts';
+import { type ValueBlob, blobSize } from '../values/blob.ts';
 import { AllKeysNeeded } from './all-keys/ends.ts';
 import type { Elsewhere, Written } from './elsewhere.ts';
 import { KeyMap } from './key-map.ts';
@@ -93,7 +93,7 @@ interface KeyState extends KeyName {
   /** The transaction's own change; null without one. */
   written: Written | null;
   /** The large collection with all elements, as it is after the change `of`; null if it was not needed. */
-  whole: { readonly of: Written | null; readonly collection: LargeCollection } | null;
+  fullyLoaded: { readonly of: Written | null; readonly collection: LargeCollection } | null;
 }
 
 interface Change {
@@ -123,14 +123,14 @@ export class TransactionView implements View {
   misses = 0;
   script: RunningScript | null = null;
   /** The evaluation is of a single command that changes whole databases; `whole` receives the change. */
-  mayChangeWhole = false;
+  mayChangeAllPartitions = false;
   /** If these may be halted, a command about all keys ends the evaluation with AllKeysNeeded, and is not refused. */
   partitions: Pick<Participants, 'mayHalt'> | null = null;
   /** Null: all commands are evaluated here. */
   elsewhere: Elsewhere | null = null;
   /** A collection was fetched without its elements. */
   #hasHeads = false;
-  whole: WholeChange | null = null;
+  partitionWideChange: PartitionWideChange | null = null;
   /** A key must be fetched before it is written, because fetching locks it. */
   fetchesWrites = false;
   /** The commit timestamp is chosen at the commit. */
@@ -194,7 +194,7 @@ export class TransactionView implements View {
     if (isHead(state.fetched.object)) this.#hasHeads = true;
   }
 
-  #held({ value, expiresAtMs }: WholeObject): WholeObject {
+  #held({ value, expiresAtMs }: ValueBlob): ValueBlob {
     return { value: fitted(value, this.random), expiresAtMs };
   }
 
@@ -233,14 +233,14 @@ export class TransactionView implements View {
   needsElements(name: KeyName): boolean {
     const state = this.#states.get(name.namespace, name.key);
     if (state === undefined || !this.holdsHead(name.namespace, name.key)) return false;
-    const isThere = state.whole !== null && state.whole.of === state.written;
+    const isThere = state.fullyLoaded !== null && state.fullyLoaded.of === state.written;
     return !isThere;
   }
 
   /** True if the elements of the collection can be sent at once. */
   isShort(name: KeyName): boolean {
     const value = this.#largeAt(name);
-    return value === null || value.isWhole || value.bytes <= SENT_COLLECTION_BYTES_MAX;
+    return value === null || value.isFullyLoaded || value.bytes <= SENT_COLLECTION_BYTES_MAX;
   }
 
   #largeAt({ namespace, key }: KeyName): LargeCollection | null {
@@ -278,12 +278,12 @@ export class TransactionView implements View {
   elementBytes = 0;
 
   /** Stores all that the key holds after the change `of`. */
-  fetchedWhole({ namespace, key }: KeyName, of: Written | null, object: WholeObject | null): void {
+  fetchedBlob({ namespace, key }: KeyName, of: Written | null, object: ValueBlob | null): void {
     const value = object === null ? undefined : this.#held(object).value;
     if (value === undefined || typeof value === 'string' || !isCollection(value)) return;
     // It may have become small without losing its records.
     const collection = value instanceof LargeCollection ? value : unpack(value, this.random.u32());
-    this.#state(namespace, key).whole = { of, collection };
+    this.#state(namespace, key).fullyLoaded = { of, collection };
     this.elementBytes += collection.bytes;
   }
 
@@ -327,7 +327,7 @@ export class TransactionView implements View {
   bytesOf(names: readonly KeyName[]): number {
     return names.reduce((sum, { namespace, key }) => {
       const object = this.#states.get(namespace, key)?.fetched?.object ?? null;
-      return sum + (object === null ? 0 : wholeSize(object));
+      return sum + (object === null ? 0 : blobSize(object));
     }, 0);
   }
 
@@ -493,7 +493,7 @@ export class TransactionView implements View {
   }
 
   put(namespace: Namespace, key: string, value: Value, expiresAtMs: number, forgetsPast = false): void {
-    if (value instanceof LargeCollection && !value.isWhole) refuseElements();
+    if (value instanceof LargeCollection && !value.isFullyLoaded) refuseElements();
     const isOver = expiresAtMs !== 0 && expiresAtMs <= this.nowOf(namespace, key);
     const elements = isOver || forgetsPast ? null : this.#changedElements(this.#state(namespace, key), value);
     if (this.#eventDemand.hasNew && this.#live(namespace, key) === undefined) this.notify('new', namespace, key);
@@ -501,10 +501,10 @@ export class TransactionView implements View {
   }
 
   /** The transaction's changes to elements of a collection that its partition stores; null for other values. */
-  #changedElements({ fetched, whole, written }: KeyState, value: Value): Map<string, string | undefined> | null {
+  #changedElements({ fetched, fullyLoaded, written }: KeyState, value: Value): Map<string, string | undefined> | null {
     const stored =
       written === null ? (fetched?.object?.value ?? null) : written.elements === null ? null : written.object?.value;
-    const isStored = value instanceof LargeCollection && (value === stored || value === whole?.collection);
+    const isStored = value instanceof LargeCollection && (value === stored || value === fullyLoaded?.collection);
     return isStored ? new Map(written?.elements) : null;
   }
 
@@ -515,10 +515,10 @@ export class TransactionView implements View {
   allElements(namespace: Namespace, key: string, wanted?: WantedElements): LargeCollection {
     const value = this.#live(namespace, key)?.value;
     assert(value instanceof LargeCollection, 'only large collections have elements of their own');
-    if (value.isWhole) return value;
-    const { written, whole } = this.#state(namespace, key);
+    if (value.isFullyLoaded) return value;
+    const { written, fullyLoaded } = this.#state(namespace, key);
     const isAvoided = this.elsewhere?.isAvoiding === true;
-    if (!isAvoided && whole !== null && whole.of === written) return whole.collection;
+    if (!isAvoided && fullyLoaded !== null && fullyLoaded.of === written) return fullyLoaded.collection;
     if (!isAvoided && this.elsewhere === null) refuseElements();
     const missing = new ElementsNotFetched({ namespace, key });
     missing.isIndexed = wanted === 'index' || wanted === 'counts' || (wanted !== undefined && 'members' in wanted);
@@ -563,7 +563,7 @@ export class TransactionView implements View {
   #ownCollection(namespace: Namespace, key: string): readonly [KeyState, LargeCollection] {
     const collection = this.allElements(namespace, key);
     const state = this.#state(namespace, key);
-    if (collection !== state.fetched?.object?.value && collection !== state.whole?.collection)
+    if (collection !== state.fetched?.object?.value && collection !== state.fullyLoaded?.collection)
       return [state, collection];
     const { expiresAtMs } = mustExist(this.#live(namespace, key), 'the key was found');
     const copy = unpack(packAll(collection), this.random.u32());
@@ -598,15 +598,15 @@ export class TransactionView implements View {
     return refuse();
   }
 
-  /** Allowed as a single command only, like `swap`: see Coordinator.changeWhole. */
+  /** Allowed as a single command only, like `swap`: see Coordinator.changeAllPartitions. */
   flush(what: Namespace | 'all'): void {
-    if (!this.mayChangeWhole) refuse();
-    this.whole = { kind: 'flush', what };
+    if (!this.mayChangeAllPartitions) refuse();
+    this.partitionWideChange = { kind: 'flush', what };
   }
 
   swap(first: number, second: number): void {
-    if (!this.mayChangeWhole) refuse();
-    this.whole = { kind: 'swap', first, second };
+    if (!this.mayChangeAllPartitions) refuse();
+    this.partitionWideChange = { kind: 'swap', first, second };
   }
 
   /** The view names databases by number; the partitions translate the numbers to spaces. */
@@ -717,13 +717,13 @@ export class TransactionView implements View {
       checkedVersion: 0,
       isRead: false,
       written: null,
-      whole: null,
+      fullyLoaded: null,
     };
     this.#states.set(namespace, key, state);
     return state;
   }
 
-  #shown(key: string, object: WholeObject | null, version: Timestamp): KeyObject | undefined {
+  #shown(key: string, object: ValueBlob | null, version: Timestamp): KeyObject | undefined {
     if (object === null) return undefined;
     const { value, expiresAtMs } = object;
     return {
@@ -740,7 +740,7 @@ export class TransactionView implements View {
   #change(
     namespace: Namespace,
     key: string,
-    object: WholeObject | null,
+    object: ValueBlob | null,
     { forgetsPast = false, elements = null }: Partial<Pick<Written, 'forgetsPast' | 'elements'>> = {},
   ): void {
     const state = this.#state(namespace, key);

@@ -3,7 +3,7 @@ import type { KeyName } from '../partition/records/key-locks.ts';
 import type { KeyWrite } from '../partition/records/transaction-messages.ts';
 import { COLLECTION_ID_BYTES, LargeCollection } from '../values/collections/large.ts';
 import type { Value } from '../values/value.ts';
-import { type WholeObject, wholeSize } from '../values/whole.ts';
+import { type ValueBlob, blobSize } from '../values/blob.ts';
 import type { Written } from './elsewhere.ts';
 
 const NO_ID = '\x80'.repeat(COLLECTION_ID_BYTES);
@@ -14,8 +14,8 @@ export function writeOf({ namespace, key }: KeyName, { object, forgetsPast, elem
   return { namespace, key, object: { ...object, value: headOf(object.value) }, elements, ...past };
 }
 
-export function isHead(object: WholeObject | null): boolean {
-  return object !== null && object.value instanceof LargeCollection && !object.value.isWhole;
+export function isHead(object: ValueBlob | null): boolean {
+  return object !== null && object.value instanceof LargeCollection && !object.value.isFullyLoaded;
 }
 
 /** The collection without its elements. One that was whole gets an id that no partition has given. */
@@ -26,7 +26,7 @@ export function headOf(value: Value): Value {
 }
 
 export function writtenSize({ object, elements }: Pick<Written, 'object' | 'elements'>): number {
-  if (elements === null) return object === null ? 0 : wholeSize(object);
+  if (elements === null) return object === null ? 0 : blobSize(object);
   return elementsSize(elements);
 }
 

@@ -52,7 +52,7 @@ export function valueBytes(value: Value): number {
 
 /** Estimated bytes that the value would take besides if all of it were in memory. */
 export function absentBytes(value: Value): number {
-  return value instanceof LargeCollection ? value.wholeMemoryBytes - value.memoryBytes : 0;
+  return value instanceof LargeCollection ? value.fullyLoadedBytes - value.memoryBytes : 0;
 }
 
 function windowBytes(sequence: Sequence): number {

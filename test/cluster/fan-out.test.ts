@@ -37,7 +37,7 @@ function bench(
     routes,
     routeOfSlot: (slot) => routes[Math.floor(slot / 4096)] ?? assert.fail('no such slot'),
     submitTo: (route, work) => asked.push({ group: route.group, work }),
-    changeWhole: () => replies.push('flushed'),
+    changeAllPartitions: () => replies.push('flushed'),
     random,
   };
   const work = workOf([{ name, argv }], (reply) => replies.push(reply));
@@ -188,7 +188,7 @@ describe('fan-out', () => {
         routes: [],
         routeOfSlot: () => assert.fail(),
         submitTo: () => assert.fail(),
-        changeWhole: () => assert.fail(),
+        changeAllPartitions: () => assert.fail(),
         submitOverAll: () => replies.push('over all'),
         random: new SeededRandom(1),
       }),
@@ -204,7 +204,7 @@ describe('fan-out', () => {
         routes: [],
         routeOfSlot: () => assert.fail(),
         submitTo: () => assert.fail(),
-        changeWhole: () => assert.fail(),
+        changeAllPartitions: () => assert.fail(),
         random: new SeededRandom(1),
       }),
       false,

@@ -6,7 +6,7 @@ import { strict as assert } from 'node:assert';
 import { atOnce } from '../../src/base/in-steps.ts';
 import { readSpec } from '../../src/partition/evaluate/steps/participant.ts';
 import { SLICE_MS } from '../../src/partition/limits.ts';
-import { wholeKey } from '../../src/partition/records/open-transactions.ts';
+import { partitionLockKey } from '../../src/partition/records/open-transactions.ts';
 import { encodeKeys } from '../../src/partition/records/transaction-codec.ts';
 import type { Reply } from '../../src/resp/reply.ts';
 import { TRANSACTION_NAMESPACE } from '../../src/values/value.ts';
@@ -140,7 +140,7 @@ describe("a client's quick read is answered at once", () => {
     leader.isLeaseValid = true;
     const flush = {
       namespace: TRANSACTION_NAMESPACE,
-      key: wholeKey({ transactionTag: leader.transactionTag, lastSlot: null }, { kind: 'flush', what: 0 }),
+      key: partitionLockKey({ transactionTag: leader.transactionTag, lastSlot: null }, { kind: 'flush', what: 0 }),
       object: null,
     };
     assert.ok((await world.prepare(A, { writes: [flush] })).isDone);

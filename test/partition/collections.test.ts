@@ -148,9 +148,9 @@ describe('large collections', () => {
     assert.equal(await leader.ask('HINCRBY', 'h', 'field:2', '5'), ':7');
     assert.equal(await leader.ask('HLEN', 'h'), ':1000');
     const resident = leader.leaderState.view.residents.get(0, 'h');
-    assert.ok(resident?.value instanceof LargeCollection && !resident.value.isWhole);
+    assert.ok(resident?.value instanceof LargeCollection && !resident.value.isFullyLoaded);
     assert.equal((await contentOf(leader, 'h')).length, 1_000);
-    assert.ok(resident.value.isWhole);
+    assert.ok(resident.value.isFullyLoaded);
   });
 
   it('are scanned page by page without being loaded, while others change them', async () => {
@@ -174,7 +174,7 @@ describe('large collections', () => {
       } while (cursor !== '0');
       for (let i = 0; i < 1_000; i++) assert.equal(met.get(`field:${i}`), 1, `seed ${seed}, field ${i}`);
       const value = leader.leaderState.view.residents.get(0, 'h')?.value;
-      assert.ok(!(value instanceof LargeCollection && value.isWhole), 'nothing needed all of it');
+      assert.ok(!(value instanceof LargeCollection && value.isFullyLoaded), 'nothing needed all of it');
     }
   });
 

@@ -9,7 +9,7 @@ import {
   encodeList,
   type HaltedAnswer,
 } from '../../src/partition/records/halt-codec.ts';
-import { haltKey, type WholeChange, wholeKey } from '../../src/partition/records/open-transactions.ts';
+import { haltKey, type PartitionWideChange, partitionLockKey } from '../../src/partition/records/open-transactions.ts';
 import { encodeIds } from '../../src/partition/records/transaction-codec.ts';
 import type { KeyCheck, KeyWrite } from '../../src/partition/records/transaction-messages.ts';
 import { TRANSACTION_NAMESPACE } from '../../src/values/value.ts';
@@ -21,8 +21,12 @@ function checkOf({ leader: { transactionTag } }: World, id = A): KeyCheck {
   return { namespace: TRANSACTION_NAMESPACE, key: haltKey({ transactionTag, lastSlot: null }, id), version: 0 };
 }
 
-function writeOf({ leader: { transactionTag } }: World, change: WholeChange): KeyWrite {
-  return { namespace: TRANSACTION_NAMESPACE, key: wholeKey({ transactionTag, lastSlot: null }, change), object: null };
+function writeOf({ leader: { transactionTag } }: World, change: PartitionWideChange): KeyWrite {
+  return {
+    namespace: TRANSACTION_NAMESPACE,
+    key: partitionLockKey({ transactionTag, lastSlot: null }, change),
+    object: null,
+  };
 }
 
 async function step(world: World, spec: string, payload = encodeIds([A])): Promise<HaltedAnswer | null> {

@@ -117,7 +117,7 @@ describe('lists at a leader', () => {
     await leader.ask('LRANGE', 'queue', '-2', '-1');
     assert.deepEqual(leader.replies.get('ask'), ['2998', 'y']);
     const value = leader.leaderState.view.residents.get(0, 'queue')?.value;
-    assert.ok(value instanceof LargeCollection && !value.isWhole);
+    assert.ok(value instanceof LargeCollection && !value.isFullyLoaded);
   });
 
   it('are not loaded either after very many pops @slow', async () => {
@@ -127,7 +127,7 @@ describe('lists at a leader', () => {
     leader.begin();
     for (let i = 0; i < 28; i++) await leader.ask('LPOP', 'queue', '1000');
     const value = leader.leaderState.view.residents.get(0, 'queue')?.value;
-    assert.ok(value instanceof LargeCollection && !value.isWhole);
+    assert.ok(value instanceof LargeCollection && !value.isFullyLoaded);
     // It has gaps from now on.
     assert.equal(await leader.ask('LREM', 'queue', '1', '29000'), ':1');
     assert.deepEqual(await contentOf(leader, 'queue'), [...all.slice(28_000, 29_000), ...all.slice(29_001)]);

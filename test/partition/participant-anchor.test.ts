@@ -6,7 +6,7 @@ import { strict as assert } from 'node:assert';
 import { timestampFromMs } from '../../src/base/hlc.ts';
 import { ABORT_KEPT_MS, HURRIED_LEASE_MS } from '../../src/partition/limits.ts';
 import type { TransactionId } from '../../src/partition/records/key-locks.ts';
-import { wholeKey } from '../../src/partition/records/open-transactions.ts';
+import { partitionLockKey } from '../../src/partition/records/open-transactions.ts';
 import { encodeCommit, encodeIds, encodeIntent } from '../../src/partition/records/transaction-codec.ts';
 import { TRANSACTION_NAMESPACE } from '../../src/values/value.ts';
 import { A, B, C, outcomeOf, put, shown, valuesOf, WAITING, World } from './transaction-world.ts';
@@ -283,7 +283,7 @@ describe('a command about all keys', () => {
 
   it('a transaction that changes all keys waits for parts that hold some, but not for long', async () => {
     const world = await World.create();
-    const key = wholeKey(
+    const key = partitionLockKey(
       { transactionTag: world.leader.transactionTag, lastSlot: null },
       { kind: 'swap', first: 0, second: 1 },
     );
@@ -307,7 +307,7 @@ describe('a command about all keys', () => {
   it('a transaction that changes all keys takes them from no other one that does', async () => {
     const world = await World.create();
     const [first, second] = [2, 3].map((number) =>
-      wholeKey(
+      partitionLockKey(
         { transactionTag: world.leader.transactionTag, lastSlot: null },
         { kind: 'swap', first: 0, second: number },
       ),

@@ -7,7 +7,7 @@ import { strict as assert } from 'node:assert';
 import { timestampFromMs } from '../../src/base/hlc.ts';
 import { ANSWER_BYTES_MAX } from '../../src/commands/answer-size.ts';
 import { CHANGES_BYTES_MAX, LOCK_LEASE_MAX_MS, LOCK_PATIENCE_TIMEOUTS } from '../../src/partition/limits.ts';
-import { wholeKey } from '../../src/partition/records/open-transactions.ts';
+import { partitionLockKey } from '../../src/partition/records/open-transactions.ts';
 import {
   decodeFetched,
   encodeChecks,
@@ -356,7 +356,10 @@ describe('a read of a transaction', () => {
     const checks = await world.checksOf('k');
     const flush = {
       namespace: TRANSACTION_NAMESPACE,
-      key: wholeKey({ transactionTag: world.leader.transactionTag, lastSlot: null }, { kind: 'flush', what: 0 }),
+      key: partitionLockKey(
+        { transactionTag: world.leader.transactionTag, lastSlot: null },
+        { kind: 'flush', what: 0 },
+      ),
       object: null,
     };
     assert.ok((await world.prepare(A, { writes: [flush] })).isDone);

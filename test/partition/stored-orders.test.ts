@@ -108,7 +108,7 @@ describe('sorted sets with a stored order', () => {
         if (random.u32() % 3 === 0) leader.evictAll();
         if (random.u32() % 6 === 0) leader.begin();
         assert.equal(await leader.ask(...argv), await twin.ask(...argv), context);
-        if (largeAt(leader, 'z')?.isWhole === false) partialCount++;
+        if (largeAt(leader, 'z')?.isFullyLoaded === false) partialCount++;
         await checkOrder(leader, context);
       }
     }

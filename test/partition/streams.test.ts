@@ -118,7 +118,7 @@ describe('large streams at a leader', () => {
       assert.doesNotMatch(await leader.ask(...argv), /^-/);
       assert.ok(read.records <= 120, `${argv.join(' ')} reads ${read.records} records`);
       const resident = leader.leaderState.view.residents.get(0, 's');
-      assert.ok(resident?.value instanceof LargeCollection && !resident.value.isWhole);
+      assert.ok(resident?.value instanceof LargeCollection && !resident.value.isFullyLoaded);
     }
   });
 });

@@ -584,7 +584,7 @@ describe('a coordinator', () => {
     const world = await Partitions.create();
     for (const key of ['1a', '2b', '3c']) await world.ask('SET', key, 'x');
     const reply = await world.settled(
-      world.coordinator.changeWhole(world.request({ calls: [['FLUSHALL']], isExec: false })),
+      world.coordinator.changeAllPartitions(world.request({ calls: [['FLUSHALL']], isExec: false })),
     );
     assert.equal(reply, '+OK');
     assert.equal(await world.run(['MGET', '1a', '2b', '3c']), '*3 $-1 $-1 $-1');
@@ -597,7 +597,7 @@ describe('a coordinator', () => {
     const world = await Partitions.create();
     world.interfere = ({ line }) => (/^2 (PREPARE|LOCK)/.test(line) ? tryAgain('late') : undefined);
     const flush = world.request({ calls: [['FLUSHALL']], isExec: false });
-    assert.match(await world.settled(world.coordinator.changeWhole(flush)), /^-TRYAGAIN/);
+    assert.match(await world.settled(world.coordinator.changeAllPartitions(flush)), /^-TRYAGAIN/);
     assert.deepEqual(world.leftovers, []);
   });
 

@@ -3,7 +3,7 @@
  * first character of a key is its partition: `1a` belongs to the first; keys without such a character are spread. Every
  * step is recorded as a line, and the test may answer the step itself, delay it, or lose its answer.
  */
-import type { WholePartition } from '../../src/partition/records/open-transactions.ts';
+import type { LockablePartition } from '../../src/partition/records/open-transactions.ts';
 import { DEFAULT_ENCODING_LIMITS } from '../../src/commands/encoding-limits.ts';
 import type { GroupId, LogIndex } from '../../src/base/ids.ts';
 import type { LogFields, Logger } from '../../src/base/log.ts';
@@ -95,7 +95,7 @@ export class Partitions implements Participants {
   readonly eventDemand = new EventDemand();
   readonly encodingLimits = () => DEFAULT_ENCODING_LIMITS;
   readonly stats = new TransactionStats();
-  readonly wholes: readonly WholePartition[];
+  readonly lockablePartitions: readonly LockablePartition[];
   readonly groups: readonly GroupId[];
   /** Each leader here has all slots, so their keys cannot be listed in order. */
   readonly mayHalt = false;
@@ -133,7 +133,7 @@ export class Partitions implements Participants {
         answer?.(reply instanceof EncodedReply ? (decodeReplies(reply.bytes)[0] ?? null) : reply, index);
       };
     });
-    this.wholes = leaders.map((_, i) => ({ transactionTag: `${TAG_PREFIX}${i + 1}`, lastSlot: null }));
+    this.lockablePartitions = leaders.map((_, i) => ({ transactionTag: `${TAG_PREFIX}${i + 1}`, lastSlot: null }));
     this.groups = [...this.leaders.keys()];
     this.log = {
       ...silentLogger,

@@ -130,11 +130,11 @@ class Whole {
 }
 
 async function agree(steps: readonly Step[]): Promise<void> {
-  const whole = new Whole(await TestLeader.create());
+  const fullyLoaded = new Whole(await TestLeader.create());
   const partitions = await Partitions.create();
   const done: string[] = [];
   const both = async (calls: readonly (readonly string[])[]): Promise<void> => {
-    const expected = await whole.run(calls);
+    const expected = await fullyLoaded.run(calls);
     const actual = await partitions.run(...calls);
     done.push(JSON.stringify(calls));
     assert.equal(actual, expected, done.join('\n'));
@@ -143,7 +143,7 @@ async function agree(steps: readonly Step[]): Promise<void> {
     if (one.kind === 'run') {
       await both(one.calls);
     } else {
-      whole.pass(one.ms);
+      fullyLoaded.pass(one.ms);
       await partitions.pass(one.ms);
     }
   }

@@ -96,7 +96,7 @@ export const mergeFactsSpec: DataCommand = defineCommand({
   flags: ['readonly', 'fast'],
   args: [],
   arity: -1,
-  run: (view): Reply => [view.nowMs, Buffer.from(databasesSignature(evaluationOf(view).namespaces.whole))],
+  run: (view): Reply => [view.nowMs, Buffer.from(databasesSignature(evaluationOf(view).namespaces.partitionWide))],
 });
 
 /** Throws ReplyError if the partition answered with an error. */

@@ -54,13 +54,13 @@ import {
 } from '../topology.ts';
 import { EphemeralReplica } from './ephemeral-replica.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
-import { NodeComponents, type WholeNode } from './node-components.ts';
+import { NodeComponents, type NodeCallbacks } from './node-components.ts';
 import { NodeReplicas } from './node-replicas.ts';
 
 /** Longest time between two runs of the node's periodic work (preferred leaders, quarantine, first start), in ms. */
 const PERIODIC_MS = 500;
 
-export class ClusterNode implements Cluster, WholeNode {
+export class ClusterNode implements Cluster, NodeCallbacks {
   readonly clusterId: string;
   readonly node: NodeId;
   readonly data: DataStore;
@@ -355,8 +355,8 @@ export class ClusterNode implements Cluster, WholeNode {
     this.#components.router.submitTo(route, work);
   }
 
-  changeWhole(work: Work): void {
-    this.#components.transactions.changeWhole(work);
+  changeAllPartitions(work: Work): void {
+    this.#components.transactions.changeAllPartitions(work);
   }
 
   submitOverAll(work: Work): void {

@@ -13,7 +13,7 @@ import { EventDemand } from '../../partition/evaluate/event-demand.ts';
 import { KeyspaceStats } from '../../partition/evaluate/keyspace-stats.ts';
 import { asOfSpecs } from '../../partition/evaluate/as-of-specs.ts';
 import { participantSpecs } from '../../partition/evaluate/steps/participant.ts';
-import type { WholePartition } from '../../partition/records/open-transactions.ts';
+import type { LockablePartition } from '../../partition/records/open-transactions.ts';
 import { RecordReader } from '../../partition/records/record-reader.ts';
 import { slotOfCursor } from '../../partition/records/scanner.ts';
 import { Engine } from '../../partition/replica/engine.ts';
@@ -69,7 +69,7 @@ import { RebalancingComponents } from './rebalancing-components.ts';
 const WAKE_GAP_MS = 20;
 
 /** The functions of the whole node that its parts use. */
-export interface WholeNode {
+export interface NodeCallbacks {
   submit(work: Work): void;
   /** Does the work that is due by now. */
   runDue(): void;
@@ -127,7 +127,7 @@ export class NodeComponents {
   readonly commands = new Map<string, DataCommand>();
   readonly #topology: LiveTopology;
 
-  constructor(options: ClusterNodeOptions, node: WholeNode) {
+  constructor(options: ClusterNodeOptions, node: NodeCallbacks) {
     const { platform, raftLog, data, log, topology } = options;
     this.#topology = topology;
     const messages = new PeerMessages(this);
@@ -379,8 +379,8 @@ export class NodeComponents {
       get groups() {
         return topology.groups;
       },
-      get wholes() {
-        return wholesOf(topology);
+      get lockablePartitions() {
+        return lockablePartitionsOf(topology);
       },
       mayHalt: () => this.version.has('globalLocks'),
       groupOf: (key) => partitionOfSlot(topology.partitions, slotOfKey(key)).id,
@@ -625,7 +625,7 @@ export class NodeComponents {
     return group === EPHEMERAL_GROUP ? this.ephemeral.replica : this.engine.replicas.get(group);
   }
 
-  #createEphemeral(options: ClusterNodeOptions, node: WholeNode): EphemeralClass {
+  #createEphemeral(options: ClusterNodeOptions, node: NodeCallbacks): EphemeralClass {
     const { platform, log, topology, identity, electionTimeoutMs } = options;
     const route = this.router.route(EPHEMERAL_GROUP);
     return new EphemeralClass({
@@ -668,7 +668,10 @@ export class NodeComponents {
   }
 }
 
-function wholesOf({ partitions, list: { splits = [], merges = [] } }: LiveTopology): readonly WholePartition[] {
+function lockablePartitionsOf({
+  partitions,
+  list: { splits = [], merges = [] },
+}: LiveTopology): readonly LockablePartition[] {
   const reshaped = new Set([...splits.flatMap(({ from, to }) => [from, to]), ...merges.map(({ to }) => to)]);
   return partitions.map(({ id, firstSlot, lastSlot }) => ({
     transactionTag: tagOfSlot(firstSlot),

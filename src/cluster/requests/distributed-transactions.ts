@@ -17,7 +17,7 @@ import type { JobCall, Unblocking } from '../../partition/evaluate/job.ts';
 import type { EventDemand } from '../../partition/evaluate/event-demand.ts';
 import type { KeyspaceStats } from '../../partition/evaluate/keyspace-stats.ts';
 import type { TransactionId } from '../../partition/records/key-locks.ts';
-import type { WholePartition } from '../../partition/records/open-transactions.ts';
+import type { LockablePartition } from '../../partition/records/open-transactions.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { notAcrossPartitions, uncertain } from '../../resp/errors.ts';
 import { EncodedReply, type Reply } from '../../resp/reply.ts';
@@ -56,7 +56,7 @@ export interface DistributedTransactionsHost {
   readonly commandTimeoutMs: number;
   /** See Participants. */
   readonly groups: readonly GroupId[];
-  readonly wholes: readonly WholePartition[];
+  readonly lockablePartitions: readonly LockablePartition[];
   mayHalt(): boolean;
   groupOf(key: string): GroupId;
   /** The partition in which a cursor of SCAN continues. */
@@ -121,13 +121,13 @@ export class DistributedTransactions implements Participants {
   /** Work whose keys lie in several partitions; `count` as in QueuedWork. */
   submit(work: Work, count: number): void {
     // The database was flushed while its only partition was being split.
-    if (changesDatabases(work)) this.changeWhole(work, count);
+    if (changesDatabases(work)) this.changeAllPartitions(work, count);
     else this.#enqueue({ work, run: () => this.#coordinator.run(work), count });
   }
 
   /** FLUSHALL, FLUSHDB or SWAPDB, atomically in all partitions. */
-  changeWhole(work: Work, count = Number.POSITIVE_INFINITY): void {
-    this.#enqueue({ work, run: () => this.#coordinator.changeWhole(work), count });
+  changeAllPartitions(work: Work, count = Number.POSITIVE_INFINITY): void {
+    this.#enqueue({ work, run: () => this.#coordinator.changeAllPartitions(work), count });
   }
 
   /** EXEC with a command about all keys. */
@@ -204,8 +204,8 @@ export class DistributedTransactions implements Participants {
     return this.#host.groups;
   }
 
-  get wholes(): readonly WholePartition[] {
-    return this.#host.wholes;
+  get lockablePartitions(): readonly LockablePartition[] {
+    return this.#host.lockablePartitions;
   }
 
   get mayHalt(): boolean {

@@ -37,7 +37,7 @@ const CURSOR_POSITIONS: Readonly<Record<string, number>> = {
   'KAHUNA.SCAN': 1,
 };
 
-const WHOLE_CHANGES: ReadonlySet<string> = new Set(['FLUSHALL', 'FLUSHDB', 'SWAPDB']);
+const PARTITION_WIDE_COMMANDS: ReadonlySet<string> = new Set(['FLUSHALL', 'FLUSHDB', 'SWAPDB']);
 
 /** True for a read that every partition must answer. */
 export function isAboutAllKeys({ call }: Pick<Work, 'call'>): boolean {
@@ -46,7 +46,7 @@ export function isAboutAllKeys({ call }: Pick<Work, 'call'>): boolean {
 
 /** True for a change of whole databases. */
 export function changesDatabases({ call }: Pick<Work, 'call'>): boolean {
-  return call !== null && WHOLE_CHANGES.has(call.command.name);
+  return call !== null && PARTITION_WIDE_COMMANDS.has(call.command.name);
 }
 
 export interface FanOutHost {
@@ -58,7 +58,7 @@ export interface FanOutHost {
   routeOfSlot(slot: number): Route;
   submitTo(route: Route, work: Work): void;
   /** Flushes or swaps databases atomically in all partitions. */
-  changeWhole(work: Work): void;
+  changeAllPartitions(work: Work): void;
   /** Runs EXEC with a command about all keys. */
   submitOverAll(work: Work): void;
 }
@@ -73,7 +73,7 @@ export function slotWithoutKeys(call: Pick<Call, 'command' | 'argv'>): Slot | nu
   const { name } = call.command;
   const cursorAt = CURSOR_POSITIONS[name];
   if (cursorAt !== undefined) return Math.min(16_383, slotOfCursor(cursorOf(call, cursorAt)));
-  return name in JOINS || WHOLE_CHANGES.has(name) ? null : 0;
+  return name in JOINS || PARTITION_WIDE_COMMANDS.has(name) ? null : 0;
 }
 
 /**
@@ -94,8 +94,8 @@ export function fanOut(work: Work, host: FanOutHost): boolean {
     host.submitTo(host.routeOfSlot(slotWithoutKeys(call) ?? 0), work);
     return true;
   }
-  if (WHOLE_CHANGES.has(name)) {
-    host.changeWhole(work);
+  if (PARTITION_WIDE_COMMANDS.has(name)) {
+    host.changeAllPartitions(work);
     return true;
   }
   const join = JOINS[name];

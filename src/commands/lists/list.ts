@@ -75,13 +75,13 @@ export class List {
 
   /** `index`: 0 up to, not including, `count`. */
   at(index: number): string {
-    const { packed, whole } = this.#elements;
-    return (packed ?? whole)?.payloadAt(index) ?? this.#valueAt(this.#positionAt(index));
+    const { packed, fullyLoaded } = this.#elements;
+    return (packed ?? fullyLoaded)?.payloadAt(index) ?? this.#valueAt(this.#positionAt(index));
   }
 
   /** The elements from one index up to, not including, another; null if they are not in memory, or all are few. */
   slice(start: number, end: number): string[] | null {
-    return this.#elements.whole?.payloads(start, end) ?? null;
+    return this.#elements.fullyLoaded?.payloads(start, end) ?? null;
   }
 
   /** Reads elements by index, about `count` of them. The list must not change meanwhile. */
@@ -268,7 +268,7 @@ export class List {
 
   /** The list in memory if the index of an element does not tell its position; null if it is even and not there. */
   #inOrder(): LargeCollection | null {
-    return this.#elements.whole ?? (this.#isEven(this.#shape()) ? null : this.#elements.large());
+    return this.#elements.fullyLoaded ?? (this.#isEven(this.#shape()) ? null : this.#elements.large());
   }
 
   #keep(before: Shape, addedBytes: number, { first, last, strayCount }: Ends): void {

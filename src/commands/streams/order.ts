@@ -9,7 +9,7 @@ const RANGE_MAX = 10_000;
 /** The elements of a large collection that are wanted, in order. Valid until the collection changes. */
 export function elementsOf(elements: Elements, wanted: WantedRange): ElementList {
   const first = elements.ranged({ ...wanted, count: Math.min(wanted.count, RANGE_MAX + 1) });
-  if (first.isWhole) return partOf(first, wanted);
+  if (first.isFullyLoaded) return partOf(first, wanted);
   // Others may come into memory before all of these were used.
   const copy = copied(first, wanted);
   return copy.count <= RANGE_MAX ? copy : partOf(elements.large(), wanted);

@@ -61,7 +61,7 @@ export interface ExpiredKey extends KeyName {
 }
 
 export class EvaluationView implements View {
-  /** That of the clock, except in a halted partition (whole/global-lock-specs.ts). */
+  /** That of the clock, except in a halted partition (partition-wide/global-lock-specs.ts). */
   nowMs = 0;
   protocol: Protocol = 2;
   waits = 0;

@@ -104,7 +104,7 @@ export class FrozenView implements View {
 
   allElements(namespace: Namespace, key: string): LargeCollection {
     const value = this.objects.get(nameOf(namespace, key))?.value;
-    return value instanceof LargeCollection && value.isWhole ? value : refuse();
+    return value instanceof LargeCollection && value.isFullyLoaded ? value : refuse();
   }
 
   /** Its commands change nothing. */
@@ -156,7 +156,7 @@ function frozen(
   { value, expiresAtMs, version, memoryBytes, accessedAtSeconds }: KeyObject,
   isRead: boolean,
 ): KeyObject {
-  if (isRead && value instanceof LargeCollection && !value.isWhole) refuse();
+  if (isRead && value instanceof LargeCollection && !value.isFullyLoaded) refuse();
   const copy = value instanceof LargeCollection ? copyOf(value, isRead) : value;
   return { value: copy, expiresAtMs, version, memoryBytes, accessedAtSeconds };
 }

@@ -14,7 +14,7 @@ import { HURRIED_LEASE_MS } from '../limits.ts';
 import {
   ALL_PARTICIPANTS,
   type CollectionDraft,
-  isWhole,
+  isPartitionLock,
   type KeyLock,
   type KeyLocks,
   type KeyName,
@@ -78,7 +78,7 @@ export class LocalParticipants {
     const { host } = this.#context;
     const { slots } = host.appliedState;
     const [first] = names;
-    if (first !== undefined && isWhole(first)) {
+    if (first !== undefined && isPartitionLock(first)) {
       if (lastSlotIn(first.key) !== (slots?.last ?? null)) throw new KeyElsewhere();
     } else if (slots !== null) for (const { key } of names) host.slotOf(key);
   }
@@ -130,7 +130,7 @@ export class LocalParticipants {
   /** The wait for a key that is not free: for its lock, or for all parts that may hold it. */
   obstacleOf(name: KeyName): KeyLocked {
     const isKey = this.locks.find(name.namespace, name.key)?.isHeld === true;
-    return isKey ? new KeyLocked(name) : new KeyLocked(ALL_PARTICIPANTS, isWhole(name));
+    return isKey ? new KeyLocked(name) : new KeyLocked(ALL_PARTICIPANTS, isPartitionLock(name));
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -158,7 +158,7 @@ export class LocalParticipants {
   lease(participant: Participant, leaseMs: number): void {
     const untilMs = this.#clock.nowMs + leaseMs;
     const isHurried =
-      participant.held.size > 0 && !this.locks.holdsWhole(participant) && this.#context.waits.isAllAwaited();
+      participant.held.size > 0 && !this.locks.holdsPartitionLock(participant) && this.#context.waits.isAllAwaited();
     participant.untilMs = isHurried ? Math.min(participant.untilMs, untilMs) : untilMs;
     this.#context.time.wakeAtTime(participant.untilMs);
     this.#context.host.transactionOpened();
@@ -181,7 +181,7 @@ export class LocalParticipants {
     const elderMs = Math.max(HURRIED_LEASE_MS, this.#context.host.commandTimeoutMs / 4);
     const sinceMs = this.own?.sinceMs ?? 0;
     for (const participant of this.locks.participants) {
-      if (participant === this.own || participant.isPrepared || this.locks.holdsWhole(participant)) continue;
+      if (participant === this.own || participant.isPrepared || this.locks.holdsPartitionLock(participant)) continue;
       const isElder = !participant.isConducted && participant.sinceMs < sinceMs;
       participant.untilMs = Math.min(participant.untilMs, nowMs + (isElder ? elderMs : HURRIED_LEASE_MS));
       this.#context.time.wakeAtTime(participant.untilMs);

@@ -54,7 +54,7 @@ export class Namespaces {
   }
 
   /** The flushes and swaps so far. */
-  get whole(): Pick<PartitionState, 'flushedAt' | 'databases'> {
+  get partitionWide(): Pick<PartitionState, 'flushedAt' | 'databases'> {
     return { flushedAt: this.#flushedAt, databases: this.databases };
   }
 

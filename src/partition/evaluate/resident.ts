@@ -112,7 +112,7 @@ class NamespaceTable {
   readonly keys: KeyTable;
   usedBytes = 0;
   /** True if the space has no key besides these. */
-  isWhole = false;
+  isFullyLoaded = false;
 
   constructor(hashSeed: number) {
     this.keys = new KeyTable(hashSeed);
@@ -183,7 +183,7 @@ export class ResidentTable {
     // The versions of transaction records are never compared.
     if (resident.value === undefined && resident.namespace !== TRANSACTION_NAMESPACE) this.forgetUpTo(resident.version);
     const namespace = this.#namespaceOf(resident.namespace);
-    if (resident.value !== undefined) namespace.isWhole = false;
+    if (resident.value !== undefined) namespace.isFullyLoaded = false;
     namespace.keys.remove(resident);
     this.#account(namespace, -resident.memoryBytes);
     resident.memoryBytes = 0;
@@ -193,10 +193,10 @@ export class ResidentTable {
    * True if all keys of the space are here: from a moment at which it had none until the first one leaves memory.
    * `keyCount`: the number of its keys now.
    */
-  isWhole(namespace: Namespace, keyCount: number): boolean {
+  isFullyLoaded(namespace: Namespace, keyCount: number): boolean {
     const table = this.#namespaceOf(namespace);
-    if (keyCount === 0) table.isWhole = true;
-    return table.isWhole;
+    if (keyCount === 0) table.isFullyLoaded = true;
+    return table.isFullyLoaded;
   }
 
   countOf(namespace: Namespace): number {

@@ -60,7 +60,7 @@ export class StoredElements {
   all(resident: ResidentKey, wanted?: WantedElements): LargeCollection {
     const collection = largeOf(resident);
     const { index } = collection;
-    let isReady = collection.isWhole;
+    let isReady = collection.isFullyLoaded;
     if (wanted === 'index') {
       isReady &&= scoreIndexOf(collection).isComplete || collection.count <= INDEXED_AT_ONCE_MAX;
       if (isReady && collection.storedOrder === null) this.#context.orders.want(resident, collection);

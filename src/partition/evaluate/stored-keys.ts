@@ -70,7 +70,7 @@ export class StoredKeys {
 
   /** Asking LevelDB for an absent key takes longer than the rest of a pipelined SET, so it is avoided if possible. */
   #read(namespace: Namespace, key: string): LoadedKey | undefined {
-    if (!this.#residents.isWhole(namespace, this.#namespaces.keyCount(namespace)))
+    if (!this.#residents.isFullyLoaded(namespace, this.#namespaces.keyCount(namespace)))
       return this.#reader.readKey(namespace, key);
     // Throws if another partition has the key.
     this.#context.host.slotOf(key);

@@ -158,7 +158,7 @@ export class Loads {
       this.#leaderState.isOver || residents.get(namespace, key) !== resident || resident.value !== collection;
     resident.pinCount++;
     try {
-      if (!collection.isWhole) {
+      if (!collection.isFullyLoaded) {
         const { reader } = this.#host;
         const slot = this.#host.slotOf(key);
         if (wanted === 'counts') await this.#once(collection, () => this.#count(resident, collection, isOver));

@@ -86,6 +86,8 @@ export function largeOf(
     if (keyUse(command, argv, i).includes('OW')) return [];
     const resident = view.residents.get(namespace, argv[at]?.toString('latin1') ?? '');
     const value = resident?.value;
-    return resident !== undefined && value instanceof LargeCollection ? [{ resident, isWhole: value.isWhole }] : [];
+    return resident !== undefined && value instanceof LargeCollection
+      ? [{ resident, isWhole: value.isFullyLoaded }]
+      : [];
   });
 }

@@ -136,7 +136,7 @@ export class SweptKeys implements SweepTarget {
     return {
       namespace,
       key,
-      mayHoldEnded: !value.isWhole && hasEnded(value.nextEndMs, nowMs),
+      mayHoldEnded: !value.isFullyLoaded && hasEnded(value.nextEndMs, nowMs),
       hasEnds: value.nextEndMs !== 0,
     };
   }

@@ -2,7 +2,7 @@
  * Messages between a node that reads as of a timestamp, and partitions.
  *
  *   keys    u64 timestamp | keys (transaction-codec.ts)
- *   objects varint n, each: u64 revision, 0 = absent; else: object (values/whole.ts)
+ *   objects varint n, each: u64 revision, 0 = absent; else: object (values/blob.ts)
  *   page    u64 timestamp | u8 space | u8 stored type, 0 = any | u32 maximum number of keys | varint bytes, cursor in decimal digits
  *   time    u64 timestamp
  *   found   varint bytes, next cursor | varint n, each: varint bytes, key
@@ -14,7 +14,7 @@ import { KahunaError } from '../../base/errors.ts';
 import type { Timestamp } from '../../base/ids.ts';
 import type { ScanPage } from '../../commands/view.ts';
 import { NAMESPACE_COUNT, type Namespace } from '../../values/value.ts';
-import { readWhole, type WholeObject, writeWhole } from '../../values/whole.ts';
+import { readBlob, type ValueBlob, writeBlob } from '../../values/blob.ts';
 import type { KeyName } from './key-locks.ts';
 import { beginMessage, endMessage } from './message-writer.ts';
 import { decodeKeys, encodeKeys } from './transaction-codec.ts';
@@ -25,7 +25,7 @@ export interface KeysAt {
 }
 
 /** Null: the key was absent. */
-export type ObjectAt = (WholeObject & { readonly version: Timestamp }) | null;
+export type ObjectAt = (ValueBlob & { readonly version: Timestamp }) | null;
 
 export interface PageAt {
   readonly at: Timestamp;
@@ -70,7 +70,7 @@ export function encodeObjects(objects: readonly ObjectAt[]): Buffer {
   writer.varint(objects.length);
   for (const object of objects) {
     writer.u64(object?.version ?? 0);
-    if (object !== null) writeWhole(writer, object);
+    if (object !== null) writeBlob(writer, object);
   }
   return endMessage(writer);
 }
@@ -80,7 +80,7 @@ export function decodeObjects(bytes: Uint8Array): readonly ObjectAt[] {
   const objects: ObjectAt[] = [];
   for (let left = reader.varint(); left > 0; left--) {
     const version = reader.u64();
-    objects.push(version === 0 ? null : { ...readWhole(reader), version });
+    objects.push(version === 0 ? null : { ...readBlob(reader), version });
   }
   reader.expectEnd();
   return objects;

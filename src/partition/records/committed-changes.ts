@@ -11,7 +11,13 @@ import { SEAL_BYTES } from '../../storage/data/records.ts';
 import type { RecordChange } from '../../storage/data/types.ts';
 import { DATABASE_COUNT } from '../../values/value.ts';
 import type { SwapChange } from './databases.ts';
-import { ALL_DATABASES, changesInOrder, decodeHeader, decodeWholeChanges, type FlushChange } from './entry-format.ts';
+import {
+  ALL_DATABASES,
+  changesInOrder,
+  decodeHeader,
+  decodePartitionWideChanges,
+  type FlushChange,
+} from './entry-format.ts';
 import type { PartitionState } from './partition-state.ts';
 
 export interface NamedChange {
@@ -61,7 +67,7 @@ export class CommittedChanges {
   /** Goes past an entry without telling its changes. */
   pass(data: Uint8Array): void {
     if (data.length === 0) return;
-    const { lastTimestamp, flushes, swaps } = decodeWholeChanges(data);
+    const { lastTimestamp, flushes, swaps } = decodePartitionWideChanges(data);
     this.#lastTimestamp = Math.max(this.#lastTimestamp, lastTimestamp);
     for (const flush of flushes) this.#flushed(flush);
     for (const swap of swaps) this.#swapped(swap);

@@ -117,7 +117,7 @@ export function decodeLongEntry(data: Uint8Array): Omit<DecodedEntry, 'records'>
 }
 
 /** The flushes and swaps of an entry, without its records. */
-export function decodeWholeChanges(data: Uint8Array): EntryHeader & Pick<DecodedEntry, 'flushes' | 'swaps'> {
+export function decodePartitionWideChanges(data: Uint8Array): EntryHeader & Pick<DecodedEntry, 'flushes' | 'swaps'> {
   const { header, bounds } = readBounds(data);
   const { flushes, swaps } = skim(data, bounds);
   return { ...header, flushes, swaps };

@@ -1,5 +1,5 @@
 /**
- * Messages between a coordinator and a partition that is halted for its transaction (evaluate/whole/global-lock-specs.ts).
+ * Messages between a coordinator and a partition that is halted for its transaction (evaluate/partition-wide/global-lock-specs.ts).
  * `ids`, `keys` and `objects` are messages of transaction-codec.ts, each with its length in front.
  *
  *   fetch    ids, one | keys | varint keys that are needed | u64 bytes

@@ -10,7 +10,7 @@
  * A part may also lock the whole partition (for a flush). No other part can hold locks then, and once this one is
  * prepared, all other requests wait. It waits only a short time for the locks of unprepared parts
  * (`LocalParticipants.hurryOthers`). If it reads all keys, it *halts* the partition first: others wait from then on
- * (evaluate/whole/global-lock-specs.ts).
+ * (evaluate/partition-wide/global-lock-specs.ts).
  *
  * A part may also hold the *turn* of a key: a client that waits for keys of several partitions was called, because this
  * key has something for it (evaluate/steps/grants.ts). Until the part is closed, nobody else takes anything from the key; it can
@@ -143,13 +143,13 @@ export class KeyLock implements KeyName {
 }
 
 /** True for the name that stands for the whole partition: no key of a user is in this space. */
-export function isWhole({ namespace }: KeyName): boolean {
+export function isPartitionLock({ namespace }: KeyName): boolean {
   return namespace === TRANSACTION_NAMESPACE;
 }
 
 export class KeyLocks {
   /** The part that has locked the whole partition. */
-  #whole: Participant | null = null;
+  #partitionLockHolder: Participant | null = null;
   readonly #byKey = new Map<string, KeyLock>();
   readonly #participants = new Map<string, Participant>();
   #preparedCount = 0;
@@ -209,23 +209,25 @@ export class KeyLocks {
 
   /** The part for which everything else waits; null if there is none. */
   get stopper(): Participant | null {
-    return this.#whole?.isPrepared === true ? this.#whole : this.halter;
+    return this.#partitionLockHolder?.isPrepared === true ? this.#partitionLockHolder : this.halter;
   }
 
   /** The part that has halted the partition, until it is prepared; null if there is none. */
   get halter(): Participant | null {
-    const whole = this.#whole;
-    return whole !== null && whole.haltedAtMs !== 0 && !whole.isPrepared ? whole : null;
+    const partitionLockHolder = this.#partitionLockHolder;
+    return partitionLockHolder !== null && partitionLockHolder.haltedAtMs !== 0 && !partitionLockHolder.isPrepared
+      ? partitionLockHolder
+      : null;
   }
 
   /** The part has locked the whole partition. */
-  holdsWhole(participant: Participant): boolean {
-    return this.#whole === participant;
+  holdsPartitionLock(participant: Participant): boolean {
+    return this.#partitionLockHolder === participant;
   }
 
   isFree(participant: Participant | null, name: KeyName, mode: LockMode): boolean {
-    if (this.#whole !== null && this.#whole !== participant) return false;
-    if (isWhole(name) && this.#isHeldByOthers(participant)) return false;
+    if (this.#partitionLockHolder !== null && this.#partitionLockHolder !== participant) return false;
+    if (isPartitionLock(name) && this.#isHeldByOthers(participant)) return false;
     return this.find(name.namespace, name.key)?.isFree(participant, mode) ?? true;
   }
 
@@ -248,7 +250,7 @@ export class KeyLocks {
       lock.readers.add(participant);
     }
     participant.held.set(lock, mode);
-    if (isWhole(lock)) this.#whole = participant;
+    if (isPartitionLock(lock)) this.#partitionLockHolder = participant;
     return lock;
   }
 
@@ -275,7 +277,7 @@ export class KeyLocks {
 
   /** Releases all locks of the part and returns them: other requests may wait for these keys. */
   close(participant: Participant): readonly KeyLock[] {
-    if (this.#whole === participant) this.#whole = null;
+    if (this.#partitionLockHolder === participant) this.#partitionLockHolder = null;
     if (this.#participants.delete(participant.name) && participant.isPrepared) this.#preparedCount--;
     const released = [...participant.held.keys()];
     participant.held.clear();

@@ -50,12 +50,12 @@ export function decisionKey({ transactionTag }: Tagged, id: TransactionId): stri
 }
 
 /** A change of whole databases, named by their numbers. */
-export type WholeChange =
+export type PartitionWideChange =
   | { readonly kind: 'flush'; readonly what: number | 'all' }
   | { readonly kind: 'swap'; readonly first: number; readonly second: number };
 
 /** A partition, as somebody knows it who changes whole databases. */
-export interface WholePartition {
+export interface LockablePartition {
   readonly transactionTag: string;
   /** Null if it was never split. */
   readonly lastSlot: Slot | null;
@@ -65,30 +65,30 @@ export interface WholePartition {
  * The key that a transaction writes in a partition to change databases as a whole. It locks the whole partition, and names
  * its last slot: after a split, the other part must be changed, too.
  */
-export function wholeKey(partition: WholePartition, change: WholeChange): string {
-  return keyOfWhole(partition, change.kind === 'flush' ? change.what : `${change.first}x${change.second}`);
+export function partitionLockKey(partition: LockablePartition, change: PartitionWideChange): string {
+  return partitionLockKeyOf(partition, change.kind === 'flush' ? change.what : `${change.first}x${change.second}`);
 }
 
 /**
  * The same for a transaction that halts the partition, which checks this key at the commit. Each has a key of its own: in the
  * queue of a shared one they would pass the lock to each other, past all other transactions.
  */
-export function haltKey(partition: WholePartition, id: TransactionId): string {
-  return keyOfWhole(partition, `h${transactionName(id)}`);
+export function haltKey(partition: LockablePartition, id: TransactionId): string {
+  return partitionLockKeyOf(partition, `h${transactionName(id)}`);
 }
 
-function keyOfWhole({ transactionTag, lastSlot }: WholePartition, what: string | number): string {
+function partitionLockKeyOf({ transactionTag, lastSlot }: LockablePartition, what: string | number): string {
   return `{${transactionTag}}*${what}${lastSlot === null ? '' : `/${lastSlot}`}`;
 }
 
-/** The last slot that `wholeKey` has named; null if it has named none. */
+/** The last slot that `partitionLockKey` has named; null if it has named none. */
 export function lastSlotIn(key: string): Slot | null {
   const slot = /\/(\d+)$/.exec(key)?.[1];
   return slot === undefined ? null : Number(slot);
 }
 
-/** The change that `wholeKey` has encoded; null if the key is of another kind. */
-export function wholeChangeOf(key: string): WholeChange | null {
+/** The change that `partitionLockKey` has encoded; null if the key is of another kind. */
+export function partitionWideChangeOf(key: string): PartitionWideChange | null {
   const [, what, first, second] = /^\{[^{}]+\}\*(?:(all|\d+)|(\d+)x(\d+))(?:\/\d+)?$/.exec(key) ?? [];
   if (what === 'all') return { kind: 'flush', what };
   if ([what, first, second].some((number) => number !== undefined && Number(number) >= DATABASE_COUNT)) return null;

@@ -7,7 +7,7 @@
  *             varint n, each: key | u8 mode (0 read, 1 write)
  *   objects   u8 granted | u64 term | u64 settled timestamp | u64 partition time, ms |
  *             varint n, each: u64 version | u8 flags (1 = object, 4 = named) |
- *             if named: u64 swap that gave the database its number | object (values/whole.ts) | u64 closed timestamp
+ *             if named: u64 swap that gave the database its number | object (values/blob.ts) | u64 closed timestamp
  *   check     u64 term, 0 if all objects had committed | varint n, each: key | u64 version
  *   intent    id | u32 anchor group | u64 term, 0 if all objects had committed |
  *             u64 time of the anchor after which it accepts no commit, ms |
@@ -44,7 +44,7 @@ import { endOf, storedPayload } from '../../values/collections/ends.ts';
 import { PackedCollection } from '../../values/collections/packed.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
 import { NAMESPACE_COUNT } from '../../values/value.ts';
-import { readWhole, type WholeObject, writeWhole } from '../../values/whole.ts';
+import { readBlob, type ValueBlob, writeBlob } from '../../values/blob.ts';
 import type { KeyName, TransactionId } from './key-locks.ts';
 import { beginMessage, endMessage } from './message-writer.ts';
 import type {
@@ -171,14 +171,14 @@ export function beginFetched(
 export function writeFetched(
   writer: ByteWriter,
   version: Timestamp,
-  object: WholeObject | null,
+  object: ValueBlob | null,
   namedAt: Timestamp = 0,
 ): void {
   const isNamed = namedAt > version;
   writer.u64(version);
   writer.u8((object === null ? 0 : FLAG_PRESENT) | (isNamed ? FLAG_NAMED : 0));
   if (isNamed) writer.u64(namedAt);
-  if (object !== null) writeWhole(writer, object);
+  if (object !== null) writeBlob(writer, object);
 }
 
 function readFetched(reader: ByteReader): FetchedObject {
@@ -189,7 +189,7 @@ function readFetched(reader: ByteReader): FetchedObject {
   if ((flags & ~(FLAG_PRESENT | FLAG_NAMED)) !== 0 || (isNamed && namedAt <= version)) {
     throw new KahunaError('REQUEST_MALFORMED', 'a message of a transaction cannot be read: a key contradicts itself');
   }
-  const object = (flags & FLAG_PRESENT) === 0 ? null : readWhole(reader);
+  const object = (flags & FLAG_PRESENT) === 0 ? null : readBlob(reader);
   return isNamed ? { version, object, namedAt } : { version, object };
 }
 
@@ -373,7 +373,7 @@ export function encodeDraft({ id, name, position, elements, isLast }: DraftReque
   writeKey(writer, name);
   writer.u64(position);
   writer.u8((elements === null ? 0 : 1) | (isLast ? 2 : 0));
-  if (elements !== null) writeWhole(writer, { value: elements, expiresAtMs: 0 });
+  if (elements !== null) writeBlob(writer, { value: elements, expiresAtMs: 0 });
   return endMessage(writer);
 }
 
@@ -383,7 +383,7 @@ export function decodeDraft(bytes: Uint8Array): DraftRequest {
   const name = readKey(reader);
   const position = reader.u64();
   const flags = oneOf(reader.u8(), 3, 'flags');
-  const elements = flags % 2 === 0 ? null : readWhole(reader).value;
+  const elements = flags % 2 === 0 ? null : readBlob(reader).value;
   reader.expectEnd();
   if (elements === null || elements instanceof PackedCollection)
     return { id, name, position, elements, isLast: flags >= 2 };
@@ -398,7 +398,7 @@ export function encodeCopied(answer: CopyAnswer | null): Buffer {
   const writer = beginMessage();
   writer.u8(answer === null ? 0 : answer.elements === null ? 2 : 1);
   if (answer !== null) writer.u64(answer.next);
-  if (answer !== null && answer.elements !== null) writeWhole(writer, { value: answer.elements, expiresAtMs: 0 });
+  if (answer !== null && answer.elements !== null) writeBlob(writer, { value: answer.elements, expiresAtMs: 0 });
   return endMessage(writer);
 }
 
@@ -406,7 +406,7 @@ export function decodeCopied(bytes: Uint8Array): CopyAnswer | null {
   const reader = new ByteReader(bytes);
   const outcome = oneOf(reader.u8(), 2, 'outcome');
   const next = outcome === 0 ? 0 : reader.u64();
-  const elements = outcome === 1 ? readWhole(reader).value : null;
+  const elements = outcome === 1 ? readBlob(reader).value : null;
   reader.expectEnd();
   if (outcome === 0) return null;
   if (elements === null || elements instanceof PackedCollection) return { next, elements };
@@ -505,7 +505,7 @@ function writeWrites(writer: ByteWriter, writes: readonly KeyWrite[]): void {
         (elements === undefined ? 0 : FLAG_ELEMENTS) |
         (isDrafted ? FLAG_DRAFTED : 0),
     );
-    if (object !== null) writeWhole(writer, object);
+    if (object !== null) writeBlob(writer, object);
     if (elements !== undefined) writeElements(writer, elements);
   }
 }
@@ -522,7 +522,7 @@ function readWrites(reader: ByteReader): readonly KeyWrite[] {
         'a message of a transaction cannot be read: a change contradicts itself',
       );
     }
-    const object = (flags & FLAG_PRESENT) === 0 ? null : readWhole(reader);
+    const object = (flags & FLAG_PRESENT) === 0 ? null : readBlob(reader);
     const elements = (flags & FLAG_ELEMENTS) === 0 ? {} : { elements: readElements(reader) };
     const drafted = (flags & FLAG_DRAFTED) === 0 ? {} : { isDrafted: true as const };
     const forgets = (flags & FLAG_FORGETS_PAST) === 0 ? {} : { forgetsPast: true as const };

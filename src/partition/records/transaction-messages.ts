@@ -7,7 +7,7 @@ import type { Protocol } from '../../resp/reply.ts';
 import type { PackedCollection } from '../../values/collections/packed.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
 import type { Namespace } from '../../values/value.ts';
-import type { WholeObject } from '../../values/whole.ts';
+import type { ValueBlob } from '../../values/blob.ts';
 import type { KeyName, LockMode, TransactionId } from './key-locks.ts';
 
 /** A key and the version that the transaction has read; absent keys have a version too. */
@@ -20,7 +20,7 @@ export type ElementChanges = ReadonlyMap<string, string | undefined>;
 
 /** The new object of a key; null = the key is deleted. */
 export interface KeyWrite extends KeyName {
-  readonly object: WholeObject | null;
+  readonly object: ValueBlob | null;
   /** Readers of the past find no earlier version. */
   readonly forgetsPast?: true;
   /**
@@ -122,7 +122,7 @@ export interface AwaitRequest {
 export interface FetchedObject {
   /** For an absent key: the time of its deletion, or a later one. */
   readonly version: Timestamp;
-  readonly object: WholeObject | null;
+  readonly object: ValueBlob | null;
   /** The swap that gave the database its number, if it came after `version`. */
   readonly namedAt?: Timestamp;
 }

@@ -68,7 +68,7 @@ function isDrained({ locks, decisions }: LeaderState): boolean {
 }
 
 function factsOf({ host, view }: LeaderState): MergeFacts {
-  return { nowMs: host.time.now(), databases: databasesSignature(view.namespaces.whole) };
+  return { nowMs: host.time.now(), databases: databasesSignature(view.namespaces.partitionWide) };
 }
 
 function freeze(leaderState: LeaderState, into: GroupId): boolean {

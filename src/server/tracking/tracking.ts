@@ -69,7 +69,7 @@ export class Tracking implements ChangeListener, TickMember {
   /** Messages whose place was reached. */
   #due: (readonly [TrackingClient, Outdated])[] = [];
   /** The last flush, or swap of databases, which all partitions report with one timestamp. */
-  #wholeChangeAt: Timestamp = 0;
+  #partitionWideChangeAt: Timestamp = 0;
 
   constructor(host: TrackingHost) {
     this.#host = host;
@@ -230,8 +230,8 @@ export class Tracking implements ChangeListener, TickMember {
     for (const change of changes) {
       if ('key' in change) {
         this.#keyChanged(change.key, change.by ?? 0);
-      } else if (change.timestamp !== this.#wholeChangeAt) {
-        this.#wholeChangeAt = change.timestamp;
+      } else if (change.timestamp !== this.#partitionWideChangeAt) {
+        this.#partitionWideChangeAt = change.timestamp;
         this.#outdateEverything();
       }
     }

@@ -7,7 +7,7 @@
  * Idea: do as Redis does, and let nothing else happen meanwhile.
  *   1. Lock each partition as a whole, as a flush does, and in the order of all other locks. That keeps out other
  *      transactions over partitions. Other requests go on.
- *   2. Halt all partitions, in parallel (partition/evaluate/whole/global-lock-specs.ts). Now all other requests wait.
+ *   2. Halt all partitions, in parallel (partition/evaluate/partition-wide/global-lock-specs.ts). Now all other requests wait.
  *   3. Evaluate (view.ts). What is missing is listed or fetched, and the evaluation starts again.
  *   4. Without changes: ask each partition whether it is still halted, and release it. With changes: two-phase commit in all
  *      partitions, each of which checks the halt in place of the versions of keys.
@@ -20,7 +20,12 @@
  * time, in the whole cluster.
  */
 import type { KeyName } from '../../partition/records/key-locks.ts';
-import { haltKey, type WholeChange, wholeKey, type WholePartition } from '../../partition/records/open-transactions.ts';
+import {
+  haltKey,
+  type PartitionWideChange,
+  partitionLockKey,
+  type LockablePartition,
+} from '../../partition/records/open-transactions.ts';
 import type { KeyWrite } from '../../partition/records/transaction-messages.ts';
 import { allKeysTooLong } from '../../resp/errors.ts';
 import { ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
@@ -41,7 +46,7 @@ export class AllKeysAttempt {
   readonly #request: Request;
   readonly #view: AllKeysView;
   readonly #attempt: Attempt;
-  readonly #wholes: readonly WholePartition[];
+  readonly #lockablePartitions: readonly LockablePartition[];
   /** The locks of the partitions. */
   readonly #locks: readonly KeyName[];
   readonly #partitions: HaltedPartitions;
@@ -63,8 +68,8 @@ export class AllKeysAttempt {
     const deadlineMs = Math.min(request.deadlineMs, participants.clock.monotonicMs() + participants.commandTimeoutMs);
     const attempt = steps.begin(view, { sessionMark: request.mark, sinceMs, deadlineMs, isConfirmed: false });
     this.#attempt = attempt;
-    this.#wholes = participants.wholes;
-    this.#locks = this.#wholes.map((partition) => ({
+    this.#lockablePartitions = participants.lockablePartitions;
+    this.#locks = this.#lockablePartitions.map((partition) => ({
       namespace: TRANSACTION_NAMESPACE,
       key: haltKey(partition, attempt.id),
     }));
@@ -153,11 +158,11 @@ export class AllKeysAttempt {
     return { reply };
   }
 
-  #everywhere(changes: readonly WholeChange[]): readonly KeyWrite[] {
+  #everywhere(changes: readonly PartitionWideChange[]): readonly KeyWrite[] {
     return changes.flatMap((change) =>
-      this.#wholes.map((partition) => ({
+      this.#lockablePartitions.map((partition) => ({
         namespace: TRANSACTION_NAMESPACE,
-        key: wholeKey(partition, change),
+        key: partitionLockKey(partition, change),
         object: null,
       })),
     );

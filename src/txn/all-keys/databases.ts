@@ -3,7 +3,7 @@
  * began: the partitions know it by that number until the commit.
  */
 import { exchanged, UNSWAPPED } from '../../partition/records/databases.ts';
-import type { WholeChange } from '../../partition/records/open-transactions.ts';
+import type { PartitionWideChange } from '../../partition/records/open-transactions.ts';
 import { DATABASE_COUNT, type Namespace } from '../../values/value.ts';
 
 const NUMBERS = UNSWAPPED.namespaces;
@@ -42,14 +42,14 @@ export class ChangedDatabases {
   }
 
   /** Partitions apply these before the changes of keys. */
-  get flushes(): readonly WholeChange[] {
+  get flushes(): readonly PartitionWideChange[] {
     if (this.#flushed === ALL_FLUSHED) return [{ kind: 'flush', what: 'all' }];
     return NUMBERS.filter((namespace) => this.isFlushed(namespace)).map((what) => ({ kind: 'flush', what }));
   }
 
   /** At most fifteen, with the effect of all swaps. Partitions apply them last. */
-  get swaps(): readonly WholeChange[] {
-    const swaps: WholeChange[] = [];
+  get swaps(): readonly PartitionWideChange[] {
+    const swaps: PartitionWideChange[] = [];
     let namespaces = NUMBERS;
     for (const first of NUMBERS) {
       const second = namespaces.indexOf(this.namespaceOf(first));

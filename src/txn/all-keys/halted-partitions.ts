@@ -1,5 +1,5 @@
 /**
- * Sends the steps of one attempt to the partitions that it halts (partition/evaluate/whole/global-lock-specs.ts), and gives their
+ * Sends the steps of one attempt to the partitions that it halts (partition/evaluate/partition-wide/global-lock-specs.ts), and gives their
  * answers to its view. All methods throw HaltLost, or ReplyError if a partition does not answer or a limit is passed.
  * They wait for all of their steps, also if one fails: no step may be sent once the attempt has ended.
  */
@@ -8,7 +8,7 @@ import { type GroupId, SLOT_COUNT, type Slot } from '../../base/ids.ts';
 import { allWhenSettled } from '../../base/when-settled.ts';
 import type { DataCommand } from '../../commands/define.ts';
 import type { ScanPage, ScanRequest } from '../../commands/view.ts';
-import { fetchSpec, haltSpec, listSpec, stillSpec } from '../../partition/evaluate/whole/global-lock-specs.ts';
+import { fetchSpec, haltSpec, listSpec, stillSpec } from '../../partition/evaluate/partition-wide/global-lock-specs.ts';
 import { encodeFetch, encodeList } from '../../partition/records/halt-codec.ts';
 import type { KeyName } from '../../partition/records/key-locks.ts';
 import { cursorAtSlot, slotOfCursor } from '../../partition/records/scanner.ts';

@@ -98,7 +98,7 @@ export class LargeCollection implements CollectionHead {
   /** The type's own data besides the elements; one character a byte. */
   state: string;
   /** All elements are in memory. */
-  isWhole: boolean;
+  isFullyLoaded: boolean;
   /** Null: the type needs none, or has not built it. */
   index: ElementIndex | null = null;
   /** Null: there is none. */
@@ -128,7 +128,7 @@ export class LargeCollection implements CollectionHead {
     this.state = head.state;
     this.#ending = head.ending ?? null;
     this.storedOrder = head.storedOrder?.isComplete === true ? head.storedOrder : null;
-    this.isWhole = head.id === '' || head.count === 0;
+    this.isFullyLoaded = head.id === '' || head.count === 0;
     this.#table = table ?? (isSorted(type) ? new SortedTable() : new ElementTable(head.seed));
   }
 
@@ -138,7 +138,7 @@ export class LargeCollection implements CollectionHead {
   /** The payload; undefined if there is no such element, null if the store must be asked. */
   find(name: string): string | undefined | null {
     const found = this.#table.get(name);
-    if (found !== undefined || this.isWhole || this.#absent?.has(name) === true) return found;
+    if (found !== undefined || this.isFullyLoaded || this.#absent?.has(name) === true) return found;
     return this.#earlierAbsent?.has(name) === true ? undefined : null;
   }
 
@@ -161,7 +161,7 @@ export class LargeCollection implements CollectionHead {
 
   /** True if all that is wanted is in memory. Of a sorted type. */
   holds(wanted: WantedRange): boolean {
-    return this.isWhole || this.#partialTable.holds(wanted);
+    return this.isFullyLoaded || this.#partialTable.holds(wanted);
   }
 
   /** The places of what is wanted, which is in memory. */
@@ -180,7 +180,7 @@ export class LargeCollection implements CollectionHead {
   }
 
   get #sortedTable(): SortedTable {
-    assert(this.isWhole, 'the places of the elements are known');
+    assert(this.isFullyLoaded, 'the places of the elements are known');
     return this.#nameTable;
   }
 
@@ -192,7 +192,7 @@ export class LargeCollection implements CollectionHead {
 
   /** Of a whole collection, which must not change meanwhile. */
   *entries(): Generator<readonly [name: string, payload: string], void> {
-    assert(this.isWhole, 'elements are missing');
+    assert(this.isFullyLoaded, 'elements are missing');
     yield* this.held();
   }
 
@@ -207,9 +207,9 @@ export class LargeCollection implements CollectionHead {
 
   /** A whole collection as it is now; it may replace the original. Texts are shared: a few ns for an element. */
   copy(): LargeCollection {
-    assert(this.isWhole, 'elements are missing');
+    assert(this.isFullyLoaded, 'elements are missing');
     const copy = new LargeCollection(this.type, this, this.#table.copy());
-    copy.isWhole = true;
+    copy.isFullyLoaded = true;
     copy.#heldBytes = this.#heldBytes;
     copy.index = this.index?.copyFor(copy) ?? null;
     copy.#ends = this.#ends?.copy() ?? null;
@@ -222,7 +222,7 @@ export class LargeCollection implements CollectionHead {
    * another replica. Undefined: the elements there must be read first.
    */
   page(cursor: number, count: number): { readonly indexes: readonly number[]; readonly next: number } | undefined {
-    const { start, end } = this.isWhole ? ALL : this.#scanned;
+    const { start, end } = this.isFullyLoaded ? ALL : this.#scanned;
     if (cursor >= ORDER_END) return { indexes: [], next: 0 };
     if (cursor < start || cursor >= end) return undefined;
     const { indexes, next } = this.#scannedTable.page(cursor, count, end);
@@ -267,7 +267,7 @@ export class LargeCollection implements CollectionHead {
   }
 
   /** Estimated memory of all of it. */
-  get wholeMemoryBytes(): number {
+  get fullyLoadedBytes(): number {
     return this.bytes + this.count * this.#elementBytes + (this.#ending?.count ?? 0) * INDEXED_BYTES;
   }
 
@@ -286,14 +286,14 @@ export class LargeCollection implements CollectionHead {
 
   get ending(): EndingElements | null {
     const ends = this.#ends;
-    if (!this.isWhole || ends === null || ends.size === 0) return this.#ending;
+    if (!this.isFullyLoaded || ends === null || ends.size === 0) return this.#ending;
     return { count: ends.size, nextMs: ends.numberAt(0), lastMs: ends.numberAt(ends.size - 1) };
   }
 
   /** When the first element may end; 0 = never. */
   get nextEndMs(): number {
     if (this.#ending === null) return 0;
-    return this.isWhole && this.#ends !== null ? this.#ends.numberAt(0) : this.#ending.nextMs;
+    return this.isFullyLoaded && this.#ends !== null ? this.#ends.numberAt(0) : this.#ending.nextMs;
   }
 
   /** When the next element in memory ends, or the last of all; 0 = never. */
@@ -388,7 +388,7 @@ export class LargeCollection implements CollectionHead {
 
   /** The store does not hold the element, or will not. */
   admitAbsence(name: string): void {
-    if (this.isWhole) return;
+    if (this.isFullyLoaded) return;
     this.#absent ??= new Set();
     this.#absent.add(name);
   }
@@ -408,15 +408,15 @@ export class LargeCollection implements CollectionHead {
 
   /** All elements that the store holds were admitted. False if some are missing, or too many. */
   complete(): boolean {
-    if (this.isWhole) return true;
-    this.isWhole = this.#table.size === this.count;
-    if (this.isWhole) {
+    if (this.isFullyLoaded) return true;
+    this.isFullyLoaded = this.#table.size === this.count;
+    if (this.isFullyLoaded) {
       this.#absent = null;
       this.#earlierAbsent = null;
       // It was made for a part.
       this.index = null;
     }
-    return this.isWhole;
+    return this.isFullyLoaded;
   }
 }
 

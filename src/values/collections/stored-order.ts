@@ -87,7 +87,7 @@ export const NO_ORDER: ElementIndex = { changed: () => undefined, admitted: () =
 
 /** True if the members in memory are worth an order of their own: others are not, and are stored in order. */
 export function mayOrderPart(zset: LargeCollection): boolean {
-  if (zset.isWhole || zset.storedOrder?.isComplete !== true) return false;
+  if (zset.isFullyLoaded || zset.storedOrder?.isComplete !== true) return false;
   return zset.index === null ? zset.heldCount <= ORDERED_AT_ONCE_MAX : zset.index instanceof PartialOrder;
 }
 

@@ -38,7 +38,7 @@ import {
 } from '../../../src/partition/records/transaction-codec.ts';
 import type { AwaitRequest } from '../../../src/partition/records/transaction-messages.ts';
 import { PAGE_BYTES, stringFromBytes } from '../../../src/values/string.ts';
-import { readWhole, type WholeObject, writeWhole } from '../../../src/values/whole.ts';
+import { readBlob, type ValueBlob, writeBlob } from '../../../src/values/blob.ts';
 import { TestLeader } from '../../partition/leader.ts';
 import type { FuzzTarget } from '../target.ts';
 import { codecTarget } from './round-trip.ts';
@@ -46,7 +46,7 @@ import { codecTarget } from './round-trip.ts';
 const id = { node: 2, epoch: 9, counter: 4 };
 const other = { ...id, counter: 5 };
 const key = { namespace: 0, key: 'k' };
-const object: WholeObject = { value: 'value', expiresAtMs: 0 };
+const object: ValueBlob = { value: 'value', expiresAtMs: 0 };
 const lock = {
   id,
   waits: false,
@@ -87,9 +87,9 @@ const everything = { namespace: 18, key: '{1}*h2.9.4', mode: 'write' as const, v
 const fetching = { id, keys: lock.keys, neededCount: 1, bytes: 100 };
 const listing = { id, namespace: 0, cursor: 0n, count: 10, filter: 'k*' };
 
-function wholeBytes(one: WholeObject): Uint8Array {
+function wholeBytes(one: ValueBlob): Uint8Array {
   const writer = new ByteWriter(64);
-  writeWhole(writer, one);
+  writeBlob(writer, one);
   return writer.finishCopy();
 }
 
@@ -103,7 +103,7 @@ const messages: readonly FuzzTarget[] = [
     ],
     again: (input) => {
       const reader = new ByteReader(input);
-      const read = readWhole(reader);
+      const read = readBlob(reader);
       reader.expectEnd();
       return wholeBytes(read);
     },

@@ -1,5 +1,5 @@
 /** Bugs in transactions that read or change all keys. */
-import { isWhole, KeyLocks } from '../../../src/partition/records/key-locks.ts';
+import { isPartitionLock, KeyLocks } from '../../../src/partition/records/key-locks.ts';
 import { Steps } from '../../../src/txn/steps.ts';
 import { aimed, type PlantedBug } from './bug.ts';
 import { getter, method } from './patch.ts';
@@ -23,7 +23,7 @@ export const ALL_KEYS_BUGS: readonly PlantedBug[] = [
     plant: () =>
       method(Steps.prototype, 'commit', (commit) => {
         return function (this: Steps, attempt, { reads, writes }) {
-          return commit.call(this, attempt, { reads: reads.filter((read) => !isWhole(read)), writes });
+          return commit.call(this, attempt, { reads: reads.filter((read) => !isPartitionLock(read)), writes });
         };
       }),
     options: aimed({

@@ -182,7 +182,7 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
     plant: () =>
       method(LargeCollection.prototype, 'admit', (admit) => {
         return function (this: LargeCollection, name, payload) {
-          if (this.isWhole || this.find(name) === null) admit.call(this, name, payload);
+          if (this.isFullyLoaded || this.find(name) === null) admit.call(this, name, payload);
           else this.set(name, payload);
         };
       }),

@@ -4,7 +4,7 @@
  * decided is always carried out.
  */
 import { DISK_LOW, fail } from '../../../resp/errors.ts';
-import { wholeSize } from '../../../values/whole.ts';
+import { blobSize } from '../../../values/blob.ts';
 import type { KeyWrite } from '../../records/transaction-messages.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
 
@@ -25,6 +25,6 @@ function addsData(view: EvaluationView, { namespace, key, object, elements, isDr
   if (elements !== undefined) return [...elements.values()].some((payload) => payload !== undefined);
   const present = view.peek(namespace, key);
   if (present === undefined) return true;
-  const growth = wholeSize(object) - wholeSize(present);
+  const growth = blobSize(object) - blobSize(present);
   return growth > 0 || (growth === 0 && object.expiresAtMs === present.expiresAtMs);
 }

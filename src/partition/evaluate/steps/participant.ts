@@ -25,11 +25,11 @@ import { takeSteps } from '../../../commands/steps.ts';
 import type { Reply } from '../../../resp/reply.ts';
 import { byteLength, isStringValue, stringFromBytes, toBytes } from '../../../values/string.ts';
 import { TRANSACTION_NAMESPACE } from '../../../values/value.ts';
-import type { WholeObject } from '../../../values/whole.ts';
+import type { ValueBlob } from '../../../values/blob.ts';
 import { ABORT_KEPT_MS, LOCK_LEASE_MAX_MS, PREPARING_LEASE_MS } from '../../limits.ts';
 import { UNSWAPPED } from '../../records/databases.ts';
 import {
-  isWhole,
+  isPartitionLock,
   type KeyName,
   type TransactionId,
   type Participant,
@@ -69,7 +69,7 @@ import { mustFitOnDisk } from './disk-check.ts';
 import { apply, everyFew, everyOf, located, mustBeWritable, spec } from './transaction-steps.ts';
 import type { LocalParticipants } from '../local-participants.ts';
 import { awaitSpec, findSpec } from './grants.ts';
-import { haltSpecs } from '../whole/global-lock-specs.ts';
+import { haltSpecs } from '../partition-wide/global-lock-specs.ts';
 
 const REFUSED = encodeOutcome({ isDone: false, timestamp: 0 });
 
@@ -110,7 +110,7 @@ function* lock(view: EvaluationView, request: LockRequest): InSteps<Reply> {
     }
     if (locks.isFree(participant, key, key.mode)) participants.lock(participant, key, key.mode);
     else if (request.waits) {
-      if (isWhole(key)) participants.hurryOthers();
+      if (isPartitionLock(key)) participants.hurryOthers();
       throw participants.obstacleOf(key);
     } else {
       participants.close(participant);
@@ -282,7 +282,7 @@ function locatedIntent(view: EvaluationView, intent: Intent): Intent {
 /** Answers with the objects; large collections go without their elements (transaction-calls.ts). */
 function* fetch(view: EvaluationView, keys: readonly KeyName[], isConfirmed: boolean): InSteps<Buffer> {
   const size = new AnswerSize(view);
-  const objects: (Omit<FetchedObject, 'object'> & WholeObject)[] = [];
+  const objects: (Omit<FetchedObject, 'object'> & ValueBlob)[] = [];
   const isStepDue = everyFew();
   for (const [i, { namespace, key }] of keys.entries()) {
     if (isStepDue()) yield;
@@ -325,7 +325,7 @@ function* admit(view: EvaluationView, intent: Intent, bytes: number): InSteps<Pa
   participants.own = participant ?? null;
   const isHalting = participant !== undefined && participant === locks.halter;
   const isUnchanged = (check: KeyCheck): boolean =>
-    isWhole(check) ? isHalting : view.isUnchanged(check.namespace, check.key, check.version);
+    isPartitionLock(check) ? isHalting : view.isUnchanged(check.namespace, check.key, check.version);
   const isRight =
     (term === 0 || term === participants.term) &&
     (participant !== undefined || participants.obstacleOfNew() === null) &&
@@ -344,7 +344,7 @@ function* loadAll(view: EvaluationView, names: readonly KeyName[]): InSteps<void
   const isStepDue = everyFew();
   for (const name of names) {
     if (isStepDue()) yield;
-    if (!isWhole(name)) view.load(name.namespace, name.key);
+    if (!isPartitionLock(name)) view.load(name.namespace, name.key);
   }
 }
 

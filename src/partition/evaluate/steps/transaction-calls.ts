@@ -19,7 +19,7 @@ import { stepMalformed } from '../../../resp/errors.ts';
 import { type Reply, ReplyError } from '../../../resp/reply.ts';
 import { LargeCollection, packAll } from '../../../values/collections/large.ts';
 import type { Value } from '../../../values/value.ts';
-import { wholeSize } from '../../../values/whole.ts';
+import { blobSize } from '../../../values/blob.ts';
 import type { KeyName } from '../../records/key-locks.ts';
 import { decodeCalls, encodeCalled } from '../../records/transaction-codec.ts';
 import type { CallRequest, KeyWrite, SentCall } from '../../records/transaction-messages.ts';
@@ -65,7 +65,7 @@ function* steps(view: EvaluationView, request: CallRequest): InSteps<Reply> {
   view.countsLookups = false;
   const changes =
     calls.length === 0 ? keys.map((name) => present(view, name)) : [...view.changes.since(start)].map(written);
-  for (const { object } of changes) size.add(object === null ? 0 : wholeSize(object));
+  for (const { object } of changes) size.add(object === null ? 0 : blobSize(object));
   const answer = encodeCalled({ isCurrent: true, replies, writes: changes.map((change) => named(view, change)) });
   view.rollback(start);
   view.isUnconfirmed = !request.isConfirmed;

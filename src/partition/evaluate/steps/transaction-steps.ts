@@ -12,13 +12,13 @@ import { type Reply, ReplyError } from '../../../resp/reply.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
 import { PackedCollection } from '../../../values/collections/packed.ts';
 import { TRANSACTION_NAMESPACE } from '../../../values/value.ts';
-import type { WholeObject } from '../../../values/whole.ts';
+import type { ValueBlob } from '../../../values/blob.ts';
 import { UNSWAPPED } from '../../records/databases.ts';
 import type { KeyName } from '../../records/key-locks.ts';
-import { type WholeChange, wholeChangeOf } from '../../records/open-transactions.ts';
+import { type PartitionWideChange, partitionWideChangeOf } from '../../records/open-transactions.ts';
 import type { ElementChanges, KeyWrite } from '../../records/transaction-messages.ts';
 import { EvaluationView } from '../evaluation-view.ts';
-import { applyFlushes } from '../whole/flushes.ts';
+import { applyFlushes } from '../partition-wide/flushes.ts';
 
 /**
  * A payload that cannot be read is answered with an error, because another version of this program may have sent it.
@@ -88,7 +88,7 @@ export function located<T extends KeyName>(view: EvaluationView, names: readonly
 export function mustBeWritable(writes: readonly KeyWrite[]): void {
   let isPastFlushes = false;
   for (const { namespace, key, object, elements, isDrafted = false } of writes) {
-    const change = namespace === TRANSACTION_NAMESPACE ? wholeChangeOf(key) : null;
+    const change = namespace === TRANSACTION_NAMESPACE ? partitionWideChangeOf(key) : null;
     if (namespace === TRANSACTION_NAMESPACE && (object !== null || change === null))
       throw new ReplyError(stepMalformed('it writes what is no key'));
     if (change?.kind !== 'flush') isPastFlushes = true;
@@ -103,7 +103,7 @@ export function* apply(view: EvaluationView, writes: readonly KeyWrite[]): InSte
   for (const { namespace, key, object, elements, isDrafted, forgetsPast = false } of applyFlushes(view, writes)) {
     if (isStepDue()) yield;
     if (namespace === TRANSACTION_NAMESPACE)
-      applySwap(view, mustExist(wholeChangeOf(key), 'what is written there was looked at'));
+      applySwap(view, mustExist(partitionWideChangeOf(key), 'what is written there was looked at'));
     else if (elements !== undefined)
       yield* applyElements(view, { namespace, key }, mustExist(object, 'the head comes along'), elements);
     else if (object !== null && isDrafted === true)
@@ -133,11 +133,7 @@ function draftFor({ participants }: EvaluationView, { namespace, key }: KeyName)
 function* putElements(
   view: EvaluationView,
   { namespace, key }: KeyName,
-  {
-    value,
-    expiresAtMs,
-    forgetsPast,
-  }: WholeObject & { readonly value: PackedCollection; readonly forgetsPast: boolean },
+  { value, expiresAtMs, forgetsPast }: ValueBlob & { readonly value: PackedCollection; readonly forgetsPast: boolean },
 ): InSteps<void> {
   const { type, state } = value;
   const collection = new LargeCollection(type, { id: '', seed: view.random.u32(), count: 0, bytes: 0, state });
@@ -153,7 +149,7 @@ function* putElements(
 function* applyElements(
   view: EvaluationView,
   { namespace, key }: KeyName,
-  { value: head, expiresAtMs }: WholeObject,
+  { value: head, expiresAtMs }: ValueBlob,
   elements: ElementChanges,
 ): InSteps<void> {
   if (!(view.newest(namespace, key).value instanceof LargeCollection && head instanceof LargeCollection))
@@ -167,7 +163,7 @@ function* applyElements(
   view.store(namespace, key, collection, expiresAtMs);
 }
 
-function applySwap(view: EvaluationView, change: WholeChange): void {
+function applySwap(view: EvaluationView, change: PartitionWideChange): void {
   assert(change.kind === 'swap', 'flushes stand first');
   view.swap(change.first, change.second);
 }

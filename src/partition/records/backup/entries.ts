@@ -11,7 +11,7 @@ import { KahunaError } from '../../../base/errors.ts';
 import type { Slot } from '../../../base/ids.ts';
 import type { CollectionType } from '../../../values/collections/types.ts';
 import { type Namespace, VALUE_TYPES, type Value } from '../../../values/value.ts';
-import { readWhole, writeWhole } from '../../../values/whole.ts';
+import { readBlob, writeBlob } from '../../../values/blob.ts';
 
 export interface EntryName {
   readonly slot: Slot;
@@ -79,7 +79,7 @@ export function encodeContent(content: Content, writer = new ByteWriter()): Uint
   switch (content.kind) {
     case 'whole':
       writer.u8(content.database);
-      writeWhole(writer, content);
+      writeBlob(writer, content);
       break;
     case 'string':
       writer.u8(content.database);
@@ -124,7 +124,7 @@ function readContent(reader: ByteReader): Content {
   const kind = reader.u8();
   switch (kind) {
     case KINDS.whole:
-      return { kind: 'whole', database: reader.u8(), ...readWhole(reader) };
+      return { kind: 'whole', database: reader.u8(), ...readBlob(reader) };
     case KINDS.string:
       return { kind: 'string', database: reader.u8(), expiresAtMs: reader.u64() };
     case KINDS.collection:

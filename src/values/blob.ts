@@ -20,13 +20,13 @@ import type { Value } from './value.ts';
 
 const NO_PAGE = new Uint8Array(0);
 
-export interface WholeObject {
+export interface ValueBlob {
   readonly value: Value;
   /** Partition time in ms; 0 = never. */
   readonly expiresAtMs: number;
 }
 
-export function writeWhole(writer: ByteWriter, { value: held, expiresAtMs }: WholeObject): void {
+export function writeBlob(writer: ByteWriter, { value: held, expiresAtMs }: ValueBlob): void {
   const value = alone(held);
   const size = encodedSize(value, expiresAtMs);
   writer.varint(size);
@@ -48,13 +48,13 @@ function alone(held: Value): Value {
   return held instanceof LargeCollection && held.id === '' ? packAll(held) : held;
 }
 
-/** Approximate size of the output of `writeWhole`, rather too high: a limit on transactions needs no exact number. */
-export function wholeSize({ value }: WholeObject): number {
+/** Approximate size of the output of `writeBlob`, rather too high: a limit on transactions needs no exact number. */
+export function blobSize({ value }: ValueBlob): number {
   return 32 + valueBytes(value);
 }
 
 /** Copies the data that it keeps. Throws KahunaError 'VALUE_MALFORMED' or 'BYTES_MALFORMED'. */
-export function readWhole(reader: ByteReader): WholeObject {
+export function readBlob(reader: ByteReader): ValueBlob {
   const decoded = decodeKeyRecord(reader.lengthPrefixed());
   const count = reader.varint();
   if (count !== decoded.pageCount) {

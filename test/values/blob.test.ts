@@ -8,24 +8,24 @@ import { Lock } from '../../src/values/lock.ts';
 import { type Sequence, allocate, createSequence } from '../../src/values/sequence.ts';
 import { PAGE_BYTES, setRange, stringFromBytes } from '../../src/values/string.ts';
 import type { Value } from '../../src/values/value.ts';
-import { readWhole, type WholeObject, wholeSize, writeWhole } from '../../src/values/whole.ts';
+import { readBlob, type ValueBlob, blobSize, writeBlob } from '../../src/values/blob.ts';
 
 const EXPIRY = 1_700_000_000_123;
 
-function encode(object: WholeObject): Uint8Array {
+function encode(object: ValueBlob): Uint8Array {
   const writer = new ByteWriter(16);
-  writeWhole(writer, object);
+  writeBlob(writer, object);
   return writer.finishCopy();
 }
 
-function decode(bytes: Uint8Array): WholeObject {
+function decode(bytes: Uint8Array): ValueBlob {
   const reader = new ByteReader(bytes);
-  const object = readWhole(reader);
+  const object = readBlob(reader);
   reader.expectEnd();
   return object;
 }
 
-function hex(object: WholeObject): string {
+function hex(object: ValueBlob): string {
   return Buffer.from(encode(object)).toString('hex');
 }
 
@@ -79,10 +79,10 @@ describe('whole objects', () => {
 
   it('follow one another, and leave what comes after them', () => {
     const writer = new ByteWriter(16);
-    for (const object of objects) writeWhole(writer, object);
+    for (const object of objects) writeBlob(writer, object);
     writer.u8(77);
     const reader = new ByteReader(writer.finish());
-    for (const object of objects) assert.deepEqual(readWhole(reader), object);
+    for (const object of objects) assert.deepEqual(readBlob(reader), object);
     assert.equal(reader.u8(), 77);
   });
 
@@ -124,8 +124,8 @@ describe('whole objects', () => {
   });
 
   it('are estimated at no less than they take, and long ones at little more', () => {
-    for (const object of objects) assert.ok(wholeSize(object) >= encode(object).length);
+    for (const object of objects) assert.ok(blobSize(object) >= encode(object).length);
     const long = { value: stringFromBytes(Buffer.alloc(1_000_000, 1)), expiresAtMs: 0 };
-    assert.ok(wholeSize(long) < encode(long).length * 1.05);
+    assert.ok(blobSize(long) < encode(long).length * 1.05);
   });
 });

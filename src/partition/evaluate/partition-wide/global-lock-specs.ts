@@ -18,7 +18,7 @@ import type { ScanPage } from '../../../commands/view.ts';
 import type { Reply } from '../../../resp/reply.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
 import { TRANSACTION_NAMESPACE } from '../../../values/value.ts';
-import { wholeSize } from '../../../values/whole.ts';
+import { blobSize } from '../../../values/blob.ts';
 import { decodeFetch, decodeId, decodeList, encodeHalted, type FetchRequest } from '../../records/halt-codec.ts';
 import type { TransactionId } from '../../records/key-locks.ts';
 import type { FetchedObject } from '../../records/transaction-messages.ts';
@@ -32,7 +32,7 @@ const NO_PAGE: ScanPage = { keys: [], next: 0n };
 export const haltSpec = spec('%TXHALT', 'readonly', decodeId, (view, id) => {
   const { locks } = view.participants;
   const participant = locks.participant(id);
-  if (participant !== undefined && locks.holdsWhole(participant) && participant.haltedAtMs === 0)
+  if (participant !== undefined && locks.holdsPartitionLock(participant) && participant.haltedAtMs === 0)
     participant.haltedAtMs = view.nowMs;
   return enter(view, id) ? answer(view, {}) : LOST;
 });
@@ -88,8 +88,8 @@ function* fetch(view: EvaluationView, { keys, neededCount, bytes: bytesMax }: Fe
     objects.push({ version: found.version, object, namedAt: view.namespaces.namedAt(namespace) });
     // It goes without its elements.
     if (found.value instanceof LargeCollection) continue;
-    bytes += wholeSize(object);
-    size.add(wholeSize(object));
+    bytes += blobSize(object);
+    size.add(blobSize(object));
   }
   return answer(view, { objects });
 }

@@ -4,8 +4,8 @@
  * A flush kills the records up to its own timestamp, and two partitions can be merged only if their flushes and swaps have
  * the same timestamps. So in every partition all flushes get the commit timestamp, and all other changes the one after it.
  */
-import { isWhole } from '../../records/key-locks.ts';
-import { wholeChangeOf } from '../../records/open-transactions.ts';
+import { isPartitionLock } from '../../records/key-locks.ts';
+import { partitionWideChangeOf } from '../../records/open-transactions.ts';
 import type { KeyWrite } from '../../records/transaction-messages.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
 
@@ -13,7 +13,7 @@ import type { EvaluationView } from '../evaluation-view.ts';
 export function applyFlushes(view: EvaluationView, writes: readonly KeyWrite[]): readonly KeyWrite[] {
   const flushed: (number | 'all')[] = [];
   for (const write of writes) {
-    const change = isWhole(write) ? wholeChangeOf(write.key) : null;
+    const change = isPartitionLock(write) ? partitionWideChangeOf(write.key) : null;
     if (change?.kind !== 'flush') break;
     flushed.push(change.what);
   }
