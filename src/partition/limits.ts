@@ -20,15 +20,15 @@ export const LONG_UNCOMMITTED_BYTES = 1_000_000;
 export const PREPARED_BYTES_MIN = 4 * 1024 * 1024;
 export const PREPARE_SLICE_MS = 5;
 /**
- * Content that is written ahead of the change that needs it (leader/ahead-writes.ts): bytes that may be uncommitted. The
+ * Content that is written ahead of the change that needs it (leader/staged-writes.ts): bytes that may be uncommitted. The
  * changes of others wait behind them, and may share an entry with the next ones. So there are fewer if a commit takes
  * longer than `slowMs`, and more if it takes less than `fastMs`.
  */
-export const AHEAD_UNCOMMITTED = { bytesMin: 256 * 1024, bytesMax: 1024 * 1024, fastMs: 15, slowMs: 40 };
+export const STAGED_WRITES_UNCOMMITTED = { bytesMin: 256 * 1024, bytesMax: 1024 * 1024, fastMs: 15, slowMs: 40 };
 /** Bytes written ahead that LevelDB may lack. */
-export const AHEAD_UNAPPLIED_BYTES = 8 * 1024 * 1024;
+export const STAGED_WRITES_UNAPPLIED_BYTES = 8 * 1024 * 1024;
 /** All that may be written ahead for one request. */
-export const AHEAD_BYTES_MAX = 512 * 1024 * 1024;
+export const STAGED_WRITES_BYTES_MAX = 512 * 1024 * 1024;
 /** Interval at which a long write checks whether there is room, in ms. */
 export const ROOM_RETRY_MS = 20;
 /** Committed entries that LevelDB has not taken yet, at a leader. Beyond it writes are refused with TRYAGAIN. */

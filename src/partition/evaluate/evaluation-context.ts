@@ -92,10 +92,10 @@ export interface EvaluationContext {
     /** Average time to live of a database's keys, in ms, from a sample of those in memory. */
     averageTtlMs(database: Namespace, nowMs: number): number;
   };
-  readonly ahead: {
+  readonly staged: {
     /** True if the elements of this collection were written, and no key has it. */
     keeps(id: string): boolean;
-    /** See leader/ahead-writes.ts. */
+    /** See leader/staged-writes.ts. */
     write(content: {
       readonly slot: Slot;
       readonly next: ReturnType<typeof elementRecords>;

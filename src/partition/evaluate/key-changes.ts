@@ -385,7 +385,7 @@ export class KeyChanges {
   #storeElements(resident: ResidentKey, collection: LargeCollection): void {
     const isWritten = collection.id !== '';
     collection.storedOrder = null;
-    assert(!isWritten || this.#context.ahead.keeps(collection.id), 'two keys hold one collection');
+    assert(!isWritten || this.#context.staged.keeps(collection.id), 'two keys hold one collection');
     if (!isWritten) collection.id = newCollectionId(this.#host.random);
     const { slot, id, timestamp } = this.#own(resident, collection);
     if (isWritten) return;

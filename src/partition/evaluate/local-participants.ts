@@ -232,14 +232,14 @@ export class LocalParticipants {
 
   /** Writes the elements of a draft, which then has an id. */
   writeAhead(participant: Participant, { key, collection }: CollectionDraft): void {
-    const { ahead, host } = this.#context;
+    const { staged, host } = this.#context;
     const slot = host.slotOf(key);
     const isWanted = (): boolean => this.locks.participant(participant.id) === participant;
-    ahead.write({ slot, next: elementRecords(collection), isWanted }).then(
+    staged.write({ slot, next: elementRecords(collection), isWanted }).then(
       (id) => {
         if (id === null) return;
         if (isWanted()) collection.id = id;
-        else ahead.release(slot, id);
+        else staged.release(slot, id);
       },
       (error: unknown) => {
         host.reader.fail(error);
@@ -253,7 +253,7 @@ export class LocalParticipants {
     participant.draft = null;
     // If the key has got the collection, the sweeper leaves it alone.
     if (draft !== null && draft.collection.id !== '')
-      this.#context.ahead.release(this.#context.host.slotOf(draft.key), draft.collection.id);
+      this.#context.staged.release(this.#context.host.slotOf(draft.key), draft.collection.id);
     for (const lock of this.locks.close(participant)) {
       const resident = this.#residents.get(lock.namespace, lock.key);
       if (resident !== undefined) resident.lock = lock.isHeld ? lock : null;

@@ -52,7 +52,7 @@ import { ALL_PARTICIPANTS, KeyLocks, type Participant } from '../records/key-loc
 import type { OpenDecision, StoredTransactions } from '../records/open-transactions.ts';
 import type { PartitionState } from '../records/partition-state.ts';
 import { encodeSplit, type Split } from '../records/splits.ts';
-import { AheadWrites } from './ahead-writes.ts';
+import { StagedWrites } from './staged-writes.ts';
 import { Asides } from './asides.ts';
 import { authorOf, ChangeAuthors } from './change-authors.ts';
 import { withPublications } from '../records/publications.ts';
@@ -95,7 +95,7 @@ export class LeaderState implements EvaluationContext {
   readonly swept: SweptKeys;
   readonly sweeper: Sweeper;
   readonly #args = new Args();
-  readonly ahead: AheadWrites;
+  readonly staged: StagedWrites;
   readonly orders: StoredOrders;
   readonly #longWrites: LongWrites;
   readonly #longStores: LongStores;
@@ -126,16 +126,16 @@ export class LeaderState implements EvaluationContext {
     this.waits = new KeyWaits(host, this, { time, strands, expiries: this.expiries });
     this.#loads = new Loads(host, this, { time, strands, asides: this.#asides, scans: this.scans, past: this.past });
     this.#longReads = new LongReads(host, this, { loads: this.#loads, asides: this.#asides });
-    this.ahead = new AheadWrites(host, this, time);
-    this.orders = new StoredOrders(host, this, { ahead: this.ahead, asides: this.#asides });
-    this.#longStores = new LongStores(host, this, { loads: this.#loads, asides: this.#asides, ahead: this.ahead });
+    this.staged = new StagedWrites(host, this, time);
+    this.orders = new StoredOrders(host, this, { staged: this.staged, asides: this.#asides });
+    this.#longStores = new LongStores(host, this, { loads: this.#loads, asides: this.#asides, staged: this.staged });
     this.#order = new RequestOrder(host, this, { time, strands, waits: this.waits, loads: this.#loads });
     this.#longWrites = new LongWrites(host, this, {
       time,
       loads: this.#loads,
       answers: this.answers,
       batch: this.batch,
-      ahead: this.ahead,
+      staged: this.staged,
     });
     this.swept = new SweptKeys(host, this, { time, loads: this.#loads });
     this.sweeper = new Sweeper(host, this.swept);
@@ -226,7 +226,7 @@ export class LeaderState implements EvaluationContext {
     this.waits.wake();
     if (!this.isOpen) this.#order.nextSlice();
     if (!this.isOpen) this.#asides.step();
-    if (!this.isOpen) this.ahead.step();
+    if (!this.isOpen) this.staged.step();
   }
 
   #evaluatePostponed(): void {
@@ -752,7 +752,7 @@ export class LeaderState implements EvaluationContext {
       ...this.#order.clear(),
     ]);
     this.#asides.clear();
-    this.ahead.clear();
+    this.staged.clear();
     this.scans.clear();
     this.past.clear();
     this.expiries.clear();

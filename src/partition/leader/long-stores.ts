@@ -1,6 +1,6 @@
 /**
  * Writes of collections that take long, as SUNIONSTORE or SPOP of many: they are evaluated on copies of their keys
- * (evaluate/draft-view.ts), and the elements of new collections are written ahead (ahead-writes.ts), while other requests of
+ * (evaluate/draft-view.ts), and the elements of new collections are written ahead (staged-writes.ts), while other requests of
  * the partition go on. Then one evaluation makes the changes, if no key of the command has changed since the copies were
  * made. If one has, all begins anew; after some tries the command is evaluated as others are, and holds them up.
  *
@@ -15,8 +15,8 @@ import { DraftView } from '../evaluate/draft-view.ts';
 import { ElementsNotResident } from '../evaluate/evaluation-ends.ts';
 import type { Job, JobCall } from '../evaluate/job.ts';
 import { elementRecords } from '../evaluate/record-writer.ts';
-import { AHEAD_BYTES_MAX } from '../limits.ts';
-import type { AheadWrites } from './ahead-writes.ts';
+import { STAGED_WRITES_BYTES_MAX } from '../limits.ts';
+import type { StagedWrites } from './staged-writes.ts';
 import type { Asides } from './asides.ts';
 import { evaluateOnCopies } from './copy-evaluation.ts';
 import { isStep } from './job-answers.ts';
@@ -34,7 +34,7 @@ const SHORT_ARGUMENTS = 20;
 const ARGUMENTS_MIN = 2_000;
 const GROUPS: ReadonlySet<string> = new Set(['set', 'sorted-set', 'list', 'hash', 'stream', 'geo', 'generic']);
 
-const TOO_LARGE = changesTooLarge(AHEAD_BYTES_MAX);
+const TOO_LARGE = changesTooLarge(STAGED_WRITES_BYTES_MAX);
 
 /** A write after its evaluation on copies; the view holds its changes. */
 interface Draft {
@@ -46,7 +46,7 @@ interface Draft {
 export interface LongStoresSurroundings {
   readonly loads: Loads;
   readonly asides: Asides;
-  readonly ahead: AheadWrites;
+  readonly staged: StagedWrites;
 }
 
 export class LongStores {
@@ -54,19 +54,19 @@ export class LongStores {
   readonly #leaderState: LeaderState;
   readonly #loads: Loads;
   readonly #asides: Asides;
-  readonly #ahead: AheadWrites;
+  readonly #staged: StagedWrites;
   /** The first one is worked on. */
   readonly #jobs: Job[] = [];
   readonly #tries = new WeakMap<Job, number>();
   /** Of the first job, once all of it is written ahead. */
   #draft: Draft | null = null;
 
-  constructor(host: LeaderHost, leaderState: LeaderState, { loads, asides, ahead }: LongStoresSurroundings) {
+  constructor(host: LeaderHost, leaderState: LeaderState, { loads, asides, staged }: LongStoresSurroundings) {
     this.#host = host;
     this.#leaderState = leaderState;
     this.#loads = loads;
     this.#asides = asides;
-    this.#ahead = ahead;
+    this.#staged = staged;
   }
 
   /** The job whose changes are ready: its evaluation makes them. */
@@ -119,7 +119,7 @@ export class LongStores {
     } else {
       const { view, reply } = outcome;
       if (!view.hasChanged || reply instanceof ErrorReply) this.#answer(job, view, reply);
-      else if (view.changedBytes > AHEAD_BYTES_MAX) this.#answer(job, view, TOO_LARGE);
+      else if (view.changedBytes > STAGED_WRITES_BYTES_MAX) this.#answer(job, view, TOO_LARGE);
       else {
         const refusal = this.#host.disks?.refusalOfSize(view.changedBytes) ?? null;
         if (refusal === null) this.#store({ job, view, reply });
@@ -145,7 +145,7 @@ export class LongStores {
     const isWanted = (): boolean => this.#loads.isLoading(job);
     const writes = view.collections.map(async ({ key, collection }) => {
       const slot = this.#host.slotOf(key);
-      collection.id = (await this.#ahead.write({ slot, next: elementRecords(collection), isWanted })) ?? '';
+      collection.id = (await this.#staged.write({ slot, next: elementRecords(collection), isWanted })) ?? '';
     });
     Promise.all(writes).then(
       () => {
@@ -177,7 +177,7 @@ export class LongStores {
   finish(job: Job): void {
     if (this.#draft === null || this.#draft.job !== job) return;
     for (const { key, collection } of this.#draft.view.collections) {
-      if (collection.id !== '') this.#ahead.release(this.#host.slotOf(key), collection.id);
+      if (collection.id !== '') this.#staged.release(this.#host.slotOf(key), collection.id);
     }
     this.#draft = null;
     this.#next();

@@ -1,5 +1,5 @@
 /**
- * SETs of long strings, also within MULTI, and MSETs with a single one. The pages are written ahead (ahead-writes.ts), so
+ * SETs of long strings, also within MULTI, and MSETs with a single one. The pages are written ahead (staged-writes.ts), so
  * that other changes pass between them. The evaluation then writes the record of the key alone, with the id of the pages.
  * If it does not set the value after all, the sweeper deletes them.
  *
@@ -14,7 +14,7 @@ import { WrittenString } from '../evaluate/written-string.ts';
 import { latin1, mayShare, PAGE_BYTES } from '../../values/string.ts';
 import { CHANGES_BYTES_MAX, PREPARED_BYTES_MIN } from '../limits.ts';
 import { hasSlot } from '../records/splits.ts';
-import type { AheadContent, AheadWrites } from './ahead-writes.ts';
+import type { StagedContent, StagedWrites } from './staged-writes.ts';
 import type { LeaderHost } from './leader-host.ts';
 
 /** Commands whose longest argument becomes the value of the key that they name first. */
@@ -31,13 +31,13 @@ interface LongString {
 
 export class LongStrings {
   readonly #host: LeaderHost;
-  readonly #ahead: AheadWrites;
+  readonly #staged: StagedWrites;
   /** By the job that may set them. */
   readonly #written = new Map<Job, readonly WrittenString[]>();
 
-  constructor(host: LeaderHost, ahead: AheadWrites) {
+  constructor(host: LeaderHost, staged: StagedWrites) {
     this.#host = host;
-    this.#ahead = ahead;
+    this.#staged = staged;
   }
 
   /** The strings that were written for this job. */
@@ -57,7 +57,7 @@ export class LongStrings {
     if (job.argumentBytes - bytes >= PREPARED_BYTES_MIN || (strings.length > 1 && bytes > CHANGES_BYTES_MAX))
       return false;
     const writes = strings.map(async (one) => {
-      const id = await this.#ahead.write({ slot: one.slot, next: pagesOf(one.bytes), isWanted });
+      const id = await this.#staged.write({ slot: one.slot, next: pagesOf(one.bytes), isWanted });
       return id === null ? [] : [new WrittenString({ slot: one.slot, id }, one.bytes)];
     });
     Promise.all(writes).then(
@@ -100,11 +100,11 @@ export class LongStrings {
   }
 
   #release(written: readonly WrittenString[]): void {
-    for (const { slot, id } of written) this.#ahead.release(slot, id);
+    for (const { slot, id } of written) this.#staged.release(slot, id);
   }
 }
 
-function pagesOf(bytes: Uint8Array): AheadContent['next'] {
+function pagesOf(bytes: Uint8Array): StagedContent['next'] {
   let index = 0;
   return (batch, target) => {
     const payload = bytes.subarray(index * PAGE_BYTES, (index + 1) * PAGE_BYTES);

@@ -20,7 +20,7 @@ import {
   PREPARED_BYTES_MIN,
   ROOM_RETRY_MS,
 } from '../limits.ts';
-import type { AheadWrites } from './ahead-writes.ts';
+import type { StagedWrites } from './staged-writes.ts';
 import { isStep } from './job-answers.ts';
 import type { Loads } from './loads.ts';
 import { LongStrings } from './long-strings.ts';
@@ -46,7 +46,7 @@ export interface LongWritesSurroundings {
   readonly loads: Loads;
   readonly answers: PendingAnswers;
   readonly batch: Batch;
-  readonly ahead: AheadWrites;
+  readonly staged: StagedWrites;
 }
 
 export class LongWrites {
@@ -70,7 +70,7 @@ export class LongWrites {
   constructor(
     host: LeaderHost,
     leaderState: LeaderState,
-    { time, loads, answers, batch, ahead }: LongWritesSurroundings,
+    { time, loads, answers, batch, staged }: LongWritesSurroundings,
   ) {
     this.#host = host;
     this.#leaderState = leaderState;
@@ -78,7 +78,7 @@ export class LongWrites {
     this.#loads = loads;
     this.#answers = answers;
     this.#batch = batch;
-    this.#strings = new LongStrings(host, ahead);
+    this.#strings = new LongStrings(host, staged);
   }
 
   /** True if the write may be evaluated now. If not, it waits here or was refused. */

@@ -9,7 +9,7 @@ import type { LargeCollection } from '../../values/collections/large.ts';
 import type { Batch } from '../evaluate/batch.ts';
 import { moveMember } from '../evaluate/record-writer.ts';
 import type { ResidentKey } from '../evaluate/resident.ts';
-import type { AheadTarget, AheadWrites } from './ahead-writes.ts';
+import type { StagingTarget, StagedWrites } from './staged-writes.ts';
 import type { Asides } from './asides.ts';
 import type { LeaderHost } from './leader-host.ts';
 import type { LeaderState } from './leader-state.ts';
@@ -24,7 +24,7 @@ const MEMBERS_PER_STEP = 16;
 export class StoredOrders {
   readonly #host: LeaderHost;
   readonly #leaderState: LeaderState;
-  readonly #ahead: AheadWrites;
+  readonly #staged: StagedWrites;
   readonly #asides: Asides;
   /** One at a time, since its sorted set stays in memory. The next command that needs another one begins that. */
   #isStoring = false;
@@ -32,11 +32,11 @@ export class StoredOrders {
   constructor(
     host: LeaderHost,
     leaderState: LeaderState,
-    { ahead, asides }: { readonly ahead: AheadWrites; readonly asides: Asides },
+    { staged, asides }: { readonly staged: StagedWrites; readonly asides: Asides },
   ) {
     this.#host = host;
     this.#leaderState = leaderState;
-    this.#ahead = ahead;
+    this.#staged = staged;
     this.#asides = asides;
   }
 
@@ -59,7 +59,7 @@ export class StoredOrders {
   async #store(resident: ResidentKey, zset: LargeCollection): Promise<void> {
     const slot = this.#host.slotOf(resident.key);
     const isWanted = (): boolean => resident.value === zset && !resident.isDropped && !this.#host.data.hasHistory;
-    const id = await this.#ahead.write({
+    const id = await this.#staged.write({
       slot,
       next: (batch, target) => writeMembers(batch, target, zset),
       isWanted,
@@ -68,7 +68,7 @@ export class StoredOrders {
     await this.#asides.run(this.#attach(resident, zset, () => id !== null && isWanted()));
     resident.pinCount--;
     this.#isStoring = false;
-    if (id !== null) this.#ahead.release(slot, id);
+    if (id !== null) this.#staged.release(slot, id);
   }
 
   /** Gives the order to the key; called between evaluations. */
@@ -87,7 +87,7 @@ export class StoredOrders {
 }
 
 /** Writes the records of the next members; false: all have one. */
-function writeMembers(batch: Batch, target: AheadTarget, zset: LargeCollection): boolean {
+function writeMembers(batch: Batch, target: StagingTarget, zset: LargeCollection): boolean {
   const { reached } = mustExist(zset.storedOrder, 'the order was begun');
   const { indexes, next } = mustExist(zset.page(reached, MEMBERS_PER_STEP), 'all members are in memory');
   for (const at of indexes)

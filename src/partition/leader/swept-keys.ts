@@ -73,7 +73,7 @@ export class SweptKeys implements SweepTarget {
       const { namespace, key } = record;
       if (record.dueAtMs !== 0) areLasting = false;
       if (isElement(record.recordKey)) {
-        if (this.#leaderState.ahead.keeps(key)) {
+        if (this.#leaderState.staged.keeps(key)) {
           areLasting = false;
           continue;
         }

@@ -57,7 +57,7 @@ export interface CollectionCopy extends KeyName {
 /** A large collection that arrives before the change that gives it to a key. */
 export interface CollectionDraft extends KeyName {
   readonly collection: LargeCollection;
-  /** All elements are there, and are written ahead (leader/ahead-writes.ts); then the collection has an id. */
+  /** All elements are there, and are written ahead (leader/staged-writes.ts); then the collection has an id. */
   isComplete: boolean;
 }
 

@@ -28,11 +28,11 @@ const LISTED_PER_STEP = 20_000;
 const LISTED_KEY_BYTES = 100;
 const FETCHED_KEY_BYTES = 300;
 /** Listed keys that are fetched along with the first one that is needed. Each further time they are four times as many. */
-const AHEAD_KEYS_MIN = 32;
-const AHEAD_GROWTH = 4;
-const AHEAD_KEYS_MAX = 100_000;
+const PREFETCH_KEYS_MIN = 32;
+const PREFETCH_GROWTH = 4;
+const PREFETCH_KEYS_MAX = 100_000;
 /** Bytes of their values in one answer. */
-const AHEAD_BYTES_MAX = 16 * 1024 * 1024;
+const PREFETCH_BYTES_MAX = 16 * 1024 * 1024;
 
 /** A partition is not halted for the attempt any more: it has another leader, or other slots. */
 export class HaltLost extends Error {
@@ -54,7 +54,7 @@ export class HaltedPartitions {
   /** By partition. */
   readonly #lastSlots: Slot[] = [];
   #bytes = 0;
-  #aheadCount = AHEAD_KEYS_MIN;
+  #prefetchCount = PREFETCH_KEYS_MIN;
 
   constructor(participants: Participants, options: HaltedOptions) {
     this.#participants = participants;
@@ -82,13 +82,13 @@ export class HaltedPartitions {
     const { attempt, groups } = this.#options;
     const groupOf = (key: string): GroupId => this.#participants.groupOf(key);
     const neededIn = keysByGroup(needed, groupOf);
-    const aheadIn = keysByGroup(this.#ahead(needed), groupOf);
-    const asked = [...new Set([...neededIn.keys(), ...aheadIn.keys()])];
-    const bytes = Math.min(AHEAD_BYTES_MAX, Math.floor((READ_BYTES_MAX - this.#bytes) / 2 / asked.length));
+    const prefetchIn = keysByGroup(this.#prefetch(needed), groupOf);
+    const asked = [...new Set([...neededIn.keys(), ...prefetchIn.keys()])];
+    const bytes = Math.min(PREFETCH_BYTES_MAX, Math.floor((READ_BYTES_MAX - this.#bytes) / 2 / asked.length));
     await allWhenSettled(
       asked.map(async (group) => {
         const own = neededIn.get(group) ?? [];
-        const keys = [...own, ...(aheadIn.get(group) ?? [])];
+        const keys = [...own, ...(prefetchIn.get(group) ?? [])];
         if (!groups.includes(group)) throw new HaltLost();
         const payload = encodeFetch({ id: attempt.id, keys, neededCount: own.length, bytes });
         await this.#ask(groups.indexOf(group), fetchSpec, payload, keys);
@@ -96,15 +96,15 @@ export class HaltedPartitions {
     );
   }
 
-  #ahead([first]: readonly KeyName[]): readonly KeyName[] {
+  #prefetch([first]: readonly KeyName[]): readonly KeyName[] {
     const { view } = this.#options;
-    const countMax = Math.min(this.#aheadCount, (READ_BYTES_MAX - this.#bytes) / 4 / FETCHED_KEY_BYTES);
+    const countMax = Math.min(this.#prefetchCount, (READ_BYTES_MAX - this.#bytes) / 4 / FETCHED_KEY_BYTES);
     const names: KeyName[] = [];
     for (const name of first === undefined ? [] : view.listings.following(first)) {
       if (names.length >= countMax) break;
       if (!view.has(name)) names.push(name);
     }
-    if (names.length > 0) this.#aheadCount = Math.min(AHEAD_KEYS_MAX, this.#aheadCount * AHEAD_GROWTH);
+    if (names.length > 0) this.#prefetchCount = Math.min(PREFETCH_KEYS_MAX, this.#prefetchCount * PREFETCH_GROWTH);
     return names;
   }
 

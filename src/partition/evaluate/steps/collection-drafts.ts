@@ -1,7 +1,7 @@
 /**
  * Takes a large collection that a transaction will give to a key of this partition (txn/drafted-writes.ts): page by page,
  * before the commit. When all elements are there, they are written ahead in many short log entries
- * (leader/ahead-writes.ts). The commit then only has to name the collection, so nobody waits for its elements.
+ * (leader/staged-writes.ts). The commit then only has to name the collection, so nobody waits for its elements.
  *
  * A draft belongs to the transaction's part, and is dropped with it. Only the leader that has taken it can give it to the
  * key: another one refuses the commit, and the coordinator begins anew.

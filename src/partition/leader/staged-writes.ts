@@ -22,7 +22,7 @@ import type { LogIndex, Slot, Timestamp } from '../../base/ids.ts';
 import { isPauseDue } from '../../base/pause.ts';
 import { newCollectionId } from '../../values/collections/large.ts';
 import type { Batch } from '../evaluate/batch.ts';
-import { AHEAD_UNAPPLIED_BYTES, AHEAD_UNCOMMITTED, ROOM_RETRY_MS } from '../limits.ts';
+import { STAGED_WRITES_UNAPPLIED_BYTES, STAGED_WRITES_UNCOMMITTED, ROOM_RETRY_MS } from '../limits.ts';
 import type { LeaderHost } from './leader-host.ts';
 import type { LeaderState } from './leader-state.ts';
 import type { LeaderTime } from './leader-time.ts';
@@ -35,39 +35,39 @@ const REST = 4;
 const STEP_BYTES = 4 * 1024;
 
 /** Under what a record is written. */
-export interface AheadTarget {
+export interface StagingTarget {
   readonly slot: Slot;
   readonly id: string;
   readonly timestamp: Timestamp;
 }
 
-export interface AheadContent {
+export interface StagedContent {
   readonly slot: Slot;
   /** Writes the next record, of a few hundred KB at most; false: there are no more. Called once for each. */
-  readonly next: (batch: Batch, target: AheadTarget) => boolean;
+  readonly next: (batch: Batch, target: StagingTarget) => boolean;
   /** Asked before each slice. */
   readonly isWanted: () => boolean;
   /** No request waits for it: all others come first. */
   readonly isPatient?: boolean;
 }
 
-interface AheadWrite extends AheadContent {
+interface StagedWrite extends StagedContent {
   readonly id: string;
   readonly done: (id: string | null) => void;
 }
 
-export class AheadWrites {
+export class StagedWrites {
   readonly #host: LeaderHost;
   readonly #leaderState: LeaderState;
   readonly #time: LeaderTime;
   /** The first one is being written. */
-  readonly #writes: AheadWrite[] = [];
+  readonly #writes: StagedWrite[] = [];
   /** Ids that the sweeper must leave alone until LevelDB holds the entry; Infinity: before `release`. */
   readonly #kept = new Map<string, LogIndex>();
   /** Slices that are not committed yet, with the monotonic ms when they were written. */
   readonly #open: { readonly index: LogIndex; readonly bytes: number; readonly sinceMs: number }[] = [];
   /** Bytes that may be uncommitted. */
-  #bytesMax = AHEAD_UNCOMMITTED.bytesMin;
+  #bytesMax = STAGED_WRITES_UNCOMMITTED.bytesMin;
   /** The entry that holds the last slice. */
   #lastIndex: LogIndex = 0;
   /** Until this monotonic ms, slices that no request waits for are not written. */
@@ -85,7 +85,7 @@ export class AheadWrites {
    * Resolves with the id when all records are in the log or in the open batch, so that later changes come behind them;
    * never, if the tenure ends before.
    */
-  write(content: AheadContent): Promise<string | null> {
+  write(content: StagedContent): Promise<string | null> {
     const id = newCollectionId(this.#host.random);
     this.#kept.set(id, Number.POSITIVE_INFINITY);
     this.#host.wake();
@@ -128,7 +128,7 @@ export class AheadWrites {
     const room = this.#bytesMax - this.#open.reduce((sum, { bytes }) => sum + bytes, 0);
     // The next commit brings the next turn.
     if (room <= 0) return;
-    if (isBackedUp || (this.#bytes >= AHEAD_UNAPPLIED_BYTES && this.#lastIndex > appliedIndex)) {
+    if (isBackedUp || (this.#bytes >= STAGED_WRITES_UNAPPLIED_BYTES && this.#lastIndex > appliedIndex)) {
       this.#time.wakeAt(clock.monotonicMs() + ROOM_RETRY_MS);
       return;
     }
@@ -137,7 +137,7 @@ export class AheadWrites {
       this.#time.wakeAt(this.#restsUntilMs);
       return;
     }
-    if (this.#bytes >= AHEAD_UNAPPLIED_BYTES) this.#bytes = 0;
+    if (this.#bytes >= STAGED_WRITES_UNAPPLIED_BYTES) this.#bytes = 0;
     const isWritten = this.#writeSlice(write, room);
     const endedMs = clock.monotonicMs();
     this.#restsUntilMs = endedMs + REST * (endedMs - startedMs);
@@ -148,7 +148,7 @@ export class AheadWrites {
 
   #noteCommits(): void {
     const { clock, commitIndex } = this.#host;
-    const { bytesMin, bytesMax, fastMs, slowMs } = AHEAD_UNCOMMITTED;
+    const { bytesMin, bytesMax, fastMs, slowMs } = STAGED_WRITES_UNCOMMITTED;
     for (let first = this.#open[0]; first !== undefined && first.index <= commitIndex; first = this.#open[0]) {
       const tookMs = clock.monotonicMs() - first.sinceMs;
       if (tookMs > slowMs) this.#bytesMax = Math.max(bytesMin, this.#bytesMax / 2);
@@ -158,12 +158,12 @@ export class AheadWrites {
   }
 
   /** Writes `room` bytes or a little more. True if all is written. */
-  #writeSlice({ slot, id, next, isPatient = false }: AheadWrite, room: number): boolean {
+  #writeSlice({ slot, id, next, isPatient = false }: StagedWrite, room: number): boolean {
     const { batch, view } = this.#leaderState;
     const { clock } = this.#host;
     if (!isPatient) this.#host.noteProgress();
     this.#leaderState.beginAside();
-    const target: AheadTarget = { slot, id, timestamp: view.timestamp };
+    const target: StagingTarget = { slot, id, timestamp: view.timestamp };
     const sinceMs = clock.monotonicMs();
     const start = batch.position;
     let lookAt = start;
@@ -184,7 +184,7 @@ export class AheadWrites {
     return !isMore;
   }
 
-  #end({ done }: AheadWrite, id: string | null): void {
+  #end({ done }: StagedWrite, id: string | null): void {
     this.#writes.shift();
     if (this.#writes.length > 0) this.#host.wake();
     done(id);
