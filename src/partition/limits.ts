@@ -129,9 +129,9 @@ export const PAGE_ELEMENT_BYTES_MAX = 1024 * 1024;
 /** Elements of all copies in a partition; a copy takes some 30 bytes for each, since it shares the texts. */
 export const COPIED_ELEMENTS_MAX = 20_000_000;
 /** Elements of a draft that are sent at once: they are taken in some ms. */
-export const DRAFTED_ELEMENTS_MAX = 4_000;
+export const STAGED_ELEMENTS_MAX = 4_000;
 /** Elements of all drafts in a partition, in bytes. */
-export const DRAFTS_BYTES_MAX = 512 * 1024 * 1024;
+export const STAGED_VALUES_BYTES_MAX = 512 * 1024 * 1024;
 /** Time after which a copy is dropped if no page of it was asked for, in ms; also a draft of which nothing was heard. */
 export const COPY_LEASE_MS = 10_000;
 /**

@@ -38,7 +38,7 @@ import { Attempt, byKey } from './attempt.ts';
 import { ClosedTimestamps } from './closed-timestamps.ts';
 import { RESOLVE_TRIES_MAX, SETTLED_MAX, WRITTEN_BYTES_MAX } from './limits.ts';
 import type { Mark, Participants, PartitionStep } from './participants.ts';
-import { withDraft } from './drafted-writes.ts';
+import { withStagedValue } from './staging.ts';
 import { packedWrites } from './packed-writes.ts';
 import { Questions } from './questions.ts';
 import { fetchedOf, outcomeOf } from './step-replies.ts';
@@ -252,7 +252,7 @@ export class Steps {
     { reads, writes: changes }: { readonly reads: readonly KeyCheck[]; readonly writes: readonly KeyWrite[] },
   ): Promise<Timestamp | ErrorReply | typeof CONFLICT> {
     const { id, mark } = attempt;
-    const sent = await withDraft(changes, {
+    const sent = await withStagedValue(changes, {
       participants: this.#participants,
       attempt,
       goesOn: () => {
@@ -490,8 +490,8 @@ export class Steps {
 /** The anchor stores its changes once, the others in their preparation as well: so it is to have the longest one. */
 function decisive(writes: readonly KeyWrite[]): KeyWrite {
   // The elements of a draft are there already.
-  const draft = writes.find(({ isDrafted }) => isDrafted);
-  if (draft !== undefined) return draft;
+  const stagedValue = writes.find(({ isStaged }) => isStaged);
+  if (stagedValue !== undefined) return stagedValue;
   let chosen = mustExist(writes[0], 'a commit writes something');
   let most = LONG_WRITE_BYTES;
   for (const write of writes) {

@@ -1,7 +1,7 @@
 /** Errors within long reads and writes, which are evaluated on copies. Here all long work pauses wherever it may. */
 import { strict as assert } from 'node:assert';
 import { AssertionFailure } from '../../src/base/assert.ts';
-import { DraftView } from '../../src/partition/evaluate/draft-view.ts';
+import { WriteSetView } from '../../src/partition/evaluate/write-set-view.ts';
 import { ElementsNotResident } from '../../src/partition/evaluate/evaluation-ends.ts';
 import { INTERNAL_ERROR } from '../../src/resp/errors.ts';
 import { LargeCollection } from '../../src/values/collections/large.ts';
@@ -49,8 +49,8 @@ function throwing(thrown: unknown): () => () => never {
 
 /** Throws after the first step, when only some of the changes are encoded. */
 function breakPreparation(thrown: unknown): Undo {
-  return method(DraftView.prototype, 'prepare', (prepare) => {
-    return function* (this: DraftView, slotOf) {
+  return method(WriteSetView.prototype, 'prepare', (prepare) => {
+    return function* (this: WriteSetView, slotOf) {
       assert.equal(prepare.call(this, slotOf).next().done, false);
       yield;
       throw thrown;

@@ -3,7 +3,7 @@
  * character is its partition.
  */
 import { strict as assert } from 'node:assert';
-import { DRAFT_STATES } from '../../src/partition/evaluate/steps/collection-drafts.ts';
+import { STAGE_STATES } from '../../src/partition/evaluate/steps/staged-values.ts';
 import { PAGE_ELEMENT_BYTES_MAX } from '../../src/partition/limits.ts';
 import { Partitions } from './partitions.ts';
 
@@ -148,7 +148,7 @@ describe('a command that needs large collections of several partitions', () => {
     world.interfere = ({ line }) => {
       if (line !== '1 DRAFT all from 4000') return undefined;
       losses++;
-      return Promise.resolve(DRAFT_STATES.open);
+      return Promise.resolve(STAGE_STATES.open);
     };
     const calls = [['SUNIONSTORE', '1all', '2set', '3none']];
     const request = world.request({ calls, deadlineMs: world.nowMs + 20 });

@@ -22,7 +22,7 @@ import {
   decodeChecks,
   decodeCommit,
   decodeCopy,
-  decodeDraft,
+  decodeStage,
   decodeIds,
   decodeIntent,
   decodeKeys,
@@ -404,7 +404,7 @@ function lineOf(name: string, payload: Buffer): string {
       return `${short} ${bare(check)} from ${position}`;
     }
     case 'DRAFT': {
-      const { name: key, position, elements } = decodeDraft(payload);
+      const { name: key, position, elements } = decodeStage(payload);
       return elements === null ? `${short}?` : `${short} ${bare(key)} from ${position}`;
     }
     case 'PREPARE':

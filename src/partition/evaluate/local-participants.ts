@@ -13,7 +13,7 @@ import type { Namespace } from '../../values/value.ts';
 import { HURRIED_LEASE_MS } from '../limits.ts';
 import {
   ALL_PARTICIPANTS,
-  type CollectionDraft,
+  type StagedValue,
   isPartitionLock,
   type KeyLock,
   type KeyLocks,
@@ -231,7 +231,7 @@ export class LocalParticipants {
   }
 
   /** Writes the elements of a draft, which then has an id. */
-  writeAhead(participant: Participant, { key, collection }: CollectionDraft): void {
+  writeAhead(participant: Participant, { key, collection }: StagedValue): void {
     const { staged, host } = this.#context;
     const slot = host.slotOf(key);
     const isWanted = (): boolean => this.locks.participant(participant.id) === participant;
@@ -249,11 +249,11 @@ export class LocalParticipants {
 
   /** Releases the locks of the part. Must be the last act of an evaluation. */
   close(participant: Participant): void {
-    const { draft } = participant;
-    participant.draft = null;
+    const { stagedValue } = participant;
+    participant.stagedValue = null;
     // If the key has got the collection, the sweeper leaves it alone.
-    if (draft !== null && draft.collection.id !== '')
-      this.#context.staged.release(this.#context.host.slotOf(draft.key), draft.collection.id);
+    if (stagedValue !== null && stagedValue.collection.id !== '')
+      this.#context.staged.release(this.#context.host.slotOf(stagedValue.key), stagedValue.collection.id);
     for (const lock of this.locks.close(participant)) {
       const resident = this.#residents.get(lock.namespace, lock.key);
       if (resident !== undefined) resident.lock = lock.isHeld ? lock : null;

@@ -1,6 +1,6 @@
 /**
  * Writes of collections that take long, as SUNIONSTORE or SPOP of many: they are evaluated on copies of their keys
- * (evaluate/draft-view.ts), and the elements of new collections are written ahead (staged-writes.ts), while other requests of
+ * (evaluate/write-set-view.ts), and the elements of new collections are written ahead (staged-writes.ts), while other requests of
  * the partition go on. Then one evaluation makes the changes, if no key of the command has changed since the copies were
  * made. If one has, all begins anew; after some tries the command is evaluated as others are, and holds them up.
  *
@@ -11,7 +11,7 @@ import type { InSteps } from '../../base/in-steps.ts';
 import { keyIndices } from '../../commands/key-indices.ts';
 import { changesTooLarge, INTERNAL_ERROR } from '../../resp/errors.ts';
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
-import { DraftView } from '../evaluate/draft-view.ts';
+import { WriteSetView } from '../evaluate/write-set-view.ts';
 import { ElementsNotResident } from '../evaluate/evaluation-ends.ts';
 import type { Job, JobCall } from '../evaluate/job.ts';
 import { elementRecords } from '../evaluate/record-writer.ts';
@@ -37,9 +37,9 @@ const GROUPS: ReadonlySet<string> = new Set(['set', 'sorted-set', 'list', 'hash'
 const TOO_LARGE = changesTooLarge(STAGED_WRITES_BYTES_MAX);
 
 /** A write after its evaluation on copies; the view holds its changes. */
-interface Draft {
+interface WriteSet {
   readonly job: Job;
-  readonly view: DraftView;
+  readonly view: WriteSetView;
   readonly reply: Reply;
 }
 
@@ -59,7 +59,7 @@ export class LongStores {
   readonly #jobs: Job[] = [];
   readonly #tries = new WeakMap<Job, number>();
   /** Of the first job, once all of it is written ahead. */
-  #draft: Draft | null = null;
+  #writeSet: WriteSet | null = null;
 
   constructor(host: LeaderHost, leaderState: LeaderState, { loads, asides, staged }: LongStoresSurroundings) {
     this.#host = host;
@@ -71,7 +71,7 @@ export class LongStores {
 
   /** The job whose changes are ready: its evaluation makes them. */
   get ready(): Job | null {
-    return this.#draft === null ? null : this.#draft.job;
+    return this.#writeSet === null ? null : this.#writeSet.job;
   }
 
   /** True if the job, whose evaluation takes long, is evaluated here. */
@@ -107,7 +107,7 @@ export class LongStores {
     }
     const outcome = yield* evaluateOnCopies(this.#leaderState, job, {
       call,
-      copy: (present) => new DraftView(present, call, job.protocol),
+      copy: (present) => new WriteSetView(present, call, job.protocol),
       prepare: (view) => view.prepare((key) => this.#host.slotOf(key)),
     });
     if (!this.#loads.isLoading(job)) this.#next();
@@ -129,7 +129,7 @@ export class LongStores {
   }
 
   /** Nothing changes. */
-  #answer(job: Job, { hits, misses }: DraftView, reply: Reply): void {
+  #answer(job: Job, { hits, misses }: WriteSetView, reply: Reply): void {
     const { clock, commandTimeoutMs, keyspaceStats } = this.#host;
     keyspaceStats.hits += hits;
     keyspaceStats.misses += misses;
@@ -140,8 +140,8 @@ export class LongStores {
   }
 
   /** Writes the elements ahead. Then the job is evaluated again. */
-  #store(draft: Draft): void {
-    const { job, view } = draft;
+  #store(writeSet: WriteSet): void {
+    const { job, view } = writeSet;
     const isWanted = (): boolean => this.#loads.isLoading(job);
     const writes = view.collections.map(async ({ key, collection }) => {
       const slot = this.#host.slotOf(key);
@@ -149,7 +149,7 @@ export class LongStores {
     });
     Promise.all(writes).then(
       () => {
-        this.#draft = draft;
+        this.#writeSet = writeSet;
         if (isWanted()) this.#loads.resume(job);
         else this.finish(job);
       },
@@ -161,13 +161,13 @@ export class LongStores {
 
   /** Makes the changes of the ready job. Undefined: a key has changed, and the job must be evaluated anew. */
   attach(job: Job): Reply | undefined {
-    const draft = mustExist(this.#draft, 'the job is ready');
+    const writeSet = mustExist(this.#writeSet, 'the job is ready');
     const { view } = this.#leaderState;
     try {
-      if (!draft.view.makeIn(view)) return undefined;
-      view.hits = draft.view.hits;
-      view.misses = draft.view.misses;
-      return draft.reply;
+      if (!writeSet.view.makeIn(view)) return undefined;
+      view.hits = writeSet.view.hits;
+      view.misses = writeSet.view.misses;
+      return writeSet.reply;
     } finally {
       this.finish(job);
     }
@@ -175,11 +175,11 @@ export class LongStores {
 
   /** The job was evaluated, or will not be: the sweeper deletes what no key has got. */
   finish(job: Job): void {
-    if (this.#draft === null || this.#draft.job !== job) return;
-    for (const { key, collection } of this.#draft.view.collections) {
+    if (this.#writeSet === null || this.#writeSet.job !== job) return;
+    for (const { key, collection } of this.#writeSet.view.collections) {
       if (collection.id !== '') this.#staged.release(this.#host.slotOf(key), collection.id);
     }
-    this.#draft = null;
+    this.#writeSet = null;
     this.#next();
   }
 

@@ -55,7 +55,7 @@ export interface CollectionCopy extends KeyName {
 }
 
 /** A large collection that arrives before the change that gives it to a key. */
-export interface CollectionDraft extends KeyName {
+export interface StagedValue extends KeyName {
   readonly collection: LargeCollection;
   /** All elements are there, and are written ahead (leader/staged-writes.ts); then the collection has an id. */
   isComplete: boolean;
@@ -78,7 +78,7 @@ export class Participant {
   /** A collection that is sent to another node; null if there is none. */
   copy: CollectionCopy | null = null;
   /** A collection that the transaction will give to a key; null if there is none. */
-  draft: CollectionDraft | null = null;
+  stagedValue: StagedValue | null = null;
   /** A client conducts the transaction, and may leave it idle for minutes. */
   isConducted = false;
   /** Partition time in ms at which the request began, with its earlier attempts; 0 if that is not known. */

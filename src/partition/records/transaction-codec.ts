@@ -55,7 +55,7 @@ import type {
   CopyAnswer,
   CopyRequest,
   Decision,
-  DraftRequest,
+  StageRequest,
   ElementChanges,
   Fetched,
   FetchedObject,
@@ -74,7 +74,7 @@ const FLAG_PRESENT = 1;
 const FLAG_FORGETS_PAST = 2;
 const FLAG_NAMED = 4;
 const FLAG_ELEMENTS = 8;
-const FLAG_DRAFTED = 16;
+const FLAG_STAGED = 16;
 
 /** By their number on the wire, from 1. */
 const AWAITED_TYPES: readonly CollectionType[] = ['list', 'set', 'zset', 'hash', 'stream'];
@@ -367,7 +367,7 @@ export function decodeCopy(bytes: Uint8Array): CopyRequest {
   return { id, isConfirmed, term, check, position };
 }
 
-export function encodeDraft({ id, name, position, elements, isLast }: DraftRequest): Buffer {
+export function encodeStage({ id, name, position, elements, isLast }: StageRequest): Buffer {
   const writer = beginMessage();
   writeId(writer, id);
   writeKey(writer, name);
@@ -377,7 +377,7 @@ export function encodeDraft({ id, name, position, elements, isLast }: DraftReque
   return endMessage(writer);
 }
 
-export function decodeDraft(bytes: Uint8Array): DraftRequest {
+export function decodeStage(bytes: Uint8Array): StageRequest {
   const reader = new ByteReader(bytes);
   const id = readId(reader);
   const name = readKey(reader);
@@ -497,13 +497,13 @@ function readKey(reader: ByteReader): KeyName {
 function writeWrites(writer: ByteWriter, writes: readonly KeyWrite[]): void {
   writer.varint(writes.length);
   for (const write of writes) {
-    const { object, elements, forgetsPast = false, isDrafted = false } = write;
+    const { object, elements, forgetsPast = false, isStaged = false } = write;
     writeKey(writer, write);
     writer.u8(
       (object === null ? 0 : FLAG_PRESENT) |
         (forgetsPast ? FLAG_FORGETS_PAST : 0) |
         (elements === undefined ? 0 : FLAG_ELEMENTS) |
-        (isDrafted ? FLAG_DRAFTED : 0),
+        (isStaged ? FLAG_STAGED : 0),
     );
     if (object !== null) writeBlob(writer, object);
     if (elements !== undefined) writeElements(writer, elements);
@@ -513,9 +513,9 @@ function writeWrites(writer: ByteWriter, writes: readonly KeyWrite[]): void {
 function readWrites(reader: ByteReader): readonly KeyWrite[] {
   return list(reader, (): KeyWrite => {
     const name = readKey(reader);
-    const flags = oneOf(reader.u8(), FLAG_PRESENT | FLAG_FORGETS_PAST | FLAG_ELEMENTS | FLAG_DRAFTED, 'flags');
-    const isHead = (flags & (FLAG_ELEMENTS | FLAG_DRAFTED)) !== 0;
-    const isBoth = (flags & FLAG_ELEMENTS) !== 0 && (flags & FLAG_DRAFTED) !== 0;
+    const flags = oneOf(reader.u8(), FLAG_PRESENT | FLAG_FORGETS_PAST | FLAG_ELEMENTS | FLAG_STAGED, 'flags');
+    const isHead = (flags & (FLAG_ELEMENTS | FLAG_STAGED)) !== 0;
+    const isBoth = (flags & FLAG_ELEMENTS) !== 0 && (flags & FLAG_STAGED) !== 0;
     if ((flags & FLAG_NAMED) !== 0 || (isHead && (flags & FLAG_PRESENT) === 0) || isBoth) {
       throw new KahunaError(
         'REQUEST_MALFORMED',
@@ -524,9 +524,9 @@ function readWrites(reader: ByteReader): readonly KeyWrite[] {
     }
     const object = (flags & FLAG_PRESENT) === 0 ? null : readBlob(reader);
     const elements = (flags & FLAG_ELEMENTS) === 0 ? {} : { elements: readElements(reader) };
-    const drafted = (flags & FLAG_DRAFTED) === 0 ? {} : { isDrafted: true as const };
+    const staged = (flags & FLAG_STAGED) === 0 ? {} : { isStaged: true as const };
     const forgets = (flags & FLAG_FORGETS_PAST) === 0 ? {} : { forgetsPast: true as const };
-    return { ...name, object, ...elements, ...drafted, ...forgets };
+    return { ...name, object, ...elements, ...staged, ...forgets };
   });
 }
 

@@ -29,7 +29,7 @@ export interface KeyWrite extends KeyName {
    */
   readonly elements?: ElementChanges;
   /** The key gets a large collection that was sent ahead, and of which `object` has the head. */
-  readonly isDrafted?: true;
+  readonly isStaged?: true;
 }
 
 /** A command for the partition in which its keys lie. */
@@ -85,7 +85,7 @@ export interface CopyAnswer {
 }
 
 /** Elements of a collection that a transaction will give to a key. */
-export interface DraftRequest {
+export interface StageRequest {
   readonly id: TransactionId;
   readonly name: KeyName;
   /** Elements that were sent before. */

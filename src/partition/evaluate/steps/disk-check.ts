@@ -19,9 +19,9 @@ export function mustFitOnDisk(view: EvaluationView, writes: readonly KeyWrite[],
 }
 
 /** False if the write deletes the key, shrinks it, or only changes its expiry. */
-function addsData(view: EvaluationView, { namespace, key, object, elements, isDrafted }: KeyWrite): boolean {
+function addsData(view: EvaluationView, { namespace, key, object, elements, isStaged }: KeyWrite): boolean {
   if (object === null) return false;
-  if (isDrafted === true) return true;
+  if (isStaged === true) return true;
   if (elements !== undefined) return [...elements.values()].some((payload) => payload !== undefined);
   const present = view.peek(namespace, key);
   if (present === undefined) return true;

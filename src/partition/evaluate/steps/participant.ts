@@ -64,7 +64,7 @@ import type {
 import type { EvaluationView } from '../evaluation-view.ts';
 import { callSpec } from './transaction-calls.ts';
 import { copySpec } from './collection-copies.ts';
-import { draftSpec } from './collection-drafts.ts';
+import { stageSpec } from './staged-values.ts';
 import { mustFitOnDisk } from './disk-check.ts';
 import { apply, everyFew, everyOf, located, mustBeWritable, spec } from './transaction-steps.ts';
 import type { LocalParticipants } from '../local-participants.ts';
@@ -259,7 +259,7 @@ export const participantSpecs: readonly DataCommand[] = [
   readSpec,
   callSpec,
   copySpec,
-  draftSpec,
+  stageSpec,
   checkSpec,
   renewSpec,
   releaseSpec,

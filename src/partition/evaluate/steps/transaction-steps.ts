@@ -87,27 +87,27 @@ export function located<T extends KeyName>(view: EvaluationView, names: readonly
 /** Clients' transactions write to the space of transaction records only to change databases as a whole. */
 export function mustBeWritable(writes: readonly KeyWrite[]): void {
   let isPastFlushes = false;
-  for (const { namespace, key, object, elements, isDrafted = false } of writes) {
+  for (const { namespace, key, object, elements, isStaged = false } of writes) {
     const change = namespace === TRANSACTION_NAMESPACE ? partitionWideChangeOf(key) : null;
     if (namespace === TRANSACTION_NAMESPACE && (object !== null || change === null))
       throw new ReplyError(stepMalformed('it writes what is no key'));
     if (change?.kind !== 'flush') isPastFlushes = true;
     else if (isPastFlushes) throw new ReplyError(stepMalformed('a flush follows another change'));
-    if (object?.value instanceof LargeCollection !== (elements !== undefined || isDrafted))
+    if (object?.value instanceof LargeCollection !== (elements !== undefined || isStaged))
       throw new ReplyError(stepMalformed('it writes a collection without its elements'));
   }
 }
 
 export function* apply(view: EvaluationView, writes: readonly KeyWrite[]): InSteps<void> {
   const isStepDue = everyFew();
-  for (const { namespace, key, object, elements, isDrafted, forgetsPast = false } of applyFlushes(view, writes)) {
+  for (const { namespace, key, object, elements, isStaged, forgetsPast = false } of applyFlushes(view, writes)) {
     if (isStepDue()) yield;
     if (namespace === TRANSACTION_NAMESPACE)
       applySwap(view, mustExist(partitionWideChangeOf(key), 'what is written there was looked at'));
     else if (elements !== undefined)
       yield* applyElements(view, { namespace, key }, mustExist(object, 'the head comes along'), elements);
-    else if (object !== null && isDrafted === true)
-      view.store(namespace, key, draftFor(view, { namespace, key }), object.expiresAtMs, forgetsPast);
+    else if (object !== null && isStaged === true)
+      view.store(namespace, key, stagedValueFor(view, { namespace, key }), object.expiresAtMs, forgetsPast);
     else if (object !== null && object.value instanceof PackedCollection && object.value.count > PUT_AT_ONCE_MAX)
       yield* putElements(view, { namespace, key }, { ...object, value: object.value, forgetsPast });
     else if (object !== null) view.store(namespace, key, object.value, object.expiresAtMs, forgetsPast);
@@ -120,12 +120,13 @@ export function* apply(view: EvaluationView, writes: readonly KeyWrite[]): InSte
 }
 
 /**
- * The collection that the transaction has sent for the key before (collection-drafts.ts). Throws ReplyError if this leader
+ * The collection that the transaction has sent for the key before (staged-values.ts). Throws ReplyError if this leader
  * does not have it.
  */
-function draftFor({ participants }: EvaluationView, { namespace, key }: KeyName): LargeCollection {
-  const draft = participants.own?.draft ?? null;
-  if (draft?.namespace === namespace && draft.key === key && draft.collection.id !== '') return draft.collection;
+function stagedValueFor({ participants }: EvaluationView, { namespace, key }: KeyName): LargeCollection {
+  const stagedValue = participants.own?.stagedValue ?? null;
+  if (stagedValue?.namespace === namespace && stagedValue.key === key && stagedValue.collection.id !== '')
+    return stagedValue.collection;
   throw new ReplyError(tryAgain('the elements of a collection were lost with a leader'));
 }
 

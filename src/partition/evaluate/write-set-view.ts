@@ -34,7 +34,7 @@ interface SeenKey extends KeyName {
   readonly version: Timestamp;
 }
 
-export class DraftView extends FrozenView {
+export class WriteSetView extends FrozenView {
   readonly #seen: readonly SeenKey[];
   readonly #changed = new Map<string, KeyName>();
   /** The changed copies of large collections. */

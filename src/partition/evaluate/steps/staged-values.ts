@@ -1,5 +1,5 @@
 /**
- * Takes a large collection that a transaction will give to a key of this partition (txn/drafted-writes.ts): page by page,
+ * Takes a large collection that a transaction will give to a key of this partition (txn/staging.ts): page by page,
  * before the commit. When all elements are there, they are written ahead in many short log entries
  * (leader/staged-writes.ts). The commit then only has to name the collection, so nobody waits for its elements.
  *
@@ -9,52 +9,52 @@
 import { DISK_LOW, fail } from '../../../resp/errors.ts';
 import type { Reply } from '../../../resp/reply.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
-import { COPY_LEASE_MS, DRAFTS_BYTES_MAX } from '../../limits.ts';
+import { COPY_LEASE_MS, STAGED_VALUES_BYTES_MAX } from '../../limits.ts';
 import type { Participant } from '../../records/key-locks.ts';
-import { decodeDraft } from '../../records/transaction-codec.ts';
-import type { DraftRequest } from '../../records/transaction-messages.ts';
+import { decodeStage } from '../../records/transaction-codec.ts';
+import type { StageRequest } from '../../records/transaction-messages.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
 import { located, spec } from './transaction-steps.ts';
 
 /** Answers: the draft is lost or has no room; more is to come; all is written. */
-export const DRAFT_STATES = { gone: 0, open: 1, written: 2 } as const;
+export const STAGE_STATES = { gone: 0, open: 1, written: 2 } as const;
 
 /** Takes elements of a draft, or tells how far it is. */
-export const draftSpec = spec('%TXDRAFT', 'readonly', decodeDraft, (view, request): Reply => {
+export const stageSpec = spec('%TXDRAFT', 'readonly', decodeStage, (view, request): Reply => {
   view.isUnconfirmed = true;
   const participant = participantOf(view, request);
-  const draft = participant?.draft ?? null;
-  if (participant === null || draft === null) return DRAFT_STATES.gone;
-  const { collection } = draft;
+  const stagedValue = participant?.stagedValue ?? null;
+  if (participant === null || stagedValue === null) return STAGE_STATES.gone;
+  const { collection } = stagedValue;
   // A page may arrive twice.
-  if (collection.count < request.position) return DRAFT_STATES.gone;
+  if (collection.count < request.position) return STAGE_STATES.gone;
   view.participants.lease(participant, COPY_LEASE_MS);
-  if (draft.isComplete) return collection.id === '' ? DRAFT_STATES.open : DRAFT_STATES.written;
+  if (stagedValue.isComplete) return collection.id === '' ? STAGE_STATES.open : STAGE_STATES.written;
   for (const [name, payload] of request.elements?.entries() ?? []) collection.set(name, payload);
   if (request.isLast) {
     const refusal = view.disks?.refusalOfSize(collection.bytes) ?? null;
     if (refusal !== null) fail(refusal);
-    draft.isComplete = true;
-    view.participants.writeAhead(participant, draft);
+    stagedValue.isComplete = true;
+    view.participants.writeAhead(participant, stagedValue);
   }
-  return DRAFT_STATES.open;
+  return STAGE_STATES.open;
 });
 
 /** The part with the draft, which the first page begins; null if it is gone or there is no room. */
-function participantOf(view: EvaluationView, { id, name, position, elements }: DraftRequest): Participant | null {
+function participantOf(view: EvaluationView, { id, name, position, elements }: StageRequest): Participant | null {
   const { locks } = view.participants;
   const present = locks.participant(id);
-  if (present !== undefined && (present.draft !== null || present.isPrepared)) return present;
+  if (present !== undefined && (present.stagedValue !== null || present.isPrepared)) return present;
   if (position > 0 || elements === null) return null;
   // The coordinator then sends the collection with the commit, which is refused with this error.
   if (view.disks?.isLow === true) fail(DISK_LOW);
   let bytes = 0;
-  for (const { draft } of locks.participants) bytes += draft?.collection.bytes ?? 0;
-  if (bytes > DRAFTS_BYTES_MAX) return null;
+  for (const { stagedValue } of locks.participants) bytes += stagedValue?.collection.bytes ?? 0;
+  if (bytes > STAGED_VALUES_BYTES_MAX) return null;
   const { type, state } = elements;
   const [{ namespace, key } = name] = located(view, [name]);
   const collection = new LargeCollection(type, { id: '', seed: view.random.u32(), count: 0, bytes: 0, state });
   const participant = present ?? locks.open(id, 0);
-  participant.draft = { namespace, key, collection, isComplete: false };
+  participant.stagedValue = { namespace, key, collection, isComplete: false };
   return participant;
 }

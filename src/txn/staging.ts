@@ -1,11 +1,11 @@
 /**
  * Sends the elements of a large collection that a transaction gives to a key before the commit, page by page
- * (partition/evaluate/steps/collection-drafts.ts). Of several such collections this is done with the longest; the transaction is
+ * (partition/evaluate/steps/staged-values.ts). Of several such collections this is done with the longest; the transaction is
  * decided in its partition.
  */
-import { DRAFT_STATES, draftSpec } from '../partition/evaluate/steps/collection-drafts.ts';
-import { DRAFTED_ELEMENTS_MAX, DRAFTS_BYTES_MAX, PAGE_ELEMENT_BYTES_MAX } from '../partition/limits.ts';
-import { encodeDraft } from '../partition/records/transaction-codec.ts';
+import { STAGE_STATES, stageSpec } from '../partition/evaluate/steps/staged-values.ts';
+import { STAGED_ELEMENTS_MAX, STAGED_VALUES_BYTES_MAX, PAGE_ELEMENT_BYTES_MAX } from '../partition/limits.ts';
+import { encodeStage } from '../partition/records/transaction-codec.ts';
 import type { KeyWrite } from '../partition/records/transaction-messages.ts';
 import { ErrorReply } from '../resp/reply.ts';
 import { LargeCollection } from '../values/collections/large.ts';
@@ -27,12 +27,12 @@ interface LongWrite {
 }
 
 /** The writes as they are committed; null if the draft was lost. `goesOn` is told of progress. */
-export async function withDraft(
+export async function withStagedValue(
   writes: readonly KeyWrite[],
   { participants, attempt, goesOn }: { participants: Participants; attempt: Attempt; goesOn: () => void },
 ): Promise<readonly KeyWrite[] | null> {
   const long = longest(writes);
-  if (long === null || long.collection.bytes > DRAFTS_BYTES_MAX) return writes;
+  if (long === null || long.collection.bytes > STAGED_VALUES_BYTES_MAX) return writes;
   const { write, collection } = long;
   const group = participants.groupOf(write.key);
   const { id, mark } = attempt;
@@ -42,9 +42,9 @@ export async function withDraft(
     elements: PackedCollection | null,
     isLast: boolean,
   ): Promise<number | ErrorReply> => {
-    const payload = encodeDraft({ id, name: write, position, elements, isLast });
+    const payload = encodeStage({ id, name: write, position, elements, isLast });
     const deadlineMs = clock.monotonicMs() + participants.commandTimeoutMs;
-    const reply = await participants.step(group, draftSpec, payload, { deadlineMs, mark });
+    const reply = await participants.step(group, stageSpec, payload, { deadlineMs, mark });
     goesOn();
     return reply instanceof ErrorReply ? reply : Number(reply);
   };
@@ -55,13 +55,13 @@ export async function withDraft(
     const state = await ask(position, elements, isLast);
     // A node of an earlier version takes the collection with the commit.
     if (state instanceof ErrorReply && position === 0) return writes;
-    if (state !== DRAFT_STATES.open) return null;
+    if (state !== STAGE_STATES.open) return null;
     position += elements.count;
   }
   for (const untilMs = clock.monotonicMs() + PATIENCE_MS; clock.monotonicMs() < untilMs; ) {
     const state = await ask(position, null, false);
-    if (state === DRAFT_STATES.written) return writes.map((one) => (one === write ? drafted(write) : one));
-    if (state !== DRAFT_STATES.open) return null;
+    if (state === STAGE_STATES.written) return writes.map((one) => (one === write ? staged(write) : one));
+    if (state !== STAGE_STATES.open) return null;
     await new Promise<void>((resolve) => participants.after(ASK_MS, resolve));
   }
   return null;
@@ -78,9 +78,9 @@ function longest(writes: readonly KeyWrite[]): LongWrite | null {
   return found;
 }
 
-function drafted(write: KeyWrite): KeyWrite {
+function staged(write: KeyWrite): KeyWrite {
   const { object } = write;
-  return object === null ? write : { ...write, object: { ...object, value: headOf(object.value) }, isDrafted: true };
+  return object === null ? write : { ...write, object: { ...object, value: headOf(object.value) }, isStaged: true };
 }
 
 function* pagesOf(collection: LargeCollection): Generator<PackedCollection, void> {
@@ -90,7 +90,7 @@ function* pagesOf(collection: LargeCollection): Generator<PackedCollection, void
   for (const element of collection.entries()) {
     elements.push(element);
     bytes += element[0].length + element[1].length;
-    if (elements.length < DRAFTED_ELEMENTS_MAX && bytes < PAGE_ELEMENT_BYTES_MAX) continue;
+    if (elements.length < STAGED_ELEMENTS_MAX && bytes < PAGE_ELEMENT_BYTES_MAX) continue;
     yield pack(type, state, elements);
     elements = [];
     bytes = 0;
