@@ -14,7 +14,7 @@ import type { InSteps } from '../base/in-steps.ts';
 import { fail, STRING_TOO_LONG, WRONG_TYPE } from '../resp/errors.ts';
 import type { Reply } from '../resp/reply.ts';
 import { isCollection } from '../values/codec.ts';
-import { endOf, hasEnded, valueOf, withEnd } from '../values/collections/ends.ts';
+import { fieldExpiryOf, hasFieldExpired, valueOf, withFieldExpiry } from '../values/collections/field-ttl.ts';
 import { LargeCollection } from '../values/collections/large.ts';
 import { emptyCollection, type PackedCollection } from '../values/collections/packed.ts';
 import { NAMES_END, type WantedRange } from '../values/collections/name-ranges.ts';
@@ -83,14 +83,14 @@ export class Elements {
 
   /** No element ends before this time (partition time in ms); 0: none of them ends. */
   get nextEndMs(): number {
-    return this.#value.nextEndMs;
+    return this.#value.nextFieldExpiryMs;
   }
 
   /** Elements that end up to this time may still be in the large collection; 0: there are none. */
   #endedUntil(value: LargeCollection): number {
-    if (value.nextEndMs === 0) return 0;
+    if (value.nextFieldExpiryMs === 0) return 0;
     const nowMs = this.#view.endedUntil(this.#keyRef.namespace, this.#keyRef.key);
-    return value.nextEndMs <= nowMs ? nowMs : 0;
+    return value.nextFieldExpiryMs <= nowMs ? nowMs : 0;
   }
 
   /** The type's own data besides the elements; one character a byte, empty in a new collection. */
@@ -109,9 +109,9 @@ export class Elements {
   }
 
   /** When an element ends: partition time in ms, 0 = never; undefined if there is none. */
-  endOf(name: string): number | undefined {
+  fieldExpiryOf(name: string): number | undefined {
     const payload = this.#payload(name);
-    return payload === undefined ? undefined : endOf(payload);
+    return payload === undefined ? undefined : fieldExpiryOf(payload);
   }
 
   #payload(name: string): string | undefined {
@@ -119,20 +119,20 @@ export class Elements {
     if (!(value instanceof LargeCollection)) return value.get(name);
     const known = value.find(name);
     if (known === null) return this.#view.element(this.#keyRef.namespace, this.#keyRef.key, name);
-    if (known === undefined || value.nextEndMs === 0) return known;
-    return hasEnded(endOf(known), this.#endedUntil(value)) ? undefined : known;
+    if (known === undefined || value.nextFieldExpiryMs === 0) return known;
+    return hasFieldExpired(fieldExpiryOf(known), this.#endedUntil(value)) ? undefined : known;
   }
 
   /** Sets an element, which ends at a time (partition time in ms, 0 = never); true if it is new. */
-  put(name: string, value: string, endsAtMs = 0): boolean {
+  put(name: string, value: string, fieldExpiresAtMs = 0): boolean {
     const before = this.heldCount;
     const collection = this.#value;
-    const payload = withEnd(value, endsAtMs);
+    const payload = withFieldExpiry(value, fieldExpiresAtMs);
     if (!(collection instanceof LargeCollection)) {
       this.#replace(collection.with(name, payload));
       return this.heldCount > before;
     }
-    const replacesEnded = collection.nextEndMs !== 0 && this.#payload(name) === undefined;
+    const replacesEnded = collection.nextFieldExpiryMs !== 0 && this.#payload(name) === undefined;
     this.#setElement(name, payload);
     return replacesEnded || this.heldCount > before;
   }
@@ -151,7 +151,7 @@ export class Elements {
     else if (value instanceof LargeCollection) {
       this.#setElement(name, undefined);
       // All others may have ended.
-      if (hasEnded(value.lastEndMs, this.#endedUntil(value))) this.#remove();
+      if (hasFieldExpired(value.lastFieldExpiryMs, this.#endedUntil(value))) this.#remove();
     } else this.#replace(value.without(name));
     return true;
   }
@@ -195,7 +195,7 @@ export class Elements {
   all(): ElementList {
     const value = this.#value;
     if (!(value instanceof LargeCollection)) return new PackedList([...value.entries()]);
-    return value.nextEndMs === 0 ? this.large() : new EndingList(this.large(), this.#endedUntil(value));
+    return value.nextFieldExpiryMs === 0 ? this.large() : new EndingList(this.large(), this.#endedUntil(value));
   }
 
   /** A page of a scan, if the collection is not small; see LargeCollection.page. */
@@ -205,9 +205,9 @@ export class Elements {
   ): { readonly list: ElementList; readonly indexes: readonly number[]; readonly next: number } {
     const list = this.#view.allElements(this.#keyRef.namespace, this.#keyRef.key, { cursor, count });
     const { indexes, next } = mustExist(list.page(cursor, count), 'the page was asked for');
-    if (list.nextEndMs === 0) return { list, indexes, next };
+    if (list.nextFieldExpiryMs === 0) return { list, indexes, next };
     const nowMs = this.#endedUntil(list);
-    const live = indexes.filter((at) => !hasEnded(endOf(list.payloadAt(at)), nowMs));
+    const live = indexes.filter((at) => !hasFieldExpired(fieldExpiryOf(list.payloadAt(at)), nowMs));
     return { list: new EndingList(list, 0), indexes: live, next };
   }
 
@@ -321,7 +321,8 @@ class EndingList implements ElementList {
     const indexes = this.#indexes;
     if (indexes === null) return at;
     while (indexes.length <= at) {
-      if (!hasEnded(endOf(this.#collection.payloadAt(this.#looked)), this.#nowMs)) indexes.push(this.#looked);
+      if (!hasFieldExpired(fieldExpiryOf(this.#collection.payloadAt(this.#looked)), this.#nowMs))
+        indexes.push(this.#looked);
       this.#looked++;
     }
     return indexes[at] as number;
@@ -396,7 +397,8 @@ function* copySteps(
   view.put(to.namespace, to.key, new LargeCollection(type, { id: '', seed, count: 0, bytes: 0, state }), expiresAtMs);
   for (let at = 0; at < source.count; at++) {
     const payload = source.payloadAt(at);
-    if (!hasEnded(endOf(payload), nowMs)) view.setElement(to.namespace, to.key, source.nameAt(at), payload);
+    if (!hasFieldExpired(fieldExpiryOf(payload), nowMs))
+      view.setElement(to.namespace, to.key, source.nameAt(at), payload);
     if (at % COPIED_PER_STEP === 0) yield;
   }
   return end();

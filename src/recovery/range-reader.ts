@@ -24,7 +24,7 @@ import type { KeyValueStore, StoreEntry, StoreRange } from '../storage/data/key-
 import { decodeRecordKey, elementNameOf, elementRange, recordKeyLength, slotOfRecord } from '../storage/data/keys.ts';
 import { openRecord } from '../storage/data/records.ts';
 import { decodeKeyRecord } from '../values/codec.ts';
-import { endOf, valueOf } from '../values/collections/ends.ts';
+import { fieldExpiryOf, valueOf } from '../values/collections/field-ttl.ts';
 import { LargeCollection } from '../values/collections/large.ts';
 import { PagedString } from '../values/string.ts';
 import { DATABASE_COUNT, SEQUENCE_NAMESPACE, type Namespace } from '../values/value.ts';
@@ -147,8 +147,8 @@ export class RangeReader {
     }
     for (const [element, payload] of changes) {
       if (payload === undefined) continue;
-      const endsAtMs = shiftedTime(endOf(payload), wallAheadMs);
-      yield entryOf(name, { kind: 'element', name: element, value: valueOf(payload), endsAtMs }, `+${element}`);
+      const fieldExpiresAtMs = shiftedTime(fieldExpiryOf(payload), wallAheadMs);
+      yield entryOf(name, { kind: 'element', name: element, value: valueOf(payload), fieldExpiresAtMs }, `+${element}`);
     }
   }
 

@@ -12,7 +12,7 @@ import { KahunaError } from '../base/errors.ts';
 import type { GroupId, Timestamp } from '../base/ids.ts';
 import { Args } from '../commands/args.ts';
 import type { ScanPage } from '../commands/view.ts';
-import { RequestAborted } from '../partition/evaluate/evaluation-ends.ts';
+import { RequestAborted } from '../partition/evaluate/evaluation-interrupts.ts';
 import { keysAtSpec, pageAtSpec } from '../partition/evaluate/as-of-specs.ts';
 import { runTransaction } from '../partition/evaluate/multi-exec.ts';
 import type { KeyName } from '../partition/records/key-locks.ts';

@@ -22,7 +22,7 @@ import {
   type ScanRequest,
   type View,
 } from '../commands/view.ts';
-import { RequestAborted, WaitForKeys } from '../partition/evaluate/evaluation-ends.ts';
+import { RequestAborted, WaitForKeys } from '../partition/evaluate/evaluation-interrupts.ts';
 import type { KeyName } from '../partition/records/key-locks.ts';
 import type { ObjectAt } from '../partition/records/as-of-codec.ts';
 import { cursorAtSlot } from '../partition/records/scanner.ts';

@@ -34,7 +34,7 @@
  * A request that turns out to concern all keys begins again, in another way (all-keys/attempt.ts).
  */
 import { TAKES } from '../commands/key-uses.ts';
-import type { WaitForKeys } from '../partition/evaluate/evaluation-ends.ts';
+import type { WaitForKeys } from '../partition/evaluate/evaluation-interrupts.ts';
 import type { KeyName } from '../partition/records/key-locks.ts';
 import { partitionLockKey } from '../partition/records/open-transactions.ts';
 import { INTERNAL_ERROR, tryAgain } from '../resp/errors.ts';
@@ -42,7 +42,7 @@ import { isElsewhere } from '../resp/key-elsewhere.ts';
 import { ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';
 import { TRANSACTION_NAMESPACE } from '../values/value.ts';
 import { AllKeysAttempt } from './all-keys/attempt.ts';
-import { AllKeysNeeded } from './all-keys/ends.ts';
+import { AllKeysNeeded } from './all-keys/interrupts.ts';
 import { type Attempt, KeySet } from './attempt.ts';
 import { CallsElsewhere } from './calls-elsewhere.ts';
 import { callsOf, declaredKeys, evaluate, evaluateAtOnce, type Evaluation, tooManyRounds } from './evaluate.ts';

@@ -6,13 +6,13 @@ import { Args } from '../commands/args.ts';
 import { keyIndices, keyNamespace } from '../commands/key-indices.ts';
 import { takeSteps, Unfinished } from '../commands/steps.ts';
 import type { View } from '../commands/view.ts';
-import { RequestAborted, WaitForKeys } from '../partition/evaluate/evaluation-ends.ts';
+import { RequestAborted, WaitForKeys } from '../partition/evaluate/evaluation-interrupts.ts';
 import type { JobCall, JobTransaction } from '../partition/evaluate/job.ts';
 import { runTransaction } from '../partition/evaluate/multi-exec.ts';
 import type { KeyName } from '../partition/records/key-locks.ts';
 import { INTERNAL_ERROR, tooManyCalls, tryAgain } from '../resp/errors.ts';
 import { type ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';
-import { AllKeysNeeded, NotListed } from './all-keys/ends.ts';
+import { AllKeysNeeded, NotListed } from './all-keys/interrupts.ts';
 import { FETCH_ROUNDS_MAX } from './limits.ts';
 import { yieldTick } from './yield-tick.ts';
 import type { Participants } from './participants.ts';
@@ -39,7 +39,7 @@ export type Evaluation =
  * Evaluates on top of the view's earlier changes; a failed evaluation changes nothing. `begin` of the view must have
  * been called. Long work continues in later turns of the event loop; nothing else may change the view meanwhile.
  * `isWanted` is asked before each of these turns: once it is false, the work stops. Throws the exceptions of
- * all-keys/ends.ts.
+ * all-keys/interrupts.ts.
  */
 export async function evaluate(
   request: Evaluated,

@@ -3,7 +3,7 @@
  * some ms for thousands of elements, so it is done over several turns of the event loop.
  */
 import type { KeyWrite } from '../partition/records/transaction-messages.ts';
-import { earlierOf } from '../values/collections/ends.ts';
+import { earlierOf } from '../values/collections/field-ttl.ts';
 import { LargeCollection } from '../values/collections/large.ts';
 import { pack, PackedCollection } from '../values/collections/packed.ts';
 import { yieldTick } from './yield-tick.ts';
@@ -44,7 +44,7 @@ async function packedOverTicks(
     const part = pack(type, state, elements);
     body += part.body;
     count += part.count;
-    nextEndMs = earlierOf(nextEndMs, part.nextEndMs);
+    nextEndMs = earlierOf(nextEndMs, part.nextFieldExpiryMs);
     elements = [];
   };
   for (const element of collection.entries()) {
@@ -54,5 +54,5 @@ async function packedOverTicks(
     await yieldTick(participants);
   }
   add();
-  return new PackedCollection(type, { state, count, body, nextEndMs });
+  return new PackedCollection(type, { state, count, body, nextFieldExpiryMs: nextEndMs });
 }

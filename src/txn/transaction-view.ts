@@ -33,7 +33,7 @@ import {
   type View,
   type WantedElements,
 } from '../commands/view.ts';
-import { RequestAborted, WaitForKeys } from '../partition/evaluate/evaluation-ends.ts';
+import { RequestAborted, WaitForKeys } from '../partition/evaluate/evaluation-interrupts.ts';
 import { Outbox } from '../partition/evaluate/outbox.ts';
 import { SENT_COLLECTION_BYTES_MAX } from '../partition/limits.ts';
 import type { KeyName } from '../partition/records/key-locks.ts';
@@ -53,7 +53,7 @@ import { Lock } from '../values/lock.ts';
 import { residentBytes } from '../values/memory.ts';
 import { DATABASE_COUNT, type Namespace, type Value } from '../values/value.ts';
 import { type ValueBlob, blobSize } from '../values/blob.ts';
-import { AllKeysNeeded } from './all-keys/ends.ts';
+import { AllKeysNeeded } from './all-keys/interrupts.ts';
 import type { Elsewhere, Written } from './elsewhere.ts';
 import { KeyMap } from './key-map.ts';
 import { FETCHED_ELEMENT_BYTES_MAX } from './limits.ts';

@@ -36,7 +36,7 @@ import { KahunaError } from '../base/errors.ts';
 import { writeLatin1 } from '../base/latin1.ts';
 import { varintSize } from '../base/varint.ts';
 import { ORDER_END } from './collections/element-table.ts';
-import { fromStored, STORED_END_BYTES, storedEnd } from './collections/ends.ts';
+import { fromStored, FIELD_TTL_BYTES, storedFieldExpiry } from './collections/field-ttl.ts';
 import { COLLECTION_ID_BYTES, LargeCollection } from './collections/large.ts';
 import { PackedCollection } from './collections/packed.ts';
 import type { CollectionType } from './collections/types.ts';
@@ -64,10 +64,10 @@ import { type Collection, VALUE_TYPES, type Value, type ValueType } from './valu
 const FLAG_EXPIRES = 1;
 const FLAG_PAGED = 2;
 const FLAG_ELEMENTS = 4;
-const FLAG_ENDS = 8;
+const FLAG_FIELD_TTLS = 8;
 const FLAG_ORDERED = 16;
-const ALL_FLAGS = FLAG_EXPIRES | FLAG_PAGED | FLAG_ELEMENTS | FLAG_ENDS | FLAG_ORDERED;
-const ENDS_BYTES = 16;
+const ALL_FLAGS = FLAG_EXPIRES | FLAG_PAGED | FLAG_ELEMENTS | FLAG_FIELD_TTLS | FLAG_ORDERED;
+const FIELD_TTLS_BYTES = 16;
 const HEADER_BYTES = 2;
 const EXPIRY_BYTES = 8;
 const NO_BYTES = new Uint8Array(0);
@@ -166,8 +166,8 @@ export function decodeKeyRecord(payload: Uint8Array): DecodedKey {
     if (expiresAtMs === 0 || expiresAtMs > Number.MAX_SAFE_INTEGER)
       throw malformed(`${expiresAtMs} is not a time of expiry`);
   }
-  const hasEnds = (flags & FLAG_ENDS) !== 0;
-  if (hasEnds && (type !== VALUE_TYPES.hash || (flags & FLAG_ELEMENTS) === 0))
+  const hasFieldTtls = (flags & FLAG_FIELD_TTLS) !== 0;
+  if (hasFieldTtls && (type !== VALUE_TYPES.hash || (flags & FLAG_ELEMENTS) === 0))
     throw malformed(`type ${String(type)} has no elements that end`);
   const isOrdered = (flags & FLAG_ORDERED) !== 0;
   if (isOrdered && (type !== VALUE_TYPES.zset || (flags & FLAG_ELEMENTS) === 0))
@@ -182,7 +182,9 @@ export function decodeKeyRecord(payload: Uint8Array): DecodedKey {
   if (collection !== undefined) {
     if ((flags & FLAG_PAGED) !== 0) throw malformed('a collection has no pages');
     const read = (rest: ByteReader): Collection =>
-      (flags & FLAG_ELEMENTS) === 0 ? readPacked(collection, rest) : readHead(collection, rest, { hasEnds, isOrdered });
+      (flags & FLAG_ELEMENTS) === 0
+        ? readPacked(collection, rest)
+        : readHead(collection, rest, { hasFieldTtls, isOrdered });
     return whole(collection, expiresAtMs, reading(reader, read));
   }
   const isPaged = (flags & FLAG_PAGED) !== 0;
@@ -329,7 +331,7 @@ function bodySize(value: Value): number {
     const size =
       COLLECTION_ID_BYTES + 4 + varintSize(count) + varintSize(bytes) + varintSize(state.length) + state.length;
     if (storedOrder?.isComplete === true) return size + COLLECTION_ID_BYTES;
-    return ending === null ? size : size + varintSize(ending.count) + ENDS_BYTES;
+    return ending === null ? size : size + varintSize(ending.count) + FIELD_TTLS_BYTES;
   }
   return unreachable(value);
 }
@@ -349,7 +351,9 @@ function putVarint(target: Uint8Array, offset: number, value: number): number {
 }
 
 function headFlags({ ending, storedOrder }: LargeCollection): number {
-  return FLAG_ELEMENTS | (ending === null ? 0 : FLAG_ENDS) | (storedOrder?.isComplete === true ? FLAG_ORDERED : 0);
+  return (
+    FLAG_ELEMENTS | (ending === null ? 0 : FLAG_FIELD_TTLS) | (storedOrder?.isComplete === true ? FLAG_ORDERED : 0)
+  );
 }
 
 function putHead(target: Uint8Array, offset: number, collection: LargeCollection): number {
@@ -365,7 +369,7 @@ function putHead(target: Uint8Array, offset: number, collection: LargeCollection
   at = putVarint(target, at, ending.count);
   putU64(target, at, ending.nextMs);
   putU64(target, at + 8, ending.lastMs);
-  return at + ENDS_BYTES;
+  return at + FIELD_TTLS_BYTES;
 }
 
 function putLock(target: Uint8Array, offset: number, lock: Lock): number {
@@ -447,7 +451,7 @@ function readPacked(type: CollectionType, reader: ByteReader): PackedCollection 
   const count = readCount(reader);
   const body = reader.rest();
   const elements = new ByteReader(body);
-  let nextEndMs = 0;
+  let nextFieldExpiryMs = 0;
   for (let left = count; left > 0; left--) {
     const header = elements.varint();
     elements.skip(Math.floor(header / 2));
@@ -456,30 +460,32 @@ function readPacked(type: CollectionType, reader: ByteReader): PackedCollection 
       continue;
     }
     if (type !== 'hash') throw malformed(`an element of a ${type} ends`);
-    const endsAtMs = readEnd(elements.lengthPrefixed());
-    nextEndMs = nextEndMs === 0 ? endsAtMs : Math.min(nextEndMs, endsAtMs);
+    const fieldExpiresAtMs = readEnd(elements.lengthPrefixed());
+    nextFieldExpiryMs = nextFieldExpiryMs === 0 ? fieldExpiresAtMs : Math.min(nextFieldExpiryMs, fieldExpiresAtMs);
   }
   elements.expectEnd();
-  return new PackedCollection(type, { state, count, body: latin1(body), nextEndMs });
+  return new PackedCollection(type, { state, count, body: latin1(body), nextFieldExpiryMs });
 }
 
 /** The time at the beginning of a stored payload that has one. */
 function readEnd(payload: Uint8Array): number {
-  const endsAtMs = payload.length < STORED_END_BYTES ? 0 : storedEnd(latin1(payload.subarray(0, STORED_END_BYTES)));
-  if (endsAtMs === 0 || endsAtMs > Number.MAX_SAFE_INTEGER) throw malformed('an element ends at no time');
-  return endsAtMs;
+  const fieldExpiresAtMs =
+    payload.length < FIELD_TTL_BYTES ? 0 : storedFieldExpiry(latin1(payload.subarray(0, FIELD_TTL_BYTES)));
+  if (fieldExpiresAtMs === 0 || fieldExpiresAtMs > Number.MAX_SAFE_INTEGER)
+    throw malformed('an element ends at no time');
+  return fieldExpiresAtMs;
 }
 
-/** The payload of an element that has a record of its own; `endsAtTime`: the record says so. */
-export function readPayload(stored: Uint8Array, endsAtTime: boolean): string {
-  if (endsAtTime) readEnd(stored);
-  return endsAtTime ? fromStored(latin1(stored)) : latin1(stored);
+/** The payload of an element that has a record of its own; `hasFieldTtl`: the record says so. */
+export function readPayload(stored: Uint8Array, hasFieldTtl: boolean): string {
+  if (hasFieldTtl) readEnd(stored);
+  return hasFieldTtl ? fromStored(latin1(stored)) : latin1(stored);
 }
 
 function readHead(
   type: CollectionType,
   reader: ByteReader,
-  { hasEnds, isOrdered }: { readonly hasEnds: boolean; readonly isOrdered: boolean },
+  { hasFieldTtls, isOrdered }: { readonly hasFieldTtls: boolean; readonly isOrdered: boolean },
 ): LargeCollection {
   const id = latin1(reader.bytes(COLLECTION_ID_BYTES));
   const seed = reader.u32();
@@ -490,7 +496,7 @@ function readHead(
     const storedOrder = { id: latin1(reader.bytes(COLLECTION_ID_BYTES)), reached: ORDER_END, isComplete: true };
     return new LargeCollection(type, { id, seed, count, bytes, state, storedOrder });
   }
-  if (!hasEnds) return new LargeCollection(type, { id, seed, count, bytes, state });
+  if (!hasFieldTtls) return new LargeCollection(type, { id, seed, count, bytes, state });
   const ending = { count: reader.varint(), nextMs: reader.u64(), lastMs: reader.u64() };
   if (ending.count === 0 || ending.count > count || ending.nextMs === 0 || ending.nextMs > ending.lastMs)
     throw malformed('the elements that end contradict themselves');

@@ -17,7 +17,7 @@ import { openPointInTime } from '../../src/backup/replay.ts';
 import { presentTimestamp, readPages, type Source } from '../../src/backup/source.ts';
 import { msOfTimestamp } from '../../src/base/hlc.ts';
 import { decodeContent, type Head } from '../../src/partition/records/backup/entries.ts';
-import { hasEnded } from '../../src/values/collections/ends.ts';
+import { hasFieldExpired } from '../../src/values/collections/field-ttl.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import { comparePagesAroundLateDecisions } from './late-decisions.ts';
 import { MemoryTarget } from './memory-target.ts';
@@ -46,7 +46,7 @@ async function linesOf(entries: Entries, at: number): Promise<string[]> {
   const lines = [];
   let isExpired = false;
   for await (const { slot, namespace, key, subkey, body } of entries) {
-    if (subkey === '') isExpired = hasEnded((decodeContent(body) as Head).expiresAtMs, msOfTimestamp(at));
+    if (subkey === '') isExpired = hasFieldExpired((decodeContent(body) as Head).expiresAtMs, msOfTimestamp(at));
     if (!isExpired)
       lines.push(
         `${slot} ${namespace} ${key} ${JSON.stringify(subkey)} ${createHash('md5').update(body).digest('hex')}`,

@@ -2,7 +2,7 @@
 import { strict as assert } from 'node:assert';
 import { AssertionFailure } from '../../src/base/assert.ts';
 import { WriteSetView } from '../../src/partition/evaluate/write-set-view.ts';
-import { ElementsNotResident } from '../../src/partition/evaluate/evaluation-ends.ts';
+import { ElementsNotResident } from '../../src/partition/evaluate/evaluation-interrupts.ts';
 import { INTERNAL_ERROR } from '../../src/resp/errors.ts';
 import { LargeCollection } from '../../src/values/collections/large.ts';
 import { FrozenView } from '../../src/partition/evaluate/frozen-view.ts';

@@ -12,7 +12,7 @@ import { slotOfKey } from '../../src/base/slots.ts';
 import type { Savepoint } from '../../src/commands/view.ts';
 import { Batch } from '../../src/partition/evaluate/batch.ts';
 import type { EvaluationContext, EvaluationHost } from '../../src/partition/evaluate/evaluation-context.ts';
-import { KeyNotResident } from '../../src/partition/evaluate/evaluation-ends.ts';
+import { KeyNotResident } from '../../src/partition/evaluate/evaluation-interrupts.ts';
 import { EvaluationView } from '../../src/partition/evaluate/evaluation-view.ts';
 import { EventDemand } from '../../src/partition/evaluate/event-demand.ts';
 import { KeyspaceStats } from '../../src/partition/evaluate/keyspace-stats.ts';

@@ -18,7 +18,7 @@ import { specOf, TestLeader } from './leader.ts';
 interface Field {
   readonly value: string;
   /** 0 = never. */
-  readonly endsAtMs: number;
+  readonly fieldExpiresAtMs: number;
 }
 type Hash = Map<string, Field>;
 
@@ -30,7 +30,8 @@ class Twin {
 
   at(key: string, nowMs: number): Hash {
     const hash = this.hashes.get(key) ?? new Map<string, Field>();
-    for (const [name, { endsAtMs }] of hash) if (endsAtMs !== 0 && endsAtMs <= nowMs) hash.delete(name);
+    for (const [name, { fieldExpiresAtMs }] of hash)
+      if (fieldExpiresAtMs !== 0 && fieldExpiresAtMs <= nowMs) hash.delete(name);
     if (hash.size === 0) this.hashes.delete(key);
     else this.hashes.set(key, hash);
     return hash;
@@ -66,7 +67,7 @@ function randomCommand(random: SeededRandom, fieldCount: number): Command {
   const value = 'v'.repeat(pick(12)) + String(pick(100));
   const ms = pick(8) === 0 ? 0 : 1 + pick(400);
   const each =
-    (change: (hash: Hash, name: string, present: Field | undefined, endsAtMs: number) => void) =>
+    (change: (hash: Hash, name: string, present: Field | undefined, fieldExpiresAtMs: number) => void) =>
     (twin: Twin, nowMs: number): void => {
       twin.change(key, nowMs, (hash) => {
         for (const name of fields) change(hash, name, hash.get(name), ms === 0 ? -1 : nowMs + ms);
@@ -77,7 +78,7 @@ function randomCommand(random: SeededRandom, fieldCount: number): Command {
     case 1:
       return {
         argv: ['HSET', key, ...fields.flatMap((name) => [name, value])],
-        apply: each((hash, name) => hash.set(name, { value, endsAtMs: 0 })),
+        apply: each((hash, name) => hash.set(name, { value, fieldExpiresAtMs: 0 })),
       };
     case 2:
     case 3:
@@ -91,24 +92,28 @@ function randomCommand(random: SeededRandom, fieldCount: number): Command {
           String(fields.length),
           ...fields.flatMap((name) => [name, value]),
         ],
-        apply: each((hash, name, _, endsAtMs) => hash.set(name, { value, endsAtMs })),
+        apply: each((hash, name, _, fieldExpiresAtMs) => hash.set(name, { value, fieldExpiresAtMs })),
       };
     case 4:
       return {
         argv: ['HPEXPIRE', key, String(ms), ...block],
-        apply: each((hash, name, present, endsAtMs) => present && hash.set(name, { ...present, endsAtMs })),
+        apply: each(
+          (hash, name, present, fieldExpiresAtMs) => present && hash.set(name, { ...present, fieldExpiresAtMs }),
+        ),
       };
     case 5:
       return {
         argv: ['HPERSIST', key, ...block],
-        apply: each((hash, name, present) => present && hash.set(name, { ...present, endsAtMs: 0 })),
+        apply: each((hash, name, present) => present && hash.set(name, { ...present, fieldExpiresAtMs: 0 })),
       };
     case 6:
       return { argv: ['HGETDEL', key, ...block], apply: each((hash, name) => hash.delete(name)) };
     case 7:
       return {
         argv: ['HGETEX', key, 'PX', String(ms), ...block],
-        apply: each((hash, name, present, endsAtMs) => present && hash.set(name, { ...present, endsAtMs })),
+        apply: each(
+          (hash, name, present, fieldExpiresAtMs) => present && hash.set(name, { ...present, fieldExpiresAtMs }),
+        ),
       };
     default:
       return {
@@ -201,7 +206,12 @@ describe('fields that expire', () => {
             async () => assert.equal(await leader.ask('HGET', key, field), shown(found?.value), context),
             async () => {
               await leader.ask('HPTTL', key, 'FIELDS', '1', field);
-              const left = found === undefined ? -2 : found.endsAtMs === 0 ? -1 : found.endsAtMs - leader.time.now();
+              const left =
+                found === undefined
+                  ? -2
+                  : found.fieldExpiresAtMs === 0
+                    ? -1
+                    : found.fieldExpiresAtMs - leader.time.now();
               assert.deepEqual(leader.replies.get('ask'), [left], context);
             },
             async () => {
@@ -314,12 +324,12 @@ describe('fields that expire', () => {
       const leader = await TestLeader.create();
       await leader.ask('HSET', 'h', ...numbered(count), 'stays', '1');
       await leader.ask('HPEXPIRE', 'h', '500', ...fieldsOf(0, count));
-      const endsAtMs = leader.time.now() + 500;
+      const fieldExpiresAtMs = leader.time.now() + 500;
       leader.begin();
       leader.nowMs += 500;
       await leader.ask(...read);
       const { timeMs } = leader.appliedState;
-      assert.ok(timeMs >= endsAtMs, `${read.join(' ')} of ${count}: the log knows the time`);
+      assert.ok(timeMs >= fieldExpiresAtMs, `${read.join(' ')} of ${count}: the log knows the time`);
     }
   });
 

@@ -1,7 +1,7 @@
 /** What a split leaves to a partition, and what the new one gets. */
 import { strict as assert } from 'node:assert';
 import { slotOfKey } from '../../src/base/slots.ts';
-import { KeyElsewhere } from '../../src/partition/evaluate/evaluation-ends.ts';
+import { KeyElsewhere } from '../../src/partition/evaluate/evaluation-interrupts.ts';
 import { PREPARED_BYTES_MIN } from '../../src/partition/limits.ts';
 import { countKeys } from '../../src/partition/records/key-count.ts';
 import { emptyPartitionState } from '../../src/partition/records/partition-state.ts';

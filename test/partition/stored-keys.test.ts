@@ -1,6 +1,6 @@
 /** When a leader asks LevelDB for a key that is not in memory. */
 import { strict as assert } from 'node:assert';
-import { KeyElsewhere } from '../../src/partition/evaluate/evaluation-ends.ts';
+import { KeyElsewhere } from '../../src/partition/evaluate/evaluation-interrupts.ts';
 import { TestLeader } from './leader.ts';
 
 describe('a key that is not in memory', () => {

@@ -41,7 +41,7 @@ import {
   encodeStatus,
 } from '../../src/partition/records/transaction-codec.ts';
 import type { KeyCheck } from '../../src/partition/records/transaction-messages.ts';
-import { withEnd } from '../../src/values/collections/ends.ts';
+import { withFieldExpiry } from '../../src/values/collections/field-ttl.ts';
 import { pack } from '../../src/values/collections/packed.ts';
 import { stringFromBytes } from '../../src/values/string.ts';
 import { NAMESPACE_COUNT } from '../../src/values/value.ts';
@@ -61,7 +61,7 @@ const object = fc.option(fc.record({ value, expiresAtMs: fc.oneof(fc.constant(0)
 const check = fc.record({ ...name, version: u64 }, plain);
 const payload = fc.oneof(
   latin1,
-  fc.tuple(latin1, fc.integer({ min: 1 })).map(([text, ms]) => withEnd(text, ms)),
+  fc.tuple(latin1, fc.integer({ min: 1 })).map(([text, ms]) => withFieldExpiry(text, ms)),
 );
 const elements = fc
   .array(fc.tuple(latin1, fc.option(payload, { nil: undefined })), { maxLength: 3 })
@@ -108,7 +108,7 @@ const CHANGE = {
   elements: new Map([
     ['f', 'p'],
     ['g', undefined],
-    ['h', withEnd('x', 5)],
+    ['h', withFieldExpiry('x', 5)],
   ]),
 };
 const CHANGE_HEX = `${KEY_HEX}0903010076000301660101700167` + '00' + '0168' + '0209' + '000000000000000578';

@@ -15,7 +15,7 @@ import {
   pageCount,
   typeOf,
 } from '../../src/values/codec.ts';
-import { withEnd } from '../../src/values/collections/ends.ts';
+import { withFieldExpiry } from '../../src/values/collections/field-ttl.ts';
 import { ORDER_END } from '../../src/values/collections/element-table.ts';
 import { LargeCollection } from '../../src/values/collections/large.ts';
 import { emptyCollection } from '../../src/values/collections/packed.ts';
@@ -90,7 +90,7 @@ const largeList = new LargeCollection('list', {
   bytes: 70_000,
   state: 'ends',
 });
-const endingHash = emptyCollection('hash').with('a', withEnd('one', EXPIRY)).with('b', 'two');
+const endingHash = emptyCollection('hash').with('a', withFieldExpiry('one', EXPIRY)).with('b', 'two');
 const largeEndingHash = new LargeCollection('hash', {
   id: '\x80\x81\x82\x83\x84\x85\x86\x87\x88\xff',
   seed: 0x01020304,

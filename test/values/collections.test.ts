@@ -3,7 +3,13 @@ import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { decodeKeyRecord, encodeKeyRecord } from '../../src/values/codec.ts';
 import { ElementTable, ORDER_END } from '../../src/values/collections/element-table.ts';
-import { endOf, fromStored, storedPayload, valueOf, withEnd } from '../../src/values/collections/ends.ts';
+import {
+  fieldExpiryOf,
+  fromStored,
+  storedPayload,
+  valueOf,
+  withFieldExpiry,
+} from '../../src/values/collections/field-ttl.ts';
 import { fitted, LargeCollection, packAll, unpack } from '../../src/values/collections/large.ts';
 import { emptyCollection, pack, SMALL_BYTES_MAX, SMALL_COUNT_MAX } from '../../src/values/collections/packed.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
@@ -16,7 +22,7 @@ const value = fc.oneof(fc.constant(''), fc.constant('y'.repeat(130)), fc.string(
 const time = fc.oneof(fc.integer({ min: 1, max: 20 }), fc.constantFrom(2 ** 32, 2 ** 48 - 1, 2 ** 48, 2 ** 53 - 1));
 const payload = fc.oneof(
   { weight: 3, arbitrary: value },
-  fc.tuple(value, time).map(([text, ms]) => withEnd(text, ms)),
+  fc.tuple(value, time).map(([text, ms]) => withFieldExpiry(text, ms)),
 );
 const changes = fc.array(fc.tuple(name, fc.option(payload, { nil: undefined })), { maxLength: 60 });
 
@@ -75,10 +81,10 @@ describe('a small collection', () => {
 describe('elements that end', () => {
   it('have their value and their time, whatever both are', () => {
     fc.assert(
-      fc.property(value, time, (text, endsAtMs) => {
-        const ending = withEnd(text, endsAtMs);
-        assert.deepEqual([valueOf(ending), endOf(ending)], [text, endsAtMs]);
-        assert.deepEqual([valueOf(text), endOf(text)], [text, 0]);
+      fc.property(value, time, (text, fieldExpiresAtMs) => {
+        const ending = withFieldExpiry(text, fieldExpiresAtMs);
+        assert.deepEqual([valueOf(ending), fieldExpiryOf(ending)], [text, fieldExpiresAtMs]);
+        assert.deepEqual([valueOf(text), fieldExpiryOf(text)], [text, 0]);
         assert.equal(fromStored(storedPayload(ending)), ending);
       }),
     );
@@ -98,14 +104,19 @@ describe('elements that end', () => {
         }
         const before = undone.map(([key, after]) => [key, large.set(key, after)] as const);
         for (const [key, after] of before.reverse()) large.set(key, after);
-        const ends = [...twin.values()].map(endOf).sort((a, b) => a - b);
-        const ending = ends.filter((endsAtMs) => endsAtMs !== 0);
+        const ends = [...twin.values()].map(fieldExpiryOf).sort((a, b) => a - b);
+        const ending = ends.filter((fieldExpiresAtMs) => fieldExpiresAtMs !== 0);
         const next = ending[0] ?? 0;
         const last = ends[0] === 0 ? 0 : (ends.at(-1) ?? 0);
-        assert.deepEqual([packed.nextEndMs, packed.lastEndMs], [next, last]);
-        assert.deepEqual([large.nextEndMs, large.lastEndMs, large.ending?.count ?? 0], [next, last, ending.length]);
+        assert.deepEqual([packed.nextFieldExpiryMs, packed.lastFieldExpiryMs], [next, last]);
+        assert.deepEqual(
+          [large.nextFieldExpiryMs, large.lastFieldExpiryMs, large.ending?.count ?? 0],
+          [next, last, ending.length],
+        );
         for (const nowMs of [1, 10, 2 ** 40]) {
-          const left = [...twin].filter(([, text]) => endOf(text) === 0 || endOf(text) > nowMs).sort(byName);
+          const left = [...twin]
+            .filter(([, text]) => fieldExpiryOf(text) === 0 || fieldExpiryOf(text) > nowMs)
+            .sort(byName);
           assert.equal(large.endedCount(nowMs), twin.size - left.length);
           assert.deepEqual([...packed.withoutEnded(nowMs).entries()].sort(byName), left);
           assert.deepEqual([...packAll(large, nowMs).entries()].sort(byName), left);

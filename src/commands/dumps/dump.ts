@@ -5,7 +5,7 @@ import { formatDouble } from '../../resp/double.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
 import { parseInt64Text } from '../../values/integer.ts';
-import { FORMS, NODE_LISTPACK, VERSION_OF_ENDS } from '../../values/rdb/format.ts';
+import { FORMS, NODE_LISTPACK, VERSION_OF_FIELD_TTL } from '../../values/rdb/format.ts';
 import { intsetOf } from '../../values/rdb/intset.ts';
 import { ListpackWriter } from '../../values/rdb/listpack.ts';
 import { DumpWriter } from '../../values/rdb/writer.ts';
@@ -129,7 +129,7 @@ function* writeHash(hash: Elements, size: AnswerSize, wallAheadMs: number): Writ
     return packedDump(FORMS.hashListpack, packed);
   }
   const writer =
-    firstEndMs === 0 ? new DumpWriter(FORMS.hash, 0) : new DumpWriter(FORMS.hashEnding, 0, VERSION_OF_ENDS);
+    firstEndMs === 0 ? new DumpWriter(FORMS.hash, 0) : new DumpWriter(FORMS.hashEnding, 0, VERSION_OF_FIELD_TTL);
   if (firstEndMs !== 0) writer.time(firstEndMs + wallAheadMs);
   writer.length(fields.count);
   for (let at = 0; at < fields.count; at++) {
@@ -138,8 +138,8 @@ function* writeHash(hash: Elements, size: AnswerSize, wallAheadMs: number): Writ
     const payload = fields.payloadAt(at);
     size.add(name.length + payload.length);
     if (firstEndMs !== 0) {
-      const endsAtMs = hash.endOf(name) ?? 0;
-      writer.length(endsAtMs === 0 ? 0 : endsAtMs - firstEndMs + 1);
+      const fieldExpiresAtMs = hash.fieldExpiryOf(name) ?? 0;
+      writer.length(fieldExpiresAtMs === 0 ? 0 : fieldExpiresAtMs - firstEndMs + 1);
     }
     writer.text(name);
     writer.text(payload);

@@ -24,7 +24,7 @@ import { defineCommand } from '../define.ts';
 import { type KeyRef, openElements, readKeyRef } from '../elements.ts';
 import { absoluteMs, fromWall } from '../expiry-time.ts';
 import { after, integer, key, optional, text, token } from '../grammar.ts';
-import { endOfField } from '../hashes/field-arguments.ts';
+import { expiryOfField } from '../hashes/field-arguments.ts';
 import { setExpiringField, setField } from '../hashes/hash.ts';
 import { REPLACES } from '../key-uses.ts';
 import { openList } from '../lists/list.ts';
@@ -143,8 +143,8 @@ function fill(view: View, keyRef: KeyRef, dumped: DumpedCollection): Filling {
       const hash = openElements(view, keyRef, 'hash');
       return addEach(dumped.fields, ([field, value, expiresAtMs = 0]) => {
         if (expiresAtMs === 0) return setField(hash, field, value);
-        const endsAtMs = endOfField(view, keyRef, { ms: expiresAtMs, isRelative: false });
-        return endsAtMs === null || setExpiringField(hash, field, { value, endsAtMs });
+        const fieldExpiresAtMs = expiryOfField(view, keyRef, { ms: expiresAtMs, isRelative: false });
+        return fieldExpiresAtMs === null || setExpiringField(hash, field, { value, fieldExpiresAtMs });
       });
     }
     case 'set': {

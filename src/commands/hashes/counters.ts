@@ -31,7 +31,7 @@ const hincrby = defineCommand({
     const value = hash.get(field);
     const old = value === undefined ? 0 : (parseInt64Text(value) ?? fail(HASH_NOT_AN_INTEGER));
     const sum = addInt64(old, by) ?? fail(INCREMENT_OVERFLOW);
-    setExpiringField(hash, field, { value: String(sum), endsAtMs: hash.endOf(field) ?? 0 });
+    setExpiringField(hash, field, { value: String(sum), fieldExpiresAtMs: hash.fieldExpiryOf(field) ?? 0 });
     hash.notify('hincrby');
     return sum;
   },
@@ -54,7 +54,7 @@ const hincrbyfloat = defineCommand({
     const value = hash.get(field);
     const old = value === undefined ? ZERO : (parseLongDouble(value) ?? fail(HASH_NOT_A_FLOAT));
     const digits = formatLongDouble(addLongDoubles(old, by) ?? fail(INCREMENT_NAN));
-    setExpiringField(hash, field, { value: digits, endsAtMs: hash.endOf(field) ?? 0 });
+    setExpiringField(hash, field, { value: digits, fieldExpiresAtMs: hash.fieldExpiryOf(field) ?? 0 });
     hash.notify('hincrbyfloat');
     return digits;
   },

@@ -22,7 +22,7 @@ import { TAKES, UPDATES } from '../key-uses.ts';
 import type { View } from '../view.ts';
 import {
   blockHere,
-  endOfField,
+  expiryOfField,
   type FieldBlock,
   FIELDS_MAX,
   fieldsGrammar,
@@ -104,16 +104,17 @@ const hgetex = defineCommand({
     const keyRef = readKeyRef(args);
     const hash = openElements(view, keyRef, 'hash');
     const { time, isKept, fields } = readOptions(view, args, 'HGETEX');
-    const endsAtMs = time === null || hash.heldCount === 0 ? 0 : endOfField(view, keyRef, time);
+    const fieldExpiresAtMs = time === null || hash.heldCount === 0 ? 0 : expiryOfField(view, keyRef, time);
     let isChanged = false;
     const change = (field: string, value: string): void => {
-      if (endsAtMs === null) hash.drop(field);
-      else if (time !== null || (isKept && hash.endOf(field) !== 0)) setExpiringField(hash, field, { value, endsAtMs });
+      if (fieldExpiresAtMs === null) hash.drop(field);
+      else if (time !== null || (isKept && hash.fieldExpiryOf(field) !== 0))
+        setExpiringField(hash, field, { value, fieldExpiresAtMs });
       else return;
       isChanged = true;
     };
     return takeValues(view, args, { hash, fields, use: change }, () => {
-      if (isChanged) hash.notify(endsAtMs === null ? 'hdel' : time === null ? 'hpersist' : 'hexpire');
+      if (isChanged) hash.notify(fieldExpiresAtMs === null ? 'hdel' : time === null ? 'hpersist' : 'hexpire');
     });
   },
 });
@@ -137,16 +138,20 @@ const hsetex = defineCommand({
     const { presence, time, isKept, fields } = readOptions(view, args, 'HSETEX');
     const hash = openElements(view, keyRef, 'hash');
     if (presence !== null && !isPresence(args, hash, fields, presence)) return 0;
-    const endsAtMs = time === null ? 0 : endOfField(view, keyRef, time);
+    const fieldExpiresAtMs = time === null ? 0 : expiryOfField(view, keyRef, time);
     const take = (): void => {
       const field = readElement(args);
       const value = readElement(args);
-      if (endsAtMs === null) hash.drop(field);
-      else setExpiringField(hash, field, { value, endsAtMs: isKept ? (hash.endOf(field) ?? 0) : endsAtMs });
+      if (fieldExpiresAtMs === null) hash.drop(field);
+      else
+        setExpiringField(hash, field, {
+          value,
+          fieldExpiresAtMs: isKept ? (hash.fieldExpiryOf(field) ?? 0) : fieldExpiresAtMs,
+        });
     };
     return takeFields(view, args, fields, take, () => {
       view.notify('hset', keyRef.namespace, keyRef.key);
-      if (time !== null) hash.notify(endsAtMs === null ? 'hdel' : 'hexpire');
+      if (time !== null) hash.notify(fieldExpiresAtMs === null ? 'hdel' : 'hexpire');
       return 1;
     });
   },

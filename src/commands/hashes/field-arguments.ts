@@ -80,8 +80,8 @@ export function readFieldTime(
 }
 
 /** The time of the key's partition at which the field expires; null if that is over. */
-export function endOfField(view: View, keyRef: KeyRef, { ms, isRelative }: FieldTime): number | null {
+export function expiryOfField(view: View, keyRef: KeyRef, { ms, isRelative }: FieldTime): number | null {
   if (isRelative) return ms === 0 ? null : view.nowMs + ms;
-  const endsAtMs = fromWall(view, ms, keyRef);
-  return endsAtMs <= view.nowOf(keyRef.namespace, keyRef.key) ? null : endsAtMs;
+  const fieldExpiresAtMs = fromWall(view, ms, keyRef);
+  return fieldExpiresAtMs <= view.nowOf(keyRef.namespace, keyRef.key) ? null : fieldExpiresAtMs;
 }

@@ -21,7 +21,7 @@ import type { View } from '../view.ts';
 import {
   blockHere,
   FIELDS_MAX,
-  endOfField,
+  expiryOfField,
   type FieldBlock,
   fieldsGrammar,
   readFieldCount,
@@ -70,10 +70,10 @@ function expireFields(view: View, args: Args, form: ExpireForm): Reply {
   const hash = openElements(view, keyRef, 'hash');
   const time = readFieldTime(view, args.bytes(), { ...form, command: form.name });
   const { conditions, fields } = readExpireOptions(args);
-  const endsAtMs = hash.heldCount === 0 ? null : endOfField(view, keyRef, time);
+  const fieldExpiresAtMs = hash.heldCount === 0 ? null : expiryOfField(view, keyRef, time);
   const reply: number[] = [];
   const take = (): void => {
-    reply.push(expireField(hash, readElement(args), { conditions, endsAtMs }));
+    reply.push(expireField(hash, readElement(args), { conditions, fieldExpiresAtMs }));
   };
   return takeFields(view, args, fields, take, () => {
     if (reply.includes(DONE)) hash.notify('hexpire');
@@ -85,16 +85,16 @@ function expireFields(view: View, args: Args, form: ExpireForm): Reply {
 function expireField(
   hash: Elements,
   field: string,
-  { conditions, endsAtMs }: { readonly conditions: Conditions; readonly endsAtMs: number | null },
+  { conditions, fieldExpiresAtMs }: { readonly conditions: Conditions; readonly fieldExpiresAtMs: number | null },
 ): number {
-  const present = hash.endOf(field);
+  const present = hash.fieldExpiryOf(field);
   if (present === undefined) return NO_FIELD;
-  if (!passes(conditions, endsAtMs ?? 0, present)) return NOT_MET;
-  if (endsAtMs === null) {
+  if (!passes(conditions, fieldExpiresAtMs ?? 0, present)) return NOT_MET;
+  if (fieldExpiresAtMs === null) {
     hash.drop(field);
     return DELETED;
   }
-  setExpiringField(hash, field, { value: hash.get(field) ?? '', endsAtMs });
+  setExpiringField(hash, field, { value: hash.get(field) ?? '', fieldExpiresAtMs });
   return DONE;
 }
 
@@ -160,13 +160,13 @@ function defineTtl(form: ExpireForm): DataCommand {
       const fields = readFields(args);
       const reply: number[] = [];
       const take = (): void => {
-        const endsAtMs = hash.endOf(readElement(args));
-        if (endsAtMs === undefined) reply.push(NO_FIELD);
-        else if (endsAtMs === 0) reply.push(NO_EXPIRY);
+        const fieldExpiresAtMs = hash.fieldExpiryOf(readElement(args));
+        if (fieldExpiresAtMs === undefined) reply.push(NO_FIELD);
+        else if (fieldExpiresAtMs === 0) reply.push(NO_EXPIRY);
         else {
           const ms = form.isRelative
-            ? Math.max(0, endsAtMs - view.nowOf(keyRef.namespace, keyRef.key))
-            : toWall(view, endsAtMs, keyRef);
+            ? Math.max(0, fieldExpiresAtMs - view.nowOf(keyRef.namespace, keyRef.key))
+            : toWall(view, fieldExpiresAtMs, keyRef);
           reply.push(form.inSeconds ? Math.ceil(ms / 1000) : ms);
         }
       };
@@ -217,9 +217,9 @@ const hpersist = defineCommand({
     const reply: number[] = [];
     const take = (): void => {
       const field = readElement(args);
-      const endsAtMs = hash.endOf(field);
-      if (endsAtMs === undefined) reply.push(NO_FIELD);
-      else if (endsAtMs === 0) reply.push(NO_EXPIRY);
+      const fieldExpiresAtMs = hash.fieldExpiryOf(field);
+      if (fieldExpiresAtMs === undefined) reply.push(NO_FIELD);
+      else if (fieldExpiresAtMs === 0) reply.push(NO_EXPIRY);
       else {
         setField(hash, field, hash.get(field) ?? '');
         reply.push(DONE);

@@ -8,7 +8,7 @@ import type { View } from '../view.ts';
 
 const HASH_TABLE = '\u0001';
 /** A listpack that has had fields that expire. */
-const LISTPACK_WITH_ENDS = '\u0002';
+const LISTPACK_WITH_TTLS = '\u0002';
 
 /** The hash at the key that is the next argument; undefined if it is absent. */
 export function findHash(view: View, args: Args): Elements | undefined {
@@ -32,12 +32,12 @@ export function setField(hash: Elements, field: string, value: string, expected 
 export function setExpiringField(
   hash: Elements,
   field: string,
-  { value, endsAtMs }: { readonly value: string; readonly endsAtMs: number },
+  { value, fieldExpiresAtMs }: { readonly value: string; readonly fieldExpiresAtMs: number },
 ): boolean {
-  const isNew = hash.put(field, value, endsAtMs);
+  const isNew = hash.put(field, value, fieldExpiresAtMs);
   if (hash.state === HASH_TABLE) return isNew;
   if (isBeyondListpack(hash, Math.max(field.length, value.length))) hash.setState(HASH_TABLE);
-  else if (endsAtMs !== 0 && hash.state === '') hash.setState(LISTPACK_WITH_ENDS);
+  else if (fieldExpiresAtMs !== 0 && hash.state === '') hash.setState(LISTPACK_WITH_TTLS);
   return isNew;
 }
 
@@ -49,5 +49,5 @@ function isBeyondListpack({ heldCount, limits }: Elements, longest: number, expe
 
 export function hashEncoding({ state }: Pick<Elements, 'state'>): 'listpack' | 'listpackex' | 'hashtable' {
   if (state === HASH_TABLE) return 'hashtable';
-  return state === LISTPACK_WITH_ENDS ? 'listpackex' : 'listpack';
+  return state === LISTPACK_WITH_TTLS ? 'listpackex' : 'listpack';
 }

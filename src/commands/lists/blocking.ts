@@ -7,7 +7,7 @@ import { after, double, integer, key, many, optional } from '../grammar.ts';
 import { EXTENDS, TAKES } from '../key-uses.ts';
 import type { View } from '../view.ts';
 import { blockedMsOf, readTimeoutMs } from '../waiting-time.ts';
-import { popOne } from './ends.ts';
+import { popOne } from './push-pop.ts';
 import { findList, type Side } from './list.ts';
 import { type Move, moveElement, popFromFirst, readMove, readListPop, side } from './moves.ts';
 

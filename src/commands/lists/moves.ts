@@ -8,7 +8,7 @@ import { after, integer, key, many, oneOf, optional, token } from '../grammar.ts
 import { EXTENDS, TAKES } from '../key-uses.ts';
 import { type MultiPop, readMultiPop } from '../multi-pops.ts';
 import type { View } from '../view.ts';
-import { popMany } from './ends.ts';
+import { popMany } from './push-pop.ts';
 import { findList, openList, POPS, PUSHES, type Side } from './list.ts';
 
 export const side = (name: string): ArgSpec => oneOf(name, token('LEFT'), token('RIGHT'));

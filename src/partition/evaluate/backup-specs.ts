@@ -2,7 +2,7 @@
 import { assert } from '../../base/assert.ts';
 import type { View } from '../../commands/view.ts';
 import { OK } from '../../resp/reply.ts';
-import { hasEnded, withEnd } from '../../values/collections/ends.ts';
+import { hasFieldExpired, withFieldExpiry } from '../../values/collections/field-ttl.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import { PackedCollection } from '../../values/collections/packed.ts';
 import { append, isStringValue } from '../../values/string.ts';
@@ -54,11 +54,11 @@ function load(view: View, { key, head, parts }: LoadedKey): void {
   const namespace = head.database;
   const byMs = -view.wallAheadOf(namespace, key);
   const expiresAtMs = shiftedTime(head.expiresAtMs, byMs);
-  if (hasEnded(expiresAtMs, view.nowMs)) return;
+  if (hasFieldExpired(expiresAtMs, view.nowMs)) return;
   if (head.kind === 'whole') {
     const whole = shiftedValue(head.value, byMs);
     if (!(whole instanceof PackedCollection)) view.put(namespace, key, whole, expiresAtMs);
-    else if (!hasEnded(whole.lastEndMs, view.nowMs))
+    else if (!hasFieldExpired(whole.lastFieldExpiryMs, view.nowMs))
       view.put(namespace, key, whole.withoutEnded(view.nowMs), expiresAtMs);
     return;
   }
@@ -75,13 +75,13 @@ function load(view: View, { key, head, parts }: LoadedKey): void {
   }
   for (const part of parts) {
     assert(part.kind === 'element', 'a collection has elements');
-    const endsAtMs = shiftedTime(part.endsAtMs, byMs);
-    if (hasEnded(endsAtMs, view.nowMs)) continue;
+    const fieldExpiresAtMs = shiftedTime(part.fieldExpiresAtMs, byMs);
+    if (hasFieldExpired(fieldExpiresAtMs, view.nowMs)) continue;
     // No collection is empty, so the first element that has not ended creates it.
     if (value === undefined) {
       const empty = { id: '', seed: view.random.u32(), count: 0, bytes: 0, state: head.state };
       view.put(namespace, key, new LargeCollection(head.type, empty), expiresAtMs);
     }
-    value = view.setElement(namespace, key, part.name, withEnd(part.value, endsAtMs));
+    value = view.setElement(namespace, key, part.name, withFieldExpiry(part.value, fieldExpiresAtMs));
   }
 }

@@ -16,7 +16,7 @@ import type { SwapChange } from '../records/databases.ts';
 import { CHANGE_OPS, ENTRY_FORMAT, EXPIRING_COUNTER, type RequestId } from '../records/entry-format.ts';
 import type { Freeze } from '../records/merges.ts';
 import type { Holds } from '../records/partition-state.ts';
-import { RequestAborted } from './evaluation-ends.ts';
+import { RequestAborted } from './evaluation-interrupts.ts';
 import type { Job } from './job.ts';
 import type { PageSums } from './page-sums.ts';
 import type { WrittenString } from './written-string.ts';

@@ -34,7 +34,7 @@ import type {
 import { CROSS_CLASS, fail } from '../../resp/errors.ts';
 import type { ErrorReply, Protocol, Reply } from '../../resp/reply.ts';
 import { isCollection } from '../../values/codec.ts';
-import { endOf, hasEnded } from '../../values/collections/ends.ts';
+import { fieldExpiryOf, hasFieldExpired } from '../../values/collections/field-ttl.ts';
 import { fitted, type LargeCollection } from '../../values/collections/large.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
 import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Namespace, type Value } from '../../values/value.ts';
@@ -45,7 +45,7 @@ import { hasAllSlots } from '../records/splits.ts';
 import type { Batch } from './batch.ts';
 import { CommitClock } from './commit-clock.ts';
 import type { EvaluationContext } from './evaluation-context.ts';
-import { KeyElsewhere, RangeNotResident, RequestAborted, WaitForKeys } from './evaluation-ends.ts';
+import { KeyElsewhere, RangeNotResident, RequestAborted, WaitForKeys } from './evaluation-interrupts.ts';
 import { KeyChanges } from './key-changes.ts';
 import { Outbox } from './outbox.ts';
 import type { PreparedChanges } from './prepared-changes.ts';
@@ -365,8 +365,9 @@ export class EvaluationView implements View {
     if (resident === undefined || resident.value === undefined) return resident;
     const { expiresAtMs, value } = resident;
     if (expiresAtMs !== 0 && expiresAtMs <= this.nowMs) return this.#expire(resident);
-    if (typeof value === 'string' || !isCollection(value) || !hasEnded(value.nextDueMs, this.nowMs)) return resident;
-    if (hasEnded(value.lastEndMs, this.nowMs)) return this.#expire(resident, true);
+    if (typeof value === 'string' || !isCollection(value) || !hasFieldExpired(value.nextDueMs, this.nowMs))
+      return resident;
+    if (hasFieldExpired(value.lastFieldExpiryMs, this.nowMs)) return this.#expire(resident, true);
     if (resident.lock !== null) this.participants.pass(resident.lock, true);
     this.expired.push({ namespace, key, isGone: false });
     this.changes.dropEnded(resident, value, this.nowMs);
@@ -492,9 +493,9 @@ export class EvaluationView implements View {
   element(namespace: Namespace, key: string, name: string): string | undefined {
     const resident = this.#present(namespace, key);
     const payload = this.#elements.get(resident, name);
-    const endsAtMs = payload === undefined ? 0 : endOf(payload);
-    if (endsAtMs === 0) return payload;
-    if (endsAtMs > this.nowMs) {
+    const fieldExpiresAtMs = payload === undefined ? 0 : fieldExpiryOf(payload);
+    if (fieldExpiresAtMs === 0) return payload;
+    if (fieldExpiresAtMs > this.nowMs) {
       this.changes.schedule(resident);
       return payload;
     }

@@ -11,7 +11,7 @@ import { type KeyObject, NotResident, type PastView, type View } from '../../com
 import type { ErrorReply, Protocol } from '../../resp/reply.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import type { Namespace } from '../../values/value.ts';
-import { RequestAborted } from './evaluation-ends.ts';
+import { RequestAborted } from './evaluation-interrupts.ts';
 import type { EvaluationView } from './evaluation-view.ts';
 import type { JobCall } from './job.ts';
 

@@ -32,7 +32,7 @@ import { fail, historyGone, historyTooLong } from '../../resp/errors.ts';
 import { ErrorReply, ReplyError } from '../../resp/reply.ts';
 import type { DataSnapshot, DataStore } from '../../storage/data/types.ts';
 import { HistoryGone } from '../../storage/data/versions.ts';
-import { hasEnded } from '../../values/collections/ends.ts';
+import { hasFieldExpired } from '../../values/collections/field-ttl.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import { PackedCollection } from '../../values/collections/packed.ts';
 import { latin1, PagedString } from '../../values/string.ts';
@@ -484,7 +484,7 @@ function isAnswer(newest: NewestKey): newest is NewestKey & PastKey {
 /** The version without what had expired at that time; undefined if the key was deleted or expired. */
 function liveAt(found: PastKey, at: Timestamp): PastKey | undefined {
   const atMs = msOfTimestamp(at);
-  if (found.value === undefined || hasEnded(found.expiresAtMs, atMs)) return undefined;
+  if (found.value === undefined || hasFieldExpired(found.expiresAtMs, atMs)) return undefined;
   // The elements of a large collection are looked at when they are read.
   if (!(found.value instanceof PackedCollection)) return found;
   const value = found.value.withoutEnded(atMs);

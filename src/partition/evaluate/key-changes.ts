@@ -40,7 +40,7 @@ import { UndoLog, UndoMark, type UndoRecord } from './undo-log.ts';
 /** Space that an unsaved record takes in the batch, with a key of common length. */
 const UNSAVED_BYTES = SMALL_BYTES_MAX + 128;
 /** Ended elements of a large collection that whoever looks it up deletes: a millisecond's work. */
-const ENDED_PER_LOOKUP = 100;
+const EXPIRED_PER_LOOKUP = 100;
 /** The element without a name tells which key owns the collection. */
 const OWNER = '';
 
@@ -321,7 +321,7 @@ export class KeyChanges {
       moveMember(this.#batch, { slot, id: collection.storedOrder.id, timestamp }, { name, before, after: payload });
     }
     this.#residents.charge(resident);
-    if (collection.nextEndMs !== 0) this.schedule(resident);
+    if (collection.nextFieldExpiryMs !== 0) this.schedule(resident);
   }
 
   /**
@@ -334,7 +334,7 @@ export class KeyChanges {
     if (value instanceof PackedCollection) {
       this.put(resident, value.withoutEnded(nowMs), resident.expiresAtMs, false);
     } else {
-      for (const name of value.ended(nowMs, ENDED_PER_LOOKUP)) this.setElement(resident, value, [name, undefined]);
+      for (const name of value.ended(nowMs, EXPIRED_PER_LOOKUP)) this.setElement(resident, value, [name, undefined]);
     }
     this.isDecided = isDecided;
   }

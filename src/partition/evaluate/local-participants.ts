@@ -27,7 +27,7 @@ import { decisionKey, lastSlotIn, type OpenDecision, type StoredTransactions } f
 import type { Intent } from '../records/transaction-messages.ts';
 import type { CommitClock } from './commit-clock.ts';
 import type { EvaluationContext } from './evaluation-context.ts';
-import { KeyElsewhere, KeyLocked } from './evaluation-ends.ts';
+import { KeyElsewhere, KeyLocked } from './evaluation-interrupts.ts';
 import { elementRecords } from './record-writer.ts';
 import type { ResidentKey, ResidentTable } from './resident.ts';
 

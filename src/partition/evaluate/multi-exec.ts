@@ -9,7 +9,7 @@ import { concernsAllKeys } from '../../commands/scans.ts';
 import { takeSteps, Unfinished } from '../../commands/steps.ts';
 import type { Savepoint, View } from '../../commands/view.ts';
 import { NULL_ARRAY, type Reply, ReplyError, bulkBytes } from '../../resp/reply.ts';
-import { WaitForKeys } from './evaluation-ends.ts';
+import { WaitForKeys } from './evaluation-interrupts.ts';
 import type { JobCall, JobTransaction } from './job.ts';
 
 /** Answers as EXEC does. A command that fails changes nothing and does not undo the others. May throw Unfinished. */

@@ -3,7 +3,7 @@ import type { KeyEvent } from '../../commands/key-events.ts';
 import { type Announcement, isKeyEvent } from '../../commands/publication.ts';
 import { changesTooLarge } from '../../resp/errors.ts';
 import { CHANGES_BYTES_MAX } from '../limits.ts';
-import { RequestAborted } from './evaluation-ends.ts';
+import { RequestAborted } from './evaluation-interrupts.ts';
 
 /** Memory of a message besides its bytes. */
 const MESSAGE_BYTES = 128;

@@ -20,7 +20,7 @@ import {
 } from '../../storage/data/keys.ts';
 import { markHistoryStart, SEAL_BYTES } from '../../storage/data/records.ts';
 import { changedPages, encodedSize, encodeKeyRecordInto, type PageChange } from '../../values/codec.ts';
-import { endOf, storedPayload } from '../../values/collections/ends.ts';
+import { fieldExpiryOf, storedPayload } from '../../values/collections/field-ttl.ts';
 import type { LargeCollection } from '../../values/collections/large.ts';
 import { orderKeyOf } from '../../values/collections/stored-order.ts';
 import { PAGE_BYTES, pagesIdOf } from '../../values/string.ts';
@@ -92,10 +92,10 @@ export interface ElementTarget {
   readonly isReplaced: boolean;
 }
 
-/** An element's record: u8 flags, 1 = it ends | payload, as stored (values/collections/ends.ts). */
+/** An element's record: u8 flags, 1 = it ends | payload, as stored (values/collections/field-ttl.ts). */
 export function putElementRecord(batch: Batch, target: ElementTarget, held: string): void {
-  const endsAtTime = endOf(held) !== 0;
-  const payload = endsAtTime ? storedPayload(held) : held;
+  const hasFieldTtl = fieldExpiryOf(held) !== 0;
+  const payload = hasFieldTtl ? storedPayload(held) : held;
   const { timestamp } = target;
   const { buffer, offset } = batch.put(
     elementKeyBytes(target.id, target.storedName),
@@ -105,7 +105,7 @@ export function putElementRecord(batch: Batch, target: ElementTarget, held: stri
   );
   const sealAt = writeElementKey(buffer, offset, target);
   putU64(buffer, sealAt + 4, timestamp);
-  buffer[sealAt + SEAL_BYTES] = endsAtTime ? 1 : 0;
+  buffer[sealAt + SEAL_BYTES] = hasFieldTtl ? 1 : 0;
   const end = writeLatin1(buffer, sealAt + SEAL_BYTES + 1, payload);
   putU32(buffer, sealAt, crc32Between(buffer, sealAt + 4, end, crc32Between(buffer, offset, sealAt)));
 }

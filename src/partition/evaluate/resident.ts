@@ -15,7 +15,7 @@
 import type { LogIndex, Timestamp } from '../../base/ids.ts';
 import type { KeyObject } from '../../commands/view.ts';
 import { isCollection } from '../../values/codec.ts';
-import { earlierOf } from '../../values/collections/ends.ts';
+import { earlierOf } from '../../values/collections/field-ttl.ts';
 import { residentBytes } from '../../values/memory.ts';
 import { NAMESPACE_COUNT, type Namespace, TRANSACTION_NAMESPACE, type Value } from '../../values/value.ts';
 import type { KeyLock, KeyLocks } from '../records/key-locks.ts';

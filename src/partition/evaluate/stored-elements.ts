@@ -11,7 +11,7 @@ import { LargeCollection } from '../../values/collections/large.ts';
 import { scoreIndexOf } from '../../values/collections/score-index.ts';
 import { countsOf, mayOrderPart, partialOrderOf } from '../../values/collections/stored-order.ts';
 import type { EvaluationContext, EvaluationHost } from './evaluation-context.ts';
-import { ElementsNotResident } from './evaluation-ends.ts';
+import { ElementsNotResident } from './evaluation-interrupts.ts';
 import type { ResidentKey, ResidentTable } from './resident.ts';
 
 /** Elements whose index is built within the evaluation: about 5 ms. */

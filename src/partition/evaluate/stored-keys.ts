@@ -9,7 +9,7 @@ import type { Namespace, Value } from '../../values/value.ts';
 import type { LoadedKey, RecordReader } from '../records/record-reader.ts';
 import type { CommitClock } from './commit-clock.ts';
 import type { EvaluationContext } from './evaluation-context.ts';
-import { KeyNotResident } from './evaluation-ends.ts';
+import { KeyNotResident } from './evaluation-interrupts.ts';
 import type { ChangedState } from './key-changes.ts';
 import type { ResidentKey, ResidentTable } from './resident.ts';
 import type { Namespaces } from './namespaces.ts';

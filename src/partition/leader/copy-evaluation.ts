@@ -12,7 +12,7 @@ import { NotResident } from '../../commands/view.ts';
 import { ReplyBuffer } from '../../resp/encode.ts';
 import { EncodedReply, type Protocol, type Reply, ReplyError } from '../../resp/reply.ts';
 import { ReplicaDamaged } from '../damage.ts';
-import { RequestAborted } from '../evaluate/evaluation-ends.ts';
+import { RequestAborted } from '../evaluate/evaluation-interrupts.ts';
 import type { EvaluationView } from '../evaluate/evaluation-view.ts';
 import type { FrozenView } from '../evaluate/frozen-view.ts';
 import type { Job, JobCall } from '../evaluate/job.ts';

@@ -10,7 +10,7 @@
 import { isCollection } from '../../values/codec.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
 import { DATABASE_COUNT, type Namespace } from '../../values/value.ts';
-import type { KeyLocked, WaitForKeys } from '../evaluate/evaluation-ends.ts';
+import type { KeyLocked, WaitForKeys } from '../evaluate/evaluation-interrupts.ts';
 import type { Job } from '../evaluate/job.ts';
 import { LOCK_PATIENCE_TIMEOUTS, PARKED_REQUESTS_MAX } from '../limits.ts';
 import { ALL_PARTICIPANTS, type KeyName } from '../records/key-locks.ts';

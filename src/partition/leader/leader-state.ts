@@ -41,7 +41,7 @@ import {
   RangeNotResident,
   RequestAborted,
   WaitForKeys,
-} from '../evaluate/evaluation-ends.ts';
+} from '../evaluate/evaluation-interrupts.ts';
 import { EvaluationView } from '../evaluate/evaluation-view.ts';
 import { HistoryReads, PastNotRead } from '../evaluate/history-reads.ts';
 import type { DirectCall, Job, JobCall, Unblocking } from '../evaluate/job.ts';

@@ -15,7 +15,7 @@ import { LargeCollection } from '../../values/collections/large.ts';
 import { OrderCounts, type ReadOrderKeys } from '../../values/collections/order-counts.ts';
 import { scoreIndexOf } from '../../values/collections/score-index.ts';
 import { mayOrderPart, NO_ORDER, partialOrderOf } from '../../values/collections/stored-order.ts';
-import { ElementsNotResident, KeyNotResident, RangeNotResident } from '../evaluate/evaluation-ends.ts';
+import { ElementsNotResident, KeyNotResident, RangeNotResident } from '../evaluate/evaluation-interrupts.ts';
 import type { HistoryReads, PastNotRead } from '../evaluate/history-reads.ts';
 import type { Job } from '../evaluate/job.ts';
 import { Pins } from '../evaluate/pins.ts';

@@ -6,7 +6,7 @@ import type { InSteps } from '../../base/in-steps.ts';
 import { keyIndices, keyNamespace, keyUse } from '../../commands/key-indices.ts';
 import { INTERNAL_ERROR } from '../../resp/errors.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
-import { ElementsNotResident } from '../evaluate/evaluation-ends.ts';
+import { ElementsNotResident } from '../evaluate/evaluation-interrupts.ts';
 import { FrozenView } from '../evaluate/frozen-view.ts';
 import type { Job, JobCall } from '../evaluate/job.ts';
 import type { ResidentKey } from '../evaluate/resident.ts';

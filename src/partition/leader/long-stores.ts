@@ -12,7 +12,7 @@ import { keyIndices } from '../../commands/key-indices.ts';
 import { changesTooLarge, INTERNAL_ERROR } from '../../resp/errors.ts';
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import { WriteSetView } from '../evaluate/write-set-view.ts';
-import { ElementsNotResident } from '../evaluate/evaluation-ends.ts';
+import { ElementsNotResident } from '../evaluate/evaluation-interrupts.ts';
 import type { Job, JobCall } from '../evaluate/job.ts';
 import { elementRecords } from '../evaluate/record-writer.ts';
 import { STAGED_WRITES_BYTES_MAX } from '../limits.ts';

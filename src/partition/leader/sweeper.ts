@@ -55,7 +55,7 @@ interface DeadCollection {
 export interface Swept {
   readonly count: number;
   /** The last record is an element of a collection in which others may have ended. */
-  readonly mayHoldEnded: boolean;
+  readonly mayHoldExpired: boolean;
   /** None of the records is dead, or can die without a log entry. */
   readonly areLasting: boolean;
 }
@@ -196,7 +196,7 @@ export class Sweeper {
     if (!swept.areLasting) this.#lastingAt = null;
     this.#nextMs = swept.count > records.length * DENSE ? nowMs : nowMs + STEP_PAUSE_MS;
     // The other elements live as long as the collection does.
-    if (swept.count === 0 && !swept.mayHoldEnded && isElement(last.key))
+    if (swept.count === 0 && !swept.mayHoldExpired && isElement(last.key))
       this.#position = startAfterCollection(last.key);
   }
 

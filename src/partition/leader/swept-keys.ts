@@ -4,11 +4,11 @@
  */
 import type { LogIndex } from '../../base/ids.ts';
 import { elementNameOf } from '../../storage/data/keys.ts';
-import { hasEnded } from '../../values/collections/ends.ts';
+import { hasFieldExpired } from '../../values/collections/field-ttl.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import { pagesIdOf } from '../../values/string.ts';
 import type { Namespace } from '../../values/value.ts';
-import { KeyLocked, KeyNotResident } from '../evaluate/evaluation-ends.ts';
+import { KeyLocked, KeyNotResident } from '../evaluate/evaluation-interrupts.ts';
 import type { KeyName } from '../records/key-locks.ts';
 import { isElement, type ScannedRecord } from '../records/record-reader.ts';
 import type { Loads } from './loads.ts';
@@ -19,9 +19,9 @@ import type { LeaderTime } from './leader-time.ts';
 
 interface Owner extends KeyName {
   /** Elements that are not in memory may have ended. */
-  readonly mayHoldEnded: boolean;
+  readonly mayHoldExpired: boolean;
   /** Some of its elements expire. */
-  readonly hasEnds?: boolean;
+  readonly hasFieldTtls?: boolean;
 }
 
 interface FoundCollection {
@@ -79,8 +79,8 @@ export class SweptKeys implements SweepTarget {
         }
         if (key !== collection.id) collection = { id: key, owner: this.#ownerOf(record) };
         if (collection.owner !== null) {
-          if (collection.owner.hasEnds === true) areLasting = false;
-          if (hasEnded(record.dueAtMs, view.nowMs) && this.#endStored(collection.owner, record)) swept++;
+          if (collection.owner.hasFieldTtls === true) areLasting = false;
+          if (hasFieldExpired(record.dueAtMs, view.nowMs) && this.#endStored(collection.owner, record)) swept++;
           continue;
         }
         // For elements, any earlier time says that there is a record.
@@ -97,7 +97,7 @@ export class SweptKeys implements SweepTarget {
         if (this.#host.reader.storedTimestamp(record.recordKey) !== record.timestamp) continue;
         view.changes.dropDead(record.recordKey, record.timestamp);
         swept++;
-      } else if (record.isKeyRecord && hasEnded(record.dueAtMs, view.nowMs)) {
+      } else if (record.isKeyRecord && hasFieldExpired(record.dueAtMs, view.nowMs)) {
         this.#expireStored(namespace, key);
         swept++;
       }
@@ -105,7 +105,7 @@ export class SweptKeys implements SweepTarget {
     if (view.hasChanged) this.#leaderState.keepChanges();
     return {
       count: swept,
-      mayHoldEnded: collection.owner?.mayHoldEnded === true,
+      mayHoldExpired: collection.owner?.mayHoldExpired === true,
       areLasting: areLasting && swept === 0,
     };
   }
@@ -127,23 +127,23 @@ export class SweptKeys implements SweepTarget {
       stored !== undefined && stored.timestamp > namespaces.flushedAt(namespace) ? stored.value : resident?.value;
     // A string that is too long to be read here tells its id. Nothing of it ends.
     const pagesId = value === null ? stored?.pagesId : pagesIdOf(value);
-    if (pagesId === id) return { namespace, key, mayHoldEnded: false };
+    if (pagesId === id) return { namespace, key, mayHoldExpired: false };
     if (!(value instanceof LargeCollection)) return null;
     if (value.storedOrder?.isComplete === true && value.storedOrder.id === id)
-      return { namespace, key, mayHoldEnded: false };
+      return { namespace, key, mayHoldExpired: false };
     if (value.id !== id) return null;
     // If all are in memory, the expiry heap knows them.
     return {
       namespace,
       key,
-      mayHoldEnded: !value.isFullyLoaded && hasEnded(value.nextEndMs, nowMs),
-      hasEnds: value.nextEndMs !== 0,
+      mayHoldExpired: !value.isFullyLoaded && hasFieldExpired(value.nextFieldExpiryMs, nowMs),
+      hasFieldTtls: value.nextFieldExpiryMs !== 0,
     };
   }
 
   /** Deletes an element that has ended; false if that is impossible now, or if the element was changed since. */
-  #endStored({ namespace, key, mayHoldEnded }: Owner, { recordKey }: ScannedRecord): boolean {
-    if (!mayHoldEnded) return false;
+  #endStored({ namespace, key, mayHoldExpired }: Owner, { recordKey }: ScannedRecord): boolean {
+    if (!mayHoldExpired) return false;
     const { view } = this.#leaderState;
     this.#forgetAbsent(namespace, key);
     const before = view.expired.length;

@@ -38,7 +38,7 @@ import {
   ValueAssembly,
 } from '../../values/codec.ts';
 import { ORDER_END } from '../../values/collections/element-table.ts';
-import { earlierOf, endOf, hasEnded } from '../../values/collections/ends.ts';
+import { earlierOf, fieldExpiryOf, hasFieldExpired } from '../../values/collections/field-ttl.ts';
 import { LargeCollection, orderOfStored, storedOrder } from '../../values/collections/large.ts';
 import { NAMES_END, type NameRange, type WantedRange } from '../../values/collections/name-ranges.ts';
 import { FIRST_ORDER_KEY, type ReadOrderKeys } from '../../values/collections/order-counts.ts';
@@ -377,7 +377,7 @@ export class RecordReader {
         const element = elementNameOf(next.key);
         if (element === '' || next.record === null) continue;
         const payload = elementPayload(next.record.payload);
-        if (!hasEnded(endOf(payload), atMs)) collection.set(collection.nameOf(element), payload);
+        if (!hasFieldExpired(fieldExpiryOf(payload), atMs)) collection.set(collection.nameOf(element), payload);
       }
     } finally {
       await walk.close();
@@ -536,7 +536,7 @@ export function elementAt(recordKey: Uint8Array): ScannedRecord {
 export function keyRecordAt(recordKey: Uint8Array, { timestamp, payload }: OpenedRecord): ScannedRecord {
   const { slot, namespace, key, kind } = decodeRecordKey(recordKey);
   if (kind !== 'key') {
-    const dueAtMs = isElement(recordKey) && payload[0] === 1 ? endOf(elementPayload(payload)) : 0;
+    const dueAtMs = isElement(recordKey) && payload[0] === 1 ? fieldExpiryOf(elementPayload(payload)) : 0;
     return { recordKey, isKeyRecord: false, slot, namespace, key, type: 0, expiresAtMs: 0, dueAtMs, timestamp };
   }
   const { type, expiresAtMs, value } = decodeKeyRecord(payload);
@@ -548,7 +548,7 @@ export function keyRecordAt(recordKey: Uint8Array, { timestamp, payload }: Opene
     namespace,
     key,
     type: VALUE_TYPES[type],
-    expiresAtMs: earlierOf(expiresAtMs, collection?.lastEndMs ?? 0),
+    expiresAtMs: earlierOf(expiresAtMs, collection?.lastFieldExpiryMs ?? 0),
     dueAtMs: earlierOf(expiresAtMs, collection?.nextDueMs ?? 0),
     timestamp,
   };

@@ -40,7 +40,7 @@ import { ByteReader, type ByteWriter } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
 import type { GroupId, Term, Timestamp } from '../../base/ids.ts';
 import { readPayload } from '../../values/codec.ts';
-import { endOf, storedPayload } from '../../values/collections/ends.ts';
+import { fieldExpiryOf, storedPayload } from '../../values/collections/field-ttl.ts';
 import { PackedCollection } from '../../values/collections/packed.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
 import { NAMESPACE_COUNT } from '../../values/value.ts';
@@ -536,9 +536,9 @@ function writeElements(writer: ByteWriter, elements: ElementChanges): void {
     writer.latin1(name);
     if (payload === undefined) writer.u8(0);
     else {
-      const endsAtTime = endOf(payload) !== 0;
-      writer.u8(endsAtTime ? 2 : 1);
-      writer.latin1(endsAtTime ? storedPayload(payload) : payload);
+      const hasFieldTtl = fieldExpiryOf(payload) !== 0;
+      writer.u8(hasFieldTtl ? 2 : 1);
+      writer.latin1(hasFieldTtl ? storedPayload(payload) : payload);
     }
   }
 }

@@ -17,7 +17,7 @@ import { DISK_EXHAUSTED, DISK_LOW, DISK_TOO_SMALL } from '../../resp/errors.ts';
 import type { ErrorReply } from '../../resp/reply.ts';
 import type { DiskReport, DiskSpace } from '../../storage/space/disk-space.ts';
 import type { PartitionDisks } from '../evaluate/evaluation-context.ts';
-import { RequestAborted } from '../evaluate/evaluation-ends.ts';
+import { RequestAborted } from '../evaluate/evaluation-interrupts.ts';
 import { LONG_WRITE_BYTES } from '../limits.ts';
 
 /** Time for which a follower takes nothing after an entry or a snapshot did not fit, in ms. */

@@ -36,7 +36,7 @@ import { declaredKeys, evaluate, type Evaluation, tooManyRounds } from '../evalu
 import { FETCH_ROUNDS_MAX, HALT_TIMEOUTS_MAX } from '../limits.ts';
 import type { Participants, Request } from '../participants.ts';
 import { CONFLICT, type Steps } from '../steps.ts';
-import { NotListed } from './ends.ts';
+import { NotListed } from './interrupts.ts';
 import { HaltedPartitions, HaltLost } from './halted-partitions.ts';
 import { AllKeysView } from './view.ts';
 

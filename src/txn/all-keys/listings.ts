@@ -4,7 +4,7 @@ import type { NamespaceCensus } from '../../partition/records/halt-codec.ts';
 import type { KeyName } from '../../partition/records/key-locks.ts';
 import type { Namespace } from '../../values/value.ts';
 import { KeyMap } from '../key-map.ts';
-import { NotListed } from './ends.ts';
+import { NotListed } from './interrupts.ts';
 import { type OwnChanges, type Position, Walk } from './walk.ts';
 
 const NOTHING: ScanPage = { keys: [], next: 0n };

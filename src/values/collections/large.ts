@@ -14,7 +14,7 @@ import type { Random } from '../../base/platform.ts';
 import { u32At, u32Text } from '../../base/u32-text.ts';
 import { CountedTree } from './counted-tree.ts';
 import { ElementTable, ORDER_END } from './element-table.ts';
-import { endOf, hasEnded, payloadBytes } from './ends.ts';
+import { fieldExpiryOf, hasFieldExpired, payloadBytes } from './field-ttl.ts';
 import { type NameRange, PartialTable, type IndexRange, type WantedRange } from './name-ranges.ts';
 import { PackedCollection, pack } from './packed.ts';
 import { SortedTable } from './sorted-table.ts';
@@ -56,7 +56,7 @@ export interface CollectionHead {
   readonly storedOrder?: StoredOrder | null;
 }
 
-/** Those that end at a time (ends.ts). */
+/** Those that end at a time (field-ttl.ts). */
 export interface EndingElements {
   readonly count: number;
   /** No element ends before this time, and none after the other one. */
@@ -111,7 +111,7 @@ export class LargeCollection implements CollectionHead {
   #earlierIndex: LogIndex = 0;
   #heldBytes = 0;
   /** The elements in memory that end, by time and name; null before there is one. */
-  #ends: CountedTree | null = null;
+  #fieldExpiries: CountedTree | null = null;
   /** Of all elements. While all are in memory, only the number counts. */
   #ending: EndingElements | null;
   /** All elements with orders in this range are in memory, besides those that are by chance. */
@@ -212,7 +212,7 @@ export class LargeCollection implements CollectionHead {
     copy.isFullyLoaded = true;
     copy.#heldBytes = this.#heldBytes;
     copy.index = this.index?.copyFor(copy) ?? null;
-    copy.#ends = this.#ends?.copy() ?? null;
+    copy.#fieldExpiries = this.#fieldExpiries?.copy() ?? null;
     return copy;
   }
 
@@ -262,7 +262,7 @@ export class LargeCollection implements CollectionHead {
 
   /** Estimated memory of what is held of it. */
   get memoryBytes(): number {
-    const indexBytes = (this.#ends?.size ?? 0) * INDEXED_BYTES + (this.index?.memoryBytes ?? 0);
+    const indexBytes = (this.#fieldExpiries?.size ?? 0) * INDEXED_BYTES + (this.index?.memoryBytes ?? 0);
     return this.#heldBytes + this.#table.size * this.#elementBytes + indexBytes;
   }
 
@@ -285,37 +285,41 @@ export class LargeCollection implements CollectionHead {
   // Elements that end
 
   get ending(): EndingElements | null {
-    const ends = this.#ends;
-    if (!this.isFullyLoaded || ends === null || ends.size === 0) return this.#ending;
-    return { count: ends.size, nextMs: ends.numberAt(0), lastMs: ends.numberAt(ends.size - 1) };
+    const fieldExpiries = this.#fieldExpiries;
+    if (!this.isFullyLoaded || fieldExpiries === null || fieldExpiries.size === 0) return this.#ending;
+    return {
+      count: fieldExpiries.size,
+      nextMs: fieldExpiries.numberAt(0),
+      lastMs: fieldExpiries.numberAt(fieldExpiries.size - 1),
+    };
   }
 
   /** When the first element may end; 0 = never. */
-  get nextEndMs(): number {
+  get nextFieldExpiryMs(): number {
     if (this.#ending === null) return 0;
-    return this.isFullyLoaded && this.#ends !== null ? this.#ends.numberAt(0) : this.#ending.nextMs;
+    return this.isFullyLoaded && this.#fieldExpiries !== null ? this.#fieldExpiries.numberAt(0) : this.#ending.nextMs;
   }
 
   /** When the next element in memory ends, or the last of all; 0 = never. */
   get nextDueMs(): number {
     if (this.#ending === null) return 0;
-    if (this.#ends !== null && this.#ends.size > 0) return this.#ends.numberAt(0);
-    return this.lastEndMs;
+    if (this.#fieldExpiries !== null && this.#fieldExpiries.size > 0) return this.#fieldExpiries.numberAt(0);
+    return this.lastFieldExpiryMs;
   }
 
   /** Elements in memory that have ended and were not deleted yet. */
   endedCount(nowMs: number): number {
-    return this.#ends?.countWhile((endsAtMs) => endsAtMs <= nowMs) ?? 0;
+    return this.#fieldExpiries?.countWhile((fieldExpiresAtMs) => fieldExpiresAtMs <= nowMs) ?? 0;
   }
 
   /** The first of them, at most `countMax`. */
   ended(nowMs: number, countMax: number): readonly string[] {
     const count = Math.min(countMax, this.endedCount(nowMs));
-    return Array.from({ length: count }, (_, index) => this.#ends?.textAt(index) ?? '');
+    return Array.from({ length: count }, (_, index) => this.#fieldExpiries?.textAt(index) ?? '');
   }
 
   /** When the last element ends; 0 = never, if one of them does not end. While some are not in memory, perhaps later. */
-  get lastEndMs(): number {
+  get lastFieldExpiryMs(): number {
     return this.#ending?.count === this.count ? (this.ending?.lastMs ?? 0) : 0;
   }
 
@@ -323,16 +327,16 @@ export class LargeCollection implements CollectionHead {
   #changeEnd(name: string, before: number, after: number): void {
     if (before === after) return;
     const count = (this.#ending?.count ?? 0) - (before === 0 ? 0 : 1) + (after === 0 ? 0 : 1);
-    if (before !== 0) this.#ends?.remove(before, name);
+    if (before !== 0) this.#fieldExpiries?.remove(before, name);
     if (after !== 0) this.#indexEnd(name, after);
     const { nextMs, lastMs } = this.#ending ?? { nextMs: after, lastMs: after };
     const [next, last] = after === 0 ? [nextMs, lastMs] : [Math.min(nextMs, after), Math.max(lastMs, after)];
     this.#ending = count === 0 ? null : { count, nextMs: next, lastMs: last };
   }
 
-  #indexEnd(name: string, endsAtMs: number): void {
-    this.#ends ??= new CountedTree();
-    this.#ends.add(endsAtMs, name);
+  #indexEnd(name: string, fieldExpiresAtMs: number): void {
+    this.#fieldExpiries ??= new CountedTree();
+    this.#fieldExpiries.add(fieldExpiresAtMs, name);
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -360,7 +364,11 @@ export class LargeCollection implements CollectionHead {
       this.#earlierAbsent?.delete(name);
     }
     if (this.type === 'hash')
-      this.#changeEnd(name, before === undefined ? 0 : endOf(before), payload === undefined ? 0 : endOf(payload));
+      this.#changeEnd(
+        name,
+        before === undefined ? 0 : fieldExpiryOf(before),
+        payload === undefined ? 0 : fieldExpiryOf(payload),
+      );
     this.index?.changed(kept, before, payload);
     return before;
   }
@@ -370,8 +378,8 @@ export class LargeCollection implements CollectionHead {
     if (this.find(name) !== null) return;
     this.#table.set(name, payload);
     this.#heldBytes += sizeOf(name, payload);
-    const endsAtMs = endOf(payload);
-    if (endsAtMs !== 0) this.#indexEnd(name, endsAtMs);
+    const fieldExpiresAtMs = fieldExpiryOf(payload);
+    if (fieldExpiresAtMs !== 0) this.#indexEnd(name, fieldExpiresAtMs);
     this.index?.admitted(name, payload);
   }
 
@@ -457,7 +465,7 @@ export function withoutEnded<T>(
   nowMs: number,
 ): T | PackedCollection | LargeCollection | undefined {
   if (!(value instanceof PackedCollection || value instanceof LargeCollection)) return value;
-  if (!hasEnded(value.nextEndMs, nowMs)) return value;
+  if (!hasFieldExpired(value.nextFieldExpiryMs, nowMs)) return value;
   const left = value instanceof PackedCollection ? value.withoutEnded(nowMs) : packAll(value, nowMs);
   if (left.count === 0) return undefined;
   return value instanceof PackedCollection ? left : unpack(left, value.seed);

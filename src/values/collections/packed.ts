@@ -7,7 +7,7 @@
  *
  *   varint 2 × bytes of the name | name | varint bytes of the payload | payload
  *
- * or, if it ends (ends.ts),
+ * or, if it ends (field-ttl.ts),
  *
  *   varint 2 × bytes of the name + 1 | name | varint 8 + bytes of the value | time in ms (u64, little-endian) | value
  *
@@ -17,7 +17,14 @@
  * Hot path (bench: HSET in compat/bench): finding an element decodes nothing but lengths.
  */
 import { varintSize } from '../../base/varint.ts';
-import { earlierOf, endOf, fromStored, hasEnded, storedEnd, storedPayload } from './ends.ts';
+import {
+  earlierOf,
+  fieldExpiryOf,
+  fromStored,
+  hasFieldExpired,
+  storedFieldExpiry,
+  storedPayload,
+} from './field-ttl.ts';
 import { type CollectionType, isSorted } from './types.ts';
 
 /** (Measured: up to there a change costs less processor time than the two records of a large collection.) */
@@ -31,31 +38,31 @@ export class PackedCollection {
   readonly count: number;
   readonly body: string;
   /** Time at which the first element ends; 0 = never. */
-  readonly nextEndMs: number;
+  readonly nextFieldExpiryMs: number;
 
   /** `body` must hold `count` elements. */
-  constructor(type: CollectionType, fields: Pick<PackedCollection, 'state' | 'count' | 'body' | 'nextEndMs'>) {
+  constructor(type: CollectionType, fields: Pick<PackedCollection, 'state' | 'count' | 'body' | 'nextFieldExpiryMs'>) {
     this.type = type;
     this.state = fields.state;
     this.count = fields.count;
     this.body = fields.body;
-    this.nextEndMs = fields.nextEndMs;
+    this.nextFieldExpiryMs = fields.nextFieldExpiryMs;
   }
 
   get nextDueMs(): number {
-    return this.nextEndMs;
+    return this.nextFieldExpiryMs;
   }
 
   /** When the last element ends; 0 = never, if one of them does not end. */
-  get lastEndMs(): number {
-    if (this.nextEndMs === 0) return 0;
-    let lastEndMs = 0;
+  get lastFieldExpiryMs(): number {
+    if (this.nextFieldExpiryMs === 0) return 0;
+    let lastFieldExpiryMs = 0;
     for (const [, payload] of this.entries()) {
-      const endsAtMs = endOf(payload);
-      if (endsAtMs === 0) return 0;
-      lastEndMs = Math.max(lastEndMs, endsAtMs);
+      const fieldExpiresAtMs = fieldExpiryOf(payload);
+      if (fieldExpiresAtMs === 0) return 0;
+      lastFieldExpiryMs = Math.max(lastFieldExpiryMs, fieldExpiresAtMs);
     }
-    return lastEndMs;
+    return lastFieldExpiryMs;
   }
 
   /** A key may hold it like this. */
@@ -89,7 +96,7 @@ export class PackedCollection {
     const { body, count } = this;
     const at = this.#find(name);
     const element = packed(name, payload);
-    const mayEnd = this.nextEndMs !== 0 || endOf(payload) !== 0;
+    const mayEnd = this.nextFieldExpiryMs !== 0 || fieldExpiryOf(payload) !== 0;
     if (at !== -1) return this.#changed(count, body.slice(0, at) + element + body.slice(endAt(body, at)), mayEnd);
     const index = isSorted(this.type) ? this.#positionOf(name) : body.length;
     return this.#changed(count + 1, body.slice(0, index) + element + body.slice(index), mayEnd);
@@ -100,17 +107,19 @@ export class PackedCollection {
     const at = this.#find(name);
     if (at === -1) return this;
     const body = this.body.slice(0, at) + this.body.slice(endAt(this.body, at));
-    return this.#changed(this.count - 1, body, this.nextEndMs !== 0);
+    return this.#changed(this.count - 1, body, this.nextFieldExpiryMs !== 0);
   }
 
   /** Without the elements that have ended; the same object if there are none. */
   withoutEnded(nowMs: number): PackedCollection {
-    return this.nextEndMs === 0 || this.nextEndMs > nowMs ? this : pack(this.type, this.state, this.entries(), nowMs);
+    return this.nextFieldExpiryMs === 0 || this.nextFieldExpiryMs > nowMs
+      ? this
+      : pack(this.type, this.state, this.entries(), nowMs);
   }
 
   withState(state: string): PackedCollection {
-    const { count, body, nextEndMs } = this;
-    return new PackedCollection(this.type, { state, count, body, nextEndMs });
+    const { count, body, nextFieldExpiryMs } = this;
+    return new PackedCollection(this.type, { state, count, body, nextFieldExpiryMs });
   }
 
   *entries(): Generator<readonly [name: string, payload: string], void> {
@@ -119,7 +128,12 @@ export class PackedCollection {
   }
 
   #changed(count: number, body: string, mayEnd: boolean): PackedCollection {
-    return new PackedCollection(this.type, { state: this.state, count, body, nextEndMs: mayEnd ? nextEndIn(body) : 0 });
+    return new PackedCollection(this.type, {
+      state: this.state,
+      count,
+      body,
+      nextFieldExpiryMs: mayEnd ? nextEndIn(body) : 0,
+    });
   }
 
   /** Where the element begins; -1 if there is none. */
@@ -143,7 +157,7 @@ export class PackedCollection {
 }
 
 export function emptyCollection(type: CollectionType): PackedCollection {
-  return new PackedCollection(type, { state: '', count: 0, body: '', nextEndMs: 0 });
+  return new PackedCollection(type, { state: '', count: 0, body: '', nextFieldExpiryMs: 0 });
 }
 
 /**
@@ -157,33 +171,36 @@ export function pack(
   nowMs = 0,
 ): PackedCollection {
   const parts: string[] = [];
-  let nextEndMs = 0;
+  let nextFieldExpiryMs = 0;
   for (const [name, payload] of entries) {
-    const endsAtMs = endOf(payload);
-    if (hasEnded(endsAtMs, nowMs)) continue;
+    const fieldExpiresAtMs = fieldExpiryOf(payload);
+    if (hasFieldExpired(fieldExpiresAtMs, nowMs)) continue;
     parts.push(packed(name, payload));
-    nextEndMs = earlierOf(nextEndMs, endsAtMs);
+    nextFieldExpiryMs = earlierOf(nextFieldExpiryMs, fieldExpiresAtMs);
   }
-  return new PackedCollection(type, { state, count: parts.length, body: parts.join(''), nextEndMs });
+  return new PackedCollection(type, { state, count: parts.length, body: parts.join(''), nextFieldExpiryMs });
 }
 
 /** When the first of these elements ends; 0 = never. */
 function nextEndIn(body: string): number {
-  let nextEndMs = 0;
+  let nextFieldExpiryMs = 0;
   for (let at = 0; at < body.length; at = endAt(body, at)) {
     if (varintAt(body, at) % 2 === 0) continue;
     const bytesAt = payloadStart(body, at);
-    nextEndMs = earlierOf(nextEndMs, storedEnd(body, bytesAt + varintSize(varintAt(body, bytesAt))));
+    nextFieldExpiryMs = earlierOf(
+      nextFieldExpiryMs,
+      storedFieldExpiry(body, bytesAt + varintSize(varintAt(body, bytesAt))),
+    );
   }
-  return nextEndMs;
+  return nextFieldExpiryMs;
 }
 
 // ---------------------------------------------------------------------------------------------------------------
 // One element, which begins at `at`
 
 function packed(name: string, payload: string): string {
-  const endsAtMs = endOf(payload);
-  if (endsAtMs === 0) return varint(2 * name.length) + name + varint(payload.length) + payload;
+  const fieldExpiresAtMs = fieldExpiryOf(payload);
+  if (fieldExpiresAtMs === 0) return varint(2 * name.length) + name + varint(payload.length) + payload;
   const stored = storedPayload(payload);
   return varint(2 * name.length + 1) + name + varint(stored.length) + stored;
 }

@@ -12,7 +12,7 @@
  */
 export const VERSION = 11;
 /** Of dumps with fields that expire: Redis 7.4. */
-export const VERSION_OF_ENDS = 12;
+export const VERSION_OF_FIELD_TTL = 12;
 /** The newest version whose dumps can be read: Redis 8.8. Kinds of values that it added have forms of their own. */
 export const VERSION_MAX = 14;
 /** Version and checksum. */

@@ -2,7 +2,7 @@
 import { assert } from '../../base/assert.ts';
 import { atOnce } from '../../base/in-steps.ts';
 import { ID_MIN } from '../streams/stream-id.ts';
-import { FORMS, VERSION_OF_ENDS } from './format.ts';
+import { FORMS, VERSION_OF_FIELD_TTL } from './format.ts';
 import { readDump } from './reader.ts';
 import { StreamNodes, writeStream } from './stream-form.ts';
 import { DumpWriter } from './writer.ts';
@@ -27,7 +27,7 @@ export function withFieldExpiries(dump: Uint8Array, change: (atMs: number) => nu
     (first, { atMs }) => (atMs === 0 ? first : Math.min(first, atMs)),
     Number.MAX_SAFE_INTEGER,
   );
-  const writer = new DumpWriter(FORMS.hashEnding, dump.length, VERSION_OF_ENDS);
+  const writer = new DumpWriter(FORMS.hashEnding, dump.length, VERSION_OF_FIELD_TTL);
   writer.time(firstMs);
   writer.length(fields.length);
   for (const { name, value, atMs } of fields) {

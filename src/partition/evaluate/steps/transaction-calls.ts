@@ -24,7 +24,7 @@ import type { KeyName } from '../../records/key-locks.ts';
 import { decodeCalls, encodeCalled } from '../../records/transaction-codec.ts';
 import type { CallRequest, KeyWrite, SentCall } from '../../records/transaction-messages.ts';
 import { withPublications } from '../../records/publications.ts';
-import { WaitForKeys } from '../evaluation-ends.ts';
+import { WaitForKeys } from '../evaluation-interrupts.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
 import type { ChangedKey } from '../key-changes.ts';
 import { apply, everyOf, located, mustBeWritable, spec } from './transaction-steps.ts';

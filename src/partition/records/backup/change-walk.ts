@@ -30,7 +30,7 @@ import type { PastRecord, RecordRange } from '../../../storage/data/types.ts';
 import { VersionScan } from '../../../storage/data/version-scan.ts';
 import { HistoryGone } from '../../../storage/data/versions.ts';
 import { type DecodedKey, decodeKeyRecord } from '../../../values/codec.ts';
-import { hasEnded } from '../../../values/collections/ends.ts';
+import { hasFieldExpired } from '../../../values/collections/field-ttl.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
 import { DATABASE_COUNT, SEQUENCE_NAMESPACE, type Namespace } from '../../../values/value.ts';
 import {
@@ -181,7 +181,7 @@ class ChangeWalk {
     if (position === null || position !== positionOf(before.decoded)) return false;
     // `spaces` has made sure that the flushes of the interval are known.
     const isFlushed = before.timestamp <= (flushedBefore(this.#source.state, namespace, version.timestamp) ?? 0);
-    return !isFlushed && !hasEnded(before.decoded.expiresAtMs, msOfTimestamp(version.timestamp));
+    return !isFlushed && !hasFieldExpired(before.decoded.expiresAtMs, msOfTimestamp(version.timestamp));
   }
 
   #addHead(name: EntryName, { timestamp, payload, decoded }: Version, isBegun: boolean): void {

@@ -1,7 +1,7 @@
 /** The parts of a stored record that a backup or an archive takes. `wallAheadMs` turns times of the partition into those of the wall clock. */
 import { METADATA_SLOT } from '../../../storage/data/keys.ts';
 import type { DecodedKey } from '../../../values/codec.ts';
-import { endOf, valueOf } from '../../../values/collections/ends.ts';
+import { fieldExpiryOf, valueOf } from '../../../values/collections/field-ttl.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
 import { ZERO_PAGE } from '../../../values/string.ts';
 import type { EntryName, Head, Subrecord } from './entries.ts';
@@ -31,5 +31,10 @@ export function pieceOf(page: Uint8Array): Subrecord {
 
 export function elementOf(name: string, stored: Uint8Array, wallAheadMs: number): Subrecord {
   const payload = elementPayload(stored);
-  return { kind: 'element', name, value: valueOf(payload), endsAtMs: shiftedTime(endOf(payload), wallAheadMs) };
+  return {
+    kind: 'element',
+    name,
+    value: valueOf(payload),
+    fieldExpiresAtMs: shiftedTime(fieldExpiryOf(payload), wallAheadMs),
+  };
 }

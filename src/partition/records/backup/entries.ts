@@ -35,7 +35,7 @@ export type Head = { readonly database: number; readonly expiresAtMs: number } &
 
 export type Subrecord =
   | { readonly kind: 'piece'; readonly bytes: Uint8Array }
-  | { readonly kind: 'element'; readonly name: string; readonly value: string; readonly endsAtMs: number };
+  | { readonly kind: 'element'; readonly name: string; readonly value: string; readonly fieldExpiresAtMs: number };
 
 export type Content = Head | Subrecord;
 
@@ -97,7 +97,7 @@ export function encodeContent(content: Content, writer = new ByteWriter()): Uint
     case 'element':
       writer.latin1(content.name);
       writer.latin1(content.value);
-      writer.varint(content.endsAtMs);
+      writer.varint(content.fieldExpiresAtMs);
       break;
     default:
       unreachable(content);
@@ -138,7 +138,7 @@ function readContent(reader: ByteReader): Content {
     case KINDS.piece:
       return { kind: 'piece', bytes: reader.rest() };
     case KINDS.element:
-      return { kind: 'element', name: reader.latin1(), value: reader.latin1(), endsAtMs: reader.varint() };
+      return { kind: 'element', name: reader.latin1(), value: reader.latin1(), fieldExpiresAtMs: reader.varint() };
     default:
       throw new KahunaError('VALUE_MALFORMED', `an entry has the unknown kind ${kind}`);
   }

@@ -1,5 +1,5 @@
 /** Converts times of expiry between a partition's time and the wall clock, which may differ by hours (wall-time.ts). */
-import { endOf, valueOf, withEnd } from '../../../values/collections/ends.ts';
+import { fieldExpiryOf, valueOf, withFieldExpiry } from '../../../values/collections/field-ttl.ts';
 import { PackedCollection } from '../../../values/collections/packed.ts';
 import { Lock } from '../../../values/lock.ts';
 import type { Value } from '../../../values/value.ts';
@@ -16,9 +16,9 @@ export function shiftedValue(value: Value, byMs: number): Value {
     const { token, highestToken, owner, acquiredAt } = value;
     return new Lock({ token, highestToken, owner, acquiredAt, expiresAtMs: shiftedTime(value.expiresAtMs, byMs) });
   }
-  if (!(value instanceof PackedCollection) || value.nextEndMs === 0) return value;
+  if (!(value instanceof PackedCollection) || value.nextFieldExpiryMs === 0) return value;
   let shifted = value;
   for (const [name, payload] of value.entries())
-    shifted = shifted.with(name, withEnd(valueOf(payload), shiftedTime(endOf(payload), byMs)));
+    shifted = shifted.with(name, withFieldExpiry(valueOf(payload), shiftedTime(fieldExpiryOf(payload), byMs)));
   return shifted;
 }

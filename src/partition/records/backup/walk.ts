@@ -19,7 +19,7 @@ import {
 import type { DataSnapshot, OpenedRecord } from '../../../storage/data/types.ts';
 import { HistoryGone, PastScan } from '../../../storage/data/versions.ts';
 import { assembleValue, type DecodedKey, decodeKeyRecord } from '../../../values/codec.ts';
-import { hasEnded } from '../../../values/collections/ends.ts';
+import { hasFieldExpired } from '../../../values/collections/field-ttl.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
 import { DATABASE_COUNT, SEQUENCE_NAMESPACE, type Namespace, type Value } from '../../../values/value.ts';
 import { elementOf, headOf, isInBackup, pieceOf } from './contents.ts';
@@ -115,7 +115,7 @@ class BackupWalk {
     const flushedAt = flushedBefore(state, namespace, this.#at);
     if (flushedAt === null) throw new HistoryGone(this.#at, flushesOf(state, namespace).from);
     const decoded = decodeKeyRecord(payload);
-    if (timestamp <= flushedAt || hasEnded(decoded.expiresAtMs, msOfTimestamp(this.#at))) return '';
+    if (timestamp <= flushedAt || hasFieldExpired(decoded.expiresAtMs, msOfTimestamp(this.#at))) return '';
     const database = namespace < DATABASE_COUNT ? this.#namespaces.indexOf(namespace) : namespace;
     const isLongString = decoded.value === undefined && decoded.type === 'string';
     const value = isLongString ? undefined : (decoded.value ?? (await this.#assembled(name, decoded)));

@@ -163,4 +163,4 @@ const llen = defineCommand({
   run: (view, args): Reply => findList(view, readKeyRef(args))?.count ?? 0,
 });
 
-export const endCommands = [lpush, rpush, lpushx, rpushx, lpop, rpop, llen];
+export const pushPopCommands = [lpush, rpush, lpushx, rpushx, lpop, rpop, llen];

@@ -14,10 +14,10 @@ const MARKED = 4;
 const TWO_16 = 0x1_0000;
 const TWO_32 = 0x1_0000_0000;
 const TWO_48 = TWO_16 * TWO_32;
-export const STORED_END_BYTES = 8;
+export const FIELD_TTL_BYTES = 8;
 
 /** Partition time in ms at which the element ends; 0 = never. */
-export function endOf(payload: string): number {
+export function fieldExpiryOf(payload: string): number {
   const first = payload.charCodeAt(0);
   // The first character of an empty text is NaN.
   if (!(first >= MARK)) return 0;
@@ -30,11 +30,11 @@ export function valueOf(payload: string): string {
 }
 
 /** The payload of a value that ends at a time below 2^53; 0 = never. */
-export function withEnd(value: string, endsAtMs: number): string {
-  if (endsAtMs === 0) return value;
-  const low = endsAtMs % TWO_32;
-  const middle = Math.floor(endsAtMs / TWO_32) % TWO_16;
-  return String.fromCharCode(MARK + Math.floor(endsAtMs / TWO_48), middle, low >>> 16, low & 0xffff) + value;
+export function withFieldExpiry(value: string, fieldExpiresAtMs: number): string {
+  if (fieldExpiresAtMs === 0) return value;
+  const low = fieldExpiresAtMs % TWO_32;
+  const middle = Math.floor(fieldExpiresAtMs / TWO_32) % TWO_16;
+  return String.fromCharCode(MARK + Math.floor(fieldExpiresAtMs / TWO_48), middle, low >>> 16, low & 0xffff) + value;
 }
 
 /** The earlier of two times, of which 0 means never. */
@@ -42,8 +42,8 @@ export function earlierOf(a: number, b: number): number {
   return a === 0 || (b !== 0 && b < a) ? b : a;
 }
 
-export function hasEnded(endsAtMs: number, nowMs: number): boolean {
-  return endsAtMs !== 0 && endsAtMs <= nowMs;
+export function hasFieldExpired(fieldExpiresAtMs: number, nowMs: number): boolean {
+  return fieldExpiresAtMs !== 0 && fieldExpiresAtMs <= nowMs;
 }
 
 /** Memory of a payload's characters, in bytes. */
@@ -53,16 +53,16 @@ export function payloadBytes(payload: string): number {
 
 /** The payload of an element that ends, with one character a byte. */
 export function storedPayload(payload: string): string {
-  const endsAtMs = endOf(payload);
-  return u32Text(Math.floor(endsAtMs / TWO_32)) + u32Text(endsAtMs % TWO_32) + valueOf(payload);
+  const fieldExpiresAtMs = fieldExpiryOf(payload);
+  return u32Text(Math.floor(fieldExpiresAtMs / TWO_32)) + u32Text(fieldExpiresAtMs % TWO_32) + valueOf(payload);
 }
 
 /** The reverse. */
 export function fromStored(stored: string): string {
-  return withEnd(stored.slice(STORED_END_BYTES), storedEnd(stored));
+  return withFieldExpiry(stored.slice(FIELD_TTL_BYTES), storedFieldExpiry(stored));
 }
 
 /** The time in a stored payload, which begins at a place. Not from 1 up to 2^53 - 1: the payload is malformed. */
-export function storedEnd(text: string, at = 0): number {
+export function storedFieldExpiry(text: string, at = 0): number {
   return u32At(text, at) * TWO_32 + u32At(text, at + 4);
 }
