@@ -406,7 +406,7 @@ export interface QueuedWork {
 export class WriteMark {
   #group: GroupId = 0;
   #index: LogIndex = 0;
-  #strand = 0;
+  #sessionOrder = 0;
   #underWay = 0;
   /** In order; null unless a request across partitions is running or waits. */
   #waiting: QueuedWork[] | null = null;
@@ -431,17 +431,17 @@ export class WriteMark {
   }
 
   /** 0 before the first request in one partition. */
-  get strand(): number {
-    return this.#strand;
+  get sessionOrder(): number {
+    return this.#sessionOrder;
   }
 
-  joinStrand(strand: number): void {
-    this.#strand = strand;
+  joinSessionOrder(sessionOrder: number): void {
+    this.#sessionOrder = sessionOrder;
   }
 
   /** The number of its session among those that change keys (KeyChange.by). `node`: this one. */
   authorAt(node: NodeId): number {
-    return authorNumber(node, this.#strand);
+    return authorNumber(node, this.#sessionOrder);
   }
 
   /** Number of requests that are running in one partition each. */

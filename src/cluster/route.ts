@@ -36,7 +36,7 @@ export class EntryJob extends Job {
       transaction: work.transaction,
       protocol: work.protocol,
       deadlineMs: work.deadlineMs,
-      strand: work.mark.strand,
+      sessionOrder: work.mark.sessionOrder,
       node: fields.node,
       epoch: fields.epoch,
       counter: fields.counter,

@@ -97,7 +97,7 @@ export class Channel {
   readonly #reader = new FrameReader(HANDSHAKE_BYTES_MAX);
   readonly #writer = new LinkWriter(16 * 1024);
   #messageStart = 0;
-  #lane = 0;
+  #stream = 0;
   /** Long messages to be sent; null where all messages keep their order. */
   #outgoing: Outgoing | null = null;
   readonly #pieces = new PieceReader();
@@ -147,8 +147,8 @@ export class Channel {
   }
 
   /** A long message of this lane has not been sent completely. */
-  isBusy(lane: number): boolean {
-    return this.#outgoing?.isBusy(lane) === true;
+  isBusy(stream: number): boolean {
+    return this.#outgoing?.isBusy(stream) === true;
   }
 
   /** Bytes of long messages that are not sent yet. */
@@ -160,14 +160,14 @@ export class Channel {
    * Starts a message: write its payload into the returned writer, then call `end`. Messages of one lane arrive in
    * order; a long message with lane 0 may be overtaken by any other.
    */
-  begin(kind: number, lane = 0): ByteWriter {
+  begin(kind: number, stream = 0): ByteWriter {
     const { version } = this.#options;
     if (version !== undefined && this.peer !== null) {
       if (version.current > this.#toldVersion) this.#tellVersion(version.current);
       if ((version.byKind[kind] ?? 0) > version.current)
         throw new AssertionFailure(`a message of kind ${kind} is sent at version ${version.current} of the cluster`);
     }
-    this.#lane = lane;
+    this.#stream = stream;
     this.#writer.u8(kind);
     this.#messageStart = this.#writer.length;
     this.#writer.u32(0);
@@ -186,10 +186,10 @@ export class Channel {
     const writer = this.#writer;
     const bytes = writer.length - this.#messageStart - 4;
     const outgoing = this.#outgoing;
-    if (outgoing !== null && (bytes > WHOLE_BYTES_MAX || writer.referredBytes > 0 || outgoing.isBusy(this.#lane))) {
+    if (outgoing !== null && (bytes > WHOLE_BYTES_MAX || writer.referredBytes > 0 || outgoing.isBusy(this.#stream))) {
       const start = this.#messageStart - 1;
       const kind = writer.finish()[start] ?? 0;
-      outgoing.add(this.#lane, kind, writer.take(this.#messageStart + 4));
+      outgoing.add(this.#stream, kind, writer.take(this.#messageStart + 4));
       writer.truncate(start);
       return;
     }

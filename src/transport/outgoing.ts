@@ -25,7 +25,7 @@ interface Waiting {
   readonly bytes: number;
 }
 
-interface Lane {
+interface OrderedStream {
   readonly id: number;
   /** The message that is being sent; null before its first piece. */
   message: OutgoingMessage | null;
@@ -35,8 +35,8 @@ interface Lane {
 export class Outgoing {
   readonly #clock: Clock;
   /** Lanes with something to send, in the order of their turns. */
-  readonly #lanes: Lane[] = [];
-  readonly #byId = new Map<number, Lane>();
+  readonly #streams: OrderedStream[] = [];
+  readonly #byId = new Map<number, OrderedStream>();
   #number = 0;
   #openCount = 0;
   #queuedBytes = 0;
@@ -56,68 +56,68 @@ export class Outgoing {
   }
 
   get isEmpty(): boolean {
-    return this.#lanes.length === 0;
+    return this.#streams.length === 0;
   }
 
   /** A message of this lane is not sent completely: later ones of the lane must wait. */
-  isBusy(lane: number): boolean {
-    return this.#byId.has(lane);
+  isBusy(stream: number): boolean {
+    return this.#byId.has(stream);
   }
 
   /** `lane` 0: the message is in no order with any other. */
-  add(lane: number, kind: number, slices: readonly Uint8Array[]): void {
+  add(stream: number, kind: number, slices: readonly Uint8Array[]): void {
     const bytes = slices.reduce((sum, slice) => sum + slice.length, 0);
     const message = { kind, slices, bytes };
     this.#queuedBytes += bytes;
-    const present = this.#byId.get(lane);
+    const present = this.#byId.get(stream);
     if (present !== undefined) {
       present.waiting.push(message);
       return;
     }
-    const made: Lane = { id: lane, message: null, waiting: [message] };
-    this.#lanes.push(made);
-    if (lane !== 0) this.#byId.set(lane, made);
+    const made: OrderedStream = { id: stream, message: null, waiting: [message] };
+    this.#streams.push(made);
+    if (stream !== 0) this.#byId.set(stream, made);
   }
 
   /** The next piece, with `before` free bytes in front of it; null if there is none, or if the window is full. */
   next(before: number): Piece | null {
     if (this.#sentBytes - this.#takenBytes >= this.#window) return null;
-    for (let tries = this.#lanes.length; tries > 0; tries--) {
-      const lane = this.#lanes.shift() as Lane;
-      if (lane.message === null && this.#openCount >= OPEN_MESSAGES_MAX) {
-        this.#lanes.push(lane);
+    for (let tries = this.#streams.length; tries > 0; tries--) {
+      const stream = this.#streams.shift() as OrderedStream;
+      if (stream.message === null && this.#openCount >= OPEN_MESSAGES_MAX) {
+        this.#streams.push(stream);
         continue;
       }
-      const message = lane.message ?? this.#open(lane);
+      const message = stream.message ?? this.#open(stream);
       const piece = message.takePiece(before);
       this.#queuedBytes -= piece.count;
       this.#sentBytes += piece.count;
       this.#probe ??= { bytes: this.#sentBytes, atMs: this.#clock.monotonicMs() };
-      this.#rest(lane, message);
+      this.#rest(stream, message);
       return piece;
     }
     return null;
   }
 
-  #open(lane: Lane): OutgoingMessage {
-    const waiting = lane.waiting.shift() as Waiting;
+  #open(stream: OrderedStream): OutgoingMessage {
+    const waiting = stream.waiting.shift() as Waiting;
     this.#number++;
     this.#openCount++;
-    lane.message = new OutgoingMessage(this.#number, waiting, PIECE_BYTES);
-    return lane.message;
+    stream.message = new OutgoingMessage(this.#number, waiting, PIECE_BYTES);
+    return stream.message;
   }
 
   /** Moves the lane to the end of the queue, or removes it if it is empty. */
-  #rest(lane: Lane, message: OutgoingMessage): void {
+  #rest(stream: OrderedStream, message: OutgoingMessage): void {
     if (message.isSent) {
-      lane.message = null;
+      stream.message = null;
       this.#openCount--;
-      if (lane.waiting.length === 0) {
-        if (lane.id !== 0) this.#byId.delete(lane.id);
+      if (stream.waiting.length === 0) {
+        if (stream.id !== 0) this.#byId.delete(stream.id);
         return;
       }
     }
-    this.#lanes.push(lane);
+    this.#streams.push(stream);
   }
 
   /** The other side has confirmed this many bytes since the link began. Throws KahunaError 'FRAME_MALFORMED'. */

@@ -173,8 +173,8 @@ export class Transport {
   }
 
   /** A long message of this lane is being sent to the node. */
-  isBusy(to: NodeId, lane: number): boolean {
-    return this.#links.get(to)?.channel?.isBusy(lane) === true;
+  isBusy(to: NodeId, stream: number): boolean {
+    return this.#links.get(to)?.channel?.isBusy(stream) === true;
   }
 
   /** Bytes of long messages to a node that are not sent yet. */
@@ -187,11 +187,11 @@ export class Transport {
    * Write the payload, then call `end`. Messages of one lane arrive in order; a long one of lane 0 may be overtaken by
    * any other.
    */
-  begin(to: NodeId, kind: number, mayBeLost: boolean, lane = 0): ByteWriter | null {
+  begin(to: NodeId, kind: number, mayBeLost: boolean, stream = 0): ByteWriter | null {
     const channel = this.#links.get(to)?.channel ?? null;
     if (channel === null) return null;
     if (mayBeLost && channel.bufferedBytes > BACKLOG_BYTES_MAX) return null;
-    return channel.begin(kind, lane);
+    return channel.begin(kind, stream);
   }
 
   end(to: NodeId): void {

@@ -287,7 +287,7 @@ describe('reads of several partitions', () => {
     await bench.settle(1);
     assert.deepEqual([waiting.answers, other.answers], [[], ['2: ', '1: ']]);
     // A session of node 1, whose strand has the same number, waits for the key as well.
-    bench.leader(2).submit('session', ['GET', 'k'], { strand: 2 ** 32 + bench.counter + 1 });
+    bench.leader(2).submit('session', ['GET', 'k'], { sessionOrder: 2 ** 32 + bench.counter + 1 });
     const third = bench.readKey('absent', 2);
     await bench.settle(2);
     assert.deepEqual(third.answers, ['2: ']);

@@ -43,7 +43,7 @@ const header = fc.record({
   group: fc.integer({ min: 0, max: 2 ** 32 - 1 }),
   term: fc.maxSafeNat(),
   counter: fc.maxSafeNat(),
-  strand: fc.integer({ min: 0, max: 2 ** 32 - 1 }),
+  sessionOrder: fc.integer({ min: 0, max: 2 ** 32 - 1 }),
   protocol: fc.constantFrom(2 as const, 3 as const),
   isRetry: fc.boolean(),
   isUnblocked: fc.boolean(),
@@ -59,7 +59,7 @@ const PLAIN: Header = {
   group: 1,
   term: 1,
   counter: 1,
-  strand: 1,
+  sessionOrder: 1,
   protocol: 2,
   isRetry: false,
   isUnblocked: false,
@@ -70,7 +70,7 @@ const PLAIN: Header = {
 };
 
 function encode(fields: { readonly header: Header; readonly what: Pick<Job, 'call' | 'transaction'> }): Uint8Array {
-  const { group, term, counter, strand, protocol, isRetry, isUnblocked, isNoTouch, waitedMs, remainingMs } =
+  const { group, term, counter, sessionOrder, protocol, isRetry, isUnblocked, isNoTouch, waitedMs, remainingMs } =
     fields.header;
   const { isSupported } = fields.header;
   const job = new Job({
@@ -78,7 +78,7 @@ function encode(fields: { readonly header: Header; readonly what: Pick<Job, 'cal
     ...fields.what,
     protocol,
     deadlineMs: 1_000 + remainingMs,
-    strand,
+    sessionOrder,
     node: 1,
     epoch: 1,
     counter,

@@ -330,14 +330,14 @@ describe('work of a session across partitions', () => {
     const id = { node: 9, epoch: 1, counter: 1 };
     const keys = [{ namespace: 0, key: B, mode: 'write' as const }];
     const lock = encodeLock({ id, waits: false, isConfirmed: false, leaseMs: 60_000, keys });
-    second.submit('lock', ['%TXLOCK', lock.toString('latin1')], { strand: STRANGER });
+    second.submit('lock', ['%TXLOCK', lock.toString('latin1')], { sessionOrder: STRANGER });
     world.sendFor(new WriteMark(), 'other', ['INCR', A], ['INCR', B], ['INCR', D]);
     await world.settle();
     assert.equal(world.leader(1).leaderState.locks.participantCount, 1, 'it has A and waits for B');
     world.send('append', ['APPEND', A, '0']);
     world.send('exec', ['INCR', C], ['INCR', D]);
     await world.settle();
-    second.submit('release', ['%TXRELEASE', encodeIds([id]).toString('latin1')], { strand: STRANGER });
+    second.submit('release', ['%TXRELEASE', encodeIds([id]).toString('latin1')], { sessionOrder: STRANGER });
     await world.settle();
     assert.deepEqual([...world.replies].sort(), ['append: :2', 'exec: *2 :1 :2', 'other: *3 :1 :1 :1']);
   });

@@ -209,7 +209,7 @@ export class MemoryCluster implements Cluster {
       this.parked.push(work);
       return;
     }
-    if (work.mark.strand === 0) work.mark.joinStrand(++this.#strands);
+    if (work.mark.sessionOrder === 0) work.mark.joinSessionOrder(++this.#sessionOrders);
     this.#author = work.mark.authorAt(this.self.id);
     const answer = this.failure ?? this.#evaluate(work);
     this.#author = 0;
@@ -218,7 +218,7 @@ export class MemoryCluster implements Cluster {
     else work.complete(reply);
   }
 
-  #strands = 0;
+  #sessionOrders = 0;
   /** Who changes keys now: see KeyChange. */
   #author = 0;
 

@@ -175,9 +175,9 @@ describe('tenure', () => {
     assert.equal(await leader.ask('GET', 'short'), '$1 s');
     assert.equal(await leader.ask('STRLEN', 'long'), ':400000');
     leader.evictAll();
-    leader.submit('append', ['APPEND', 'long', 'y'], { strand: 7 });
-    leader.submit('behind', ['STRLEN', 'long'], { strand: 7 });
-    leader.submit('other', ['GET', 'short'], { strand: 8 });
+    leader.submit('append', ['APPEND', 'long', 'y'], { sessionOrder: 7 });
+    leader.submit('behind', ['STRLEN', 'long'], { sessionOrder: 7 });
+    leader.submit('other', ['GET', 'short'], { sessionOrder: 8 });
     await leader.settle();
     assert.deepEqual(leader.answers, ['other: $1 s', 'append: :400001', 'behind: :400001']);
   });
@@ -212,8 +212,8 @@ describe('tenure', () => {
     const leader = await TestLeader.create();
     await leader.ask('SETRANGE', 'long', '399999', 'x');
     leader.evictAll();
-    leader.submit('strlen', ['STRLEN', 'long'], { deadlineMs: leader.nowMs, strand: 7 });
-    leader.submit('behind', ['GET', 'k'], { strand: 7 });
+    leader.submit('strlen', ['STRLEN', 'long'], { deadlineMs: leader.nowMs, sessionOrder: 7 });
+    leader.submit('behind', ['GET', 'k'], { sessionOrder: 7 });
     await leader.settle();
     assert.deepEqual(leader.answers, ['strlen: -TRYAGAIN its keys could not be loaded in time', 'behind: $-1']);
   });
@@ -222,8 +222,8 @@ describe('tenure', () => {
     const leader = await TestLeader.create();
     await leader.ask('SETRANGE', 'long', '399999', 'x');
     leader.evictAll();
-    const job = leader.submit('append', ['APPEND', 'long', 'y'], { strand: 7 });
-    leader.submit('behind', ['STRLEN', 'long'], { strand: 7 });
+    const job = leader.submit('append', ['APPEND', 'long', 'y'], { sessionOrder: 7 });
+    leader.submit('behind', ['STRLEN', 'long'], { sessionOrder: 7 });
     leader.leaderState.cancel(job);
     await leader.settle();
     assert.deepEqual(leader.answers, ['behind: :400000']);
@@ -274,8 +274,8 @@ describe('tenure', () => {
     it('releases the requests behind a client that has left', async () => {
       const leader = await TestLeader.create();
       leader.submit('holder', HOLD);
-      const gone = leader.submit('gone', wait('gone'), { strand: 5 });
-      leader.submit('behind', ['SET', 'k', 'v'], { strand: 5 });
+      const gone = leader.submit('gone', wait('gone'), { sessionOrder: 5 });
+      leader.submit('behind', ['SET', 'k', 'v'], { sessionOrder: 5 });
       await leader.settle();
       assert.deepEqual(leader.answers, ['holder: :1']);
       leader.leaderState.cancel(gone);
@@ -320,8 +320,8 @@ describe('tenure', () => {
     it('can be ended as if its time were over, which releases the requests behind it', async () => {
       const leader = await TestLeader.create();
       leader.submit('holder', HOLD);
-      const a = leader.submit('a', wait('a'), { strand: 5 });
-      leader.submit('behind', ['SET', 'k', 'v'], { strand: 5 });
+      const a = leader.submit('a', wait('a'), { sessionOrder: 5 });
+      leader.submit('behind', ['SET', 'k', 'v'], { sessionOrder: 5 });
       await leader.settle();
       assert.equal(leader.leaderState.unblock(a, 'timeout'), true);
       await leader.settle();
@@ -334,8 +334,8 @@ describe('tenure', () => {
     it('ends from outside with an error', async () => {
       const leader = await TestLeader.create();
       leader.submit('holder', HOLD);
-      const a = leader.submit('a', wait('a'), { strand: 5 });
-      leader.submit('behind', ['SET', 'k', 'v'], { strand: 5 });
+      const a = leader.submit('a', wait('a'), { sessionOrder: 5 });
+      leader.submit('behind', ['SET', 'k', 'v'], { sessionOrder: 5 });
       await leader.settle();
       assert.equal(leader.leaderState.unblock(a, 'error'), true);
       leader.submit('release', release('holder'));
@@ -360,8 +360,8 @@ describe('tenure', () => {
     it('is refused once if writes are refused when it is woken, and delays no other request', async () => {
       const leader = await TestLeader.create();
       leader.submit('holder', HOLD);
-      leader.submit('a', wait('a', 100), { strand: 5 });
-      leader.submit('behind', ['GET', 'k'], { strand: 5 });
+      leader.submit('a', wait('a', 100), { sessionOrder: 5 });
+      leader.submit('behind', ['GET', 'k'], { sessionOrder: 5 });
       await leader.settle();
       leader.isBackedUp = leader.isBackedUpByShort = true;
       leader.pass(100);
@@ -475,11 +475,11 @@ describe('tenure', () => {
     it('lets what was held behind a waiting request go before it', async () => {
       const leader = await slow(60);
       leader.submit('holder', HOLD);
-      leader.submit('a', wait('a'), { strand: 5 });
-      leader.submit('first', ['SET', 'k', '1'], { strand: 5 });
+      leader.submit('a', wait('a'), { sessionOrder: 5 });
+      leader.submit('first', ['SET', 'k', '1'], { sessionOrder: 5 });
       leader.submit('release', release('holder'));
       leader.submit('long', ['MSET', 'x', '1']);
-      leader.submit('second', ['GET', 'k'], { strand: 5 });
+      leader.submit('second', ['GET', 'k'], { sessionOrder: 5 });
       for (let turn = 0; turn < 6; turn++) {
         leader.leaderState.nextSlice();
         leader.endTurn();
@@ -613,8 +613,8 @@ describe('tenure', () => {
     jobs.push(
       leader.submit('in the batch', ['INCR', 'n']),
       leader.submit('read', ['GET', 'k']),
-      leader.submit('waiting', wait('a'), { strand: 9 }),
-      leader.submit('behind', ['GET', 'k'], { strand: 9 }),
+      leader.submit('waiting', wait('a'), { sessionOrder: 9 }),
+      leader.submit('behind', ['GET', 'k'], { sessionOrder: 9 }),
       leader.submit('loading', ['STRLEN', 'long']),
     );
     leader.entries.length = leader.commitIndex;
@@ -768,8 +768,8 @@ describe('tenure', () => {
       leader.evictAll();
       leader.nowMs += 100;
       leader.leaderState.closeBatch();
-      leader.submit('rename', ['RENAME', 'gone', 'x'], { strand: 7 });
-      leader.submit('behind', ['GET', 'other'], { strand: 7 });
+      leader.submit('rename', ['RENAME', 'gone', 'x'], { sessionOrder: 7 });
+      leader.submit('behind', ['GET', 'other'], { sessionOrder: 7 });
       await leader.settle();
       assert.deepEqual(leader.answers, ['behind: $-1', 'rename: -ERR no such key']);
       leader.begin();
@@ -924,8 +924,8 @@ describe('tenure', () => {
     const leader = await TestLeader.create();
     leader.isLeaseValid = true;
     await leader.ask(...HOLD);
-    const waiter = leader.submit('waits', wait('waiter', 50_000), { strand: 7 });
-    leader.submit('behind', ['GET', 'k'], { strand: 7 });
+    const waiter = leader.submit('waits', wait('waiter', 50_000), { sessionOrder: 7 });
+    leader.submit('behind', ['GET', 'k'], { sessionOrder: 7 });
     leader.onAnswer = (name) => {
       if (name !== 'behind') return;
       leader.isLeaseValid = false;

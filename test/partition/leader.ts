@@ -59,7 +59,7 @@ export function specOf(argv: readonly string[]): DataCommand {
 }
 
 export interface JobFields {
-  readonly strand?: number;
+  readonly sessionOrder?: number;
   readonly counter?: number;
   readonly isRetry?: boolean;
   readonly isUnblocked?: boolean;
@@ -303,7 +303,7 @@ export class TestLeader implements LeaderHost {
       ...what,
       protocol: 2,
       deadlineMs: fields.deadlineMs ?? this.nowMs + this.commandTimeoutMs,
-      strand: fields.strand ?? this.#counter,
+      sessionOrder: fields.sessionOrder ?? this.#counter,
       node: 2,
       epoch: 9,
       counter: fields.counter ?? this.#counter,

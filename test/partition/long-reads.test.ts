@@ -82,8 +82,8 @@ describe('a long read', () => {
 
   it('keeps its place among the requests of its connection', async () => {
     const leader = await filled();
-    leader.submit('read', ['SMEMBERS', 'set'], { strand: 5 });
-    leader.submit('change', ['DEL', 'set'], { strand: 5 });
+    leader.submit('read', ['SMEMBERS', 'set'], { sessionOrder: 5 });
+    leader.submit('change', ['DEL', 'set'], { sessionOrder: 5 });
     await answered(leader, 'change');
     assert.deepEqual(
       leader.answers.slice(-2).map((answer) => answer.slice(0, 12)),

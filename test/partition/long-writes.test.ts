@@ -20,9 +20,9 @@ const LONG = 'x'.repeat(PREPARED_BYTES_MIN);
 describe('a write of a long value', () => {
   it('lets others pass until its turn has come, but not those of its own connection', async () => {
     const leader = await TestLeader.create();
-    leader.submit('long', ['SET', 'k', LONG], { strand: 5 });
-    leader.submit('behind', ['STRLEN', 'k'], { strand: 5 });
-    leader.submit('other', ['STRLEN', 'k'], { strand: 6 });
+    leader.submit('long', ['SET', 'k', LONG], { sessionOrder: 5 });
+    leader.submit('behind', ['STRLEN', 'k'], { sessionOrder: 5 });
+    leader.submit('other', ['STRLEN', 'k'], { sessionOrder: 6 });
     leader.endTurn();
     leader.commit();
     assert.deepEqual(leader.answers.splice(0), ['other: :0']);

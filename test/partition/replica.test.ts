@@ -144,7 +144,7 @@ class Group {
       transaction: null,
       protocol: 2,
       deadlineMs: this.nowMs + 5_000,
-      strand: this.#counter,
+      sessionOrder: this.#counter,
       node: 1,
       epoch: 1,
       counter: this.#counter,

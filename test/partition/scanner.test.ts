@@ -75,18 +75,18 @@ describe('scanner', () => {
   it('is right at the moment of its answer, though the data store lags and is read aside', async () => {
     const leader = await TestLeader.create();
     for (const key of ['a', 'b', 'c']) await leader.ask('SET', key, 'v');
-    leader.submit('keys', ['KEYS', '*'], { strand: 1 });
+    leader.submit('keys', ['KEYS', '*'], { sessionOrder: 1 });
     // Changes while the range is read: committed and applied, committed only, and only evaluated.
-    leader.submit('set d', ['SET', 'd', 'v'], { strand: 2 });
-    leader.submit('del a', ['DEL', 'a'], { strand: 2 });
+    leader.submit('set d', ['SET', 'd', 'v'], { sessionOrder: 2 });
+    leader.submit('del a', ['DEL', 'a'], { sessionOrder: 2 });
     leader.endTurn();
     leader.commit();
-    leader.submit('set e', ['SET', 'e', 'v'], { strand: 2 });
-    leader.submit('rename', ['RENAME', 'b', 'f'], { strand: 2 });
+    leader.submit('set e', ['SET', 'e', 'v'], { sessionOrder: 2 });
+    leader.submit('rename', ['RENAME', 'b', 'f'], { sessionOrder: 2 });
     leader.endTurn();
-    leader.submit('set g', ['SET', 'g', 'v'], { strand: 2 });
+    leader.submit('set g', ['SET', 'g', 'v'], { sessionOrder: 2 });
     for (let i = 0; i < 20; i++) await drainPromises();
-    leader.submit('size', ['DBSIZE'], { strand: 3 });
+    leader.submit('size', ['DBSIZE'], { sessionOrder: 3 });
     await leader.settle();
     const answers = new Map(leader.answers.map((answer) => answer.split(': ', 2) as [string, string]));
     assert.deepEqual(list(answers.get('keys') ?? ''), ['c', 'd', 'e', 'f', 'g']);

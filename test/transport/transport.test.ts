@@ -80,8 +80,8 @@ class Node {
     });
   }
 
-  send(to: number, text: string, lane = 0): boolean {
-    const writer = this.transport.begin(to, KIND, false, lane);
+  send(to: number, text: string, stream = 0): boolean {
+    const writer = this.transport.begin(to, KIND, false, stream);
     if (writer === null) return false;
     writer.bytes(Buffer.from(text));
     this.transport.end(to);

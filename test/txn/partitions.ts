@@ -61,9 +61,9 @@ export function callOf(argv: readonly string[], database = 0): JobCall {
 export class TestMark implements Mark {
   group: GroupId = 0;
   index: LogIndex = 0;
-  readonly strand: number;
-  constructor(strand: number) {
-    this.strand = strand;
+  readonly sessionOrder: number;
+  constructor(sessionOrder: number) {
+    this.sessionOrder = sessionOrder;
   }
 
   wrote(group: GroupId, index: LogIndex): void {
@@ -186,7 +186,7 @@ export class Partitions implements Participants {
     const name = `request ${this.#count++}`;
     const leader = this.leader(group);
     this.#waiting.set(name, complete);
-    const fields = { strand: mark.strand, deadlineMs, waitedMs: this.nowMs - sinceMs };
+    const fields = { sessionOrder: mark.sessionOrder, deadlineMs, waitedMs: this.nowMs - sinceMs };
     const job = leader.submit(name, [command.name, payload.toString('latin1')], fields);
     return () => {
       this.lines.push(`${group} withdrawn`);
@@ -273,8 +273,8 @@ export class Partitions implements Participants {
         if (index > 0) mark.wrote(group, index);
         resolve(reply);
       });
-      const { strand } = mark;
-      this.leader(group).submit(name, argv, deadlineMs === undefined ? { strand } : { strand, deadlineMs });
+      const { sessionOrder } = mark;
+      this.leader(group).submit(name, argv, deadlineMs === undefined ? { sessionOrder } : { sessionOrder, deadlineMs });
     });
   }
 

@@ -14,7 +14,7 @@ import type { MissedChanges } from '../../partition/replica/missed-changes.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { ENTRY_TYPES, type Entry } from '../../raft/types.ts';
 import type { Transport } from '../../transport/transport.ts';
-import { changesLane } from '../lanes.ts';
+import { changesStream } from '../message-streams.ts';
 import { MESSAGE_KINDS } from '../message-kinds.ts';
 import {
   type Fence,
@@ -217,7 +217,7 @@ export class ChangeSource {
     const { transport } = this.#host;
     const untaken = (this.#untakenBytes.get(node) ?? 0) + report.content.length;
     const isTooSlow = untaken > UNTAKEN_BYTES_MAX;
-    const writer = transport.begin(node, MESSAGE_KINDS.changes, false, changesLane(report.group));
+    const writer = transport.begin(node, MESSAGE_KINDS.changes, false, changesStream(report.group));
     // If there is no link, `linkDown` has removed the subscription, or will.
     if (writer === null) return;
     writeReport(writer, isTooSlow ? { ...report, content: ENDED } : report);

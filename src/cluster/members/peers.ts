@@ -8,7 +8,7 @@ import type { GroupId, NodeId, Term } from '../../base/ids.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import type { Transport } from '../../transport/transport.ts';
-import { requestLane } from '../lanes.ts';
+import { requestStream } from '../message-streams.ts';
 import { MESSAGE_KINDS } from '../message-kinds.ts';
 import { type DecodedUnblock, writeRequest, writeUnblock } from '../requests/request-codec.ts';
 import type { EntryJob, Route } from '../route.ts';
@@ -116,7 +116,7 @@ export class Peers {
   /** False if there is no connection to the node. */
   sendRequest(to: NodeId, route: Route, job: EntryJob): boolean {
     const { transport, platform } = this.#host;
-    const writer = transport.begin(to, MESSAGE_KINDS.request, false, requestLane(job.strand));
+    const writer = transport.begin(to, MESSAGE_KINDS.request, false, requestStream(job.sessionOrder));
     if (writer === null) return false;
     const { group, term } = route;
     // With support, a read may be answered without a round of confirmation. It must not overtake an earlier request of
@@ -129,18 +129,18 @@ export class Peers {
   }
 
   /** u64 counter of a request whose client is gone. */
-  sendCancel(to: NodeId, counter: number, strand: number): void {
+  sendCancel(to: NodeId, counter: number, sessionOrder: number): void {
     const { transport } = this.#host;
-    const writer = transport.begin(to, MESSAGE_KINDS.cancel, false, requestLane(strand));
+    const writer = transport.begin(to, MESSAGE_KINDS.cancel, false, requestStream(sessionOrder));
     if (writer === null) return;
     writer.u64(counter);
     transport.end(to);
     this.wake();
   }
 
-  sendUnblock(to: NodeId, what: DecodedUnblock, strand: number): void {
+  sendUnblock(to: NodeId, what: DecodedUnblock, sessionOrder: number): void {
     const { transport } = this.#host;
-    const writer = transport.begin(to, MESSAGE_KINDS.unblock, false, requestLane(strand));
+    const writer = transport.begin(to, MESSAGE_KINDS.unblock, false, requestStream(sessionOrder));
     if (writer === null) return;
     writeUnblock(writer, what);
     transport.end(to);

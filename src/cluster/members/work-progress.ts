@@ -11,7 +11,7 @@ import type { GroupId, NodeId } from '../../base/ids.ts';
 import type { Clock } from '../../base/platform.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
 import type { Transport } from '../../transport/transport.ts';
-import { entryLane } from '../lanes.ts';
+import { entryStream } from '../message-streams.ts';
 import { MESSAGE_KINDS } from '../message-kinds.ts';
 import type { Router } from '../requests/router.ts';
 import type { Peers } from './peers.ts';
@@ -56,7 +56,7 @@ export class WorkProgress {
     if (now - this.#checkedMs < CHECK_GAP_MS) return;
     this.#checkedMs = now;
     for (const group of this.#options.engine.replicas.keys()) {
-      if (this.#options.transport.isBusy(node, entryLane(group))) this.noteProgress(group);
+      if (this.#options.transport.isBusy(node, entryStream(group))) this.noteProgress(group);
     }
   }
 

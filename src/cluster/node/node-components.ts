@@ -291,12 +291,12 @@ export class NodeComponents {
         replica.runDue();
       },
       sendRequest: (to, route, job) => this.peers.sendRequest(to, route, job),
-      sendCancel: (to, counter, strand) => {
-        this.peers.sendCancel(to, counter, strand);
+      sendCancel: (to, counter, sessionOrder) => {
+        this.peers.sendCancel(to, counter, sessionOrder);
       },
       unblockHere: (group, job, how) => this.#replicaOf(group)?.unblock(job, how) ?? false,
-      sendUnblock: (to, what, strand) => {
-        this.peers.sendUnblock(to, what, strand);
+      sendUnblock: (to, what, sessionOrder) => {
+        this.peers.sendUnblock(to, what, sessionOrder);
       },
       released: (reply) => this.pubsub.released(reply),
       isServingHere: (group) => this.#replicaOf(group)?.isServing ?? false,

@@ -23,7 +23,7 @@ import { type FirstTimeout, MESSAGE_TYPES, type Message } from '../../raft/types
 import { METADATA_SLOT } from '../../storage/data/keys.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import type { LogCheckpoint, RaftLog, RecoveredGroup } from '../../storage/log/types.ts';
-import { entryLane } from '../lanes.ts';
+import { entryStream } from '../message-streams.ts';
 import { RaftWriter } from '../members/raft-writer.ts';
 import { MESSAGE_KINDS } from '../message-kinds.ts';
 import type { Beginning } from './beginning.ts';
@@ -304,10 +304,10 @@ export class NodeReplicas implements ReplicaHost {
 
   send(group: GroupId, message: Message): void {
     const { transport } = this.#components;
-    const lane = message.type === MESSAGE_TYPES.append ? entryLane(group) : 0;
+    const stream = message.type === MESSAGE_TYPES.append ? entryStream(group) : 0;
     // The heartbeat would ask for entries again that are still being sent.
-    if (lane !== 0 && message.entries.length === 0 && transport.isBusy(message.to, lane)) return;
-    const writer = transport.begin(message.to, MESSAGE_KINDS.raft, true, lane);
+    if (stream !== 0 && message.entries.length === 0 && transport.isBusy(message.to, stream)) return;
+    const writer = transport.begin(message.to, MESSAGE_KINDS.raft, true, stream);
     if (writer === null) return;
     writer.u32(group);
     encodeMessage(message, this.#raftWriter);

@@ -21,7 +21,7 @@ import type { EventDemand } from '../../partition/evaluate/event-demand.ts';
 import { tryAgain } from '../../resp/errors.ts';
 import type { Transport } from '../../transport/transport.ts';
 import type { Publisher, Subscribers } from '../api.ts';
-import { PUBLICATION_LANE } from '../lanes.ts';
+import { PUBLICATION_STREAM } from '../message-streams.ts';
 import { MESSAGE_KINDS } from '../message-kinds.ts';
 import {
   readDemand,
@@ -210,7 +210,7 @@ export class MessageBus {
 
   #sendDemand(to: NodeId, number: number): boolean {
     const { transport, eventDemand, node } = this.#host;
-    const writer = transport.begin(to, MESSAGE_KINDS.eventDemand, false, PUBLICATION_LANE);
+    const writer = transport.begin(to, MESSAGE_KINDS.eventDemand, false, PUBLICATION_STREAM);
     if (writer === null) return false;
     writeDemand(writer, { number, bits: eventDemand.bitsOf(node) });
     transport.end(to);
@@ -231,7 +231,7 @@ export class MessageBus {
   /** False if the node is not connected. */
   #send(peer: Peer, number: number, publication: Announcement): boolean {
     const { transport } = this.#host;
-    const writer = transport.begin(peer.node, MESSAGE_KINDS.publication, false, PUBLICATION_LANE);
+    const writer = transport.begin(peer.node, MESSAGE_KINDS.publication, false, PUBLICATION_STREAM);
     if (writer === null) return false;
     writeNumbered(writer, { number, publication });
     transport.end(peer.node);

@@ -15,7 +15,7 @@ import { encodeChunks } from '../../resp/encode.ts';
 import { tryAgain, uncertain } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { Transport } from '../../transport/transport.ts';
-import { answerLane } from '../lanes.ts';
+import { answerStream } from '../message-streams.ts';
 import { MESSAGE_KINDS } from '../message-kinds.ts';
 import {
   type DecodedRequest,
@@ -28,7 +28,7 @@ import {
 const NO_BYTES = new Uint8Array(0);
 const NOTHING: readonly Uint8Array[] = [];
 /** Separates the strands of other nodes from each other and from those of this node. */
-const STRANDS_PER_NODE = 2 ** 32;
+const SESSION_ORDERS_PER_NODE = 2 ** 32;
 
 class RemoteJob extends Job {
   readonly group: GroupId;
@@ -82,7 +82,7 @@ export class Forwarder implements JobOwner {
         transaction: request.transaction,
         protocol: request.protocol,
         deadlineMs: this.#host.nowMs() + request.remainingMs,
-        strand: from * STRANDS_PER_NODE + request.strand,
+        sessionOrder: from * SESSION_ORDERS_PER_NODE + request.sessionOrder,
         node: from,
         epoch: this.#host.bootEpochOf(from),
         counter,
@@ -100,7 +100,7 @@ export class Forwarder implements JobOwner {
 
   /** The sending node is newer than this one. The link must stay, because it carries other requests as well. */
   #refuseUnknown(from: NodeId, request: DecodedRequest, name: string): void {
-    const { group, term, counter, strand, isRetry, protocol } = request;
+    const { group, term, counter, sessionOrder, isRetry, protocol } = request;
     const replica = this.#host.replicaOf(group);
     // The next leader may know the command.
     const isRepeat = replica?.isServing !== true || replica.term !== term;
@@ -109,19 +109,19 @@ export class Forwarder implements JobOwner {
       ? uncertain(`${why}; another may have applied it`)
       : tryAgain(`${why}; nothing was applied`);
     const reply = isRepeat ? NOTHING : encodeChunks(refusal, protocol);
-    this.#send(from, strand, { head: { counter, group, term, reply: NO_BYTES, index: 0, isRepeat }, reply });
+    this.#send(from, sessionOrder, { head: { counter, group, term, reply: NO_BYTES, index: 0, isRepeat }, reply });
   }
 
   #take(job: RemoteJob): void {
-    const before = this.#behind.get(job.strand);
+    const before = this.#behind.get(job.sessionOrder);
     if (before !== undefined) before.push(job);
-    else if (this.#host.mustFetchScript(job, () => this.#fetched(job))) this.#behind.set(job.strand, []);
+    else if (this.#host.mustFetchScript(job, () => this.#fetched(job))) this.#behind.set(job.sessionOrder, []);
     else this.#submit(job);
   }
 
   #fetched(job: RemoteJob): void {
-    const behind = this.#behind.get(job.strand) ?? [];
-    this.#behind.delete(job.strand);
+    const behind = this.#behind.get(job.sessionOrder) ?? [];
+    this.#behind.delete(job.sessionOrder);
     this.#submit(job);
     for (const next of behind) this.#take(next);
   }
@@ -162,8 +162,8 @@ export class Forwarder implements JobOwner {
   unblock(from: NodeId, { counter, how }: DecodedUnblock): void {
     const job = this.#jobs.get(from)?.get(counter);
     const wasWaiting = job !== undefined && (this.#host.replicaOf(job.group)?.unblock(job, how) ?? false);
-    const lane = job === undefined ? 0 : answerLane(job.strand);
-    const writer = this.#host.transport.begin(from, MESSAGE_KINDS.unblockAnswer, false, lane);
+    const stream = job === undefined ? 0 : answerStream(job.sessionOrder);
+    const writer = this.#host.transport.begin(from, MESSAGE_KINDS.unblockAnswer, false, stream);
     if (writer === null) return;
     writeUnblockAnswer(writer, { counter, wasWaiting });
     this.#host.transport.end(from);
@@ -203,16 +203,16 @@ export class Forwarder implements JobOwner {
     if (jobs?.get(job.counter) === job) jobs.delete(job.counter);
     if (job.isCancelled) return;
     const { counter, group, term } = job;
-    this.#send(job.node, job.strand, { head: { counter, group, term, reply: NO_BYTES, ...outcome }, reply });
+    this.#send(job.node, job.sessionOrder, { head: { counter, group, term, reply: NO_BYTES, ...outcome }, reply });
   }
 
   #send(
     to: NodeId,
-    strand: number,
+    sessionOrder: number,
     answer: { readonly head: Parameters<typeof writeAnswer>[1]; readonly reply: readonly Uint8Array[] },
   ): void {
     const { transport } = this.#host;
-    const writer = transport.begin(to, MESSAGE_KINDS.answer, false, answerLane(strand));
+    const writer = transport.begin(to, MESSAGE_KINDS.answer, false, answerStream(sessionOrder));
     if (writer === null) return;
     writeAnswer(writer, answer.head);
     for (const chunk of answer.reply) writer.constant(chunk);

@@ -43,7 +43,7 @@ import {
 
 const STEP_NAME = Buffer.from('%');
 /** Strands of requests are positive; these are different from all of them (job.ts). */
-const STRANDS_PER_NODE = 2 ** 32;
+const SESSION_ORDERS_PER_NODE = 2 ** 32;
 /**
  * Maximum size of replies to other nodes that wait for the rest of their message, in bytes, plus one reply. Beyond it,
  * parts are answered alone.
@@ -138,7 +138,7 @@ class ReadJob extends Job {
       transaction: null,
       protocol: 3,
       deadlineMs: bundle.deadlineMs,
-      strand: -(bundle.from * STRANDS_PER_NODE + (bundle.counter % STRANDS_PER_NODE)),
+      sessionOrder: -(bundle.from * SESSION_ORDERS_PER_NODE + (bundle.counter % SESSION_ORDERS_PER_NODE)),
       node: bundle.from,
       epoch: bundle.epoch,
       counter: bundle.counter,

@@ -34,7 +34,7 @@ export interface DecodedRequest {
   readonly group: GroupId;
   readonly term: Term;
   readonly counter: number;
-  readonly strand: number;
+  readonly sessionOrder: number;
   readonly isRetry: boolean;
   readonly isUnblocked: boolean;
   readonly isNoTouch: boolean;
@@ -63,7 +63,7 @@ export function writeRequest(
   writer.u32(to.group);
   writer.u64(to.term);
   writer.u64(job.counter);
-  writer.u32(job.strand);
+  writer.u32(job.sessionOrder);
   writer.u8(
     (job.isRetry ? FLAG_RETRY : 0) |
       (transaction === null ? 0 : FLAG_TRANSACTION) |
@@ -115,7 +115,7 @@ export function readRequest(
   const group = reader.u32();
   const term = reader.u64();
   const counter = reader.u64();
-  const strand = reader.u32();
+  const sessionOrder = reader.u32();
   const flags = reader.u8();
   if ((flags & ~FLAGS_KNOWN) !== 0) throw malformed(`its flags are ${flags}`);
   const protocol = reader.u8();
@@ -146,7 +146,7 @@ export function readRequest(
     group,
     term,
     counter,
-    strand,
+    sessionOrder,
     isRetry: (flags & FLAG_RETRY) !== 0,
     isUnblocked: (flags & FLAG_UNBLOCKED) !== 0,
     isNoTouch: (flags & FLAG_NO_TOUCH) !== 0,

@@ -48,13 +48,13 @@ export interface RouterHost {
   /** Sends a request; false if there is no connection to the node. */
   sendRequest(to: NodeId, route: Route, job: EntryJob): boolean;
   /** Must arrive after the request itself, so it uses the request's strand. */
-  sendCancel(to: NodeId, counter: number, strand: number): void;
+  sendCancel(to: NodeId, counter: number, sessionOrder: number): void;
   /** Another node leads in a later term: this node's replica returns all its jobs by `retry`, within this call. */
   giveBack(group: GroupId, term: Term): void;
   /** Ends the wait of a job on this node; false if it waits for no key. */
   unblockHere(group: GroupId, job: Job, how: Unblocking): boolean;
   /** Asks another node to end the wait of a job; `unblockAnswered` gets the answer. */
-  sendUnblock(to: NodeId, what: DecodedUnblock, strand: number): void;
+  sendUnblock(to: NodeId, what: DecodedUnblock, sessionOrder: number): void;
   /** Publishes the messages that an answer carries, and returns the answer itself. */
   released(reply: Reply): Reply;
   /** True if this node leads the group and takes requests. */
@@ -102,7 +102,7 @@ export class Router implements JobOwner {
   /** Count of the last request that was made while there was only one partition. */
   #aloneUpTo = 0;
   #counter = 0;
-  #strand = 0;
+  #sessionOrder = 0;
   /** Work that waits for a key, so that it can be cancelled or unblocked. */
   readonly #blocking = new Map<Work, EntryJob>();
   /** Jobs that another node was asked to unblock, by their count. */
@@ -210,9 +210,9 @@ export class Router implements JobOwner {
 
   submitTo(route: Route, work: Work): void {
     const { mark } = work;
-    if (mark.strand === 0) {
-      this.#strand = (this.#strand + 1) >>> 0 || 1;
-      mark.joinStrand(this.#strand);
+    if (mark.sessionOrder === 0) {
+      this.#sessionOrder = (this.#sessionOrder + 1) >>> 0 || 1;
+      mark.joinSessionOrder(this.#sessionOrder);
     }
     mark.begin();
     const { node, bootEpoch } = this.#host;
@@ -235,7 +235,7 @@ export class Router implements JobOwner {
     this.#blocking.delete(work);
     job.isCancelled = true;
     const { route } = job;
-    if (route.inflight.delete(job.counter)) this.#host.sendCancel(job.sentTo, job.counter, job.strand);
+    if (route.inflight.delete(job.counter)) this.#host.sendCancel(job.sentTo, job.counter, job.sessionOrder);
     else this.#host.cancelHere(route.group, job);
   }
 
@@ -249,7 +249,7 @@ export class Router implements JobOwner {
       const untilMs = this.#host.clock.monotonicMs() + this.#host.commandTimeoutMs;
       this.#unblocks.set(counter, { job, sentTo: job.sentTo, sentTerm: job.sentTerm, untilMs, resolve });
       this.#wakeAt(untilMs);
-      this.#host.sendUnblock(job.sentTo, { counter, how }, job.strand);
+      this.#host.sendUnblock(job.sentTo, { counter, how }, job.sessionOrder);
     });
   }
 

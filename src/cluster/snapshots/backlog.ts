@@ -27,7 +27,7 @@ import { draftMessage } from '../../raft/messages.ts';
 import type { FollowerProgress } from '../../raft/progress.ts';
 import { type Entry, MESSAGE_TYPES, type Message } from '../../raft/types.ts';
 import type { Transport } from '../../transport/transport.ts';
-import { entryLane } from '../lanes.ts';
+import { entryStream } from '../message-streams.ts';
 import { MESSAGE_KINDS } from '../message-kinds.ts';
 import { encodedMessage } from './snapshot-format.ts';
 import type { SnapshotStage } from './snapshot-stage.ts';
@@ -186,7 +186,7 @@ export class Backlog {
       if (follower.match < match) return;
       const nowMs = clock.monotonicMs();
       const isHeldUp =
-        (follower.isFull && follower.isRecentlyActive) || transport.isBusy(this.#to, entryLane(replica.group));
+        (follower.isFull && follower.isRecentlyActive) || transport.isBusy(this.#to, entryStream(replica.group));
       if (follower.match > match || isHeldUp) progressMs = nowMs;
       if (nowMs - progressMs > PATIENCE_MS) return;
       if (nowMs - Math.max(progressMs, sentMs) > AGAIN_MS) sentIndex = 0;
@@ -211,7 +211,7 @@ export class Backlog {
   #sendAfter(match: LogIndex, { index, logTerm, entries }: Message): void {
     const { transport, replica } = this.#host;
     if (this.#follower === undefined) return;
-    const writer = transport.begin(this.#to, MESSAGE_KINDS.raft, true, entryLane(replica.group));
+    const writer = transport.begin(this.#to, MESSAGE_KINDS.raft, true, entryStream(replica.group));
     if (writer === null) return;
     const before = entries.findLast((entry) => entry.index <= match) ?? { index, term: logTerm };
     writer.u32(replica.group);

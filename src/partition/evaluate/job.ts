@@ -52,7 +52,7 @@ export class Job implements RequestId {
   /** Monotonic ms of this node. */
   deadlineMs: number;
   /** Jobs of one strand are evaluated in order of submission; later ones also wait behind one that waits. */
-  readonly strand: number;
+  readonly sessionOrder: number;
   readonly node: NodeId;
   readonly epoch: number;
   readonly counter: number;
@@ -99,7 +99,7 @@ export class Job implements RequestId {
     readonly transaction: JobTransaction | null;
     readonly protocol: Protocol;
     readonly deadlineMs: number;
-    readonly strand: number;
+    readonly sessionOrder: number;
     readonly node: NodeId;
     readonly epoch: number;
     readonly counter: number;
@@ -109,7 +109,7 @@ export class Job implements RequestId {
     this.transaction = fields.transaction;
     this.protocol = fields.protocol;
     this.deadlineMs = fields.deadlineMs;
-    this.strand = fields.strand;
+    this.sessionOrder = fields.sessionOrder;
     this.node = fields.node;
     this.epoch = fields.epoch;
     this.counter = fields.counter;

@@ -12,13 +12,13 @@ export type Authors = ReadonlyMap<string, number>;
 const CLIENTS_PER_NODE = 2 ** 32;
 
 /** The number of a client among those of all nodes. `strand`: that of its requests. */
-export function authorNumber(node: number, strand: number): number {
-  return node * CLIENTS_PER_NODE + (strand % CLIENTS_PER_NODE);
+export function authorNumber(node: number, sessionOrder: number): number {
+  return node * CLIENTS_PER_NODE + (sessionOrder % CLIENTS_PER_NODE);
 }
 
 /** 0 if no client's session has sent the job. */
 export function authorOf(job: Job): number {
-  return isStep(job) || job.strand % CLIENTS_PER_NODE === 0 ? 0 : authorNumber(job.node, job.strand);
+  return isStep(job) || job.sessionOrder % CLIENTS_PER_NODE === 0 ? 0 : authorNumber(job.node, job.sessionOrder);
 }
 
 export class ChangeAuthors {

@@ -17,7 +17,7 @@ import { ALL_PARTICIPANTS, type KeyName } from '../records/key-locks.ts';
 import type { Expiries } from './expiries.ts';
 import { refusalOf } from './job-answers.ts';
 import { Parked } from './parked.ts';
-import type { Strands } from './strands.ts';
+import type { SessionOrders } from './session-orders.ts';
 import type { LeaderTime } from './leader-time.ts';
 import type { LeaderState } from './leader-state.ts';
 import type { LeaderHost } from './leader-host.ts';
@@ -32,7 +32,7 @@ export class KeyWaits {
   readonly #host: LeaderHost;
   readonly #leaderState: LeaderState;
   readonly #time: LeaderTime;
-  readonly #strands: Strands;
+  readonly #sessionOrders: SessionOrders;
   readonly #expiries: Expiries;
   readonly #toWake: Woken[] = [];
   #isWaking = false;
@@ -42,12 +42,12 @@ export class KeyWaits {
   constructor(
     host: LeaderHost,
     leaderState: LeaderState,
-    around: { readonly time: LeaderTime; readonly strands: Strands; readonly expiries: Expiries },
+    around: { readonly time: LeaderTime; readonly sessionOrders: SessionOrders; readonly expiries: Expiries },
   ) {
     this.#host = host;
     this.#leaderState = leaderState;
     this.#time = around.time;
-    this.#strands = around.strands;
+    this.#sessionOrders = around.sessionOrders;
     this.#expiries = around.expiries;
   }
 
@@ -169,17 +169,17 @@ export class KeyWaits {
     }
     this.parked.park(job, keys, deadlineMs, type);
     this.#time.wakeAtTime(deadlineMs);
-    this.#strands.hold(job.strand);
+    this.#sessionOrders.hold(job.sessionOrder);
   }
 
   /** True if no request waits, for a key or behind others. */
   get isEmpty(): boolean {
-    return this.parked.count + this.#strands.jobCount === 0;
+    return this.parked.count + this.#sessionOrders.jobCount === 0;
   }
 
   /** True if no more requests may wait. */
   get isFull(): boolean {
-    return this.parked.entryCount + this.#strands.jobCount >= PARKED_REQUESTS_MAX;
+    return this.parked.entryCount + this.#sessionOrders.jobCount >= PARKED_REQUESTS_MAX;
   }
 
   /** Ends the job's wait for a key, or for all prepared parts. False if it did not wait. */

@@ -8,7 +8,7 @@
  *
  * The tenure evaluates requests one after the other. An evaluated request is answered (pending-answers.ts), or waits
  * for a key (key-waits.ts) or for data that is not in memory (loads.ts). Later requests of the same strand wait behind
- * it (strands.ts).
+ * it (session-orders.ts).
  *
  * An evaluation that holds the thread for too long is *open*: it continues in the next turn (commands/steps.ts), and
  * all other requests of this partition wait. Its changes are alone in their batch, so they become one log entry. If it
@@ -66,7 +66,7 @@ import { LongStores } from './long-stores.ts';
 import { LongWrites } from './long-writes.ts';
 import { PendingAnswers } from './pending-answers.ts';
 import { RequestOrder } from './request-order.ts';
-import { Strands } from './strands.ts';
+import { SessionOrders } from './session-orders.ts';
 import { StoredOrders } from './stored-orders.ts';
 import { Sweeper } from './sweeper.ts';
 import { SweptKeys } from './swept-keys.ts';
@@ -121,15 +121,21 @@ export class LeaderState implements EvaluationContext {
     this.scans = new JobScans(host, this.view);
     this.past = new HistoryReads(host, this.view);
     this.expiries = new Expiries(this, time);
-    const strands = new Strands();
+    const sessionOrders = new SessionOrders();
     this.#asides = new Asides(host);
-    this.waits = new KeyWaits(host, this, { time, strands, expiries: this.expiries });
-    this.#loads = new Loads(host, this, { time, strands, asides: this.#asides, scans: this.scans, past: this.past });
+    this.waits = new KeyWaits(host, this, { time, sessionOrders, expiries: this.expiries });
+    this.#loads = new Loads(host, this, {
+      time,
+      sessionOrders,
+      asides: this.#asides,
+      scans: this.scans,
+      past: this.past,
+    });
     this.#longReads = new LongReads(host, this, { loads: this.#loads, asides: this.#asides });
     this.staged = new StagedWrites(host, this, time);
     this.orders = new StoredOrders(host, this, { staged: this.staged, asides: this.#asides });
     this.#longStores = new LongStores(host, this, { loads: this.#loads, asides: this.#asides, staged: this.staged });
-    this.#order = new RequestOrder(host, this, { time, strands, waits: this.waits, loads: this.#loads });
+    this.#order = new RequestOrder(host, this, { time, sessionOrders, waits: this.waits, loads: this.#loads });
     this.#longWrites = new LongWrites(host, this, {
       time,
       loads: this.#loads,

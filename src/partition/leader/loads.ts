@@ -24,7 +24,7 @@ import { LOAD_ROUNDS_MAX } from '../limits.ts';
 import { refusalOf } from './job-answers.ts';
 import type { Asides } from './asides.ts';
 import type { JobScans } from './job-scans.ts';
-import type { Strands } from './strands.ts';
+import type { SessionOrders } from './session-orders.ts';
 import type { LeaderHost } from './leader-host.ts';
 import type { LeaderState } from './leader-state.ts';
 import type { LeaderTime } from './leader-time.ts';
@@ -36,7 +36,7 @@ export interface LoadsSurroundings {
   readonly scans: JobScans;
   readonly past: HistoryReads;
   readonly time: LeaderTime;
-  readonly strands: Strands;
+  readonly sessionOrders: SessionOrders;
 }
 
 export class Loads {
@@ -74,7 +74,7 @@ export class Loads {
       return;
     }
     this.#jobs.add(job);
-    this.#around.strands.hold(job.strand);
+    this.#around.sessionOrders.hold(job.sessionOrder);
     this.#read(job, missing).then(
       () => {
         this.#loaded(job);
@@ -89,7 +89,7 @@ export class Loads {
   hold(job: Job): void {
     job.loads++;
     this.#jobs.add(job);
-    this.#around.strands.hold(job.strand);
+    this.#around.sessionOrders.hold(job.sessionOrder);
   }
 
   resume(job: Job): void {

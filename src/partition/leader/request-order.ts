@@ -11,7 +11,7 @@ import { mayRefuse, refusalOf } from './job-answers.ts';
 import type { KeyWaits } from './key-waits.ts';
 import type { Loads } from './loads.ts';
 import { Slices } from './slices.ts';
-import type { Strands } from './strands.ts';
+import type { SessionOrders } from './session-orders.ts';
 import type { LeaderHost } from './leader-host.ts';
 import type { LeaderState } from './leader-state.ts';
 import type { LeaderTime } from './leader-time.ts';
@@ -19,7 +19,7 @@ import type { LeaderTime } from './leader-time.ts';
 /** The parts of a tenure in which requests wait. */
 export interface Waits {
   readonly time: LeaderTime;
-  readonly strands: Strands;
+  readonly sessionOrders: SessionOrders;
   readonly waits: KeyWaits;
   readonly loads: Loads;
 }
@@ -28,16 +28,16 @@ export class RequestOrder {
   readonly #host: LeaderHost;
   readonly #leaderState: LeaderState;
   readonly #time: LeaderTime;
-  readonly #strands: Strands;
+  readonly #sessionOrders: SessionOrders;
   readonly #waits: KeyWaits;
   readonly #loads: Loads;
   readonly #slices: Slices;
 
-  constructor(host: LeaderHost, leaderState: LeaderState, { time, strands, waits, loads }: Waits) {
+  constructor(host: LeaderHost, leaderState: LeaderState, { time, sessionOrders, waits, loads }: Waits) {
     this.#host = host;
     this.#leaderState = leaderState;
     this.#time = time;
-    this.#strands = strands;
+    this.#sessionOrders = sessionOrders;
     this.#waits = waits;
     this.#loads = loads;
     this.#slices = new Slices(host.clock);
@@ -54,9 +54,9 @@ export class RequestOrder {
   }
 
   #start(job: Job): void {
-    if ((!this.#waits.isEmpty || !this.#loads.isEmpty) && this.#strands.isHeld(job.strand)) {
+    if ((!this.#waits.isEmpty || !this.#loads.isEmpty) && this.#sessionOrders.isHeld(job.sessionOrder)) {
       if (this.#waits.isFull) refuse(job, refusalOf(job, 'too many requests are waiting'));
-      else this.#strands.enqueue(job);
+      else this.#sessionOrders.enqueue(job);
       return;
     }
     if (job.isRetry && this.#leaderState.answerRecorded(job)) return;
@@ -105,8 +105,8 @@ export class RequestOrder {
 
   /** The job has ended its wait: the requests behind it in its strand continue. */
   release(job: Job): void {
-    if (!this.#strands.isHeld(job.strand)) return;
-    const released = this.#strands.release(job.strand);
+    if (!this.#sessionOrders.isHeld(job.sessionOrder)) return;
+    const released = this.#sessionOrders.release(job.sessionOrder);
     if (this.#slices.isBlocked && !this.#leaderState.isOver) {
       this.#slices.deferFirst(released);
       return;
@@ -138,7 +138,7 @@ export class RequestOrder {
 
   /** Removes all waiting requests and returns them. */
   clear(): readonly Job[] {
-    return [...this.#strands.clear(), ...this.#slices.clear()];
+    return [...this.#sessionOrders.clear(), ...this.#slices.clear()];
   }
 }
 

@@ -43,7 +43,7 @@ interface Job {
 }
 
 /** LIST has a lane of its own, so that it works during a long backup. */
-type Lane = 'work' | 'list';
+type Queue = 'work' | 'list';
 
 export class BackupJobs {
   /** The last job that has ended, other than a LIST. */
@@ -55,7 +55,7 @@ export class BackupJobs {
   /** By place: when the last good CREATE began. The backup has all that was acknowledged before. */
   readonly createdWallMs = new Map<string, number>();
   readonly #options: BackupJobsOptions;
-  readonly #jobs = new Map<Lane, Job>();
+  readonly #jobs = new Map<Queue, Job>();
   #isClosed = false;
 
   constructor(options: BackupJobsOptions) {
@@ -70,8 +70,8 @@ export class BackupJobs {
   async run(target: string, wanted: BackupTask): Promise<unknown> {
     const { runner, cluster, platform, commandTimeoutMs } = this.#options;
     const { action } = wanted;
-    const lane = action === 'list' ? 'list' : 'work';
-    const other = this.#jobs.get(lane)?.report();
+    const queue = action === 'list' ? 'list' : 'work';
+    const other = this.#jobs.get(queue)?.report();
     if (runner === null) return fail(NO_BACKUP_RUNNER);
     if (this.#isClosed) return fail(backupFailed(SHUTTING_DOWN));
     if (other !== undefined) return fail(backupRunning(other.action.toUpperCase(), other.target));
@@ -90,11 +90,11 @@ export class BackupJobs {
     );
     const ended = failure.then(async (error) => {
       await reader.close();
-      this.#jobs.delete(lane);
-      if (lane === 'work') this.#record(report(error));
+      this.#jobs.delete(queue);
+      if (queue === 'work') this.#record(report(error));
     });
     const job: Job = { report, task, ended, stopReason: null };
-    this.#jobs.set(lane, job);
+    this.#jobs.set(queue, job);
     await ended;
     const error = await failure;
     return error === null ? task.result : fail(backupFailed(error));

@@ -131,7 +131,7 @@ export function requestBytes(fields: {
     transaction: isTransaction ? { calls, watched: [{ database: 1, key: Buffer.from('w'), version: 77 }] } : null,
     protocol: 3,
     deadlineMs: 1_000,
-    strand: 5,
+    sessionOrder: 5,
     node: 2,
     epoch: 1,
     counter: 9,
@@ -146,14 +146,14 @@ function requestAgain(input: Buffer): Uint8Array {
   const decoded = readRequest(input, (name) => rows.get(name));
   // The decoder read the arguments, but does not return them.
   if (decoded.unknownCommand !== null) throw new KahunaError('COMMAND_UNKNOWN', decoded.unknownCommand);
-  const { call, transaction, protocol, strand, counter, remainingMs, group, term } = decoded;
+  const { call, transaction, protocol, sessionOrder, counter, remainingMs, group, term } = decoded;
   const job = new Job({
     owner: OWNER,
     call,
     transaction,
     protocol,
     deadlineMs: remainingMs,
-    strand,
+    sessionOrder,
     node: 2,
     epoch: 1,
     counter,

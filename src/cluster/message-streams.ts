@@ -7,21 +7,21 @@ import type { GroupId } from '../base/ids.ts';
 
 const TWO_32 = 2 ** 32;
 
-export function requestLane(strand: number): number {
-  return strand;
+export function requestStream(sessionOrder: number): number {
+  return sessionOrder;
 }
 
 /** `strand`: as numbered by the node that has sent the request. */
-export function answerLane(strand: number): number {
-  return TWO_32 + (strand % TWO_32);
+export function answerStream(sessionOrder: number): number {
+  return TWO_32 + (sessionOrder % TWO_32);
 }
 
-export function entryLane(group: GroupId): number {
+export function entryStream(group: GroupId): number {
   return 2 * TWO_32 + group;
 }
 
-export const PUBLICATION_LANE = 3 * TWO_32;
+export const PUBLICATION_STREAM = 3 * TWO_32;
 
-export function changesLane(group: GroupId): number {
+export function changesStream(group: GroupId): number {
   return 4 * TWO_32 + group;
 }

@@ -5,7 +5,7 @@
 import { mustExist } from '../../base/assert.ts';
 import type { Job } from '../evaluate/job.ts';
 
-export class Strands {
+export class SessionOrders {
   /** Holds a strand exactly while a request of it waits. */
   readonly #behind = new Map<number, Job[]>();
   #jobCount = 0;
@@ -15,23 +15,23 @@ export class Strands {
     return this.#jobCount;
   }
 
-  isHeld(strand: number): boolean {
-    return this.#behind.has(strand);
+  isHeld(sessionOrder: number): boolean {
+    return this.#behind.has(sessionOrder);
   }
 
-  hold(strand: number): void {
-    if (!this.#behind.has(strand)) this.#behind.set(strand, []);
+  hold(sessionOrder: number): void {
+    if (!this.#behind.has(sessionOrder)) this.#behind.set(sessionOrder, []);
   }
 
   enqueue(job: Job): void {
-    mustExist(this.#behind.get(job.strand), 'only a held strand has a queue').push(job);
+    mustExist(this.#behind.get(job.sessionOrder), 'only a held strand has a queue').push(job);
     this.#jobCount++;
   }
 
   /** Removes the strand and returns the requests behind the first, in order. */
-  release(strand: number): readonly Job[] {
-    const held = this.#behind.get(strand) ?? [];
-    this.#behind.delete(strand);
+  release(sessionOrder: number): readonly Job[] {
+    const held = this.#behind.get(sessionOrder) ?? [];
+    this.#behind.delete(sessionOrder);
     this.#jobCount -= held.length;
     return held;
   }
