@@ -18,7 +18,7 @@ export const WRITTEN_BYTES_MAX = 64 * 1024 * 1024;
  */
 export const READ_BYTES_MAX = 256 * 1024 * 1024;
 /** Command timeouts for which a transaction may halt all partitions. Other requests wait no longer (LOCK_PATIENCE_TIMEOUTS). */
-export const HALT_TIMEOUTS_MAX = 4;
+export const GLOBAL_LOCK_TIMEOUTS_MAX = 4;
 /** Keys that an interactive transaction may read or write. */
 export const TRANSACTION_KEYS_MAX = 10_000;
 /**

@@ -55,7 +55,7 @@ export interface Participants {
   /** The same, for changes of whole databases. */
   readonly lockablePartitions: readonly LockablePartition[];
   /** False while a node runs a build that cannot halt its partitions (all-keys/attempt.ts). */
-  readonly mayHalt: boolean;
+  readonly mayLockGlobally: boolean;
   newMark(): Mark;
   after(ms: number, callback: () => void): TimerHandle;
   /** The request waits for keys: `end` is called, perhaps at once, if its client is gone or CLIENT UNBLOCK ends the wait. */

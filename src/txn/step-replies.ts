@@ -4,7 +4,7 @@
  */
 import { KahunaError } from '../base/errors.ts';
 import type { Announcement } from '../commands/publication.ts';
-import { decodeHalted, type HaltedAnswer } from '../partition/records/halt-codec.ts';
+import { decodeGlobalLock, type GlobalLockAnswer } from '../partition/records/global-lock-codec.ts';
 import { hasPublications, splitPublications } from '../partition/records/publications.ts';
 import { decodeCalled, decodeCopied, decodeFetched, decodeOutcome } from '../partition/records/transaction-codec.ts';
 import type { CopyAnswer, Fetched, KeyWrite, Outcome } from '../partition/records/transaction-messages.ts';
@@ -59,10 +59,10 @@ export function copiedOf(reply: Reply): CopyAnswer | null {
  * The answer of a halted partition that was asked for `keyCount` keys; null if it is not halted. Throws ReplyError if it cannot
  * be read.
  */
-export function haltedOf(reply: Reply, keyCount: number): HaltedAnswer | null {
-  const halted = decoded(reply, (bytes) => decodeHalted(bytes) ?? CHANGED);
-  if (halted === CHANGED) return null;
-  if (halted !== null && halted.fetched.objects.length <= keyCount) return halted;
+export function globalLockOf(reply: Reply, keyCount: number): GlobalLockAnswer | null {
+  const globalLock = decoded(reply, (bytes) => decodeGlobalLock(bytes) ?? CHANGED);
+  if (globalLock === CHANGED) return null;
+  if (globalLock !== null && globalLock.fetched.objects.length <= keyCount) return globalLock;
   throw new ReplyError(tryAgain(`${UNREADABLE}; nothing was applied`));
 }
 

@@ -125,7 +125,7 @@ export class TransactionView implements View {
   /** The evaluation is of a single command that changes whole databases; `whole` receives the change. */
   mayChangeAllPartitions = false;
   /** If these may be halted, a command about all keys ends the evaluation with AllKeysNeeded, and is not refused. */
-  partitions: Pick<Participants, 'mayHalt'> | null = null;
+  partitions: Pick<Participants, 'mayLockGlobally'> | null = null;
   /** Null: all commands are evaluated here. */
   elsewhere: Elsewhere | null = null;
   /** A collection was fetched without its elements. */
@@ -579,7 +579,7 @@ export class TransactionView implements View {
   }
 
   beforeAllKeys(): void {
-    if (this.partitions?.mayHalt === true) throw new AllKeysNeeded();
+    if (this.partitions?.mayLockGlobally === true) throw new AllKeysNeeded();
   }
 
   randomKey(_namespace: Namespace): string | undefined {

@@ -114,7 +114,7 @@ class World {
         error: (event: string, fields?: LogFields) => this.failures.push(`${event} ${String(fields?.['error'])}`),
       },
       groupOfCursor: () => 1,
-      mayHalt: () => true,
+      mayLockGlobally: () => true,
       keyspaceStats: new KeyspaceStats(),
       eventDemand: new EventDemand(),
       encodingLimits: () => DEFAULT_ENCODING_LIMITS,

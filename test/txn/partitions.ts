@@ -98,7 +98,7 @@ export class Partitions implements Participants {
   readonly lockablePartitions: readonly LockablePartition[];
   readonly groups: readonly GroupId[];
   /** Each leader here has all slots, so their keys cannot be listed in order. */
-  readonly mayHalt = false;
+  readonly mayLockGlobally = false;
   readonly log: Logger;
   readonly clock = { monotonicMs: () => this.nowMs, wallMs: () => 1_700_000_000_000 + this.nowMs };
   nowMs = 0;

@@ -382,7 +382,7 @@ export class NodeComponents {
       get lockablePartitions() {
         return lockablePartitionsOf(topology);
       },
-      mayHalt: () => this.version.has('globalLocks'),
+      mayLockGlobally: () => this.version.has('globalLocks'),
       groupOf: (key) => partitionOfSlot(topology.partitions, slotOfKey(key)).id,
       replicas: () => this.engine.replicas.values(),
       isConnected: (node, bootEpoch) => this.transport.isUp(node) && this.peers.bootEpochOf(node) === bootEpoch,

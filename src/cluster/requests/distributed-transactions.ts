@@ -57,7 +57,7 @@ export interface DistributedTransactionsHost {
   /** See Participants. */
   readonly groups: readonly GroupId[];
   readonly lockablePartitions: readonly LockablePartition[];
-  mayHalt(): boolean;
+  mayLockGlobally(): boolean;
   groupOf(key: string): GroupId;
   /** The partition in which a cursor of SCAN continues. */
   groupOfCursor(cursor: bigint): GroupId;
@@ -132,7 +132,7 @@ export class DistributedTransactions implements Participants {
 
   /** EXEC with a command about all keys. */
   submitOverAll(work: Work): void {
-    if (this.mayHalt) this.submit(work, Number.POSITIVE_INFINITY);
+    if (this.mayLockGlobally) this.submit(work, Number.POSITIVE_INFINITY);
     else work.complete(notAcrossPartitions());
   }
 
@@ -208,8 +208,8 @@ export class DistributedTransactions implements Participants {
     return this.#host.lockablePartitions;
   }
 
-  get mayHalt(): boolean {
-    return this.#host.mayHalt();
+  get mayLockGlobally(): boolean {
+    return this.#host.mayLockGlobally();
   }
 
   newMark(): WriteMark {

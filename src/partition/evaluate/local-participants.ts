@@ -110,8 +110,8 @@ export class LocalParticipants {
   }
 
   /** Waits while a transaction has stopped the whole partition. */
-  passStopper(): void {
-    if (this.locks.stopper !== null) throw new KeyLocked(ALL_PARTICIPANTS);
+  passExclusiveHolder(): void {
+    if (this.locks.exclusiveHolder !== null) throw new KeyLocked(ALL_PARTICIPANTS);
   }
 
   /**

@@ -98,7 +98,7 @@ export class Expiries {
       const resident = this.#heap.takeDue(view.nowMs);
       if (resident === undefined) break;
       const before = elementCount(resident);
-      if (locks.stopper !== null || resident.lock?.admits(null, true) === false) this.#heap.hold(resident);
+      if (locks.exclusiveHolder !== null || resident.lock?.admits(null, true) === false) this.#heap.hold(resident);
       // Any number of elements may have ended at once: while the log is full, they wait.
       else if (host.isBackedUp && before > 0) this.#heap.add(resident, view.nowMs + BACKED_UP_PAUSE_MS);
       else view.peek(resident.namespace, resident.key);

@@ -195,7 +195,7 @@ export class LeaderState implements EvaluationContext {
 
   /** The same for a client's quick read, whose session has no unanswered request. */
   readAtOnce(call: DirectCall): Reply | undefined {
-    if (!this.#order.isOpen || this.locks.stopper !== null || !this.answers.isConfirmed(0)) return undefined;
+    if (!this.#order.isOpen || this.locks.exclusiveHolder !== null || !this.answers.isConfirmed(0)) return undefined;
     this.#begin(null, tellsTime(call));
     this.view.protocol = call.protocol;
     this.view.isNoTouch = call.isNoTouch;
@@ -303,7 +303,7 @@ export class LeaderState implements EvaluationContext {
     view.mayPause = true;
     let reply: Reply;
     try {
-      if (this.locks.stopper !== null && !isStep(job)) view.participants.passStopper();
+      if (this.locks.exclusiveHolder !== null && !isStep(job)) view.participants.passExclusiveHolder();
       if (job.call !== null) reply = (isReady ? this.#longStores.attach(job) : undefined) ?? this.#runCall(job.call);
       else reply = runTransaction(view, this.#args, mustExist(job.transaction, 'a job holds a call or a transaction'));
       if (view.outbox.count !== 0 && !isInternal(job)) reply = this.#carrying(job, reply);

@@ -52,7 +52,7 @@ export class SweptKeys implements SweepTarget {
 
   get isBusy(): boolean {
     const { isOpen, locks } = this.#leaderState;
-    return this.#host.isBackedUp || !this.#host.isActive || isOpen || locks.stopper !== null;
+    return this.#host.isBackedUp || !this.#host.isActive || isOpen || locks.exclusiveHolder !== null;
   }
 
   wakeAt(atMs: number): void {

@@ -84,7 +84,7 @@ export class Participant {
   /** Partition time in ms at which the request began, with its earlier attempts; 0 if that is not known. */
   sinceMs = 0;
   /** Partition time in ms at which it has halted the partition; 0 if it has not. */
-  haltedAtMs = 0;
+  globallyLockedAtMs = 0;
   /** Partition time in ms at which it is dropped unless it is prepared. */
   untilMs: number;
 
@@ -208,14 +208,16 @@ export class KeyLocks {
   }
 
   /** The part for which everything else waits; null if there is none. */
-  get stopper(): Participant | null {
-    return this.#partitionLockHolder?.isPrepared === true ? this.#partitionLockHolder : this.halter;
+  get exclusiveHolder(): Participant | null {
+    return this.#partitionLockHolder?.isPrepared === true ? this.#partitionLockHolder : this.globalLockHolder;
   }
 
   /** The part that has halted the partition, until it is prepared; null if there is none. */
-  get halter(): Participant | null {
+  get globalLockHolder(): Participant | null {
     const partitionLockHolder = this.#partitionLockHolder;
-    return partitionLockHolder !== null && partitionLockHolder.haltedAtMs !== 0 && !partitionLockHolder.isPrepared
+    return partitionLockHolder !== null &&
+      partitionLockHolder.globallyLockedAtMs !== 0 &&
+      !partitionLockHolder.isPrepared
       ? partitionLockHolder
       : null;
   }

@@ -73,7 +73,7 @@ export function partitionLockKey(partition: LockablePartition, change: Partition
  * The same for a transaction that halts the partition, which checks this key at the commit. Each has a key of its own: in the
  * queue of a shared one they would pass the lock to each other, past all other transactions.
  */
-export function haltKey(partition: LockablePartition, id: TransactionId): string {
+export function globalLockKey(partition: LockablePartition, id: TransactionId): string {
   return partitionLockKeyOf(partition, `h${transactionName(id)}`);
 }
 

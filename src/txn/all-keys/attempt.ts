@@ -16,12 +16,12 @@
  * its check, and from its preparation to the decision. All reads show the moment after the last halt, and nothing takes
  * effect between that moment and the decision.
  *
- * Bounds: READ_BYTES_MAX for listed and fetched keys, HALT_TIMEOUTS_MAX for the time. Only one such attempt gets past step 1 at a
+ * Bounds: READ_BYTES_MAX for listed and fetched keys, GLOBAL_LOCK_TIMEOUTS_MAX for the time. Only one such attempt gets past step 1 at a
  * time, in the whole cluster.
  */
 import type { KeyName } from '../../partition/records/key-locks.ts';
 import {
-  haltKey,
+  globalLockKey,
   type PartitionWideChange,
   partitionLockKey,
   type LockablePartition,
@@ -33,11 +33,11 @@ import { TRANSACTION_NAMESPACE } from '../../values/value.ts';
 import type { Attempt } from '../attempt.ts';
 import { CallsElsewhere } from '../calls-elsewhere.ts';
 import { declaredKeys, evaluate, type Evaluation, tooManyRounds } from '../evaluate.ts';
-import { FETCH_ROUNDS_MAX, HALT_TIMEOUTS_MAX } from '../limits.ts';
+import { FETCH_ROUNDS_MAX, GLOBAL_LOCK_TIMEOUTS_MAX } from '../limits.ts';
 import type { Participants, Request } from '../participants.ts';
 import { CONFLICT, type Steps } from '../steps.ts';
 import { NotListed } from './interrupts.ts';
-import { HaltedPartitions, HaltLost } from './halted-partitions.ts';
+import { GlobalLock, GlobalLockLost } from './global-lock.ts';
 import { AllKeysView } from './view.ts';
 
 export class AllKeysAttempt {
@@ -49,7 +49,7 @@ export class AllKeysAttempt {
   readonly #lockablePartitions: readonly LockablePartition[];
   /** The locks of the partitions. */
   readonly #locks: readonly KeyName[];
-  readonly #partitions: HaltedPartitions;
+  readonly #partitions: GlobalLock;
   /** Monotonic ms at which it gives up the halt. */
   #untilMs = Number.POSITIVE_INFINITY;
 
@@ -71,9 +71,9 @@ export class AllKeysAttempt {
     this.#lockablePartitions = participants.lockablePartitions;
     this.#locks = this.#lockablePartitions.map((partition) => ({
       namespace: TRANSACTION_NAMESPACE,
-      key: haltKey(partition, attempt.id),
+      key: globalLockKey(partition, attempt.id),
     }));
-    this.#partitions = new HaltedPartitions(participants, {
+    this.#partitions = new GlobalLock(participants, {
       attempt,
       view,
       groups: this.#locks.map(({ key }) => participants.groupOf(key)),
@@ -90,13 +90,13 @@ export class AllKeysAttempt {
       const isLocked = await (isOrdered
         ? steps.lockInOrder(attempt, this.#locks)
         : steps.lockAtOnce(attempt, this.#locks));
-      if (!isLocked) throw new HaltLost();
-      this.#untilMs = this.#participants.clock.monotonicMs() + this.#haltMsMax;
-      await this.#partitions.halt();
+      if (!isLocked) throw new GlobalLockLost();
+      this.#untilMs = this.#participants.clock.monotonicMs() + this.#globalLockMsMax;
+      await this.#partitions.acquire();
       return await this.#finish(await this.#evaluateFully());
     } catch (thrown) {
       steps.release(attempt);
-      if (thrown instanceof HaltLost) return CONFLICT;
+      if (thrown instanceof GlobalLockLost) return CONFLICT;
       throw thrown;
     } finally {
       steps.questions.free(attempt);
@@ -114,7 +114,7 @@ export class AllKeysAttempt {
         await this.#partitions.fetch([...evaluation.missing, ...declared]);
         declared = [];
       } else if ('waitsFor' in evaluation) return null;
-      else if (!(await this.#steps.questions.ask(this.#attempt, evaluation.questions))) throw new HaltLost();
+      else if (!(await this.#steps.questions.ask(this.#attempt, evaluation.questions))) throw new GlobalLockLost();
     }
   }
 
@@ -170,7 +170,7 @@ export class AllKeysAttempt {
 
   /** Keeps the locks for longer. Throws ReplyError if the time is over. */
   #goOn(): void {
-    if (this.#isLate) throw new ReplyError(allKeysTooLong(this.#haltMsMax));
+    if (this.#isLate) throw new ReplyError(allKeysTooLong(this.#globalLockMsMax));
     this.#steps.prolong(this.#attempt);
   }
 
@@ -178,7 +178,7 @@ export class AllKeysAttempt {
     return this.#participants.clock.monotonicMs() > this.#untilMs;
   }
 
-  get #haltMsMax(): number {
-    return HALT_TIMEOUTS_MAX * this.#participants.commandTimeoutMs;
+  get #globalLockMsMax(): number {
+    return GLOBAL_LOCK_TIMEOUTS_MAX * this.#participants.commandTimeoutMs;
   }
 }

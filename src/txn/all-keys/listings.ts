@@ -1,6 +1,6 @@
 /** The keys that an attempt has listed in the halted partitions. The lists stay valid for all evaluations of the attempt. */
 import type { ScanPage, ScanRequest } from '../../commands/view.ts';
-import type { NamespaceCensus } from '../../partition/records/halt-codec.ts';
+import type { NamespaceCensus } from '../../partition/records/global-lock-codec.ts';
 import type { KeyName } from '../../partition/records/key-locks.ts';
 import type { Namespace } from '../../values/value.ts';
 import { KeyMap } from '../key-map.ts';

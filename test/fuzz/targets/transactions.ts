@@ -6,12 +6,12 @@ import { ByteReader, ByteWriter } from '../../../src/base/bytes.ts';
 import { participantSpecs } from '../../../src/partition/evaluate/steps/participant.ts';
 import {
   decodeFetch,
-  decodeHalted,
+  decodeGlobalLock,
   decodeList,
   encodeFetch,
-  encodeHalted,
+  encodeGlobalLock,
   encodeList,
-} from '../../../src/partition/records/halt-codec.ts';
+} from '../../../src/partition/records/global-lock-codec.ts';
 import {
   decodeAwait,
   decodeChecks,
@@ -210,15 +210,15 @@ const messages: readonly FuzzTarget[] = [
     name: 'transaction-halted',
     about: 'what a halted partition answers',
     seeds: () => [
-      encodeHalted(null),
-      encodeHalted({
+      encodeGlobalLock(null),
+      encodeGlobalLock({
         lastSlot: 99,
         namespaces: Array.from({ length: 18 }, (_, storedAs) => ({ storedAs, keyCount: 1 })),
         fetched: { isGranted: true, term: 3, closed: 2, settled: 1, nowMs: 4, wallMs: 1, objects: [] },
         page: { keys: ['k'], next: 5n },
       }),
     ],
-    again: (input) => encodeHalted(decodeHalted(input)),
+    again: (input) => encodeGlobalLock(decodeGlobalLock(input)),
   }),
 ];
 

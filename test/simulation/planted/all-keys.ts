@@ -10,9 +10,9 @@ export const ALL_KEYS_BUGS: readonly PlantedBug[] = [
   {
     name: 'other requests go on in a partition that is halted',
     plant: () =>
-      getter(KeyLocks.prototype, 'stopper', (stopper) => {
+      getter(KeyLocks.prototype, 'exclusiveHolder', (exclusiveHolder) => {
         return function (this: object) {
-          return (this as KeyLocks).halter === null ? stopper.call(this) : null;
+          return (this as KeyLocks).globalLockHolder === null ? exclusiveHolder.call(this) : null;
         };
       }),
     options: aimed({ ...counting, faults: ['transfer'] }),

@@ -109,7 +109,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a read of several partitions does not wait for a prepared flush',
-    plant: () => method(LocalParticipants.prototype, 'passStopper', () => () => undefined),
+    plant: () => method(LocalParticipants.prototype, 'passExclusiveHolder', () => () => undefined),
     options: aimed({ ...across, workloads: ['flush'], faults: ['transfer'] }),
     firstSeed: 1,
   },

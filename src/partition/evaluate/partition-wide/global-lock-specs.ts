@@ -19,21 +19,27 @@ import type { Reply } from '../../../resp/reply.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
 import { TRANSACTION_NAMESPACE } from '../../../values/value.ts';
 import { blobSize } from '../../../values/blob.ts';
-import { decodeFetch, decodeId, decodeList, encodeHalted, type FetchRequest } from '../../records/halt-codec.ts';
+import {
+  decodeFetch,
+  decodeId,
+  decodeList,
+  encodeGlobalLock,
+  type FetchRequest,
+} from '../../records/global-lock-codec.ts';
 import type { TransactionId } from '../../records/key-locks.ts';
 import type { FetchedObject } from '../../records/transaction-messages.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
 import { everyFew, located, spec } from '../steps/transaction-steps.ts';
 
-const LOST = encodeHalted(null);
+const LOST = encodeGlobalLock(null);
 const NO_PAGE: ScanPage = { keys: [], next: 0n };
 
 /** Halts the partition for a transaction that has locked all of it. */
-export const haltSpec = spec('%TXHALT', 'readonly', decodeId, (view, id) => {
+export const globalLockSpec = spec('%TXHALT', 'readonly', decodeId, (view, id) => {
   const { locks } = view.participants;
   const participant = locks.participant(id);
-  if (participant !== undefined && locks.holdsPartitionLock(participant) && participant.haltedAtMs === 0)
-    participant.haltedAtMs = view.nowMs;
+  if (participant !== undefined && locks.holdsPartitionLock(participant) && participant.globallyLockedAtMs === 0)
+    participant.globallyLockedAtMs = view.nowMs;
   return enter(view, id) ? answer(view, {}) : LOST;
 });
 
@@ -58,16 +64,16 @@ export const stillSpec = spec('%TXSTILL', 'readonly', decodeId, (view, id) => {
   return answer(view, {});
 });
 
-export const haltSpecs: readonly DataCommand[] = [haltSpec, fetchSpec, listSpec, stillSpec];
+export const globalLockSpecs: readonly DataCommand[] = [globalLockSpec, fetchSpec, listSpec, stillSpec];
 
 /** Evaluates for the transaction, at the time of its halt. False if the partition is not halted for it. */
 function enter(view: EvaluationView, id: TransactionId): boolean {
   const { participants } = view;
   view.isUnconfirmed = true;
   const participant = participants.locks.participant(id);
-  if (participant === undefined || participant !== participants.locks.halter) return false;
+  if (participant === undefined || participant !== participants.locks.globalLockHolder) return false;
   participants.own = participant;
-  view.nowMs = participant.haltedAtMs;
+  view.nowMs = participant.globallyLockedAtMs;
   return true;
 }
 
@@ -112,5 +118,5 @@ function answer(
     wallMs,
     objects,
   };
-  return encodeHalted({ lastSlot: participants.lastSlot, namespaces, fetched, page });
+  return encodeGlobalLock({ lastSlot: participants.lastSlot, namespaces, fetched, page });
 }

@@ -36,10 +36,10 @@ export const copySpec = spec('%TXCOPY', 'readonly', decodeCopy, (view, request) 
 /** Null if the key has changed, or if there are too many copies. */
 function begin(view: EvaluationView, { id, term, check }: CopyRequest): Participant | null {
   const { participants } = view;
-  const { halter } = participants.locks;
+  const { globalLockHolder } = participants.locks;
   // The copy may be for the transaction that has halted the partition: it has an id of its own.
-  if (halter === null) participants.passStopper();
-  else view.nowMs = halter.haltedAtMs;
+  if (globalLockHolder === null) participants.passExclusiveHolder();
+  else view.nowMs = globalLockHolder.globallyLockedAtMs;
   const [{ namespace, key, version } = check] = located(view, [check]);
   if ((term !== 0 && term !== participants.term) || !view.isUnchanged(namespace, key, version)) return null;
   const shared = copiesIn(participants.locks).find(

@@ -26,7 +26,7 @@ import { located, spec } from './transaction-steps.ts';
  * is to take something. Answers null when the time is over.
  */
 export const awaitSpec = spec('%TXAWAIT', ['readonly', 'blocking'], decodeAwait, (view, { id, takes, ...request }) => {
-  view.participants.passStopper();
+  view.participants.passExclusiveHolder();
   const keys = located(view, request.keys);
   const untilMs = view.firstRunMs + request.waitMs;
   let nextMs = untilMs;
@@ -45,7 +45,7 @@ export const awaitSpec = spec('%TXAWAIT', ['readonly', 'blocking'], decodeAwait,
 
 /** Answers with the position of the first key that exists, or -1. */
 export const findSpec = spec('%TXFIND', 'readonly', decodeKeys, (view, keys) => {
-  view.participants.passStopper();
+  view.participants.passExclusiveHolder();
   return located(view, keys).findIndex(({ namespace, key }) => view.peek(namespace, key) !== undefined);
 });
 

@@ -69,7 +69,7 @@ import { mustFitOnDisk } from './disk-check.ts';
 import { apply, everyFew, everyOf, located, mustBeWritable, spec } from './transaction-steps.ts';
 import type { LocalParticipants } from '../local-participants.ts';
 import { awaitSpec, findSpec } from './grants.ts';
-import { haltSpecs } from '../partition-wide/global-lock-specs.ts';
+import { globalLockSpecs } from '../partition-wide/global-lock-specs.ts';
 
 const REFUSED = encodeOutcome({ isDone: false, timestamp: 0 });
 
@@ -122,14 +122,14 @@ function* lock(view: EvaluationView, request: LockRequest): InSteps<Reply> {
 
 /** Reads committed objects of keys without locking them. */
 export const readSpec = spec('%TXGET', 'readonly', decodeKeys, (view, keys) => {
-  view.participants.passStopper();
+  view.participants.passExclusiveHolder();
   return takeSteps(view, fetch(view, located(view, keys), true));
 });
 
 /** Answers 1 if the objects that were read have not changed and have committed, otherwise 0. */
 export const checkSpec = spec('%TXCHECK', 'readonly', decodeChecks, (view, { term, checks }) => {
   // A prepared flush may have been acknowledged, and it locks no single keys.
-  view.participants.passStopper();
+  view.participants.passExclusiveHolder();
   if (term !== 0 && term !== view.participants.term) return 0;
   const unchanged = everyOf(located(view, checks), ({ namespace, key, version }) =>
     view.isUnchanged(namespace, key, version),
@@ -270,7 +270,7 @@ export const participantSpecs: readonly DataCommand[] = [
   forgetSpec,
   awaitSpec,
   findSpec,
-  ...haltSpecs,
+  ...globalLockSpecs,
 ];
 
 // ---------------------------------------------------------------------------------------------------------------
@@ -323,9 +323,9 @@ function* admit(view: EvaluationView, intent: Intent, bytes: number): InSteps<Pa
   const participant = locks.participant(intent.id);
   const { checks, writes, term } = intent;
   participants.own = participant ?? null;
-  const isHalting = participant !== undefined && participant === locks.halter;
+  const holdsGlobalLock = participant !== undefined && participant === locks.globalLockHolder;
   const isUnchanged = (check: KeyCheck): boolean =>
-    isPartitionLock(check) ? isHalting : view.isUnchanged(check.namespace, check.key, check.version);
+    isPartitionLock(check) ? holdsGlobalLock : view.isUnchanged(check.namespace, check.key, check.version);
   const isRight =
     (term === 0 || term === participants.term) &&
     (participant !== undefined || participants.obstacleOfNew() === null) &&
@@ -333,7 +333,7 @@ function* admit(view: EvaluationView, intent: Intent, bytes: number): InSteps<Pa
     (yield* everyOf(writes, (name) => locks.isFree(participant ?? null, name, 'write'))) &&
     (yield* everyOf(checks, isUnchanged));
   if (!isRight) return refuse(view, intent.id);
-  if (isHalting) yield* loadAll(view, writes);
+  if (holdsGlobalLock) yield* loadAll(view, writes);
   mustFitOnDisk(view, writes, bytes);
   // It may have lost its locks meanwhile, but nobody else has taken them.
   return locks.participant(intent.id) ?? locks.open(intent.id, view.nowMs);

@@ -39,9 +39,9 @@ function* steps(view: EvaluationView, request: CallRequest): InSteps<Reply> {
   const { term, checks, writes, calls } = request;
   const { participants } = view;
   participants.own = participants.locks.participant(request.id) ?? null;
-  if (participants.own !== null && participants.own === participants.locks.halter)
-    view.nowMs = participants.own.haltedAtMs;
-  else participants.passStopper();
+  if (participants.own !== null && participants.own === participants.locks.globalLockHolder)
+    view.nowMs = participants.own.globallyLockedAtMs;
+  else participants.passExclusiveHolder();
   const keys = located(view, checks);
   const isCurrent =
     (term === 0 || term === participants.term) &&

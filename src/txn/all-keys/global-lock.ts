@@ -1,6 +1,6 @@
 /**
  * Sends the steps of one attempt to the partitions that it halts (partition/evaluate/partition-wide/global-lock-specs.ts), and gives their
- * answers to its view. All methods throw HaltLost, or ReplyError if a partition does not answer or a limit is passed.
+ * answers to its view. All methods throw GlobalLockLost, or ReplyError if a partition does not answer or a limit is passed.
  * They wait for all of their steps, also if one fails: no step may be sent once the attempt has ended.
  */
 import { mustExist } from '../../base/assert.ts';
@@ -8,8 +8,13 @@ import { type GroupId, SLOT_COUNT, type Slot } from '../../base/ids.ts';
 import { allWhenSettled } from '../../base/when-settled.ts';
 import type { DataCommand } from '../../commands/define.ts';
 import type { ScanPage, ScanRequest } from '../../commands/view.ts';
-import { fetchSpec, haltSpec, listSpec, stillSpec } from '../../partition/evaluate/partition-wide/global-lock-specs.ts';
-import { encodeFetch, encodeList } from '../../partition/records/halt-codec.ts';
+import {
+  fetchSpec,
+  globalLockSpec,
+  listSpec,
+  stillSpec,
+} from '../../partition/evaluate/partition-wide/global-lock-specs.ts';
+import { encodeFetch, encodeList } from '../../partition/records/global-lock-codec.ts';
 import type { KeyName } from '../../partition/records/key-locks.ts';
 import { cursorAtSlot, slotOfCursor } from '../../partition/records/scanner.ts';
 import { encodeIds } from '../../partition/records/transaction-codec.ts';
@@ -19,7 +24,7 @@ import type { Attempt } from '../attempt.ts';
 import { keysByGroup } from '../keys-by-group.ts';
 import { READ_BYTES_MAX } from '../limits.ts';
 import type { Participants } from '../participants.ts';
-import { haltedOf } from '../step-replies.ts';
+import { globalLockOf } from '../step-replies.ts';
 import type { AllKeysView } from './view.ts';
 
 /** Keys that a partition looks at for one answer. */
@@ -35,11 +40,11 @@ const PREFETCH_KEYS_MAX = 100_000;
 const PREFETCH_BYTES_MAX = 16 * 1024 * 1024;
 
 /** A partition is not halted for the attempt any more: it has another leader, or other slots. */
-export class HaltLost extends Error {
+export class GlobalLockLost extends Error {
   override readonly name = 'HaltLost';
 }
 
-export interface HaltedOptions {
+export interface GlobalLockOptions {
   readonly attempt: Attempt;
   readonly view: AllKeysView;
   /** In order of their slots. The attempt has locked them. */
@@ -48,24 +53,24 @@ export interface HaltedOptions {
   readonly goesOn: () => void;
 }
 
-export class HaltedPartitions {
+export class GlobalLock {
   readonly #participants: Participants;
-  readonly #options: HaltedOptions;
+  readonly #options: GlobalLockOptions;
   /** By partition. */
   readonly #lastSlots: Slot[] = [];
   #bytes = 0;
   #prefetchCount = PREFETCH_KEYS_MIN;
 
-  constructor(participants: Participants, options: HaltedOptions) {
+  constructor(participants: Participants, options: GlobalLockOptions) {
     this.#participants = participants;
     this.#options = options;
   }
 
-  async halt(): Promise<void> {
+  async acquire(): Promise<void> {
     const { attempt, groups } = this.#options;
     await allWhenSettled(
       groups.map(async (group, index) => {
-        await this.#ask(index, haltSpec, encodeIds([attempt.id]));
+        await this.#ask(index, globalLockSpec, encodeIds([attempt.id]));
         attempt.participant(group).heardMs = this.#participants.clock.monotonicMs();
       }),
     );
@@ -89,7 +94,7 @@ export class HaltedPartitions {
       asked.map(async (group) => {
         const own = neededIn.get(group) ?? [];
         const keys = [...own, ...(prefetchIn.get(group) ?? [])];
-        if (!groups.includes(group)) throw new HaltLost();
+        if (!groups.includes(group)) throw new GlobalLockLost();
         const payload = encodeFetch({ id: attempt.id, keys, neededCount: own.length, bytes });
         await this.#ask(groups.indexOf(group), fetchSpec, payload, keys);
       }),
@@ -167,9 +172,9 @@ export class HaltedPartitions {
     const { deadlineMs, mark } = attempt;
     const reply = await this.#participants.step(group, spec, payload, { deadlineMs, mark });
     if (reply instanceof ErrorReply) throw new ReplyError(reply);
-    const answer = haltedOf(reply, keys.length);
+    const answer = globalLockOf(reply, keys.length);
     const names = keys.slice(0, answer?.fetched.objects.length);
-    if (answer === null || !attempt.take(group, names, answer.fetched)) throw new HaltLost();
+    if (answer === null || !attempt.take(group, names, answer.fetched)) throw new GlobalLockLost();
     this.#lastSlots[index] = answer.lastSlot;
     view.listings.censuses[index] = answer.namespaces;
     this.#count(names.reduce((sum, { key }) => sum + key.length + FETCHED_KEY_BYTES, view.bytesOf(names)));

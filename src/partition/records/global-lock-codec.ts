@@ -38,7 +38,7 @@ export interface NamespaceCensus {
   readonly keyCount: number;
 }
 
-export interface HaltedAnswer {
+export interface GlobalLockAnswer {
   readonly lastSlot: Slot;
   /** By number. */
   readonly namespaces: readonly NamespaceCensus[];
@@ -100,7 +100,7 @@ export function decodeId(message: Uint8Array): TransactionId {
 }
 
 /** Null: the partition is not halted for the transaction. */
-export function encodeHalted(answer: HaltedAnswer | null): Buffer {
+export function encodeGlobalLock(answer: GlobalLockAnswer | null): Buffer {
   if (answer === null) return Buffer.of(0);
   const { lastSlot, namespaces, fetched, page } = answer;
   const objects = encodeFetched(fetched);
@@ -118,7 +118,7 @@ export function encodeHalted(answer: HaltedAnswer | null): Buffer {
   return endMessage(writer);
 }
 
-export function decodeHalted(message: Uint8Array): HaltedAnswer | null {
+export function decodeGlobalLock(message: Uint8Array): GlobalLockAnswer | null {
   const reader = new ByteReader(message);
   const outcome = reader.u8();
   if (outcome > 1) throw malformed(`${outcome} is no outcome`);
@@ -127,7 +127,7 @@ export function decodeHalted(message: Uint8Array): HaltedAnswer | null {
   return answer;
 }
 
-function readAnswer(reader: ByteReader): HaltedAnswer {
+function readAnswer(reader: ByteReader): GlobalLockAnswer {
   const lastSlot = reader.u16();
   const namespaces = Array.from({ length: TRANSACTION_NAMESPACE }, () => ({
     storedAs: reader.u8(),

@@ -2,14 +2,18 @@
 import { strict as assert } from 'node:assert';
 import {
   decodeFetch,
-  decodeHalted,
+  decodeGlobalLock,
   decodeList,
   encodeFetch,
-  encodeHalted,
+  encodeGlobalLock,
   encodeList,
-  type HaltedAnswer,
-} from '../../src/partition/records/halt-codec.ts';
-import { haltKey, type PartitionWideChange, partitionLockKey } from '../../src/partition/records/open-transactions.ts';
+  type GlobalLockAnswer,
+} from '../../src/partition/records/global-lock-codec.ts';
+import {
+  globalLockKey,
+  type PartitionWideChange,
+  partitionLockKey,
+} from '../../src/partition/records/open-transactions.ts';
 import { encodeIds } from '../../src/partition/records/transaction-codec.ts';
 import type { KeyCheck, KeyWrite } from '../../src/partition/records/transaction-messages.ts';
 import { TRANSACTION_NAMESPACE } from '../../src/values/value.ts';
@@ -18,7 +22,7 @@ import { A, B, C, put, valuesOf, WAITING, World } from './transaction-world.ts';
 const LEASE_MS = 3_000;
 
 function checkOf({ leader: { transactionTag } }: World, id = A): KeyCheck {
-  return { namespace: TRANSACTION_NAMESPACE, key: haltKey({ transactionTag, lastSlot: null }, id), version: 0 };
+  return { namespace: TRANSACTION_NAMESPACE, key: globalLockKey({ transactionTag, lastSlot: null }, id), version: 0 };
 }
 
 function writeOf({ leader: { transactionTag } }: World, change: PartitionWideChange): KeyWrite {
@@ -29,9 +33,9 @@ function writeOf({ leader: { transactionTag } }: World, change: PartitionWideCha
   };
 }
 
-async function step(world: World, spec: string, payload = encodeIds([A])): Promise<HaltedAnswer | null> {
+async function step(world: World, spec: string, payload = encodeIds([A])): Promise<GlobalLockAnswer | null> {
   const reply = await world.send(spec, payload)();
-  return decodeHalted(typeof reply === 'string' ? Buffer.from(reply, 'latin1') : (reply as Uint8Array));
+  return decodeGlobalLock(typeof reply === 'string' ? Buffer.from(reply, 'latin1') : (reply as Uint8Array));
 }
 
 async function lockAll(world: World): Promise<void> {
@@ -191,8 +195,8 @@ describe('the messages of a halt', () => {
       `${ids}01000000000000100003026b2a01`,
     ],
     [
-      encodeHalted,
-      decodeHalted,
+      encodeGlobalLock,
+      decodeGlobalLock,
       { lastSlot: 9, namespaces, fetched, page: { keys: ['k'], next: 6n } },
       `010900${census}${objects}060000000000000001016b`,
     ],
