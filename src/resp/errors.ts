@@ -498,7 +498,7 @@ export const SCRIPTS_FULL = error('OOM the cluster holds as many scripts as it m
 /** For an invalid message of another node about a transaction. */
 export const stepMalformed = (what: string): ErrorReply => error(`ERR a step of a transaction cannot be read: ${what}`);
 /** A leader's answer to a request that needs a key of another partition; never sent to clients. */
-export const KEY_ELSEWHERE = error('CROSSSLOT A key lies in another partition; nothing was applied');
+export const WRONG_PARTITION = error('CROSSSLOT A key lies in another partition; nothing was applied');
 export const transactionTooLarge = (bytesMax: number): ErrorReply =>
   error(`ERR a transaction over several partitions may write at most ${bytesMax} bytes; nothing was applied`);
 /** For a script that uses large collections of other partitions in too many commands. */
@@ -508,7 +508,7 @@ export const tooManyCalls = (callsMax: number): ErrorReply =>
       'Give its keys the same hash tag',
   );
 /** For a command that needs elements of collections which lie in other partitions than its other keys. */
-export const collectionElsewhere = (bytesMax: number): ErrorReply =>
+export const remoteCollectionTooLarge = (bytesMax: number): ErrorReply =>
   error(
     `ERR a request may use large collections of several partitions that take ${bytesMax} bytes of memory; ` +
       'nothing was applied. Give its keys the same hash tag',

@@ -15,7 +15,7 @@
  *      go before requests that began after it. (A request that only sets keys needs no objects, and no locks before
  *      step 3.)
  *   2. Evaluate over the objects (transaction-view.ts). If the evaluation needs another key, lock that too. Commands on
- *      large collections are evaluated by the partitions that hold them (calls-elsewhere.ts).
+ *      large collections are evaluated by the partitions that hold them (remote-calls.ts).
  *   3. Prepare in parallel at every partition except the anchor: a replicated record of the versions read and the
  *      objects to write.
  *   4. Commit at the anchor, the partition of the first key that is written: its own changes and the decision are one
@@ -38,13 +38,13 @@ import type { WaitForKeys } from '../partition/evaluate/evaluation-interrupts.ts
 import type { KeyName } from '../partition/records/key-locks.ts';
 import { partitionLockKey } from '../partition/records/open-transactions.ts';
 import { INTERNAL_ERROR, tryAgain } from '../resp/errors.ts';
-import { isElsewhere } from '../resp/key-elsewhere.ts';
+import { isWrongPartition } from '../resp/wrong-partition.ts';
 import { ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';
 import { TRANSACTION_NAMESPACE } from '../values/value.ts';
 import { AllKeysAttempt } from './all-keys/attempt.ts';
 import { AllKeysNeeded } from './all-keys/interrupts.ts';
 import { type Attempt, KeySet } from './attempt.ts';
-import { CallsElsewhere } from './calls-elsewhere.ts';
+import { RemoteCalls } from './remote-calls.ts';
 import { callsOf, declaredKeys, evaluate, evaluateAtOnce, type Evaluation, tooManyRounds } from './evaluate.ts';
 import {
   CONFLICT_PAUSE_MAX_MS,
@@ -232,7 +232,7 @@ export class Coordinator {
     try {
       return await this.#readOnce(request, { keys, attempt, first });
     } finally {
-      this.#steps.questions.free(attempt);
+      this.#steps.remoteRequester.free(attempt);
     }
   }
 
@@ -244,11 +244,11 @@ export class Coordinator {
     await this.#steps.read(attempt, keys.names);
     for (let rounds = 0; ; rounds++) {
       const evaluation = await this.#evaluate(request, attempt);
-      const isIncomplete = 'missing' in evaluation || 'questions' in evaluation;
+      const isIncomplete = 'missing' in evaluation || 'remoteRequests' in evaluation;
       if (isIncomplete && rounds >= FETCH_ROUNDS_MAX) return { reply: tooManyRounds(evaluation) };
-      if ('questions' in evaluation) {
+      if ('remoteRequests' in evaluation) {
         const copied = (): Promise<boolean> => this.#confirmSnapshot(attempt);
-        if (!(await this.#steps.questions.ask(attempt, evaluation.questions, copied))) return CONFLICT;
+        if (!(await this.#steps.remoteRequester.ask(attempt, evaluation.remoteRequests, copied))) return CONFLICT;
         continue;
       }
       if ('missing' in evaluation) {
@@ -299,16 +299,16 @@ export class Coordinator {
       let evaluation: Evaluation = isOrdered
         ? { missing: [keys.names[0] ?? ANY_KEY] }
         : await this.#evaluate(request, attempt);
-      for (let rounds = 0; 'missing' in evaluation || 'questions' in evaluation; rounds++) {
+      for (let rounds = 0; 'missing' in evaluation || 'remoteRequests' in evaluation; rounds++) {
         if (rounds > FETCH_ROUNDS_MAX) {
           this.#steps.release(attempt);
           return { reply: tooManyRounds(evaluation) };
         }
-        if ('questions' in evaluation) {
+        if ('remoteRequests' in evaluation) {
           this.#steps.prolong(attempt);
           const copied = (): Promise<boolean> =>
             this.#unlockCopied(attempt, { isReadOnly: isReadOnly(request), isOrdered });
-          if (!(await this.#steps.questions.ask(attempt, evaluation.questions, copied))) {
+          if (!(await this.#steps.remoteRequester.ask(attempt, evaluation.remoteRequests, copied))) {
             this.#steps.release(attempt);
             return CONFLICT;
           }
@@ -349,7 +349,7 @@ export class Coordinator {
       this.#steps.release(attempt);
       throw thrown;
     } finally {
-      this.#steps.questions.free(attempt);
+      this.#steps.remoteRequester.free(attempt);
     }
   }
 
@@ -363,7 +363,7 @@ export class Coordinator {
     const deadlineMs = Math.min(lastMs, clock.monotonicMs() + commandTimeoutMs);
     const view = new TransactionView(this.#participants, keys.names[0] ?? ANY_KEY);
     view.partitions = this.#participants;
-    view.elsewhere = new CallsElsewhere(view, (key) => this.#participants.groupOf(key));
+    view.remote = new RemoteCalls(view, (key) => this.#participants.groupOf(key));
     return this.#steps.begin(view, { sessionMark: mark, sinceMs, deadlineMs, isConfirmed });
   }
 
@@ -395,7 +395,7 @@ export class Coordinator {
 
 /** A key lies elsewhere, because its partition was split meanwhile. */
 function conflictAfterSplit(thrown: unknown): typeof CONFLICT {
-  if (thrown instanceof ReplyError && isElsewhere(thrown.reply)) return CONFLICT;
+  if (thrown instanceof ReplyError && isWrongPartition(thrown.reply)) return CONFLICT;
   throw thrown;
 }
 

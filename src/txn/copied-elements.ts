@@ -19,7 +19,7 @@ import type { Attempt } from './attempt.ts';
 import { yieldTick } from './yield-tick.ts';
 import type { Mark, Participants } from './participants.ts';
 import { copiedOf } from './step-replies.ts';
-import type { Question, Written } from './elsewhere.ts';
+import type { RemoteRequest, Written } from './remote-evaluator.ts';
 
 /** Elements that are taken between two places at which this may pause. */
 const ELEMENTS_PER_STEP = 500;
@@ -37,13 +37,13 @@ export class CopiedElements {
   #first: CopyAnswer | null = null;
 
   /** `id`: of the copy. */
-  constructor(participants: Participants, attempt: Attempt, question: Question, id: TransactionId) {
+  constructor(participants: Participants, attempt: Attempt, remoteRequest: RemoteRequest, id: TransactionId) {
     this.#participants = participants;
     this.#attempt = attempt;
-    const [name] = question.names;
+    const [name] = remoteRequest.names;
     this.#name = mustExist(name, 'a question is about a key');
-    this.#written = question.written[0] ?? null;
-    this.#isIndexed = question.isIndexed === true;
+    this.#written = remoteRequest.written[0] ?? null;
+    this.#isIndexed = remoteRequest.isIndexed === true;
     this.#mark = participants.newMark();
     this.#id = id;
     const { type, state } = attempt.view.headAt(this.#name);

@@ -16,7 +16,7 @@ import { AllKeysNeeded, NotListed } from './all-keys/interrupts.ts';
 import { FETCH_ROUNDS_MAX } from './limits.ts';
 import { yieldTick } from './yield-tick.ts';
 import type { Participants } from './participants.ts';
-import type { Question } from './elsewhere.ts';
+import type { RemoteRequest } from './remote-evaluator.ts';
 import { NotFetched, type TransactionView } from './transaction-view.ts';
 
 export interface Evaluated {
@@ -25,14 +25,14 @@ export interface Evaluated {
 }
 
 /**
- * `missing`: keys to fetch; `questions`: for the partitions of large collections (calls-elsewhere.ts). After both, the
+ * `missing`: keys to fetch; `questions`: for the partitions of large collections (remote-calls.ts). After both, the
  * evaluation must run again. `isAborted`: the command asked for the whole request to end with this error. `waitsFor`: it
  * waits for keys.
  */
 export type Evaluation =
   | { readonly reply: Reply; readonly isAborted?: true }
   | { readonly missing: readonly KeyName[] }
-  | { readonly questions: readonly Question[] }
+  | { readonly remoteRequests: readonly RemoteRequest[] }
   | { readonly waitsFor: WaitForKeys };
 
 /**
@@ -49,13 +49,13 @@ export async function evaluate(
 ): Promise<Evaluation> {
   const start = view.savepoint();
   const args = new Args();
-  view.elsewhere?.begin(request.transaction?.calls ?? []);
+  view.remote?.begin(request.transaction?.calls ?? []);
   try {
     return { reply: await overTicks(view, { participants, isWanted }, () => run(request, view, args)) };
   } catch (thrown) {
-    const questions = view.elsewhere?.questionsFor(thrown) ?? [];
+    const remoteRequests = view.remote?.remoteRequestsFor(thrown) ?? [];
     view.rollback(start);
-    return questions.length > 0 ? { questions } : endOf(thrown, request, participants.log);
+    return remoteRequests.length > 0 ? { remoteRequests } : endOf(thrown, request, participants.log);
   }
 }
 
@@ -124,7 +124,7 @@ function endOf(thrown: unknown, { call }: Evaluated, log: Logger): Evaluation {
 
 /** The error of a request whose evaluation still lacks something after FETCH_ROUNDS_MAX rounds. */
 export function tooManyRounds(evaluation: Evaluation | NotListed): ErrorReply {
-  if ('questions' in evaluation) return tooManyCalls(FETCH_ROUNDS_MAX);
+  if ('remoteRequests' in evaluation) return tooManyCalls(FETCH_ROUNDS_MAX);
   return tryAgain('it needs too many keys that it does not name; nothing was applied');
 }
 

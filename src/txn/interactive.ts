@@ -33,11 +33,11 @@ import type { KeyName } from '../partition/records/key-locks.ts';
 import type { KeyCheck, KeyWrite } from '../partition/records/transaction-messages.ts';
 import { steady } from '../partition/wall-time.ts';
 import { conflict, genericError, TRANSACTION_READ_ONLY } from '../resp/errors.ts';
-import { isElsewhere } from '../resp/key-elsewhere.ts';
+import { isWrongPartition } from '../resp/wrong-partition.ts';
 import { ErrorReply, type Protocol, type Reply, ReplyError } from '../resp/reply.ts';
 import { LOCK_NAMESPACE } from '../values/value.ts';
 import { type Attempt, KeySet } from './attempt.ts';
-import { CallsElsewhere } from './calls-elsewhere.ts';
+import { RemoteCalls } from './remote-calls.ts';
 import { declaredKeys, evaluate } from './evaluate.ts';
 import { Fences } from './fences.ts';
 import { FETCH_ROUNDS_MAX, READ_BYTES_MAX, TRANSACTION_KEYS_MAX, WRITTEN_BYTES_MAX } from './limits.ts';
@@ -95,7 +95,7 @@ export class InteractiveTransaction {
     this.#deadlineMs = participants.clock.monotonicMs() + options.timeoutMs;
     this.#view = new TransactionView(participants, ANY_KEY);
     this.#view.begin(2);
-    this.#view.elsewhere = new CallsElsewhere(this.#view, (key) => participants.groupOf(key));
+    this.#view.remote = new RemoteCalls(this.#view, (key) => participants.groupOf(key));
     this.#view.fetchesWrites = options.mode === 'pessimistic';
     if (options.timestamp !== 0) {
       const timestampMs = msOfTimestamp(options.timestamp);
@@ -151,7 +151,7 @@ export class InteractiveTransaction {
   async #run(call: JobCall, protocol: Protocol): Promise<Reply> {
     if (this.#options.isReadOnly && this.#options.timestamp !== 0) return this.#runAtTimestamp(call, protocol);
     const view = this.#view;
-    view.elsewhere?.forget();
+    view.remote?.forget();
     for (let rounds = 0; rounds < FETCH_ROUNDS_MAX; rounds++) {
       this.#startStep();
       view.goOn(protocol, this.#participants.clock.monotonicMs());
@@ -160,8 +160,8 @@ export class InteractiveTransaction {
       if (this.#failure !== null) return this.#failure;
       // Commands do not wait inside a transaction.
       if ('waitsFor' in evaluation) return null;
-      if ('questions' in evaluation) {
-        if (!(await this.#steps.questions.ask(this.#attempt, evaluation.questions)))
+      if ('remoteRequests' in evaluation) {
+        if (!(await this.#steps.remoteRequester.ask(this.#attempt, evaluation.remoteRequests)))
           return this.#fail(await this.#fencedOr(CHANGED));
         continue;
       }
@@ -390,7 +390,7 @@ export class InteractiveTransaction {
     this.#view.forgetAll();
     this.#timer.cancel();
     this.#steps.release(this.#attempt);
-    this.#steps.questions.free(this.#attempt);
+    this.#steps.remoteRequester.free(this.#attempt);
     return this.#failure;
   }
 
@@ -400,7 +400,7 @@ export class InteractiveTransaction {
     this.#failure ??= EXPIRED;
     this.#timer.cancel();
     this.#steps.release(this.#attempt);
-    this.#steps.questions.free(this.#attempt);
+    this.#steps.remoteRequester.free(this.#attempt);
   }
 }
 
@@ -414,7 +414,7 @@ const CHANGED = conflict('something that the transaction has read was changed; n
 
 /** Turns the refusal of a step into the error that ends the transaction. */
 function explained(error: ErrorReply): ErrorReply {
-  if (isElsewhere(error)) return conflict('a partition was split; nothing was applied. Begin a new one');
+  if (isWrongPartition(error)) return conflict('a partition was split; nothing was applied. Begin a new one');
   if (!error.text.startsWith('TRYAGAIN')) return error;
   return conflict(
     'a key could not be had in time, perhaps because of a deadlock; nothing was applied. Begin a new one',

@@ -31,7 +31,7 @@ import {
 } from '../partition/records/transaction-codec.ts';
 import type { Intent, KeyCheck, KeyWrite, Outcome } from '../partition/records/transaction-messages.ts';
 import { transactionTooLarge, tryAgain } from '../resp/errors.ts';
-import { isElsewhere } from '../resp/key-elsewhere.ts';
+import { isWrongPartition } from '../resp/wrong-partition.ts';
 import { ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';
 import { blobSize } from '../values/blob.ts';
 import { Attempt, byKey } from './attempt.ts';
@@ -40,7 +40,7 @@ import { RESOLVE_TRIES_MAX, SETTLED_MAX, WRITTEN_BYTES_MAX } from './limits.ts';
 import type { Mark, Participants, PartitionStep } from './participants.ts';
 import { withStagedValue } from './staging.ts';
 import { packedWrites } from './packed-writes.ts';
-import { Questions } from './questions.ts';
+import { RemoteRequester } from './remote-requester.ts';
 import { fetchedOf, outcomeOf } from './step-replies.ts';
 import type { TransactionView } from './transaction-view.ts';
 import { elementsSize } from './written.ts';
@@ -72,11 +72,11 @@ export class Steps {
   /** Decisions that are carried out everywhere; their anchors forget them with the next commit. */
   readonly #settled = new Map<GroupId, TransactionId[]>();
 
-  readonly questions: Questions;
+  readonly remoteRequester: RemoteRequester;
 
   constructor(participants: Participants) {
     this.#participants = participants;
-    this.questions = new Questions(participants, {
+    this.remoteRequester = new RemoteRequester(participants, {
       newId: () => this.#newId(),
       goesOn: (attempt) => {
         this.prolong(attempt);
@@ -514,7 +514,7 @@ function isUncertain({ text }: ErrorReply): boolean {
 function isTransient(error: ErrorReply): boolean {
   return (
     isUncertain(error) ||
-    isElsewhere(error) ||
+    isWrongPartition(error) ||
     error.text.startsWith('TRYAGAIN') ||
     error.text.startsWith('CLUSTERDOWN')
   );

@@ -6,7 +6,7 @@
  * Changes are finished objects, so participants only store them.
  *
  * A large collection comes as its head. Commands that use its elements are evaluated where it lies
- * (calls-elsewhere.ts); those that need keys of other partitions as well get all elements, if these are not too many.
+ * (remote-calls.ts); those that need keys of other partitions as well get all elements, if these are not too many.
  *
  * Time: each partition has its own. `nowMs` is the latest of those concerned, so nothing expires earlier than promised.
  * Whether a key has expired is decided by the time of its own partition, when it hands out the object; otherwise a
@@ -44,7 +44,7 @@ import {
   type FetchedObject,
   type KeyWrite,
 } from '../partition/records/transaction-messages.ts';
-import { collectionElsewhere, notAcrossPartitions } from '../resp/errors.ts';
+import { remoteCollectionTooLarge, notAcrossPartitions } from '../resp/errors.ts';
 import { type ErrorReply, type Protocol, type Reply, ReplyError } from '../resp/reply.ts';
 import { isCollection } from '../values/codec.ts';
 import { fitted, LargeCollection, packAll, unpack } from '../values/collections/large.ts';
@@ -54,7 +54,7 @@ import { residentBytes } from '../values/memory.ts';
 import { DATABASE_COUNT, type Namespace, type Value } from '../values/value.ts';
 import { type ValueBlob, blobSize } from '../values/blob.ts';
 import { AllKeysNeeded } from './all-keys/interrupts.ts';
-import type { Elsewhere, Written } from './elsewhere.ts';
+import type { RemoteEvaluator, Written } from './remote-evaluator.ts';
 import { KeyMap } from './key-map.ts';
 import { FETCHED_ELEMENT_BYTES_MAX } from './limits.ts';
 import { NO_PAST } from './no-past.ts';
@@ -127,7 +127,7 @@ export class TransactionView implements View {
   /** If these may be halted, a command about all keys ends the evaluation with AllKeysNeeded, and is not refused. */
   partitions: Pick<Participants, 'mayLockGlobally'> | null = null;
   /** Null: all commands are evaluated here. */
-  elsewhere: Elsewhere | null = null;
+  remote: RemoteEvaluator | null = null;
   /** A collection was fetched without its elements. */
   #hasHeads = false;
   partitionWideChange: PartitionWideChange | null = null;
@@ -517,17 +517,17 @@ export class TransactionView implements View {
     assert(value instanceof LargeCollection, 'only large collections have elements of their own');
     if (value.isFullyLoaded) return value;
     const { written, fullyLoaded } = this.#state(namespace, key);
-    const isAvoided = this.elsewhere?.isAvoiding === true;
+    const isAvoided = this.remote?.isAvoiding === true;
     if (!isAvoided && fullyLoaded !== null && fullyLoaded.of === written) return fullyLoaded.collection;
-    if (!isAvoided && this.elsewhere === null) refuseElements();
+    if (!isAvoided && this.remote === null) refuseElements();
     const missing = new ElementsNotFetched({ namespace, key });
     missing.isIndexed = wanted === 'index' || wanted === 'counts' || (wanted !== undefined && 'members' in wanted);
     throw missing;
   }
 
   run(command: DataCommand, args: Args, through: View = this): Reply {
-    if (this.elsewhere === null || !this.#hasHeads) return command.run(through, args);
-    return this.elsewhere.run(command, args, through);
+    if (this.remote === null || !this.#hasHeads) return command.run(through, args);
+    return this.remote.run(command, args, through);
   }
 
   setElement(namespace: Namespace, key: string, name: string, payload: string | undefined): LargeCollection {
@@ -759,7 +759,7 @@ function checkOf({ namespace, key, fetched, checkedVersion }: KeyState): KeyName
 }
 
 function refuseElements(): never {
-  throw new ReplyError(collectionElsewhere(FETCHED_ELEMENT_BYTES_MAX));
+  throw new ReplyError(remoteCollectionTooLarge(FETCHED_ELEMENT_BYTES_MAX));
 }
 
 function refuse(): never {

@@ -19,7 +19,7 @@ import type { KeyName } from '../partition/records/key-locks.ts';
 import { encodeAwait, encodeIds, encodeKeys } from '../partition/records/transaction-codec.ts';
 import type { KeyCheck } from '../partition/records/transaction-messages.ts';
 import { tryAgain, UNBLOCKED } from '../resp/errors.ts';
-import { isElsewhere } from '../resp/key-elsewhere.ts';
+import { isWrongPartition } from '../resp/wrong-partition.ts';
 import { EncodedReply, ErrorReply, NULL_ARRAY, NullArray, type Reply } from '../resp/reply.ts';
 import type { CollectionType } from '../values/collections/types.ts';
 import type { Attempt } from './attempt.ts';
@@ -63,7 +63,7 @@ export async function waitForGrant(
     if (end === 'error') return { reply: UNBLOCKED };
     if (end === 'timeout') return { reply: NULL_ARRAY };
     // The key's partition was split or merged.
-    if (end instanceof ErrorReply && isElsewhere(end)) continue;
+    if (end instanceof ErrorReply && isWrongPartition(end)) continue;
     if (end instanceof ErrorReply) return { reply: end };
     const { group, key } = end;
     if (!takes) return { grant: null };
@@ -74,7 +74,7 @@ export async function waitForGrant(
     }
     const release = { command: releaseSpec, argv: [STEP_NAME, encodeIds([attempt.id])], database: 0 };
     const reply = firstOf(await participants.runIn(group, [alone, release], request));
-    if (!isNothing(reply) && !isElsewhere(reply)) return { reply };
+    if (!isNothing(reply) && !isWrongPartition(reply)) return { reply };
     keys = keys.map((one) => (one.key === key.key && one.namespace === key.namespace ? key : one));
   }
 }
@@ -87,7 +87,7 @@ export async function takeFromFirst(participants: Participants, request: Request
   const call = mustExist(request.call, 'only a single command waits');
   for (;;) {
     const first = await findFirst(participants, request, waiting.keys);
-    if (first instanceof ErrorReply && isElsewhere(first)) continue;
+    if (first instanceof ErrorReply && isWrongPartition(first)) continue;
     if (first instanceof ErrorReply) return first;
     if (first === null) {
       const end = await waitForGrant(participants, request, waiting);
@@ -96,7 +96,7 @@ export async function takeFromFirst(participants: Participants, request: Request
     }
     const alone = mustExist(aboutOne(call, first), 'the command needs one key');
     const reply = await participants.runIn(participants.groupOf(first.key), [alone], request);
-    if (!isNothing(reply) && !isElsewhere(reply)) return reply;
+    if (!isNothing(reply) && !isWrongPartition(reply)) return reply;
     if (participants.clock.monotonicMs() >= request.deadlineMs) return tryAgain('others took from its keys before it');
   }
 }

@@ -4,7 +4,7 @@ import type { KeyWrite } from '../partition/records/transaction-messages.ts';
 import { COLLECTION_ID_BYTES, LargeCollection } from '../values/collections/large.ts';
 import type { Value } from '../values/value.ts';
 import { type ValueBlob, blobSize } from '../values/blob.ts';
-import type { Written } from './elsewhere.ts';
+import type { Written } from './remote-evaluator.ts';
 
 const NO_ID = '\x80'.repeat(COLLECTION_ID_BYTES);
 

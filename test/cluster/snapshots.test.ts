@@ -362,7 +362,7 @@ describe('sending a snapshot', () => {
       slots: SLOTS,
       isQuarantined: false,
       applier: { index: 50, term: 6, state: emptyPartitionState(CONF) },
-      window: { answersUpTo: () => [], keptElsewhere: new Map() },
+      window: { answersUpTo: () => [], keptInBacklog: new Map() },
       core: { term: 7, reportSnapshot: (to: number, isDelivered: boolean) => reports.push(`${to} ${isDelivered}`) },
       wake: () => undefined,
     } as unknown as Replica;
@@ -393,7 +393,7 @@ describe('sending a snapshot', () => {
       group: GROUP,
       node: 2,
       isQuarantined: true,
-      window: { keptElsewhere: new Map() },
+      window: { keptInBacklog: new Map() },
       core: { term: 7, reportSnapshot: (to: number, isDelivered: boolean) => reports.push(`${to} ${isDelivered}`) },
       wake: () => undefined,
     } as unknown as Replica;
@@ -420,7 +420,7 @@ describe('a node that closes', () => {
       isQuarantined: false,
       core: { term: 7, reportSnapshot: () => assert.fail('the core is at its end') },
       applier: { index: 50, term: 6, state },
-      window: { answersUpTo: () => [], keptElsewhere: new Map() },
+      window: { answersUpTo: () => [], keptInBacklog: new Map() },
     } as unknown as Replica;
     bench.snapshotSender.send(replica, draftMessage(MESSAGE_TYPES.snapshot, 2, 1, 7));
     bench.snapshotSender.close();

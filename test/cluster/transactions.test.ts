@@ -13,7 +13,7 @@ import { DistributedTransactions } from '../../src/cluster/requests/distributed-
 import { Router } from '../../src/cluster/requests/router.ts';
 import { buildTopology, partitionOfSlot } from '../../src/cluster/topology.ts';
 import type { View } from '../../src/commands/view.ts';
-import { KeyElsewhere } from '../../src/partition/evaluate/evaluation-interrupts.ts';
+import { WrongPartition } from '../../src/partition/evaluate/evaluation-interrupts.ts';
 import type { Job, JobCall } from '../../src/partition/evaluate/job.ts';
 import { EventDemand } from '../../src/partition/evaluate/event-demand.ts';
 import { KeyspaceStats } from '../../src/partition/evaluate/keyspace-stats.ts';
@@ -206,7 +206,7 @@ class World {
 function scriptOf(value: string, ...keys: readonly string[]): JobCall {
   const call = callOf(['DBSIZE']);
   const run = (view: View): Reply => {
-    if (!(view instanceof TransactionView)) throw new KeyElsewhere();
+    if (!(view instanceof TransactionView)) throw new WrongPartition();
     for (const key of keys) {
       view.find(0, key);
       view.put(0, key, value, 0);

@@ -1,13 +1,13 @@
 /** What a split leaves to a partition, and what the new one gets. */
 import { strict as assert } from 'node:assert';
 import { slotOfKey } from '../../src/base/slots.ts';
-import { KeyElsewhere } from '../../src/partition/evaluate/evaluation-interrupts.ts';
+import { WrongPartition } from '../../src/partition/evaluate/evaluation-interrupts.ts';
 import { PREPARED_BYTES_MIN } from '../../src/partition/limits.ts';
 import { countKeys } from '../../src/partition/records/key-count.ts';
 import { emptyPartitionState } from '../../src/partition/records/partition-state.ts';
 import { encodeRevisions } from '../../src/partition/records/past-changes-codec.ts';
 import { afterSplit, decodeSplit, encodeSplit, type Split, splitOff } from '../../src/partition/records/splits.ts';
-import { KEY_ELSEWHERE } from '../../src/resp/errors.ts';
+import { WRONG_PARTITION } from '../../src/resp/errors.ts';
 import { DATABASE_COUNT, NAMESPACE_COUNT } from '../../src/values/value.ts';
 import { TestLeader } from './leader.ts';
 import { World } from './transaction-world.ts';
@@ -96,7 +96,7 @@ describe('a request for a key that has left', () => {
     const slots = { first: 0, last: MIDDLE - 1 };
     const slotOf = (key: string): number => {
       const slot = slotOfKey(key);
-      if (slot > slots.last) throw new KeyElsewhere();
+      if (slot > slots.last) throw new WrongPartition();
       return slot;
     };
     Object.assign(world.leader, { slots, slotOf });
@@ -109,13 +109,13 @@ describe('a request for a key that has left', () => {
     const { leader } = await split();
     leader.submit('long', ['SET', GONE, 'x'.repeat(PREPARED_BYTES_MIN + 1)]);
     await leader.settle();
-    assert.deepEqual(leader.answers, [`long: -${KEY_ELSEWHERE.text}`]);
+    assert.deepEqual(leader.answers, [`long: -${WRONG_PARTITION.text}`]);
   });
 
   it('is refused also if it reads the past', async () => {
     const world = await split();
     world.leader.data.setHistory({ retentionMs: 1, heldFloor: 0 });
     const names = [{ key: GONE, revision: world.leader.applier.state.lastTimestamp }];
-    assert.deepEqual(await world.send('%REVISIONS', encodeRevisions({ database: 0, names }))(), KEY_ELSEWHERE);
+    assert.deepEqual(await world.send('%REVISIONS', encodeRevisions({ database: 0, names }))(), WRONG_PARTITION);
   });
 });

@@ -1,6 +1,6 @@
 /** When a leader asks LevelDB for a key that is not in memory. */
 import { strict as assert } from 'node:assert';
-import { KeyElsewhere } from '../../src/partition/evaluate/evaluation-interrupts.ts';
+import { WrongPartition } from '../../src/partition/evaluate/evaluation-interrupts.ts';
 import { TestLeader } from './leader.ts';
 
 describe('a key that is not in memory', () => {
@@ -67,7 +67,7 @@ describe('a key that is not in memory', () => {
 
   it('is not taken for absent if another partition has it', async () => {
     leader.slotOf = () => {
-      throw new KeyElsewhere();
+      throw new WrongPartition();
     };
     assert.match(await leader.ask('EXISTS', 'other'), /^-/);
   });

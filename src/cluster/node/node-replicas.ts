@@ -6,7 +6,7 @@ import { type GroupId, METADATA_GROUP, type NodeId, SLOT_COUNT, type Slot, type 
 import type { Logger } from '../../base/log.ts';
 import type { Clock, Random } from '../../base/platform.ts';
 import { slotOfKey } from '../../base/slots.ts';
-import { KeyElsewhere } from '../../partition/evaluate/evaluation-interrupts.ts';
+import { WrongPartition } from '../../partition/evaluate/evaluation-interrupts.ts';
 import type { KeyspaceStats } from '../../partition/evaluate/keyspace-stats.ts';
 import type { MemoryBudget } from '../../partition/evaluate/resident.ts';
 import { LOG_FILES_PER_MEMORY } from '../../partition/limits.ts';
@@ -404,7 +404,7 @@ export class NodeReplicas implements ReplicaHost {
 function slotWithin(slots: SlotSpan): (key: string) => Slot {
   return (key) => {
     const slot = slotOfKey(key);
-    if (!hasSlot(slots, slot)) throw new KeyElsewhere();
+    if (!hasSlot(slots, slot)) throw new WrongPartition();
     return slot;
   };
 }

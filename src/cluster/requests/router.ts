@@ -20,8 +20,8 @@ import { slotOfKey } from '../../base/slots.ts';
 import { keyIndices } from '../../commands/key-indices.ts';
 import type { Job, JobOwner, Unblocking } from '../../partition/evaluate/job.ts';
 import { hasPublications } from '../../partition/records/publications.ts';
-import { clusterDown, KEY_ELSEWHERE, tryAgain, uncertain } from '../../resp/errors.ts';
-import { isElsewhere } from '../../resp/key-elsewhere.ts';
+import { clusterDown, WRONG_PARTITION, tryAgain, uncertain } from '../../resp/errors.ts';
+import { isWrongPartition } from '../../resp/wrong-partition.ts';
 import { type ErrorReply, EncodedReply, type Reply, ReplyError } from '../../resp/reply.ts';
 import { EPHEMERAL_DATABASE } from '../../values/value.ts';
 import type { QuickRead, Work, WriteMark } from '../api.ts';
@@ -273,7 +273,7 @@ export class Router implements JobOwner {
   #hold(job: EntryJob, sinceMs: number): void {
     // A client that waits in several partitions must stand in the queues of the merged one once, with all its keys there.
     if (isWaitingPart(job) && !this.#routes.has(job.route.group)) {
-      this.#finish(job, KEY_ELSEWHERE, 0);
+      this.#finish(job, WRONG_PARTITION, 0);
       return;
     }
     job.route = this.#placeOf(job);
@@ -393,7 +393,7 @@ export class Router implements JobOwner {
     }
     if (job.counter <= this.#aloneUpTo && isDurable && isAboutAllKeys(work) && work.isPart !== true)
       this.#host.submitAgain(work);
-    else if (index === 0 && isElsewhere(reply) && work.isPart !== true) this.#host.submitAcross(work, job.counter);
+    else if (index === 0 && isWrongPartition(reply) && work.isPart !== true) this.#host.submitAcross(work, job.counter);
     else work.complete(reply);
     if (mark.isNextDue) this.#host.sessionIsIdle(mark);
   }

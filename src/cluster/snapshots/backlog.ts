@@ -145,7 +145,7 @@ export class Backlog {
 
   #keptUpTo(index: LogIndex): void {
     this.#keptIndex = Math.max(this.#keptIndex, index);
-    if (!this.#isOver) this.#host.replica.window.keptElsewhere.set(this.#to, this.#keptIndex);
+    if (!this.#isOver) this.#host.replica.window.keptInBacklog.set(this.#to, this.#keptIndex);
   }
 
   #appendOf(before: { readonly index: LogIndex; readonly term: Term }, entries: readonly Entry[]): Message {
@@ -238,7 +238,7 @@ export class Backlog {
   stop(): void {
     this.#isOver = true;
     this.#timer?.cancel();
-    this.#host.replica.window.keptElsewhere.delete(this.#to);
+    this.#host.replica.window.keptInBacklog.delete(this.#to);
   }
 
   /** Stops, and deletes the files. */

@@ -64,8 +64,8 @@ export class KeyLocked extends NotResident {
 }
 
 /** The evaluation needs a key of another partition, so a coordinator must do it. */
-export class KeyElsewhere extends NotResident {
-  override readonly kind = 'elsewhere';
+export class WrongPartition extends NotResident {
+  override readonly kind = 'wrongPartition';
 }
 
 /** The evaluation waits for one of the keys to change. */

@@ -45,7 +45,7 @@ import { hasAllSlots } from '../records/splits.ts';
 import type { Batch } from './batch.ts';
 import { CommitClock } from './commit-clock.ts';
 import type { EvaluationContext } from './evaluation-context.ts';
-import { KeyElsewhere, RangeNotResident, RequestAborted, WaitForKeys } from './evaluation-interrupts.ts';
+import { WrongPartition, RangeNotResident, RequestAborted, WaitForKeys } from './evaluation-interrupts.ts';
 import { KeyChanges } from './key-changes.ts';
 import { Outbox } from './outbox.ts';
 import type { PreparedChanges } from './prepared-changes.ts';
@@ -421,7 +421,7 @@ export class EvaluationView implements View {
 
   beforeAllKeys(): void {
     const { first, last } = this.#context.host.slots;
-    if (first !== 0 || last !== SLOT_COUNT - 1) throw new KeyElsewhere();
+    if (first !== 0 || last !== SLOT_COUNT - 1) throw new WrongPartition();
   }
 
   scan(request: ScanRequest): ScanPage {
@@ -567,7 +567,7 @@ export class EvaluationView implements View {
   /** After a split, other partitions must change, too: only a step of a transaction over all of them may go on. */
   #mustBeAll(): void {
     const { slots } = this.#context.host.appliedState;
-    if (this.participants.own === null && slots !== null && !hasAllSlots(slots)) throw new KeyElsewhere();
+    if (this.participants.own === null && slots !== null && !hasAllSlots(slots)) throw new WrongPartition();
   }
 
   flush(namespace: Namespace | 'all'): void {

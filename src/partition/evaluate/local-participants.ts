@@ -27,7 +27,7 @@ import { decisionKey, lastSlotIn, type OpenDecision, type StoredTransactions } f
 import type { Intent } from '../records/transaction-messages.ts';
 import type { CommitClock } from './commit-clock.ts';
 import type { EvaluationContext } from './evaluation-context.ts';
-import { KeyElsewhere, KeyLocked } from './evaluation-interrupts.ts';
+import { WrongPartition, KeyLocked } from './evaluation-interrupts.ts';
 import { elementRecords } from './record-writer.ts';
 import type { ResidentKey, ResidentTable } from './resident.ts';
 
@@ -73,13 +73,13 @@ export class LocalParticipants {
     return appliedState.slots !== null && anchor !== group;
   }
 
-  /** Throws KeyElsewhere if the sender of these names does not know that the partition was split. */
+  /** Throws WrongPartition if the sender of these names does not know that the partition was split. */
   mustBeHere(names: readonly KeyName[]): void {
     const { host } = this.#context;
     const { slots } = host.appliedState;
     const [first] = names;
     if (first !== undefined && isPartitionLock(first)) {
-      if (lastSlotIn(first.key) !== (slots?.last ?? null)) throw new KeyElsewhere();
+      if (lastSlotIn(first.key) !== (slots?.last ?? null)) throw new WrongPartition();
     } else if (slots !== null) for (const { key } of names) host.slotOf(key);
   }
 

@@ -27,7 +27,7 @@ import { mustHaveRoom } from '../../commands/capacity.ts';
 import { type Steps, takeSteps, Unfinished } from '../../commands/steps.ts';
 import { NotResident } from '../../commands/view.ts';
 import { encodeReply } from '../../resp/encode.ts';
-import { INTERNAL_ERROR, KEY_ELSEWHERE, SCRIPT_LEFT, UNBLOCKED } from '../../resp/errors.ts';
+import { INTERNAL_ERROR, WRONG_PARTITION, SCRIPT_LEFT, UNBLOCKED } from '../../resp/errors.ts';
 import { bulkBytes, type ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
 import { DATABASE_COUNT } from '../../values/value.ts';
 import { ReplicaDamaged } from '../damage.ts';
@@ -35,7 +35,7 @@ import { Batch } from '../evaluate/batch.ts';
 import type { EvaluationContext } from '../evaluate/evaluation-context.ts';
 import {
   ElementsNotResident,
-  KeyElsewhere,
+  WrongPartition,
   KeyLocked,
   KeyNotResident,
   RangeNotResident,
@@ -555,8 +555,8 @@ export class LeaderState implements EvaluationContext {
       this.waits.park(job, thrown);
     } else if (thrown instanceof KeyLocked) {
       this.waits.awaitRelease(job, thrown);
-    } else if (thrown instanceof KeyElsewhere) {
-      this.refuse(job, KEY_ELSEWHERE);
+    } else if (thrown instanceof WrongPartition) {
+      this.refuse(job, WRONG_PARTITION);
     } else if (
       thrown instanceof KeyNotResident ||
       thrown instanceof ElementsNotResident ||
@@ -604,8 +604,8 @@ export class LeaderState implements EvaluationContext {
    */
   storeFailed(error: unknown, job: Job | null = null): void {
     if (this.#isOver) return;
-    if (!(error instanceof KeyElsewhere)) this.host.reader.fail(error);
-    else if (job !== null) this.refuse(job, KEY_ELSEWHERE);
+    if (!(error instanceof WrongPartition)) this.host.reader.fail(error);
+    else if (job !== null) this.refuse(job, WRONG_PARTITION);
   }
 
   // -------------------------------------------------------------------------------------------------------------

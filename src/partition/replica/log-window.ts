@@ -68,7 +68,7 @@ export function memoryOf(entry: Entry): number {
 
 export class LogWindow {
   /** By follower: the index up to which it gets its entries from a snapshot and from files, not from this log. */
-  readonly keptElsewhere = new Map<NodeId, LogIndex>();
+  readonly keptInBacklog = new Map<NodeId, LogIndex>();
   readonly #host: LogWindowHost;
   #checkpoint: { readonly index: LogIndex; readonly term: Term };
   /**
@@ -332,7 +332,7 @@ export class LogWindow {
 
   /** First entry that a follower needs from this log. */
   firstWantedBy({ id, wantedFrom }: FollowerProgress): LogIndex {
-    const kept = this.keptElsewhere.get(id);
+    const kept = this.keptInBacklog.get(id);
     return kept === undefined ? wantedFrom : kept + 1;
   }
 

@@ -31,7 +31,7 @@ import { allKeysTooLong } from '../../resp/errors.ts';
 import { ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
 import { TRANSACTION_NAMESPACE } from '../../values/value.ts';
 import type { Attempt } from '../attempt.ts';
-import { CallsElsewhere } from '../calls-elsewhere.ts';
+import { RemoteCalls } from '../remote-calls.ts';
 import { declaredKeys, evaluate, type Evaluation, tooManyRounds } from '../evaluate.ts';
 import { FETCH_ROUNDS_MAX, GLOBAL_LOCK_TIMEOUTS_MAX } from '../limits.ts';
 import type { Participants, Request } from '../participants.ts';
@@ -63,7 +63,7 @@ export class AllKeysAttempt {
     this.#steps = steps;
     this.#request = request;
     const view = new AllKeysView(participants, { namespace: 0, key: '' });
-    view.elsewhere = new CallsElsewhere(view, (key) => participants.groupOf(key));
+    view.remote = new RemoteCalls(view, (key) => participants.groupOf(key));
     this.#view = view;
     const deadlineMs = Math.min(request.deadlineMs, participants.clock.monotonicMs() + participants.commandTimeoutMs);
     const attempt = steps.begin(view, { sessionMark: request.mark, sinceMs, deadlineMs, isConfirmed: false });
@@ -99,7 +99,7 @@ export class AllKeysAttempt {
       if (thrown instanceof GlobalLockLost) return CONFLICT;
       throw thrown;
     } finally {
-      steps.questions.free(attempt);
+      steps.remoteRequester.free(attempt);
     }
   }
 
@@ -114,7 +114,8 @@ export class AllKeysAttempt {
         await this.#partitions.fetch([...evaluation.missing, ...declared]);
         declared = [];
       } else if ('waitsFor' in evaluation) return null;
-      else if (!(await this.#steps.questions.ask(this.#attempt, evaluation.questions))) throw new GlobalLockLost();
+      else if (!(await this.#steps.remoteRequester.ask(this.#attempt, evaluation.remoteRequests)))
+        throw new GlobalLockLost();
     }
   }
 

@@ -11,7 +11,7 @@ import type { KeyWrite } from '../../partition/records/transaction-messages.ts';
 import type { Protocol } from '../../resp/reply.ts';
 import { typeOf } from '../../values/codec.ts';
 import { type Namespace, type Value, VALUE_TYPES } from '../../values/value.ts';
-import type { Written } from '../elsewhere.ts';
+import type { Written } from '../remote-evaluator.ts';
 import { NotFetched, TransactionView } from '../transaction-view.ts';
 import { ChangedDatabases } from './databases.ts';
 import { Listings } from './listings.ts';

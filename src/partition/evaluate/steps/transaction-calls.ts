@@ -1,6 +1,6 @@
 /**
  * Commands of a transaction that are evaluated where their keys lie, because these hold large collections: the command
- * travels, and its changes, never the collection (txn/calls-elsewhere.ts).
+ * travels, and its changes, never the collection (txn/remote-calls.ts).
  *
  * The leader makes the changes that the transaction has made so far, evaluates the commands on top of them, answers with
  * the replies and all changes, and takes everything back. So it keeps nothing for the transaction, and no other request

@@ -77,7 +77,7 @@ export function* everyOf<T>(items: readonly T[], holds: (item: T) => boolean): I
   return true;
 }
 
-/** Translates database numbers to spaces. Throws KeyElsewhere if a key has left the partition. */
+/** Translates database numbers to spaces. Throws WrongPartition if a key has left the partition. */
 export function located<T extends KeyName>(view: EvaluationView, names: readonly T[]): readonly T[] {
   view.participants.mustBeHere(names);
   if (view.namespaces.databases === UNSWAPPED) return names;

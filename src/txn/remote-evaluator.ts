@@ -1,4 +1,4 @@
-/** The interface through which the view of a transaction has commands evaluated at other nodes (calls-elsewhere.ts). */
+/** The interface through which the view of a transaction has commands evaluated at other nodes (remote-calls.ts). */
 import type { Args } from '../commands/args.ts';
 import type { DataCommand } from '../commands/define.ts';
 import type { View } from '../commands/view.ts';
@@ -18,7 +18,7 @@ export interface Written {
 }
 
 /** A question to the partition in which all of the keys lie. */
-export interface Question {
+export interface RemoteRequest {
   /**
    * For the answers to `calls`, or for all elements of the keys: at once, or, if they are many, of one key from a copy
    * (copied-elements.ts).
@@ -34,13 +34,13 @@ export interface Question {
 }
 
 /** Has commands evaluated in other places than here. */
-export interface Elsewhere {
+export interface RemoteEvaluator {
   /** Begins an evaluation. `calls`: of EXEC. */
   begin(calls: readonly JobCall[]): void;
   run(command: DataCommand, args: Args, through: View): Reply;
   /** Questions that an evaluation which ended with this exception needs answered. Call it before the rollback. */
-  questionsFor(thrown: unknown): readonly Question[];
-  answered(question: Question, called: Called): void;
+  remoteRequestsFor(thrown: unknown): readonly RemoteRequest[];
+  answered(remoteRequest: RemoteRequest, called: Called): void;
   /** The answers so far are not needed again. */
   forget(): void;
   /** The command at hand has another way than to look at the elements here. */

@@ -30,22 +30,22 @@ import { ErrorReply, type Protocol, type Reply, ReplyError } from '../resp/reply
 import { keysByGroup } from './keys-by-group.ts';
 import { CALLS_AT_ONCE_MAX, CALLS_BEFORE_ELEMENTS_MAX } from './limits.ts';
 import type { Called, CalledReply } from './step-replies.ts';
-import type { Elsewhere, Question, Written } from './elsewhere.ts';
+import type { RemoteEvaluator, RemoteRequest, Written } from './remote-evaluator.ts';
 import { ElementsNotFetched, type TransactionView } from './transaction-view.ts';
 import { writeOf } from './written.ts';
 
 /** The evaluation needs the answers to these questions, in this order. */
 class NotAnswered extends NotResident {
   override readonly kind = 'call';
-  readonly questions: readonly Question[];
-  constructor(...questions: readonly Question[]) {
+  readonly remoteRequests: readonly RemoteRequest[];
+  constructor(...remoteRequests: readonly RemoteRequest[]) {
     super();
-    this.questions = questions;
+    this.remoteRequests = remoteRequests;
   }
 }
 
 interface Answered {
-  readonly question: Question;
+  readonly remoteRequest: RemoteRequest;
   /** The place of the call in the question. */
   readonly at: number;
   readonly reply: Reply;
@@ -89,14 +89,14 @@ const FROM_FIRST: ReadonlySet<string> = new Set([
 const COPY_WORDS_WITHOUT_DB_MAX = 4;
 const MOVES: ReadonlySet<string> = new Set(['SMOVE', 'LMOVE', 'BLMOVE', 'RPOPLPUSH', 'BRPOPLPUSH']);
 
-export class CallsElsewhere implements Elsewhere {
+export class RemoteCalls implements RemoteEvaluator {
   readonly #view: TransactionView;
   readonly #groupOf: (key: string) => GroupId;
   readonly #answers: Answered[] = [];
   /** Number of answers that this evaluation has used. */
   #used = 0;
   /** Number of questions to which they belong. */
-  #questionCount = 0;
+  #remoteRequestCount = 0;
   /** The commands of EXEC, and the number of those that this evaluation has begun. */
   #calls: readonly JobCall[] = [];
   #begun = 0;
@@ -112,7 +112,7 @@ export class CallsElsewhere implements Elsewhere {
     this.#calls = calls;
     this.#begun = 0;
     this.#used = 0;
-    this.#questionCount = 0;
+    this.#remoteRequestCount = 0;
   }
 
   /** The answers so far are not needed again. */
@@ -120,8 +120,8 @@ export class CallsElsewhere implements Elsewhere {
     this.#answers.length = 0;
   }
 
-  questionsFor(thrown: unknown): readonly Question[] {
-    if (thrown instanceof NotAnswered) return thrown.questions;
+  remoteRequestsFor(thrown: unknown): readonly RemoteRequest[] {
+    if (thrown instanceof NotAnswered) return thrown.remoteRequests;
     if (!(thrown instanceof ElementsNotFetched)) return [];
     const short = thrown.names.filter((name) => this.#view.isShort(name));
     const long = thrown.names.filter((name) => !short.includes(name));
@@ -131,13 +131,13 @@ export class CallsElsewhere implements Elsewhere {
     ];
   }
 
-  #elementsOf(kind: 'elements' | 'copy', names: readonly KeyName[]): Question {
+  #elementsOf(kind: 'elements' | 'copy', names: readonly KeyName[]): RemoteRequest {
     return { kind, names, written: this.#view.readWritten(names), protocol: this.#view.protocol, calls: [] };
   }
 
   /** Stores the answer to a question. */
-  answered(question: Question, { replies, writes }: Called): void {
-    const { kind, names, written } = question;
+  answered(remoteRequest: RemoteRequest, { replies, writes }: Called): void {
+    const { kind, names, written } = remoteRequest;
     if (kind === 'elements') {
       names.forEach((name, i) => {
         const found = writes.find((write) => isSameName(write, name));
@@ -160,7 +160,7 @@ export class CallsElsewhere implements Elsewhere {
     // A reply that is an error undoes what was changed since the command before it.
     const last = replies.findLastIndex(({ reply }) => !(reply instanceof ErrorReply));
     replies.forEach((called, at) => {
-      this.#answers.push({ question, at, ...called, changes: at === last ? changes : [] });
+      this.#answers.push({ remoteRequest, at, ...called, changes: at === last ? changes : [] });
     });
   }
 
@@ -170,7 +170,7 @@ export class CallsElsewhere implements Elsewhere {
     const names = this.#elementKeys(command, sent);
     if (names.length === 0) return command.run(through, args);
     if (!this.#isOfOnePartition(names)) return this.#runAcross(command, { args, sent, names }, through);
-    const isPatient = this.#questionCount < CALLS_BEFORE_ELEMENTS_MAX;
+    const isPatient = this.#remoteRequestCount < CALLS_BEFORE_ELEMENTS_MAX;
     if (!isPatient && names.every((name) => this.#view.isShort(name))) return command.run(through, args);
     return this.#send(sent, names, { through, at });
   }
@@ -204,10 +204,10 @@ export class CallsElsewhere implements Elsewhere {
     const answer = this.#answers[this.#used];
     if (answer === undefined || !this.#isAnswerTo(answer, sent, through.protocol)) {
       this.#answers.length = this.#used;
-      throw new NotAnswered(this.#question(sent, names, { protocol: through.protocol, at }));
+      throw new NotAnswered(this.#remoteRequest(sent, names, { protocol: through.protocol, at }));
     }
     this.#used++;
-    if (answer.at === 0) this.#questionCount++;
+    if (answer.at === 0) this.#remoteRequestCount++;
     for (const change of answer.changes) this.#view.changed(change, change.written);
     for (const event of answer.events) {
       this.#view.outbox.add(isKeyEvent(event) ? { ...event, database: this.#view.databaseOf(event.database) } : event);
@@ -216,26 +216,26 @@ export class CallsElsewhere implements Elsewhere {
     return answer.reply;
   }
 
-  #isAnswerTo({ question, at }: Answered, { name, argv, database }: SentCall, protocol: Protocol): boolean {
-    const asked = mustExist(question.calls[at], 'an answer belongs to a call');
+  #isAnswerTo({ remoteRequest, at }: Answered, { name, argv, database }: SentCall, protocol: Protocol): boolean {
+    const asked = mustExist(remoteRequest.calls[at], 'an answer belongs to a call');
     const isSameCall =
-      question.protocol === protocol &&
+      remoteRequest.protocol === protocol &&
       asked.name === name &&
       asked.database === database &&
       asked.argv.length === argv.length &&
       asked.argv.every((word, i) => word.equals(argv[i] as Buffer));
     if (!isSameCall || at > 0) return isSameCall;
     // The commands behind the first one were evaluated on top of it.
-    const written = this.#view.readWritten(question.names);
-    return question.names.every((key, i) => isSameChange(key, written[i], question.written[i]));
+    const written = this.#view.readWritten(remoteRequest.names);
+    return remoteRequest.names.every((key, i) => isSameChange(key, written[i], remoteRequest.written[i]));
   }
 
   /** The commands of EXEC that follow and concern the same partition go along. */
-  #question(
+  #remoteRequest(
     first: SentCall,
     names: readonly KeyName[],
     { protocol, at }: { readonly protocol: Protocol; readonly at: number },
-  ): Question {
+  ): RemoteRequest {
     const all = [...names];
     const calls = [copied(first)];
     for (let next = at + 1; at !== -1 && next < this.#calls.length && calls.length < CALLS_AT_ONCE_MAX; next++) {
@@ -284,18 +284,18 @@ export class CallsElsewhere implements Elsewhere {
     through: View,
   ): InSteps<Reply> {
     const replies: Reply[] = [];
-    const questions: Question[] = [];
+    const remoteRequests: RemoteRequest[] = [];
     for (const argv of requests(through, args)) {
       try {
         replies.push(this.#runAt({ name, argv, database }, through));
       } catch (thrown) {
-        if (thrown instanceof NotAnswered) questions.push(...thrown.questions);
+        if (thrown instanceof NotAnswered) remoteRequests.push(...thrown.remoteRequests);
         else if (thrown instanceof Unfinished) replies.push(yield* thrown.steps);
         // The answers for earlier keys may have an error, which comes first.
-        else if (questions.length === 0 || thrown instanceof Error) throw thrown;
+        else if (remoteRequests.length === 0 || thrown instanceof Error) throw thrown;
       }
     }
-    if (questions.length > 0) throw new NotAnswered(...questions);
+    if (remoteRequests.length > 0) throw new NotAnswered(...remoteRequests);
     return join(through, new Args().reset(all, database), replies);
   }
 

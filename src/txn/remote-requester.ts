@@ -1,5 +1,5 @@
 /**
- * Puts the questions of an evaluation to the partitions of large collections (calls-elsewhere.ts): commands that are
+ * Puts the questions of an evaluation to the partitions of large collections (remote-calls.ts): commands that are
  * evaluated there, or all elements of a collection for commands that are evaluated here.
  *
  * The elements that all requests of this node have fetched take a limited amount of memory.
@@ -8,17 +8,17 @@ import { mustExist } from '../base/assert.ts';
 import { callSpec } from '../partition/evaluate/steps/transaction-calls.ts';
 import type { KeyName, TransactionId } from '../partition/records/key-locks.ts';
 import { encodeCalls } from '../partition/records/transaction-codec.ts';
-import { collectionElsewhere, tryAgain } from '../resp/errors.ts';
+import { remoteCollectionTooLarge, tryAgain } from '../resp/errors.ts';
 import { ErrorReply, ReplyError } from '../resp/reply.ts';
 import type { Attempt } from './attempt.ts';
 import { CopiedElements } from './copied-elements.ts';
 import { FETCHED_ELEMENT_BYTES_MAX } from './limits.ts';
 import type { Participants } from './participants.ts';
 import { type Called, calledOf } from './step-replies.ts';
-import type { Question } from './elsewhere.ts';
+import type { RemoteRequest } from './remote-evaluator.ts';
 import { writeOf } from './written.ts';
 
-export class Questions {
+export class RemoteRequester {
   readonly #participants: Participants;
   readonly #newId: () => TransactionId;
   readonly #goesOn: (attempt: Attempt) => void;
@@ -43,20 +43,22 @@ export class Questions {
    */
   async ask(
     attempt: Attempt,
-    questions: readonly Question[],
+    remoteRequests: readonly RemoteRequest[],
     copied: () => Promise<boolean> = () => Promise.resolve(true),
   ): Promise<boolean> {
-    const short = questions.filter(({ kind }) => kind !== 'copy');
-    const long = questions.filter(({ kind }) => kind === 'copy');
-    for (const question of long) this.#hold(attempt, attempt.view.headAt(keyOf(question)).fullyLoadedBytes);
-    const copies = long.map((question) => new CopiedElements(this.#participants, attempt, question, this.#newId()));
+    const short = remoteRequests.filter(({ kind }) => kind !== 'copy');
+    const long = remoteRequests.filter(({ kind }) => kind === 'copy');
+    for (const remoteRequest of long) this.#hold(attempt, attempt.view.headAt(keyOf(remoteRequest)).fullyLoadedBytes);
+    const copies = long.map(
+      (remoteRequest) => new CopiedElements(this.#participants, attempt, remoteRequest, this.#newId()),
+    );
     const [answers, areCopied] = await Promise.all([
-      Promise.all(short.map((question) => this.#ask(attempt, question))),
+      Promise.all(short.map((remoteRequest) => this.#ask(attempt, remoteRequest))),
       Promise.all(copies.map((copy) => copy.begin())),
     ]);
     if (answers.includes(null) || areCopied.includes(false)) return false;
-    short.forEach((question, i) => {
-      attempt.view.elsewhere?.answered(question, mustExist(answers[i], 'each question has an answer'));
+    short.forEach((remoteRequest, i) => {
+      attempt.view.remote?.answered(remoteRequest, mustExist(answers[i], 'each question has an answer'));
     });
     if (copies.length === 0) return true;
     if (!(await copied())) return false;
@@ -67,19 +69,19 @@ export class Questions {
         }),
       ),
     );
-    long.forEach((question, i) => {
+    long.forEach((remoteRequest, i) => {
       const value = collections[i] ?? null;
-      const [written = null] = question.written;
-      if (value !== null) attempt.view.fetchedBlob(keyOf(question), written, { value, expiresAtMs: 0 });
+      const [written = null] = remoteRequest.written;
+      if (value !== null) attempt.view.fetchedBlob(keyOf(remoteRequest), written, { value, expiresAtMs: 0 });
     });
     return !collections.includes(null);
   }
 
   /** Null if a key has changed. */
-  async #ask(attempt: Attempt, question: Question): Promise<Called | null> {
-    const { names, written, protocol, calls } = question;
+  async #ask(attempt: Attempt, remoteRequest: RemoteRequest): Promise<Called | null> {
+    const { names, written, protocol, calls } = remoteRequest;
     const { id, view, isConfirmed, deadlineMs, mark } = attempt;
-    const group = this.#participants.groupOf(keyOf(question).key);
+    const group = this.#participants.groupOf(keyOf(remoteRequest).key);
     const { term } = attempt.participant(group);
     const writes = names.flatMap((name, i) => {
       const change = written[i] ?? null;
@@ -93,7 +95,8 @@ export class Questions {
 
   /** Throws ReplyError if there is no memory for so many bytes. */
   #hold(attempt: Attempt, bytes: number): void {
-    if (attempt.elementBytes + bytes > this.heldBytesMax) throw new ReplyError(collectionElsewhere(this.heldBytesMax));
+    if (attempt.elementBytes + bytes > this.heldBytesMax)
+      throw new ReplyError(remoteCollectionTooLarge(this.heldBytesMax));
     if (this.#heldBytes + bytes > this.heldBytesMax)
       throw new ReplyError(tryAgain('other requests of this node use large collections of several partitions'));
     this.#heldBytes += bytes;
@@ -108,6 +111,6 @@ export class Questions {
 }
 
 /** All of its keys lie in the same partition. */
-function keyOf({ names }: Question): KeyName {
+function keyOf({ names }: RemoteRequest): KeyName {
   return mustExist(names[0], 'a question is about keys');
 }
