@@ -356,7 +356,7 @@ export class Dispatcher {
       if (refusal !== null) return refusal;
       if (!(await ensureScript(this.#context, entry, argv))) return NO_SCRIPT;
       // The client may have left meanwhile; then the script need not run.
-      return session.isClosed ? null : session.submitAside(callOf(session, { user, entry, argv }, database));
+      return session.isClosed ? null : session.submitInBackground(callOf(session, { user, entry, argv }, database));
     };
     this.#await(session, entry, argv, run());
   }

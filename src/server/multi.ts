@@ -157,7 +157,7 @@ async function execInSteps(
   let answers: readonly Reply[] = [];
   if (transaction.calls.length > 0 || transaction.watched.length > 0) {
     if (session.isClosed) return null;
-    const outcome = await session.submitAside(transaction, isMixed ? 3 : session.protocol);
+    const outcome = await session.submitInBackground(transaction, isMixed ? 3 : session.protocol);
     if (outcome === null) return NULL_ARRAY;
     if (!Array.isArray(outcome)) return outcome;
     answers = outcome;
@@ -238,7 +238,7 @@ export async function watch(session: Session, argv: readonly Buffer[]): Promise<
   const command = mustExist(session.context.watchVersions, 'no command row reads the versions of keys');
   const answers = await Promise.all(
     keysByPartition(session, keys).map(async (group) => {
-      const reply = await session.submitAside({ command, argv: [WATCH_NAME, ...group], database });
+      const reply = await session.submitInBackground({ command, argv: [WATCH_NAME, ...group], database });
       return { group, reply };
     }),
   );

@@ -14,7 +14,7 @@ import { fail, tryAgain } from '../../resp/errors.ts';
 import type { Channel } from '../../transport/channel.ts';
 import type { EphemeralStatus } from '../api.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
-import { Errand } from '../shape/errand.ts';
+import { SingleBackgroundTask } from '../shape/single-background-task.ts';
 import { awaitedOf, TRANSFER_AGAIN_MS } from '../shape/seats.ts';
 import { RollCall, type RollCallHost } from './roll-call.ts';
 import { decodeGeneration, firstTermOf, type Generation, holdersOf, isTermOf, TOKEN_BLOCK } from './generation.ts';
@@ -66,9 +66,9 @@ export class EphemeralClass implements EphemeralView {
   /** The last generation in which this process has had a replica. */
   #openedNumber = 0;
   readonly #closing = new Set<Promise<void>>();
-  readonly #examining = new Errand();
-  readonly #leading = new Errand();
-  readonly #reserving = new Errand();
+  readonly #examining = new SingleBackgroundTask();
+  readonly #leading = new SingleBackgroundTask();
+  readonly #reserving = new SingleBackgroundTask();
   #transferredMs = Number.NEGATIVE_INFINITY;
   #isClosed = false;
 

@@ -12,7 +12,7 @@ import type { BalancePlan } from '../shape-api.ts';
 import type { LiveTopology, MemberList } from '../topology.ts';
 import { actionOf, type BalanceStep, nextImprovement, nextRepair, type Situation, withStep } from './balance-rules.ts';
 import { ColdPairs } from './cold-pairs.ts';
-import { Errand } from './errand.ts';
+import { SingleBackgroundTask } from './single-background-task.ts';
 import type { Load, Loads } from './loads.ts';
 import type { Splits } from './splits.ts';
 
@@ -57,7 +57,7 @@ export class Balancer {
   readonly #steppedMs = new Map<GroupId, number>();
   #roundMs: number;
   readonly #coldPairs: ColdPairs;
-  readonly #errand = new Errand();
+  readonly #task = new SingleBackgroundTask();
 
   constructor(host: BalancerHost) {
     this.#host = host;
@@ -75,10 +75,10 @@ export class Balancer {
     const hasBegun = (): boolean =>
       topology.list.epoch !== undefined || topology.groups.every((id) => leaderOf(id) !== 0);
     if (topology.self.zone !== settings.zone() && areAllUpgraded() && hasBegun()) {
-      this.#errand.run(() => members.change((list) => withZone(list, topology.self.id, settings.zone())));
+      this.#task.run(() => members.change((list) => withZone(list, topology.self.id, settings.zone())));
     } else if (settings.intervalMs() > 0 && nowMs - this.#roundMs >= settings.intervalMs()) {
       this.#roundMs = nowMs;
-      this.#errand.run(() => this.#round());
+      this.#task.run(() => this.#round());
     }
   }
 

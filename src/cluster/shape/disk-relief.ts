@@ -15,7 +15,7 @@ import { draftMessage } from '../../raft/messages.ts';
 import { MESSAGE_TYPES } from '../../raft/types.ts';
 import type { DiskReports } from '../members/disk-reports.ts';
 import type { SnapshotSender } from '../snapshots/snapshot-sender.ts';
-import { Errand } from './errand.ts';
+import { SingleBackgroundTask } from './single-background-task.ts';
 
 /** Time between two attempts to hand a group over, in ms. Nobody serves the group during one that fails. */
 const HAND_OVER_AGAIN_MS = 5_000;
@@ -35,7 +35,7 @@ export class DiskRelief {
   readonly #handedOverMs = new Map<GroupId, number>();
   /** By critical node and group: the largest size of the partition since the last snapshot to that node. */
   readonly #largestBytes = new Map<NodeId, Map<GroupId, number>>();
-  readonly #sizing = new Errand();
+  readonly #sizing = new SingleBackgroundTask();
 
   constructor(host: DiskReliefHost) {
     this.#host = host;

@@ -27,7 +27,7 @@ import type { Members } from '../members/members.ts';
 import { areTogether, areWantedTogether, withMerge, withNextAttempt, withoutMerging } from '../metadata/merge-list.ts';
 import { type IsUp, wantedOf } from '../metadata/placement.ts';
 import type { ListedMerge, LiveTopology, MemberList } from '../topology.ts';
-import { Errand } from './errand.ts';
+import { SingleBackgroundTask } from './single-background-task.ts';
 import { electFirstLeader } from './first-election.ts';
 import { MERGE_STAGES, type MergeStage, type MergeStages } from './merge-stages.ts';
 
@@ -59,8 +59,8 @@ type Pair = readonly [Replica, Replica];
 
 export class Merges {
   readonly #host: MergesHost;
-  readonly #deciding = new Errand();
-  readonly #abandoning = new Errand();
+  readonly #deciding = new SingleBackgroundTask();
+  readonly #abandoning = new SingleBackgroundTask();
   #isFreezing = false;
   #againMs = 0;
   /** The last attempt for which this node has frozen the partitions. */

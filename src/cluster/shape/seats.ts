@@ -22,7 +22,7 @@ import { withoutLeaving } from '../metadata/member-list.ts';
 import { isHandingOver, type IsUp, type Settled, withSettled } from '../metadata/placement.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
 import type { LiveTopology, MemberList } from '../topology.ts';
-import { Errand } from './errand.ts';
+import { SingleBackgroundTask } from './single-background-task.ts';
 
 /** A learner that lacks at most this many entries has caught up: it gets the rest while the change is committed. */
 const LAG_MAX = 100;
@@ -118,8 +118,8 @@ export class Seats {
   /** The term in which each leader here has read the list. */
   readonly #informed = new WeakMap<Replica, Term>();
   readonly #transferredMs = new WeakMap<Replica, number>();
-  readonly #reading = new Errand();
-  readonly #settling = new Errand();
+  readonly #reading = new SingleBackgroundTask();
+  readonly #settling = new SingleBackgroundTask();
 
   constructor(host: SeatsHost) {
     this.#host = host;

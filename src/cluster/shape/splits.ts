@@ -14,7 +14,7 @@ import { ReplyError } from '../../resp/reply.ts';
 import { PARTITIONS_MAX, withSplit } from '../metadata/member-list.ts';
 import type { LiveTopology } from '../topology.ts';
 import type { Members } from '../members/members.ts';
-import { Errand } from './errand.ts';
+import { SingleBackgroundTask } from './single-background-task.ts';
 import { electFirstLeader } from './first-election.ts';
 
 /** Time between two attempts to split a partition, in ms. */
@@ -37,7 +37,7 @@ export interface SplitsHost {
 export class Splits {
   readonly #host: SplitsHost;
   #isSplitting = false;
-  readonly #telling = new Errand();
+  readonly #telling = new SingleBackgroundTask();
   #againMs = 0;
 
   constructor(host: SplitsHost) {

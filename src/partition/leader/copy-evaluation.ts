@@ -66,7 +66,7 @@ function isExpected(thrown: unknown): boolean {
 
 function copyKeys<T extends FrozenView>(leaderState: LeaderState, job: Job, copy: (present: EvaluationView) => T): T {
   const { view } = leaderState;
-  leaderState.beginAside();
+  leaderState.beginInBackground();
   view.isNoTouch = job.isNoTouch;
   let copies: T;
   try {

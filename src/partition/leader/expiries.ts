@@ -81,7 +81,7 @@ export class Expiries {
   #begin(): void {
     const { batch, host } = this.#leaderState;
     if (host.eventDemand.classes !== 0 && batch.jobs.length > 0) this.#leaderState.closeBatch();
-    this.#leaderState.beginAside();
+    this.#leaderState.beginInBackground();
   }
 
   #deleteEach(expired: EvaluationView['expired']): void {

@@ -53,7 +53,7 @@ import type { OpenDecision, StoredTransactions } from '../records/open-transacti
 import type { PartitionState } from '../records/partition-state.ts';
 import { encodeSplit, type Split } from '../records/splits.ts';
 import { StagedWrites } from './staged-writes.ts';
-import { Asides } from './asides.ts';
+import { BackgroundTasks } from './background-tasks.ts';
 import { authorOf, ChangeAuthors } from './change-authors.ts';
 import { withPublications } from '../records/publications.ts';
 import { Expiries } from './expiries.ts';
@@ -100,7 +100,7 @@ export class LeaderState implements EvaluationContext {
   readonly #longWrites: LongWrites;
   readonly #longStores: LongStores;
   readonly #longReads: LongReads;
-  readonly #asides: Asides;
+  readonly #backgroundTasks: BackgroundTasks;
   readonly #loads: Loads;
   readonly #order: RequestOrder;
   /** The evaluation that continues in the next turn; it alone uses the view and the batch. Null if there is none. */
@@ -122,19 +122,23 @@ export class LeaderState implements EvaluationContext {
     this.past = new HistoryReads(host, this.view);
     this.expiries = new Expiries(this, time);
     const sessionOrders = new SessionOrders();
-    this.#asides = new Asides(host);
+    this.#backgroundTasks = new BackgroundTasks(host);
     this.waits = new KeyWaits(host, this, { time, sessionOrders, expiries: this.expiries });
     this.#loads = new Loads(host, this, {
       time,
       sessionOrders,
-      asides: this.#asides,
+      backgroundTasks: this.#backgroundTasks,
       scans: this.scans,
       past: this.past,
     });
-    this.#longReads = new LongReads(host, this, { loads: this.#loads, asides: this.#asides });
+    this.#longReads = new LongReads(host, this, { loads: this.#loads, backgroundTasks: this.#backgroundTasks });
     this.staged = new StagedWrites(host, this, time);
-    this.orders = new StoredOrders(host, this, { staged: this.staged, asides: this.#asides });
-    this.#longStores = new LongStores(host, this, { loads: this.#loads, asides: this.#asides, staged: this.staged });
+    this.orders = new StoredOrders(host, this, { staged: this.staged, backgroundTasks: this.#backgroundTasks });
+    this.#longStores = new LongStores(host, this, {
+      loads: this.#loads,
+      backgroundTasks: this.#backgroundTasks,
+      staged: this.staged,
+    });
     this.#order = new RequestOrder(host, this, { time, sessionOrders, waits: this.waits, loads: this.#loads });
     this.#longWrites = new LongWrites(host, this, {
       time,
@@ -231,7 +235,7 @@ export class LeaderState implements EvaluationContext {
     this.#longWrites.step();
     this.waits.wake();
     if (!this.isOpen) this.#order.nextSlice();
-    if (!this.isOpen) this.#asides.step();
+    if (!this.isOpen) this.#backgroundTasks.step();
     if (!this.isOpen) this.staged.step();
   }
 
@@ -376,7 +380,7 @@ export class LeaderState implements EvaluationContext {
   }
 
   /** Begins an evaluation on `view` that belongs to no request. */
-  beginAside(): void {
+  beginInBackground(): void {
     this.#begin(null, false);
   }
 
@@ -674,7 +678,7 @@ export class LeaderState implements EvaluationContext {
     this.closeBatch();
     const wanted = this.locks.preparedCount === 0 ? split() : null;
     if (wanted === null) return false;
-    this.beginAside();
+    this.beginInBackground();
     this.batch.split(encodeSplit(wanted));
     this.view.clock.writeTime();
     this.closeBatch();
@@ -757,7 +761,7 @@ export class LeaderState implements EvaluationContext {
       ...this.waits.clear(),
       ...this.#order.clear(),
     ]);
-    this.#asides.clear();
+    this.#backgroundTasks.clear();
     this.staged.clear();
     this.scans.clear();
     this.past.clear();

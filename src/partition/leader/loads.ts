@@ -22,7 +22,7 @@ import { Pins } from '../evaluate/pins.ts';
 import type { ResidentKey } from '../evaluate/resident.ts';
 import { LOAD_ROUNDS_MAX } from '../limits.ts';
 import { refusalOf } from './job-answers.ts';
-import type { Asides } from './asides.ts';
+import type { BackgroundTasks } from './background-tasks.ts';
 import type { JobScans } from './job-scans.ts';
 import type { SessionOrders } from './session-orders.ts';
 import type { LeaderHost } from './leader-host.ts';
@@ -32,7 +32,7 @@ import type { LeaderTime } from './leader-time.ts';
 type Missing = KeyNotResident | ElementsNotResident | RangeNotResident | PastNotRead;
 
 export interface LoadsSurroundings {
-  readonly asides: Asides;
+  readonly backgroundTasks: BackgroundTasks;
   readonly scans: JobScans;
   readonly past: HistoryReads;
   readonly time: LeaderTime;
@@ -126,7 +126,7 @@ export class Loads {
   }
 
   /** Loads a long value that no request waits for. */
-  loadAside(missing: KeyNotResident): void {
+  loadInBackground(missing: KeyNotResident): void {
     this.#loadKey(missing, null).catch((error: unknown) => {
       this.#leaderState.storeFailed(error);
     });
@@ -170,7 +170,7 @@ export class Loads {
           await reader.readElements(slot, { collection, page: wanted }, isOver);
         } else await this.#once(collection, () => this.#complete(slot, collection, isOver));
       }
-      if (!isOver() && wanted === 'index') await this.#around.asides.run(scoreIndexOf(collection).build());
+      if (!isOver() && wanted === 'index') await this.#around.backgroundTasks.run(scoreIndexOf(collection).build());
     } finally {
       resident.pinCount--;
     }

@@ -10,7 +10,7 @@ import { ElementsNotResident } from '../evaluate/evaluation-interrupts.ts';
 import { FrozenView } from '../evaluate/frozen-view.ts';
 import type { Job, JobCall } from '../evaluate/job.ts';
 import type { ResidentKey } from '../evaluate/resident.ts';
-import type { Asides } from './asides.ts';
+import type { BackgroundTasks } from './background-tasks.ts';
 import { evaluateOnCopies } from './copy-evaluation.ts';
 import { isStep } from './job-answers.ts';
 import type { Loads } from './loads.ts';
@@ -21,19 +21,19 @@ export class LongReads {
   readonly #host: LeaderHost;
   readonly #leaderState: LeaderState;
   readonly #loads: Loads;
-  readonly #asides: Asides;
+  readonly #backgroundTasks: BackgroundTasks;
   /** They need more than their collections. */
   readonly #unfit = new WeakSet<Job>();
 
   constructor(
     host: LeaderHost,
     leaderState: LeaderState,
-    { loads, asides }: { readonly loads: Loads; readonly asides: Asides },
+    { loads, backgroundTasks }: { readonly loads: Loads; readonly backgroundTasks: BackgroundTasks },
   ) {
     this.#host = host;
     this.#leaderState = leaderState;
     this.#loads = loads;
-    this.#asides = asides;
+    this.#backgroundTasks = backgroundTasks;
   }
 
   /** True if the job, whose evaluation takes long, is evaluated again here. */
@@ -46,7 +46,7 @@ export class LongReads {
     const partial = large.find(({ isWhole }) => !isWhole);
     if (partial === undefined) {
       this.#loads.hold(job);
-      this.#asides.add(this.#read(job, call));
+      this.#backgroundTasks.add(this.#read(job, call));
     } else this.#loads.load(job, new ElementsNotResident(partial.resident));
     return true;
   }

@@ -17,7 +17,7 @@ import type { Job, JobCall } from '../evaluate/job.ts';
 import { elementRecords } from '../evaluate/record-writer.ts';
 import { STAGED_WRITES_BYTES_MAX } from '../limits.ts';
 import type { StagedWrites } from './staged-writes.ts';
-import type { Asides } from './asides.ts';
+import type { BackgroundTasks } from './background-tasks.ts';
 import { evaluateOnCopies } from './copy-evaluation.ts';
 import { isStep } from './job-answers.ts';
 import type { Loads } from './loads.ts';
@@ -45,7 +45,7 @@ interface WriteSet {
 
 export interface LongStoresSurroundings {
   readonly loads: Loads;
-  readonly asides: Asides;
+  readonly backgroundTasks: BackgroundTasks;
   readonly staged: StagedWrites;
 }
 
@@ -53,7 +53,7 @@ export class LongStores {
   readonly #host: LeaderHost;
   readonly #leaderState: LeaderState;
   readonly #loads: Loads;
-  readonly #asides: Asides;
+  readonly #backgroundTasks: BackgroundTasks;
   readonly #staged: StagedWrites;
   /** The first one is worked on. */
   readonly #jobs: Job[] = [];
@@ -61,11 +61,11 @@ export class LongStores {
   /** Of the first job, once all of it is written ahead. */
   #writeSet: WriteSet | null = null;
 
-  constructor(host: LeaderHost, leaderState: LeaderState, { loads, asides, staged }: LongStoresSurroundings) {
+  constructor(host: LeaderHost, leaderState: LeaderState, { loads, backgroundTasks, staged }: LongStoresSurroundings) {
     this.#host = host;
     this.#leaderState = leaderState;
     this.#loads = loads;
-    this.#asides = asides;
+    this.#backgroundTasks = backgroundTasks;
     this.#staged = staged;
   }
 
@@ -97,7 +97,7 @@ export class LongStores {
 
   #begin(): void {
     const [job] = this.#jobs;
-    if (job !== undefined && job.call !== null) this.#asides.add(this.#evaluate(job, job.call));
+    if (job !== undefined && job.call !== null) this.#backgroundTasks.add(this.#evaluate(job, job.call));
   }
 
   *#evaluate(job: Job, call: JobCall): InSteps<void> {

@@ -162,7 +162,7 @@ export class StagedWrites {
     const { batch, view } = this.#leaderState;
     const { clock } = this.#host;
     if (!isPatient) this.#host.noteProgress();
-    this.#leaderState.beginAside();
+    this.#leaderState.beginInBackground();
     const target: StagingTarget = { slot, id, timestamp: view.timestamp };
     const sinceMs = clock.monotonicMs();
     const start = batch.position;

@@ -10,7 +10,7 @@ import type { Batch } from '../evaluate/batch.ts';
 import { moveMember } from '../evaluate/record-writer.ts';
 import type { ResidentKey } from '../evaluate/resident.ts';
 import type { StagingTarget, StagedWrites } from './staged-writes.ts';
-import type { Asides } from './asides.ts';
+import type { BackgroundTasks } from './background-tasks.ts';
 import type { LeaderHost } from './leader-host.ts';
 import type { LeaderState } from './leader-state.ts';
 
@@ -25,19 +25,19 @@ export class StoredOrders {
   readonly #host: LeaderHost;
   readonly #leaderState: LeaderState;
   readonly #staged: StagedWrites;
-  readonly #asides: Asides;
+  readonly #backgroundTasks: BackgroundTasks;
   /** One at a time, since its sorted set stays in memory. The next command that needs another one begins that. */
   #isStoring = false;
 
   constructor(
     host: LeaderHost,
     leaderState: LeaderState,
-    { staged, asides }: { readonly staged: StagedWrites; readonly asides: Asides },
+    { staged, backgroundTasks }: { readonly staged: StagedWrites; readonly backgroundTasks: BackgroundTasks },
   ) {
     this.#host = host;
     this.#leaderState = leaderState;
     this.#staged = staged;
-    this.#asides = asides;
+    this.#backgroundTasks = backgroundTasks;
   }
 
   want(resident: ResidentKey, zset: LargeCollection): void {
@@ -65,7 +65,7 @@ export class StoredOrders {
       isWanted,
       isPatient: true,
     });
-    await this.#asides.run(this.#attach(resident, zset, () => id !== null && isWanted()));
+    await this.#backgroundTasks.run(this.#attach(resident, zset, () => id !== null && isWanted()));
     resident.pinCount--;
     this.#isStoring = false;
     if (id !== null) this.#staged.release(slot, id);
@@ -80,7 +80,7 @@ export class StoredOrders {
     const order = zset.storedOrder;
     zset.storedOrder = null;
     if (order === null || !isWanted()) return;
-    this.#leaderState.beginAside();
+    this.#leaderState.beginInBackground();
     this.#leaderState.view.changes.keepOrder(resident, zset, order);
     this.#leaderState.keepChanges();
   }

@@ -65,7 +65,7 @@ export class SweptKeys implements SweepTarget {
 
   sweep(records: readonly ScannedRecord[]): Swept {
     const { view } = this.#leaderState;
-    this.#leaderState.beginAside();
+    this.#leaderState.beginInBackground();
     let swept = 0;
     let areLasting = true;
     let collection: FoundCollection = { id: '', owner: null };
@@ -176,7 +176,7 @@ export class SweptKeys implements SweepTarget {
       if (thrown instanceof KeyLocked) return;
       if (!(thrown instanceof KeyNotResident)) throw thrown;
       // A long value: once it is in memory, the expiry heap deletes it.
-      this.#loads.loadAside(thrown);
+      this.#loads.loadInBackground(thrown);
     }
   }
 }

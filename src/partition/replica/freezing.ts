@@ -76,7 +76,7 @@ function freeze(leaderState: LeaderState, into: GroupId): boolean {
   leaderState.interrupt();
   leaderState.closeBatch();
   if (leaderState.isOpen || !isDrained(leaderState)) return false;
-  leaderState.beginAside();
+  leaderState.beginInBackground();
   batch.freeze({ into, term: host.term });
   // The new group begins behind every time and timestamp that this leader has shown.
   batch.promise(view.clock.last, host.time.now());

@@ -375,7 +375,7 @@ export class Session extends SessionState implements ConnectionHandler {
   /**
    * Submits work on behalf of a session command; cancelled if the client leaves. The replies are encoded in `protocol`.
    */
-  submitAside(what: Call | TransactionCalls, protocol: Protocol = this.protocol): Promise<Reply> {
+  submitInBackground(what: Call | TransactionCalls, protocol: Protocol = this.protocol): Promise<Reply> {
     return new Promise((resolve) => {
       const work = new SideWork(this, { what, protocol }, (reply) => {
         this.#sideWorks.delete(work);

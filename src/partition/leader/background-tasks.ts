@@ -11,7 +11,7 @@ const SLICE_MS = 3;
 /** Works that take turns; later ones wait, since each may hold much memory. */
 const OPEN_MAX = 4;
 
-export class Asides {
+export class BackgroundTasks {
   readonly #host: Pick<LeaderHost, 'clock' | 'wake' | 'noteProgress'>;
   readonly #works: InSteps<void>[] = [];
 

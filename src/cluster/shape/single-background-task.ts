@@ -1,7 +1,7 @@
 /** Work in the background that asks other nodes, and that its owner begins again at each look for as long as it is needed. */
 import { ReplyError } from '../../resp/reply.ts';
 
-export class Errand {
+export class SingleBackgroundTask {
   #isRunning = false;
 
   /** Does nothing while earlier work runs. A ReplyError ends the work: a leader is missing, and the next look tries again. */
