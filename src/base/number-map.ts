@@ -10,15 +10,15 @@
  * Open addressing with linear probing; a deletion closes the gap (Knuth, "The Art of Computer Programming" 3, §6.4,
  * algorithm R). Consecutive numbers are stored side by side.
  */
-const ROOM_MIN = 16;
+const CAPACITY_MIN = 16;
 /** A larger map frees its arrays when it becomes empty. */
-const ROOM_KEPT = 4_096;
+const CAPACITY_KEPT = 4_096;
 const NOTHING = -1;
 
 export class NumberMap<T> {
   #size = 0;
-  #keys: number[] = new Array<number>(ROOM_MIN).fill(NOTHING);
-  #values: (T | undefined)[] = new Array<T | undefined>(ROOM_MIN).fill(undefined);
+  #keys: number[] = new Array<number>(CAPACITY_MIN).fill(NOTHING);
+  #values: (T | undefined)[] = new Array<T | undefined>(CAPACITY_MIN).fill(undefined);
 
   get size(): number {
     return this.#size;
@@ -62,7 +62,7 @@ export class NumberMap<T> {
     this.#keys[gap] = NOTHING;
     this.#values[gap] = undefined;
     this.#size--;
-    if (this.#size === 0 && this.#keys.length > ROOM_KEPT) this.#resize(ROOM_MIN);
+    if (this.#size === 0 && this.#keys.length > CAPACITY_KEPT) this.#resize(CAPACITY_MIN);
     return true;
   }
 
@@ -80,10 +80,10 @@ export class NumberMap<T> {
     return at;
   }
 
-  #resize(room: number): void {
+  #resize(capacity: number): void {
     const [keys, values] = [this.#keys, this.#values];
-    this.#keys = new Array<number>(room).fill(NOTHING);
-    this.#values = new Array<T | undefined>(room).fill(undefined);
+    this.#keys = new Array<number>(capacity).fill(NOTHING);
+    this.#values = new Array<T | undefined>(capacity).fill(undefined);
     for (let i = 0; i < keys.length; i++) {
       const key = keys[i] as number;
       if (key === NOTHING) continue;

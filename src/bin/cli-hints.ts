@@ -26,8 +26,8 @@ export function showHints(
     // The user may have typed on while the server was asked.
     if (hint === '' || !isAtEndOf(line)) return;
     // readline knows nothing of the hint, so the hint must not wrap.
-    const room = (screen.columns ?? DEFAULT_COLUMNS) - lines.getCursorPos().cols - 1;
-    const text = `${line.endsWith(' ') ? '' : ' '}${hint}`.slice(0, Math.max(0, room));
+    const headroom = (screen.columns ?? DEFAULT_COLUMNS) - lines.getCursorPos().cols - 1;
+    const text = `${line.endsWith(' ') ? '' : ' '}${hint}`.slice(0, Math.max(0, headroom));
     screen.write(`\x1b[2m${text}\x1b[22m`);
     moveCursor(screen, -text.length, 0);
     isShown = true;

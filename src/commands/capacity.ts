@@ -4,7 +4,7 @@ import type { DataCommand } from './define.ts';
 import type { View } from './view.ts';
 
 /** Throws ReplyError if the command needs space that is not there. */
-export function mustHaveRoom({ ephemeral, disks }: View, command: DataCommand): void {
+export function mustHaveHeadroom({ ephemeral, disks }: View, command: DataCommand): void {
   if (ephemeral?.isFull === true && command.flags.includes('denyoom')) fail(EPHEMERAL_FULL);
   const refusal = disks?.refusalOf(command) ?? null;
   if (refusal !== null) fail(refusal);
@@ -14,7 +14,7 @@ export function mustHaveRoom({ ephemeral, disks }: View, command: DataCommand): 
  * The same in a script that has written already, and must not stop halfway. Redis lets it finish, and so does the
  * ephemeral class. A disk has no space beyond its end, so there the whole request is taken back.
  */
-export function mustHaveRoomToGoOn({ disks }: View, command: DataCommand): void {
+export function mustHaveHeadroomToGoOn({ disks }: View, command: DataCommand): void {
   const refusal = disks?.refusalOf(command) ?? null;
   if (refusal !== null) disks?.abort(refusal);
 }

@@ -35,7 +35,7 @@ import { parseInt64 } from '../values/integer.ts';
 import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Namespace } from '../values/value.ts';
 import { Args } from './args.ts';
 import type { DataCommand } from './define.ts';
-import { mustHaveRoom, mustHaveRoomToGoOn } from './capacity.ts';
+import { mustHaveHeadroom, mustHaveHeadroomToGoOn } from './capacity.ts';
 import { isOfOtherClass } from './ephemeral.ts';
 import type { ScriptCaller } from './script-caller.ts';
 import { CommandLookup, type NodeCommand, type ScriptEntry } from './script-lookup.ts';
@@ -325,8 +325,8 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
 
   /** A command that answers an error has changed nothing. */
   #callWrite(spec: DataCommand, argv: Buffer[]): Reply {
-    if (this.#hasWritten) mustHaveRoomToGoOn(this.#view, spec);
-    else mustHaveRoom(this.#view, spec);
+    if (this.#hasWritten) mustHaveHeadroomToGoOn(this.#view, spec);
+    else mustHaveHeadroom(this.#view, spec);
     this.#hasWritten = true;
     const savepoint = this.#view.savepoint();
     try {

@@ -44,7 +44,7 @@ export class MemoryCeiling {
   readonly #log: Logger;
   readonly #limits: MemoryLimits;
   /** What may survive a full collection. */
-  readonly #roomBytes: number;
+  readonly #headroomBytes: number;
   readonly #isHeapTighter: boolean;
   readonly #highestBytes: number;
   #bytes: number;
@@ -57,9 +57,9 @@ export class MemoryCeiling {
     this.#log = log;
     const inHeap = HEAP_SHARE * limits.heapBytes;
     const inMachine = MACHINE_SHARE * (limits.machineBytes - OUTSIDE_HEAP_BYTES);
-    this.#roomBytes = Math.max(BESIDE_VALUES_BYTES, Math.min(inHeap, inMachine));
+    this.#headroomBytes = Math.max(BESIDE_VALUES_BYTES, Math.min(inHeap, inMachine));
     this.#isHeapTighter = inHeap < inMachine;
-    this.#highestBytes = Math.max(CEILING_BYTES_MIN, Math.floor(this.#roomBytes - BESIDE_VALUES_BYTES));
+    this.#highestBytes = Math.max(CEILING_BYTES_MIN, Math.floor(this.#headroomBytes - BESIDE_VALUES_BYTES));
     this.#bytes = this.#highestBytes;
     this.#warnOfSetting();
     settings.onChange('maxmemory', () => this.#warnOfSetting());
@@ -74,11 +74,11 @@ export class MemoryCeiling {
   /** A full collection has left so much of the heap in use. */
   collected(liveBytes: number): void {
     if (this.#values === null) return;
-    const room = this.#roomBytes;
-    const spareBytes = AIM_SHARE * room - liveBytes;
+    const headroom = this.#headroomBytes;
+    const spareBytes = AIM_SHARE * headroom - liveBytes;
     let bytes = this.#bytes;
-    if (liveBytes > room) bytes = Math.min(bytes, this.#values.usedBytes() + spareBytes);
-    else if (liveBytes < RISE_SHARE * room) bytes += spareBytes / 2;
+    if (liveBytes > headroom) bytes = Math.min(bytes, this.#values.usedBytes() + spareBytes);
+    else if (liveBytes < RISE_SHARE * headroom) bytes += spareBytes / 2;
     bytes = Math.floor(Math.min(this.#highestBytes, Math.max(CEILING_BYTES_MIN, bytes)));
     if (bytes === this.#bytes) return;
     this.#bytes = bytes;

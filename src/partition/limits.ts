@@ -30,7 +30,7 @@ export const STAGED_WRITES_UNAPPLIED_BYTES = 8 * 1024 * 1024;
 /** All that may be written ahead for one request. */
 export const STAGED_WRITES_BYTES_MAX = 512 * 1024 * 1024;
 /** Interval at which a long write checks whether there is room, in ms. */
-export const ROOM_RETRY_MS = 20;
+export const HEADROOM_RETRY_MS = 20;
 /** Committed entries that LevelDB has not taken yet, at a leader. Beyond it writes are refused with TRYAGAIN. */
 export const UNAPPLIED_BYTES_MAX = 96 * 1024 * 1024;
 /**

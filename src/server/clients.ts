@@ -1,7 +1,7 @@
 /** The registry of this node's client sessions, by id, and the operations on several of them. */
 import { mustExist } from '../base/assert.ts';
 import type { Connection } from '../base/platform.ts';
-import { hasRoom } from './access/logins.ts';
+import { hasHeadroom } from './access/logins.ts';
 import { recheck } from './access/session-access.ts';
 import type { Users } from './access/users.ts';
 import { LINGER_MS } from './limits.ts';
@@ -89,7 +89,7 @@ export class Clients {
    */
   usersChanged(users: Users): void {
     for (const session of [...this.#sessions.values()]) {
-      if (users.default.isForAll && !session.isAuthenticated && hasRoom(session, users.default))
+      if (users.default.isForAll && !session.isAuthenticated && hasHeadroom(session, users.default))
         session.setAuthenticated(true);
       const user = users.get(session.user.name);
       if (user === session.user) continue;

@@ -85,7 +85,7 @@ export interface ChannelOptions {
 }
 
 /** Space for the headers before a piece. */
-const PIECE_ROOM_BYTES = FRAME_HEADER_BYTES + MESSAGE_HEADER_BYTES;
+const PIECE_HEADROOM_BYTES = FRAME_HEADER_BYTES + MESSAGE_HEADER_BYTES;
 
 export class Channel {
   /** The node at the other end; set once the handshake is complete. */
@@ -228,7 +228,7 @@ export class Channel {
     if (outgoing === null || outgoing.isEmpty || this.#isClosed) return;
     const { connection } = this.#options;
     while (connection.bufferedBytes < PIECE_BYTES) {
-      const piece = outgoing.next(PIECE_ROOM_BYTES);
+      const piece = outgoing.next(PIECE_HEADROOM_BYTES);
       if (piece === null) return;
       this.#sendPiece(piece);
     }
@@ -239,7 +239,7 @@ export class Channel {
     const bytes = head.length + (chunk?.length ?? 0) + (tail?.length ?? 0);
     putU32(head, 0, bytes - FRAME_HEADER_BYTES);
     head[FRAME_HEADER_BYTES] = LINK_KINDS.piece;
-    putU32(head, FRAME_HEADER_BYTES + 1, bytes - PIECE_ROOM_BYTES);
+    putU32(head, FRAME_HEADER_BYTES + 1, bytes - PIECE_HEADROOM_BYTES);
     const headSum = crc32(head.subarray(FRAME_HEADER_BYTES));
     if (chunk === null) {
       putU32(head, 4, headSum);

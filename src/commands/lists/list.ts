@@ -26,7 +26,7 @@ const STEP = 500;
 const POINTS_MAX = 1000;
 /** Elements that make room for an inserted one: so many, or twice as many, and so on. */
 const MOVED_MIN = 8;
-const ROOM_MIN = 8;
+const HEADROOM_MIN = 8;
 
 /** The state of a small list that Redis would not keep in one listpack. */
 const QUICKLIST = '\u0001';
@@ -208,14 +208,15 @@ export class List {
   #makeRoom(index: number): void {
     const before = this.#positionAt(index - 1);
     let count = MOVED_MIN;
-    while (index + count < this.count && this.#positionAt(index + count) - before < ROOM_MIN * (count + 2)) count *= 2;
+    while (index + count < this.count && this.#positionAt(index + count) - before < HEADROOM_MIN * (count + 2))
+      count *= 2;
     const isTail = index + count >= this.count;
     if (isTail) count = this.count - index;
     const start = isTail ? Math.floor(before / SPACING) * SPACING : before;
-    const room = isTail ? SPACING : Math.floor((this.#positionAt(index + count) - before) / (count + 2));
+    const headroom = isTail ? SPACING : Math.floor((this.#positionAt(index + count) - before) / (count + 2));
     const moved: string[] = [];
     for (let i = 0; i < count; i++) moved.push(this.#drop(this.#positionAt(index)));
-    for (const [i, value] of moved.entries()) this.#add(start + (i + 2) * room, value);
+    for (const [i, value] of moved.entries()) this.#add(start + (i + 2) * headroom, value);
   }
 
   #add(position: number, value: string): void {

@@ -205,9 +205,9 @@ function signedOverflow(width: number, sum: { readonly value: bigint; readonly b
   const { value, by } = sum;
   const max = (1n << BigInt(width - 1)) - 1n;
   const min = -max - 1n;
-  const room = BigInt.asIntN(64, max - value);
+  const headroom = BigInt.asIntN(64, max - value);
   const depth = BigInt.asIntN(64, min - value);
-  if (value > max || (width !== 64 && by > room) || (value >= 0n && by > 0n && by > room)) return 1;
+  if (value > max || (width !== 64 && by > headroom) || (value >= 0n && by > 0n && by > headroom)) return 1;
   return value < min || (width !== 64 && by < depth) || (value < 0n && by < 0n && by < depth) ? -1 : 0;
 }
 

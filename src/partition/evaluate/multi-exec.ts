@@ -4,7 +4,7 @@
 import type { InSteps } from '../../base/in-steps.ts';
 import { AnswerSize } from '../../commands/answer-size.ts';
 import type { Args } from '../../commands/args.ts';
-import { mustHaveRoom } from '../../commands/capacity.ts';
+import { mustHaveHeadroom } from '../../commands/capacity.ts';
 import { concernsAllKeys } from '../../commands/scans.ts';
 import { takeSteps, Unfinished } from '../../commands/steps.ts';
 import type { Savepoint, View } from '../../commands/view.ts';
@@ -21,7 +21,7 @@ function* transactionSteps(view: View, args: Args, { watched, calls }: JobTransa
   for (const { database, key, version } of watched) {
     if (!view.isUnchanged(view.namespaceOf(database), key.toString('latin1'), version)) return NULL_ARRAY;
   }
-  for (const { command } of calls) mustHaveRoom(view, command);
+  for (const { command } of calls) mustHaveHeadroom(view, command);
   const replies: Reply[] = [];
   const size = new AnswerSize(view);
   for (const call of calls) {

@@ -23,7 +23,7 @@
 import { AssertionFailure, assert, mustExist } from '../../base/assert.ts';
 import type { LogIndex, NodeId, Slot } from '../../base/ids.ts';
 import { Args } from '../../commands/args.ts';
-import { mustHaveRoom } from '../../commands/capacity.ts';
+import { mustHaveHeadroom } from '../../commands/capacity.ts';
 import { type Steps, takeSteps, Unfinished } from '../../commands/steps.ts';
 import { NotResident } from '../../commands/view.ts';
 import { encodeReply } from '../../resp/encode.ts';
@@ -349,7 +349,7 @@ export class LeaderState implements EvaluationContext {
   }
 
   #runCall(call: JobCall): Reply {
-    mustHaveRoom(this.view, call.command);
+    mustHaveHeadroom(this.view, call.command);
     this.#args.reset(call.argv, this.view.namespaceOf(call.database));
     this.view.countsLookups = call.command.countsLookups;
     return call.command.run(this.view, this.#args);

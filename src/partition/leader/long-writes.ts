@@ -18,7 +18,7 @@ import {
   LONG_WRITE_BYTES,
   PREPARE_SLICE_MS,
   PREPARED_BYTES_MIN,
-  ROOM_RETRY_MS,
+  HEADROOM_RETRY_MS,
 } from '../limits.ts';
 import type { StagedWrites } from './staged-writes.ts';
 import { isStep } from './job-answers.ts';
@@ -153,7 +153,7 @@ export class LongWrites {
 
   /** A commit brings a turn earlier, but perhaps none comes. */
   #retryLater(nowMs: number): false {
-    this.#time.wakeAt(nowMs + ROOM_RETRY_MS);
+    this.#time.wakeAt(nowMs + HEADROOM_RETRY_MS);
     return false;
   }
 

@@ -22,7 +22,7 @@ import type { LogIndex, Slot, Timestamp } from '../../base/ids.ts';
 import { isPauseDue } from '../../base/pause.ts';
 import { newCollectionId } from '../../values/collections/large.ts';
 import type { Batch } from '../evaluate/batch.ts';
-import { STAGED_WRITES_UNAPPLIED_BYTES, STAGED_WRITES_UNCOMMITTED, ROOM_RETRY_MS } from '../limits.ts';
+import { STAGED_WRITES_UNAPPLIED_BYTES, STAGED_WRITES_UNCOMMITTED, HEADROOM_RETRY_MS } from '../limits.ts';
 import type { LeaderHost } from './leader-host.ts';
 import type { LeaderState } from './leader-state.ts';
 import type { LeaderTime } from './leader-time.ts';
@@ -125,11 +125,11 @@ export class StagedWrites {
     }
     const { clock, appliedIndex, isBackedUp } = this.#host;
     this.#noteCommits();
-    const room = this.#bytesMax - this.#open.reduce((sum, { bytes }) => sum + bytes, 0);
+    const headroom = this.#bytesMax - this.#open.reduce((sum, { bytes }) => sum + bytes, 0);
     // The next commit brings the next turn.
-    if (room <= 0) return;
+    if (headroom <= 0) return;
     if (isBackedUp || (this.#bytes >= STAGED_WRITES_UNAPPLIED_BYTES && this.#lastIndex > appliedIndex)) {
-      this.#time.wakeAt(clock.monotonicMs() + ROOM_RETRY_MS);
+      this.#time.wakeAt(clock.monotonicMs() + HEADROOM_RETRY_MS);
       return;
     }
     const startedMs = clock.monotonicMs();
@@ -138,7 +138,7 @@ export class StagedWrites {
       return;
     }
     if (this.#bytes >= STAGED_WRITES_UNAPPLIED_BYTES) this.#bytes = 0;
-    const isWritten = this.#writeSlice(write, room);
+    const isWritten = this.#writeSlice(write, headroom);
     const endedMs = clock.monotonicMs();
     this.#restsUntilMs = endedMs + REST * (endedMs - startedMs);
     if (isWritten) this.#end(write, write.id);
@@ -158,7 +158,7 @@ export class StagedWrites {
   }
 
   /** Writes `room` bytes or a little more. True if all is written. */
-  #writeSlice({ slot, id, next, isPatient = false }: StagedWrite, room: number): boolean {
+  #writeSlice({ slot, id, next, isPatient = false }: StagedWrite, headroom: number): boolean {
     const { batch, view } = this.#leaderState;
     const { clock } = this.#host;
     if (!isPatient) this.#host.noteProgress();
@@ -168,7 +168,7 @@ export class StagedWrites {
     const start = batch.position;
     let lookAt = start;
     let isMore = true;
-    while (isMore && batch.position - start < room) {
+    while (isMore && batch.position - start < headroom) {
       isMore = next(batch, target);
       if (batch.position < lookAt) continue;
       if (isPauseDue(clock, sinceMs, SLICE_MS)) break;

@@ -262,8 +262,8 @@ export class Engine {
   /** True if what the replica would add to the full flush is too long. */
   #mustWait({ core }: Replica): boolean {
     const bytes = core.unstagedBytes;
-    const room = STAGED_WITH_SHORT_BYTES_MAX - this.#options.raftLog.stagedBytes;
-    return bytes > 0 && bytes > Math.min(UNCOUNTED_ENTRY_BYTES, room);
+    const headroom = STAGED_WITH_SHORT_BYTES_MAX - this.#options.raftLog.stagedBytes;
+    return bytes > 0 && bytes > Math.min(UNCOUNTED_ENTRY_BYTES, headroom);
   }
 
   /** Calls back once everything that is staged now is durable. */

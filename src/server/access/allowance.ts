@@ -48,7 +48,7 @@ export class Allowance {
     this.#refilledMs = host.platform.clock.monotonicMs();
   }
 
-  hasRoomFor(client: LimitedClient): boolean {
+  hasHeadroomFor(client: LimitedClient): boolean {
     const { connections } = this.limit;
     return connections === 0 || this.#clients.size < connections || this.#clients.has(client);
   }

@@ -6,13 +6,13 @@ import type { Session } from '../session/session.ts';
 import type { User } from './users.ts';
 
 /** False if the user has all the connections that `user-limits` allows, and this is none of them. */
-export function hasRoom(session: Session, user: User): boolean {
-  return session.context.allowances.of(user)?.hasRoomFor(session) ?? true;
+export function hasHeadroom(session: Session, user: User): boolean {
+  return session.context.allowances.of(user)?.hasHeadroomFor(session) ?? true;
 }
 
 /** False, with the session unchanged, if the user has no room for it. */
 export function logIn(session: Session, user: User): boolean {
-  if (!hasRoom(session, user)) {
+  if (!hasHeadroom(session, user)) {
     session.context.audit?.loginRefused(session, user, 'connections');
     return false;
   }

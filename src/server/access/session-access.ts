@@ -11,7 +11,7 @@ import { type CommandEntry, ENTRY } from '../command-entry.ts';
 import type { ClusterSlot } from '../session/pending.ts';
 import type { QueuedCommand } from '../session/queued-transaction.ts';
 import type { Session } from '../session/session.ts';
-import { hasRoom } from './logins.ts';
+import { hasHeadroom } from './logins.ts';
 import { missingRight, noteDenial, patternRefusal } from './refusals.ts';
 import type { Denial } from './rights.ts';
 import { encodeRights } from './script-callers.ts';
@@ -69,7 +69,7 @@ function userAfter(session: Session, entry: CommandEntry, argv: readonly Buffer[
     const [name, password] = entry.session?.credentialsOf?.(argv) ?? [];
     if (name === undefined || password === undefined) return null;
     const user = session.context.users.authenticate(name.toString('latin1'), password);
-    return user !== null && hasRoom(session, user) ? user : null;
+    return user !== null && hasHeadroom(session, user) ? user : null;
   } catch (error) {
     // The request is malformed, and changes nothing.
     if (error instanceof ReplyError) return null;

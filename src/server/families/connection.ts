@@ -16,7 +16,7 @@ import {
 import { MapReply, OK, PONG, Status } from '../../resp/reply.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { isKeyword, mustDatabase, mustIntegerAt, textAt } from '../arguments.ts';
-import { hasRoom, logIn, noteRefusedLogin } from '../access/logins.ts';
+import { hasHeadroom, logIn, noteRefusedLogin } from '../access/logins.ts';
 import { DEFAULT_USER } from '../access/users.ts';
 import { GREETING_VERSION } from '../context.ts';
 import { CLIENT_TEXT_BYTES_MAX } from '../limits.ts';
@@ -243,7 +243,7 @@ const reset = sessionCommand({
       server.dispatcher.updateGate();
     }
     session.setUser(server.users.default);
-    session.setAuthenticated(server.users.default.isForAll && hasRoom(session, server.users.default));
+    session.setAuthenticated(server.users.default.isForAll && hasHeadroom(session, server.users.default));
     return RESET_STATUS;
   },
 });

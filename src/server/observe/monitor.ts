@@ -49,15 +49,15 @@ export function monitorLine(
   const seconds = Math.floor(wallMs / 1000);
   const micros = Math.floor((wallMs - seconds * 1000) * 1000);
   let line = `${seconds}.${String(micros).padStart(6, '0')} [${source}]`;
-  let room = MONITOR_LINE_BYTES_MAX;
+  let headroom = MONITOR_LINE_BYTES_MAX;
   for (const [i, argument] of argv.entries()) {
-    if (room <= 0) {
+    if (headroom <= 0) {
       line += ` "... (${argv.length - i} more arguments)"`;
       break;
     }
-    line += secrets.includes(i) ? ' "(redacted)"' : ` ${quoted(argument, room)}`;
+    line += secrets.includes(i) ? ' "(redacted)"' : ` ${quoted(argument, headroom)}`;
     // The blank and the quotes count, so that a million empty arguments end, too.
-    room -= argument.length + 3;
+    headroom -= argument.length + 3;
   }
   return line;
 }

@@ -83,12 +83,12 @@ export class OrderCounts {
   #appendAll(orderKeys: ReadOrderKeys): void {
     for (let from = 0; from < orderKeys.length; ) {
       const at = this.#counts.length - 1;
-      const room = BLOCK_MEMBERS - (this.#counts[at] as number);
-      if (room <= 0) {
+      const headroom = BLOCK_MEMBERS - (this.#counts[at] as number);
+      if (headroom <= 0) {
         this.#beginBlock();
         continue;
       }
-      const to = Math.min(orderKeys.length, from + room);
+      const to = Math.min(orderKeys.length, from + headroom);
       (this.#counts[at] as number) += to - from;
       this.#last = orderKeys.at(to - 1);
       from = to;
