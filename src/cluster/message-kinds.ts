@@ -74,10 +74,10 @@ export const MESSAGE_KINDS = {
   /** Asks what a voter of the ephemeral class remembers, and the answer (roll-call.ts). */
   ephemeralQuery: 67,
   ephemeralAnswer: 68,
-  /** A group sleeps, some do not any more, and the sender's sign of life for all that do (sleepers.ts). */
-  asleep: 78,
+  /** A group sleeps, some do not any more, and the sender's sign of life for all that do (quiescer.ts). */
+  quiesced: 78,
   awake: 79,
-  pulse: 80,
+  coalescedHeartbeat: 80,
   /** The sender's disk has little free space, or enough again (disk-reports.ts). */
   diskSpace: 90,
 } as const;

@@ -21,7 +21,7 @@ export type Feature =
   | 'splits'
   | 'merges'
   /** Idle groups stop their heartbeats. */
-  | 'sleep'
+  | 'quiescence'
   /** `EXEC` and scripts lock all partitions for a command about all keys. */
   | 'globalLocks'
   | 'ephemeral';
@@ -54,10 +54,10 @@ export const VERSIONS: KnownVersions = [
       ...(['scrubRequest', 'scrubFinding', 'scrubVerdict'] as const),
       ...(['publication', 'publicationTaken', 'subscriptionQuery', 'subscriptionAnswer', 'eventDemand'] as const),
       ...(['changesWanted', 'changes', 'changesTaken', 'changesFence'] as const),
-      ...(['ephemeralQuery', 'ephemeralAnswer', 'asleep', 'awake', 'pulse'] as const),
+      ...(['ephemeralQuery', 'ephemeralAnswer', 'quiesced', 'awake', 'coalescedHeartbeat'] as const),
     ],
     layouts: '226ee17dc6de7124',
-    features: ['indirectRecords', 'moves', 'splits', 'merges', 'sleep', 'globalLocks', 'ephemeral'],
+    features: ['indirectRecords', 'moves', 'splits', 'merges', 'quiescence', 'globalLocks', 'ephemeral'],
   },
 ];
 

@@ -49,7 +49,7 @@ import {
   tickLeader,
 } from './replication.ts';
 import { becomeFollower } from './roles.ts';
-import { maySleepAsFollower, rouse, sleepAsLeader, type SleepingLeader } from './sleep.ts';
+import { mayQuiesceAsFollower, unquiesce, quiesceAsLeader, type QuiescentLeader } from './quiesce.ts';
 import { NO_ACK, RaftState } from './state.ts';
 import { transferLeadership } from './transfer.ts';
 import { ENTRY_TYPES, MESSAGE_TYPES } from './types.ts';
@@ -289,22 +289,22 @@ export class RaftCore extends RaftView {
     forgetLeader(this.state);
   }
 
-  /** Leader: true if the driver may give no more ticks from now on; it must call `rouse` before the next one (sleep.ts). */
-  sleepAsLeader(): boolean {
-    return !this.hasReady() && sleepAsLeader(this.state);
+  /** Leader: true if the driver may give no more ticks from now on; it must call `rouse` before the next one (quiesce.ts). */
+  quiesceAsLeader(): boolean {
+    return !this.hasReady() && quiesceAsLeader(this.state);
   }
 
   /** The same for a follower whose leader has said that it sleeps. */
-  maySleepAsFollower(leader: SleepingLeader): boolean {
-    return maySleepAsFollower(this.state, leader);
+  mayQuiesceAsFollower(leader: QuiescentLeader): boolean {
+    return mayQuiesceAsFollower(this.state, leader);
   }
 
   /**
    * Ends a sleep, before the next tick or message. `silentTicksOf`: the ticks since the last sign of life from a node. For a
    * leader, its word that it sleeps is one.
    */
-  rouse(silentTicksOf: (node: NodeId) => number): void {
-    rouse(this.state, silentTicksOf);
+  unquiesce(silentTicksOf: (node: NodeId) => number): void {
+    unquiesce(this.state, silentTicksOf);
   }
 
   /** Messages sent to this node are probably lost. */

@@ -21,7 +21,7 @@ import { Peers } from '../../src/cluster/members/peers.ts';
 import { Quarantine } from '../../src/cluster/members/quarantine.ts';
 import { RaftWriter } from '../../src/cluster/members/raft-writer.ts';
 import { ReplicaWait } from '../../src/cluster/members/replica-wait.ts';
-import { writeAsleep, writeAwake, writePulse } from '../../src/cluster/members/sleep-codec.ts';
+import { writeQuiesced, writeAwake, writeCoalescedHeartbeat } from '../../src/cluster/members/quiescence-codec.ts';
 import { WorkProgress } from '../../src/cluster/members/work-progress.ts';
 import { MESSAGE_KINDS } from '../../src/cluster/message-kinds.ts';
 import { internalSpecs } from '../../src/cluster/metadata/internal-specs.ts';
@@ -389,14 +389,14 @@ function joinExamples(): void {
 }
 
 function sleepExamples(): void {
-  example('asleep', (writer) => {
-    writeAsleep(writer, { group: 2, term: 3, index: 9, timeMs: 1_500, monotonicMs: 700 });
+  example('quiesced', (writer) => {
+    writeQuiesced(writer, { group: 2, term: 3, index: 9, timeMs: 1_500, monotonicMs: 700 });
   });
   example('awake', (writer) => {
     writeAwake(writer, [2, 5]);
   });
-  example('pulse', (writer) => {
-    writePulse(writer, { wallMs: 1_600, monotonicMs: 800, times: [{ group: 2, timeMs: 1_500 }] });
+  example('coalescedHeartbeat', (writer) => {
+    writeCoalescedHeartbeat(writer, { wallMs: 1_600, monotonicMs: 800, times: [{ group: 2, timeMs: 1_500 }] });
   });
 }
 

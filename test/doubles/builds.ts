@@ -23,8 +23,8 @@ const FIVE: Version = {
   number: 5,
   dataFormat: 7,
   layouts: '',
-  messages: ['asleep', 'awake', 'pulse'],
-  features: ['sleep'],
+  messages: ['quiesced', 'awake', 'coalescedHeartbeat'],
+  features: ['quiescence'],
 };
 
 const isEarly = (name: Feature | MessageName): boolean =>

@@ -126,14 +126,14 @@ export const VERBS: Readonly<Record<string, Verb>> = {
         term: option(words, 'term', 0),
         index: option(words, 'index', 0),
       };
-      sayRefusal(group, told.leader === 0 ? core.sleepAsLeader() : core.maySleepAsFollower(told));
+      sayRefusal(group, told.leader === 0 ? core.quiesceAsLeader() : core.mayQuiesceAsFollower(told));
     },
   },
-  rouse: {
+  unquiesce: {
     arguments: 'id node:ticks …: ends a sleep, in which these nodes have been silent for so long',
     run: (group, words) => {
       const silences = words.plain.slice(1).map((word) => word.split(':').map(Number));
-      group.node(number(words, 0)).core.rouse((node) => silences.find(([id]) => id === node)?.[1] ?? 0);
+      group.node(number(words, 0)).core.unquiesce((node) => silences.find(([id]) => id === node)?.[1] ?? 0);
     },
   },
   propose: {

@@ -5,7 +5,7 @@
 import { Strike } from './faults/fault.ts';
 import { faultNamed } from './faults/index.ts';
 import type { Plan } from './profile.ts';
-import { hasSleepingPartition, STRUCK_ASLEEP } from './sleep.ts';
+import { hasSleepingPartition, STRUCK_ASLEEP } from './quiescence.ts';
 import type { World } from './world.ts';
 
 /** Schedules every strike of the plan that comes before the end of the faults. */

@@ -17,7 +17,7 @@ import { PARTITION_BUGS } from './planted/partition.ts';
 import { PUBSUB_BUGS } from './planted/pubsub.ts';
 import { RAFT_BUGS } from './planted/raft.ts';
 import { SCRUB_BUGS } from './planted/scrub.ts';
-import { SLEEP_BUGS } from './planted/sleep.ts';
+import { SLEEP_BUGS } from './planted/quiescence.ts';
 import { SNAPSHOT_BUGS } from './planted/snapshots.ts';
 import { SPLIT_BUGS } from './planted/splits.ts';
 import { STORAGE_BUGS } from './planted/storage.ts';

@@ -65,7 +65,7 @@ export interface Profile {
   /** Clients per workload, and a client's average pause between two requests, ms. */
   readonly clientCount: number;
   readonly thinkMs: number;
-  /** All clients pause together for this time, again and again, until the faults end, ms (sleep.ts); absent = never. */
+  /** All clients pause together for this time, again and again, until the faults end, ms (quiescence.ts); absent = never. */
   readonly idlePhaseMs?: number;
   /** Fraction of reads among the operations of counters. */
   readonly readChance: number;

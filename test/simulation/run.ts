@@ -10,7 +10,7 @@ import { watchPoints } from './points.ts';
 import type { Plan, Profile } from './profile.ts';
 import { areStoresClean, movesReplicas } from './shape.ts';
 import { createSimStage } from './sim-stage.ts';
-import { watchSleepers } from './sleep.ts';
+import { watchSleepers } from './quiescence.ts';
 import type { Workload } from './workload.ts';
 import { createWorkload } from './workloads/index.ts';
 import { World, type WorldOptions } from './world.ts';

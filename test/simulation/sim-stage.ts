@@ -6,7 +6,7 @@ import { SimClient } from './client.ts';
 import { surelyUntil } from './profile.ts';
 import { plain, type Stage } from './workloads/stage.ts';
 import { movesReplicas } from './shape.ts';
-import { idleLeftMs } from './sleep.ts';
+import { idleLeftMs } from './quiescence.ts';
 import type { World } from './world.ts';
 
 /** Errors that workloads expect as answers. */

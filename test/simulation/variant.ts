@@ -3,7 +3,7 @@ import { withSomeSmallDisks } from './faults/space.ts';
 import type { Profile } from './profile.ts';
 import { withMerges, withSomeMerges, withSomeSlowSnapshots } from './shape.ts';
 import { SIZES } from './sizes.ts';
-import { withIdlePhases, withSomeIdlePhases } from './sleep.ts';
+import { withIdlePhases, withSomeIdlePhases } from './quiescence.ts';
 import { withSomeUpgrades } from './upgrades.ts';
 
 /** Each field has the name and the meaning of an option. */

@@ -28,7 +28,7 @@ import type { WorkProgress } from './work-progress.ts';
 import type { Peers } from './peers.ts';
 import type { Quarantine } from './quarantine.ts';
 import type { ReplicaWait } from './replica-wait.ts';
-import type { Sleepers } from './sleepers.ts';
+import type { Quiescer } from './quiescer.ts';
 
 /** The parts that handle them. */
 export interface Listeners {
@@ -55,7 +55,7 @@ export interface Listeners {
     step(message: Message): void;
   };
   readonly leaderships: Leaderships;
-  readonly sleepers: Sleepers;
+  readonly quiescer: Quiescer;
   readonly peers: Peers;
   readonly scrub: Scrub;
   readonly progress: WorkProgress;
@@ -135,14 +135,14 @@ export class PeerMessages {
       case MESSAGE_KINDS.progress:
         this.#components.progress.receive(payload);
         return;
-      case MESSAGE_KINDS.asleep:
-        this.#components.sleepers.asleepTold(from, payload);
+      case MESSAGE_KINDS.quiesced:
+        this.#components.quiescer.quiescedTold(from, payload);
         return;
       case MESSAGE_KINDS.awake:
-        this.#components.sleepers.awakeTold(from, payload);
+        this.#components.quiescer.awakeTold(from, payload);
         return;
-      case MESSAGE_KINDS.pulse:
-        this.#components.sleepers.pulseTold(from, payload);
+      case MESSAGE_KINDS.coalescedHeartbeat:
+        this.#components.quiescer.coalescedHeartbeatTold(from, payload);
         return;
       case MESSAGE_KINDS.blank:
         this.#components.founding.received(from, payload);
@@ -200,7 +200,7 @@ export class PeerMessages {
   }
 
   linkDown(node: NodeId): void {
-    this.#components.sleepers.linkDown(node);
+    this.#components.quiescer.linkDown(node);
     this.#components.leaderships.linkDown(node);
     this.#components.forwarder.nodeLost(node);
     this.#components.router.nodeLost(node);

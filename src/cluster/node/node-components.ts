@@ -39,7 +39,7 @@ import { PeerMessages } from '../members/peer-messages.ts';
 import { Peers } from '../members/peers.ts';
 import { Quarantine } from '../members/quarantine.ts';
 import { ReplicaWait } from '../members/replica-wait.ts';
-import { Sleepers } from '../members/sleepers.ts';
+import { Quiescer } from '../members/quiescer.ts';
 import { TimeLag } from '../members/time-lag.ts';
 import { internalSpecs } from '../metadata/internal-specs.ts';
 import { ReplicatedFunctions } from '../metadata/function-catalog.ts';
@@ -109,7 +109,7 @@ export class NodeComponents {
   readonly scrub: Scrub;
   readonly founding: Founding;
   readonly version: ClusterVersion;
-  readonly sleepers: Sleepers;
+  readonly quiescer: Quiescer;
   readonly clockCheck: ClockCheck;
   readonly timeLag: TimeLag;
   readonly scripts: ReplicatedScripts;
@@ -154,7 +154,7 @@ export class NodeComponents {
           this.progress.noteProgress(group);
         },
         beforeTick: () => {
-          this.sleepers.tick();
+          this.quiescer.tick();
         },
       },
     });
@@ -515,7 +515,7 @@ export class NodeComponents {
       nameOf: (node) => topology.nodes.find(({ id }) => id === node)?.name ?? String(node),
     });
     const electionTicks = electionTicksOf(options);
-    this.sleepers = new Sleepers({
+    this.quiescer = new Quiescer({
       platform,
       engine: this.engine,
       transport: this.transport,

@@ -15,7 +15,7 @@
 import { assert, mustExist } from '../../base/assert.ts';
 import { EPHEMERAL_GROUP, type GroupId, type LogIndex, type NodeId, type Term } from '../../base/ids.ts';
 import type { Clock } from '../../base/platform.ts';
-import { SleepWatch } from '../../base/sleep-watch.ts';
+import { SuspendWatch } from '../../base/suspend-watch.ts';
 import { slotOfKey } from '../../base/slots.ts';
 import { keyIndices } from '../../commands/key-indices.ts';
 import type { Job, JobOwner, Unblocking } from '../../partition/evaluate/job.ts';
@@ -109,12 +109,12 @@ export class Router implements JobOwner {
   readonly #unblocks = new Map<number, PendingUnblock>();
   /** Monotonic ms of the earliest call of `runDue` that was asked for. */
   #wakeAtMs = Number.POSITIVE_INFINITY;
-  readonly #sleep: SleepWatch;
+  readonly #suspend: SuspendWatch;
   /** Greatest count of a request from before the last suspension of the machine. */
-  #countBeforeSleep = 0;
+  #countBeforeSuspend = 0;
 
   constructor(topology: Topology, host: RouterHost) {
-    this.#sleep = new SleepWatch(host.clock);
+    this.#suspend = new SuspendWatch(host.clock);
     this.#host = host;
     this.#topology = topology;
     this.#routes.set(EPHEMERAL_GROUP, new Route(EPHEMERAL_GROUP));
@@ -285,7 +285,7 @@ export class Router implements JobOwner {
     const { route } = job;
     if (route.leader === 0) return false;
     if (job.isRetry) {
-      if (job.mayWrite && this.#isFromBeforeSleep(job)) job.deadlineMs = 0;
+      if (job.mayWrite && this.#isFromBeforeSuspend(job)) job.deadlineMs = 0;
       const now = this.#host.clock.monotonicMs();
       // The log keeps answers only until the deadline. A request that may have been applied is refused by the next
       // `runDue`.
@@ -307,9 +307,9 @@ export class Router implements JobOwner {
     return true;
   }
 
-  #isFromBeforeSleep(job: EntryJob): boolean {
-    if (this.#sleep.hasSlept()) this.#countBeforeSleep = this.#counter;
-    return job.counter <= this.#countBeforeSleep;
+  #isFromBeforeSuspend(job: EntryJob): boolean {
+    if (this.#suspend.hasSlept()) this.#countBeforeSuspend = this.#counter;
+    return job.counter <= this.#countBeforeSuspend;
   }
 
   /** A next leader may be known already, and would not be announced again. */
@@ -462,7 +462,7 @@ export class Router implements JobOwner {
 
   /** Sends waiting requests, and refuses those past their deadline. Returns when it must run next (monotonic ms). */
   runDue(): number {
-    if (this.#sleep.hasSlept()) this.#countBeforeSleep = this.#counter;
+    if (this.#suspend.hasSlept()) this.#countBeforeSuspend = this.#counter;
     const now = this.#host.clock.monotonicMs();
     this.#wakeAtMs = Number.POSITIVE_INFINITY;
     for (const route of this.#routes.values()) {

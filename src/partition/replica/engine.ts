@@ -99,7 +99,7 @@ export class Engine {
   #writtenChunks = 0;
   #lastCheckpointMs = 0;
   /** Earliest time at which the logs of sleeping replicas are looked at again. */
-  #compactSleepersAtMs = 0;
+  #compactQuiescedAtMs = 0;
   #checkpointing: Promise<void> | null = null;
   #isCollecting = false;
   /** Time of the next collection of old versions; Infinity if no version can have become old. */
@@ -334,13 +334,13 @@ export class Engine {
     let nextMs = Number.POSITIVE_INFINITY;
     const nowMs = this.#options.platform.clock.monotonicMs();
     for (const replica of this.replicas.values()) {
-      const { sleep } = replica;
+      const { quiescence } = replica;
       // All leaders give back memory when the node has too little.
-      if (!sleep.isAsleep || sleep.dueMs <= nowMs || replica.budget.isExceeded) {
-        sleep.dueMs = Number.POSITIVE_INFINITY;
-        sleep.dueAt(replica.runDue());
+      if (!quiescence.isQuiesced || quiescence.dueMs <= nowMs || replica.budget.isExceeded) {
+        quiescence.dueMs = Number.POSITIVE_INFINITY;
+        quiescence.dueAt(replica.runDue());
       }
-      nextMs = Math.min(nextMs, sleep.dueMs);
+      nextMs = Math.min(nextMs, quiescence.dueMs);
     }
     nextMs = Math.min(nextMs, this.#maybeCheckpoint(), this.#maybeCollect());
     this.#alarm.at(nextMs);
@@ -353,13 +353,13 @@ export class Engine {
     let nextMs = Number.POSITIVE_INFINITY;
     let isDue = false;
     // One busy partition asks for due work fifty times a second.
-    const areSleepersDue = now >= this.#compactSleepersAtMs;
-    if (areSleepersDue) this.#compactSleepersAtMs = now + COMPACT_AGAIN_MS;
+    const areQuiescedDue = now >= this.#compactQuiescedAtMs;
+    if (areQuiescedDue) this.#compactQuiescedAtMs = now + COMPACT_AGAIN_MS;
     for (const replica of this.replicas.values()) {
       if (replica.isQuarantined) continue;
       if (replica.applier.index === replica.window.checkpointIndex) {
-        if (replica.sleep.isAsleep && !areSleepersDue) {
-          nextMs = Math.min(nextMs, this.#compactSleepersAtMs);
+        if (replica.quiescence.isQuiesced && !areQuiescedDue) {
+          nextMs = Math.min(nextMs, this.#compactQuiescedAtMs);
           continue;
         }
         if (replica.window.compact()) this.wake(replica);

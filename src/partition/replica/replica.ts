@@ -68,7 +68,7 @@ import { MissedChanges } from './missed-changes.ts';
 import { ReplicaDisk } from './replica-disk.ts';
 import type { ReplicaHost, ReplicaOptions } from './replica-host.ts';
 import { RequestSample } from './request-sample.ts';
-import { Sleep } from './sleep.ts';
+import { Quiescence } from './quiescence.ts';
 
 /** Data of the entry with which a leader begins its term. */
 const NO_DATA = new Uint8Array(0);
@@ -108,7 +108,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
   /** Results of `turn` that were not passed to `persisted`. */
   unpersistedReadies = 0;
   readonly requests = new RequestSample();
-  readonly sleep = new Sleep();
+  readonly quiescence = new Quiescence();
   /** The replica ignores all messages, because it is about to leave this node. */
   isMuted = false;
   /** Proposed as soon as no batch is open. */
@@ -266,7 +266,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
   }
 
   propose(entry: Uint8Array): LogIndex {
-    this.sleep.used();
+    this.quiescence.used();
     const index = this.core.propose(entry);
     this.disks?.space.spend(entry.length);
     return index;
@@ -281,7 +281,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
   }
 
   wakeAt(atMs: number): void {
-    this.sleep.dueAt(atMs);
+    this.quiescence.dueAt(atMs);
     this.#host.wakeAt(atMs);
   }
 
@@ -312,7 +312,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
   }
 
   servingChanged(isServing: boolean): void {
-    this.sleep.used();
+    this.quiescence.used();
     this.#host.servingChanged(this, isServing);
   }
 
@@ -387,7 +387,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
   // Requests
 
   submit(job: Job): void {
-    this.sleep.used();
+    this.quiescence.used();
     this.requests.note(job.call ?? job.transaction?.calls[0]);
     const leaderState = this.#leadership.activeLeaderState();
     if (leaderState === null) job.owner.retry(job);
@@ -396,7 +396,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
 
   /** See Tenure.answerAtOnce. */
   answerAtOnce(call: JobCall, supporter: NodeId): Reply | undefined {
-    this.sleep.used();
+    this.quiescence.used();
     const reply = this.#leadership.activeLeaderState()?.answerAtOnce(call, supporter);
     if (reply !== undefined) this.requests.note(call);
     return reply;
@@ -404,7 +404,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
 
   /** See Tenure.readAtOnce. */
   readAtOnce(call: DirectCall): Reply | undefined {
-    this.sleep.used();
+    this.quiescence.used();
     const reply = this.#leadership.activeLeaderState()?.readAtOnce(call);
     if (reply !== undefined) this.requests.note(call);
     return reply;
@@ -528,7 +528,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
 
   tickRaft(): void {
     this.core.tick();
-    this.sleep.ticked();
+    this.quiescence.ticked();
     // Hot path (bench: compat/bench/idle.ts). A tick gives work to a follower only by ending the wait for its leader.
     if (this.core.role === 'follower' && this.core.leader !== 0) return;
     if (this.isQuarantined) this.replacement.leaveOffice();
@@ -556,7 +556,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
   }
 
   step(message: Message): void {
-    this.sleep.end();
+    this.quiescence.end();
     if (this.isMuted) return;
     if (isResponse(message.type)) this.wallTime.heard(message.from, message.senderTimeMs);
     else if (message.term >= this.core.term) this.time.heard(message.senderTimeMs, message.term);
@@ -575,7 +575,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
    * on silence). A replica that still sleeps has nothing to do with that node.
    */
   nodeLost(node: NodeId): void {
-    if (this.sleep.isAsleep) return;
+    if (this.quiescence.isQuiesced) return;
     this.core.reportUnreachable(node);
     if (this.#options.readConsistency === 'quorum' && this.core.leader === node && this.core.role !== 'leader') {
       this.core.forgetLeader();
@@ -610,14 +610,14 @@ export class Replica implements LeadingReplica, LogWindowHost {
         leaderState.closeBatch();
         isBatchClosed = !leaderState.isOpen;
       }
-      this.#leadership.startRound(leaderState, !this.sleep.isAsleep);
+      this.#leadership.startRound(leaderState, !this.quiescence.isQuiesced);
     }
     // An open batch knows its index, so no other entry may come before it. It may look empty while it has changes that are
     // not encoded yet.
     if (isBatchClosed) this.#proposeOwn();
     this.#leadership.maybeTellCommit();
     if (!this.core.hasReady()) return null;
-    this.sleep.end();
+    this.quiescence.end();
     const ready = this.core.ready();
     this.unpersistedReadies++;
     this.#leadership.noteRole(ready.softState);
@@ -697,7 +697,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
 
   /** Stops evaluating. Resolves when nothing uses the data. */
   close(): Promise<void> {
-    this.sleep.end();
+    this.quiescence.end();
     this.#leadership.close();
     this.reader.close();
     return this.applier.suspend();

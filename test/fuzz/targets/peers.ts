@@ -3,13 +3,13 @@
  */
 import { ByteWriter } from '../../../src/base/bytes.ts';
 import {
-  readAsleep,
+  readQuiesced,
   readAwake,
-  readPulse,
-  writeAsleep,
+  readCoalescedHeartbeat,
+  writeQuiesced,
   writeAwake,
-  writePulse,
-} from '../../../src/cluster/members/sleep-codec.ts';
+  writeCoalescedHeartbeat,
+} from '../../../src/cluster/members/quiescence-codec.ts';
 import { KahunaError } from '../../../src/base/errors.ts';
 import {
   readNumbered,
@@ -342,12 +342,12 @@ export const peerTargets = [
     again: (input) => written((writer) => writeVerdict(writer, readVerdict(input))),
   }),
   codecTarget({
-    name: 'asleep',
+    name: 'quiesced',
     about: 'a leader says that its group sleeps',
     seeds: () => [
-      written((writer) => writeAsleep(writer, { group: 2, term: 3, index: 9, timeMs: 15, monotonicMs: 7 })),
+      written((writer) => writeQuiesced(writer, { group: 2, term: 3, index: 9, timeMs: 15, monotonicMs: 7 })),
     ],
-    again: (input) => written((writer) => writeAsleep(writer, readAsleep(input))),
+    again: (input) => written((writer) => writeQuiesced(writer, readQuiesced(input))),
   }),
   codecTarget({
     name: 'awake',
@@ -356,12 +356,14 @@ export const peerTargets = [
     again: (input) => written((writer) => writeAwake(writer, readAwake(input))),
   }),
   codecTarget({
-    name: 'pulse',
+    name: 'coalescedHeartbeat',
     about: 'the sign of life of a node, for its sleeping groups',
     seeds: () => [
-      written((writer) => writePulse(writer, { wallMs: 16, monotonicMs: 8, times: [{ group: 2, timeMs: 15 }] })),
+      written((writer) =>
+        writeCoalescedHeartbeat(writer, { wallMs: 16, monotonicMs: 8, times: [{ group: 2, timeMs: 15 }] }),
+      ),
     ],
-    again: (input) => written((writer) => writePulse(writer, readPulse(input))),
+    again: (input) => written((writer) => writeCoalescedHeartbeat(writer, readCoalescedHeartbeat(input))),
   }),
   codecTarget({
     name: 'snapshot-header',

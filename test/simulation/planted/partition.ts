@@ -1,5 +1,5 @@
 /** Bugs in leaders, in nodes that send them requests, and in the partition's time. */
-import { SleepWatch } from '../../../src/base/sleep-watch.ts';
+import { SuspendWatch } from '../../../src/base/suspend-watch.ts';
 import { Forwarder } from '../../../src/cluster/requests/forwarder.ts';
 import { Router } from '../../../src/cluster/requests/router.ts';
 import { Route } from '../../../src/cluster/route.ts';
@@ -239,7 +239,7 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a node that was suspended repeats what leaders have forgotten',
-    plant: () => method(SleepWatch.prototype, 'hasSlept', () => () => false),
+    plant: () => method(SuspendWatch.prototype, 'hasSlept', () => () => false),
     options: aimed({ ...sleeping, workloads: ['counter'] }),
     firstSeed: 133,
   },

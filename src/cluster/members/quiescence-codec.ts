@@ -1,5 +1,5 @@
 /**
- * The messages about groups that sleep (sleepers.ts). Readers throw KahunaError 'BYTES_MALFORMED'.
+ * The messages about groups that sleep (quiescer.ts). Readers throw KahunaError 'BYTES_MALFORMED'.
  *
  *   asleep:  u32 group | u64 term | u64 last index | u64 partition time | u64 monotonic clock
  *   awake:   u32 number, then each: u32 group
@@ -15,29 +15,29 @@ export interface GroupTime {
   readonly timeMs: number;
 }
 
-export interface Asleep extends GroupTime {
+export interface Quiesced extends GroupTime {
   readonly term: Term;
   readonly index: LogIndex;
   readonly monotonicMs: number;
 }
 
-export interface Pulse {
+export interface CoalescedHeartbeat {
   readonly wallMs: number;
   readonly monotonicMs: number;
   readonly times: readonly GroupTime[];
 }
 
-export function writeAsleep(writer: ByteWriter, { group, term, index, timeMs, monotonicMs }: Asleep): void {
+export function writeQuiesced(writer: ByteWriter, { group, term, index, timeMs, monotonicMs }: Quiesced): void {
   writer.u32(group);
   for (const number of [term, index, timeMs, monotonicMs]) writer.u64(number);
 }
 
-export function readAsleep(payload: Uint8Array): Asleep {
+export function readQuiesced(payload: Uint8Array): Quiesced {
   const reader = new ByteReader(payload);
   const group = reader.u32();
-  const asleep = { group, term: reader.u64(), index: reader.u64(), timeMs: reader.u64(), monotonicMs: reader.u64() };
+  const quiesced = { group, term: reader.u64(), index: reader.u64(), timeMs: reader.u64(), monotonicMs: reader.u64() };
   reader.expectEnd();
-  return asleep;
+  return quiesced;
 }
 
 export function writeAwake(writer: ByteWriter, groups: readonly GroupId[]): void {
@@ -53,7 +53,7 @@ export function readAwake(payload: Uint8Array): readonly GroupId[] {
   return groups;
 }
 
-export function writePulse(writer: ByteWriter, { wallMs, monotonicMs, times }: Pulse): void {
+export function writeCoalescedHeartbeat(writer: ByteWriter, { wallMs, monotonicMs, times }: CoalescedHeartbeat): void {
   writer.u64(wallMs);
   writer.u64(monotonicMs);
   writer.u32(times.length);
@@ -63,7 +63,7 @@ export function writePulse(writer: ByteWriter, { wallMs, monotonicMs, times }: P
   }
 }
 
-export function readPulse(payload: Uint8Array): Pulse {
+export function readCoalescedHeartbeat(payload: Uint8Array): CoalescedHeartbeat {
   const reader = new ByteReader(payload);
   const wallMs = reader.u64();
   const monotonicMs = reader.u64();

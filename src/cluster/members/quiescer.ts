@@ -7,7 +7,7 @@
  * group is asleep. Its replicas get no ticks from then on. Instead, two nodes that share sleeping groups send each other one *pulse*
  * for all of them, as often as an idle group sends heartbeats. A replica is roused by a request, a message, any other work of
  * its core, the end of a link, or an election time-out without a pulse. Its core then counts the last pulse as a heartbeat
- * (raft/sleep.ts), so a dead leader is replaced as soon as if the group had been awake.
+ * (raft/quiesce.ts), so a dead leader is replaced as soon as if the group had been awake.
  *
  * Invariants:
  * - A replica that is roused, or refuses to sleep, tells the nodes that believe it asleep, and theirs are roused too. These messages
@@ -31,18 +31,18 @@ import { MESSAGE_KINDS } from '../message-kinds.ts';
 import type { ClusterVersion } from './cluster-version.ts';
 import {
   type GroupTime,
-  readAsleep,
+  readQuiesced,
   readAwake,
-  readPulse,
-  writeAsleep,
+  readCoalescedHeartbeat,
+  writeQuiesced,
   writeAwake,
-  writePulse,
-} from './sleep-codec.ts';
+  writeCoalescedHeartbeat,
+} from './quiescence-codec.ts';
 
 /** Readings of partition time in one pulse. With the default settings, 1,000 groups take 10 s. */
-const TIMES_PER_PULSE = 32;
+const TIMES_PER_COALESCED_HEARTBEAT = 32;
 
-export interface SleepersHost {
+export interface QuiescerHost {
   readonly platform: { readonly clock: Clock; readonly timers: Timers };
   readonly engine: Pick<Engine, 'replicas' | 'ticking' | 'setTicking'>;
   readonly transport: Pick<Transport, 'begin' | 'end' | 'flush' | 'isUp'>;
@@ -60,7 +60,7 @@ class Partner {
   /** Sleeping replicas that follow it, and by how much their partition time is ahead of its monotonic clock, in ms. */
   readonly following = new Map<Replica, number>();
   /** Groups of which it must still be told that they are awake here. */
-  roused: GroupId[] = [];
+  unquiesced: GroupId[] = [];
   /** The tick before its last sign of life. */
   heardTick = 0;
   /** Its monotonic clock in that message, and this node's when the message arrived, in ms. */
@@ -73,18 +73,18 @@ class Partner {
     this.node = node;
   }
 
-  get sharesSleepers(): boolean {
+  get sharesQuiescedGroups(): boolean {
     return this.led.size + this.following.size > 0;
   }
 }
 
-export class Sleepers {
-  readonly #host: SleepersHost;
+export class Quiescer {
+  readonly #host: QuiescerHost;
   readonly #partners = new Map<NodeId, Partner>();
   #ticks = 0;
   #isFlushScheduled = false;
 
-  constructor(host: SleepersHost) {
+  constructor(host: QuiescerHost) {
     this.#host = host;
   }
 
@@ -93,10 +93,11 @@ export class Sleepers {
     const { engine, transport, electionTicks, idleHeartbeatTicks } = this.#host;
     // The shortest time-out of a follower ends with this tick.
     for (const partner of this.#partners.values())
-      if (this.#ticks - partner.heardTick >= electionTicks - 1) this.#rouseAll(partner);
+      if (this.#ticks - partner.heardTick >= electionTicks - 1) this.#unquiesceAll(partner);
     this.#ticks++;
-    for (const replica of engine.ticking) if (replica.sleep.quietTicks >= electionTicks) this.#maybeLull(replica);
-    if (this.#ticks % idleHeartbeatTicks === 0) for (const partner of this.#partners.values()) this.#sendPulse(partner);
+    for (const replica of engine.ticking) if (replica.quiescence.quietTicks >= electionTicks) this.#maybeLull(replica);
+    if (this.#ticks % idleHeartbeatTicks === 0)
+      for (const partner of this.#partners.values()) this.#sendCoalescedHeartbeat(partner);
     transport.flush();
   }
 
@@ -106,33 +107,33 @@ export class Sleepers {
   #maybeLull(replica: Replica): void {
     const { transport, version, platform } = this.#host;
     const { core, group, term, lastIndex: index } = replica;
-    if (!version.has('sleep') || !isIdleLeader(replica)) return;
+    if (!version.has('quiescence') || !isIdleLeader(replica)) return;
     const nodes = core.followers().map(({ id }) => id);
     if (!nodes.every((node) => transport.isUp(node))) return;
-    if (!core.sleepAsLeader()) return;
+    if (!core.quiesceAsLeader()) return;
     const partners = nodes.map((node) => this.#partner(node));
     const monotonicMs = Math.floor(platform.clock.monotonicMs());
-    const asleep = { group, term, index, timeMs: replica.time.now(), monotonicMs };
+    const quiesced = { group, term, index, timeMs: replica.time.now(), monotonicMs };
     for (const partner of partners) {
       // It has just answered a heartbeat, and begins with pulses when it has this message.
-      if (!partner.sharesSleepers) {
+      if (!partner.sharesQuiescedGroups) {
         partner.heardTick = this.#ticks;
         partner.wallAheadMs = null;
       }
       partner.led.add(replica);
-      this.#send(partner, MESSAGE_KINDS.asleep, (writer) => {
-        writeAsleep(writer, asleep);
+      this.#send(partner, MESSAGE_KINDS.quiesced, (writer) => {
+        writeQuiesced(writer, quiesced);
       });
     }
     this.#lull(replica, partners);
   }
 
-  asleepTold(from: NodeId, payload: Uint8Array): void {
-    const { group, term, index, timeMs, monotonicMs } = readAsleep(payload);
+  quiescedTold(from: NodeId, payload: Uint8Array): void {
+    const { group, term, index, timeMs, monotonicMs } = readQuiesced(payload);
     const partner = this.#heard(from, monotonicMs);
     const replica = this.#host.engine.replicas.get(group);
-    replica?.sleep.end();
-    if (replica === undefined || replica.isMuted || !replica.core.maySleepAsFollower({ leader: from, term, index })) {
+    replica?.quiescence.end();
+    if (replica === undefined || replica.isMuted || !replica.core.mayQuiesceAsFollower({ leader: from, term, index })) {
       this.#tellAwake(partner, group);
       return;
     }
@@ -142,26 +143,30 @@ export class Sleepers {
 
   #lull(replica: Replica, partners: readonly Partner[]): void {
     this.#host.engine.setTicking(replica, false);
-    replica.sleep.begin(() => {
-      this.#roused(replica, partners);
+    replica.quiescence.begin(() => {
+      this.#unquiesced(replica, partners);
     });
   }
 
   // -------------------------------------------------------------------------------------------------------------
   // Pulses
 
-  #sendPulse(partner: Partner): void {
-    if (!partner.sharesSleepers) return;
+  #sendCoalescedHeartbeat(partner: Partner): void {
+    if (!partner.sharesQuiescedGroups) return;
     const { clock } = this.#host.platform;
     const times = takeTimes(partner.led);
-    const pulse = { wallMs: Math.max(0, clock.wallMs()), monotonicMs: Math.floor(clock.monotonicMs()), times };
-    this.#send(partner, MESSAGE_KINDS.pulse, (writer) => {
-      writePulse(writer, pulse);
+    const coalescedHeartbeat = {
+      wallMs: Math.max(0, clock.wallMs()),
+      monotonicMs: Math.floor(clock.monotonicMs()),
+      times,
+    };
+    this.#send(partner, MESSAGE_KINDS.coalescedHeartbeat, (writer) => {
+      writeCoalescedHeartbeat(writer, coalescedHeartbeat);
     });
   }
 
-  pulseTold(from: NodeId, payload: Uint8Array): void {
-    const { wallMs, monotonicMs, times } = readPulse(payload);
+  coalescedHeartbeatTold(from: NodeId, payload: Uint8Array): void {
+    const { wallMs, monotonicMs, times } = readCoalescedHeartbeat(payload);
     const partner = this.#heard(from, monotonicMs);
     partner.wallAheadMs = wallMs === 0 ? null : wallMs - this.#host.platform.clock.wallMs();
     for (const { group, timeMs } of times) {
@@ -187,7 +192,7 @@ export class Sleepers {
     const { led, following } = this.#partner(from);
     for (const group of readAwake(payload)) {
       const replica = this.#host.engine.replicas.get(group);
-      if (replica !== undefined && (led.has(replica) || following.has(replica))) replica.sleep.end();
+      if (replica !== undefined && (led.has(replica) || following.has(replica))) replica.quiescence.end();
     }
   }
 
@@ -195,19 +200,19 @@ export class Sleepers {
   linkDown(node: NodeId): void {
     const partner = this.#partners.get(node);
     if (partner === undefined) return;
-    this.#rouseAll(partner);
+    this.#unquiesceAll(partner);
     this.#partners.delete(node);
   }
 
-  #rouseAll({ led, following }: Partner): void {
-    for (const replica of led) replica.sleep.end();
-    for (const replica of following.keys()) replica.sleep.end();
+  #unquiesceAll({ led, following }: Partner): void {
+    for (const replica of led) replica.quiescence.end();
+    for (const replica of following.keys()) replica.quiescence.end();
   }
 
   /** Gives the replica what heartbeats and their answers would have told it. */
-  #roused(replica: Replica, partners: readonly Partner[]): void {
+  #unquiesced(replica: Replica, partners: readonly Partner[]): void {
     const { engine, platform } = this.#host;
-    replica.core.rouse((node) => this.#ticks - this.#partner(node).heardTick);
+    replica.core.unquiesce((node) => this.#ticks - this.#partner(node).heardTick);
     for (const partner of partners) {
       const { node, led, following, sentMs, arrivedMs, wallAheadMs } = partner;
       const timeAheadMs = following.get(replica);
@@ -222,7 +227,7 @@ export class Sleepers {
 
   /** At the end of the turn, because a request may rouse a replica while another message is being written. */
   #tellAwake(partner: Partner, group: GroupId): void {
-    partner.roused.push(group);
+    partner.unquiesced.push(group);
     if (this.#isFlushScheduled) return;
     this.#isFlushScheduled = true;
     this.#host.platform.timers.endOfTick(() => {
@@ -233,11 +238,11 @@ export class Sleepers {
   }
 
   #sendAwake(partner: Partner): void {
-    const { roused } = partner;
-    if (roused.length === 0) return;
-    partner.roused = [];
+    const { unquiesced } = partner;
+    if (unquiesced.length === 0) return;
+    partner.unquiesced = [];
     this.#send(partner, MESSAGE_KINDS.awake, (writer) => {
-      writeAwake(writer, roused);
+      writeAwake(writer, unquiesced);
     });
   }
 
@@ -252,7 +257,7 @@ export class Sleepers {
   /** A congested link drops pulses, as it does heartbeats. */
   #send({ node }: Partner, kind: number, write: (writer: ByteWriter) => void): void {
     const { transport } = this.#host;
-    const writer = transport.begin(node, kind, kind === MESSAGE_KINDS.pulse);
+    const writer = transport.begin(node, kind, kind === MESSAGE_KINDS.coalescedHeartbeat);
     if (writer === null) return;
     write(writer);
     transport.end(node);
@@ -266,13 +271,13 @@ function isIdleLeader(replica: Replica): boolean {
 /** Reads the time of the first replicas, and moves them to the end. Rouses those whose core has got work without a turn. */
 function takeTimes(led: Set<Replica>): readonly GroupTime[] {
   const times: GroupTime[] = [];
-  let left = Math.min(led.size, TIMES_PER_PULSE);
+  let left = Math.min(led.size, TIMES_PER_COALESCED_HEARTBEAT);
   for (const replica of led) {
     if (left-- === 0) break;
     led.delete(replica);
     led.add(replica);
     if (isIdleLeader(replica)) times.push({ group: replica.group, timeMs: replica.time.now() });
-    else replica.sleep.end();
+    else replica.quiescence.end();
   }
   return times;
 }

@@ -6,9 +6,9 @@
 import type { Clock } from './platform.ts';
 
 /** A shorter sleep between two checks is not noticed, ms. */
-const SLEEP_MIN_MS = 250;
+const SUSPEND_MIN_MS = 250;
 
-export class SleepWatch {
+export class SuspendWatch {
   readonly #clock: Clock;
   /** Difference between wall clock and monotonic clock at the last check, ms. */
   #aheadMs: number;
@@ -23,6 +23,6 @@ export class SleepWatch {
     const aheadMs = this.#clock.wallMs() - this.#clock.monotonicMs();
     const sleptMs = aheadMs - this.#aheadMs;
     this.#aheadMs = aheadMs;
-    return sleptMs >= SLEEP_MIN_MS;
+    return sleptMs >= SUSPEND_MIN_MS;
   }
 }

@@ -1,5 +1,5 @@
 /** Bugs in how idle groups sleep. */
-import { Sleepers } from '../../../src/cluster/members/sleepers.ts';
+import { Quiescer } from '../../../src/cluster/members/quiescer.ts';
 import { aimed, counting, type PlantedBug } from './bug.ts';
 import { method } from './patch.ts';
 
@@ -7,10 +7,10 @@ export const SLEEP_BUGS: readonly PlantedBug[] = [
   {
     name: 'groups go on sleeping on a leader that is gone, as long as they are not told',
     plant: () =>
-      method(Sleepers.prototype, 'tick', (tick) => {
-        return function (this: Sleepers) {
+      method(Quiescer.prototype, 'tick', (tick) => {
+        return function (this: Quiescer) {
           // A pulse without clocks and groups.
-          for (const node of [1, 2, 3]) this.pulseTold(node, new Uint8Array(20));
+          for (const node of [1, 2, 3]) this.coalescedHeartbeatTold(node, new Uint8Array(20));
           tick.call(this);
         };
       }),

@@ -1,10 +1,10 @@
 /**
- * Whether a replica sleeps, and for how long it has had nothing to do. cluster/members/sleepers.ts puts replicas to sleep, and
+ * Whether a replica sleeps, and for how long it has had nothing to do. cluster/members/quiescer.ts puts replicas to sleep, and
  * explains the whole.
  *
  * Hot path: `used` runs for each request, `end` for each message and each Ready.
  */
-export class Sleep {
+export class Quiescence {
   /** Monotonic ms of the replica's next due work. The engine passes over a sleeping replica until then. */
   dueMs = 0;
   /** Ticks since the last request or proposal, or since the last sleep. */
@@ -12,7 +12,7 @@ export class Sleep {
   /** Null while the replica is awake. */
   #onEnd: (() => void) | null = null;
 
-  get isAsleep(): boolean {
+  get isQuiesced(): boolean {
     return this.#onEnd !== null;
   }
 

@@ -13,7 +13,7 @@ import { isJoint } from './membership.ts';
 import type { RaftState } from './state.ts';
 
 /** The leader's notice that its group falls asleep. */
-export interface SleepingLeader {
+export interface QuiescentLeader {
   readonly leader: NodeId;
   readonly term: Term;
   /** The last entry, which is committed. */
@@ -24,7 +24,7 @@ export interface SleepingLeader {
  * Leader: true if every member holds the whole log and has answered the last heartbeat, so that no message is under way. The
  * members count as active for as long as the group sleeps.
  */
-export function sleepAsLeader(s: RaftState): boolean {
+export function quiesceAsLeader(s: RaftState): boolean {
   const { log, reads, tracker } = s;
   if (!s.isSettled || isJoint(s.membership.conf)) return false;
   const haveAnswered = tracker.peers.every(
@@ -36,14 +36,14 @@ export function sleepAsLeader(s: RaftState): boolean {
 }
 
 /** Follower: true if it agrees with the leader in everything, and waits for nothing that ticks would end. */
-export function maySleepAsFollower(s: RaftState, { leader, term, index }: SleepingLeader): boolean {
+export function mayQuiesceAsFollower(s: RaftState, { leader, term, index }: QuiescentLeader): boolean {
   if (s.role !== 'follower' || s.leader !== leader || s.term !== term) return false;
   if (s.log.lastIndex !== index || s.log.commit !== index || s.incoming !== null || s.isAmnesiac) return false;
   return s.ticks >= s.voteDelayTicks && (s.forwarded?.isEmpty ?? true);
 }
 
 /** Ticks go on. A leader is halfway between two checks of its quorum, and sends heartbeats at once. */
-export function rouse(s: RaftState, silentTicksOf: (node: NodeId) => number): void {
+export function unquiesce(s: RaftState, silentTicksOf: (node: NodeId) => number): void {
   if (s.role === 'leader') {
     s.electionElapsed = Math.floor(s.config.electionTicks / 2);
     for (const peer of s.tracker.peers) {

@@ -3,7 +3,7 @@ import { strict as assert } from 'node:assert';
 import { describeFailure } from './failure.ts';
 import type { FaultName } from './faults/index.ts';
 import { runSeed } from './run.ts';
-import { STRUCK_ASLEEP, withIdlePhases } from './sleep.ts';
+import { STRUCK_ASLEEP, withIdlePhases } from './quiescence.ts';
 
 const SEEDS = 8;
 const FAULTS: readonly FaultName[] = [

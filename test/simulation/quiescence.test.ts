@@ -1,4 +1,4 @@
-/** Each way in which a group falls asleep or is roused (cluster/members/sleepers.ts), with whole nodes on simulated machines. */
+/** Each way in which a group falls asleep or is roused (cluster/members/quiescer.ts), with whole nodes on simulated machines. */
 import { strict as assert } from 'node:assert';
 import { mustExist } from '../../src/base/assert.ts';
 import { slotOfKey, tagOfSlot } from '../../src/base/slots.ts';
@@ -51,7 +51,7 @@ class Scene {
   }
 
   get awakeGroups(): readonly number[] {
-    return [...new Set(this.replicasOn().flatMap(({ sleep, group }) => (sleep.isAsleep ? [] : [group])))];
+    return [...new Set(this.replicasOn().flatMap(({ quiescence, group }) => (quiescence.isQuiesced ? [] : [group])))];
   }
 
   /** The leader of GROUP, and the other machines. */
@@ -204,7 +204,11 @@ describe('groups that sleep', function () {
       replica.core.resign();
       replica.runDue();
     });
-    await scene.until('all wake', () => scene.membersOn(others).every(({ sleep }) => !sleep.isAsleep), SOON_MS);
+    await scene.until(
+      'all wake',
+      () => scene.membersOn(others).every(({ quiescence }) => !quiescence.isQuiesced),
+      SOON_MS,
+    );
     await scene.until('one leads', () => scene.world.leaderOf(GROUP) !== undefined, 3 * ELECTION_MS);
   });
 
@@ -217,15 +221,15 @@ describe('groups that sleep', function () {
   it('wake their leader when a follower wakes', async () => {
     const scene = await Scene.asleep();
     const { replica, others } = scene.roles;
-    others[0]?.boot?.enter(() => scene.membersOn(others)[0]?.sleep.end());
-    await scene.until('the leader wakes', () => !replica.sleep.isAsleep, SOON_MS);
+    others[0]?.boot?.enter(() => scene.membersOn(others)[0]?.quiescence.end());
+    await scene.until('the leader wakes', () => !replica.quiescence.isQuiesced, SOON_MS);
   });
 
   it('hand over at once if the leader finds damage', async () => {
     const scene = await Scene.asleep();
     const { machine, replica, others } = scene.roles;
     machine.boot?.enter(() => {
-      replica.sleep.used();
+      replica.quiescence.used();
       replica.quarantine('a test says so');
     });
     await scene.until('another serves', () => scene.membersOn(others).some(({ isServing }) => isServing), TICK_MS);
@@ -298,9 +302,9 @@ describe('groups that sleep', function () {
     machine.wakeUp();
     await scene.pass(PULSE_MS + SOON_MS);
     const followers = scene.replicasOn(others.slice(0, 1)).filter(({ leader }) => leader === replica.node);
-    assert.ok(followers.every(({ sleep }) => sleep.isAsleep));
+    assert.ok(followers.every(({ quiescence }) => quiescence.isQuiesced));
     others[0]?.boot?.enter(() => {
-      for (const { sleep } of followers) sleep.end();
+      for (const { quiescence } of followers) quiescence.end();
     });
     for (const { group, time } of followers) {
       const aheadMs = time.estimateMs - mustExist(scene.world.replicaOn(machine, group), 'its leader').time.now();
@@ -324,7 +328,7 @@ describe('groups that sleep', function () {
     for (const machine of world.machines) {
       await scene.pass(3 * ELECTION_MS);
       assert.deepEqual(
-        scene.replicasOn().filter(({ sleep }) => sleep.isAsleep),
+        scene.replicasOn().filter(({ quiescence }) => quiescence.isQuiesced),
         [],
       );
       world.kill(machine);

@@ -35,7 +35,7 @@ export function idleLeftMs({ profile: { idlePhaseMs = 0 }, scheduler, isHealed }
 }
 
 export function hasSleepingPartition(world: World): boolean {
-  return world.groups.slice(1).some((group) => world.leaderOf(group)?.replica.sleep.isAsleep === true);
+  return world.groups.slice(1).some((group) => world.leaderOf(group)?.replica.quiescence.isQuiesced === true);
 }
 
 /** The rule: a follower does not go on sleeping when its leader does not. Only messages that are under way may delay it. */
@@ -63,10 +63,10 @@ export function watchSleepers(world: World): void {
   look();
 }
 
-function sleepsAlone(world: World, { sleep, core, group }: Replica): boolean {
-  if (!sleep.isAsleep || core.role === 'leader') return false;
+function sleepsAlone(world: World, { quiescence, core, group }: Replica): boolean {
+  if (!quiescence.isQuiesced || core.role === 'leader') return false;
   return !world.machines.some((machine) => {
     const other = world.replicaOn(machine, group);
-    return other?.node === core.leader && other.core.role === 'leader' && other.sleep.isAsleep;
+    return other?.node === core.leader && other.core.role === 'leader' && other.quiescence.isQuiesced;
   });
 }
