@@ -15,7 +15,7 @@ import type { Channel } from '../../transport/channel.ts';
 import type { EphemeralStatus } from '../api.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
 import { SingleBackgroundTask } from '../shape/single-background-task.ts';
-import { awaitedOf, TRANSFER_AGAIN_MS } from '../shape/seats.ts';
+import { awaitedOf, TRANSFER_AGAIN_MS } from '../shape/replica-reconciler.ts';
 import { RollCall, type RollCallHost } from './roll-call.ts';
 import { decodeGeneration, firstTermOf, type Generation, holdersOf, isTermOf, TOKEN_BLOCK } from './generation.ts';
 import { Succession, type SuccessionHost, wantedVoters } from './succession.ts';

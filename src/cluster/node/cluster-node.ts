@@ -173,7 +173,7 @@ export class ClusterNode implements Cluster, NodeCallbacks {
     this.#components.shape.balancer.tick();
     this.#components.shape.splits.look();
     const { shape, ephemeral } = this.#components;
-    const againMs = Math.min(PERIODIC_MS, shape.seats.look(), shape.merges.look(), ephemeral.look());
+    const againMs = Math.min(PERIODIC_MS, shape.reconciler.look(), shape.merges.look(), ephemeral.look());
     this.#components.alarm.at(Math.min(nextMs, this.#clock.monotonicMs() + againMs));
   }
 
@@ -220,7 +220,8 @@ export class ClusterNode implements Cluster, NodeCallbacks {
 
   #describe(node: TopologyNode): NodeDescription {
     const isSelf = node.id === this.node;
-    const isDraining = node.state === 'drained' && this.#components.shape.seats.isNeeded(node.id, this.#topology.list);
+    const isDraining =
+      node.state === 'drained' && this.#components.shape.reconciler.isNeeded(node.id, this.#topology.list);
     const { host, port, hostname, tlsPort = 0 } = this.#components.peers.addressOf(node.id);
     return {
       id: node.id,

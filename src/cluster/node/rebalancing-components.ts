@@ -17,7 +17,7 @@ import { requestMerge } from '../shape/merge-request.ts';
 import { MergeStages } from '../shape/merge-stages.ts';
 import { Merges, type MergesHost } from '../shape/merges.ts';
 import { Operations } from '../shape/operations.ts';
-import { Seats } from '../shape/seats.ts';
+import { ReplicaReconciler } from '../shape/replica-reconciler.ts';
 import { Splits } from '../shape/splits.ts';
 import type { Feature } from '../versions.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
@@ -36,7 +36,7 @@ interface OtherComponents {
 }
 
 export class RebalancingComponents {
-  readonly seats: Seats;
+  readonly reconciler: ReplicaReconciler;
   readonly splits: Splits;
   readonly merges: Merges;
   readonly loads: Loads;
@@ -62,7 +62,7 @@ export class RebalancingComponents {
       leaderOf: (group: GroupId) => router.route(group).leader,
       areAllUpgraded: () => version.has('moves'),
     };
-    this.seats = new Seats({
+    this.reconciler = new ReplicaReconciler({
       ...host,
       holdsEphemeral: (node) => components.ephemeral.needs(node),
       termOf: (group) => router.route(group).term,

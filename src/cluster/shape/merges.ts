@@ -1,6 +1,6 @@
 /**
  * Merges two neighbouring partitions into a new group. The list of members names the merge (merge-request.ts), and wants both on
- * the same nodes (seats.ts). Then:
+ * the same nodes (replica-reconciler.ts). Then:
  *
  * 1. One node takes both leaderships. When each replica is fit, it freezes both partitions (partition/replica/freezing.ts).
  * 2. Each node prepares the new group on its disk (node/merge-in.ts), and says so.

@@ -1,6 +1,6 @@
 /**
  * This folder changes the shape of a cluster: its members, its partitions, and the places of their replicas. Operators (here)
- * and the balancer (balancer.ts) only change the list of members. The leaders of the partitions then make it true (seats.ts,
+ * and the balancer (balancer.ts) only change the list of members. The leaders of the partitions then make it true (replica-reconciler.ts,
  * splits.ts, merges.ts), so no operation depends on the node that began it, and the opposite operation takes it back at any time.
  */
 import type { GroupId, NodeId, Slot } from '../../base/ids.ts';

@@ -1,6 +1,6 @@
 /** How a group gets the members that the list names, one change at a time. */
 import { strict as assert } from 'node:assert';
-import { type GroupNow, nextStep, Seats, type Step } from '../../src/cluster/shape/seats.ts';
+import { type GroupNow, nextStep, ReplicaReconciler, type Step } from '../../src/cluster/shape/replica-reconciler.ts';
 import { BLANK_CONF } from '../../src/raft/membership.ts';
 import type { ConfState } from '../../src/raft/types.ts';
 
@@ -79,7 +79,7 @@ describe('the leader of a group that moves', () => {
       followers: () => [follower(2)],
     };
     const replica = { group: 1, node: 1, term: 5, isServing: true, core, changeMembers: () => done.push('changes') };
-    const seats = new Seats({
+    const seats = new ReplicaReconciler({
       topology: { list: { moves: { 1: [4] } }, replicasOf: () => wanted, metadata: { replicas: [1, 2, 3, 4] } },
       replicas: new Map([[1, replica]]),
       text: { refresh: async () => done.push('reads the list') },

@@ -98,7 +98,7 @@ export function awaitedOf(
   return conf.voters.some((id) => !metadata.replicas.includes(id)) ? wanted.filter(isUp) : wanted;
 }
 
-export interface SeatsHost {
+export interface ReplicaReconcilerHost {
   readonly clock: Clock;
   readonly topology: LiveTopology;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
@@ -113,15 +113,15 @@ export interface SeatsHost {
   readonly read: (group: GroupId) => Promise<void>;
 }
 
-export class Seats {
-  readonly #host: SeatsHost;
+export class ReplicaReconciler {
+  readonly #host: ReplicaReconcilerHost;
   /** The term in which each leader here has read the list. */
   readonly #informed = new WeakMap<Replica, Term>();
   readonly #transferredMs = new WeakMap<Replica, number>();
   readonly #reading = new SingleBackgroundTask();
   readonly #settling = new SingleBackgroundTask();
 
-  constructor(host: SeatsHost) {
+  constructor(host: ReplicaReconcilerHost) {
     this.#host = host;
   }
 
