@@ -99,7 +99,7 @@ export const LAYERS = {
     sublayers: [
       'node',
       'ephemeral',
-      'shape',
+      'rebalancing',
       'snapshots',
       'members',
       'scrub',

@@ -6,7 +6,7 @@ import { Redis } from 'ioredis';
 import { percentile, seconds, table } from '../harness/report.ts';
 import { findTool } from '../harness/tools.ts';
 import { pause, waitFor } from '../harness/wait.ts';
-import { nodeProgram } from '../reshape/libraries.ts';
+import { nodeProgram } from '../topology/libraries.ts';
 import { Balancer } from '../rolling-restart/balancer.ts';
 import { Findings, type Kind, type Setup } from '../rolling-restart/clients.ts';
 import { createNodes, TIMEOUT_MS, type UpgradableNode } from './nodes.ts';

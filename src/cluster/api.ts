@@ -16,7 +16,7 @@ import type { ErrorReply, Protocol, Reply } from '../resp/reply.ts';
 import type { TransactionOptions, TransactionStatus } from '../txn/interactive.ts';
 import type { TransactionStats } from '../txn/transaction-stats.ts';
 import type { HoldsApi } from './holds.ts';
-import type { ClusterShape } from './shape-api.ts';
+import type { RebalancingApi } from './rebalancing-api.ts';
 import type { NodeState } from './topology.ts';
 
 /** One command to be evaluated at a leader. The buffers belong to the call: the server does not reuse them. */
@@ -315,7 +315,7 @@ export interface Cluster {
   nodes(): readonly NodeDescription[];
   partitions(): readonly PartitionDescription[];
   partitionOfSlot(slot: Slot): PartitionDescription;
-  readonly shape: ClusterShape;
+  readonly rebalancing: RebalancingApi;
   replicaStatus(): readonly ReplicaStatus[];
   /** The sum of `residentBytes` over the replicas here, without a look at each. */
   readonly residentBytes: number;

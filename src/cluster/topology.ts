@@ -59,11 +59,11 @@ export interface MemberList {
   readonly isPaused?: boolean;
   /** In order. Absent: no partition was ever split. */
   readonly splits?: readonly ListedSplit[];
-  /** The next split, until it has happened (shape/splits.ts). */
+  /** The next split, until it has happened (rebalancing/splits.ts). */
   readonly splitting?: ListedSplit;
   /** In order. */
   readonly merges?: readonly ListedMerge[];
-  /** The next merge, until it has happened (shape/merges.ts). */
+  /** The next merge, until it has happened (rebalancing/merges.ts). */
   readonly merging?: (ListedMerge & { readonly attempt: number }) | undefined;
   /** Numbers that attempts to merge have taken. */
   readonly reservedCount?: number;

@@ -2,7 +2,7 @@
 import { strict as assert } from 'node:assert';
 import { withNode, withZone } from '../../src/cluster/metadata/member-list.ts';
 import { holdersOf, partitionsOf, wantedOf } from '../../src/cluster/metadata/placement.ts';
-import { nextImprovement, nextRepair, type Situation, withStep } from '../../src/cluster/shape/balance-rules.ts';
+import { nextImprovement, nextRepair, type Situation, withStep } from '../../src/cluster/rebalancing/balance-rules.ts';
 import { firstMembers } from '../../src/cluster/topology.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 

@@ -2,7 +2,7 @@
 import { strict as assert } from 'node:assert';
 import { withSplit } from '../../src/cluster/metadata/member-list.ts';
 import { NUMBERS_MAX } from '../../src/cluster/metadata/merge-list.ts';
-import { COLD_ROUNDS, ColdPairs } from '../../src/cluster/shape/cold-pairs.ts';
+import { COLD_ROUNDS, ColdPairs } from '../../src/cluster/rebalancing/cold-pairs.ts';
 import { firstMembers, LiveTopology, type MemberList } from '../../src/cluster/topology.ts';
 
 const ONE = firstMembers({ members: [{ name: 'a', host: 'h', port: 7 }], partitions: 1, replicationFactor: 1 });

@@ -2,7 +2,7 @@
 import { strict as assert } from 'node:assert';
 import { encodeMembers } from '../../src/cluster/metadata/member-list.ts';
 import { NUMBERS_MAX, withNextAttempt } from '../../src/cluster/metadata/merge-list.ts';
-import { requestMerge } from '../../src/cluster/shape/merge-request.ts';
+import { requestMerge } from '../../src/cluster/rebalancing/merge-request.ts';
 import { firstMembers, LiveTopology, type MemberList } from '../../src/cluster/topology.ts';
 import type { ReplyError } from '../../src/resp/reply.ts';
 

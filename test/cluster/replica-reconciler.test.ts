@@ -1,6 +1,11 @@
 /** How a group gets the members that the list names, one change at a time. */
 import { strict as assert } from 'node:assert';
-import { type GroupNow, nextStep, ReplicaReconciler, type Step } from '../../src/cluster/shape/replica-reconciler.ts';
+import {
+  type GroupNow,
+  nextStep,
+  ReplicaReconciler,
+  type Step,
+} from '../../src/cluster/rebalancing/replica-reconciler.ts';
 import { BLANK_CONF } from '../../src/raft/membership.ts';
 import type { ConfState } from '../../src/raft/types.ts';
 

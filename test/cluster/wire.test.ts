@@ -36,8 +36,8 @@ import {
   writeUnblockAnswer,
 } from '../../src/cluster/requests/request-codec.ts';
 import { writeFinding, writeScrubRequest, writeVerdict } from '../../src/cluster/scrub/scrub-codec.ts';
-import { Loads } from '../../src/cluster/shape/loads.ts';
-import { MERGE_STAGES, MergeStages } from '../../src/cluster/shape/merge-stages.ts';
+import { Loads } from '../../src/cluster/rebalancing/loads.ts';
+import { MERGE_STAGES, MergeStages } from '../../src/cluster/rebalancing/merge-stages.ts';
 import { encodeEnd, encodeHeader, writeRecords } from '../../src/cluster/snapshots/snapshot-format.ts';
 import { SnapshotReception } from '../../src/cluster/snapshots/snapshot-reception.ts';
 import { firstMembers } from '../../src/cluster/topology.ts';

@@ -166,7 +166,7 @@ export class MemoryCluster implements Cluster {
   }
 
   /** Its shape never changes; test/node tests that with whole nodes. */
-  readonly shape = {
+  readonly rebalancing = {
     ...Object.fromEntries(
       'remove drain replace activate move replicate split merge transfer pauseBalancer unpin'
         .split(' ')
@@ -174,7 +174,7 @@ export class MemoryCluster implements Cluster {
     ),
     balancePlan: () => ({ state: 'balanced', steps: [] }),
     placementOf: () => ({ state: 'steady', factor: 3, isPinned: false, load: undefined }),
-  } as unknown as Cluster['shape'];
+  } as unknown as Cluster['rebalancing'];
 
   replicaStatus(): readonly ReplicaStatus[] {
     return this.partitionList.map(({ id, leader, term }) => ({

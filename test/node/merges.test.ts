@@ -1,8 +1,8 @@
 /** Partitions that are merged while clients go on. Whole nodes in virtual time; the simulation adds random faults. */
 import { strict as assert } from 'node:assert';
 import { MergeIn } from '../../src/cluster/node/merge-in.ts';
-import { COLD_ROUNDS } from '../../src/cluster/shape/cold-pairs.ts';
-import { MERGE_STAGES } from '../../src/cluster/shape/merge-stages.ts';
+import { COLD_ROUNDS } from '../../src/cluster/rebalancing/cold-pairs.ts';
+import { MERGE_STAGES } from '../../src/cluster/rebalancing/merge-stages.ts';
 import type { RunningNode } from '../../src/node/compose.ts';
 import { OK, type Reply } from '../../src/resp/reply.ts';
 import { BUILD_3, BUILD_4 } from '../doubles/builds.ts';
@@ -190,7 +190,7 @@ describe('a merge', () => {
     await scene.untilLogged('freezes two partitions to merge them');
     await scene.stop('n3');
     assert.deepEqual(await scene.ask(`MSET ${LEFT}k a ${RIGHT}k b`), OK);
-    assert.equal(scene.nodes.get('n1').cluster.shape.placementOf(1).state, 'merging');
+    assert.equal(scene.nodes.get('n1').cluster.rebalancing.placementOf(1).state, 'merging');
     scene.nodes.set('n3', await scene.cluster.start('n3'));
     await scene.until('4: 0-16383');
     assert.deepEqual(await scene.ask(`MGET ${LEFT}k ${RIGHT}k`), ['a', 'b']);
@@ -243,7 +243,7 @@ describe('a merge', () => {
     const scene = await Scene.start({ members: [...THREE, 'n4'] });
     await scene.ask('KAHUNA.CLUSTER MERGE 1 2');
     await scene.ask('KAHUNA.CLUSTER MOVE 2 FROM n1 TO n4');
-    await scene.cluster.time.until(() => scene.nodes.get('n1').cluster.shape.placementOf(1).state === 'steady');
+    await scene.cluster.time.until(() => scene.nodes.get('n1').cluster.rebalancing.placementOf(1).state === 'steady');
     assert.deepEqual(await scene.ask('KAHUNA.CLUSTER SPLIT 1'), OK);
     await scene.until('1: 0-4095', '4: 4096-8191', '2: 8192-16383');
     await scene.close();

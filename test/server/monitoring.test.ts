@@ -42,7 +42,7 @@ describe('monitoring', () => {
   it('a merge shows until it is complete', async () => {
     const { world, server, client, metrics } = await watchedCluster(['n1', 'n2', 'n3']);
     client.send('KAHUNA.CLUSTER', 'MERGE', '1', '2');
-    await world.time.until(() => server.cluster.shape.placementOf(1).state === 'merging');
+    await world.time.until(() => server.cluster.rebalancing.placementOf(1).state === 'merging');
     assert.deepEqual(valuesOf(await metrics(), 'partition_merging'), [1, 1]);
     await world.time.until(() => server.cluster.partitions().length === 1);
     assert.deepEqual(valuesOf(await metrics(), 'partition_merging'), [0]);
@@ -55,7 +55,7 @@ describe('monitoring', () => {
       ['partition_splitting', 'SPLIT 1'],
     ]) {
       client.send('KAHUNA.CLUSTER', ...change.split(' '));
-      await world.time.until(() => server.cluster.shape.placementOf(1).state !== 'steady');
+      await world.time.until(() => server.cluster.rebalancing.placementOf(1).state !== 'steady');
       assert.deepEqual(valuesOf(await metrics(), name), [1, 0], name);
       await world.time.pass(15_000);
       assert.equal(Math.max(...valuesOf(await metrics(), name)), 0, name);

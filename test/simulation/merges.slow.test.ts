@@ -3,7 +3,7 @@ import { strict as assert } from 'node:assert';
 import { describeFailure } from './failure.ts';
 import { MERGED } from './faults/merges.ts';
 import { runSeed } from './run.ts';
-import { withMerges } from './shape.ts';
+import { withMerges } from './topology.ts';
 
 /** In the last one a split is replayed after a power cut, over a snapshot of the group that it began. */
 const SEEDS = [1, 2, 3, 60_126];

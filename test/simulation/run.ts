@@ -8,7 +8,7 @@ import { drawProfile, planOf } from './draw-profile.ts';
 import { startNemesis } from './nemesis.ts';
 import { watchPoints } from './points.ts';
 import type { Plan, Profile } from './profile.ts';
-import { areStoresClean, movesReplicas } from './shape.ts';
+import { areStoresClean, movesReplicas } from './topology.ts';
 import { createSimStage } from './sim-stage.ts';
 import { watchSleepers } from './quiescence.ts';
 import type { Workload } from './workload.ts';
@@ -192,7 +192,7 @@ class Run {
     world.trace('healed');
     if (!(await this.#mended())) return false;
     if (world.isGrowing) {
-      if (!(await this.#reshaped())) {
+      if (!(await this.#repartitioned())) {
         this.#tellDifferences();
         return false;
       }
@@ -218,7 +218,7 @@ class Run {
    * Moves and splits wait for copies. With a slow store and a short log, clients may write faster than a replica installs them. Then
    * the clients stop, and the change gets as long as a lost disk.
    */
-  async #reshaped(): Promise<boolean> {
+  async #repartitioned(): Promise<boolean> {
     const world = this.#world;
     const what = 'every node has its replicas';
     const mayCopy = movesReplicas(world.profile) || world.profile.faults.includes('split');

@@ -5,7 +5,7 @@ import { openCache } from './caching-client.ts';
 import { SimClient } from './client.ts';
 import { surelyUntil } from './profile.ts';
 import { plain, type Stage } from './workloads/stage.ts';
-import { movesReplicas } from './shape.ts';
+import { movesReplicas } from './topology.ts';
 import { idleLeftMs } from './quiescence.ts';
 import type { World } from './world.ts';
 

@@ -3,7 +3,7 @@ import { strict as assert } from 'node:assert';
 import { describeFailure } from './failure.ts';
 import { BACKLOG_SENT } from './faults/snapshots.ts';
 import { runSeed } from './run.ts';
-import { withSlowSnapshots } from './shape.ts';
+import { withSlowSnapshots } from './topology.ts';
 
 const SEEDS = [2, 9, 11];
 

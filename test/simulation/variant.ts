@@ -1,7 +1,7 @@
 /** The options of `npm run simulate` that, together with the seed, determine a run. */
 import { withSomeSmallDisks } from './faults/space.ts';
 import type { Profile } from './profile.ts';
-import { withMerges, withSomeMerges, withSomeSlowSnapshots } from './shape.ts';
+import { withMerges, withSomeMerges, withSomeSlowSnapshots } from './topology.ts';
 import { SIZES } from './sizes.ts';
 import { withIdlePhases, withSomeIdlePhases } from './quiescence.ts';
 import { withSomeUpgrades } from './upgrades.ts';

@@ -26,7 +26,7 @@ import { PointWaits } from './points.ts';
 import type { Profile } from './profile.ts';
 import { rebuild } from './rebuild.ts';
 import { Recounts } from './recount.ts';
-import { balancerSettings, isAtRest, movesReplicas } from './shape.ts';
+import { balancerSettings, isAtRest, movesReplicas } from './topology.ts';
 import { SimNetwork } from './sim-network.ts';
 import { Strays } from './strays.ts';
 import { Turn } from './turn.ts';

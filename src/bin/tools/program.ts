@@ -9,7 +9,7 @@ import { addMigrateCommands } from './migrate.ts';
 import { addNodeBackupCommands } from './node-backups.ts';
 import { addHoldCommands, addVersionCommands } from './past.ts';
 import { addRecoverCommand } from './recover.ts';
-import { addShapeCommands } from './shape.ts';
+import { addTopologyCommands } from './topology.ts';
 import { addSlowlogCommand } from './slowlog.ts';
 import { addStatusCommand } from './status.ts';
 import { addTopCommand } from './top.ts';
@@ -22,7 +22,7 @@ export function createProgram(context: ToolContext): Command {
   addDoctorCommand(program, context);
   addTopCommand(program, context);
   addSlowlogCommand(program, context);
-  addShapeCommands(program, context);
+  addTopologyCommands(program, context);
   addLockCommands(program, context);
   addSequenceCommands(program, context);
   addVersionCommands(program, context);

@@ -2,20 +2,22 @@
 import type { Command } from 'commander';
 import { addTool } from './arguments.ts';
 import type { ToolContext } from './context.ts';
-import { readShape, type Shape } from './survey.ts';
+import { readTopology, type Topology } from './survey.ts';
 import { cell, mapOf, rowOf, table } from './tables.ts';
 
 export function addStatusCommand(program: Command, context: ToolContext): void {
   addTool(program, 'status', 'show nodes and partitions; fails while a partition has no leader').action(async () => {
-    const shape = await readShape(context);
-    const { nodes, partitions } = shape;
-    context.show(mapOf(rowOf({ nodes: nodes.map(mapOf), partitions: partitions.map(mapOf) })), () => asTables(shape));
+    const topology = await readTopology(context);
+    const { nodes, partitions } = topology;
+    context.show(mapOf(rowOf({ nodes: nodes.map(mapOf), partitions: partitions.map(mapOf) })), () =>
+      asTables(topology),
+    );
     const unserved = partitions.filter((row) => row.get('leader') === null).map((row) => cell(row.get('id')));
     if (unserved.length > 0) throw new Error(`no leader: partition ${unserved.join(', ')}`);
   });
 }
 
-function asTables({ nodes, partitions }: Shape): string {
+function asTables({ nodes, partitions }: Topology): string {
   const nodeTable = table(
     ['node', 'client', 'link', 'leads'],
     nodes.map((node) => [

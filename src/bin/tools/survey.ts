@@ -16,12 +16,12 @@ export interface Caller {
   call(...words: string[]): Promise<Reply>;
 }
 
-export interface Shape {
+export interface Topology {
   readonly nodes: readonly Row[];
   readonly partitions: readonly Row[];
 }
 
-export interface Survey<Answer> extends Shape {
+export interface Survey<Answer> extends Topology {
   /** By the node's name. */
   readonly answers: ReadonlyMap<string, Answer>;
   /** Why the other nodes gave none. */
@@ -38,7 +38,7 @@ export function addSurveyTool(program: Command, name: string, description: strin
   return addTool(program, name, description).option('--local', 'ask only the node that -h and -p name');
 }
 
-export async function readShape(node: Caller): Promise<Shape> {
+export async function readTopology(node: Caller): Promise<Topology> {
   const nodes = rowsOf(await node.call('KAHUNA.CLUSTER', 'NODES'));
   return { nodes, partitions: rowsOf(await node.call('KAHUNA.CLUSTER', 'PARTITIONS')) };
 }
@@ -65,7 +65,7 @@ export async function survey<Answer>(
   ask: (node: Caller) => Promise<Answer>,
 ): Promise<Survey<Answer>> {
   const options = context.host.options();
-  const shape = await visit(options, readShape);
+  const topology = await visit(options, readTopology);
   const askMember = async (member: Row): Promise<Answer> => {
     if (member.get('connected') !== 1) throw new Error('it is not connected to the cluster');
     const address = member.get('self') === 1 ? options : { ...options, ...addressOf(member) };
@@ -76,7 +76,7 @@ export async function survey<Answer>(
       return ask(node);
     });
   };
-  const members = shape.nodes.filter((member) => !local || member.get('self') === 1);
+  const members = topology.nodes.filter((member) => !local || member.get('self') === 1);
   const answers = new Map<string, Answer>();
   const failures = new Map<string, string>();
   for (const [i, result] of (await Promise.allSettled(members.map(askMember))).entries()) {
@@ -84,7 +84,7 @@ export async function survey<Answer>(
     if (result.status === 'fulfilled') answers.set(name, result.value);
     else failures.set(name, messageOf(result.reason));
   }
-  return { ...shape, answers, failures };
+  return { ...topology, answers, failures };
 }
 
 function addressOf(member: Row): { host: string; port: number } {

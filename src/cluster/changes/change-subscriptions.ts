@@ -60,7 +60,7 @@ export class ChangeSubscriptions implements KeyChanges {
    * These partitions were split or merged. Called before anybody here knows the new ones: what was read in a partition counts as lost
    * while all of it still belongs there.
    */
-  partitionsReshaped(groups: readonly GroupId[]): void {
+  partitionsRepartitioned(groups: readonly GroupId[]): void {
     for (const group of groups) this.#lose(group);
   }
 

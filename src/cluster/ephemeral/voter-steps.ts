@@ -1,10 +1,10 @@
 /**
- * Brings the voters of the ephemeral class to the wanted nodes, as shape/replica-reconciler.ts does for partitions. Unlike theirs, each
+ * Brings the voters of the ephemeral class to the wanted nodes, as rebalancing/replica-reconciler.ts does for partitions. Unlike theirs, each
  * change of voters is stored in the metadata group before it is proposed, and always completed (generation.ts).
  */
 import type { NodeId } from '../../base/ids.ts';
 import type { ConfChange } from '../../raft/types.ts';
-import { changing, type GroupNow, nextStep, type Step } from '../shape/replica-reconciler.ts';
+import { changing, type GroupNow, nextStep, type Step } from '../rebalancing/replica-reconciler.ts';
 import type { Generation } from './generation.ts';
 
 /** The leader's next step, while no change is under way in its log; null if nothing is possible or needed now. */

@@ -45,7 +45,7 @@ export interface Listeners {
   readonly disks: DiskReports;
   readonly version: ClusterVersion;
   readonly members: Members;
-  readonly shape: {
+  readonly rebalancing: {
     readonly loads: { received(payload: Uint8Array): void };
     readonly merges: { received(from: NodeId, payload: Uint8Array): void };
   };
@@ -151,10 +151,10 @@ export class PeerMessages {
         this.#components.members.told(payload);
         return;
       case MESSAGE_KINDS.loads:
-        this.#components.shape.loads.received(payload);
+        this.#components.rebalancing.loads.received(payload);
         return;
       case MESSAGE_KINDS.mergeStage:
-        this.#components.shape.merges.received(from, payload);
+        this.#components.rebalancing.merges.received(from, payload);
         return;
       case MESSAGE_KINDS.ephemeralQuery:
         this.#components.ephemeral.rollCall.queried(from, payload);

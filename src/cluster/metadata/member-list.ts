@@ -2,7 +2,7 @@
  * How the list of members changes, and its text. The metadata group holds the present list (shared-text.ts); its revision
  * is the list's epoch. Without one, the members of the settings are in force.
  *
- * The list says where replicas shall be (placement.ts). The leader of each partition then moves them (shape/replica-reconciler.ts).
+ * The list says where replicas shall be (placement.ts). The leader of each partition then moves them (rebalancing/replica-reconciler.ts).
  */
 import { mustExist } from '../../base/assert.ts';
 import type { GroupId, NodeId } from '../../base/ids.ts';

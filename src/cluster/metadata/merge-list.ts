@@ -1,5 +1,5 @@
 /**
- * Merges in the list of members (shape/merges.ts). Each attempt reserves the number of its new group, and no number is used again. A
+ * Merges in the list of members (rebalancing/merges.ts). Each attempt reserves the number of its new group, and no number is used again. A
  * number without replicas is that of a partition that was merged, or of an attempt.
  *
  * The list keeps each number, split and merge: a node that was away tells by them what its replicas have become. So merges end at

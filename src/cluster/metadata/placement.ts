@@ -2,7 +2,7 @@
  * Decides which nodes shall have the replicas of a partition, as changes of the list of members.
  *
  * Invariant: each member of a partition's Raft group is one of its *holders*: the list wants it there, or names it among the
- * `moves`. Only the partition's leader takes a node out of `moves` (shape/replica-reconciler.ts), and only then does the node delete its
+ * `moves`. Only the partition's leader takes a node out of `moves` (rebalancing/replica-reconciler.ts), and only then does the node delete its
  * replica (node/replica-removal.ts).
  */
 import type { GroupId, NodeId } from '../../base/ids.ts';

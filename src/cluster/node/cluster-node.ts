@@ -43,8 +43,8 @@ import { classOf } from '../requests/ephemeral-requests.ts';
 import { answerOfNoKeys, fanOut } from '../requests/fan-out.ts';
 import type { Route } from '../route.ts';
 import type { Scrub } from '../scrub/scrub.ts';
-import type { MergeStage } from '../shape/merge-stages.ts';
-import type { ClusterShape } from '../shape-api.ts';
+import type { MergeStage } from '../rebalancing/merge-stages.ts';
+import type { RebalancingApi } from '../rebalancing-api.ts';
 import {
   type ListedMerge,
   type LiveTopology,
@@ -78,7 +78,7 @@ export class ClusterNode implements Cluster, NodeCallbacks {
   readonly pubsub: PubSub;
   readonly changes: KeyChanges;
   readonly feed: ChangeFeed;
-  readonly shape: ClusterShape;
+  readonly rebalancing: RebalancingApi;
   readonly random: Random;
   readonly #clock: Clock;
   readonly #topology: LiveTopology;
@@ -108,7 +108,7 @@ export class ClusterNode implements Cluster, NodeCallbacks {
     this.pubsub = components.pubsub;
     this.feed = components.feed;
     this.changes = components.changes.subscriptions;
-    this.shape = components.shape.operations;
+    this.rebalancing = components.rebalancing.operations;
     this.#options = options;
     this.#components = components;
     this.#replicas = new NodeReplicas(options, components);
@@ -170,10 +170,10 @@ export class ClusterNode implements Cluster, NodeCallbacks {
     this.#components.timeLag.update();
     this.holds.runDue();
     this.#replicas.look();
-    this.#components.shape.balancer.tick();
-    this.#components.shape.splits.look();
-    const { shape, ephemeral } = this.#components;
-    const againMs = Math.min(PERIODIC_MS, shape.reconciler.look(), shape.merges.look(), ephemeral.look());
+    this.#components.rebalancing.balancer.tick();
+    this.#components.rebalancing.splits.look();
+    const { rebalancing, ephemeral } = this.#components;
+    const againMs = Math.min(PERIODIC_MS, rebalancing.reconciler.look(), rebalancing.merges.look(), ephemeral.look());
     this.#components.alarm.at(Math.min(nextMs, this.#clock.monotonicMs() + againMs));
   }
 
@@ -221,7 +221,7 @@ export class ClusterNode implements Cluster, NodeCallbacks {
   #describe(node: TopologyNode): NodeDescription {
     const isSelf = node.id === this.node;
     const isDraining =
-      node.state === 'drained' && this.#components.shape.reconciler.isNeeded(node.id, this.#topology.list);
+      node.state === 'drained' && this.#components.rebalancing.reconciler.isNeeded(node.id, this.#topology.list);
     const { host, port, hostname, tlsPort = 0 } = this.#components.peers.addressOf(node.id);
     return {
       id: node.id,

@@ -1,5 +1,5 @@
 /**
- * The beginning of a group that a merge makes (shape/merges.ts), on each node that has both partitions.
+ * The beginning of a group that a merge makes (rebalancing/merges.ts), on each node that has both partitions.
  *
  * When both replicas here are frozen, the node *prepares*: it stores the first state of the new group with the answers of both,
  * makes a checkpoint, and then writes the new log. So that log proves that the records are here, durably, and that no entry will be
@@ -20,7 +20,7 @@ import type { SlotSpan } from '../../partition/records/splits.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import type { RecoveredGroup } from '../../storage/log/types.ts';
 import { mergeOf, standingOf } from '../metadata/merge-list.ts';
-import { MERGE_STAGES, type MergeStage } from '../shape/merge-stages.ts';
+import { MERGE_STAGES, type MergeStage } from '../rebalancing/merge-stages.ts';
 import { SnapshotStage } from '../snapshots/snapshot-stage.ts';
 import type { ListedMerge } from '../topology.ts';
 import { answersToHandOn, type Beginning } from './beginning.ts';
@@ -97,7 +97,7 @@ export class MergeIn {
         this.#working = null;
         if (this.#isClosed) return;
         this.look();
-        this.#components.shape.merges.look();
+        this.#components.rebalancing.merges.look();
       },
       (error: unknown) => this.#options.platform.process.fatal('dataWrite', 'partitions could not be merged', error),
     );
@@ -161,7 +161,7 @@ export class MergeIn {
   }
 
   async #absorb({ left, right, to }: ListedMerge, log: RecoveredGroup): Promise<void> {
-    const { engine, shape } = this.#components;
+    const { engine, rebalancing } = this.#components;
     const pair = [left, right].flatMap((group) => engine.replicas.get(group) ?? []);
     this.slots = spanOf(pair);
     await Promise.all(pair.map((replica) => engine.remove(replica)));
@@ -174,7 +174,7 @@ export class MergeIn {
     const generations = this.#handed?.group === to ? this.#handed.generations : [];
     this.#events.open(to, { log, timesBefore: pair.map(({ time }) => time), generations });
     if (reason !== null) engine.replicas.get(to)?.quarantine(reason);
-    shape.merges.opened(to);
+    rebalancing.merges.opened(to);
     await this.#drop([left, right]);
   }
 

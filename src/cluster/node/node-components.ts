@@ -55,8 +55,8 @@ import { GroupReads } from '../requests/group-reads.ts';
 import { AsOfRequests } from '../requests/as-of-requests.ts';
 import { Router } from '../requests/router.ts';
 import { Scrub } from '../scrub/scrub.ts';
-import { DiskRelief } from '../shape/disk-relief.ts';
-import type { MergeStage } from '../shape/merge-stages.ts';
+import { DiskRelief } from '../rebalancing/disk-relief.ts';
+import type { MergeStage } from '../rebalancing/merge-stages.ts';
 import { SnapshotInstaller } from '../snapshots/snapshot-installer.ts';
 import { SnapshotSender } from '../snapshots/snapshot-sender.ts';
 import { type ListedMerge, type LiveTopology, partitionOfSlot, type Topology } from '../topology.ts';
@@ -120,7 +120,7 @@ export class NodeComponents {
   readonly members: Members;
   readonly generationText: SharedText;
   readonly ephemeral: EphemeralClass;
-  readonly shape: RebalancingComponents;
+  readonly rebalancing: RebalancingComponents;
   readonly holds: Holds;
   readonly snapshotHolds: SnapshotHolds;
   readonly dataCommands: readonly DataCommand[];
@@ -539,7 +539,7 @@ export class NodeComponents {
     this.functionText = new SharedText(functionSpecs, reader, { ...metadata, timers: platform.timers });
     this.functions = new ReplicatedFunctions(this.functionText);
     this.memberText = new SharedText(memberSpecs, reader, { ...metadata, timers: platform.timers });
-    let reshaped: readonly GroupId[] = [];
+    let repartitioned: readonly GroupId[] = [];
     this.members = new Members({
       topology,
       transport: this.transport,
@@ -555,25 +555,25 @@ export class NodeComponents {
         node.membersChanged();
       },
       changing: ({ splits = [], merges = [] }) => {
-        reshaped = [
+        repartitioned = [
           ...splits.slice(topology.list.splits?.length ?? 0).map(({ from }) => from),
           ...merges.slice(topology.list.merges?.length ?? 0).flatMap(({ left, right }) => [left, right]),
         ];
-        this.changes.subscriptions.partitionsReshaped(reshaped);
+        this.changes.subscriptions.partitionsRepartitioned(repartitioned);
       },
       changed: () => {
         this.transport.setPeers(peersOf(topology));
         node.membersChanged();
         this.pubsub.nodesChanged();
         this.leaderships.preferenceChanged();
-        if (reshaped.length > 0) this.#partitionsReshaped(topology, reshaped);
+        if (repartitioned.length > 0) this.#partitionsRepartitioned(topology, repartitioned);
         for (const replica of this.engine.replicas.values()) replica.membersChanged();
         this.alarm.at(0);
       },
     });
     this.generationText = new SharedText(generationSpecs, reader, { ...metadata, timers: platform.timers });
     this.ephemeral = this.#createEphemeral(options, node);
-    this.shape = new RebalancingComponents(options, this, (merge) => node.mergeStageOf(merge));
+    this.rebalancing = new RebalancingComponents(options, this, (merge) => node.mergeStageOf(merge));
     this.holds = new Holds({
       clock: platform.clock,
       log,
@@ -654,7 +654,7 @@ export class NodeComponents {
   }
 
   /** These partitions have given up keys, some or all. */
-  #partitionsReshaped(topology: LiveTopology, groups: readonly GroupId[]): void {
+  #partitionsRepartitioned(topology: LiveTopology, groups: readonly GroupId[]): void {
     for (const group of groups) {
       const replica = this.engine.replicas.get(group);
       // It has not noticed yet that there was a later leader: its requests are repeated there.
@@ -662,9 +662,9 @@ export class NodeComponents {
       replica.core.resign();
       replica.runDue();
     }
-    this.router.partitionsReshaped(groups);
+    this.router.partitionsRepartitioned(groups);
     this.changes.subscriptions.groupsChanged(topology.groups);
-    this.shape.merges.listChanged();
+    this.rebalancing.merges.listChanged();
   }
 }
 
@@ -672,10 +672,10 @@ function lockablePartitionsOf({
   partitions,
   list: { splits = [], merges = [] },
 }: LiveTopology): readonly LockablePartition[] {
-  const reshaped = new Set([...splits.flatMap(({ from, to }) => [from, to]), ...merges.map(({ to }) => to)]);
+  const repartitioned = new Set([...splits.flatMap(({ from, to }) => [from, to]), ...merges.map(({ to }) => to)]);
   return partitions.map(({ id, firstSlot, lastSlot }) => ({
     transactionTag: tagOfSlot(firstSlot),
-    lastSlot: reshaped.has(id) ? lastSlot : null,
+    lastSlot: repartitioned.has(id) ? lastSlot : null,
   }));
 }
 

@@ -15,7 +15,7 @@ import type { Identity } from '../../transport/handshake.ts';
 import type { ScriptCatalog } from '../api.ts';
 import type { StartingVersion } from '../members/cluster-version.ts';
 import type { ScrubSettings } from '../scrub/scrub-rounds.ts';
-import type { BalanceSettings } from '../shape/balancer.ts';
+import type { BalanceSettings } from '../rebalancing/balancer.ts';
 import type { LiveTopology } from '../topology.ts';
 
 export interface ClusterNodeOptions {

@@ -369,7 +369,7 @@ export class NodeReplicas implements ReplicaHost {
   }
 
   hasSplit(_replica: Replica, { group }: Split, hasLed: boolean): void {
-    if (hasLed) this.#components.shape.splits.completed(group);
+    if (hasLed) this.#components.rebalancing.splits.completed(group);
   }
 
   hasFrozen(): void {

@@ -1,4 +1,4 @@
-/** Creates the parts of a node that change the shape of the cluster (shape/). */
+/** Creates the parts of a node that change the shape of the cluster (rebalancing/). */
 import type { GroupId, NodeId } from '../../base/ids.ts';
 import { ErrorReply, ReplyError } from '../../resp/reply.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
@@ -11,14 +11,14 @@ import type { SharedText } from '../metadata/shared-text.ts';
 import type { DistributedTransactions } from '../requests/distributed-transactions.ts';
 import type { GroupCalls } from '../requests/group-calls.ts';
 import type { Router } from '../requests/router.ts';
-import { Balancer } from '../shape/balancer.ts';
-import { Loads } from '../shape/loads.ts';
-import { requestMerge } from '../shape/merge-request.ts';
-import { MergeStages } from '../shape/merge-stages.ts';
-import { Merges, type MergesHost } from '../shape/merges.ts';
-import { Operations } from '../shape/operations.ts';
-import { ReplicaReconciler } from '../shape/replica-reconciler.ts';
-import { Splits } from '../shape/splits.ts';
+import { Balancer } from '../rebalancing/balancer.ts';
+import { Loads } from '../rebalancing/loads.ts';
+import { requestMerge } from '../rebalancing/merge-request.ts';
+import { MergeStages } from '../rebalancing/merge-stages.ts';
+import { Merges, type MergesHost } from '../rebalancing/merges.ts';
+import { Operations } from '../rebalancing/operations.ts';
+import { ReplicaReconciler } from '../rebalancing/replica-reconciler.ts';
+import { Splits } from '../rebalancing/splits.ts';
 import type { Feature } from '../versions.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
 

@@ -132,7 +132,7 @@ export class Router implements JobOwner {
    * These partitions were split or merged. Their unanswered requests go to the partition that has their keys now: it knows the
    * answers to those that were applied before.
    */
-  partitionsReshaped(groups: readonly GroupId[]): void {
+  partitionsRepartitioned(groups: readonly GroupId[]): void {
     if (this.#onlyRoute !== null) this.#aloneUpTo = this.#counter;
     this.#addRoutes();
     const nowMs = this.#host.clock.monotonicMs();

@@ -1,5 +1,5 @@
 /**
- * How two neighbouring partitions become one new group (cluster/shape/merges.ts has the whole procedure). An entry in the log of
+ * How two neighbouring partitions become one new group (cluster/rebalancing/merges.ts has the whole procedure). An entry in the log of
  * each *freezes* it: its leaders write nothing more, unless the merge is called off. The first state of the new group follows
  * from the two frozen states alone, so each node computes the same one. No record moves.
  */

@@ -13,7 +13,7 @@ import { whileDraining } from './draining.ts';
 import type { Replica } from './replica.ts';
 import { areVotersReady } from './splitting.ts';
 
-/** The keys of both partitions are not served for as long as their clocks differ (cluster/shape/merges.ts), in ms. */
+/** The keys of both partitions are not served for as long as their clocks differ (cluster/rebalancing/merges.ts), in ms. */
 const CLOCK_GAP_MAX_MS = 500;
 
 /** Two partitions can be merged only if they agree in these. */

@@ -2,7 +2,7 @@
 import { slotOfKey } from '../../base/slots.ts';
 import type { PartitionDescription } from '../../cluster/api.ts';
 import { slotWithoutKeys } from '../../cluster/requests/fan-out.ts';
-import type { Placement } from '../../cluster/shape-api.ts';
+import type { Placement } from '../../cluster/rebalancing-api.ts';
 import { many, optional, text } from '../../commands/grammar.ts';
 import { keyIndices } from '../../commands/key-indices.ts';
 import { fail, unknownCommand, wrongArity } from '../../resp/errors.ts';
@@ -14,7 +14,7 @@ import type { ServerContext } from '../context.ts';
 import { sessionCommand } from '../session/session-command.ts';
 import { sessionContainer } from '../session/session-container.ts';
 import { helpCommand } from './help.ts';
-import { shapeCommands } from './kahuna-shape.ts';
+import { topologyCommands } from './kahuna-topology.ts';
 
 const time = sessionCommand({
   name: 'KAHUNA.TIME',
@@ -136,7 +136,7 @@ const partitions = sessionCommand({
             ['replicas', partition.replicas.map((id) => names.get(id) ?? String(id))],
             ['leader', partition.leader === 0 ? null : (names.get(partition.leader) ?? String(partition.leader))],
             ['term', partition.term],
-            ...placementFields(cluster.shape.placementOf(partition.id)),
+            ...placementFields(cluster.rebalancing.placementOf(partition.id)),
           ]),
       );
   },
@@ -164,6 +164,6 @@ export const kahunaClusterCommands = [
       since: '0.1.0',
       summary: 'A container for commands that inspect and change the cluster.',
     },
-    [help, nodes, partitions, ...shapeCommands],
+    [help, nodes, partitions, ...topologyCommands],
   ),
 ] as const;

@@ -1,6 +1,6 @@
 /** GET /metrics: the node's counters in Prometheus's text format (version 0.0.4). A new metric is a new row. */
 import { msOfTimestamp } from '../../base/hlc.ts';
-import type { Placement } from '../../cluster/shape-api.ts';
+import type { Placement } from '../../cluster/rebalancing-api.ts';
 import { clusterHealth } from '../cluster-view.ts';
 import type { CommandEntry } from '../command-entry.ts';
 import type { ServerComponents } from '../server-components.ts';
@@ -41,7 +41,7 @@ const perPartition =
     const nodes = cluster.nodes();
     return cluster.partitions().map(({ id, replicas }) => {
       const counts = { members: nodes.length, connected: connectedReplicas(replicas, nodes) };
-      return { labels: { partition: id }, value: read({ ...cluster.shape.placementOf(id), ...counts }) };
+      return { labels: { partition: id }, value: read({ ...cluster.rebalancing.placementOf(id), ...counts }) };
     });
   };
 

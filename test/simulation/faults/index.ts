@@ -5,7 +5,7 @@ import { MERGE_FAULTS } from './merges.ts';
 import { NETWORK_FAULTS } from './network.ts';
 import { POINT_FAULTS } from './points.ts';
 import { PROCESS_FAULTS } from './processes.ts';
-import { SHAPE_FAULTS } from './shape.ts';
+import { SHAPE_FAULTS } from './topology.ts';
 import { SNAPSHOT_FAULTS } from './snapshots.ts';
 import { SPACE_FAULTS } from './space.ts';
 import { UPGRADE_FAULTS } from './upgrades.ts';

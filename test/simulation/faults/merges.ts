@@ -1,10 +1,10 @@
-/** Partitions are merged, and nodes fail between the steps. Only runs of `withMerges` (shape.ts) have these faults. */
+/** Partitions are merged, and nodes fail between the steps. Only runs of `withMerges` (topology.ts) have these faults. */
 import type { ClusterNode } from '../../../src/cluster/node/cluster-node.ts';
 import type { SimMachine } from '../../doubles/sim-platform.ts';
 import { stallDisk, stallStore } from './disks.ts';
 import type { Fault, Strike } from './fault.ts';
 import { pause } from './processes.ts';
-import { command, countsAfter } from './shape.ts';
+import { command, countsAfter } from './topology.ts';
 
 export const MERGED = 'merged two partitions';
 /** What nodes log when they have frozen the partitions, decided, and replaced their replicas. */
@@ -37,7 +37,7 @@ export const MERGE_FAULTS = [
         const { groups } = cluster;
         const at = random.below(Math.max(1, groups.length - 1));
         const [left = 0, right = 0] = groups.slice(at);
-        await (random.chance(0.5) ? cluster.shape.merge(left, right) : cluster.shape.merge(right, left));
+        await (random.chance(0.5) ? cluster.rebalancing.merge(left, right) : cluster.rebalancing.merge(right, left));
       };
       command(strike, merge, countsAfter(strike, `log: ${MERGED}`));
     },

@@ -111,7 +111,7 @@ export const PROCESS_FAULTS = [
       const group = random.pick(world.groups.slice(1));
       machine.boot?.enter(() => {
         const deadlineMs = machine.monotonicMs() + 2_000;
-        running?.cluster.shape.transfer(group, name, deadlineMs).then(strike.did, () => undefined);
+        running?.cluster.rebalancing.transfer(group, name, deadlineMs).then(strike.did, () => undefined);
       });
     },
   },
@@ -129,7 +129,7 @@ export const PROCESS_FAULTS = [
       if (world.suspects.length > 0) return;
       world.removed.add(machine);
       boot?.enter(() => {
-        asked.cluster.shape.remove(machine.name).then(strike.did, () => undefined);
+        asked.cluster.rebalancing.remove(machine.name).then(strike.did, () => undefined);
       });
     },
   },
@@ -149,7 +149,7 @@ export const PROCESS_FAULTS = [
         else strike.later(20, 100, look);
       };
       machine.boot?.enter(() => {
-        running.cluster.shape.split(id, at).then(look, () => undefined);
+        running.cluster.rebalancing.split(id, at).then(look, () => undefined);
       });
     },
   },

@@ -1,6 +1,6 @@
-/** Snapshots that take so long that the leader keeps entries on its disk. Only runs of `withSlowSnapshots` (shape.ts) have this fault. */
+/** Snapshots that take so long that the leader keeps entries on its disk. Only runs of `withSlowSnapshots` (topology.ts) have this fault. */
 import type { Fault } from './fault.ts';
-import { countsAfter } from './shape.ts';
+import { countsAfter } from './topology.ts';
 
 export const BACKLOG_SENT = 'log: sends the entries that follow a snapshot';
 

@@ -5,7 +5,7 @@
 import { fillDisk } from '../../doubles/limited-space.ts';
 import { SeededRandom } from '../../doubles/seeded-random.ts';
 import type { Profile } from '../profile.ts';
-import { TEST_SEED_MAX } from '../shape.ts';
+import { TEST_SEED_MAX } from '../topology.ts';
 import type { Fault } from './fault.ts';
 
 const DISK_BYTES = 64 * 1024 * 1024;

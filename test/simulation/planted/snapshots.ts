@@ -2,7 +2,7 @@
 import { SnapshotStage } from '../../../src/cluster/snapshots/snapshot-stage.ts';
 import { encodedMessage } from '../../../src/cluster/snapshots/snapshot-format.ts';
 import { decodeMessage } from '../../../src/raft/codec.ts';
-import { withSlowSnapshots } from '../shape.ts';
+import { withSlowSnapshots } from '../topology.ts';
 import { aimed, counting, type PlantedBug } from './bug.ts';
 import { method } from './patch.ts';
 

@@ -75,7 +75,7 @@ function places(): readonly string[] {
 const isSteady = (): boolean =>
   first()
     .partitions()
-    .every(({ id }) => first().shape.placementOf(id).state === 'steady');
+    .every(({ id }) => first().rebalancing.placementOf(id).state === 'steady');
 
 async function restsAt(...wanted: readonly string[]): Promise<void> {
   await world.time.until(() => isSteady() && places().join() === wanted.join());

@@ -16,7 +16,9 @@ const JOINING = {
 
 function untilSteady({ cluster, nodes }: Scene): Promise<void> {
   const first = nodes.get('n1').cluster;
-  return cluster.time.until(() => first.partitions().every(({ id }) => first.shape.placementOf(id).state === 'steady'));
+  return cluster.time.until(() =>
+    first.partitions().every(({ id }) => first.rebalancing.placementOf(id).state === 'steady'),
+  );
 }
 
 describe('a cluster that changes its shape', () => {

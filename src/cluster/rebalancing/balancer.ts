@@ -8,7 +8,7 @@ import type { Clock } from '../../base/platform.ts';
 import type { Members } from '../members/members.ts';
 import { withZone } from '../metadata/member-list.ts';
 import { activeNodes, isMoving, type IsUp, nameOf } from '../metadata/placement.ts';
-import type { BalancePlan } from '../shape-api.ts';
+import type { BalancePlan } from '../rebalancing-api.ts';
 import type { LiveTopology, MemberList } from '../topology.ts';
 import { actionOf, type BalanceStep, nextImprovement, nextRepair, type Situation, withStep } from './balance-rules.ts';
 import { ColdPairs } from './cold-pairs.ts';

@@ -24,7 +24,7 @@ import {
   withPinned,
 } from '../metadata/placement.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
-import type { BalancePlan, ClusterShape, Placement } from '../shape-api.ts';
+import type { BalancePlan, RebalancingApi, Placement } from '../rebalancing-api.ts';
 import type { ListedNode, LiveTopology, MemberList } from '../topology.ts';
 import type { Balancer } from './balancer.ts';
 import type { Loads } from './loads.ts';
@@ -51,7 +51,7 @@ export interface OperationsHost {
   readonly leaderOf: (group: GroupId) => NodeId;
 }
 
-export class Operations implements ClusterShape {
+export class Operations implements RebalancingApi {
   readonly #host: OperationsHost;
 
   constructor(host: OperationsHost) {

@@ -43,10 +43,14 @@ export const SHAPE_FAULTS = [
         const to = random.pick(free).name;
         if (random.chance(0.4)) {
           strike.later(0, random.pick([300, 3_000]), () => {
-            command(strike, ({ shape }) => shape.move(id, { from: to, to: from }), countsAfter(strike, REMOVED));
+            command(
+              strike,
+              ({ rebalancing }) => rebalancing.move(id, { from: to, to: from }),
+              countsAfter(strike, REMOVED),
+            );
           });
         }
-        await cluster.shape.move(id, { from, to });
+        await cluster.rebalancing.move(id, { from, to });
       };
       command(strike, move, countsAfter(strike, REMOVED));
     },
@@ -55,11 +59,11 @@ export const SHAPE_FAULTS = [
     name: 'drain',
     strike: (strike) => {
       const { name } = strike.any();
-      command(strike, ({ shape }) => shape.drain(name), countsAfter(strike, REMOVED));
+      command(strike, ({ rebalancing }) => rebalancing.drain(name), countsAfter(strike, REMOVED));
       strike.later(100, 6_000, () => {
         command(
           strike,
-          ({ shape }) => shape.activate(name),
+          ({ rebalancing }) => rebalancing.activate(name),
           () => undefined,
         );
       });
@@ -74,7 +78,7 @@ export const SHAPE_FAULTS = [
       const factor = random.pick(losesData ? [3, 4, 5] : [1, 1, 2, 3, 5]);
       const partition = random.chance(0.3) ? null : strike.group();
       world.fewestReplicas = Math.min(world.fewestReplicas, factor);
-      command(strike, ({ shape }) => shape.replicate(factor, partition), countsAfter(strike, CHANGED));
+      command(strike, ({ rebalancing }) => rebalancing.replicate(factor, partition), countsAfter(strike, CHANGED));
     },
   },
   {
@@ -88,15 +92,15 @@ export const SHAPE_FAULTS = [
       if (!world.mayBeDamaged(machine)) return;
       world.replace(machine, 1_500);
       strike.later(100, 1_000, () => {
-        command(strike, ({ shape }) => shape.replace(machine.name), strike.did);
+        command(strike, ({ rebalancing }) => rebalancing.replace(machine.name), strike.did);
       });
     },
   },
   {
-    // With this fault the balancer is on, and in a hurry (shape.ts).
+    // With this fault the balancer is on, and in a hurry (topology.ts).
     name: 'balance',
     strike: (strike) => {
-      command(strike, ({ shape }) => shape.unpin(), countsAfter(strike, 'log: the balancer takes a step'));
+      command(strike, ({ rebalancing }) => rebalancing.unpin(), countsAfter(strike, 'log: the balancer takes a step'));
     },
   },
 ] as const satisfies readonly Fault[];

@@ -2,7 +2,7 @@
 import type { GroupId, Slot } from '../base/ids.ts';
 
 /** Each change resolves when it is decided, and goes on in the background. A refused one rejects with ReplyError. */
-export interface ClusterShape {
+export interface RebalancingApi {
   /** Has a node give up its replicas and leave. */
   remove(node: string): Promise<void>;
   /** Has a node give up its replicas and stay a member. */

@@ -88,7 +88,7 @@ export function isAtRest(world: World): boolean {
   };
   const { length: activeCount } = nodes.filter(({ state }) => state === 'active');
   const areSteady = cluster.partitions().every(({ id, replicas }) => {
-    const { state, factor } = cluster.shape.placementOf(id);
+    const { state, factor } = cluster.rebalancing.placementOf(id);
     const areEnough = replicas.length >= Math.min(factor, activeCount) && replicas.length <= factor;
     return state === 'steady' && areEnough && isOn(id, replicas);
   });

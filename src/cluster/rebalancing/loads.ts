@@ -14,7 +14,7 @@ import type { Replica } from '../../partition/replica/replica.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import type { Transport } from '../../transport/transport.ts';
 import { MESSAGE_KINDS } from '../message-kinds.ts';
-import type { PartitionLoad } from '../shape-api.ts';
+import type { PartitionLoad } from '../rebalancing-api.ts';
 import type { LiveTopology, TopologyPartition } from '../topology.ts';
 
 /** Share that a new measurement has in a rate: a short burst moves nothing. */

@@ -26,7 +26,7 @@ const nodeCommands = NODE_CHANGES.map(([change, summary]) =>
     summary,
     arity: 3,
     args: [text('node')],
-    run: ({ context: { cluster } }, argv) => okAfter(cluster.shape[change](textAt(argv, 2))),
+    run: ({ context: { cluster } }, argv) => okAfter(cluster.rebalancing[change](textAt(argv, 2))),
   }),
 );
 
@@ -38,7 +38,7 @@ const move = sessionCommand({
   args: [integer('partition'), after('FROM', text('source')), after('TO', text('target'))],
   run: ({ context: { cluster } }, argv) => {
     if (upperAt(argv, 3) !== 'FROM' || upperAt(argv, 5) !== 'TO') return SYNTAX_ERROR;
-    return okAfter(cluster.shape.move(mustIntegerAt(argv, 2), { from: textAt(argv, 4), to: textAt(argv, 6) }));
+    return okAfter(cluster.rebalancing.move(mustIntegerAt(argv, 2), { from: textAt(argv, 4), to: textAt(argv, 6) }));
   },
 });
 
@@ -51,7 +51,7 @@ const replication = sessionCommand({
   run: ({ context: { cluster } }, argv) => {
     const isOfOne = argv.length === 5 && upperAt(argv, 3) === 'PARTITION';
     if (argv.length > 3 && !isOfOne) return SYNTAX_ERROR;
-    return okAfter(cluster.shape.replicate(mustIntegerAt(argv, 2), isOfOne ? mustIntegerAt(argv, 4) : null));
+    return okAfter(cluster.rebalancing.replicate(mustIntegerAt(argv, 2), isOfOne ? mustIntegerAt(argv, 4) : null));
   },
 });
 
@@ -64,7 +64,9 @@ const split = sessionCommand({
   args: [integer('partition'), optional(integer('slot'))],
   run: ({ context: { cluster } }, argv) => {
     if (argv.length > 4) return SYNTAX_ERROR;
-    return okAfter(cluster.shape.split(mustIntegerAt(argv, 2), argv.length === 4 ? mustIntegerAt(argv, 3) : null));
+    return okAfter(
+      cluster.rebalancing.split(mustIntegerAt(argv, 2), argv.length === 4 ? mustIntegerAt(argv, 3) : null),
+    );
   },
 });
 
@@ -75,7 +77,8 @@ const merge = sessionCommand({
   complexity: 'O(1), plus a move of the other partition if it is on other nodes',
   arity: 4,
   args: [integer('partition'), integer('other')],
-  run: ({ context: { cluster } }, argv) => okAfter(cluster.shape.merge(mustIntegerAt(argv, 2), mustIntegerAt(argv, 3))),
+  run: ({ context: { cluster } }, argv) =>
+    okAfter(cluster.rebalancing.merge(mustIntegerAt(argv, 2), mustIntegerAt(argv, 3))),
 });
 
 const transfer = sessionCommand({
@@ -86,7 +89,7 @@ const transfer = sessionCommand({
   args: [integer('partition'), text('node')],
   run: (session, argv) => {
     const deadlineMs = session.nowMs + session.commandTimeoutMs;
-    return okAfter(session.context.cluster.shape.transfer(mustIntegerAt(argv, 2), textAt(argv, 3), deadlineMs));
+    return okAfter(session.context.cluster.rebalancing.transfer(mustIntegerAt(argv, 2), textAt(argv, 3), deadlineMs));
   },
 });
 
@@ -98,10 +101,11 @@ const balance = sessionCommand({
   args: [oneOf('action', token('PLAN'), token('PAUSE'), token('RESUME'), token('UNPIN'))],
   run: ({ context: { cluster } }, argv) => {
     const action = upperAt(argv, 2);
-    if (action === 'PAUSE' || action === 'RESUME') return okAfter(cluster.shape.pauseBalancer(action === 'PAUSE'));
-    if (action === 'UNPIN') return okAfter(cluster.shape.unpin());
+    if (action === 'PAUSE' || action === 'RESUME')
+      return okAfter(cluster.rebalancing.pauseBalancer(action === 'PAUSE'));
+    if (action === 'UNPIN') return okAfter(cluster.rebalancing.unpin());
     if (action !== 'PLAN') return SYNTAX_ERROR;
-    const { state, steps } = cluster.shape.balancePlan();
+    const { state, steps } = cluster.rebalancing.balancePlan();
     return new MapReply([
       ['state', state],
       ['steps', steps.map((step) => new MapReply(Object.entries(step)))],
@@ -109,7 +113,7 @@ const balance = sessionCommand({
   },
 });
 
-export const shapeCommands = [...nodeCommands, move, replication, transfer, split, merge, balance] as const;
+export const topologyCommands = [...nodeCommands, move, replication, transfer, split, merge, balance] as const;
 
 async function okAfter(change: Promise<void>): Promise<Reply> {
   await change;

@@ -4,7 +4,7 @@ import { fieldsOf, itemsOf } from '../cli-docs.ts';
 import { Failure } from '../cli-outcome.ts';
 import { addTool, given, readDuration, readInteger } from './arguments.ts';
 import type { ToolContext, Word } from './context.ts';
-import { readShape, type Shape } from './survey.ts';
+import { readTopology, type Topology } from './survey.ts';
 import { cell, mapOf, type Row, rowOf, rowsOf, rowTable } from './tables.ts';
 
 const CLUSTER = 'KAHUNA.CLUSTER';
@@ -14,7 +14,7 @@ interface Waiting {
   readonly wait?: number | undefined;
 }
 
-export function addShapeCommands(program: Command, context: ToolContext): void {
+export function addTopologyCommands(program: Command, context: ToolContext): void {
   addNodeCommands(program.command('nodes').description('list, drain, remove and replace nodes'), context);
   addPartitionCommands(program.command('partitions').description('list, split, merge and move partitions'), context);
   addBalancerCommands(program.command('balancer').description('show and steer the balancer'), context);
@@ -35,14 +35,17 @@ function addNodeCommands(group: Command, context: ToolContext): void {
     ]);
   });
   addChange(group, 'drain <node>', 'move all replicas off a node').action((node: string, { wait }: Waiting) =>
-    change(context, ['DRAIN', node], { wait, isDone: (shape) => nodeOf(shape, node)?.get('state') === 'drained' }),
+    change(context, ['DRAIN', node], {
+      wait,
+      isDone: (topology) => nodeOf(topology, node)?.get('state') === 'drained',
+    }),
   );
   addChange(group, 'remove <node>', 'empty a node, and take it out of the cluster for good').action(
     async (node: string, { wait }: Waiting) => {
-      if (wait !== undefined && nodeOf(await readShape(context), node)?.get('self') === 1) {
+      if (wait !== undefined && nodeOf(await readTopology(context), node)?.get('self') === 1) {
         throw new Failure('usage', `${node} cannot report its own removal; for --wait, connect to another node`);
       }
-      await change(context, ['REMOVE', node], { wait, isDone: (shape) => nodeOf(shape, node) === undefined });
+      await change(context, ['REMOVE', node], { wait, isDone: (topology) => nodeOf(topology, node) === undefined });
     },
   );
   addTool(group, 'replace <node>', 'let a new machine join under the name of a lost node').action(
@@ -62,15 +65,15 @@ function addPartitionCommands(group: Command, context: ToolContext): void {
     .argument('<partition>', 'its id', readInteger)
     .option('--at <slot>', 'first slot of the new partition (default: the middle)', readInteger)
     .action(async (id: string, { at, wait }: Waiting & { at?: string }) => {
-      const countBefore = wait === undefined ? 0 : (await readShape(context)).partitions.length;
-      const isDone = ({ partitions }: Shape): boolean => partitions.length > countBefore;
+      const countBefore = wait === undefined ? 0 : (await readTopology(context)).partitions.length;
+      const isDone = ({ partitions }: Topology): boolean => partitions.length > countBefore;
       await change(context, ['SPLIT', id, ...(at === undefined ? [] : [at])], { wait, isDone });
     });
   addChange(group, 'merge', 'make one new partition of two neighbours')
     .argument('<partition>', 'its id; the new one gets its nodes', readInteger)
     .argument('<other>', 'the id of its neighbour', readInteger)
     .action((id: string, other: string, { wait }: Waiting) => {
-      const isDone = ({ partitions }: Shape): boolean => partitions.every((row) => cell(row.get('id')) !== id);
+      const isDone = ({ partitions }: Topology): boolean => partitions.every((row) => cell(row.get('id')) !== id);
       return change(context, ['MERGE', id, other], { wait, isDone });
     });
   addChange(group, 'move', 'move a replica, and pin the partition')
@@ -78,8 +81,8 @@ function addPartitionCommands(group: Command, context: ToolContext): void {
     .requiredOption('--from <node>', 'the node that has the replica')
     .requiredOption('--to <node>', 'the node that gets it')
     .action((id: string, { from, to, wait }: Waiting & { from: string; to: string }) => {
-      const isDone = (shape: Shape): boolean =>
-        chosen(shape, id).every((row) => itemsOf(row.get('replicas')).includes(to));
+      const isDone = (topology: Topology): boolean =>
+        chosen(topology, id).every((row) => itemsOf(row.get('replicas')).includes(to));
       return change(context, ['MOVE', id, 'FROM', from, 'TO', to], { wait, isDone });
     });
   addTool(group, 'transfer', 'choose the leader, and pin the partition')
@@ -92,8 +95,8 @@ function addPartitionCommands(group: Command, context: ToolContext): void {
     .argument('<factor>', 'replicas of each partition', readInteger)
     .option('--partition <id>', 'of this partition only', readInteger)
     .action((factor: string, { partition, wait }: Waiting & { partition?: string }) => {
-      const isDone = (shape: Shape): boolean =>
-        chosen(shape, partition).every((row) => cell(row.get('replication-factor')) === factor);
+      const isDone = (topology: Topology): boolean =>
+        chosen(topology, partition).every((row) => cell(row.get('replication-factor')) === factor);
       return change(context, ['REPLICATION', factor, ...given({ PARTITION: partition })], { wait, isDone });
     });
 }
@@ -129,13 +132,16 @@ function addChange(group: Command, usage: string, description: string): Command 
 async function change(
   context: ToolContext,
   words: readonly Word[],
-  { wait, isDone }: Waiting & { readonly isDone: (shape: Shape) => boolean },
+  { wait, isDone }: Waiting & { readonly isDone: (topology: Topology) => boolean },
 ): Promise<void> {
   const reply = await context.call(CLUSTER, ...words);
   const startMs = performance.now();
   while (wait !== undefined) {
-    const shape = await readShape(context);
-    if (isDone(shape) && shape.partitions.every((row) => row.get('state') === 'steady' && row.get('leader') !== null))
+    const topology = await readTopology(context);
+    if (
+      isDone(topology) &&
+      topology.partitions.every((row) => row.get('state') === 'steady' && row.get('leader') !== null)
+    )
       break;
     if (performance.now() - startMs >= wait) {
       throw new Failure('declined', 'the change is not complete yet, and goes on; see kahuna-cli partitions');
@@ -145,11 +151,11 @@ async function change(
   context.show(reply);
 }
 
-function nodeOf({ nodes }: Shape, name: string): Row | undefined {
+function nodeOf({ nodes }: Topology, name: string): Row | undefined {
   return nodes.find((node) => node.get('name') === name);
 }
 
 /** All partitions, or the one with this id. */
-function chosen({ partitions }: Shape, id: string | undefined): readonly Row[] {
+function chosen({ partitions }: Topology, id: string | undefined): readonly Row[] {
   return partitions.filter((row) => id === undefined || cell(row.get('id')) === id);
 }
