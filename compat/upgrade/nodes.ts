@@ -82,12 +82,12 @@ export async function createNodes(
     port: ports[i] ?? 0,
     clusterPort: ports[count + i] ?? 0,
   }));
-  const founders = members.map(({ name, clusterPort }) => `${name}=127.0.0.1:${clusterPort}`).join(',');
+  const initialMembers = members.map(({ name, clusterPort }) => `${name}=127.0.0.1:${clusterPort}`).join(',');
   return members.map((member, i) => {
     const joining = i === 0 ? [] : ['--join', `127.0.0.1:${ports[count] ?? 0}`];
     return new UpgradableNode(folder, member, [
       ...args,
-      ...(how === 'join' ? joining : ['--initial-cluster', founders]),
+      ...(how === 'join' ? joining : ['--initial-cluster', initialMembers]),
     ]);
   });
 }

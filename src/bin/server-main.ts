@@ -124,7 +124,7 @@ async function serve(request: StartRequest & { readonly kind: 'start' }): Promis
     whenReady(node, (ready) => {
       if (isForPeople) logger.info(readyLine(settings.values, ready.server.port));
       else logger.info('ready', { port: ready.server.port });
-      ready.rehearse();
+      ready.warmUp();
     });
   } catch (error) {
     refuse(error, START_EXIT_CODES.get(codeOf(error)) ?? FATAL_EXIT_CODES.configuration);

@@ -23,7 +23,7 @@ export const MESSAGE_KINDS = {
   /** CLIENT UNBLOCK for a request that waits at the receiver, and the answer whether it waited. */
   unblock: 26,
   unblockAnswer: 27,
-  /** The groups whose replicas at the sender have neither voted nor stored an entry (founding.ts). */
+  /** The groups whose replicas at the sender have neither voted nor stored an entry (bootstrap.ts). */
   blank: 28,
   /** The sender's replica of a group is damaged: the receiver, which leads it, sends a copy. */
   rebuildRequest: 29,
@@ -71,7 +71,7 @@ export const MESSAGE_KINDS = {
   tlsPort: 62,
   /** How far the sender is with a merge of two partitions (merge-stages.ts). */
   mergeStage: 66,
-  /** Asks what a voter of the ephemeral class remembers, and the answer (roll-call.ts). */
+  /** Asks what a voter of the ephemeral class remembers, and the answer (voter-probe.ts). */
   ephemeralQuery: 67,
   ephemeralAnswer: 68,
   /** A group sleeps, some do not any more, and the sender's sign of life for all that do (quiescer.ts). */

@@ -44,7 +44,7 @@ export interface MemberList {
   readonly factor?: number;
   readonly factors?: Readonly<Record<GroupId, number>>;
   /** Number of the members at the first start. */
-  readonly founderCount: number;
+  readonly initialMemberCount: number;
   /** Number of the next node that joins. Numbers are never used again. */
   readonly nextId: NodeId;
   /** In order of their numbers. */
@@ -130,7 +130,7 @@ export function firstMembers(options: Omit<TopologyOptions, 'selfName'>): Member
   return {
     clusterId: hexOf(JSON.stringify([members.map(({ name }) => name), options.partitions, replicationFactor])),
     replicationFactor,
-    founderCount: nodes.length,
+    initialMemberCount: nodes.length,
     nextId: nodes.length + 1,
     nodes,
     replicas: Array.from({ length: options.partitions }, (_, i) => replicasFrom(ids, i, replicationFactor)),
@@ -202,18 +202,18 @@ function slotChanges({ splits = [], merges = [] }: MemberList): (ListedSplit | L
 export class LiveTopology implements Topology {
   /** The list is that of the settings, and the cluster may never have started. */
   readonly isFirst: boolean;
-  readonly #founders: readonly Member[];
+  readonly #initialMembers: readonly Member[];
   readonly #firstSpans: readonly SlotSpan[];
   #list: MemberList;
   #now: Topology;
   #groups: readonly GroupId[];
 
   /** `founders`: as the settings name them now. Their addresses win over those in a list, so that an operator can change them. */
-  constructor(list: MemberList, selfName: string, isFirst: boolean, founders: readonly Member[] = []) {
+  constructor(list: MemberList, selfName: string, isFirst: boolean, initialMembers: readonly Member[] = []) {
     this.isFirst = isFirst;
-    this.#founders = founders;
+    this.#initialMembers = initialMembers;
     this.#firstSpans = firstSpans(list);
-    this.#list = withAddresses(list, founders);
+    this.#list = withAddresses(list, initialMembers);
     this.#now = topologyOf(this.#list, selfName);
     this.#groups = this.#now.partitions.map(({ id }) => id);
   }
@@ -249,8 +249,8 @@ export class LiveTopology implements Topology {
 
   /** The voters with which a group has started, if this node was one of them; otherwise none. */
   firstVoters(group: GroupId): readonly NodeId[] {
-    const { founderCount, replicationFactor } = this.#list;
-    const ids = Array.from({ length: founderCount }, (_, i) => i + 1);
+    const { initialMemberCount, replicationFactor } = this.#list;
+    const ids = Array.from({ length: initialMemberCount }, (_, i) => i + 1);
     const isNewer = group > this.#firstSpans.length;
     const voters = group === METADATA_GROUP ? ids : isNewer ? [] : replicasFrom(ids, group - 1, replicationFactor);
     return voters.includes(this.self.id) ? voters : [];
@@ -273,15 +273,15 @@ export class LiveTopology implements Topology {
 
   adopt(list: MemberList): void {
     const haveSlotsChanged = slotChanges(list).length !== slotChanges(this.#list).length;
-    this.#list = withAddresses(list, this.#founders);
+    this.#list = withAddresses(list, this.#initialMembers);
     this.#now = topologyOf(this.#list, this.self.name);
     if (haveSlotsChanged) this.#groups = this.#now.partitions.map(({ id }) => id);
   }
 }
 
-function withAddresses(list: MemberList, founders: readonly Member[]): MemberList {
+function withAddresses(list: MemberList, initialMembers: readonly Member[]): MemberList {
   const nodes = list.nodes.map((node) =>
-    node.id > list.founderCount ? node : { ...node, ...founders.find(({ name }) => name === node.name) },
+    node.id > list.initialMemberCount ? node : { ...node, ...initialMembers.find(({ name }) => name === node.name) },
   );
   return { ...list, nodes };
 }

@@ -15,7 +15,7 @@ import { type KnownVersions, newestOf, versionNumbered, VERSIONS } from '../clus
 import type { DataCommand } from '../commands/define.ts';
 import type { FunctionSource } from '../commands/functions.ts';
 import { dataCommands } from '../commands/index.ts';
-import { createRehearsal, REHEARSAL } from '../commands/rehearsal.ts';
+import { createWarmUp, WARM_UP } from '../commands/warm-up-spec.ts';
 import { createScriptCommands } from '../commands/scripts.ts';
 import { watchVersions } from '../commands/versions.ts';
 import type { RunningScript } from '../commands/view.ts';
@@ -53,7 +53,7 @@ import { ADDRESS_SETTINGS, clientAddressOf } from './client-address.ts';
 import { checkMembership, presentTopology } from './membership.ts';
 import type { MemoryCeiling } from './memory-ceiling.ts';
 import { isNameError } from './name-resolver.ts';
-import { rehearse } from './rehearse.ts';
+import { warmUp } from './warm-up.ts';
 import { ScriptLog } from './script-log.ts';
 import { findStartingVersion } from './starting-version.ts';
 
@@ -96,8 +96,8 @@ export interface NodeOptions {
 export interface RunningNode {
   readonly cluster: ClusterNode;
   readonly server: Server;
-  /** Once the cluster is ready: prepares for the first requests (rehearse.ts). */
-  rehearse(): void;
+  /** Once the cluster is ready: prepares for the first requests (warm-up.ts). */
+  warmUp(): void;
   /** Transfers leaderships, lets clients read their replies, then closes everything. */
   close(handOverMs: number): Promise<void>;
 }
@@ -220,9 +220,9 @@ async function buildNode(options: NodeOptions): Promise<RunningNode> {
   return {
     cluster,
     server,
-    rehearse: () => {
-      const spec = cluster.dataCommands.find(({ name }) => name === REHEARSAL);
-      rehearse(cluster, mustExist(spec, 'every node knows how to rehearse'), platform);
+    warmUp: () => {
+      const spec = cluster.dataCommands.find(({ name }) => name === WARM_UP);
+      warmUp(cluster, mustExist(spec, 'every node knows how to rehearse'), platform);
     },
     close: async (handOverMs) => {
       await Promise.all([cluster.leaderships.handOver(handOverMs), server.finish(handOverMs)]);
@@ -448,13 +448,13 @@ function withScripts(
       scriptLog.write(level, message);
     },
   });
-  const rehearsal = createRehearsal(
+  const warmUpSpec = createWarmUp(
     (name) => byName.get(name),
     (run) => {
       scriptCalls.quietly(run);
     },
   );
-  all.push(...scriptCommands, rehearsal);
+  all.push(...scriptCommands, warmUpSpec);
   for (const spec of all) {
     byName.set(spec.name, spec);
     for (const sub of spec.subcommands) byName.set(sub.name, sub);

@@ -47,8 +47,8 @@ export async function presentTopology(
   const { dir, join: contacts } = values;
   const known = await loadMembers(platform.disk, dir);
   // A single node may get the address for others only now.
-  const founders = known?.nodes.length === 1 ? [selfOf(values)] : values['initial-cluster'];
-  if (known !== null) return new LiveTopology(known, values['node-id'], false, founders);
+  const initialMembers = known?.nodes.length === 1 ? [selfOf(values)] : values['initial-cluster'];
+  if (known !== null) return new LiveTopology(known, values['node-id'], false, initialMembers);
   // A node with a log, but without a list, is one of the first members, and the list has never changed.
   const hasLog = (await platform.disk.list(`${dir}/log`)).length > 0;
   if (contacts.length === 0 || hasLog) return topologyOfSettings(values);

@@ -40,7 +40,7 @@ import { Pause } from './pause.ts';
 import { SubscriberRegistry } from './pubsub/subscribers.ts';
 import { ScriptDigests } from './script-digests.ts';
 import type { ServerComponents } from './server-components.ts';
-import { Farewell } from './session/farewell.ts';
+import { ClientDrain } from './session/client-drain.ts';
 import { runOf } from './session/session-command.ts';
 import { TickQueue } from './session/tick-queue.ts';
 import { noTls, type Tls } from './tls.ts';
@@ -123,7 +123,7 @@ export function createServer(options: ServerOptions): Server {
     finish: async (timeoutMs) => {
       // Connections that the operating system has accepted already reach the listener in this turn.
       platform.timers.endOfTick(() => void listener.close());
-      await Promise.all([context.backupJobs.close(), new Farewell(context).letAllGo(timeoutMs)]);
+      await Promise.all([context.backupJobs.close(), new ClientDrain(context).letAllGo(timeoutMs)]);
     },
     close: async () => {
       housekeeping.stop();

@@ -29,7 +29,7 @@ import {
   PURPOSES,
 } from './handshake.ts';
 import {
-  FAREWELL_MS,
+  CLOSE_GRACE_MS,
   FRAME_BYTES_FULL,
   FRAME_BYTES_MAX,
   HANDSHAKE_BYTES_MAX,
@@ -110,7 +110,7 @@ export class Channel {
   /** The other end has proved that it knows the secret. */
   #isProved = false;
   /** Set while the reason of a refusal is being sent. */
-  #farewell: TimerHandle | null = null;
+  #closeTimer: TimerHandle | null = null;
   /** The reason why the channel was closed, if known. */
   #closedBy: Error | undefined;
   #toldVersion = UNTOLD_VERSION_MAX;
@@ -132,7 +132,7 @@ export class Channel {
         this.#events?.drained();
       },
       onClose: (error) => {
-        this.#farewell?.cancel();
+        this.#closeTimer?.cancel();
         this.#closed(error);
       },
     });
@@ -267,7 +267,7 @@ export class Channel {
 
   close(): void {
     // After a refusal, the connection ends by itself as soon as its reason is sent.
-    if (this.#farewell === null) this.#options.connection.destroy();
+    if (this.#closeTimer === null) this.#options.connection.destroy();
   }
 
   /** Closes the channel and passes the reason to the attached events. */
@@ -502,7 +502,7 @@ export class Channel {
     const { connection, timers } = this.#options;
     this.#sendNow(LINK_KINDS.refusal, Uint8Array.of(refusal));
     connection.end();
-    this.#farewell = timers.after(FAREWELL_MS, () => {
+    this.#closeTimer = timers.after(CLOSE_GRACE_MS, () => {
       connection.destroy();
     });
   }

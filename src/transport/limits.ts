@@ -57,7 +57,7 @@ export const UNREACHABLE_MS = 5_000;
 /** Number of logged problems to remember: all kinds for a few members; unknown nodes share one entry per kind. */
 export const REFUSALS_REMEMBERED_MAX = 100;
 /** Time to send the reason of a refusal, in ms. */
-export const FAREWELL_MS = 1_000;
+export const CLOSE_GRACE_MS = 1_000;
 /**
  * A node to which a peer should connect asks that peer for the reason after this time, and again at this interval, in
  * ms.

@@ -10,9 +10,9 @@ import { ByteWriter } from '../../src/base/bytes.ts';
 import { writeContent, writeFence, writeReport, writeWanted } from '../../src/cluster/changes/changes-codec.ts';
 import { ClusterChanges } from '../../src/cluster/changes/changes.ts';
 import { holdSpecs } from '../../src/cluster/holds.ts';
-import { RollCall } from '../../src/cluster/ephemeral/roll-call.ts';
+import { VoterProbe } from '../../src/cluster/ephemeral/voter-probe.ts';
 import { AppliedBarrier } from '../../src/cluster/members/applied-barrier.ts';
-import { Founding } from '../../src/cluster/members/founding.ts';
+import { Bootstrap } from '../../src/cluster/members/bootstrap.ts';
 import { sendGreeting } from '../../src/cluster/members/greeting.ts';
 import { JOIN_OUTCOMES, writeJoinAnswer, writeJoinRequest } from '../../src/cluster/members/joining.ts';
 import { Leaderships } from '../../src/cluster/members/leaderships.ts';
@@ -232,7 +232,7 @@ function partExamples(): void {
   const flushing = { begin: link.begin.bind(link), end: link.end.bind(link), flush: () => undefined };
   new DiskReports({ level: 'low', writeBytesMax: 70_000 } as never, flushing as never).linkUp(2);
   new Members({ text: { revision: 7, text: 'list' }, topology: {}, transport } as never).linkUp(2);
-  new Founding({ clock: time, transport, replicas: () => [replica] } as never).linkUp(2);
+  new Bootstrap({ clock: time, transport, replicas: () => [replica] } as never).linkUp(2);
   const barrier = new AppliedBarrier({ timers: time, transport, nodes: [2], appliedIndexOf: () => 9, wake });
   void barrier.wait(2, 9);
   barrier.queried(2, link.sent.at(-1)?.payload ?? assert.fail('the barrier asks'));
@@ -254,12 +254,12 @@ function partExamples(): void {
     MERGE_STAGES.prepared,
   );
   const text = { revision: 7, text: 'record', told: wake };
-  const rollCall = new RollCall(
+  const voterProbe = new VoterProbe(
     { node: 1, timers: time, transport, text, electionTimeoutMs: 100, bootEpochOf: () => 7, wake },
     () => ({ hasMemory: true, hasLeader: false }),
   );
-  void rollCall.ask([2]);
-  rollCall.queried(2, link.sent.at(-1)?.payload ?? assert.fail('the voter is asked'));
+  void voterProbe.ask([2]);
+  voterProbe.queried(2, link.sent.at(-1)?.payload ?? assert.fail('the voter is asked'));
   sentBy(link);
 }
 

@@ -39,7 +39,7 @@ describe('a node that is put together', () => {
     await client.call('SET', key, '0123456789abcdef');
     const logged = (): number => mustExist(node.cluster.engine.replicas.get(1), 'the partition').core.lastIndex;
     const before = logged();
-    node.rehearse();
+    node.warmUp();
     await world.time.pass(100);
     assert.equal(logged(), before + 3);
     assert.equal(await client.call('GET', key), '0123456789abcdef');

@@ -38,7 +38,7 @@ const ARRIVED_MS = 1;
 const profile: Profile = {
   ...drawProfile(1),
   nodeCount: 3,
-  founderCount: 0,
+  initialMemberCount: 0,
   partitions: PARTITIONS,
   replicationFactor: 3,
   readConsistency: 'quorum',

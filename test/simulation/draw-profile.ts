@@ -19,7 +19,7 @@ export function drawProfile(seed: number): Profile {
   const aimed = draw.chance('aims at snapshots', 0.2) ? withSnapshots(mixed, draw) : mixed;
   const shaped = draw.chance('aims at shapes', 0.15) ? withShapes(aimed, draw) : aimed;
   const pointed = draw.chance('aims at points', 0.25) ? withPoints(shaped) : shaped;
-  const grown = { ...pointed, founderCount: draw.chance('grows', 0.12) ? drawFounders(draw, pointed) : 0 };
+  const grown = { ...pointed, initialMemberCount: draw.chance('grows', 0.12) ? drawInitialMembers(draw, pointed) : 0 };
   return grown.faults.includes('atPoint') ? { ...grown, points: drawPoints(draw) } : grown;
 }
 
@@ -103,7 +103,7 @@ function withPoints(profile: Profile): Profile {
   return { ...profile, faults: [...others, ...Array.from({ length: Math.max(1, others.length) }, () => 'atPoint')] };
 }
 
-function drawFounders(draw: Draw, { nodeCount }: Profile): number {
+function drawInitialMembers(draw: Draw, { nodeCount }: Profile): number {
   return nodeCount === 1 ? 0 : draw.pick('founders', [1, 1, 2, nodeCount - 1]);
 }
 
@@ -146,7 +146,7 @@ function drawMixed(seed: number, draw: Draw): Profile {
   return {
     seed,
     nodeCount,
-    founderCount: 0,
+    initialMemberCount: 0,
     partitions: draw.pick('partitions', [1, 1, 4, 8]),
     replicationFactor,
     readConsistency: draw.pick('reads', ['quorum', 'quorum', 'lease']),

@@ -29,7 +29,7 @@ class Cluster {
     const profile = {
       ...drawProfile(1),
       nodeCount: 3,
-      founderCount: 0,
+      initialMemberCount: 0,
       partitions: 1,
       replicationFactor: 3,
       faults: [],

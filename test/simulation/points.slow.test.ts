@@ -14,7 +14,7 @@ const SEEDS_MAX = 15;
 const COMMON: Partial<Profile> = {
   ...SIZES['dense'],
   nodeCount: 3,
-  founderCount: 0,
+  initialMemberCount: 0,
   partitions: 3,
   electionTimeoutMs: 200,
   heartbeatMs: 40,

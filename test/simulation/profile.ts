@@ -17,7 +17,7 @@ export interface Profile {
   readonly seed: number;
   readonly nodeCount: number;
   /** Members at the start; the other nodes join during the faults. 0 = all. */
-  readonly founderCount: number;
+  readonly initialMemberCount: number;
   readonly partitions: number;
   readonly replicationFactor: number;
   readonly readConsistency: 'quorum' | 'lease';

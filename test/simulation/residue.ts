@@ -29,7 +29,7 @@ const SEED = 5;
 const LONG: Partial<Profile> = {
   ...SIZES['dense'],
   nodeCount: NODES,
-  founderCount: 0,
+  initialMemberCount: 0,
   partitions: GROUPS - 1,
   faultTimeMs: 18_000,
   faults: ['killLeader', 'transfer', 'isolateLeader', 'reset', 'resetClients', 'cutClients', 'pauseLeader', 'absent'],

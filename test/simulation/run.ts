@@ -132,7 +132,7 @@ class Run {
   async play(): Promise<void> {
     const world = this.#world;
     const { profile, scheduler } = world;
-    for (const machine of world.founders) world.start(machine);
+    for (const machine of world.initialMembers) world.start(machine);
     if (!(await this.#allLed('the cluster starts'))) return;
     const clients = Promise.all(this.#workloads.flatMap((workload) => workload.start()));
     startNemesis(world, planOf(profile));
@@ -174,7 +174,7 @@ class Run {
     const world = this.#world;
     const random = world.random.fork('joining');
     for (const machine of world.machines) {
-      if (world.founders.includes(machine)) continue;
+      if (world.initialMembers.includes(machine)) continue;
       world.scheduler.after(random.float() * world.profile.faultTimeMs * JOIN_SHARE, () => {
         if (machine.bootCount === 0) world.start(machine);
       });
@@ -196,7 +196,7 @@ class Run {
         this.#tellDifferences();
         return false;
       }
-      world.mark('nodes that joined', world.machines.length - world.founders.length);
+      world.mark('nodes that joined', world.machines.length - world.initialMembers.length);
     }
     const absent = this.#outsideCore();
     if (absent.length > 0) {

@@ -2,7 +2,7 @@
 import type { Profile } from './profile.ts';
 
 const COMMON: Partial<Profile> = {
-  founderCount: 0,
+  initialMemberCount: 0,
   readConsistency: 'quorum',
   replicationFactor: 3,
   electionTimeoutMs: 1_000,

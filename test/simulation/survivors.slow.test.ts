@@ -23,7 +23,7 @@ const profile: Profile = {
   // With some seeds two pessimistic transactions lock keys in opposite orders, and one fails without any fault.
   seed: 2,
   nodeCount: 3,
-  founderCount: 0,
+  initialMemberCount: 0,
   partitions: 1,
   replicationFactor: 3,
   readConsistency: 'quorum',

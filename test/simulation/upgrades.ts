@@ -34,7 +34,7 @@ export function withUpgrades(profile: Profile): Profile {
   const workloads = profile.workloads.filter((name) => !LATE_WORKLOADS.includes(name));
   return {
     ...profile,
-    founderCount: 0,
+    initialMemberCount: 0,
     faults: [...others, ...Array.from({ length: Math.max(1, others.length) }, () => 'upgrade')],
     faultGapMs: 600,
     workloads: workloads.length === 0 ? ['counter'] : workloads,

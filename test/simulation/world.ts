@@ -519,27 +519,28 @@ export class World {
     });
   }
 
-  get founders(): readonly SimMachine[] {
-    const { founderCount } = this.profile;
-    return founderCount === 0 ? this.machines : this.machines.slice(0, founderCount);
+  get initialMembers(): readonly SimMachine[] {
+    const { initialMemberCount } = this.profile;
+    return initialMemberCount === 0 ? this.machines : this.machines.slice(0, initialMemberCount);
   }
 
   /** Nodes join, or replicas move, during the run. */
   get isGrowing(): boolean {
-    return this.founders.length < this.machines.length || movesReplicas(this.profile);
+    return this.initialMembers.length < this.machines.length || movesReplicas(this.profile);
   }
 
   #membersFor(machine: SimMachine): readonly SimMachine[] {
-    const { founders } = this;
-    const isAlone = founders.length === 1 || !founders.includes(machine) || this.#returned.has(machine);
-    return this.isGrowing && isAlone ? [] : founders;
+    const { initialMembers } = this;
+    const isAlone = initialMembers.length === 1 || !initialMembers.includes(machine) || this.#returned.has(machine);
+    return this.isGrowing && isAlone ? [] : initialMembers;
   }
 
   /** As docs/operations/topology.md says: also the first node gets contacts, once there are others. */
   #contactsOf(machine: SimMachine): readonly SimMachine[] {
-    const { founders } = this;
-    const isFounder = founders.includes(machine) && founders.length > 1 && !this.#returned.has(machine);
-    if (!this.isGrowing || isFounder) return [];
+    const { initialMembers } = this;
+    const isInitialMember =
+      initialMembers.includes(machine) && initialMembers.length > 1 && !this.#returned.has(machine);
+    if (!this.isGrowing || isInitialMember) return [];
     return this.machines.filter((other) => other !== machine && other.bootCount > 0);
   }
 

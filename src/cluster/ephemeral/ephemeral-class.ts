@@ -16,7 +16,7 @@ import type { EphemeralStatus } from '../api.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
 import { SingleBackgroundTask } from '../rebalancing/single-background-task.ts';
 import { awaitedOf, TRANSFER_AGAIN_MS } from '../rebalancing/replica-reconciler.ts';
-import { RollCall, type RollCallHost } from './roll-call.ts';
+import { VoterProbe, type VoterProbeHost } from './voter-probe.ts';
 import { decodeGeneration, firstTermOf, type Generation, holdersOf, isTermOf, TOKEN_BLOCK } from './generation.ts';
 import { Succession, type SuccessionHost, wantedVoters } from './succession.ts';
 import { areSame, nextVoterStep } from './voter-steps.ts';
@@ -40,13 +40,13 @@ export interface OpenedReplica {
 
 export interface Opening {
   readonly generation: Generation;
-  readonly isFounder: boolean;
+  readonly isInitialMember: boolean;
   readonly view: EphemeralView;
   /** Its data must not be used any more. */
   readonly damaged: () => void;
 }
 
-export interface EphemeralHost extends SuccessionHost, RollCallHost {
+export interface EphemeralHost extends SuccessionHost, VoterProbeHost {
   readonly text: SharedText;
   readonly bytesMax: () => number;
   open(opening: Opening): OpenedReplica;
@@ -57,7 +57,7 @@ export interface EphemeralHost extends SuccessionHost, RollCallHost {
 }
 
 export class EphemeralClass implements EphemeralView {
-  readonly rollCall: RollCall;
+  readonly voterProbe: VoterProbe;
   readonly #host: EphemeralHost;
   readonly #succession: Succession;
   readonly #startedMs: number;
@@ -75,12 +75,12 @@ export class EphemeralClass implements EphemeralView {
   constructor(host: EphemeralHost) {
     this.#host = host;
     this.#startedMs = host.clock.monotonicMs();
-    this.rollCall = new RollCall(host, () => ({
+    this.voterProbe = new VoterProbe(host, () => ({
       hasMemory: this.#here?.hasMemory ?? false,
       // A replica without a vote does not stand for election, so it never forgets its last leader.
       hasLeader: this.replica !== undefined && this.replica.role !== 'learner' && this.replica.core.leader !== 0,
     }));
-    this.#succession = new Succession(host, this.rollCall);
+    this.#succession = new Succession(host, this.voterProbe);
     host.text.onChange = () => {
       this.#generation = decodeGeneration(host.text.text);
       this.#place();
@@ -139,7 +139,7 @@ export class EphemeralClass implements EphemeralView {
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#succession.close();
-    this.rollCall.close();
+    this.voterProbe.close();
     this.#drop();
     await Promise.all(this.#closing);
   }
@@ -172,15 +172,15 @@ export class EphemeralClass implements EphemeralView {
     if (!belongs || generation.number !== this.#openedNumber) this.#drop();
     if (!belongs || this.#here !== null || this.#isClosed) return;
     const bootEpoch = this.#host.bootEpochOf(node);
-    const isFounder =
+    const isInitialMember =
       generation.number !== this.#openedNumber &&
-      generation.founders.some(([id, epoch]) => id === node && epoch === bootEpoch);
+      generation.initialMembers.some(([id, epoch]) => id === node && epoch === bootEpoch);
     // Before its restart, this node may have said that it knows of the generation's end.
-    if (!isFounder && !text.isCurrent) return;
+    if (!isInitialMember && !text.isCurrent) return;
     this.#openedNumber = generation.number;
     const here = this.#host.open({
       generation,
-      isFounder,
+      isInitialMember,
       view: this,
       damaged: () => {
         if (this.#here === here) this.#drop();
@@ -200,7 +200,7 @@ export class EphemeralClass implements EphemeralView {
   get #isFirstCandidate(): boolean {
     const generation = this.#generation;
     const isNew = this.replica === undefined || this.replica.term === firstTermOf(generation);
-    return isNew && this.#here?.hasMemory === true && generation.founders[0]?.[0] === this.#host.node;
+    return isNew && this.#here?.hasMemory === true && generation.initialMembers[0]?.[0] === this.#host.node;
   }
 
   /** The first election need not wait for a time-out. The other founders may open their replicas later than this one. */

@@ -23,7 +23,7 @@ export interface Generation {
   /** Wall clock at the beginning, in ms. */
   readonly begunAtMs: number;
   /** The voters that were connected then, each with its boot epoch: only these processes know that the log is empty. */
-  readonly founders: readonly (readonly [NodeId, number])[];
+  readonly initialMembers: readonly (readonly [NodeId, number])[];
   readonly firstVoters: readonly NodeId[];
   readonly voters: readonly NodeId[];
   /** A committed index at which these were the voters. */
@@ -39,7 +39,7 @@ const UNUSED: Generation = {
   number: 0,
   isEnded: true,
   begunAtMs: 0,
-  founders: [],
+  initialMembers: [],
   firstVoters: [],
   voters: [],
   votersIndex: 0,
@@ -70,13 +70,13 @@ export function holdersOf({ voters, nextVoters = [] }: Generation): readonly Nod
 
 export function following(
   ended: Generation,
-  { voters, founders, begunAtMs }: Pick<Generation, 'voters' | 'founders' | 'begunAtMs'>,
+  { voters, initialMembers, begunAtMs }: Pick<Generation, 'voters' | 'initialMembers' | 'begunAtMs'>,
 ): Generation {
   return {
     number: ended.number + 1,
     isEnded: false,
     begunAtMs,
-    founders,
+    initialMembers,
     firstVoters: voters,
     voters,
     votersIndex: 0,

@@ -7,7 +7,7 @@ import type { Logger } from '../../base/log.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
 import type { LiveTopology } from '../topology.ts';
-import type { RollCall } from './roll-call.ts';
+import type { VoterProbe } from './voter-probe.ts';
 import {
   blockEveryMajority,
   decodeGeneration,
@@ -45,12 +45,12 @@ export function wantedVoters({ partitions }: LiveTopology): readonly NodeId[] {
 
 export class Succession {
   readonly #host: SuccessionHost;
-  readonly #rollCall: RollCall;
+  readonly #voterProbe: VoterProbe;
   #isClosed = false;
 
-  constructor(host: SuccessionHost, rollCall: RollCall) {
+  constructor(host: SuccessionHost, voterProbe: VoterProbe) {
     this.#host = host;
-    this.#rollCall = rollCall;
+    this.#voterProbe = voterProbe;
   }
 
   /** For a node that knows no leader. Rejects with ReplyError if the metadata group has none either. */
@@ -70,7 +70,7 @@ export class Succession {
     const { clock, text, log, electionTimeoutMs } = this.#host;
     const first = await this.#look(generation);
     // Giving up is of use only if the next generation can begin.
-    if (first.verdict === 'alive' || (first.verdict === 'waiting' && this.#founders() === null)) return;
+    if (first.verdict === 'alive' || (first.verdict === 'waiting' && this.#initialMembers() === null)) return;
     const untilMs = clock.monotonicMs() + (first.verdict === 'waiting' ? AWAITED_ELECTIONS * electionTimeoutMs : 0);
     do {
       if (first.verdict === 'waiting') await this.#pause(ASK_AGAIN_MS);
@@ -85,27 +85,27 @@ export class Succession {
   }
 
   async #look(generation: Generation): Promise<{ readonly verdict: string; readonly empty: string }> {
-    const testimonies = await this.#rollCall.ask(holdersOf(generation));
+    const testimonies = await this.#voterProbe.ask(holdersOf(generation));
     const empty = testimonies.filter(({ hasMemory }) => !hasMemory).map(({ bootEpoch }) => bootEpoch);
     return { verdict: verdictOn(generation, testimonies, this.#removedOf(generation)), empty: empty.join() };
   }
 
   async #maybeBegin(ended: Generation, revision: number): Promise<void> {
     const host = this.#host;
-    const informed = (await this.#rollCall.ask(holdersOf(ended))).map(({ node }) => node);
+    const informed = (await this.#voterProbe.ask(holdersOf(ended))).map(({ node }) => node);
     if (!blockEveryMajority([...informed, ...this.#removedOf(ended)], ended)) return;
     // A leader that is cut off answers reads until its lease ends.
     if (host.usesLeases && informed.length < holdersOf(ended).length) await this.#pause(host.electionTimeoutMs);
-    const founders = this.#founders();
-    if (this.#isClosed || founders === null) return;
+    const initialMembers = this.#initialMembers();
+    if (this.#isClosed || initialMembers === null) return;
     const voters = wantedVoters(host.topology);
-    const next = following(ended, { voters, founders, begunAtMs: host.clock.wallMs() });
+    const next = following(ended, { voters, initialMembers, begunAtMs: host.clock.wallMs() });
     if (await host.text.replace(revision, JSON.stringify(next)))
       host.log.info('the ephemeral class begins, empty', { generation: next.number, voters });
   }
 
   /** The wanted voters that are connected; null if they are no majority. */
-  #founders(): Generation['founders'] | null {
+  #initialMembers(): Generation['initialMembers'] | null {
     const host = this.#host;
     const voters = wantedVoters(host.topology);
     const isThere = (node: NodeId): boolean => host.isUp(node) && host.bootEpochOf(node) !== 0;

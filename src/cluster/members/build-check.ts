@@ -11,7 +11,7 @@ import type { Logger } from '../../base/log.ts';
 import type { Connection, Platform } from '../../base/platform.ts';
 import { Channel } from '../../transport/channel.ts';
 import { PURPOSES } from '../../transport/handshake.ts';
-import { FAREWELL_MS } from '../../transport/limits.ts';
+import { CLOSE_GRACE_MS } from '../../transport/limits.ts';
 import type { Topology, TopologyNode } from '../topology.ts';
 import type { KnownVersions } from '../versions.ts';
 import { type Greeting, incompatibilityOf, readGreeting, sendGreeting } from './greeting.ts';
@@ -105,7 +105,7 @@ async function answer(check: BuildCheck, connection: Connection): Promise<void> 
     // A running node would take a greeting for the start of a link.
     if ((await channel.accept()).bootEpoch === CHECK_BOOT_EPOCH) sendGreeting(channel, check.known);
     connection.end();
-    check.platform.timers.after(FAREWELL_MS, () => channel.close());
+    check.platform.timers.after(CLOSE_GRACE_MS, () => channel.close());
   } catch (error) {
     if (error instanceof AssertionFailure) throw error;
     check.log.debug('a connection to the cluster port was refused', { error: messageOf(error) });

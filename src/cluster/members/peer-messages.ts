@@ -21,7 +21,7 @@ import type { AppliedBarrier } from './applied-barrier.ts';
 import type { ClusterVersion } from './cluster-version.ts';
 import type { DiskReports } from './disk-reports.ts';
 import type { EarlyPreVote } from './early-pre-vote.ts';
-import type { Founding } from './founding.ts';
+import type { Bootstrap } from './bootstrap.ts';
 import type { Members } from './members.ts';
 import type { Leaderships } from './leaderships.ts';
 import type { WorkProgress } from './work-progress.ts';
@@ -41,7 +41,7 @@ export interface Listeners {
   readonly replicaWait: ReplicaWait;
   readonly appliedBarrier: AppliedBarrier;
   readonly quarantine: Quarantine;
-  readonly founding: Founding;
+  readonly bootstrap: Bootstrap;
   readonly disks: DiskReports;
   readonly version: ClusterVersion;
   readonly members: Members;
@@ -51,7 +51,7 @@ export interface Listeners {
   };
   readonly ephemeral: {
     readonly replica: Replica | undefined;
-    readonly rollCall: { queried(from: NodeId, payload: Uint8Array): void; answered(payload: Uint8Array): void };
+    readonly voterProbe: { queried(from: NodeId, payload: Uint8Array): void; answered(payload: Uint8Array): void };
     step(message: Message): void;
   };
   readonly leaderships: Leaderships;
@@ -145,7 +145,7 @@ export class PeerMessages {
         this.#components.quiescer.coalescedHeartbeatTold(from, payload);
         return;
       case MESSAGE_KINDS.blank:
-        this.#components.founding.received(from, payload);
+        this.#components.bootstrap.received(from, payload);
         return;
       case MESSAGE_KINDS.members:
         this.#components.members.told(payload);
@@ -157,10 +157,10 @@ export class PeerMessages {
         this.#components.rebalancing.merges.received(from, payload);
         return;
       case MESSAGE_KINDS.ephemeralQuery:
-        this.#components.ephemeral.rollCall.queried(from, payload);
+        this.#components.ephemeral.voterProbe.queried(from, payload);
         return;
       case MESSAGE_KINDS.ephemeralAnswer:
-        this.#components.ephemeral.rollCall.answered(payload);
+        this.#components.ephemeral.voterProbe.answered(payload);
         return;
       case MESSAGE_KINDS.diskSpace:
         this.#components.disks.received(from, payload);
@@ -185,7 +185,7 @@ export class PeerMessages {
   linkUp(node: NodeId): void {
     this.#components.leaderships.linkUp(node);
     this.#components.peers.sendAddress(node);
-    this.#components.founding.linkUp(node);
+    this.#components.bootstrap.linkUp(node);
     this.#components.members.linkUp(node);
     this.#components.disks.linkUp(node);
     this.#components.pubsub.linkUp(node);

@@ -161,7 +161,7 @@ export class ClusterNode implements Cluster, NodeCallbacks {
   /** Does the node's own due work; the engine does that of the replicas. */
   runDue(): void {
     const nextMs = Math.min(this.#components.router.runDue(), this.#components.groupReads.runDue());
-    this.#components.founding.tick();
+    this.#components.bootstrap.tick();
     this.#components.version.tick();
     this.#components.quarantine.tick();
     this.#components.diskRelief.look();

@@ -86,7 +86,7 @@ export class EphemeralReplica implements OpenedReplica {
   }
 
   get hasMemory(): boolean {
-    return this.replica === null ? this.#opening.isFounder : !this.replica.core.isAmnesiac;
+    return this.replica === null ? this.#opening.isInitialMember : !this.replica.core.isAmnesiac;
   }
 
   get usedBytes(): number {
@@ -157,7 +157,7 @@ export class EphemeralReplica implements OpenedReplica {
     const { options } = this.#shared;
     const { platform, readConsistency } = options;
     const { data } = host;
-    const { isFounder } = this.#opening;
+    const { isInitialMember } = this.#opening;
     const stored = openGroup({
       group: EPHEMERAL_GROUP,
       node: host.node,
@@ -169,11 +169,11 @@ export class EphemeralReplica implements OpenedReplica {
       process: platform.process,
       random: host.random,
       installed: undefined,
-      begun: isFounder ? this.#firstLog() : undefined,
+      begun: isInitialMember ? this.#firstLog() : undefined,
       quarantine: null,
       electionTicks: electionTicksOf(options),
       // A new generation has had no leader, so there is no lease to wait for.
-      usesLeases: readConsistency === 'lease' && !isFounder,
+      usesLeases: readConsistency === 'lease' && !isInitialMember,
     });
     const slots = { ...ALL_SLOTS };
     return new Replica(

@@ -31,7 +31,7 @@ import { ClockCheck } from '../members/clock-check.ts';
 import { ClusterVersion } from '../members/cluster-version.ts';
 import { DiskReports } from '../members/disk-reports.ts';
 import { EarlyPreVote } from '../members/early-pre-vote.ts';
-import { Founding } from '../members/founding.ts';
+import { Bootstrap } from '../members/bootstrap.ts';
 import { Leaderships } from '../members/leaderships.ts';
 import { Members } from '../members/members.ts';
 import { WorkProgress } from '../members/work-progress.ts';
@@ -107,7 +107,7 @@ export class NodeComponents {
   readonly appliedBarrier: AppliedBarrier;
   readonly quarantine: Quarantine;
   readonly scrub: Scrub;
-  readonly founding: Founding;
+  readonly bootstrap: Bootstrap;
   readonly version: ClusterVersion;
   readonly quiescer: Quiescer;
   readonly clockCheck: ClockCheck;
@@ -506,7 +506,7 @@ export class NodeComponents {
       },
       replicas: () => this.engine.replicas.values(),
     });
-    this.founding = new Founding({
+    this.bootstrap = new Bootstrap({
       node: topology.self.id,
       clock: platform.clock,
       log,

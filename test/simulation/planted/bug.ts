@@ -19,7 +19,7 @@ export const SEEDS_MAX = 15;
 /** Without comparison of replicas and without history, unless the bug concerns them. */
 const AIMED = {
   nodeCount: 3,
-  founderCount: 0,
+  initialMemberCount: 0,
   replicationFactor: 3,
   faultTimeMs: 12_000,
   scrubIntervalMs: 0,

@@ -1,5 +1,5 @@
 /** Bugs in the ephemeral class. */
-import { RollCall } from '../../../src/cluster/ephemeral/roll-call.ts';
+import { VoterProbe } from '../../../src/cluster/ephemeral/voter-probe.ts';
 import { EphemeralClass } from '../../../src/cluster/ephemeral/ephemeral-class.ts';
 import { ClusterNode } from '../../../src/cluster/node/cluster-node.ts';
 import { aimed, type PlantedBug } from './bug.ts';
@@ -17,8 +17,8 @@ export const EPHEMERAL_BUGS: readonly PlantedBug[] = [
   {
     name: 'the ephemeral class is given up whenever its leader dies',
     plant: () =>
-      method(RollCall.prototype, 'ask', (ask) => {
-        return async function (this: RollCall, nodes) {
+      method(VoterProbe.prototype, 'ask', (ask) => {
+        return async function (this: VoterProbe, nodes) {
           return (await ask.call(this, nodes)).map((one) => ({ ...one, hasMemory: false, hasLeader: false }));
         };
       }),
@@ -36,7 +36,7 @@ export const EPHEMERAL_BUGS: readonly PlantedBug[] = [
     plant: () =>
       method(ClusterNode.prototype, 'openEphemeral', (open) => {
         return function (this: ClusterNode, opening) {
-          return open.call(this, { ...opening, isFounder: true });
+          return open.call(this, { ...opening, isInitialMember: true });
         };
       }),
     options: aimed({ ...ephemeral, faults: ['killAll'] }),

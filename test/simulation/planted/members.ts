@@ -7,7 +7,7 @@ import { RaftCore } from '../../../src/raft/core.ts';
 import { aimed, counting, type PlantedBug } from './bug.ts';
 import { method } from './patch.ts';
 
-const growing = { ...counting, founderCount: 1, faults: ['kill'] as const, faultTimeMs: 6_000 };
+const growing = { ...counting, initialMemberCount: 1, faults: ['kill'] as const, faultTimeMs: 6_000 };
 
 export const MEMBER_BUGS: readonly PlantedBug[] = [
   {

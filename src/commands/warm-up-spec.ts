@@ -1,6 +1,6 @@
 /**
  * Evaluates a command and takes back all that it did. V8 compiles each function when it is first called, so the first
- * client would wait for that: a node rehearses common commands after its start (node/rehearse.ts).
+ * client would wait for that: a node rehearses common commands after its start (node/warm-up.ts).
  */
 import { ReplyError } from '../resp/reply.ts';
 import { LOCK_NAMESPACE } from '../values/value.ts';
@@ -8,18 +8,18 @@ import { Args } from './args.ts';
 import { type DataCommand, defineCommand } from './define.ts';
 import { key, many, text } from './grammar.ts';
 
-export const REHEARSAL = '%REHEARSE';
+export const WARM_UP = '%REHEARSE';
 
 /**
  * Arguments: a key of the partition, then the request. `quietly` calls a function, and counts nothing that scripts do
  * within it.
  */
-export function createRehearsal(
+export function createWarmUp(
   commandOf: (name: string) => DataCommand | undefined,
   quietly: (run: () => void) => void,
 ): DataCommand {
   return defineCommand({
-    name: REHEARSAL,
+    name: WARM_UP,
     group: 'kahuna',
     since: '0.3.0',
     summary: 'Evaluates a command without any effect; internal',

@@ -1,4 +1,4 @@
-/** After its start, a node rehearses how lock libraries lock and unlock (commands/rehearsal.ts). */
+/** After its start, a node rehearses how lock libraries lock and unlock (commands/warm-up-spec.ts). */
 import type { Platform } from '../base/platform.ts';
 import { tagOfSlot } from '../base/slots.ts';
 import { type Cluster, WriteMark } from '../cluster/api.ts';
@@ -13,7 +13,7 @@ const TIMEOUT_MS = 1_000;
  * Rehearses one request after the other, so that a client that comes meanwhile waits for one of them only. Does nothing
  * if this node leads no partition, because a leader of another version might not know the row.
  */
-export function rehearse(cluster: Cluster, spec: DataCommand, { clock, timers }: Platform): void {
+export function warmUp(cluster: Cluster, spec: DataCommand, { clock, timers }: Platform): void {
   const own = cluster.partitions().find(({ leader }) => leader === cluster.self.id);
   if (own === undefined) return;
   const key = `{${tagOfSlot(own.firstSlot)}}`;

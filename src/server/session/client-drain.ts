@@ -26,14 +26,14 @@ const HASTY_MS = 1_000;
 /** If partitions have no leader for this long, the whole cluster is shutting down, and requests are not answered any more. */
 const LEADERLESS_MS = 2_000;
 
-export interface FarewellHost {
+export interface ClientDrainHost {
   readonly platform: { readonly clock: Clock; readonly timers: Timers };
   readonly cluster: Pick<Cluster, 'isReady'>;
   readonly clients: { readonly count: number; all(): Iterable<Session> };
 }
 
-export class Farewell {
-  readonly #host: FarewellHost;
+export class ClientDrain {
+  readonly #host: ClientDrainHost;
   /** Commands that are to end without a reply. */
   readonly #unanswered = new WeakSet<ClusterSlot>();
   /** Clients that go behind the reply that they wait for. */
@@ -41,7 +41,7 @@ export class Farewell {
   /** Monotonic ms at which a client was last seen to wait for a reply. */
   readonly #waitedMs = new WeakMap<Session, number>();
 
-  constructor(host: FarewellHost) {
+  constructor(host: ClientDrainHost) {
     this.#host = host;
   }
 

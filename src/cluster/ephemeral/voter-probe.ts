@@ -13,7 +13,7 @@ import { MESSAGE_KINDS } from '../message-kinds.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
 import type { Testimony } from './generation.ts';
 
-export interface RollCallHost {
+export interface VoterProbeHost {
   readonly node: NodeId;
   readonly timers: Timers;
   readonly transport: Pick<Transport, 'begin' | 'end'>;
@@ -28,13 +28,13 @@ export interface RollCallHost {
 
 type Memory = Pick<Testimony, 'hasMemory' | 'hasLeader'>;
 
-export class RollCall {
-  readonly #host: RollCallHost;
+export class VoterProbe {
+  readonly #host: VoterProbeHost;
   readonly #own: () => Memory;
   readonly #open = new Map<number, (memory: Memory | null) => void>();
   #lastNumber = 0;
 
-  constructor(host: RollCallHost, own: () => Memory) {
+  constructor(host: VoterProbeHost, own: () => Memory) {
     this.#host = host;
     this.#own = own;
   }

@@ -24,31 +24,31 @@ const SAY_AFTER_MS = 10_000;
 const SAY_AGAIN_MS = 60_000;
 
 /** The properties of a replica that matter here. */
-export interface FoundingReplica {
+export interface BootstrapReplica {
   readonly group: GroupId;
   readonly core: Pick<Replica['core'], 'isBlank' | 'isAmnesiac' | 'leader' | 'confState'>;
   /** Marks the replica as founded. False if it has taken part in something meanwhile. */
   found(): boolean;
 }
 
-export interface FoundingHost {
+export interface BootstrapHost {
   readonly node: NodeId;
   readonly clock: Clock;
   readonly log: Logger;
   readonly transport: Pick<Transport, 'begin' | 'end'>;
-  readonly replicas: () => Iterable<FoundingReplica>;
+  readonly replicas: () => Iterable<BootstrapReplica>;
   readonly nameOf: (node: NodeId) => string;
 }
 
-export class Founding {
-  readonly #host: FoundingHost;
+export class Bootstrap {
+  readonly #host: BootstrapHost;
   /** Nodes that have sent, since this start, that their replica of a group is blank. It need not be blank any more. */
   readonly #blank = new Map<GroupId, Set<NodeId>>();
   /** Groups whose replica here is blank while another voter's is not. */
   readonly #lost = new Set<GroupId>();
   #sayAtMs: number;
 
-  constructor(host: FoundingHost) {
+  constructor(host: BootstrapHost) {
     this.#host = host;
     this.#sayAtMs = host.clock.monotonicMs() + SAY_AFTER_MS;
   }
@@ -68,24 +68,24 @@ export class Founding {
     const blank = new Set<GroupId>();
     for (let left = reader.u32(); left > 0; left--) blank.add(reader.u32());
     reader.expectEnd();
-    let foundedCount = 0;
+    let bootstrappedCount = 0;
     for (const replica of this.#host.replicas()) {
       if (!replica.core.isAmnesiac || !replica.core.confState.voters.includes(from)) continue;
       if (!blank.has(replica.group)) this.#noteLoss(replica, from);
-      else if (this.#noteBlank(replica, from)) foundedCount++;
+      else if (this.#noteBlank(replica, from)) bootstrappedCount++;
     }
-    if (foundedCount > 0) this.#host.log.info('first start: all members are new', { groups: foundedCount });
+    if (bootstrappedCount > 0) this.#host.log.info('first start: all members are new', { groups: bootstrappedCount });
   }
 
   /** True if the group is founded by that. */
-  #noteBlank(replica: FoundingReplica, from: NodeId): boolean {
+  #noteBlank(replica: BootstrapReplica, from: NodeId): boolean {
     const blank = this.#blank.get(replica.group) ?? new Set<NodeId>();
     this.#blank.set(replica.group, blank);
     blank.add(from);
     return this.#missing(replica).length === 0 && replica.found();
   }
 
-  #noteLoss(replica: FoundingReplica, from: NodeId): void {
+  #noteLoss(replica: BootstrapReplica, from: NodeId): void {
     if (this.#lost.has(replica.group)) return;
     this.#lost.add(replica.group);
     this.#host.log.warn(
@@ -97,7 +97,7 @@ export class Founding {
     );
   }
 
-  #missing({ group, core }: FoundingReplica): readonly NodeId[] {
+  #missing({ group, core }: BootstrapReplica): readonly NodeId[] {
     const blank = this.#blank.get(group);
     return core.confState.voters.filter((voter) => voter !== this.#host.node && blank?.has(voter) !== true);
   }

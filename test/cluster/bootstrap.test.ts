@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import { ByteWriter } from '../../src/base/bytes.ts';
 import type { LogFields, Logger } from '../../src/base/log.ts';
-import { Founding, type FoundingReplica } from '../../src/cluster/members/founding.ts';
+import { Bootstrap, type BootstrapReplica } from '../../src/cluster/members/bootstrap.ts';
 
 /** One of three nodes, with one replica. Its messages to the others are recorded. */
 class Place {
   nowMs = 0;
-  readonly replica: FoundingReplica & { isFounded: boolean; core: { isBlank: boolean; isAmnesiac: boolean } };
+  readonly replica: BootstrapReplica & { isFounded: boolean; core: { isBlank: boolean; isAmnesiac: boolean } };
   readonly sent: { readonly to: number; readonly payload: Uint8Array }[] = [];
   readonly lines: string[] = [];
-  readonly founding: Founding;
+  readonly bootstrap: Bootstrap;
   #writer = new ByteWriter(16);
 
   constructor(node: number) {
@@ -30,7 +30,7 @@ class Place {
       },
     };
     this.replica = replica;
-    this.founding = new Founding({
+    this.bootstrap = new Bootstrap({
       node,
       clock: { monotonicMs: () => this.nowMs, wallMs: () => 0 },
       log: this.#logger(),
@@ -53,12 +53,12 @@ class Place {
 }
 
 function connect(a: Place, aNode: number, b: Place, bNode: number): void {
-  a.founding.linkUp(bNode);
-  b.founding.linkUp(aNode);
+  a.bootstrap.linkUp(bNode);
+  b.bootstrap.linkUp(aNode);
   const [fromA, fromB] = [a.sent.at(-1), b.sent.at(-1)];
   assert.ok(fromA !== undefined && fromB !== undefined);
-  b.founding.received(aNode, fromA.payload);
-  a.founding.received(bNode, fromB.payload);
+  b.bootstrap.received(aNode, fromA.payload);
+  a.bootstrap.received(bNode, fromB.payload);
 }
 
 describe('founding', () => {
@@ -110,15 +110,15 @@ describe('founding', () => {
   it('says whom it waits for, in intervals', () => {
     const [a, b] = [new Place(1), new Place(2)];
     connect(a, 1, b, 2);
-    a.founding.tick();
+    a.bootstrap.tick();
     assert.deepEqual(a.lines, []);
     a.nowMs = 10_000;
-    a.founding.tick();
-    a.founding.tick();
+    a.bootstrap.tick();
+    a.bootstrap.tick();
     assert.equal(a.lines.length, 1);
     assert.match(a.lines.join(), /first start needs every member.*\["n3"\]/);
     a.nowMs = 70_000;
-    a.founding.tick();
+    a.bootstrap.tick();
     assert.equal(a.lines.length, 2);
   });
 
@@ -129,7 +129,7 @@ describe('founding', () => {
       [1, 0, 0, 0],
       [0, 0, 0, 0, 9],
     ]) {
-      assert.throws(() => a.founding.received(2, Uint8Array.from(bytes)));
+      assert.throws(() => a.bootstrap.received(2, Uint8Array.from(bytes)));
     }
   });
 });
