@@ -39,7 +39,10 @@ const NAMES = STEPS.map(({ name }) => name);
 const OPTIONS = {
   only: { default: '', doc: `steps to run, separated by commas: ${NAMES.join(', ')}` },
   except: { default: '', doc: 'steps to leave out, separated by commas' },
-  clients: { default: false, doc: 'try all clients and frameworks, and write docs/reference/compatibility.md; no other steps' },
+  clients: {
+    default: false,
+    doc: 'try all clients and frameworks, and write docs/reference/compatibility.md; no other steps',
+  },
 } as const;
 
 /** The exit code of a step that could not run at all. */

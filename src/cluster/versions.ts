@@ -56,7 +56,7 @@ export const VERSIONS: KnownVersions = [
       ...(['changesWanted', 'changes', 'changesTaken', 'changesFence'] as const),
       ...(['ephemeralQuery', 'ephemeralAnswer', 'quiesced', 'awake', 'coalescedHeartbeat'] as const),
     ],
-    layouts: '226ee17dc6de7124',
+    layouts: 'e312fea6a322c8c3',
     features: ['indirectRecords', 'moves', 'splits', 'merges', 'quiescence', 'globalLocks', 'ephemeral'],
   },
 ];

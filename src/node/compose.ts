@@ -36,7 +36,7 @@ import type { BackupRunner } from '../server/backups/runner.ts';
 import { REDIS_VERSION, type ShutdownRequest } from '../server/context.ts';
 import type { ProcessFacts } from '../server/observe/facts.ts';
 import { ScriptCallers } from '../server/access/script-callers.ts';
-import { CommandsInScripts } from '../server/families/in-scripts.ts';
+import { CommandsInScripts } from '../server/session-commands/in-scripts.ts';
 import { ScriptCalls } from '../server/script-calls.ts';
 import { createServer, type Server } from '../server/server.ts';
 import { noTls, type Tls } from '../server/tls.ts';

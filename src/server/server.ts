@@ -24,7 +24,7 @@ import { Clients } from './clients.ts';
 import { CommandTable } from './command-table.ts';
 import type { CompileScript, LoadLibrary, ShutdownRequest } from './context.ts';
 import { Dispatcher } from './dispatch.ts';
-import { sessionCommands } from './families/all.ts';
+import { sessionCommands } from './session-commands/all.ts';
 import { Housekeeping } from './housekeeping.ts';
 import { ClientListener } from './listener.ts';
 import { LiveSettings } from './live-settings.ts';

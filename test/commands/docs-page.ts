@@ -128,7 +128,7 @@ export function renderCommandsPage(commands: readonly CommandSpec[], redisTable:
   return [
     '# Commands',
     '',
-    '<!-- Generated from src/commands/ and src/server/families/. To regenerate: REWRITE=1 npx mocha test/commands/docs.test.ts -->',
+    '<!-- Generated from src/commands/ and src/server/session-commands/. To regenerate: REWRITE=1 npx mocha test/commands/docs.test.ts -->',
     '',
     wrap(
       "This page gives the syntax of the commands that work on data, and of Kahuna's own commands, whose names " +

@@ -7,7 +7,7 @@ import { dataCommands } from '../../src/commands/index.ts';
 import { createScriptCommands } from '../../src/commands/scripts.ts';
 import type { ScriptHost } from '../../src/scripting/host.ts';
 import { CommandTable } from '../../src/server/command-table.ts';
-import { sessionCommands } from '../../src/server/families/all.ts';
+import { sessionCommands } from '../../src/server/session-commands/all.ts';
 import { renderCommandsPage } from './docs-page.ts';
 import { renderRedisTable } from './redis-table.ts';
 

@@ -5,8 +5,8 @@ import type { PartitionDescription } from '../../src/cluster/api.ts';
 import { dataCommandsByName } from '../../src/commands/index.ts';
 import { CommandLookup } from '../../src/commands/script-lookup.ts';
 import type { CompileScript } from '../../src/server/context.ts';
-import { sessionCommands } from '../../src/server/families/all.ts';
-import { CommandsInScripts } from '../../src/server/families/in-scripts.ts';
+import { sessionCommands } from '../../src/server/session-commands/all.ts';
+import { CommandsInScripts } from '../../src/server/session-commands/in-scripts.ts';
 import { createTestHost, ScriptClient } from '../scripting/script-client.ts';
 import { createWorld, plain, type World } from './harness.ts';
 

@@ -161,7 +161,8 @@ function* replicas({ answers }: Cluster): Remarks {
 
 function* versions(cluster: Cluster): Remarks {
   const found = differences(cluster, ({ fields }) => fields.get('kahuna_version'));
-  if (found !== null) yield ['warning', `versions differ: ${found}`, 'Finish the upgrade: docs/operations/upgrades.md.'];
+  if (found !== null)
+    yield ['warning', `versions differ: ${found}`, 'Finish the upgrade: docs/operations/upgrades.md.'];
   const known = cluster.nodes.filter((node) => typeof node.get('newest-version') === 'number');
   const newest = Math.max(...known.map((node) => Number(node.get('newest-version'))));
   const behind = known.filter((node) => node.get('newest-version') !== newest).map((node) => cell(node.get('name')));

@@ -13,10 +13,10 @@ import type { Session } from '../session/session.ts';
 import { helpCommand } from './help.ts';
 import { backupTargetCommands } from './kahuna-backup-targets.ts';
 
-const FAMILY = { group: 'kahuna', since: '0.1.0' } as const;
+const GROUP = { group: 'kahuna', since: '0.1.0' } as const;
 
 const timestamp = sessionCommand({
-  ...FAMILY,
+  ...GROUP,
   name: 'KAHUNA.BACKUP|MOMENT',
   summary: 'Returns the current timestamp of all keys, users, functions and scripts. Acquire a hold first.',
   complexity: 'O(N) where N is the number of partitions',
@@ -28,7 +28,7 @@ const timestamp = sessionCommand({
 });
 
 const page = sessionCommand({
-  ...FAMILY,
+  ...GROUP,
   name: 'KAHUNA.BACKUP|PAGE',
   summary: 'Returns the next cursor and a page of all data that existed at a held timestamp.',
   complexity: 'O(N) where N is the size of the page, about 512 KiB',
@@ -49,7 +49,7 @@ const page = sessionCommand({
 });
 
 const changes = sessionCommand({
-  ...FAMILY,
+  ...GROUP,
   name: 'KAHUNA.BACKUP|CHANGES',
   summary: 'Returns the next cursor and a page of the changes after a held timestamp, up to a later one.',
   complexity: 'O(N) for all pages, where N is the number of keys and of the elements of changed keys',
@@ -79,7 +79,7 @@ function timestampAt(argv: readonly Buffer[], index: number): Timestamp {
 
 export const kahunaBackupCommands = [
   sessionContainer(
-    { ...FAMILY, name: 'KAHUNA.BACKUP', summary: 'A container for commands that create and manage backups.' },
-    [...backupTargetCommands, changes, helpCommand('KAHUNA.BACKUP', FAMILY), timestamp, page],
+    { ...GROUP, name: 'KAHUNA.BACKUP', summary: 'A container for commands that create and manage backups.' },
+    [...backupTargetCommands, changes, helpCommand('KAHUNA.BACKUP', GROUP), timestamp, page],
   ),
 ] as const;
