@@ -103,9 +103,9 @@ try {
   const operator = await connect(0);
   const clients = await Promise.all([0, 0, 1, 1, 2, 2].map(connect));
   const until = (count: number): Promise<readonly string[]> => {
-    const patientUntilMs = performance.now() + PREFERRED_WITHIN_MS;
+    const graceUntilMs = performance.now() + PREFERRED_WITHIN_MS;
     return waitFor({ what: `${count} partitions`, timeoutMs: CHANGE_TIMEOUT_MS }, () =>
-      settled(operator, count, performance.now() < patientUntilMs),
+      settled(operator, count, performance.now() < graceUntilMs),
     );
   };
   const writers = new Writers(clients);

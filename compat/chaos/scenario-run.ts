@@ -78,7 +78,7 @@ export const CROSSED_DURING_FAULTS = 'transactions across partitions during faul
  * nodes on two busy cores, clients that queue for the same key need more than the 5 s that are enough for one
  * partition.
  */
-const PATIENCE = ['--command-timeout', '10s'];
+const GRACE = ['--command-timeout', '10s'];
 const STEADY_MS = 1_000;
 /** Of each workload in a scenario: the clients of all of them would ask for more than two cores can do. */
 const LEFT_OUT_CHANCE = 0.5;
@@ -102,7 +102,7 @@ export async function runScenario(setup: RunSetup): Promise<RunResult> {
   }
   const random = seededRandom(seed);
   const clocks = scenario.clocks === undefined || library === null ? null : new FakeClocks(library, scenario.clocks);
-  const args = [...drawArgs(scenario, random.fork('args')), ...(setup.partitions > 1 ? PATIENCE : [])];
+  const args = [...drawArgs(scenario, random.fork('args')), ...(setup.partitions > 1 ? GRACE : [])];
   const disks = new Disks(scenario);
   const rates = random.fork('rates');
   let cluster: KahunaCluster;

@@ -24,7 +24,7 @@ import type { Entries } from './chunks.ts';
 import { loadEntries } from './load.ts';
 
 const RESIDENT_BYTES = 64 * 1024 * 1024;
-const PATIENCE_MS = 120_000;
+const GRACE_MS = 120_000;
 const READY_CHECK_MS = 10;
 
 const NO_NETWORK: Network = {
@@ -89,7 +89,7 @@ function startWithoutNetwork(options: NewDirectory): Promise<RunningNode> {
     partitions: options.partitions,
     'replication-factor': options.replicationFactor,
     maxmemory: RESIDENT_BYTES,
-    'command-timeout': PATIENCE_MS,
+    'command-timeout': GRACE_MS,
   });
   // A node that must stop, as with a full disk, says why and ends the process.
   const { logger } = createLogger('warning', { isForPeople: true });
@@ -108,7 +108,7 @@ function startWithoutNetwork(options: NewDirectory): Promise<RunningNode> {
 
 async function untilReady({ cluster }: RunningNode): Promise<void> {
   for (let waitedMs = 0; !cluster.isReady; waitedMs += READY_CHECK_MS) {
-    if (waitedMs > PATIENCE_MS) throw new Error('the new node did not get ready');
+    if (waitedMs > GRACE_MS) throw new Error('the new node did not get ready');
     await sleep(READY_CHECK_MS);
   }
 }

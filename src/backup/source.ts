@@ -5,7 +5,7 @@ import { entriesIn } from '../partition/records/backup/entries.ts';
 import type { Entries } from './chunks.ts';
 
 /** A request is repeated for this long while a leader or the connection is missing. */
-const PATIENCE_MS = 60_000;
+const GRACE_MS = 60_000;
 const PAUSE_MS = 250;
 const PASSING_ERRORS = /^(TRYAGAIN|CLUSTERDOWN|UNCERTAIN|LOADING|BUSY) /;
 
@@ -40,7 +40,7 @@ export async function* readPages(source: Source, request: readonly string[], byt
 
 /** Repeats the request while its failure may pass. */
 export async function ask(source: Source, command: string, ...args: readonly string[]): Promise<unknown> {
-  const untilMs = source.clock.monotonicMs() + PATIENCE_MS;
+  const untilMs = source.clock.monotonicMs() + GRACE_MS;
   for (;;) {
     source.signal?.throwIfAborted();
     try {

@@ -6,7 +6,7 @@ import { ANSWER_TIMEOUT_MS } from './limits.ts';
 const PAUSE_MS_FIRST = 10;
 const PAUSE_MS_MAX = 250;
 
-interface Patience {
+interface WaitLimits {
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal | undefined;
 }
@@ -14,7 +14,7 @@ interface Patience {
 /** Rejects with TIMEOUT or the signal's reason if the call takes longer. The call itself goes on. */
 export async function answerOf<T>(
   call: Promise<T>,
-  { timeoutMs = ANSWER_TIMEOUT_MS, signal }: Patience = {},
+  { timeoutMs = ANSWER_TIMEOUT_MS, signal }: WaitLimits = {},
 ): Promise<T> {
   let giveUp: (reason: unknown) => void;
   const givenUp = new Promise<never>((_, reject) => (giveUp = reject));
@@ -40,7 +40,7 @@ export function onAbort(signal: AbortSignal | undefined, listener: (reason: unkn
 }
 
 /** Pauses after an attempt (counted from 1): longer each time, and at random, so that rivals do not meet again. */
-export function backOff(attempt: number, { timeoutMs = Infinity, signal }: Patience): Promise<void> {
+export function backOff(attempt: number, { timeoutMs = Infinity, signal }: WaitLimits): Promise<void> {
   const pauseMs = Math.min(PAUSE_MS_MAX, PAUSE_MS_FIRST * 2 ** (attempt - 1)) * (0.5 + Math.random() / 2);
   return answerOf(sleep(Math.min(pauseMs, timeoutMs)), { signal });
 }

@@ -412,7 +412,7 @@ export class WriteMark {
   #waiting: QueuedWork[] | null = null;
   #isAcrossUnderWay = false;
   /** Monotonic ms; waiting requests have time up to here at least. */
-  #patientUntilMs = 0;
+  #graceUntilMs = 0;
 
   /** Partition of the last acknowledged write. */
   get group(): GroupId {
@@ -491,14 +491,14 @@ export class WriteMark {
     return { ...first, run: first.run };
   }
 
-  /** `patientUntilMs`: monotonic ms up to which the requests behind it have time at least. */
-  endAcross(patientUntilMs: number): void {
+  /** `graceUntilMs`: monotonic ms up to which the requests behind it have time at least. */
+  endAcross(graceUntilMs: number): void {
     this.#isAcrossUnderWay = false;
-    this.#patientUntilMs = patientUntilMs;
+    this.#graceUntilMs = graceUntilMs;
   }
 
   #putOff(work: Work): void {
-    if (work.deadlineMs < this.#patientUntilMs) work.deadlineMs = this.#patientUntilMs;
+    if (work.deadlineMs < this.#graceUntilMs) work.deadlineMs = this.#graceUntilMs;
   }
 
   /** Returns all waiting requests, in order, for the caller to submit them again. */

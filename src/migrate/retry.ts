@@ -3,7 +3,7 @@ import { type Connection, RequestFailed } from './connection.ts';
 import { InputEnded } from './input.ts';
 
 /** Long enough for an election or a restart. */
-const PATIENCE_MS = 30_000;
+const GRACE_MS = 30_000;
 const PAUSE_MS = 250;
 
 /** Repeats `work` while it fails for a reason that may pass. */
@@ -13,7 +13,7 @@ export async function retry<T>(work: (isRepeated: boolean) => Promise<T>, signal
     try {
       return await work(deadlineMs !== undefined);
     } catch (error) {
-      deadlineMs ??= performance.now() + PATIENCE_MS;
+      deadlineMs ??= performance.now() + GRACE_MS;
       const isPassing = error instanceof InputEnded || (error instanceof RequestFailed && error.isPassing);
       if (!isPassing || performance.now() > deadlineMs) throw error;
     }

@@ -21,7 +21,7 @@ import { type SourceState, stateOf, stateOfPrimary } from './source-state.ts';
 
 const POLL_INTERVAL_MS = 50;
 /** How long Redis may report another stream than the follower's, or lag behind its own primary. */
-const PATIENCE_MS = 120_000;
+const GRACE_MS = 120_000;
 
 export class Shard {
   readonly kahuna: Connection;
@@ -53,7 +53,7 @@ export class Shard {
   async look(ended: AbortSignal): Promise<SourceState> {
     // Shows the loss of the connection while Redis is quiet.
     await this.kahuna.call('PING');
-    const deadlineMs = performance.now() + PATIENCE_MS;
+    const deadlineMs = performance.now() + GRACE_MS;
     while (performance.now() < deadlineMs) {
       const state = await retryOn(this.#redis, () => this.#checkedState(), ended);
       // Offsets of another stream say nothing. After a failover the follower soon gets the new id, or fails.
@@ -89,7 +89,7 @@ export class Shard {
   /** True if Redis, or the primary whose replica it is, has changed since the compared snapshot. */
   async hasChangedSinceComparison(ended: AbortSignal): Promise<boolean> {
     const { offset } = await stateOfPrimary(this.#node.address, await this.look(ended));
-    const deadlineMs = performance.now() + PATIENCE_MS;
+    const deadlineMs = performance.now() + GRACE_MS;
     while ((await this.look(ended)).offset < offset) {
       if (performance.now() > deadlineMs) throw new Error('The source is a replica that stays behind its primary');
       await pause(POLL_INTERVAL_MS, undefined, { signal: ended });

@@ -174,11 +174,11 @@ export const PREPARING_LEASE_MS = 10_000;
  */
 export const GRANT_LEASE_MS = 1_000;
 /** The rest of that time once a flush or a swap of databases waits for the whole partition, in ms. */
-export const HURRIED_LEASE_MS = 200;
+export const PRIORITY_LEASE_MS = 200;
 /**
  * An abort that the coordinator did not request is remembered for this time after its transaction can no longer commit,
  * in ms.
  */
 export const ABORT_KEPT_MS = 60_000;
 /** Command timeouts that a request waits for a locked key beyond its deadline, while long work makes progress. */
-export const LOCK_PATIENCE_TIMEOUTS = 4;
+export const LOCK_GRACE_TIMEOUTS = 4;

@@ -19,7 +19,7 @@ import { MESSAGE_TYPES } from './types.ts';
 import type { Message, MessageType } from './types.ts';
 
 /** Ticks between two requests of an early voter at its start. */
-const HURRIED_TICKS = 2;
+const PRIORITY_TICKS = 2;
 /** A barred node stands after this many time-outs without a leader: its log may be the only one that can win. */
 const BARRED_TIMEOUTS = 4;
 
@@ -166,16 +166,16 @@ export function handleTimeoutNow(s: RaftState, m: Message): void {
 /** A tick of a node that is not the leader. */
 export function tickElection(s: RaftState): void {
   s.electionElapsed++;
-  if ((s.electionElapsed >= s.electionTimeout || isHurried(s)) && s.isPromotable) campaign(s);
+  if ((s.electionElapsed >= s.electionTimeout || hasPriority(s)) && s.isPromotable) campaign(s);
   else if (s.isBarred && s.electionElapsed >= BARRED_TIMEOUTS * s.electionTimeout && s.isEligible) askForPreVotes(s);
 }
 
 /** The other voters may not be connected or founded yet, so one request is not enough. A prevote disturbs no leader. */
-function isHurried(s: RaftState): boolean {
-  const { hurry } = s;
-  if (hurry === null) return false;
-  if (s.leader !== 0 || s.term !== hurry.term || s.ticks > hurry.untilTick) s.hurry = null;
-  return s.hurry !== null && s.electionElapsed >= HURRIED_TICKS;
+function hasPriority(s: RaftState): boolean {
+  const { priority } = s;
+  if (priority === null) return false;
+  if (s.leader !== 0 || s.term !== priority.term || s.ticks > priority.untilTick) s.priority = null;
+  return s.priority !== null && s.electionElapsed >= PRIORITY_TICKS;
 }
 
 /**

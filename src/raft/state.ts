@@ -63,7 +63,7 @@ export class RaftState {
   /** Chosen at random for each wait, in [electionTicks, 2 × electionTicks), or less after forgetLeader. */
   electionTimeout = 0;
   /** An early voter stands again and again in this term until this tick, unless it hears of a leader (RaftConfig.firstTimeout). */
-  hurry: { readonly term: Term; readonly untilTick: number } | null = null;
+  priority: { readonly term: Term; readonly untilTick: number } | null = null;
   heartbeatElapsed = 0;
   /** Leader: ticks since it appended an entry. A member that holds that entry has heard from this leader since. */
   appendElapsed = 0;
@@ -191,7 +191,7 @@ export class RaftState {
     const { electionTicks, firstTimeout, randomU32 } = this.config;
     if (firstTimeout === undefined) return;
     const half = Math.floor(electionTicks / 2);
-    if (firstTimeout === 'early') this.hurry = { term: this.term, untilTick: this.ticks + electionTicks };
+    if (firstTimeout === 'early') this.priority = { term: this.term, untilTick: this.ticks + electionTicks };
     this.electionElapsed = 0;
     this.electionTimeout = firstTimeout === 'early' ? electionTicks : 2 * electionTicks - 1 - (randomU32() % half);
   }

@@ -82,17 +82,17 @@ export class RareWarnings {
     this.#clock = clock;
   }
 
-  /** `key` identifies the problem. With `patienceMs`, it is logged only if it still occurs after that time. */
-  warn(key: string, event: string, fields: LogFields, patienceMs = 0): void {
+  /** `key` identifies the problem. With `graceMs`, it is logged only if it still occurs after that time. */
+  warn(key: string, event: string, fields: LogFields, graceMs = 0): void {
     const now = this.#clock.monotonicMs();
     const known = this.#known.get(key);
     if (known !== undefined && now < known.nextMs) {
       known.count++;
       return;
     }
-    const isTold = known !== undefined || patienceMs === 0;
+    const isTold = known !== undefined || graceMs === 0;
     this.#known.delete(key);
-    this.#known.set(key, { nextMs: now + (isTold ? REFUSAL_REPEAT_MS : patienceMs), count: 0 });
+    this.#known.set(key, { nextMs: now + (isTold ? REFUSAL_REPEAT_MS : graceMs), count: 0 });
     for (const oldest of this.#known.keys()) {
       if (this.#known.size <= REFUSALS_REMEMBERED_MAX) break;
       this.#known.delete(oldest);

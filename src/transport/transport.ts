@@ -291,9 +291,9 @@ export class Transport {
   #tellRefusal({ node, name }: Peer, { refusal, message }: HandshakeRefused, address: string): void {
     // After a power failure, a restarted node is refused as a duplicate until its old link is found to be dead. So wait
     // for that before logging.
-    const patienceMs = refusal === REFUSALS.taken ? SILENCE_MAX_MS + KEEP_ALIVE_MS : 0;
+    const graceMs = refusal === REFUSALS.taken ? SILENCE_MAX_MS + KEEP_ALIVE_MS : 0;
     const fields = { node, name, address, reason: message };
-    this.#warnings.warn(`${node} ${refusal}`, 'a member of the cluster cannot be connected', fields, patienceMs);
+    this.#warnings.warn(`${node} ${refusal}`, 'a member of the cluster cannot be connected', fields, graceMs);
   }
 
   /**

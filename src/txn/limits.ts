@@ -17,7 +17,7 @@ export const WRITTEN_BYTES_MAX = 64 * 1024 * 1024;
  * end.
  */
 export const READ_BYTES_MAX = 256 * 1024 * 1024;
-/** Command timeouts for which a transaction may halt all partitions. Other requests wait no longer (LOCK_PATIENCE_TIMEOUTS). */
+/** Command timeouts for which a transaction may halt all partitions. Other requests wait no longer (LOCK_GRACE_TIMEOUTS). */
 export const GLOBAL_LOCK_TIMEOUTS_MAX = 4;
 /** Keys that an interactive transaction may read or write. */
 export const TRANSACTION_KEYS_MAX = 10_000;
@@ -58,6 +58,6 @@ export const SETTLE_SLACK_MS = 2_000;
  * Age at which the anchor's leader carries out a decision itself because the coordinator has not reported that it is
  * carried out, in ms.
  */
-export const DECISION_PATIENCE_MS = 10_000;
+export const DECISION_GRACE_MS = 10_000;
 /** Settlements under way at once, per node. */
 export const SETTLEMENTS_MAX = 256;

@@ -17,7 +17,7 @@ import { transactionName } from '../partition/records/key-locks.ts';
 import type { OpenDecision } from '../partition/records/open-transactions.ts';
 import { encodeIds, encodeResolve, encodeStatus } from '../partition/records/transaction-codec.ts';
 import { ErrorReply, type Reply } from '../resp/reply.ts';
-import { DECISION_PATIENCE_MS, SETTLE_SLACK_MS, SETTLEMENTS_MAX } from './limits.ts';
+import { DECISION_GRACE_MS, SETTLE_SLACK_MS, SETTLEMENTS_MAX } from './limits.ts';
 import type { Participants } from './participants.ts';
 import { outcomeOf } from './step-replies.ts';
 
@@ -56,7 +56,7 @@ export class Recovery {
           this.#start(group, participant.name, () => this.#settle(group, participant));
       }
       for (const decision of partition.openDecisions) {
-        const isLate = nowMs - decision.sinceMs > DECISION_PATIENCE_MS;
+        const isLate = nowMs - decision.sinceMs > DECISION_GRACE_MS;
         if (decision.index > commitIndex || (!isLate && !this.#isLost(decision.id))) continue;
         this.#startCarryingOut(group, decision);
       }

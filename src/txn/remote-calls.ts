@@ -170,8 +170,8 @@ export class RemoteCalls implements RemoteEvaluator {
     const names = this.#elementKeys(command, sent);
     if (names.length === 0) return command.run(through, args);
     if (!this.#isOfOnePartition(names)) return this.#runAcross(command, { args, sent, names }, through);
-    const isPatient = this.#remoteRequestCount < CALLS_BEFORE_ELEMENTS_MAX;
-    if (!isPatient && names.every((name) => this.#view.isShort(name))) return command.run(through, args);
+    const hasGrace = this.#remoteRequestCount < CALLS_BEFORE_ELEMENTS_MAX;
+    if (!hasGrace && names.every((name) => this.#view.isShort(name))) return command.run(through, args);
     return this.#send(sent, names, { through, at });
   }
 

@@ -19,7 +19,7 @@ const COMMITTED_ELEMENTS_MAX = 4_000;
 const COMMITTED_BYTES_MAX = 1024 * 1024;
 /** Interval at which the leader is asked whether all is written, in ms, and the time after which this is given up. */
 const ASK_MS = 20;
-const PATIENCE_MS = 120_000;
+const GRACE_MS = 120_000;
 
 interface LongWrite {
   readonly write: KeyWrite;
@@ -58,7 +58,7 @@ export async function withStagedValue(
     if (state !== STAGE_STATES.open) return null;
     position += elements.count;
   }
-  for (const untilMs = clock.monotonicMs() + PATIENCE_MS; clock.monotonicMs() < untilMs; ) {
+  for (const untilMs = clock.monotonicMs() + GRACE_MS; clock.monotonicMs() < untilMs; ) {
     const state = await ask(position, null, false);
     if (state === STAGE_STATES.written) return writes.map((one) => (one === write ? staged(write) : one));
     if (state !== STAGE_STATES.open) return null;

@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { freePorts } from '../../compat/harness/ports.ts';
 import { waitFor } from '../../compat/harness/wait.ts';
-import { PATIENCE_MS, Processes, type Program } from './processes.ts';
+import { GRACE_MS, Processes, type Program } from './processes.ts';
 
 /** `body` has `host`, and calls `found()` or `absent()`. */
 const resolver = (body: string): string => `
@@ -68,14 +68,14 @@ describe('host names', () => {
     const client = await first.client();
     execFileSync('mkfifo', [pipe]);
     third.child.kill('SIGKILL');
-    const patience = { what: 'the look-up', timeoutMs: PATIENCE_MS };
-    const pid = await waitFor(patience, () => Number(readFileSync(asked, 'utf8')) || null);
-    await waitFor({ ...patience, what: 'a write' }, async () => typeof (await client.call(['INCR', 'k'])) === 'number');
+    const grace = { what: 'the look-up', timeoutMs: GRACE_MS };
+    const pid = await waitFor(grace, () => Number(readFileSync(asked, 'utf8')) || null);
+    await waitFor({ ...grace, what: 'a write' }, async () => typeof (await client.call(['INCR', 'k'])) === 'number');
     client.close();
     first.child.kill('SIGTERM');
     assert.equal(await first.ended(), 0);
     second.child.kill('SIGKILL');
-    await waitFor({ ...patience, what: 'the end of the process for look-ups' }, () => !isRunning(pid));
+    await waitFor({ ...grace, what: 'the end of the process for look-ups' }, () => !isRunning(pid));
   });
 });
 

@@ -7,7 +7,7 @@ import { waitFor, within } from '../../compat/harness/wait.ts';
 import { CommandClient } from '../../src/node/command-client.ts';
 import { bundlePrograms } from '../support/programs.ts';
 
-export const PATIENCE_MS = 60_000;
+export const GRACE_MS = 60_000;
 
 export interface StartOptions {
   /** CommonJS that Node.js runs first, in each thread and in the process for look-ups. */
@@ -33,7 +33,7 @@ export class Program {
   }
 
   logged(pattern: RegExp): Promise<RegExpExecArray> {
-    return waitFor({ what: `${String(pattern)} in the log`, timeoutMs: PATIENCE_MS }, () => {
+    return waitFor({ what: `${String(pattern)} in the log`, timeoutMs: GRACE_MS }, () => {
       const found = pattern.exec(this.log);
       if (found === null) throw new Error(this.log);
       return found;
@@ -43,12 +43,12 @@ export class Program {
   /** Connects once the server is ready. */
   async client(): Promise<CommandClient> {
     const [, port] = await this.logged(/"port":(\d+),"msg":"ready"/);
-    return CommandClient.connect({ host: '127.0.0.1', port: Number(port), connectTimeoutMs: PATIENCE_MS });
+    return CommandClient.connect({ host: '127.0.0.1', port: Number(port), connectTimeoutMs: GRACE_MS });
   }
 
   /** The exit code, or the signal that has ended it. */
   ended(): Promise<number | string | null> {
-    return within('the end of the program', PATIENCE_MS, this.#ended);
+    return within('the end of the program', GRACE_MS, this.#ended);
   }
 }
 

@@ -9,7 +9,7 @@ import { connect } from 'node:tls';
 import { freePorts } from '../../compat/harness/ports.ts';
 import { waitFor } from '../../compat/harness/wait.ts';
 import { makeCertificate } from '../support/certificates.ts';
-import { PATIENCE_MS, Processes } from './processes.ts';
+import { GRACE_MS, Processes } from './processes.ts';
 
 const isLinux = process.platform === 'linux';
 
@@ -70,7 +70,7 @@ describe('signals', () => {
     renameSync(server.logFile, `${server.logFile}.2`);
     mkdirSync(server.logFile);
     server.child.kill('SIGHUP');
-    await waitFor({ what: 'the warning', timeoutMs: PATIENCE_MS }, () =>
+    await waitFor({ what: 'the warning', timeoutMs: GRACE_MS }, () =>
       readFileSync(`${server.logFile}.2`, 'utf8').includes('the log file cannot be reopened'),
     );
     assert.equal(await client.call(['INCR', 'k']), 1);
@@ -109,7 +109,7 @@ describe('signals', () => {
       await detached.logged(/nodes serve/);
       writeFileSync(`${directory}/n1.log`, '');
       detached.child.kill('SIGHUP');
-      await waitFor({ what: 'the signal at the node', timeoutMs: PATIENCE_MS }, () =>
+      await waitFor({ what: 'the signal at the node', timeoutMs: GRACE_MS }, () =>
         readFileSync(`${directory}/n1.log`, 'utf8').includes('SIGHUP'),
       );
     } finally {

@@ -87,14 +87,14 @@ describe('client', () => {
       const lock = await kahuna.lock('queue');
       const stop = new AbortController();
       const cancelled = kahuna.lock('queue', { waitMs: Infinity, signal: stop.signal });
-      const patient = kahuna.lock('queue', { waitMs: Infinity });
+      const grace = kahuna.lock('queue', { waitMs: Infinity });
       await untilWaiters(redis, 'queue', 2);
       stop.abort();
       await assert.rejects(cancelled, { name: 'AbortError' });
       await untilWaiters(redis, 'queue', 1);
       relay.cut();
       await lock.release();
-      await (await patient).release();
+      await (await grace).release();
     });
 
     it('and permits end the work with LOST when they were taken away', async () => {

@@ -125,7 +125,7 @@ class Bench {
       node: 1,
       bootEpoch: 7,
       commandTimeoutMs: 1_000,
-      patientUntilMs: () => Number.NEGATIVE_INFINITY,
+      graceUntilMs: () => Number.NEGATIVE_INFINITY,
       submitHere: () => assert.fail('nothing is led here'),
       cancelHere: () => assert.fail('nothing is led here'),
       giveBack: () => undefined,

@@ -10,7 +10,7 @@ describe('leaderships', () => {
     const handedTo: number[] = [];
     const replica = {
       isServing: true,
-      patientUntilMs: 20_000,
+      graceUntilMs: 20_000,
       commitIndex: 5,
       core: { followers: () => [{ id: 1, match: 5 }], confState: { voters: [1, 2, 3] } },
       transferLeadership: (node: number): boolean => handedTo.push(node) > 0,

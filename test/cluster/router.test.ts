@@ -49,7 +49,7 @@ class World {
   #wakeAtMs = Number.POSITIVE_INFINITY;
   readonly mark = new WriteMark();
   readonly router: Router;
-  patientUntilMs = Number.NEGATIVE_INFINITY;
+  graceUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(partitions = 1) {
     const members = ['a', 'b', 'c'].map((name) => ({ name, host: name, port: 1 }));
@@ -59,7 +59,7 @@ class World {
       node: SELF,
       bootEpoch: 5,
       commandTimeoutMs: TIMEOUT_MS,
-      patientUntilMs: () => this.patientUntilMs,
+      graceUntilMs: () => this.graceUntilMs,
       submitHere: (_, job) => this.here.push(job as EntryJob),
       giveBack: () => {
         this.giveBack();
@@ -356,7 +356,7 @@ describe('router', () => {
     const world = new World();
     world.router.leaderServes(GROUP, 2, 1);
     world.submit('INCR', 'long');
-    world.patientUntilMs = 3 * TIMEOUT_MS;
+    world.graceUntilMs = 3 * TIMEOUT_MS;
     world.pass(2 * TIMEOUT_MS);
     assert.deepEqual(world.replies, []);
     const { length } = world.sent;
@@ -469,7 +469,7 @@ describe('router', () => {
       node: SELF,
       bootEpoch: 1,
       commandTimeoutMs: TIMEOUT_MS,
-      patientUntilMs: () => Number.NEGATIVE_INFINITY,
+      graceUntilMs: () => Number.NEGATIVE_INFINITY,
       submitHere: () => assert.fail('it is sent nowhere'),
       giveBack: () => undefined,
       cancelHere: () => undefined,

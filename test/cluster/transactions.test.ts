@@ -76,7 +76,7 @@ class World {
       node: 1,
       bootEpoch: 1,
       commandTimeoutMs: 5_000,
-      patientUntilMs: () => Number.NEGATIVE_INFINITY,
+      graceUntilMs: () => Number.NEGATIVE_INFINITY,
       submitHere: (group, job) => {
         const held = this.held.get(group);
         const answer = this.answer(job);

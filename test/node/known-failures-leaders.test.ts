@@ -110,14 +110,14 @@ describe('a leader', () => {
   it('gives a client that has waited for a lock its whole lease, and none to one whose wait is over', async () => {
     const scene = await Scene.start(ONE);
     const { time } = scene.cluster;
-    const [late, patient] = [await scene.cluster.client('n2'), await scene.cluster.client('n3')];
+    const [late, grace] = [await scene.cluster.client('n2'), await scene.cluster.client('n3')];
     await scene.ask('KAHUNA.LOCK ACQUIRE l holder PX 100000');
     late.send(...'KAHUNA.LOCK ACQUIRE l late PX 100000 WAIT 1000'.split(' '));
-    patient.send(...'KAHUNA.LOCK ACQUIRE l patient PX 1000 WAIT 100000'.split(' '));
+    grace.send(...'KAHUNA.LOCK ACQUIRE l patient PX 1000 WAIT 100000'.split(' '));
     await time.pass(5_000);
     await scene.ask('KAHUNA.LOCK RELEASE l holder');
     await time.pass(990);
-    assert.deepEqual([late.take(), patient.take()], [[null], [2]]);
+    assert.deepEqual([late.take(), grace.take()], [[null], [2]]);
     assert.equal(await scene.ask('KAHUNA.LOCK ACQUIRE l other PX 1000'), null);
     await scene.close();
   });

@@ -70,7 +70,7 @@ class Bench implements EvaluationContext {
   readonly waits = { released: nothing, waiterCount: () => 0, isAllAwaited: () => false };
   readonly scans = { next: nothing, randomKey: nothing };
   readonly expiries = { schedule: nothing, averageTtlMs: () => 7 };
-  readonly sweeper = { hurry: nothing };
+  readonly sweeper = { prioritize: nothing };
   readonly view: EvaluationView;
   readonly budget = new MemoryBudget(0);
   readonly #data: DataStore;

@@ -97,7 +97,7 @@ export class TestLeader implements LeaderHost {
   isReported = false;
   readsNewFormat = true;
   longUncommittedBytes = 0;
-  patientUntilMs = Number.NEGATIVE_INFINITY;
+  graceUntilMs = Number.NEGATIVE_INFINITY;
   noteProgress = (): void => undefined;
   isActive = true;
   isLeaseValid = false;

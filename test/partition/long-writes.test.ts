@@ -101,7 +101,7 @@ describe('a write of a long value', () => {
     const leader = await TestLeader.create();
     leader.isBackedUp = true;
     leader.submit('long', ['SET', 'k', LONG]);
-    leader.patientUntilMs = 3 * leader.commandTimeoutMs;
+    leader.graceUntilMs = 3 * leader.commandTimeoutMs;
     leader.pass(2 * leader.commandTimeoutMs);
     assert.deepEqual(leader.answers, []);
     leader.pass(2 * leader.commandTimeoutMs);

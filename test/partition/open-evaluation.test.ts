@@ -148,7 +148,7 @@ describe('an evaluation that spans turns', () => {
   it('lets no deadline count while it goes on', async () => {
     const leader = await pausing();
     leader.noteProgress = () => {
-      leader.patientUntilMs = leader.nowMs + leader.commandTimeoutMs;
+      leader.graceUntilMs = leader.nowMs + leader.commandTimeoutMs;
     };
     leader.submitTransaction('exec', EXEC);
     leader.submit('get', ['GET', 'a']);

@@ -4,7 +4,7 @@
  */
 import { strict as assert } from 'node:assert';
 import { timestampFromMs } from '../../src/base/hlc.ts';
-import { ABORT_KEPT_MS, HURRIED_LEASE_MS } from '../../src/partition/limits.ts';
+import { ABORT_KEPT_MS, PRIORITY_LEASE_MS } from '../../src/partition/limits.ts';
 import type { TransactionId } from '../../src/partition/records/key-locks.ts';
 import { partitionLockKey } from '../../src/partition/records/open-transactions.ts';
 import { encodeCommit, encodeIds, encodeIntent } from '../../src/partition/records/transaction-codec.ts';
@@ -296,7 +296,7 @@ describe('a command about all keys', () => {
       // A part that requests further locks gets no additional time.
       assert.deepEqual(valuesOf(await world.lock(B, ['l'])()), [null]);
       if (end === 'released') await world.release(B);
-      else world.leader.pass(HURRIED_LEASE_MS + 1);
+      else world.leader.pass(PRIORITY_LEASE_MS + 1);
       assert.deepEqual(valuesOf(await whole()), [null], end);
       assert.equal(await world.lock(C, ['k'], { waits: true })(), WAITING);
       await world.release(A);
@@ -316,7 +316,7 @@ describe('a command about all keys', () => {
     const waiting = world.lock(B, [second], { waits: true, namespace: TRANSACTION_NAMESPACE });
     assert.equal(await waiting(), WAITING);
     // The first one still asks the other partitions for their keys.
-    world.leader.pass(5 * HURRIED_LEASE_MS);
+    world.leader.pass(5 * PRIORITY_LEASE_MS);
     assert.equal(await waiting(), WAITING);
     await world.release(A);
     assert.deepEqual(valuesOf(await waiting()), [null]);

@@ -6,7 +6,7 @@
 import { strict as assert } from 'node:assert';
 import { timestampFromMs } from '../../src/base/hlc.ts';
 import { ANSWER_BYTES_MAX } from '../../src/commands/answer-size.ts';
-import { CHANGES_BYTES_MAX, LOCK_LEASE_MAX_MS, LOCK_PATIENCE_TIMEOUTS } from '../../src/partition/limits.ts';
+import { CHANGES_BYTES_MAX, LOCK_LEASE_MAX_MS, LOCK_GRACE_TIMEOUTS } from '../../src/partition/limits.ts';
 import { partitionLockKey } from '../../src/partition/records/open-transactions.ts';
 import {
   decodeFetched,
@@ -218,13 +218,13 @@ describe('a lock of a transaction', () => {
     const set = world.plain('SET', 'k', 'v');
     const progress = (ms: number): void => {
       for (let passed = 0; passed < ms; passed += 1_000) {
-        leader.patientUntilMs = leader.nowMs + leader.commandTimeoutMs;
+        leader.graceUntilMs = leader.nowMs + leader.commandTimeoutMs;
         leader.pass(1_000);
       }
     };
     progress(2 * leader.commandTimeoutMs);
     assert.equal(await set(), WAITING);
-    progress((LOCK_PATIENCE_TIMEOUTS - 1) * leader.commandTimeoutMs + 1_000);
+    progress((LOCK_GRACE_TIMEOUTS - 1) * leader.commandTimeoutMs + 1_000);
     assert.match(shown(await set()), /^TRYAGAIN a transaction holds its keys/);
   });
 

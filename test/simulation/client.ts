@@ -109,7 +109,7 @@ export class SimClient implements StageClient {
         connection.destroy();
         this.#world.mark('client lost patience');
       };
-      let timer = scheduler.after(profile.commandTimeoutMs * 2 + CLIENT_PATIENCE_MS, giveUp);
+      let timer = scheduler.after(profile.commandTimeoutMs * 2 + CLIENT_GRACE_MS, giveUp);
       this.#waiting.push({
         complete: (outcome) => {
           timer.cancel();
@@ -161,7 +161,7 @@ export class SimClient implements StageClient {
 }
 
 /** More than any wait that a client requests, in addition to the server's own timeouts, ms. */
-const CLIENT_PATIENCE_MS = 2_000;
+const CLIENT_GRACE_MS = 2_000;
 /**
  * Time that a healthy server never needs in addition to the timeouts of a few pipelined requests, ms. KEYS reads every
  * version in its partition: 50 reads of 1 MB take some seconds where the store is slow.

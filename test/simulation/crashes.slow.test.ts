@@ -27,7 +27,7 @@ const LOCKS_GONE_MS = 3_000;
 /** After this time nothing is left of the transaction, ms. */
 const SETTLED_MS = 6_000;
 const PAUSE_MS = 1_500;
-const PATIENCE_MS = 30_000;
+const GRACE_MS = 30_000;
 /** Leaders transfer leadership to the preferred node at most every 30 s. */
 const CAST_MS = 60_000;
 /** Shorter than the delay between two nodes. */
@@ -312,12 +312,12 @@ describe('a transaction across partitions', function () {
       }
     });
     const asked = theatre.ask(1, ['MULTI'], ...calls, ['EXEC']);
-    await theatre.until('the moment comes', () => isStruck, PATIENCE_MS);
+    await theatre.until('the moment comes', () => isStruck, GRACE_MS);
     // A plain write to each key, by clients of a surviving node.
     const plain = KEYS.map((key) => theatre.ask(survivor, ['INCR', key]));
     for (const { kind } of await theatre.answered(plain, LOCKS_GONE_MS)) assert.equal(kind, 'ok');
     slowestMs = Math.max(slowestMs, ...plain.map(({ tookMs }) => tookMs));
-    const [told] = await theatre.answered([asked], PATIENCE_MS);
+    const [told] = await theatre.answered([asked], GRACE_MS);
     assert.ok(told !== undefined);
     await theatre.until('nothing is left', () => theatre.leftovers.length === 0, SETTLED_MS);
     const now = await values(survivor);
@@ -332,12 +332,12 @@ describe('a transaction across partitions', function () {
     const name = `${told.kind}: ${isDone ? 'done' : 'not done'}`;
     outcomes.set(name, (outcomes.get(name) ?? 0) + 1);
     if (machine.boot === null) world.start(machine);
-    await theatre.until('it is back', () => theatre.isReady, PATIENCE_MS);
+    await theatre.until('it is back', () => theatre.isReady, GRACE_MS);
     assert.deepEqual(await values(victim), now, 'seen from the node that was struck');
   }
 
   async function values(node: number): Promise<readonly number[]> {
-    const [outcome] = await theatre.answered([theatre.ask(node, ['MGET', ...KEYS])], PATIENCE_MS);
+    const [outcome] = await theatre.answered([theatre.ask(node, ['MGET', ...KEYS])], GRACE_MS);
     assert.ok(outcome?.kind === 'ok' && Array.isArray(outcome.reply));
     return outcome.reply.map(Number);
   }

@@ -12,18 +12,18 @@ const programOf = (limits: string): string => `
   for (;;);`;
 
 /** Time limit, in case nothing ends the process. */
-const PATIENCE_MS = 60_000;
+const GRACE_MS = 60_000;
 
 describe('a seed that never ends', function () {
   this.timeout(600_000);
 
   for (const [limits, reason] of [
     ['50', 'nothing else ran'],
-    [`${10 * PATIENCE_MS}, 1`, 'it takes more than'],
+    [`${10 * GRACE_MS}, 1`, 'it takes more than'],
   ]) {
     it(`is reported when ${reason} …, with the command that replays it`, async () => {
       const argv = ['--import', 'tsx', '--input-type=module', '--eval', programOf(limits)];
-      const child = spawn(process.execPath, argv, { timeout: PATIENCE_MS });
+      const child = spawn(process.execPath, argv, { timeout: GRACE_MS });
       let told = '';
       child.stdout.on('data', (chunk: Buffer) => {
         told += chunk.toString();

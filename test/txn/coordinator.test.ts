@@ -71,7 +71,7 @@ describe('a coordinator of reads', () => {
     const world = await Partitions.create();
     for (const leader of world.leaders.values()) {
       leader.noteProgress = () => {
-        leader.patientUntilMs = leader.nowMs + leader.commandTimeoutMs;
+        leader.graceUntilMs = leader.nowMs + leader.commandTimeoutMs;
       };
     }
     let pauses = 0;

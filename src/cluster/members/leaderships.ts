@@ -71,7 +71,7 @@ export class Leaderships {
       // A node that has just joined gets its vote later.
       if (!replica.core.confState.voters.includes(preferred)) continue;
       // Long requests that make progress would have to begin again.
-      if (replica.patientUntilMs > now) continue;
+      if (replica.graceUntilMs > now) continue;
       const upSince = this.#upSinceMs.get(preferred);
       if (upSince === undefined || now - upSince < PREFERRED_AFTER_MS) continue;
       if (now - (this.#preferredMs.get(partition.id) ?? Number.NEGATIVE_INFINITY) < PREFERRED_AGAIN_MS) continue;

@@ -274,7 +274,7 @@ export class NodeComponents {
       node: topology.self.id,
       bootEpoch: options.identity.bootEpoch,
       commandTimeoutMs: options.commandTimeoutMs,
-      patientUntilMs: (group, leader) =>
+      graceUntilMs: (group, leader) =>
         Math.max(this.progress.lastProgressMs(group), this.transport.lastProgressMs(leader)) + options.commandTimeoutMs,
       submitHere: (group, job) => {
         mustExist(this.#replicaOf(group), 'a group that is served here has a replica here').submit(job);

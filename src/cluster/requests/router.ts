@@ -39,7 +39,7 @@ export interface RouterHost {
    * No deadline counts before this monotonic time (ms): long messages or entries of the group have made progress, here
    * or on the way to its leader.
    */
-  patientUntilMs(group: GroupId, leader: NodeId): number;
+  graceUntilMs(group: GroupId, leader: NodeId): number;
   /** Gives a job to the replica on this node, which serves. */
   submitHere(group: GroupId, job: Job): void;
   /** The answer to a read, if the replica on this node can give it at once. */
@@ -473,8 +473,8 @@ export class Router implements JobOwner {
       if (route.inflight.size > 0) this.#refuseInflight(route, now);
       if (route.held.length > 0) this.#wakeAt(now + HELD_AGAIN_MS);
       if (route.inflight.size > 0) {
-        const patientMs = this.#host.patientUntilMs(route.group, route.leader);
-        for (const job of route.inflight.values()) this.#wakeAt(Math.max(job.deadlineMs, patientMs));
+        const graceMs = this.#host.graceUntilMs(route.group, route.leader);
+        for (const job of route.inflight.values()) this.#wakeAt(Math.max(job.deadlineMs, graceMs));
       }
     }
     for (const [counter, pending] of this.#unblocks) {
@@ -507,7 +507,7 @@ export class Router implements JobOwner {
   }
 
   #refuseInflight(route: Route, now: number): void {
-    if (this.#host.patientUntilMs(route.group, route.leader) > now) return;
+    if (this.#host.graceUntilMs(route.group, route.leader) > now) return;
     for (const job of route.inflight.values()) {
       if (job.deadlineMs > now || !route.inflight.delete(job.counter)) continue;
       this.#finish(

@@ -43,7 +43,7 @@ const SEND_LOOK_MS = 10;
 const UNACKNOWLEDGED_FILES_MAX = 4;
 /** Times without progress after which the entries are sent again, and after which the backlog ends, in ms. */
 const AGAIN_MS = 1_000;
-const PATIENCE_MS = 10_000;
+const GRACE_MS = 10_000;
 
 export interface BacklogHost {
   readonly platform: Pick<Platform, 'clock' | 'timers'>;
@@ -188,7 +188,7 @@ export class Backlog {
       const isHeldUp =
         (follower.isFull && follower.isRecentlyActive) || transport.isBusy(this.#to, entryStream(replica.group));
       if (follower.match > match || isHeldUp) progressMs = nowMs;
-      if (nowMs - progressMs > PATIENCE_MS) return;
+      if (nowMs - progressMs > GRACE_MS) return;
       if (nowMs - Math.max(progressMs, sentMs) > AGAIN_MS) sentIndex = 0;
       ({ match } = follower);
       sentIndex = Math.max(sentIndex, match);

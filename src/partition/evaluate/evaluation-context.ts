@@ -109,7 +109,7 @@ export interface EvaluationContext {
   };
   readonly sweeper: {
     /** A flush has left dead records in the store: the sweep begins soon. */
-    hurry(nowMs: number): void;
+    prioritize(nowMs: number): void;
     /** The elements of a collection are dead once LevelDB holds the entry at `index`, unless that is taken back. */
     reclaim(collection: { readonly slot: Slot; readonly id: string; readonly index: LogIndex }, nowMs: number): void;
   };

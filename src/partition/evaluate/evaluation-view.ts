@@ -73,7 +73,7 @@ export class EvaluationView implements View {
   /** True if the evaluation may continue in a later turn. */
   mayPause = false;
   /** True if the evaluation must end at its first pause, because it has no job that could continue it. */
-  isHurried = false;
+  hasPriority = false;
   script: RunningScript | null = null;
   /** True if the answer may leave at once, because its receiver validates it before relying on it. */
   isUnconfirmed = false;
@@ -148,7 +148,7 @@ export class EvaluationView implements View {
     this.isNoTouch = false;
     this.countsLookups = false;
     this.mayPause = false;
-    this.isHurried = false;
+    this.hasPriority = false;
     this.#sliceSinceMs = -1;
     this.script = null;
     this.isUnconfirmed = false;
@@ -165,7 +165,7 @@ export class EvaluationView implements View {
   }
 
   get isPauseDue(): boolean {
-    if (!this.mayPause) return this.isHurried;
+    if (!this.mayPause) return this.hasPriority;
     const { clock } = this.#context.host;
     if (this.#sliceSinceMs === -1) this.#sliceSinceMs = clock.monotonicMs();
     return isPauseDue(clock, this.#sliceSinceMs);

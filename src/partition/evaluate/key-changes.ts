@@ -277,7 +277,7 @@ export class KeyChanges {
     }
     const { timestamp } = this.#clock;
     this.#batch.flush(namespace === 'all' ? ALL_DATABASES : namespace, timestamp);
-    this.#context.sweeper.hurry(this.#host.clock.monotonicMs());
+    this.#context.sweeper.prioritize(this.#host.clock.monotonicMs());
     const first = namespace === 'all' ? 0 : namespace;
     const last = namespace === 'all' ? DATABASE_COUNT - 1 : namespace;
     for (let flushed = first; flushed <= last; flushed++) {

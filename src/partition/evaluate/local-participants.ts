@@ -10,7 +10,7 @@
  */
 import type { Slot, Term, Timestamp } from '../../base/ids.ts';
 import type { Namespace } from '../../values/value.ts';
-import { HURRIED_LEASE_MS } from '../limits.ts';
+import { PRIORITY_LEASE_MS } from '../limits.ts';
 import {
   ALL_PARTICIPANTS,
   type StagedValue,
@@ -157,9 +157,9 @@ export class LocalParticipants {
    */
   lease(participant: Participant, leaseMs: number): void {
     const untilMs = this.#clock.nowMs + leaseMs;
-    const isHurried =
+    const hasPriority =
       participant.held.size > 0 && !this.locks.holdsPartitionLock(participant) && this.#context.waits.isAllAwaited();
-    participant.untilMs = isHurried ? Math.min(participant.untilMs, untilMs) : untilMs;
+    participant.untilMs = hasPriority ? Math.min(participant.untilMs, untilMs) : untilMs;
     this.#context.time.wakeAtTime(participant.untilMs);
     this.#context.host.transactionOpened();
   }
@@ -176,14 +176,14 @@ export class LocalParticipants {
    * behind a transaction that a client conducts, which may be idle for minutes. Another flush or swap keeps its time: it
    * needs all partitions, one after the other, and several would take them from each other for ever.
    */
-  hurryOthers(): void {
+  prioritizeOthers(): void {
     const { nowMs } = this.#clock;
-    const elderMs = Math.max(HURRIED_LEASE_MS, this.#context.host.commandTimeoutMs / 4);
+    const elderMs = Math.max(PRIORITY_LEASE_MS, this.#context.host.commandTimeoutMs / 4);
     const sinceMs = this.own?.sinceMs ?? 0;
     for (const participant of this.locks.participants) {
       if (participant === this.own || participant.isPrepared || this.locks.holdsPartitionLock(participant)) continue;
       const isElder = !participant.isConducted && participant.sinceMs < sinceMs;
-      participant.untilMs = Math.min(participant.untilMs, nowMs + (isElder ? elderMs : HURRIED_LEASE_MS));
+      participant.untilMs = Math.min(participant.untilMs, nowMs + (isElder ? elderMs : PRIORITY_LEASE_MS));
       this.#context.time.wakeAtTime(participant.untilMs);
     }
   }

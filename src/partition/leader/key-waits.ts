@@ -12,7 +12,7 @@ import type { CollectionType } from '../../values/collections/types.ts';
 import { DATABASE_COUNT, type Namespace } from '../../values/value.ts';
 import type { KeyLocked, WaitForKeys } from '../evaluate/evaluation-interrupts.ts';
 import type { Job } from '../evaluate/job.ts';
-import { LOCK_PATIENCE_TIMEOUTS, PARKED_REQUESTS_MAX } from '../limits.ts';
+import { LOCK_GRACE_TIMEOUTS, PARKED_REQUESTS_MAX } from '../limits.ts';
 import { ALL_PARTICIPANTS, type KeyName } from '../records/key-locks.ts';
 import type { Expiries } from './expiries.ts';
 import { refusalOf } from './job-answers.ts';
@@ -143,9 +143,9 @@ export class KeyWaits {
    * work makes progress. That is limited: the work may be that of others, and two transactions may wait for each other.
    */
   awaitRelease(job: Job, wait: KeyLocked): void {
-    const { clock, patientUntilMs, commandTimeoutMs } = this.#host;
-    const latestMs = job.deadlineMs + LOCK_PATIENCE_TIMEOUTS * commandTimeoutMs;
-    const leftMs = Math.max(job.deadlineMs, Math.min(patientUntilMs, latestMs)) - clock.monotonicMs();
+    const { clock, graceUntilMs, commandTimeoutMs } = this.#host;
+    const latestMs = job.deadlineMs + LOCK_GRACE_TIMEOUTS * commandTimeoutMs;
+    const leftMs = Math.max(job.deadlineMs, Math.min(graceUntilMs, latestMs)) - clock.monotonicMs();
     if (leftMs <= 0) {
       this.#leaderState.refuse(job, refusalOf(job, 'a transaction holds its keys'));
       this.wake();

@@ -30,7 +30,7 @@ export interface LeaderHost extends EvaluationHost {
   /** Size of the long entries that are not committed yet. */
   readonly longUncommittedBytes: number;
   /** No deadline counts before this monotonic time (ms), because long work makes progress. */
-  readonly patientUntilMs: number;
+  readonly graceUntilMs: number;
   readonly isLeaseValid: boolean;
   /** True if this node and another one are a majority. */
   isQuorumWith(node: NodeId): boolean;

@@ -203,7 +203,7 @@ export class LeaderState implements EvaluationContext {
     this.#begin(null, tellsTime(call));
     this.view.protocol = call.protocol;
     this.view.isNoTouch = call.isNoTouch;
-    this.view.isHurried = true;
+    this.view.hasPriority = true;
     return this.#tryRead(call);
   }
 

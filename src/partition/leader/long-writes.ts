@@ -208,7 +208,7 @@ export class LongWrites {
   /** Refuses jobs past their deadline. */
   runDue(nowMs: number): void {
     if (this.#waiting.length === 0) return;
-    if (this.#host.patientUntilMs <= nowMs) {
+    if (this.#host.graceUntilMs <= nowMs) {
       // A job that was woken while it waited here is in the list twice.
       const late = this.#waiting.filter((job) => job.deadlineMs <= nowMs);
       for (const job of late) if (this.#loads.isLoading(job)) this.#leaderState.refuse(job, LOG_FULL);

@@ -145,7 +145,7 @@ export class PendingAnswers {
 
   /** Refuses requests past their deadline, and forgets recorded answers that no node will ask for again. */
   runDue(nowMs: number): void {
-    if (this.#firstDeadlineMs <= nowMs && this.#host.patientUntilMs <= nowMs) this.#refuseLate(nowMs);
+    if (this.#firstDeadlineMs <= nowMs && this.#host.graceUntilMs <= nowMs) this.#refuseLate(nowMs);
     this.#time.wakeAt(this.#repetitions.runDue(nowMs));
   }
 
@@ -167,7 +167,7 @@ export class PendingAnswers {
 
   /** Asks to be woken at the next deadline. */
   wakeForRest(): void {
-    this.#time.wakeAt(Math.max(this.#firstDeadlineMs, this.#host.patientUntilMs));
+    this.#time.wakeAt(Math.max(this.#firstDeadlineMs, this.#host.graceUntilMs));
   }
 
   /** Removes all requests and returns them unanswered. */

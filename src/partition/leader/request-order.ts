@@ -124,7 +124,7 @@ export class RequestOrder {
 
   /** Refuses requests whose deadline has passed before their turn came. */
   runDue(nowMs: number): void {
-    if (this.#host.patientUntilMs > nowMs) return;
+    if (this.#host.graceUntilMs > nowMs) return;
     for (const job of this.#slices.remove(({ deadlineMs }) => deadlineMs <= nowMs)) {
       refuse(job, refusalOf(job, 'its turn did not come in time'));
     }
@@ -132,8 +132,8 @@ export class RequestOrder {
 
   /** Asks to be woken at each remaining deadline. */
   wakeForRest(): void {
-    const { patientUntilMs } = this.#host;
-    for (const job of this.#slices.jobs) this.#time.wakeAt(Math.max(job.deadlineMs, patientUntilMs));
+    const { graceUntilMs } = this.#host;
+    for (const job of this.#slices.jobs) this.#time.wakeAt(Math.max(job.deadlineMs, graceUntilMs));
   }
 
   /** Removes all waiting requests and returns them. */

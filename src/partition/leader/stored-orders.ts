@@ -63,7 +63,7 @@ export class StoredOrders {
       slot,
       next: (batch, target) => writeMembers(batch, target, zset),
       isWanted,
-      isPatient: true,
+      hasGrace: true,
     });
     await this.#backgroundTasks.run(this.#attach(resident, zset, () => id !== null && isWanted()));
     resident.pinCount--;

@@ -106,7 +106,7 @@ export class Sweeper {
   }
 
   /** A space was flushed: a walk begins soon, and another one if the present walk has passed some records. */
-  hurry(nowMs: number): void {
+  prioritize(nowMs: number): void {
     this.#hasMissedFlush = this.#isRunning || this.#position !== this.#range.start;
     this.#stepSoon(nowMs);
   }

@@ -9,7 +9,7 @@
  *
  * A part may also lock the whole partition (for a flush). No other part can hold locks then, and once this one is
  * prepared, all other requests wait. It waits only a short time for the locks of unprepared parts
- * (`LocalParticipants.hurryOthers`). If it reads all keys, it *halts* the partition first: others wait from then on
+ * (`LocalParticipants.prioritizeOthers`). If it reads all keys, it *halts* the partition first: others wait from then on
  * (evaluate/partition-wide/global-lock-specs.ts).
  *
  * A part may also hold the *turn* of a key: a client that waits for keys of several partitions was called, because this

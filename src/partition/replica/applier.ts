@@ -139,7 +139,7 @@ export class Applier {
   }
 
   /** Requests wait until this entry is applied. */
-  hurryTo(index: LogIndex): void {
+  prioritizeUpTo(index: LogIndex): void {
     this.#urgentIndex = index;
   }
 

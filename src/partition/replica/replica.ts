@@ -241,7 +241,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
     return this.window.longBytes(this.core.commitIndex, this.core.lastIndex);
   }
 
-  get patientUntilMs(): number {
+  get graceUntilMs(): number {
     return this.#host.lastProgressMs(this.group) + this.commandTimeoutMs;
   }
 
@@ -679,7 +679,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
     for (const entry of ready.committed) {
       // A new leader serves once its first entry is applied, and a new group begins with the last one of a term.
       if (entry.data.length === 0 || (entry.type === ENTRY_TYPES.normal && isLastOfTerm(entry.data)))
-        this.applier.hurryTo(entry.index);
+        this.applier.prioritizeUpTo(entry.index);
       this.applier.enqueue(entry);
       if (this.onCommit !== null) this.onCommit(entry, leaderState?.authors.take(entry.index) ?? null);
       this.#announcements.committed(entry);

@@ -20,7 +20,7 @@ const LOOK_MS = 10;
 /** A client that has asked for nothing for this long is in a pause. A program that has just connected is not. */
 const PAUSE_MS = 250;
 /** Time in which to wait for a pause, in ms; then the end of a reply is enough. */
-const PATIENT_MS = 500;
+const GRACE_MS = 500;
 /** From then on any moment is right, in ms. */
 const HASTY_MS = 1_000;
 /** If partitions have no leader for this long, the whole cluster is shutting down, and requests are not answered any more. */
@@ -68,10 +68,10 @@ export class ClientDrain {
       if (!session.hasUnanswered) session.shut();
     } else if (session.replicaWait !== null) {
       // WAIT and KAHUNA.WATCH change nothing.
-      if (elapsedMs >= PATIENT_MS) session.shut();
+      if (elapsedMs >= GRACE_MS) session.shut();
     } else if (session.hasUnanswered) {
       this.#waitedMs.set(session, nowMs);
-      if (elapsedMs >= PATIENT_MS) this.#letGoBehindReply(session);
+      if (elapsedMs >= GRACE_MS) this.#letGoBehindReply(session);
     } else if (!isWithinSomething(session)) {
       const activeMs = Math.max(session.lastActiveMs, this.#waitedMs.get(session) ?? 0);
       if (nowMs - activeMs >= PAUSE_MS || elapsedMs >= HASTY_MS) session.endAfterReplies();

@@ -207,7 +207,7 @@ export class Garbage implements SupersededVersions {
    * Ends the call of `collect` that is under way after its present step, as if it had used up its steps. Called when
    * another operation waits for it.
    */
-  hurry(): void {
+  prioritize(): void {
     this.#budget.left = 0;
   }
 

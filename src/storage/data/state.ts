@@ -357,7 +357,7 @@ class KeyValueDataStore implements DataStore {
     if (this.#collecting !== null) {
       // Do not wait for the end of the collection, because appliers may wait for this call.
       this.#pendingPolicy = policy;
-      this.#garbage.hurry();
+      this.#garbage.prioritize();
       return;
     }
     // Changes added so far follow the earlier policy.

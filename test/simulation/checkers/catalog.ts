@@ -23,7 +23,7 @@ const TOLD_MAX = 5;
  * A change waits at most this long, ms, for nodes that lag. If it took nearly as long, some node lagged. It does not
  * wait for nodes that are known to be away.
  */
-const PATIENCE_MS = 900;
+const GRACE_MS = 900;
 
 /** `mayMiss`: nodes were cut off or stopped for a while, and one that has missed a change may run scripts. */
 export function checkCatalog(
@@ -37,7 +37,7 @@ export function checkCatalog(
   const broken: string[] = [];
   const possible = changes.filter(({ outcome }) => outcome !== 'failed');
   const wasLeftOut = (look: ScriptLook, change: ScriptChange): boolean =>
-    mayMiss && !look.isOfCatalogue && (change.wasApart || change.endMs - change.startMs >= PATIENCE_MS);
+    mayMiss && !look.isOfCatalogue && (change.wasApart || change.endMs - change.startMs >= GRACE_MS);
   /**
    * The change of this kind that began last, among those that ended well before the look: changes that ended before it
    * began do not matter any more.

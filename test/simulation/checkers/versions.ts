@@ -21,7 +21,7 @@ export interface VersionCall extends Span {
 
 const TOLD_MAX = 5;
 /** As for scripts (catalog.ts), ms. */
-const PATIENCE_MS = 900;
+const GRACE_MS = 900;
 
 export function checkVersions({
   loads,
@@ -34,7 +34,7 @@ export function checkVersions({
 }): readonly string[] {
   const broken: string[] = [];
   const mayHaveMissed = (load: VersionLoad, call: VersionCall): boolean =>
-    mayMiss && load.client !== call.client && (load.wasApart || load.endMs - load.startMs >= PATIENCE_MS);
+    mayMiss && load.client !== call.client && (load.wasApart || load.endMs - load.startMs >= GRACE_MS);
   for (const call of calls) {
     const ran = call.version === null ? undefined : loads[call.version];
     if (call.version !== null && (ran === undefined || ran.outcome === 'failed' || ran.startMs > call.endMs)) {

@@ -9,7 +9,7 @@ import type { Fault, Strike } from './fault.ts';
 
 const LOG_DIRECTORY = '/data/log/';
 /** Maximum number of successful operations before the one that fails. */
-const PATIENCE = 20;
+const GRACE = 20;
 /** Time until the process must have noticed a failure, if nothing delays it, ms. */
 const AFTERMATH_MS = 200;
 /** Long enough for the log to need a new segment. */
@@ -99,7 +99,7 @@ export const DISK_FAULTS = [
     strike: (strike) =>
       onRunning(strike, (machine) => {
         const code = strike.random.pick(['EIO', 'ENOSPC'] as const);
-        machine.disk.failNext({ kind: 'writeAndSync', after: strike.random.below(PATIENCE), code });
+        machine.disk.failNext({ kind: 'writeAndSync', after: strike.random.below(GRACE), code });
         strike.world.expectEnd(machine, {
           reasons: ['logWrite'],
           onEnd: () => {
@@ -114,7 +114,7 @@ export const DISK_FAULTS = [
     endsProcesses: true,
     strike: (strike) =>
       onRunning(strike, (machine) => {
-        const n = 1 + strike.random.below(PATIENCE);
+        const n = 1 + strike.random.below(GRACE);
         const drawn = strike.random.pick(['write', 'sync', 'read'] as const);
         // Unreadable data is lost: its replica is put into quarantine.
         const kind = drawn === 'read' && !strike.world.mayBeDamaged(machine) ? 'write' : drawn;

@@ -34,7 +34,7 @@ describe('versions that wait to be collected', () => {
     }
     const each = (usedMemory() - before) / count;
     assert.ok(each < 1_000, `${each.toFixed(0)} bytes each`);
-    garbage.hurry();
+    garbage.prioritize();
   });
 });
 

@@ -110,7 +110,7 @@ function* lock(view: EvaluationView, request: LockRequest): InSteps<Reply> {
     }
     if (locks.isFree(participant, key, key.mode)) participants.lock(participant, key, key.mode);
     else if (request.waits) {
-      if (isPartitionLock(key)) participants.hurryOthers();
+      if (isPartitionLock(key)) participants.prioritizeOthers();
       throw participants.obstacleOf(key);
     } else {
       participants.close(participant);
