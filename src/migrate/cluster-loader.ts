@@ -4,7 +4,7 @@ import type { LoggedCommand } from './change-reader.ts';
 import type { Membership } from './cluster-map.ts';
 import type { Connection } from './connection.ts';
 import type { Suspension } from './expiries.ts';
-import { type Job, Loader } from './loader.ts';
+import { type ImportJob, Loader } from './loader.ts';
 import type { SnapshotRecord } from './snapshot-reader.ts';
 import { printable } from './words.ts';
 
@@ -12,7 +12,7 @@ export class ClusterLoader extends Loader {
   readonly #kahuna: Connection;
   readonly #membership: Membership;
 
-  constructor(job: Job, suspension: Suspension, membership: Membership) {
+  constructor(job: ImportJob, suspension: Suspension, membership: Membership) {
     super(job, { expectsChanges: true, suspension });
     this.#kahuna = job.kahuna;
     this.#membership = membership;

@@ -9,7 +9,7 @@ import { FOOTER_BYTES, OPCODES, VERSION, VERSION_OF_FIELD_TTL } from '../values/
 import { hasExpiringFields, inFormsOf7_0, VERSION_7_0 } from '../values/rdb/rewrite.ts';
 import { DumpWriter } from '../values/rdb/writer.ts';
 import { type Connection, sumOf } from './connection.ts';
-import type { Job } from './loader.ts';
+import type { ImportJob } from './loader.ts';
 import { choosePointInTime, withoutRepeats } from './point-in-time.ts';
 import { openSourceFile, readSourceFile } from './source-files.ts';
 import { counted, printable } from './words.ts';
@@ -29,7 +29,7 @@ const LEASE_MS = 300_000;
 const KEYS_PER_BATCH = 64;
 
 /** Returns a summary for people. */
-export async function exportFile(job: Job, path: string, options: ExportOptions): Promise<string> {
+export async function exportFile(job: ImportJob, path: string, options: ExportOptions): Promise<string> {
   const present = statSync(path, { throwIfNoEntry: false });
   if (present?.isFile() === false) throw new Error(`${path} is not a regular file.`);
   if (present !== undefined && !options.force) throw new Error(`${path} exists. --force replaces it.`);
@@ -77,7 +77,11 @@ async function writeWithChecksum<T>(path: string, fill: (write: Write) => Promis
   }
 }
 
-async function writePointInTime({ kahuna, progress, signal }: Job, version: number, write: Write): Promise<number> {
+async function writePointInTime(
+  { kahuna, progress, signal }: ImportJob,
+  version: number,
+  write: Write,
+): Promise<number> {
   const [, id] = await kahuna.call<[Buffer, string]>(
     'KAHUNA.HOLD',
     'ACQUIRE',

@@ -1,7 +1,7 @@
 /** Copies a running Redis and replays its changes. After a lost connection it goes on behind the last whole change. */
 import { type LoggedCommand, readChange } from './change-reader.ts';
 import { InputEnded } from './input.ts';
-import type { Job, Loader } from './loader.ts';
+import type { ImportJob, Loader } from './loader.ts';
 import { ReplicaLink, type SourceAddress, type ReplicationPosition } from './replica-link.ts';
 import { retry } from './retry.ts';
 
@@ -16,7 +16,7 @@ export class Follower {
   applied: ReplicationPosition = { id: '', offset: 0 };
   /** The end of the last change that was given to the sink. Redis's PINGs advance `applied`, but not this. */
   changedOffset = 0;
-  readonly #job: Job;
+  readonly #job: ImportJob;
   readonly #address: SourceAddress;
   readonly #loader: Loader;
   readonly #closing = new AbortController();
@@ -25,7 +25,7 @@ export class Follower {
   #offsetMax = Infinity;
   #wake: (() => void) | null = null;
 
-  constructor(job: Job, address: SourceAddress, loader: Loader) {
+  constructor(job: ImportJob, address: SourceAddress, loader: Loader) {
     this.#job = job;
     this.#address = address;
     this.#loader = loader;

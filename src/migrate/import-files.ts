@@ -7,7 +7,7 @@ import { isMalformed } from '../values/rdb/malformed.ts';
 import { Comparison } from './comparison.ts';
 import { type Connection, sumOf } from './connection.ts';
 import { resumeExpiries, Suspension } from './expiries.ts';
-import { checkTarget, incomplete, type Job, Loader } from './loader.ts';
+import { checkTarget, incomplete, type ImportJob, Loader } from './loader.ts';
 import { SlotCoverage } from './slot-coverage.ts';
 import type { SnapshotRecord } from './snapshot-reader.ts';
 import {
@@ -42,7 +42,7 @@ interface Findings {
 const LOGGED_WITHOUT_FLAG: readonly string[] = ['FUNCTION', 'XGROUP', 'PFCOUNT'];
 
 /** Returns a summary for people. */
-export async function importFiles(job: Job, path: string, options: FileOptions): Promise<string> {
+export async function importFiles(job: ImportJob, path: string, options: FileOptions): Promise<string> {
   const files: SourceFile[] = [];
   try {
     const findings: Findings = {
@@ -78,7 +78,7 @@ export async function importFiles(job: Job, path: string, options: FileOptions):
   }
 }
 
-async function checkFiles(job: Job, findings: Findings, { allowTruncated }: FileOptions): Promise<void> {
+async function checkFiles(job: ImportJob, findings: Findings, { allowTruncated }: FileOptions): Promise<void> {
   const { files } = findings;
   const advance = meter(job, 'Checking', files);
   for (const [at, file] of files.entries()) {
@@ -133,7 +133,7 @@ async function checkCommand(kahuna: Connection, name: string): Promise<void> {
   throw new Error(`The files have the command ${printable(name)}, which is none of Kahuna's commands that write data`);
 }
 
-async function load(job: Job, files: readonly SourceFile[], loader: Loader): Promise<void> {
+async function load(job: ImportJob, files: readonly SourceFile[], loader: Loader): Promise<void> {
   const advance = meter(job, 'Importing', files);
   for (const [at, file] of files.entries()) {
     let hasChanges = false;
@@ -154,7 +154,7 @@ async function load(job: Job, files: readonly SourceFile[], loader: Loader): Pro
 
 /** Returns a summary, or throws the differences. */
 async function compare(
-  job: Job,
+  job: ImportJob,
   files: readonly SourceFile[],
   { merge, keyCount }: FileOptions & { readonly keyCount: number },
 ): Promise<string> {
@@ -188,7 +188,7 @@ async function* snapshotRecordsOf(
 
 /** The returned function counts a record, and throws if the user has asked for the end. */
 function meter(
-  { progress, signal }: Job,
+  { progress, signal }: ImportJob,
   title: string,
   files: readonly SourceFile[],
 ): (fileIndex: number, position: number) => void {

@@ -12,13 +12,13 @@ import { findPrimaries, type SourceNode } from './cluster-map.ts';
 import { Comparison } from './comparison.ts';
 import { Connection, sumOf } from './connection.ts';
 import { resumeExpiries, Suspension } from './expiries.ts';
-import { checkTarget, incomplete, type Job } from './loader.ts';
+import { checkTarget, incomplete, type ImportJob } from './loader.ts';
 import type { SourceAddress } from './replica-link.ts';
 import { Shard } from './shard.ts';
 import { type SourceState, stateOf } from './source-state.ts';
 import { counted, printable } from './words.ts';
 
-interface LiveImport extends Job {
+interface LiveImport extends ImportJob {
   readonly shards: readonly Shard[];
   /** Of the shards, before the copy. */
   readonly states: readonly SourceState[];
@@ -34,7 +34,7 @@ const CAUGHT_UP_AFTER_MS = 1000;
 const STILL_CHANGING = 'Redis was still changing: Kahuna lacks the later changes.';
 
 /** Ends when the user asks for it, or when Redis has not changed for `quietMs`. Returns a summary for people. */
-export async function importLive(job: Job, address: SourceAddress, quietMs: number): Promise<string> {
+export async function importLive(job: ImportJob, address: SourceAddress, quietMs: number): Promise<string> {
   const suspension = new Suspension();
   const shards = (await findSourceNodes(job, address)).map((node) => new Shard(job, node, suspension));
   const keepalive = setInterval(() => {
@@ -61,7 +61,7 @@ export async function importLive(job: Job, address: SourceAddress, quietMs: numb
   }
 }
 
-async function findSourceNodes({ progress }: Job, address: SourceAddress): Promise<SourceNode[]> {
+async function findSourceNodes({ progress }: ImportJob, address: SourceAddress): Promise<SourceNode[]> {
   const redis = new Connection('Redis', address);
   try {
     await redis.open();

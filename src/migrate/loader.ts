@@ -16,7 +16,7 @@ import { translate } from './translate.ts';
 import { counted } from './words.ts';
 
 /** The context of an import or export. */
-export interface Job {
+export interface ImportJob {
   readonly kahuna: Connection;
   readonly progress: Progress;
   /** The user has asked for the end. */
@@ -36,7 +36,7 @@ export class Loader {
   readonly suspension: Suspension;
   keyCount = 0;
   changeCount = 0;
-  readonly #job: Job;
+  readonly #job: ImportJob;
   readonly #expectsChanges: boolean;
   #database = 0;
   /** Begins with SELECT, so that it can go to a new connection. */
@@ -45,7 +45,7 @@ export class Loader {
   /** The batch in flight. Once it has failed, nothing more is sent. */
   #sent: Promise<unknown> = Promise.resolve();
 
-  constructor(job: Job, { expectsChanges, suspension = new Suspension() }: LoaderOptions) {
+  constructor(job: ImportJob, { expectsChanges, suspension = new Suspension() }: LoaderOptions) {
     this.suspension = suspension;
     this.#job = job;
     this.#expectsChanges = expectsChanges;

@@ -13,7 +13,7 @@ import { Connection } from './connection.ts';
 import type { Suspension } from './expiries.ts';
 import { Follower } from './follower.ts';
 import { LaterChanges } from './later-changes.ts';
-import { type Job, Loader } from './loader.ts';
+import { type ImportJob, Loader } from './loader.ts';
 import { ReplicaLink } from './replica-link.ts';
 import { retryOn } from './retry.ts';
 import type { SnapshotRecord } from './snapshot-reader.ts';
@@ -31,7 +31,7 @@ export class Shard {
   readonly #redis: Connection;
 
   /** Begins to connect; `close` must follow. */
-  constructor(job: Job, node: SourceNode, suspension: Suspension) {
+  constructor(job: ImportJob, node: SourceNode, suspension: Suspension) {
     this.#node = node;
     this.#redis = new Connection(node.name, node.address);
     this.kahuna = job.kahuna.another();

@@ -26,7 +26,7 @@ export function entryBytes(entry: Entry): number {
   return entry.data.length + ENTRY_OVERHEAD_BYTES;
 }
 
-export class RaftLog {
+export class CoreLog {
   /** Last entry that is not in memory (compacted, or covered by a snapshot), and its term; 0, 0 before the first. */
   baseIndex: LogIndex;
   baseTerm: Term;

@@ -5,7 +5,7 @@
  */
 import { FORGOTTEN, type LogIndex, type NodeId, type Term } from '../base/ids.ts';
 import { decodeConfChange } from './conf-codec.ts';
-import { entryBytes, RaftLog } from './log.ts';
+import { entryBytes, CoreLog } from './log.ts';
 import { isVoterOf, Membership } from './membership.ts';
 import { draftMessage } from './messages.ts';
 import type { MessageDraft } from './messages.ts';
@@ -31,7 +31,7 @@ export const NO_ACK = -1;
 export class RaftState {
   readonly id: NodeId;
   readonly config: RaftConfig;
-  readonly log: RaftLog;
+  readonly log: CoreLog;
   readonly membership: Membership;
 
   /** Never falls. Only becomeFollower and becomeCandidate change the term; they change the vote with it. */
@@ -111,7 +111,7 @@ export class RaftState {
   constructor(config: RaftConfig, initial: RaftInitialState) {
     this.id = config.id;
     this.config = config;
-    this.log = new RaftLog(initial);
+    this.log = new CoreLog(initial);
     this.membership = new Membership(initial.snapshot.index, initial.snapshot.confState);
     for (const entry of initial.entries) {
       if (entry.type === ENTRY_TYPES.confChange) this.membership.appended(entry.index, decodeConfChange(entry.data));

@@ -38,7 +38,7 @@ import { SESSION_ARGUMENTS_MAX, SLOWLOG_ARGUMENTS_MAX } from './limits.ts';
 import type { Monitors } from './observe/monitor.ts';
 import { isBackupWork } from './observe/waiting-commands.ts';
 import { ensureScript, isScriptKnown, mayWrite, scriptRefusal } from './script-bodies.ts';
-import { CallWork, type ClusterSlot, CommandWork, Slot } from './session/pending.ts';
+import { CallWork, type ClusterSlot, CommandWork, ReplySlot } from './session/pending.ts';
 import { ANSWERED_LATER, NO_REPLY } from './session/session-reply.ts';
 import type { SessionReply } from './session/session-reply.ts';
 import { GATE, type SessionState } from './session/session-state.ts';
@@ -390,7 +390,7 @@ export class Dispatcher {
   /** Keeps the reply's place and the session's order while a session command is on its way. */
   #await(session: Session, entry: CommandEntry, argv: readonly Buffer[], outcome: Promise<Reply>): void {
     const startedMs = this.#context.platform.clock.monotonicMs();
-    const slot = new Slot(session);
+    const slot = new ReplySlot(session);
     session.append(slot);
     if (entry.data !== null) this.feedMonitors(session, entry, argv);
     session.stall(STALL.barrier);

@@ -54,7 +54,7 @@ import {
   READ_ROUNDS_MAX,
 } from './limits.ts';
 import type { Participants, Request } from './participants.ts';
-import { CONFLICT, type Steps } from './steps.ts';
+import { CONFLICT, type TwoPhaseClient } from './two-phase-client.ts';
 import { TransactionView } from './transaction-view.ts';
 import { takeFromFirst, type Waiting, waitForGrant } from './waiting.ts';
 
@@ -86,11 +86,11 @@ interface FirstAttempt {
 
 export class Coordinator {
   readonly #participants: Participants;
-  readonly #steps: Steps;
+  readonly #twoPhase: TwoPhaseClient;
 
-  constructor(participants: Participants, steps: Steps) {
+  constructor(participants: Participants, twoPhase: TwoPhaseClient) {
     this.#participants = participants;
-    this.#steps = steps;
+    this.#twoPhase = twoPhase;
   }
 
   /** Answers as if the request were evaluated at one moment between call and answer. */
@@ -121,7 +121,7 @@ export class Coordinator {
     } catch (thrown) {
       if (!(thrown instanceof AllKeysNeeded)) throw thrown;
     }
-    const tools = { participants: this.#participants, steps: this.#steps };
+    const tools = { participants: this.#participants, twoPhase: this.#twoPhase };
     return this.#again(request, ({ count }) => new AllKeysAttempt(tools, request, sinceMs).run(count > 0));
   }
 
@@ -168,7 +168,7 @@ export class Coordinator {
       const end = await waitForGrant(this.#participants, request, result.waitsFor);
       if ('reply' in end) return end.reply;
       grant = end.grant;
-      if (grant !== null) this.#steps.renew(grant);
+      if (grant !== null) this.#twoPhase.renew(grant);
       count = -1;
     }
   }
@@ -205,12 +205,12 @@ export class Coordinator {
   }
 
   async #changeAllPartitions(attempt: Attempt, names: readonly KeyName[], isOrdered: boolean): Promise<Result> {
-    if (isOrdered && !(await this.#steps.lockInOrder(attempt, names))) {
-      this.#steps.release(attempt);
+    if (isOrdered && !(await this.#twoPhase.lockInOrder(attempt, names))) {
+      this.#twoPhase.release(attempt);
       return CONFLICT;
     }
     const writes = names.map((name) => ({ ...name, object: null }));
-    const timestamp = await this.#steps.commit(attempt, { reads: [], writes });
+    const timestamp = await this.#twoPhase.commit(attempt, { reads: [], writes });
     return timestamp === CONFLICT ? CONFLICT : { reply: timestamp };
   }
 
@@ -232,7 +232,7 @@ export class Coordinator {
     try {
       return await this.#readOnce(request, { keys, attempt, first });
     } finally {
-      this.#steps.remoteRequester.free(attempt);
+      this.#twoPhase.remoteRequester.free(attempt);
     }
   }
 
@@ -241,23 +241,23 @@ export class Coordinator {
     { keys, attempt, first }: { readonly keys: KeySet; readonly attempt: Attempt; readonly first: FirstAttempt },
   ): Promise<Result> {
     const { view } = attempt;
-    await this.#steps.read(attempt, keys.names);
+    await this.#twoPhase.read(attempt, keys.names);
     for (let rounds = 0; ; rounds++) {
       const evaluation = await this.#evaluate(request, attempt);
       const isIncomplete = 'missing' in evaluation || 'remoteRequests' in evaluation;
       if (isIncomplete && rounds >= FETCH_ROUNDS_MAX) return { reply: tooManyRounds(evaluation) };
       if ('remoteRequests' in evaluation) {
         const copied = (): Promise<boolean> => this.#confirmSnapshot(attempt);
-        if (!(await this.#steps.remoteRequester.ask(attempt, evaluation.remoteRequests, copied))) return CONFLICT;
+        if (!(await this.#twoPhase.remoteRequester.ask(attempt, evaluation.remoteRequests, copied))) return CONFLICT;
         continue;
       }
       if ('missing' in evaluation) {
         keys.addAll(evaluation.missing);
-        await this.#steps.read(attempt, evaluation.missing);
+        await this.#twoPhase.read(attempt, evaluation.missing);
         continue;
       }
       if ('waitsFor' in evaluation) return this.#waitAfter(request, attempt, { first, ...evaluation });
-      if (!attempt.isOfOneSnapshot && !(await this.#steps.confirm(attempt, view.reads()))) return CONFLICT;
+      if (!attempt.isOfOneSnapshot && !(await this.#twoPhase.confirm(attempt, view.reads()))) return CONFLICT;
       this.#count(view);
       this.#participants.publish(view.outbox.publications);
       return evaluation;
@@ -266,7 +266,7 @@ export class Coordinator {
 
   /** From now on, all that the attempt has read counts as of this moment. False if something has changed. */
   async #confirmSnapshot(attempt: Attempt): Promise<boolean> {
-    attempt.isOfOneSnapshot ||= await this.#steps.confirm(attempt, attempt.view.allFetched());
+    attempt.isOfOneSnapshot ||= await this.#twoPhase.confirm(attempt, attempt.view.allFetched());
     return attempt.isOfOneSnapshot;
   }
 
@@ -279,7 +279,7 @@ export class Coordinator {
     { isReadOnly, isOrdered }: { isReadOnly: boolean; isOrdered: boolean },
   ): Promise<boolean> {
     if (isReadOnly && !(await this.#confirmSnapshot(attempt))) return false;
-    if (isReadOnly || !isOrdered) this.#steps.release(attempt);
+    if (isReadOnly || !isOrdered) this.#twoPhase.release(attempt);
     return true;
   }
 
@@ -301,15 +301,15 @@ export class Coordinator {
         : await this.#evaluate(request, attempt);
       for (let rounds = 0; 'missing' in evaluation || 'remoteRequests' in evaluation; rounds++) {
         if (rounds > FETCH_ROUNDS_MAX) {
-          this.#steps.release(attempt);
+          this.#twoPhase.release(attempt);
           return { reply: tooManyRounds(evaluation) };
         }
         if ('remoteRequests' in evaluation) {
-          this.#steps.prolong(attempt);
+          this.#twoPhase.prolong(attempt);
           const copied = (): Promise<boolean> =>
             this.#unlockCopied(attempt, { isReadOnly: isReadOnly(request), isOrdered });
-          if (!(await this.#steps.remoteRequester.ask(attempt, evaluation.remoteRequests, copied))) {
-            this.#steps.release(attempt);
+          if (!(await this.#twoPhase.remoteRequester.ask(attempt, evaluation.remoteRequests, copied))) {
+            this.#twoPhase.release(attempt);
             return CONFLICT;
           }
           evaluation = await this.#evaluate(request, attempt);
@@ -319,37 +319,37 @@ export class Coordinator {
         if (!isFirst || keys.names.length === 0) keys.addAll(evaluation.missing);
         const isLocked =
           isFirst && isOrdered
-            ? await this.#steps.lockInOrder(attempt, keys.names)
-            : await this.#steps.lockAtOnce(attempt, isFirst ? keys.names : evaluation.missing);
+            ? await this.#twoPhase.lockInOrder(attempt, keys.names)
+            : await this.#twoPhase.lockAtOnce(attempt, isFirst ? keys.names : evaluation.missing);
         if (!isLocked) {
-          this.#steps.release(attempt);
+          this.#twoPhase.release(attempt);
           return CONFLICT;
         }
         evaluation = await this.#evaluate(request, attempt);
       }
       if ('waitsFor' in evaluation) {
-        this.#steps.release(attempt);
+        this.#twoPhase.release(attempt);
         return this.#waitAfter(request, attempt, { first, ...evaluation });
       }
       if (!view.hasChanged) {
-        const isConfirmed = attempt.isOfOneSnapshot || (await this.#steps.confirm(attempt, view.reads()));
-        this.#steps.release(attempt);
+        const isConfirmed = attempt.isOfOneSnapshot || (await this.#twoPhase.confirm(attempt, view.reads()));
+        this.#twoPhase.release(attempt);
         if (!isConfirmed) return CONFLICT;
         this.#count(view);
         this.#participants.publish(view.outbox.publications);
         return evaluation;
       }
-      const timestamp = await this.#steps.commit(attempt, { reads: view.reads(), writes: view.writes() });
+      const timestamp = await this.#twoPhase.commit(attempt, { reads: view.reads(), writes: view.writes() });
       if (timestamp === CONFLICT) return CONFLICT;
       this.#count(view);
       if (timestamp instanceof ErrorReply) return { reply: timestamp };
       this.#participants.publish(view.outbox.publications);
       return evaluation;
     } catch (thrown) {
-      this.#steps.release(attempt);
+      this.#twoPhase.release(attempt);
       throw thrown;
     } finally {
-      this.#steps.remoteRequester.free(attempt);
+      this.#twoPhase.remoteRequester.free(attempt);
     }
   }
 
@@ -364,13 +364,13 @@ export class Coordinator {
     const view = new TransactionView(this.#participants, keys.names[0] ?? ANY_KEY);
     view.partitions = this.#participants;
     view.remote = new RemoteCalls(view, (key) => this.#participants.groupOf(key));
-    return this.#steps.begin(view, { sessionMark: mark, sinceMs, deadlineMs, isConfirmed });
+    return this.#twoPhase.begin(view, { sessionMark: mark, sinceMs, deadlineMs, isConfirmed });
   }
 
   #evaluate(request: Request, attempt: Attempt): Promise<Evaluation> {
     attempt.view.begin(request.protocol);
     return evaluate(request, attempt.view, this.#participants, () => {
-      this.#steps.prolong(attempt);
+      this.#twoPhase.prolong(attempt);
       return true;
     });
   }

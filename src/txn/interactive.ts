@@ -43,7 +43,7 @@ import { Fences } from './fences.ts';
 import { FETCH_ROUNDS_MAX, READ_BYTES_MAX, TRANSACTION_KEYS_MAX, WRITTEN_BYTES_MAX } from './limits.ts';
 import type { AsOfReads } from './as-of-reads.ts';
 import type { Mark, Participants } from './participants.ts';
-import { CONFLICT, type Steps } from './steps.ts';
+import { CONFLICT, type TwoPhaseClient } from './two-phase-client.ts';
 import { TransactionView } from './transaction-view.ts';
 
 export interface TransactionOptions {
@@ -70,7 +70,7 @@ const ANY_KEY: KeyName = { namespace: 0, key: '' };
 
 export class InteractiveTransaction {
   readonly #participants: Participants;
-  readonly #steps: Steps;
+  readonly #twoPhase: TwoPhaseClient;
   readonly #asOfReads: AsOfReads;
   readonly #options: TransactionOptions;
   readonly #view: TransactionView;
@@ -85,11 +85,15 @@ export class InteractiveTransaction {
   #isOver = false;
 
   constructor(
-    { participants, steps, asOfReads }: { participants: Participants; steps: Steps; asOfReads: AsOfReads },
+    {
+      participants,
+      twoPhase,
+      asOfReads,
+    }: { participants: Participants; twoPhase: TwoPhaseClient; asOfReads: AsOfReads },
     { options, mark }: { options: TransactionOptions; mark: Mark },
   ) {
     this.#participants = participants;
-    this.#steps = steps;
+    this.#twoPhase = twoPhase;
     this.#asOfReads = asOfReads;
     this.#options = options;
     this.#deadlineMs = participants.clock.monotonicMs() + options.timeoutMs;
@@ -101,7 +105,7 @@ export class InteractiveTransaction {
       const timestampMs = msOfTimestamp(options.timestamp);
       this.#view.heard(timestampMs, timestampMs + steady(participants.clock.wallMs() - timestampMs, 0));
     }
-    this.#attempt = steps.begin(this.#view, {
+    this.#attempt = twoPhase.begin(this.#view, {
       sessionMark: mark,
       deadlineMs: this.#deadlineMs,
       isConfirmed: true,
@@ -161,7 +165,7 @@ export class InteractiveTransaction {
       // Commands do not wait inside a transaction.
       if ('waitsFor' in evaluation) return null;
       if ('remoteRequests' in evaluation) {
-        if (!(await this.#steps.remoteRequester.ask(this.#attempt, evaluation.remoteRequests)))
+        if (!(await this.#twoPhase.remoteRequester.ask(this.#attempt, evaluation.remoteRequests)))
           return this.#fail(await this.#fencedOr(CHANGED));
         continue;
       }
@@ -187,7 +191,7 @@ export class InteractiveTransaction {
       // released.
       const failure = this.#whyOver();
       if (failure !== null) {
-        this.#steps.release(this.#attempt);
+        this.#twoPhase.release(this.#attempt);
         return failure;
       }
     }
@@ -220,35 +224,35 @@ export class InteractiveTransaction {
       });
       return true;
     }
-    if (this.#options.mode === 'pessimistic') return this.#steps.lockInOrder(this.#attempt, names);
-    if (this.#attempt.participants.size === 0) this.#steps.noteAllClosed(this.#attempt);
-    await this.#steps.read(this.#attempt, names);
+    if (this.#options.mode === 'pessimistic') return this.#twoPhase.lockInOrder(this.#attempt, names);
+    if (this.#attempt.participants.size === 0) this.#twoPhase.noteAllClosed(this.#attempt);
+    await this.#twoPhase.read(this.#attempt, names);
     // Either all reads are current as of the first one, or the transaction is over.
     if (this.#attempt.isOfOneSnapshot || this.#failure !== null) return true;
     this.#view.forgetUnread(names);
     // Objects from one leader belong to one moment, so only the earlier reads must be checked against it.
     const earlier = this.#view.reads();
-    const isOfOneLeader = this.#steps.groupCount(names) === 1;
+    const isOfOneLeader = this.#twoPhase.groupCount(names) === 1;
     const reads = isOfOneLeader ? earlier : [...earlier, ...this.#view.checksOf(names)];
     return reads.length === 0 || this.#isStillSo(reads);
   }
 
   /** True if no key that was read has changed, except for renewed leases of locks. */
   async #isStillSo(reads: readonly KeyCheck[]): Promise<boolean> {
-    if (await this.#steps.confirm(this.#attempt, reads)) return true;
+    if (await this.#twoPhase.confirm(this.#attempt, reads)) return true;
     const renewable = reads.filter(this.#fences.renewable(this.#view.writes()));
     if (renewable.length === 0) return false;
-    await this.#steps.read(this.#attempt, renewable);
+    await this.#twoPhase.read(this.#attempt, renewable);
     // The transaction may be over by now: then the view is empty, and the result does not matter.
     if (this.#failure !== null) return true;
     if (this.#fences.broken(this.#view, this.#participants.log) !== null) return false;
-    return this.#steps.confirm(this.#attempt, this.#view.checksOf(reads));
+    return this.#twoPhase.confirm(this.#attempt, this.#view.checksOf(reads));
   }
 
   /** Locks the keys against changes; false if one has changed since the moment. */
   async #lockForSnapshot(names: readonly KeyName[]): Promise<boolean> {
     const view = new TransactionView(this.#participants, ANY_KEY);
-    const locked = await this.#steps.lockInOrder(this.#attempt.over(view), names);
+    const locked = await this.#twoPhase.lockInOrder(this.#attempt.over(view), names);
     return locked && !view.hasChangedSince(this.#options.timestamp, names);
   }
 
@@ -298,22 +302,22 @@ export class InteractiveTransaction {
       if (reads.length > 0 && !(await this.#isStillSo(reads))) return CHANGED;
       return reads.reduce<Timestamp>((latest, { version }) => Math.max(latest, version), 0);
     }
-    const first = await this.#steps.commit(this.#attempt, { reads, writes });
+    const first = await this.#twoPhase.commit(this.#attempt, { reads, writes });
     if (first !== CONFLICT) return first;
     if (this.#options.mode === 'pessimistic') return CHANGED;
     // Another transaction held a key for a moment, or has changed it. Queue behind it and compare again.
     const view = new TransactionView(this.#participants, ANY_KEY);
     const { sessionMark, deadlineMs } = this.#attempt;
-    const attempt = this.#steps.begin(view, { sessionMark, deadlineMs, isConfirmed: true });
+    const attempt = this.#twoPhase.begin(view, { sessionMark, deadlineMs, isConfirmed: true });
     const isRenewable = this.#fences.renewable(writes);
     const isUnchanged = (read: KeyCheck): boolean =>
       isRenewable(read) || view.isUnchanged(read.namespace, read.key, read.version);
-    const isLocked = await this.#steps.lockInOrder(attempt, new KeySet([...reads, ...writes]).names);
+    const isLocked = await this.#twoPhase.lockInOrder(attempt, new KeySet([...reads, ...writes]).names);
     if (!isLocked || !reads.every(isUnchanged) || this.#fences.broken(view, this.#participants.log) !== null) {
-      this.#steps.release(attempt);
+      this.#twoPhase.release(attempt);
       return CHANGED;
     }
-    const second = await this.#steps.commit(attempt, { reads: view.checksOf(reads), writes });
+    const second = await this.#twoPhase.commit(attempt, { reads: view.checksOf(reads), writes });
     return second === CONFLICT ? CHANGED : second;
   }
 
@@ -322,15 +326,15 @@ export class InteractiveTransaction {
     if (guards instanceof ErrorReply) return guards;
     const view = new TransactionView(this.#participants, ANY_KEY);
     const attempt = this.#attempt.over(view);
-    const isLocked = await this.#steps.lockInOrder(attempt, writes);
+    const isLocked = await this.#twoPhase.lockInOrder(attempt, writes);
     const isLate = (): boolean =>
       view.hasChangedSince(this.#options.timestamp, writes) || this.#view.hasSeenEndOf(writes, view);
     if (!isLocked || isLate()) {
-      this.#steps.release(attempt);
+      this.#twoPhase.release(attempt);
       return OVERTAKEN;
     }
     const reads = view.checksOf(writes);
-    const done = await this.#steps.commit(attempt, { reads: [...reads, ...guards], writes });
+    const done = await this.#twoPhase.commit(attempt, { reads: [...reads, ...guards], writes });
     return done === CONFLICT ? OVERTAKEN : done;
   }
 
@@ -360,7 +364,7 @@ export class InteractiveTransaction {
   async #readAgain(names: readonly KeyName[]): Promise<TransactionView> {
     const view = new TransactionView(this.#participants, ANY_KEY);
     view.begin(2);
-    await this.#steps.read(this.#attempt.over(view), names);
+    await this.#twoPhase.read(this.#attempt.over(view), names);
     return view;
   }
 
@@ -389,8 +393,8 @@ export class InteractiveTransaction {
     this.#failure ??= failure;
     this.#view.forgetAll();
     this.#timer.cancel();
-    this.#steps.release(this.#attempt);
-    this.#steps.remoteRequester.free(this.#attempt);
+    this.#twoPhase.release(this.#attempt);
+    this.#twoPhase.remoteRequester.free(this.#attempt);
     return this.#failure;
   }
 
@@ -399,8 +403,8 @@ export class InteractiveTransaction {
     this.#isOver = true;
     this.#failure ??= EXPIRED;
     this.#timer.cancel();
-    this.#steps.release(this.#attempt);
-    this.#steps.remoteRequester.free(this.#attempt);
+    this.#twoPhase.release(this.#attempt);
+    this.#twoPhase.remoteRequester.free(this.#attempt);
   }
 }
 

@@ -36,7 +36,7 @@ import {
   writeUnblockAnswer,
 } from '../../src/cluster/requests/request-codec.ts';
 import { writeFinding, writeScrubRequest, writeVerdict } from '../../src/cluster/scrub/scrub-codec.ts';
-import { Loads } from '../../src/cluster/rebalancing/loads.ts';
+import { LoadMetrics } from '../../src/cluster/rebalancing/load-metrics.ts';
 import { MERGE_STAGES, MergeStages } from '../../src/cluster/rebalancing/merge-stages.ts';
 import { encodeEnd, encodeHeader, writeRecords } from '../../src/cluster/snapshots/snapshot-format.ts';
 import { SnapshotReception } from '../../src/cluster/snapshots/snapshot-reception.ts';
@@ -288,7 +288,7 @@ async function sideExamples(): Promise<void> {
   const replicas = new Map([[3, { group: 3, isServing: true, slots: { first: 0, last: 99 }, requests }]]);
   const limits = { splitBytes: () => 0, splitRequests: () => 1 };
   const data = { sizeOf: async () => 5_000 };
-  await new Loads({ ...host, ...limits, topology: { others: [2] }, replicas, data } as never).report();
+  await new LoadMetrics({ ...host, ...limits, topology: { others: [2] }, replicas, data } as never).report();
   const queries = new SubscriptionQueries(host as never);
   queries.attach({ names: () => ['news'], counts: () => [300] } as never);
   const ask = (names: readonly string[] | null): void =>

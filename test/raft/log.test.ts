@@ -1,7 +1,7 @@
 /** Compares the log in memory, with its compaction and its record of durable entries, with an array of all entries. */
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
-import { RaftLog } from '../../src/raft/log.ts';
+import { CoreLog } from '../../src/raft/log.ts';
 import { BLANK_CONF } from '../../src/raft/membership.ts';
 import { ENTRY_TYPES } from '../../src/raft/types.ts';
 import type { Entry } from '../../src/raft/types.ts';
@@ -10,9 +10,9 @@ function entryOf(index: number, term: number): Entry {
   return { index, term, type: ENTRY_TYPES.normal, data: new Uint8Array(index % 7) };
 }
 
-function emptyLog(): RaftLog {
+function emptyLog(): CoreLog {
   const snapshot = { index: 0, term: 0, confState: BLANK_CONF };
-  return new RaftLog({ hardState: { term: 0, vote: 0, commit: 0 }, snapshot, entries: [], applied: 0 });
+  return new CoreLog({ hardState: { term: 0, vote: 0, commit: 0 }, snapshot, entries: [], applied: 0 });
 }
 
 /**
@@ -51,7 +51,7 @@ const command: fc.Arbitrary<Command> = fc.record({
   b: fc.nat(1000),
 });
 
-function compare(log: RaftLog, twin: NaiveLog): void {
+function compare(log: CoreLog, twin: NaiveLog): void {
   assert.equal(log.lastIndex, twin.entries.length);
   assert.equal(log.baseIndex, twin.base);
   for (let index = 0; index <= twin.entries.length + 1; index++) {
@@ -64,7 +64,7 @@ function compare(log: RaftLog, twin: NaiveLog): void {
   assert.equal(log.sizeBytes, bytes);
 }
 
-function look(log: RaftLog, twin: NaiveLog, { a, b }: Command): void {
+function look(log: CoreLog, twin: NaiveLog, { a, b }: Command): void {
   if (twin.entries.length === twin.base) return;
   const from = twin.base + 1 + (a % (twin.entries.length - twin.base));
   const bytesMax = b % 120;
@@ -82,7 +82,7 @@ function look(log: RaftLog, twin: NaiveLog, { a, b }: Command): void {
   assert.equal(log.lastIndexWithin(from, term), within);
 }
 
-function run(log: RaftLog, twin: NaiveLog, one: Command, term: number): void {
+function run(log: CoreLog, twin: NaiveLog, one: Command, term: number): void {
   const { kind, a, b } = one;
   switch (kind) {
     case 'append':

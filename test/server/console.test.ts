@@ -1,7 +1,7 @@
 /** The console's server side, over HTTP against whole nodes. compat/console tries its page in a browser. */
 import assert from 'node:assert/strict';
 import { shown } from '../../src/server/console/cells.ts';
-import type { View } from '../../src/server/console/view.ts';
+import type { ConsoleView } from '../../src/server/console/view.ts';
 import { type WatchedCluster, watchedCluster } from './watched-cluster.ts';
 
 const VIEWS = ['overview', 'slow', 'keys', 'locks', 'sequences'];
@@ -17,7 +17,7 @@ describe('the console', () => {
     await run('ACL SETUSER ada on >secret ~* +@all');
   }
 
-  async function view(path: string): Promise<View> {
+  async function view(path: string): Promise<ConsoleView> {
     const { status, body } = await cluster.get(`/api/${path}`, login());
     assert.equal(status, 200, body);
     return JSON.parse(body);

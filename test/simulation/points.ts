@@ -31,7 +31,7 @@ import { Sweep } from '../../src/storage/data/sweep.ts';
 import { SegmentedLog } from '../../src/storage/log/segmented-log.ts';
 import { SegmentFiles } from '../../src/storage/log/segments.ts';
 import { InteractiveTransaction } from '../../src/txn/interactive.ts';
-import { Steps } from '../../src/txn/steps.ts';
+import { TwoPhaseClient } from '../../src/txn/two-phase-client.ts';
 import type { SimMachine } from '../doubles/sim-platform.ts';
 import { all, type Undo, watched } from './planted/patch.ts';
 
@@ -95,9 +95,9 @@ const POINTS = {
   'a request of another node arrives': before(Forwarder.prototype, 'received'),
   'a database is flushed': before(EvaluationView.prototype, 'flush'),
   'a script is remembered': before(ReplicatedScripts.prototype, 'load'),
-  'keys are locked': after(Steps.prototype, 'lockAtOnce'),
-  'keys are let go': before(Steps.prototype, 'release'),
-  'reads of a transaction are confirmed': after(Steps.prototype, 'confirm'),
+  'keys are locked': after(TwoPhaseClient.prototype, 'lockAtOnce'),
+  'keys are let go': before(TwoPhaseClient.prototype, 'release'),
+  'reads of a transaction are confirmed': after(TwoPhaseClient.prototype, 'confirm'),
   'a command goes to a large collection': step('%TXCALL'),
   'a preparation is sent': step('%TXPREPARE'),
   'a part is prepared': before(LocalParticipants.prototype, 'prepare'),

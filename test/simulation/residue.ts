@@ -13,7 +13,7 @@ import { LeaderState } from '../../src/partition/leader/leader-state.ts';
 import { KeyLock, Participant } from '../../src/partition/records/key-locks.ts';
 import { RequestLedger } from '../../src/partition/records/request-ledger.ts';
 import { Replica } from '../../src/partition/replica/replica.ts';
-import { Slot } from '../../src/server/session/pending.ts';
+import { ReplySlot } from '../../src/server/session/pending.ts';
 import { Session } from '../../src/server/session/session.ts';
 import { Channel } from '../../src/transport/channel.ts';
 import { Attempt } from '../../src/txn/attempt.ts';
@@ -73,7 +73,7 @@ function bounds(clients: number): readonly (readonly [kind: Kind, most: number])
     // Each session has one for its next request.
     [WriteMark, clients + GROUPS],
     [Job, GROUPS],
-    [Slot, clients],
+    [ReplySlot, clients],
     [KeyLock, 0],
     [Participant, 0],
     [Attempt, 0],

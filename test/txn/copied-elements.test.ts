@@ -43,7 +43,7 @@ describe('a command that needs large collections of several partitions', () => {
       `*3 :1 +OK :${MANY}`,
     );
     assert.equal(await world.run(['SDIFF', '3copy', '1moved']), '*0');
-    world.steps.forgetSettled();
+    world.twoPhase.forgetSettled();
     await world.settle();
     assert.deepEqual(world.leftovers, []);
   });
@@ -127,7 +127,7 @@ describe('a command that needs large collections of several partitions', () => {
     assert.equal(await world.run(['RENAME', '1all', '2moved']), '+OK');
     await world.leader(2).takeOver();
     assert.deepEqual([await world.ask('EXISTS', '1all'), await world.ask('SCARD', '2moved')], [':0', `:${MANY + 5}`]);
-    world.steps.forgetSettled();
+    world.twoPhase.forgetSettled();
     await world.settle();
     assert.deepEqual(world.leftovers, []);
   });
@@ -183,7 +183,7 @@ describe('a command that needs large collections of several partitions', () => {
 
   it('is refused if there is no memory for them, and leaves none taken @slow', async () => {
     const world = await withSets();
-    const { remoteRequester } = world.steps;
+    const { remoteRequester } = world.twoPhase;
     remoteRequester.heldBytesMax = 2.5 * 2 ** 20;
     assert.match(await world.run(['SINTERCARD', '2', '2set', '3set']), /^-ERR a request may use large collections/);
     const alone = ['SINTERCARD', '2', '2set', '1none'];

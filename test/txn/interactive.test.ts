@@ -21,7 +21,7 @@ const OPTIONS: TransactionOptions = {
 };
 
 function open(world: Partitions, options: Partial<TransactionOptions>): InteractiveTransaction {
-  const tools = { participants: world, steps: world.steps, asOfReads: new AsOfReads(world, () => 1) };
+  const tools = { participants: world, twoPhase: world.twoPhase, asOfReads: new AsOfReads(world, () => 1) };
   return new InteractiveTransaction(tools, { options: { ...OPTIONS, ...options }, mark: world.newMark() });
 }
 

@@ -34,7 +34,7 @@ import { encodeReply } from '../../src/resp/encode.ts';
 import { EncodedReply, type Reply } from '../../src/resp/reply.ts';
 import { Coordinator } from '../../src/txn/coordinator.ts';
 import type { EndOfWait, Mark, Participants, Request, StepOptions, PartitionStep } from '../../src/txn/participants.ts';
-import { Steps } from '../../src/txn/steps.ts';
+import { TwoPhaseClient } from '../../src/txn/two-phase-client.ts';
 import { TransactionStats } from '../../src/txn/transaction-stats.ts';
 import { TRANSACTION_NAMESPACE } from '../../src/values/value.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
@@ -112,7 +112,7 @@ export class Partitions implements Participants {
   forgetsAsked = 0;
   /** From when on the places of lock requests in the queues count. */
   readonly queuedSince = new Set<number>();
-  readonly steps: Steps;
+  readonly twoPhase: TwoPhaseClient;
   readonly coordinator: Coordinator;
   readonly #timers: { readonly atMs: number; readonly callback: () => void }[] = [];
   readonly #waiting = new Map<string, (reply: Reply, index: LogIndex) => void>();
@@ -142,8 +142,8 @@ export class Partitions implements Participants {
         this.failures.push(`${event}: ${error instanceof Error ? (error.stack ?? error.message) : ''}`);
       },
     };
-    this.steps = new Steps(this);
-    this.coordinator = new Coordinator(this, this.steps);
+    this.twoPhase = new TwoPhaseClient(this);
+    this.coordinator = new Coordinator(this, this.twoPhase);
   }
 
   leader(group: GroupId): TestLeader {

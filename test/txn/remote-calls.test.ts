@@ -52,7 +52,7 @@ describe('a transaction with a large collection elsewhere', () => {
     assert.ok(Math.max(...bytes) < 250, `${bytes.join(' ')} bytes`);
     assert.equal(await world.ask('HMGET', '2hash', 'f7', 'f8', 'more'), '*3 $3 new $5 of f8 $1 y');
     assert.equal(await world.ask('HLEN', '2hash'), `:${MANY + 1}`);
-    world.steps.forgetSettled();
+    world.twoPhase.forgetSettled();
     await world.settle();
     assert.deepEqual(world.leftovers, []);
   });
@@ -334,7 +334,7 @@ describe('a transaction with a large collection elsewhere', () => {
         const timestamp = isolation === 'snapshot' ? world.leader(2).leaderState.view.clock.last : 0;
         const options = { mode, isolation, timestamp, isReadOnly: false, timeoutMs: 60_000 };
         return new InteractiveTransaction(
-          { participants: world, steps: world.steps, asOfReads },
+          { participants: world, twoPhase: world.twoPhase, asOfReads },
           { options, mark: world.newMark() },
         );
       };

@@ -23,7 +23,7 @@ describe('a request that waits for keys of several partitions', () => {
 
   afterEach(async () => {
     await world.settle();
-    world.steps.forgetSettled();
+    world.twoPhase.forgetSettled();
     await world.settle();
     assert.deepEqual([world.leftovers, world.failures], [[], []]);
   });

@@ -3,7 +3,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { RedisOptions } from 'ioredis';
 import type { ExportOptions } from '../../migrate/export.ts';
 import type { FileOptions } from '../../migrate/import-files.ts';
-import type { Job } from '../../migrate/loader.ts';
+import type { ImportJob } from '../../migrate/loader.ts';
 
 interface ImportOptions extends FileOptions {
   readonly from?: string;
@@ -12,7 +12,7 @@ interface ImportOptions extends FileOptions {
 }
 
 /** Returns a summary for people. */
-type Work = (job: Job) => Promise<string>;
+type Work = (job: ImportJob) => Promise<string>;
 
 const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
 

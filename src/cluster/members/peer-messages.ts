@@ -46,7 +46,7 @@ export interface Listeners {
   readonly version: ClusterVersion;
   readonly members: Members;
   readonly rebalancing: {
-    readonly loads: { received(payload: Uint8Array): void };
+    readonly loadMetrics: { received(payload: Uint8Array): void };
     readonly merges: { received(from: NodeId, payload: Uint8Array): void };
   };
   readonly ephemeral: {
@@ -151,7 +151,7 @@ export class PeerMessages {
         this.#components.members.told(payload);
         return;
       case MESSAGE_KINDS.loads:
-        this.#components.rebalancing.loads.received(payload);
+        this.#components.rebalancing.loadMetrics.received(payload);
         return;
       case MESSAGE_KINDS.mergeStage:
         this.#components.rebalancing.merges.received(from, payload);

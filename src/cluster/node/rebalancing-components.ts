@@ -12,7 +12,7 @@ import type { DistributedTransactions } from '../requests/distributed-transactio
 import type { GroupCalls } from '../requests/group-calls.ts';
 import type { Router } from '../requests/router.ts';
 import { Balancer } from '../rebalancing/balancer.ts';
-import { Loads } from '../rebalancing/loads.ts';
+import { LoadMetrics } from '../rebalancing/load-metrics.ts';
 import { requestMerge } from '../rebalancing/merge-request.ts';
 import { MergeStages } from '../rebalancing/merge-stages.ts';
 import { Merges, type MergesHost } from '../rebalancing/merges.ts';
@@ -39,7 +39,7 @@ export class RebalancingComponents {
   readonly reconciler: ReplicaReconciler;
   readonly splits: Splits;
   readonly merges: Merges;
-  readonly loads: Loads;
+  readonly loadMetrics: LoadMetrics;
   readonly balancer: Balancer;
   readonly operations: Operations;
 
@@ -87,11 +87,11 @@ export class RebalancingComponents {
     const factsOf = (group: GroupId) => components.calls.call(group, mergeFactsSpec, []).then(mergeFactsOf);
     const merge = (pair: readonly [GroupId, GroupId]) =>
       requestMerge({ ...host, areAllReady: areAllReadyFor('merges'), factsOf }, pair);
-    this.loads = new Loads({ ...host, ...balance, data, transport });
-    this.balancer = new Balancer({ ...host, settings: balance, loads: this.loads, splits: this.splits, merge });
+    this.loadMetrics = new LoadMetrics({ ...host, ...balance, data, transport });
+    this.balancer = new Balancer({ ...host, settings: balance, loads: this.loadMetrics, splits: this.splits, merge });
     this.operations = new Operations({
       ...host,
-      loads: this.loads,
+      loads: this.loadMetrics,
       splits: this.splits,
       merge,
       balancer: this.balancer,

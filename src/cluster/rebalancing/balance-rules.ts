@@ -20,7 +20,7 @@ import {
   withMove,
 } from '../metadata/placement.ts';
 import type { MemberList } from '../topology.ts';
-import type { Load } from './loads.ts';
+import type { Load } from './load-metrics.ts';
 
 const MB = 1024 * 1024;
 /** The weight of an empty replica in bytes, and of an idle leadership in requests a second: small ones are spread by their number. */

@@ -13,7 +13,7 @@ import type { LiveTopology, MemberList } from '../topology.ts';
 import { actionOf, type BalanceStep, nextImprovement, nextRepair, type Situation, withStep } from './balance-rules.ts';
 import { ColdPairs } from './cold-pairs.ts';
 import { SingleBackgroundTask } from './single-background-task.ts';
-import type { Load, Loads } from './loads.ts';
+import type { Load, LoadMetrics } from './load-metrics.ts';
 import type { Splits } from './splits.ts';
 
 /** Steps that a plan shows, and repairs that one round begins. */
@@ -39,7 +39,7 @@ export interface BalancerHost {
   readonly log: Logger;
   readonly settings: BalanceSettings;
   readonly topology: LiveTopology;
-  readonly loads: Pick<Loads, 'of' | 'report'>;
+  readonly loads: Pick<LoadMetrics, 'of' | 'report'>;
   readonly members: Pick<Members, 'change'>;
   readonly splits: Pick<Splits, 'begin'>;
   /** See requestMerge. */

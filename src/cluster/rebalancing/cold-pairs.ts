@@ -8,7 +8,7 @@ import type { GroupId } from '../../base/ids.ts';
 import { hasNumbersToMerge } from '../metadata/merge-list.ts';
 import { factorOf } from '../metadata/placement.ts';
 import type { LiveTopology, TopologyPartition } from '../topology.ts';
-import type { Loads } from './loads.ts';
+import type { LoadMetrics } from './load-metrics.ts';
 
 export const COLD_ROUNDS = 30;
 /** Requests a second of two cold partitions together. */
@@ -16,7 +16,7 @@ const COLD_REQUESTS = 100;
 
 export interface ColdPairsHost {
   readonly topology: Pick<LiveTopology, 'list' | 'partitions' | 'firstSpan'>;
-  readonly loads: Pick<Loads, 'of'>;
+  readonly loads: Pick<LoadMetrics, 'of'>;
   /** 0 = never. */
   readonly settings: Readonly<Record<'mergeBytes' | 'splitBytes' | 'splitRequests', () => number>>;
 }

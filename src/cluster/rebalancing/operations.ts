@@ -27,7 +27,7 @@ import type { SharedText } from '../metadata/shared-text.ts';
 import type { BalancePlan, RebalancingApi, Placement } from '../rebalancing-api.ts';
 import type { ListedNode, LiveTopology, MemberList } from '../topology.ts';
 import type { Balancer } from './balancer.ts';
-import type { Loads } from './loads.ts';
+import type { LoadMetrics } from './load-metrics.ts';
 import type { Splits } from './splits.ts';
 
 /** Time between two looks whether a node leads, in ms. */
@@ -37,7 +37,7 @@ export interface OperationsHost {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly topology: LiveTopology;
-  readonly loads: Pick<Loads, 'of'>;
+  readonly loads: Pick<LoadMetrics, 'of'>;
   readonly text: Pick<SharedText, 'refresh'>;
   readonly members: Pick<Members, 'change'>;
   readonly splits: Pick<Splits, 'begin'>;

@@ -27,7 +27,7 @@ import { SETTLED_KEPT_MS } from '../../txn/limits.ts';
 import { AsOfReads } from '../../txn/as-of-reads.ts';
 import type { EndOfWait, Participants, Request, StepOptions, PartitionStep } from '../../txn/participants.ts';
 import { type LedPartition, Recovery } from '../../txn/recovery.ts';
-import { Steps } from '../../txn/steps.ts';
+import { TwoPhaseClient } from '../../txn/two-phase-client.ts';
 import { TransactionStats } from '../../txn/transaction-stats.ts';
 import { type QueuedWork, type Work, WriteMark } from '../api.ts';
 import { decodedReply, UNREADABLE } from './decoded-reply.ts';
@@ -89,7 +89,7 @@ export class DistributedTransactions implements Participants {
   readonly stats = new TransactionStats();
   readonly #host: DistributedTransactionsHost;
   readonly asOfReads: AsOfReads;
-  readonly #steps: Steps;
+  readonly #twoPhase: TwoPhaseClient;
   readonly #coordinator: Coordinator;
   readonly #recovery: Recovery;
   /** By work: ends its wait for keys; or the client is gone. */
@@ -110,8 +110,8 @@ export class DistributedTransactions implements Participants {
     this.encodingLimits = host.encodingLimits;
     this.commandTimeoutMs = host.commandTimeoutMs;
     this.asOfReads = new AsOfReads(this, (cursor) => host.groupOfCursor(cursor));
-    this.#steps = new Steps(this);
-    this.#coordinator = new Coordinator(this, this.#steps);
+    this.#twoPhase = new TwoPhaseClient(this);
+    this.#coordinator = new Coordinator(this, this.#twoPhase);
     this.#recovery = new Recovery(this, (id) => this.#isLost(id));
   }
 
@@ -170,7 +170,7 @@ export class DistributedTransactions implements Participants {
 
   /** Begins an interactive transaction of a session. */
   begin(options: TransactionOptions, mark: WriteMark): InteractiveTransaction {
-    const tools = { participants: this, steps: this.#steps, asOfReads: this.asOfReads };
+    const tools = { participants: this, twoPhase: this.#twoPhase, asOfReads: this.asOfReads };
     return new InteractiveTransaction(tools, { options, mark });
   }
 
@@ -272,7 +272,7 @@ export class DistributedTransactions implements Participants {
     this.#isForgetting = true;
     this.#host.timers.after(SETTLED_KEPT_MS, () => {
       this.#isForgetting = false;
-      if (!this.#isClosed) this.#steps.forgetSettled();
+      if (!this.#isClosed) this.#twoPhase.forgetSettled();
     });
   }
 

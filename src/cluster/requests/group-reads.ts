@@ -1,5 +1,5 @@
 /**
- * Sends a read-only step of a transaction to several partitions at once (txn/steps.ts): each node that leads some of
+ * Sends a read-only step of a transaction to several partitions at once (txn/two-phase-client.ts): each node that leads some of
  * them gets one message, and answers once, when all of its parts are done. Sent as single requests, they would cost a
  * job, a route and a reply each on both sides.
  *

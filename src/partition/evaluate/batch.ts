@@ -15,7 +15,7 @@ import { CHANGES_BYTES_MAX, ENTRY_BYTES_MAX } from '../limits.ts';
 import type { SwapChange } from '../records/databases.ts';
 import { CHANGE_OPS, ENTRY_FORMAT, EXPIRING_COUNTER, type RequestId } from '../records/entry-format.ts';
 import type { Freeze } from '../records/merges.ts';
-import type { Holds } from '../records/partition-state.ts';
+import type { HoldState } from '../records/partition-state.ts';
 import { RequestAborted } from './evaluation-interrupts.ts';
 import type { Job } from './job.ts';
 import type { PageSums } from './page-sums.ts';
@@ -250,7 +250,7 @@ export class Batch {
   }
 
   /** Sets the holds that are in effect from this entry on. */
-  hold({ floor, passed, revision }: Holds): void {
+  hold({ floor, passed, revision }: HoldState): void {
     const at = this.#changes.reserve(25);
     const buffer = this.#changes.buffer;
     buffer[at] = CHANGE_OPS.hold;

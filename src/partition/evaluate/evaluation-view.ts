@@ -40,7 +40,7 @@ import type { CollectionType } from '../../values/collections/types.ts';
 import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Namespace, type Value } from '../../values/value.ts';
 import { earlierNamespaces } from '../records/databases.ts';
 import type { KeyName } from '../records/key-locks.ts';
-import { type Holds, NO_HOLDS, type PartitionState } from '../records/partition-state.ts';
+import { type HoldState, NO_HOLDS, type PartitionState } from '../records/partition-state.ts';
 import { hasAllSlots } from '../records/splits.ts';
 import type { Batch } from './batch.ts';
 import { CommitClock } from './commit-clock.ts';
@@ -100,7 +100,7 @@ export class EvaluationView implements View {
   readonly participants: LocalParticipants;
   readonly #context: EvaluationContext;
   readonly #batch: Batch;
-  #holds: Holds = NO_HOLDS;
+  #holds: HoldState = NO_HOLDS;
   /** Monotonic ms of the first question in this slice whether to pause; -1 = none yet. */
   #sliceSinceMs = -1;
 
@@ -639,12 +639,12 @@ export class EvaluationView implements View {
     return { version, value, expiresAtMs };
   }
 
-  get holds(): Holds {
+  get holds(): HoldState {
     return this.#holds;
   }
 
   /** Writes new holds into the log. Must be the last act of an evaluation, because it is not undone. */
-  hold(holds: Holds): void {
+  hold(holds: HoldState): void {
     this.#batch.hold(holds);
     this.#holds = holds;
   }

@@ -1,6 +1,6 @@
 /**
  * Brings a large collection's elements from the store into the leader's memory: one by one within an evaluation, or all
- * of them aside (leader/loads.ts).
+ * of them aside (leader/disk-reads.ts).
  *
  * Invariant: the store is asked only for elements that are not in memory. Those have not changed since they were
  * stored.

@@ -7,7 +7,7 @@
  * the next leader, so no uncommitted state outlives a term.
  *
  * The tenure evaluates requests one after the other. An evaluated request is answered (pending-answers.ts), or waits
- * for a key (key-waits.ts) or for data that is not in memory (loads.ts). Later requests of the same strand wait behind
+ * for a key (key-waits.ts) or for data that is not in memory (disk-reads.ts). Later requests of the same strand wait behind
  * it (session-orders.ts).
  *
  * An evaluation that holds the thread for too long is *open*: it continues in the next turn (commands/steps.ts), and
@@ -60,7 +60,7 @@ import { Expiries } from './expiries.ts';
 import { distinctKeys, eventsOf, isInternal, isStep, KILL_NAME, killedKind, mayRefuse, nameOf } from './job-answers.ts';
 import { JobScans } from './job-scans.ts';
 import { KeyWaits } from './key-waits.ts';
-import { Loads } from './loads.ts';
+import { DiskReads } from './disk-reads.ts';
 import { LongReads } from './long-reads.ts';
 import { LongStores } from './long-stores.ts';
 import { LongWrites } from './long-writes.ts';
@@ -101,7 +101,7 @@ export class LeaderState implements EvaluationContext {
   readonly #longStores: LongStores;
   readonly #longReads: LongReads;
   readonly #backgroundTasks: BackgroundTasks;
-  readonly #loads: Loads;
+  readonly #diskReads: DiskReads;
   readonly #order: RequestOrder;
   /** The evaluation that continues in the next turn; it alone uses the view and the batch. Null if there is none. */
   #open: OpenEvaluation | null = null;
@@ -124,30 +124,30 @@ export class LeaderState implements EvaluationContext {
     const sessionOrders = new SessionOrders();
     this.#backgroundTasks = new BackgroundTasks(host);
     this.waits = new KeyWaits(host, this, { time, sessionOrders, expiries: this.expiries });
-    this.#loads = new Loads(host, this, {
+    this.#diskReads = new DiskReads(host, this, {
       time,
       sessionOrders,
       backgroundTasks: this.#backgroundTasks,
       scans: this.scans,
       past: this.past,
     });
-    this.#longReads = new LongReads(host, this, { loads: this.#loads, backgroundTasks: this.#backgroundTasks });
+    this.#longReads = new LongReads(host, this, { diskReads: this.#diskReads, backgroundTasks: this.#backgroundTasks });
     this.staged = new StagedWrites(host, this, time);
     this.orders = new StoredOrders(host, this, { staged: this.staged, backgroundTasks: this.#backgroundTasks });
     this.#longStores = new LongStores(host, this, {
-      loads: this.#loads,
+      diskReads: this.#diskReads,
       backgroundTasks: this.#backgroundTasks,
       staged: this.staged,
     });
-    this.#order = new RequestOrder(host, this, { time, sessionOrders, waits: this.waits, loads: this.#loads });
+    this.#order = new RequestOrder(host, this, { time, sessionOrders, waits: this.waits, diskReads: this.#diskReads });
     this.#longWrites = new LongWrites(host, this, {
       time,
-      loads: this.#loads,
+      diskReads: this.#diskReads,
       answers: this.answers,
       batch: this.batch,
       staged: this.staged,
     });
-    this.swept = new SweptKeys(host, this, { time, loads: this.#loads });
+    this.swept = new SweptKeys(host, this, { time, diskReads: this.#diskReads });
     this.sweeper = new Sweeper(host, this.swept);
     time.wakeAt(this.sweeper.nextMs);
     this.view.participants.takeUp(open, host.time.now());
@@ -251,13 +251,13 @@ export class LeaderState implements EvaluationContext {
   /** The job's client is gone: releases its resources and lets the requests behind it continue. */
   cancel(job: Job): void {
     job.isCancelled = true;
-    if (this.waits.parked.isParked(job) || this.#loads.isLoading(job)) this.finish(job);
+    if (this.waits.parked.isParked(job) || this.#diskReads.isLoading(job)) this.finish(job);
   }
 
   /** A transfer of leadership has failed: takes up the requests that arrived during it. */
   goOn(): void {
     for (const job of this.waits.parked.jobs) if (job.isCancelled) this.cancel(job);
-    this.#loads.goOn();
+    this.#diskReads.goOn();
     if (this.locks.participantCount + this.decisions.size > 0) this.host.transactionOpened();
     this.host.wakeAt(this.host.clock.monotonicMs());
     this.host.wake();
@@ -543,7 +543,7 @@ export class LeaderState implements EvaluationContext {
   #onThrown(job: Job, thrown: unknown): void {
     if (thrown instanceof ReplicaDamaged) {
       // This tenure is about to end; the next leader gets the request.
-      this.#loads.leave(job);
+      this.#diskReads.leave(job);
       this.waits.leave(job);
       this.#order.defer(job);
     } else if (thrown instanceof ReplyError || thrown instanceof RequestAborted) {
@@ -567,7 +567,7 @@ export class LeaderState implements EvaluationContext {
       thrown instanceof RangeNotResident ||
       thrown instanceof PastNotRead
     ) {
-      this.#loads.load(job, thrown);
+      this.#diskReads.load(job, thrown);
     } else if (thrown instanceof AssertionFailure || thrown instanceof NotResident) {
       throw thrown;
     } else {
@@ -585,7 +585,7 @@ export class LeaderState implements EvaluationContext {
     this.#longStores.finish(job);
     this.#longWrites.finish(job);
     this.waits.leave(job);
-    this.#loads.finish(job);
+    this.#diskReads.finish(job);
     this.#order.release(job);
   }
 
@@ -757,7 +757,7 @@ export class LeaderState implements EvaluationContext {
       ...(open === null ? [] : [open.job]),
       ...this.#postponed,
       ...this.answers.clear(),
-      ...this.#loads.clear(),
+      ...this.#diskReads.clear(),
       ...this.waits.clear(),
       ...this.#order.clear(),
     ]);

@@ -13,14 +13,14 @@ import type { ResidentKey } from '../evaluate/resident.ts';
 import type { BackgroundTasks } from './background-tasks.ts';
 import { evaluateOnCopies } from './copy-evaluation.ts';
 import { isStep } from './job-answers.ts';
-import type { Loads } from './loads.ts';
+import type { DiskReads } from './disk-reads.ts';
 import type { LeaderHost } from './leader-host.ts';
 import type { LeaderState } from './leader-state.ts';
 
 export class LongReads {
   readonly #host: LeaderHost;
   readonly #leaderState: LeaderState;
-  readonly #loads: Loads;
+  readonly #diskReads: DiskReads;
   readonly #backgroundTasks: BackgroundTasks;
   /** They need more than their collections. */
   readonly #unfit = new WeakSet<Job>();
@@ -28,11 +28,11 @@ export class LongReads {
   constructor(
     host: LeaderHost,
     leaderState: LeaderState,
-    { loads, backgroundTasks }: { readonly loads: Loads; readonly backgroundTasks: BackgroundTasks },
+    { diskReads, backgroundTasks }: { readonly diskReads: DiskReads; readonly backgroundTasks: BackgroundTasks },
   ) {
     this.#host = host;
     this.#leaderState = leaderState;
-    this.#loads = loads;
+    this.#diskReads = diskReads;
     this.#backgroundTasks = backgroundTasks;
   }
 
@@ -45,9 +45,9 @@ export class LongReads {
     if (!large.some(({ isWhole }) => isWhole)) return false;
     const partial = large.find(({ isWhole }) => !isWhole);
     if (partial === undefined) {
-      this.#loads.hold(job);
+      this.#diskReads.hold(job);
       this.#backgroundTasks.add(this.#read(job, call));
-    } else this.#loads.load(job, new ElementsNotResident(partial.resident));
+    } else this.#diskReads.load(job, new ElementsNotResident(partial.resident));
     return true;
   }
 
@@ -56,14 +56,14 @@ export class LongReads {
       call,
       copy: (present) => new FrozenView(present, call, job.protocol),
     });
-    if (!this.#loads.isLoading(job)) return;
+    if (!this.#diskReads.isLoading(job)) return;
     if (outcome === 'failed') {
       this.#leaderState.refuse(job, INTERNAL_ERROR);
       return;
     }
     if (outcome === 'unavailable' || outcome === 'unfit') {
       this.#unfit.add(job);
-      this.#loads.resume(job);
+      this.#diskReads.resume(job);
       return;
     }
     const { view, reply } = outcome;

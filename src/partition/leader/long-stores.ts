@@ -20,7 +20,7 @@ import type { StagedWrites } from './staged-writes.ts';
 import type { BackgroundTasks } from './background-tasks.ts';
 import { evaluateOnCopies } from './copy-evaluation.ts';
 import { isStep } from './job-answers.ts';
-import type { Loads } from './loads.ts';
+import type { DiskReads } from './disk-reads.ts';
 import { largeOf } from './long-reads.ts';
 import type { LeaderHost } from './leader-host.ts';
 import type { LeaderState } from './leader-state.ts';
@@ -44,7 +44,7 @@ interface WriteSet {
 }
 
 export interface LongStoresSurroundings {
-  readonly loads: Loads;
+  readonly diskReads: DiskReads;
   readonly backgroundTasks: BackgroundTasks;
   readonly staged: StagedWrites;
 }
@@ -52,7 +52,7 @@ export interface LongStoresSurroundings {
 export class LongStores {
   readonly #host: LeaderHost;
   readonly #leaderState: LeaderState;
-  readonly #loads: Loads;
+  readonly #diskReads: DiskReads;
   readonly #backgroundTasks: BackgroundTasks;
   readonly #staged: StagedWrites;
   /** The first one is worked on. */
@@ -61,10 +61,14 @@ export class LongStores {
   /** Of the first job, once all of it is written ahead. */
   #writeSet: WriteSet | null = null;
 
-  constructor(host: LeaderHost, leaderState: LeaderState, { loads, backgroundTasks, staged }: LongStoresSurroundings) {
+  constructor(
+    host: LeaderHost,
+    leaderState: LeaderState,
+    { diskReads, backgroundTasks, staged }: LongStoresSurroundings,
+  ) {
     this.#host = host;
     this.#leaderState = leaderState;
-    this.#loads = loads;
+    this.#diskReads = diskReads;
     this.#backgroundTasks = backgroundTasks;
     this.#staged = staged;
   }
@@ -85,11 +89,11 @@ export class LongStores {
     if (partial !== undefined) {
       // It does without the other elements.
       if (large.length === 1) return false;
-      this.#loads.load(job, new ElementsNotResident(partial.resident));
+      this.#diskReads.load(job, new ElementsNotResident(partial.resident));
       return true;
     }
     this.#tries.set(job, tries);
-    this.#loads.hold(job);
+    this.#diskReads.hold(job);
     this.#jobs.push(job);
     if (this.#jobs.length === 1) this.#begin();
     return true;
@@ -101,7 +105,7 @@ export class LongStores {
   }
 
   *#evaluate(job: Job, call: JobCall): InSteps<void> {
-    if (!this.#loads.isLoading(job)) {
+    if (!this.#diskReads.isLoading(job)) {
       this.#next();
       return;
     }
@@ -110,12 +114,12 @@ export class LongStores {
       copy: (present) => new WriteSetView(present, call, job.protocol),
       prepare: (view) => view.prepare((key) => this.#host.slotOf(key)),
     });
-    if (!this.#loads.isLoading(job)) this.#next();
+    if (!this.#diskReads.isLoading(job)) this.#next();
     else if (typeof outcome === 'string') {
       if (outcome === 'unfit') this.#tries.set(job, TRIES_MAX);
       this.#next();
       if (outcome === 'failed') this.#leaderState.refuse(job, INTERNAL_ERROR);
-      else this.#loads.resume(job);
+      else this.#diskReads.resume(job);
     } else {
       const { view, reply } = outcome;
       if (!view.hasChanged || reply instanceof ErrorReply) this.#answer(job, view, reply);
@@ -142,7 +146,7 @@ export class LongStores {
   /** Writes the elements ahead. Then the job is evaluated again. */
   #store(writeSet: WriteSet): void {
     const { job, view } = writeSet;
-    const isWanted = (): boolean => this.#loads.isLoading(job);
+    const isWanted = (): boolean => this.#diskReads.isLoading(job);
     const writes = view.collections.map(async ({ key, collection }) => {
       const slot = this.#host.slotOf(key);
       collection.id = (await this.#staged.write({ slot, next: elementRecords(collection), isWanted })) ?? '';
@@ -150,7 +154,7 @@ export class LongStores {
     Promise.all(writes).then(
       () => {
         this.#writeSet = writeSet;
-        if (isWanted()) this.#loads.resume(job);
+        if (isWanted()) this.#diskReads.resume(job);
         else this.finish(job);
       },
       (error: unknown) => {

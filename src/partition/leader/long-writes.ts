@@ -22,7 +22,7 @@ import {
 } from '../limits.ts';
 import type { StagedWrites } from './staged-writes.ts';
 import { isStep } from './job-answers.ts';
-import type { Loads } from './loads.ts';
+import type { DiskReads } from './disk-reads.ts';
 import { LongStrings } from './long-strings.ts';
 import type { PendingAnswers } from './pending-answers.ts';
 import type { LeaderHost } from './leader-host.ts';
@@ -43,7 +43,7 @@ interface Preparation {
 
 export interface LongWritesSurroundings {
   readonly time: LeaderTime;
-  readonly loads: Loads;
+  readonly diskReads: DiskReads;
   readonly answers: PendingAnswers;
   readonly batch: Batch;
   readonly staged: StagedWrites;
@@ -53,7 +53,7 @@ export class LongWrites {
   readonly #host: LeaderHost;
   readonly #leaderState: LeaderState;
   readonly #time: LeaderTime;
-  readonly #loads: Loads;
+  readonly #diskReads: DiskReads;
   readonly #answers: PendingAnswers;
   readonly #batch: Batch;
   #waiting: Job[] = [];
@@ -70,12 +70,12 @@ export class LongWrites {
   constructor(
     host: LeaderHost,
     leaderState: LeaderState,
-    { time, loads, answers, batch, staged }: LongWritesSurroundings,
+    { time, diskReads, answers, batch, staged }: LongWritesSurroundings,
   ) {
     this.#host = host;
     this.#leaderState = leaderState;
     this.#time = time;
-    this.#loads = loads;
+    this.#diskReads = diskReads;
     this.#answers = answers;
     this.#batch = batch;
     this.#strings = new LongStrings(host, staged);
@@ -89,7 +89,7 @@ export class LongWrites {
     const bytes = job.argumentBytes;
     const isFull = answers.isLogFull;
     if (bytes >= LONG_WRITE_BYTES) {
-      this.#loads.hold(job);
+      this.#diskReads.hold(job);
       this.#waiting.push(job);
       this.#host.wake();
       return false;
@@ -112,7 +112,7 @@ export class LongWrites {
   #stepFirst(startedMs: number): boolean {
     const job = this.#waiting[0];
     if (job === undefined || this.#isWriting) return false;
-    if (!this.#loads.isLoading(job)) {
+    if (!this.#diskReads.isLoading(job)) {
       this.#next();
       return true;
     }
@@ -180,12 +180,12 @@ export class LongWrites {
   #evaluate(job: Job, startedMs: number): void {
     // The time spent waiting for room and memory does not count.
     job.deadlineMs = Math.max(job.deadlineMs, startedMs + this.#host.commandTimeoutMs);
-    this.#loads.resume(job);
+    this.#diskReads.resume(job);
   }
 
   /** True if the job sets strings whose pages are written first: others pass meanwhile. */
   #writeAhead(job: Job): boolean {
-    const isWanted = (): boolean => this.#loads.isLoading(job);
+    const isWanted = (): boolean => this.#diskReads.isLoading(job);
     this.#isWriting = this.#strings.write(job, isWanted, () => {
       this.#isWriting = false;
       this.#host.wake();
@@ -211,7 +211,7 @@ export class LongWrites {
     if (this.#host.graceUntilMs <= nowMs) {
       // A job that was woken while it waited here is in the list twice.
       const late = this.#waiting.filter((job) => job.deadlineMs <= nowMs);
-      for (const job of late) if (this.#loads.isLoading(job)) this.#leaderState.refuse(job, LOG_FULL);
+      for (const job of late) if (this.#diskReads.isLoading(job)) this.#leaderState.refuse(job, LOG_FULL);
     }
     this.#host.wake();
   }

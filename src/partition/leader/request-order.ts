@@ -9,7 +9,7 @@ import type { Job } from '../evaluate/job.ts';
 import { ANSWER_BYTES_PER_MS } from '../limits.ts';
 import { mayRefuse, refusalOf } from './job-answers.ts';
 import type { KeyWaits } from './key-waits.ts';
-import type { Loads } from './loads.ts';
+import type { DiskReads } from './disk-reads.ts';
 import { Slices } from './slices.ts';
 import type { SessionOrders } from './session-orders.ts';
 import type { LeaderHost } from './leader-host.ts';
@@ -21,7 +21,7 @@ export interface Waits {
   readonly time: LeaderTime;
   readonly sessionOrders: SessionOrders;
   readonly waits: KeyWaits;
-  readonly loads: Loads;
+  readonly diskReads: DiskReads;
 }
 
 export class RequestOrder {
@@ -30,16 +30,16 @@ export class RequestOrder {
   readonly #time: LeaderTime;
   readonly #sessionOrders: SessionOrders;
   readonly #waits: KeyWaits;
-  readonly #loads: Loads;
+  readonly #diskReads: DiskReads;
   readonly #slices: Slices;
 
-  constructor(host: LeaderHost, leaderState: LeaderState, { time, sessionOrders, waits, loads }: Waits) {
+  constructor(host: LeaderHost, leaderState: LeaderState, { time, sessionOrders, waits, diskReads }: Waits) {
     this.#host = host;
     this.#leaderState = leaderState;
     this.#time = time;
     this.#sessionOrders = sessionOrders;
     this.#waits = waits;
-    this.#loads = loads;
+    this.#diskReads = diskReads;
     this.#slices = new Slices(host.clock);
   }
 
@@ -54,7 +54,7 @@ export class RequestOrder {
   }
 
   #start(job: Job): void {
-    if ((!this.#waits.isEmpty || !this.#loads.isEmpty) && this.#sessionOrders.isHeld(job.sessionOrder)) {
+    if ((!this.#waits.isEmpty || !this.#diskReads.isEmpty) && this.#sessionOrders.isHeld(job.sessionOrder)) {
       if (this.#waits.isFull) refuse(job, refusalOf(job, 'too many requests are waiting'));
       else this.#sessionOrders.enqueue(job);
       return;

@@ -11,7 +11,7 @@ import type { Namespace } from '../../values/value.ts';
 import { KeyLocked, KeyNotResident } from '../evaluate/evaluation-interrupts.ts';
 import type { KeyName } from '../records/key-locks.ts';
 import { isElement, type ScannedRecord } from '../records/record-reader.ts';
-import type { Loads } from './loads.ts';
+import type { DiskReads } from './disk-reads.ts';
 import type { Swept, SweepTarget } from './sweeper.ts';
 import type { LeaderHost } from './leader-host.ts';
 import type { LeaderState } from './leader-state.ts';
@@ -33,17 +33,17 @@ export class SweptKeys implements SweepTarget {
   readonly #host: Pick<LeaderHost, 'appliedIndex' | 'isActive' | 'isBackedUp' | 'reader'>;
   readonly #leaderState: LeaderState;
   readonly #time: LeaderTime;
-  readonly #loads: Loads;
+  readonly #diskReads: DiskReads;
 
   constructor(
     host: Pick<LeaderHost, 'appliedIndex' | 'isActive' | 'isBackedUp' | 'reader'>,
     leaderState: LeaderState,
-    { time, loads }: { readonly time: LeaderTime; readonly loads: Loads },
+    { time, diskReads }: { readonly time: LeaderTime; readonly diskReads: DiskReads },
   ) {
     this.#host = host;
     this.#leaderState = leaderState;
     this.#time = time;
-    this.#loads = loads;
+    this.#diskReads = diskReads;
   }
 
   get isOver(): boolean {
@@ -176,7 +176,7 @@ export class SweptKeys implements SweepTarget {
       if (thrown instanceof KeyLocked) return;
       if (!(thrown instanceof KeyNotResident)) throw thrown;
       // A long value: once it is in memory, the expiry heap deletes it.
-      this.#loads.loadInBackground(thrown);
+      this.#diskReads.loadInBackground(thrown);
     }
   }
 }

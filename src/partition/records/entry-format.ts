@@ -71,7 +71,7 @@ export interface EntryHeader {
 }
 
 /** The past timestamps that the partition must be able to read (cluster/holds.ts). */
-export interface Holds {
+export interface HoldState {
   /** No version that existed at this timestamp or later may be collected; 0 = there is no hold. */
   readonly floor: Timestamp;
   /** Versions that existed only before this timestamp may have been collected, because their hold has ended. */
@@ -87,7 +87,7 @@ export interface DecodedEntry extends EntryHeader {
   readonly flushes: readonly FlushChange[];
   readonly swaps: readonly SwapChange[];
   /** The last holds in the entry; null if it has none. */
-  readonly holds: Holds | null;
+  readonly holds: HoldState | null;
   /** Null in nearly all entries. One with a split has nothing else. */
   readonly split: Split | null;
   /** The same. */
@@ -238,7 +238,7 @@ function readHeader(reader: ByteReader): EntryHeader {
 class ChangeReader {
   readonly flushes: FlushChange[] = [];
   readonly swaps: SwapChange[] = [];
-  holds: Holds | null = null;
+  holds: HoldState | null = null;
   split: Split | null = null;
   freeze: Freeze | null = null;
   readonly #data: Uint8Array;

@@ -6,7 +6,7 @@
 import type { GroupId, Term, Timestamp } from '../../base/ids.ts';
 import { DATABASE_COUNT } from '../../values/value.ts';
 import { type Databases, UNSWAPPED } from './databases.ts';
-import { ALL_DATABASES, type Holds } from './entry-format.ts';
+import { ALL_DATABASES, type HoldState } from './entry-format.ts';
 import type { PartitionState } from './partition-state.ts';
 import type { SlotSpan } from './splits.ts';
 
@@ -67,7 +67,7 @@ function sums(some: readonly number[], others: readonly number[]): readonly numb
  * The holds that both partitions have. A hold is acknowledged only when all partitions have it, so none is lost. With the older revision, the
  * new group accepts the next one (cluster/holds.ts).
  */
-function jointHolds(a: Holds, b: Holds, lastTimestamp: Timestamp): Holds {
+function jointHolds(a: HoldState, b: HoldState, lastTimestamp: Timestamp): HoldState {
   const floor = a.floor === 0 || b.floor === 0 ? 0 : Math.max(a.floor, b.floor);
   const letGoUpTo = floor === 0 ? lastTimestamp : floor;
   return {

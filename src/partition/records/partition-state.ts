@@ -30,11 +30,17 @@ import { decodeConfState, encodeConfState } from '../../raft/conf-codec.ts';
 import type { ConfState } from '../../raft/types.ts';
 import { DATABASE_COUNT, NAMESPACE_COUNT, type Namespace } from '../../values/value.ts';
 import { afterSwap, type Databases, readDatabases, UNSWAPPED, writeDatabases } from './databases.ts';
-import { ALL_DATABASES, type DecodedEntry, EXPIRING_COUNTER, type FlushChange, type Holds } from './entry-format.ts';
+import {
+  ALL_DATABASES,
+  type DecodedEntry,
+  EXPIRING_COUNTER,
+  type FlushChange,
+  type HoldState,
+} from './entry-format.ts';
 import type { Freeze } from './merges.ts';
 import type { SlotSpan } from './splits.ts';
 
-export type { Holds };
+export type { HoldState };
 
 const FROZEN_FORMAT = 8;
 const STATE_FORMAT = 7;
@@ -46,7 +52,7 @@ const FLUSHES_MAX = 32;
 /** The stored count is one byte. */
 const FLUSHES_HELD_MAX = 255;
 
-export const NO_HOLDS: Holds = { floor: 0, passed: 0, revision: 0 };
+export const NO_HOLDS: HoldState = { floor: 0, passed: 0, revision: 0 };
 
 export interface PartitionState {
   readonly timeMs: number;
@@ -59,7 +65,7 @@ export interface PartitionState {
   readonly expiringCounts: readonly number[];
   /** By space: records whose commit timestamp is not greater are dead. 0 = never flushed. */
   readonly flushedAt: readonly Timestamp[];
-  readonly holds: Holds;
+  readonly holds: HoldState;
   /** The last flushes, oldest first. */
   readonly flushes: readonly FlushChange[];
   /** By database: the last flush that is not in `flushes`; 0 = all are. */
@@ -139,7 +145,7 @@ export function afterEntry(
 /** True if enough flushes are stored, and no timestamp before the oldest is held. */
 function mayForgetOldest(
   flushes: readonly FlushChange[],
-  { floor }: Holds,
+  { floor }: HoldState,
 ): flushes is readonly [FlushChange, ...FlushChange[]] {
   const [oldest] = flushes;
   const isHeld = oldest !== undefined && floor !== 0 && floor < oldest.timestamp;

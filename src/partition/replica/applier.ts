@@ -19,7 +19,7 @@ import type { AppliedState, DataStore, LongChanges, RecordChange } from '../../s
 import { isDamage } from '../damage.ts';
 import { APPLY_BATCH_BYTES_MAX, APPLY_EARLY_BYTES, LONG_ENTRY_BYTES } from '../limits.ts';
 import { decodeEntry, decodeLongEntry } from '../records/entry-format.ts';
-import { afterEntry, type Holds, type PartitionState, PartitionStateEncoder } from '../records/partition-state.ts';
+import { afterEntry, type HoldState, type PartitionState, PartitionStateEncoder } from '../records/partition-state.ts';
 import { afterSplit, type Split, type SplitEntry, splitOff } from '../records/splits.ts';
 import type { ApplyPace } from './apply-pace.ts';
 
@@ -30,7 +30,7 @@ export interface ApplierEvents {
    * An entry to be applied changes the holds. It is applied after this has resolved, because changes that were
    * evaluated after the hold may be in the same entry. Never rejects.
    */
-  holdsChanged(holds: Holds): Promise<void>;
+  holdsChanged(holds: HoldState): Promise<void>;
   /**
    * An entry to be applied gives slots to a new group. It is applied after this has resolved with true: then the new group is on
    * the disk. False: the replica has turned out damaged, and has left service. Never rejects.
@@ -188,7 +188,7 @@ export class Applier {
     let bytes = 0;
     let count = 0;
     let last: Entry | undefined;
-    let holds: Holds | null = null;
+    let holds: HoldState | null = null;
     let long: LongChanges | null = null;
     let split: Split | null = null;
     /** The state before the split. */

@@ -11,7 +11,7 @@ import type { RaftLog } from '../../storage/log/types.ts';
 import type { EventDemand } from '../evaluate/event-demand.ts';
 import type { KeyspaceStats } from '../evaluate/keyspace-stats.ts';
 import type { MemoryBudget } from '../evaluate/resident.ts';
-import type { Holds, PartitionState } from '../records/partition-state.ts';
+import type { HoldState, PartitionState } from '../records/partition-state.ts';
 import type { RecordReader } from '../records/record-reader.ts';
 import type { Scanner } from '../records/scanner.ts';
 import type { Split, SplitEntry } from '../records/splits.ts';
@@ -67,7 +67,7 @@ export interface ReplicaHost {
   /** LevelDB holds more of the replica's entries. */
   appliedTo(replica: Replica): void;
   /** An entry changes the holds of the partition. Resolves when that is in effect; until then nothing is applied. */
-  holdsChanged(replica: Replica, holds: Holds): Promise<void>;
+  holdsChanged(replica: Replica, holds: HoldState): Promise<void>;
   /** The members of the cluster know that the partition has the slots that it has here, and no merge keeps it frozen. */
   isListed(replica: Replica): boolean;
   /**

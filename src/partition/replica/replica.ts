@@ -53,7 +53,7 @@ import { CommittedChanges } from '../records/committed-changes.ts';
 import { isLastOfTerm } from '../records/entry-format.ts';
 import type { Participant } from '../records/key-locks.ts';
 import type { OpenDecision } from '../records/open-transactions.ts';
-import { encodePartitionState, type Holds, type PartitionState } from '../records/partition-state.ts';
+import { encodePartitionState, type HoldState, type PartitionState } from '../records/partition-state.ts';
 import { partitionRange } from '../records/ranges.ts';
 import type { SlotSpan, Split, SplitEntry } from '../records/splits.ts';
 import type { RecordReader } from '../records/record-reader.ts';
@@ -715,7 +715,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
     this.#wakeIfDue();
   }
 
-  holdsChanged(holds: Holds): Promise<void> {
+  holdsChanged(holds: HoldState): Promise<void> {
     return this.#host.holdsChanged(this, holds);
   }
 

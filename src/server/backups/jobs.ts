@@ -34,7 +34,7 @@ export interface JobReport {
   readonly error: string | null;
 }
 
-interface Job {
+interface BackupJob {
   readonly report: () => JobReport;
   readonly task: RunningTask;
   readonly ended: Promise<void>;
@@ -55,7 +55,7 @@ export class BackupJobs {
   /** By place: when the last good CREATE began. The backup has all that was acknowledged before. */
   readonly createdWallMs = new Map<string, number>();
   readonly #options: BackupJobsOptions;
-  readonly #jobs = new Map<Queue, Job>();
+  readonly #jobs = new Map<Queue, BackupJob>();
   #isClosed = false;
 
   constructor(options: BackupJobsOptions) {
@@ -93,7 +93,7 @@ export class BackupJobs {
       this.#jobs.delete(queue);
       if (queue === 'work') this.#record(report(error));
     });
-    const job: Job = { report, task, ended, stopReason: null };
+    const job: BackupJob = { report, task, ended, stopReason: null };
     this.#jobs.set(queue, job);
     await ended;
     const error = await failure;
@@ -134,7 +134,7 @@ export class BackupJobs {
   }
 }
 
-function stop(job: Job, reason: string): Promise<void> {
+function stop(job: BackupJob, reason: string): Promise<void> {
   job.stopReason ??= reason;
   job.task.stop();
   return job.ended;

@@ -2,7 +2,7 @@
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import { errorIn, fieldsOf, itemsOf, shown, shownDuration, shownSize, textOf } from './cells.ts';
 import type { Words } from './console-client.ts';
-import type { ReadView, View, ViewSources } from './view.ts';
+import type { ReadView, ConsoleView, ViewSources } from './view.ts';
 
 /** A page ends with the step that reaches this many names, or at one of the bounds of the search. */
 const PAGE_NAMES = 50;
@@ -56,7 +56,7 @@ export const sequences = viewOf({
 
 function viewOf(listing: Listing): ReadView {
   const { title, columns } = listing;
-  return async (sources): Promise<View> => {
+  return async (sources): Promise<ConsoleView> => {
     const found = await search(listing, sources);
     if (found instanceof ErrorReply) return { tables: [{ title, columns, rows: [], note: shown(found.text) }] };
     const { names, cursor } = found;

@@ -5,14 +5,14 @@ import { missingReplicas } from '../observe/partition-health.ts';
 import { HISTOGRAM_BUCKETS } from '../observe/stats.ts';
 import { mayWait } from '../observe/waiting-commands.ts';
 import { errorIn, fieldsOf, itemsOf, shown, shownDuration, shownSize, textOf } from './cells.ts';
-import type { Cell, Table, View, ViewSources } from './view.ts';
+import type { Cell, Table, ConsoleView, ViewSources } from './view.ts';
 
 type Fields = ReadonlyMap<string, Reply>;
 
 /** The charts leave these out, so that they do not show the console's own refreshes. */
 const OWN_COMMANDS = ['hello', 'info', 'latency|histogram', 'kahuna.cluster|nodes', 'kahuna.cluster|partitions'];
 
-export async function overview({ client, table, clock }: ViewSources): Promise<View> {
+export async function overview({ client, table, clock }: ViewSources): Promise<ConsoleView> {
   const [report, histograms, nodes, partitions] = await Promise.all([
     client.call(['INFO', 'server', 'clients', 'memory', 'stats', 'commandstats', 'kahuna']),
     client.call(['LATENCY', 'HISTOGRAM']),

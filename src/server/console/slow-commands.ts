@@ -1,10 +1,10 @@
 /** The view of SLOWLOG. */
 import { errorIn, itemsOf, shown, shownDuration, textOf } from './cells.ts';
-import type { View, ViewSources } from './view.ts';
+import type { ConsoleView, ViewSources } from './view.ts';
 
 const ENTRIES_MAX = 128;
 
-export async function slowCommands({ client, clock }: ViewSources): Promise<View> {
+export async function slowCommands({ client, clock }: ViewSources): Promise<ConsoleView> {
   const reply = await client.call(['SLOWLOG', 'GET', String(ENTRIES_MAX)]);
   const nowSeconds = Math.ceil(clock.wallMs() / 1000);
   const rows = itemsOf(reply).map((entry) => {

@@ -22,7 +22,7 @@ export interface Counters {
   readonly latencies: readonly number[] | null;
 }
 
-export interface View {
+export interface ConsoleView {
   readonly tables: readonly Table[];
   readonly counters?: Counters;
   /** Where a listing goes on; absent at its end. */
@@ -37,4 +37,4 @@ export interface ViewSources {
   readonly clock: Clock;
 }
 
-export type ReadView = (sources: ViewSources) => Promise<View>;
+export type ReadView = (sources: ViewSources) => Promise<ConsoleView>;

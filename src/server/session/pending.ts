@@ -33,13 +33,13 @@ export interface ExecCounter {
 }
 
 /** One reply to come. Only its session changes it. */
-export class Slot {
+export class ReplySlot {
   readonly session: SlotSession;
   /** The session's protocol when the command was dispatched: HELLO in a pipeline changes only later replies. */
   readonly protocol: Protocol;
   /** CLIENT REPLY OFF or SKIP was in force: the reply is dropped. */
   readonly isSilent: boolean;
-  next: Slot | null = null;
+  next: ReplySlot | null = null;
   isDone = false;
   /** Meaningful once isDone. */
   reply: Reply = null;
@@ -52,7 +52,7 @@ export class Slot {
 }
 
 /** No reply: it marks a place between replies. */
-export class Mark extends Slot {
+export class Mark extends ReplySlot {
   /** The replies before it have been written. Must not write or settle anything itself. */
   readonly reached: () => void;
 
@@ -63,7 +63,7 @@ export class Mark extends Slot {
 }
 
 /** A command whose reply comes from the cluster. */
-export abstract class ClusterSlot extends Slot implements Work {
+export abstract class ClusterSlot extends ReplySlot implements Work {
   readonly entry: CommandEntry;
   /** The whole request; argv[0] is the name as the client wrote it. */
   readonly argv: readonly Buffer[];

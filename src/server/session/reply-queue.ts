@@ -5,11 +5,11 @@
 import { mustExist } from '../../base/assert.ts';
 import type { ReplyBuffer } from '../../resp/encode.ts';
 import { bulkBytes } from '../../resp/reply.ts';
-import { Mark, type Slot } from './pending.ts';
+import { Mark, type ReplySlot } from './pending.ts';
 
 export class ReplyQueue {
-  #head: Slot | null = null;
-  #tail: Slot | null = null;
+  #head: ReplySlot | null = null;
+  #tail: ReplySlot | null = null;
   #waitingBytes = 0;
   #waitingCount = 0;
 
@@ -18,7 +18,7 @@ export class ReplyQueue {
   }
 
   /** Slot of the latest request that is not answered. */
-  get last(): Slot | null {
+  get last(): ReplySlot | null {
     return this.#tail;
   }
 
@@ -32,14 +32,14 @@ export class ReplyQueue {
     return this.#waitingCount;
   }
 
-  append(slot: Slot): void {
+  append(slot: ReplySlot): void {
     if (this.#tail === null) this.#head = slot;
     else this.#tail.next = slot;
     this.#tail = slot;
   }
 
   /** Puts a slot before the latest one, which must exist. */
-  insertBeforeLast(slot: Slot): void {
+  insertBeforeLast(slot: ReplySlot): void {
     const last = mustExist(this.#tail, 'the queue is not empty');
     slot.next = last;
     if (this.#head === last) {
@@ -52,7 +52,7 @@ export class ReplyQueue {
   }
 
   /** A reply is ready. True if it, and perhaps some behind it, can leave. */
-  filled(slot: Slot): boolean {
+  filled(slot: ReplySlot): boolean {
     if (slot === this.#head) return true;
     this.#waitingBytes += bulkBytes(slot.reply);
     this.#waitingCount++;
@@ -78,13 +78,13 @@ export class ReplyQueue {
   }
 
   /** Slots whose replies have not left. */
-  *slots(): Generator<Slot, void, undefined> {
+  *slots(): Generator<ReplySlot, void, undefined> {
     for (let slot = this.#head; slot !== null; slot = slot.next) yield slot;
   }
 
   /** Drops all replies, since the client is gone. Returns the slots whose replies were not ready. */
-  clear(): readonly Slot[] {
-    const pending: Slot[] = [];
+  clear(): readonly ReplySlot[] {
+    const pending: ReplySlot[] = [];
     for (let slot = this.#head; slot !== null; slot = slot.next) if (!slot.isDone) pending.push(slot);
     this.#head = null;
     this.#tail = null;

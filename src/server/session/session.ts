@@ -36,7 +36,7 @@ import {
   TICK_ANSWER_BYTES,
 } from '../limits.ts';
 import { ClientOutput } from './client-output.ts';
-import { ClusterSlot, Mark, SideWork, Slot } from './pending.ts';
+import { ClusterSlot, Mark, SideWork, ReplySlot } from './pending.ts';
 import type { TransactionCalls } from './pending.ts';
 import { ReplyQueue } from './reply-queue.ts';
 import { ReplyWindow } from './reply-window.ts';
@@ -278,7 +278,7 @@ export class Session extends SessionState implements ConnectionHandler {
   answer(reply: Reply): void {
     if (this.#isClosed) return;
     if (!this.#replies.isEmpty) {
-      const slot = new Slot(this);
+      const slot = new ReplySlot(this);
       this.append(slot);
       const kept = slot.isSilent ? null : compactReply(reply, slot.protocol);
       this.settle(slot, kept);
@@ -314,7 +314,7 @@ export class Session extends SessionState implements ConnectionHandler {
   }
 
   /** Reserves the place of a reply that comes later, by `settle` or from the cluster. */
-  append(slot: Slot): void {
+  append(slot: ReplySlot): void {
     this.#replies.append(slot);
   }
 
@@ -328,7 +328,7 @@ export class Session extends SessionState implements ConnectionHandler {
   }
 
   /** Fills a slot of this session and sends what is in order. Exactly once a slot. */
-  settle(slot: Slot, reply: Reply): void {
+  settle(slot: ReplySlot, reply: Reply): void {
     assert(!slot.isDone, 'a reply slot was filled twice');
     slot.isDone = true;
     slot.reply = reply;
@@ -342,7 +342,7 @@ export class Session extends SessionState implements ConnectionHandler {
   }
 
   /** As `settle`, for a session command that held back the session's later commands. */
-  settleBarrier(slot: Slot, reply: Reply): void {
+  settleBarrier(slot: ReplySlot, reply: Reply): void {
     this.unstall(STALL.barrier);
     this.settle(slot, reply);
   }
@@ -412,7 +412,7 @@ export class Session extends SessionState implements ConnectionHandler {
     if (this.#isClosed || this.#isEnding) return;
     if (!this.#replies.isEmpty) {
       this.#insert(
-        new Slot(this, false),
+        new ReplySlot(this, false),
         message instanceof EncodedReply ? message : new EncodedReply(encodeReply(message, this.protocol)),
       );
       return;
@@ -424,7 +424,7 @@ export class Session extends SessionState implements ConnectionHandler {
   }
 
   /** Puts something that is ready behind the replies to earlier requests, but before that to one that waits by intention. */
-  #insert(slot: Slot, reply: Reply): void {
+  #insert(slot: ReplySlot, reply: Reply): void {
     if (this.blockedWork === null) this.append(slot);
     else this.#replies.insertBeforeLast(slot);
     this.settle(slot, reply);

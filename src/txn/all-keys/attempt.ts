@@ -35,14 +35,14 @@ import { RemoteCalls } from '../remote-calls.ts';
 import { declaredKeys, evaluate, type Evaluation, tooManyRounds } from '../evaluate.ts';
 import { FETCH_ROUNDS_MAX, GLOBAL_LOCK_TIMEOUTS_MAX } from '../limits.ts';
 import type { Participants, Request } from '../participants.ts';
-import { CONFLICT, type Steps } from '../steps.ts';
+import { CONFLICT, type TwoPhaseClient } from '../two-phase-client.ts';
 import { NotListed } from './interrupts.ts';
 import { GlobalLock, GlobalLockLost } from './global-lock.ts';
 import { AllKeysView } from './view.ts';
 
 export class AllKeysAttempt {
   readonly #participants: Participants;
-  readonly #steps: Steps;
+  readonly #twoPhase: TwoPhaseClient;
   readonly #request: Request;
   readonly #view: AllKeysView;
   readonly #attempt: Attempt;
@@ -55,18 +55,18 @@ export class AllKeysAttempt {
 
   /** `sinceMs`: when the request began. */
   constructor(
-    { participants, steps }: { readonly participants: Participants; readonly steps: Steps },
+    { participants, twoPhase }: { readonly participants: Participants; readonly twoPhase: TwoPhaseClient },
     request: Request,
     sinceMs: number,
   ) {
     this.#participants = participants;
-    this.#steps = steps;
+    this.#twoPhase = twoPhase;
     this.#request = request;
     const view = new AllKeysView(participants, { namespace: 0, key: '' });
     view.remote = new RemoteCalls(view, (key) => participants.groupOf(key));
     this.#view = view;
     const deadlineMs = Math.min(request.deadlineMs, participants.clock.monotonicMs() + participants.commandTimeoutMs);
-    const attempt = steps.begin(view, { sessionMark: request.mark, sinceMs, deadlineMs, isConfirmed: false });
+    const attempt = twoPhase.begin(view, { sessionMark: request.mark, sinceMs, deadlineMs, isConfirmed: false });
     this.#attempt = attempt;
     this.#lockablePartitions = participants.lockablePartitions;
     this.#locks = this.#lockablePartitions.map((partition) => ({
@@ -85,21 +85,21 @@ export class AllKeysAttempt {
 
   /** `isOrdered`: waits for the locks. Throws ReplyError; nothing was applied then. */
   async run(isOrdered: boolean): Promise<{ readonly reply: Reply } | typeof CONFLICT> {
-    const [steps, attempt] = [this.#steps, this.#attempt];
+    const [twoPhase, attempt] = [this.#twoPhase, this.#attempt];
     try {
       const isLocked = await (isOrdered
-        ? steps.lockInOrder(attempt, this.#locks)
-        : steps.lockAtOnce(attempt, this.#locks));
+        ? twoPhase.lockInOrder(attempt, this.#locks)
+        : twoPhase.lockAtOnce(attempt, this.#locks));
       if (!isLocked) throw new GlobalLockLost();
       this.#untilMs = this.#participants.clock.monotonicMs() + this.#globalLockMsMax;
       await this.#partitions.acquire();
       return await this.#finish(await this.#evaluateFully());
     } catch (thrown) {
-      steps.release(attempt);
+      twoPhase.release(attempt);
       if (thrown instanceof GlobalLockLost) return CONFLICT;
       throw thrown;
     } finally {
-      steps.remoteRequester.free(attempt);
+      twoPhase.remoteRequester.free(attempt);
     }
   }
 
@@ -114,7 +114,7 @@ export class AllKeysAttempt {
         await this.#partitions.fetch([...evaluation.missing, ...declared]);
         declared = [];
       } else if ('waitsFor' in evaluation) return null;
-      else if (!(await this.#steps.remoteRequester.ask(this.#attempt, evaluation.remoteRequests)))
+      else if (!(await this.#twoPhase.remoteRequester.ask(this.#attempt, evaluation.remoteRequests)))
         throw new GlobalLockLost();
     }
   }
@@ -123,7 +123,7 @@ export class AllKeysAttempt {
     this.#goOn();
     this.#view.begin(this.#request.protocol);
     const isWanted = (): boolean => {
-      this.#steps.prolong(this.#attempt);
+      this.#twoPhase.prolong(this.#attempt);
       return !this.#isLate;
     };
     try {
@@ -145,10 +145,10 @@ export class AllKeysAttempt {
     ];
     if (writes.length === 0) {
       await this.#partitions.confirm();
-      this.#steps.release(this.#attempt);
+      this.#twoPhase.release(this.#attempt);
     } else {
       const reads = this.#locks.map((name) => ({ ...name, version: 0 }));
-      const timestamp = await this.#steps.commit(this.#attempt, { reads, writes });
+      const timestamp = await this.#twoPhase.commit(this.#attempt, { reads, writes });
       if (timestamp === CONFLICT) return CONFLICT;
       if (timestamp instanceof ErrorReply) return { reply: timestamp };
     }
@@ -172,7 +172,7 @@ export class AllKeysAttempt {
   /** Keeps the locks for longer. Throws ReplyError if the time is over. */
   #goOn(): void {
     if (this.#isLate) throw new ReplyError(allKeysTooLong(this.#globalLockMsMax));
-    this.#steps.prolong(this.#attempt);
+    this.#twoPhase.prolong(this.#attempt);
   }
 
   get #isLate(): boolean {

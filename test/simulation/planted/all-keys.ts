@@ -1,6 +1,6 @@
 /** Bugs in transactions that read or change all keys. */
 import { isPartitionLock, KeyLocks } from '../../../src/partition/records/key-locks.ts';
-import { Steps } from '../../../src/txn/steps.ts';
+import { TwoPhaseClient } from '../../../src/txn/two-phase-client.ts';
 import { aimed, type PlantedBug } from './bug.ts';
 import { getter, method } from './patch.ts';
 
@@ -21,8 +21,8 @@ export const ALL_KEYS_BUGS: readonly PlantedBug[] = [
   {
     name: 'a transaction about all keys commits without a check of its halt',
     plant: () =>
-      method(Steps.prototype, 'commit', (commit) => {
-        return function (this: Steps, attempt, { reads, writes }) {
+      method(TwoPhaseClient.prototype, 'commit', (commit) => {
+        return function (this: TwoPhaseClient, attempt, { reads, writes }) {
           return commit.call(this, attempt, { reads: reads.filter((read) => !isPartitionLock(read)), writes });
         };
       }),

@@ -1,6 +1,6 @@
 /** Bugs that were made in Raft implementations, planted in the core of the whole node. */
 import { RaftCore } from '../../../src/raft/core.ts';
-import { RaftLog } from '../../../src/raft/log.ts';
+import { CoreLog } from '../../../src/raft/log.ts';
 import type { Progress } from '../../../src/raft/progress.ts';
 import { RaftState } from '../../../src/raft/state.ts';
 import { Tracker } from '../../../src/raft/tracker.ts';
@@ -62,15 +62,15 @@ export const RAFT_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "a voter does not ask how far the candidate's log reaches",
-    plant: () => method(RaftLog.prototype, 'isUpToDate', () => () => true),
+    plant: () => method(CoreLog.prototype, 'isUpToDate', () => () => true),
     options: aimed(elections),
     firstSeed: 1,
   },
   {
     name: 'a follower does not check what comes before the entries that it takes',
     plant: () =>
-      method(RaftLog.prototype, 'matches', () => {
-        return function (this: RaftLog, index) {
+      method(CoreLog.prototype, 'matches', () => {
+        return function (this: CoreLog, index) {
           return this.hasTerm(index);
         };
       }),

@@ -1,4 +1,4 @@
-/** The contract of RaftLog, on the double and on the real disk. */
+/** The contract of CoreLog, on the double and on the real disk. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

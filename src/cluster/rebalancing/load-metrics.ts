@@ -41,7 +41,7 @@ export interface LoadsHost {
   readonly splitRequests: () => number;
 }
 
-export class Loads {
+export class LoadMetrics {
   readonly #host: LoadsHost;
   readonly #loads = new Map<GroupId, Load>();
   #measuredMs: number;

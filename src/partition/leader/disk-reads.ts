@@ -39,7 +39,7 @@ export interface LoadsSurroundings {
   readonly sessionOrders: SessionOrders;
 }
 
-export class Loads {
+export class DiskReads {
   readonly #host: LeaderHost;
   readonly #leaderState: LeaderState;
   readonly #around: LoadsSurroundings;

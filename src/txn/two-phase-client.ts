@@ -63,7 +63,7 @@ interface Share {
   readonly writes: KeyWrite[];
 }
 
-export class Steps {
+export class TwoPhaseClient {
   readonly #participants: Participants;
   #counter = 0;
   /** The position at which `#byGroup` last put each group. */
