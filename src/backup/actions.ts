@@ -9,7 +9,7 @@ import { completeBackups, deleteBackup, listBackups, manifestsOf } from './catal
 import { withSource } from './connection.ts';
 import { coveredSpans, describeSpan, planRestore, type Stock } from './coverage.ts';
 import { createBackup } from './create.ts';
-import { type Facts, factsOf, listingOf, verifyTarget } from './facts.ts';
+import { type Facts, factsOf, listingOf, verifyTarget } from './reports.ts';
 import { timeOf } from './manifest.ts';
 import { openTarget } from './open-target.ts';
 import type { BackupTarget } from './target.ts';

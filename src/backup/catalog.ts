@@ -4,7 +4,7 @@ import { type Entries, readChunks } from './chunks.ts';
 import { changed } from './differences.ts';
 import { isId, MANIFEST_FILE, type Manifest, readManifest } from './manifest.ts';
 import { BackupDamaged, hasFiles, type BackupTarget } from './target.ts';
-import { Tally } from './tally.ts';
+import { EntryTotals } from './entry-totals.ts';
 
 /** A reader has one chunk of each backup of a chain in memory. */
 export const CHAIN_LENGTH_MAX = 32;
@@ -80,11 +80,11 @@ export async function chainOf(target: BackupTarget, manifest: Manifest): Promise
 
 /** All entries of the backup's moment. Throws, at the latest after the last one, unless they are those that the cluster sent. */
 export async function* readBackup(target: BackupTarget, chain: Chain): Entries {
-  const tally = new Tally();
+  const totals = new EntryTotals();
   const layers = chain.map((manifest) => readChunks(target, manifest));
-  yield* tally.count(layers.reduceRight((base, changes) => changed({ base, changes })));
+  yield* totals.count(layers.reduceRight((base, changes) => changed({ base, changes })));
   const [{ id, digest }] = chain;
-  if (tally.finish().digest !== digest) throw new BackupDamaged(id, 'its entries have a wrong checksum');
+  if (totals.finish().digest !== digest) throw new BackupDamaged(id, 'its entries have a wrong checksum');
 }
 
 export async function verifyBackup(target: BackupTarget, chain: Chain): Promise<void> {

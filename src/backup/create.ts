@@ -8,7 +8,7 @@ import { type Manifest, newId, writeManifest } from './manifest.ts';
 import type { BackupTarget } from './target.ts';
 import { isArchiveFolder } from './segments.ts';
 import { readPages, type Source } from './source.ts';
-import { Tally } from './tally.ts';
+import { EntryTotals } from './entry-totals.ts';
 
 export interface CreateOptions {
   /** The backup is a full one all the same if the place has none, or if the chain would get too long. */
@@ -26,11 +26,11 @@ export async function createBackup(source: Source, target: BackupTarget, options
   const manifest = await withHeldTimestamp(source, options.at, async (at): Promise<Manifest> => {
     const id = newId(at);
     const archives = [...new Set((await listHolds(source)).map(({ holder }) => holder))].filter(isArchiveFolder);
-    const tally = new Tally();
-    const present = tally.count(readPages(source, ['PAGE', String(at)], options.bytesPerSecond));
+    const totals = new EntryTotals();
+    const present = totals.count(readPages(source, ['PAGE', String(at)], options.bytesPerSecond));
     const entries = bases === null ? present : differences({ base: readBackup(target, bases), present });
     const chunks = await writeChunks(target, id, entries);
-    return { id, timestamp: at, base: bases?.[0].id ?? null, ...tally.finish(), chunks, archives };
+    return { id, timestamp: at, base: bases?.[0].id ?? null, ...totals.finish(), chunks, archives };
   });
   // Meanwhile somebody may have deleted the base, or this backup because it looked incomplete.
   await chainOf(target, manifest);

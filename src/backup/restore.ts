@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { messageOf } from '../base/errors.ts';
 import { UNFINISHED_RESTORE } from '../cluster/members/members.ts';
 import { decodeContent } from '../partition/records/backup/entries.ts';
-import { advanced } from './advance.ts';
+import { advanced } from './token-margin.ts';
 import { chainOf, readBackup } from './catalog.ts';
 import type { Entries } from './chunks.ts';
 import type { Plan } from './coverage.ts';
@@ -14,7 +14,7 @@ import { loadDirectory, markFinished, markUnfinished, mustBeEmpty, type NewDirec
 import { NewestChanges } from './newest-changes.ts';
 import type { BackupTarget } from './target.ts';
 import { openPointInTime } from './replay.ts';
-import { Tally } from './tally.ts';
+import { EntryTotals } from './entry-totals.ts';
 
 export interface RestoreOptions extends NewDirectory {
   /** Values that each lock and each sequence skips. */
@@ -41,12 +41,12 @@ export async function restorePointInTime(target: BackupTarget, plan: Plan, optio
 
 /** Reads all entries once before it writes anything. */
 async function restoreEntries(read: () => Entries, options: RestoreOptions): Promise<number> {
-  const tally = new Tally();
-  for await (const { body } of tally.count(read())) decodeContent(body);
+  const totals = new EntryTotals();
+  for await (const { body } of totals.count(read())) decodeContent(body);
   // Verifying may have taken long.
   await mustBeEmpty(options.directory, 'restore');
   await fillDirectory(read(), options);
-  return tally.finish().keyCount;
+  return totals.finish().keyCount;
 }
 
 async function fillDirectory(entries: Entries, options: RestoreOptions): Promise<void> {

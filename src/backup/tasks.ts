@@ -4,7 +4,7 @@ import type { BackupTask, ClusterAnswer } from '../server/backups/runner.ts';
 import { listArchives } from './archives.ts';
 import { deleteBackup, listBackups } from './catalog.ts';
 import { createBackup } from './create.ts';
-import { factsOf, listingOf, verifyTarget } from './facts.ts';
+import { factsOf, listingOf, verifyTarget } from './reports.ts';
 import type { BackupTarget } from './target.ts';
 import type { Source } from './source.ts';
 

@@ -34,7 +34,7 @@ import { isLoopback } from '../server/addresses.ts';
 import type { AuditOutput } from '../server/audit/audit-log.ts';
 import type { BackupRunner } from '../server/backups/runner.ts';
 import { REDIS_VERSION, type ShutdownRequest } from '../server/context.ts';
-import type { ProcessFacts } from '../server/observe/facts.ts';
+import type { ProcessFacts } from '../server/observe/process-info.ts';
 import { ScriptCallers } from '../server/access/script-callers.ts';
 import { CommandsInScripts } from '../server/session-commands/in-scripts.ts';
 import { ScriptCalls } from '../server/script-calls.ts';

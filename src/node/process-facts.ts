@@ -1,7 +1,7 @@
 /** Information about this process for INFO, from the operating system. */
 import { randomBytes } from 'node:crypto';
 import { machine, release, type } from 'node:os';
-import type { ProcessFacts } from '../server/observe/facts.ts';
+import type { ProcessFacts } from '../server/observe/process-info.ts';
 import { clientsWithin, readDescriptorsMax } from './descriptors.ts';
 import { machineMemoryBytes } from './machine-memory.ts';
 

@@ -10,9 +10,9 @@
  * 1. Each replica is brought to the end of its log, in a copy of its store (replay.ts).
  * 2. Each slot is taken from the most advanced replica (ranges.ts).
  * 3. Prepared transactions are settled (transactions.ts).
- * 4. The records are read (range-reader.ts), and tokens and sequences are moved ahead (tokens.ts, backup/advance.ts).
+ * 4. The records are read (range-reader.ts), and tokens and sequences are moved ahead (tokens.ts, backup/token-margin.ts).
  */
-import { advanced } from '../backup/advance.ts';
+import { advanced } from '../backup/token-margin.ts';
 import type { Entries } from '../backup/chunks.ts';
 import { mustExist } from '../base/assert.ts';
 import { KahunaError } from '../base/errors.ts';

@@ -17,7 +17,7 @@ import type { AuditLog } from './audit/audit-log.ts';
 import type { BackupJobs } from './backups/jobs.ts';
 import type { ClientMemory } from './client-memory.ts';
 import type { LiveSettings } from './live-settings.ts';
-import type { ProcessFacts } from './observe/facts.ts';
+import type { ProcessFacts } from './observe/process-info.ts';
 import type { LatencyMonitor } from './observe/latency.ts';
 import type { MemoryPeak } from './observe/memory-peak.ts';
 import type { SlowLog } from './observe/slowlog.ts';

@@ -32,7 +32,7 @@ import { CALLS_AT_ONCE_MAX, CALLS_BEFORE_ELEMENTS_MAX } from './limits.ts';
 import type { Called, CalledReply } from './step-replies.ts';
 import type { RemoteEvaluator, RemoteRequest, Written } from './remote-evaluator.ts';
 import { ElementsNotFetched, type TransactionView } from './transaction-view.ts';
-import { writeOf } from './written.ts';
+import { writeOf } from './write-encoding.ts';
 
 /** The evaluation needs the answers to these questions, in this order. */
 class NotAnswered extends NotResident {

@@ -16,7 +16,7 @@ import { FETCHED_ELEMENT_BYTES_MAX } from './limits.ts';
 import type { Participants } from './participants.ts';
 import { type Called, calledOf } from './step-replies.ts';
 import type { RemoteRequest } from './remote-evaluator.ts';
-import { writeOf } from './written.ts';
+import { writeOf } from './write-encoding.ts';
 
 export class RemoteRequester {
   readonly #participants: Participants;

@@ -57,8 +57,8 @@ import { AllKeysNeeded } from './all-keys/interrupts.ts';
 import type { RemoteEvaluator, Written } from './remote-evaluator.ts';
 import { KeyMap } from './key-map.ts';
 import { FETCHED_ELEMENT_BYTES_MAX } from './limits.ts';
-import { NO_PAST } from './no-past.ts';
-import { headOf, isHead, writeOf, writtenSize } from './written.ts';
+import { NO_HISTORY } from './no-history.ts';
+import { headOf, isHead, writeOf, writtenSize } from './write-encoding.ts';
 
 const FLUSHED: FetchedObject = { version: 0, object: null };
 
@@ -135,7 +135,7 @@ export class TransactionView implements View {
   fetchesWrites = false;
   /** The commit timestamp is chosen at the commit. */
   readonly revision = 0;
-  readonly past = NO_PAST;
+  readonly past = NO_HISTORY;
   /** A command that would wait throws WaitForKeys; inside EXEC it answers as if its timeout had passed. */
   mayWait = false;
   /**

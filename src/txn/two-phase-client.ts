@@ -43,7 +43,7 @@ import { packedWrites } from './packed-writes.ts';
 import { RemoteRequester } from './remote-requester.ts';
 import { fetchedOf, outcomeOf } from './step-replies.ts';
 import type { TransactionView } from './transaction-view.ts';
-import { elementsSize } from './written.ts';
+import { elementsSize } from './write-encoding.ts';
 
 /** A change of more bytes decides in which partition the transaction is decided. */
 const LONG_WRITE_BYTES = 64 * 1024;

@@ -13,7 +13,7 @@ import { ReplyDecoder } from '../../src/resp/decode.ts';
 import type { Reply } from '../../src/resp/reply.ts';
 import { createScriptHost, type ScriptHost } from '../../src/scripting/host.ts';
 import type { ShutdownRequest } from '../../src/server/context.ts';
-import { unknownProcess } from '../../src/server/observe/facts.ts';
+import { unknownProcess } from '../../src/server/observe/process-info.ts';
 import { MemoryDisk } from '../doubles/memory-disk.ts';
 import { MemoryNetwork } from '../doubles/memory-network.ts';
 import { ProcessEnded } from '../doubles/memory-process.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { isLoopback } from '../../src/server/addresses.ts';
-import { unknownProcess } from '../../src/server/observe/facts.ts';
+import { unknownProcess } from '../../src/server/observe/process-info.ts';
 import { createServer } from '../../src/server/server.ts';
 import { connectForEver, createWorld, plain } from './harness.ts';
 

@@ -11,7 +11,7 @@ import { defaultValues } from '../../src/config/live.ts';
 import { type NodeOptions, type RunningNode, startNode } from '../../src/node/compose.ts';
 import type { Replica } from '../../src/partition/replica/replica.ts';
 import type { ScriptHost } from '../../src/scripting/host.ts';
-import { unknownProcess } from '../../src/server/observe/facts.ts';
+import { unknownProcess } from '../../src/server/observe/process-info.ts';
 import { ProcessEnded } from '../doubles/memory-process.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import { SIM_EVENTS, type SimBoot, SimMachine, WALL_START_MS } from '../doubles/sim-platform.ts';

@@ -18,7 +18,7 @@ import { SingleBackgroundTask } from '../rebalancing/single-background-task.ts';
 import { awaitedOf, TRANSFER_AGAIN_MS } from '../rebalancing/replica-reconciler.ts';
 import { VoterProbe, type VoterProbeHost } from './voter-probe.ts';
 import { decodeGeneration, firstTermOf, type Generation, holdersOf, isTermOf, TOKEN_BLOCK } from './generation.ts';
-import { Succession, type SuccessionHost, wantedVoters } from './succession.ts';
+import { GenerationChange, type GenerationChangeHost, wantedVoters } from './generation-change.ts';
 import { areSame, nextVoterStep } from './voter-steps.ts';
 
 /** Time between two looks while something is to be done, in ms. */
@@ -46,7 +46,7 @@ export interface Opening {
   readonly damaged: () => void;
 }
 
-export interface EphemeralHost extends SuccessionHost, VoterProbeHost {
+export interface EphemeralHost extends GenerationChangeHost, VoterProbeHost {
   readonly text: SharedText;
   readonly bytesMax: () => number;
   open(opening: Opening): OpenedReplica;
@@ -59,7 +59,7 @@ export interface EphemeralHost extends SuccessionHost, VoterProbeHost {
 export class EphemeralClass implements EphemeralView {
   readonly voterProbe: VoterProbe;
   readonly #host: EphemeralHost;
-  readonly #succession: Succession;
+  readonly #generationChange: GenerationChange;
   readonly #startedMs: number;
   #generation = decodeGeneration('');
   #here: OpenedReplica | null = null;
@@ -80,7 +80,7 @@ export class EphemeralClass implements EphemeralView {
       // A replica without a vote does not stand for election, so it never forgets its last leader.
       hasLeader: this.replica !== undefined && this.replica.role !== 'learner' && this.replica.core.leader !== 0,
     }));
-    this.#succession = new Succession(host, this.voterProbe);
+    this.#generationChange = new GenerationChange(host, this.voterProbe);
     host.text.onChange = () => {
       this.#generation = decodeGeneration(host.text.text);
       this.#place();
@@ -130,7 +130,7 @@ export class EphemeralClass implements EphemeralView {
     const { isEnded } = this.#generation;
     if (!isEnded && !host.text.isCurrent) this.#examining.run(() => host.text.refresh());
     else if ((isEnded || host.leader() === 0) && (host.isAwaited() || this.needs(host.node)))
-      this.#examining.run(() => this.#succession.examine());
+      this.#examining.run(() => this.#generationChange.examine());
     else return Number.POSITIVE_INFINITY;
     // Without a request, nobody is in a hurry.
     return host.isAwaited() || this.#isFirstCandidate ? LOOK_MS : Number.POSITIVE_INFINITY;
@@ -138,7 +138,7 @@ export class EphemeralClass implements EphemeralView {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    this.#succession.close();
+    this.#generationChange.close();
     this.voterProbe.close();
     this.#drop();
     await Promise.all(this.#closing);

@@ -6,7 +6,7 @@ import { type DataCommand, defineCommand } from '../../commands/define.ts';
 import { backupChangesSpec, backupLoadSpec, backupPageSpec } from '../../partition/evaluate/backup-specs.ts';
 import { evaluationOf } from '../../partition/evaluate/hold-specs.ts';
 import type { KeyspaceCounts } from '../../partition/evaluate/keyspace-stats.ts';
-import { KILL_NAME } from '../../partition/leader/job-answers.ts';
+import { KILL_NAME } from '../../partition/leader/job-refusals.ts';
 import { databasesSignature } from '../../partition/records/merges.ts';
 import type { MergeFacts } from '../../partition/replica/freezing.ts';
 import { NOT_BUSY } from '../../resp/errors.ts';

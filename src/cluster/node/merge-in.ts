@@ -23,13 +23,13 @@ import { mergeOf, standingOf } from '../metadata/merge-list.ts';
 import { MERGE_STAGES, type MergeStage } from '../rebalancing/merge-stages.ts';
 import { SnapshotStage } from '../snapshots/snapshot-stage.ts';
 import type { ListedMerge } from '../topology.ts';
-import { answersToHandOn, type Beginning } from './beginning.ts';
+import { answersToHandOn, type InheritedState } from './inherited-state.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
 import type { NodeComponents } from './node-components.ts';
 
 export interface MergeInEvents {
   /** Opens the replica of a new group. */
-  open(group: GroupId, beginning: Beginning): void;
+  open(group: GroupId, beginning: InheritedState): void;
 }
 
 type Pair = readonly [Replica, Replica];
@@ -45,7 +45,7 @@ export class MergeIn {
   /** The attempt for which LevelDB was synced ahead, so that little is left to sync while requests wait. */
   #syncedFor: GroupId = 0;
   /** The last attempt for which answers were stored since the start. */
-  #handed: (Pick<Beginning, 'generations'> & { readonly group: GroupId }) | null = null;
+  #handed: (Pick<InheritedState, 'generations'> & { readonly group: GroupId }) | null = null;
   #working: Promise<void> | null = null;
   #isClosed = false;
 

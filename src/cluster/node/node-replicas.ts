@@ -26,7 +26,7 @@ import type { LogCheckpoint, RaftLog, RecoveredGroup } from '../../storage/log/t
 import { entryStream } from '../message-streams.ts';
 import { RaftWriter } from '../members/raft-writer.ts';
 import { MESSAGE_KINDS } from '../message-kinds.ts';
-import type { Beginning } from './beginning.ts';
+import type { InheritedState } from './inherited-state.ts';
 import { MergeIn } from './merge-in.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
 import type { NodeComponents } from './node-components.ts';
@@ -59,7 +59,7 @@ export class NodeReplicas implements ReplicaHost {
   readonly #raftWriter = new RaftWriter();
   readonly #splitOff: SplitOff;
   /** Groups that have begun, or begun again, and are not open yet. */
-  readonly #begun = new Map<GroupId, Beginning>();
+  readonly #begun = new Map<GroupId, InheritedState>();
   /** Number of the groups that have a replica here. */
   #placementCount = 1;
   readonly #removal: ReplicaRemoval;

@@ -17,14 +17,14 @@ import type { Engine } from '../../partition/replica/engine.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import type { RaftLog, RecoveredGroup } from '../../storage/log/types.ts';
-import { answersToHandOn, type Beginning } from './beginning.ts';
+import { answersToHandOn, type InheritedState } from './inherited-state.ts';
 
 export interface SplitOffHost {
   readonly raftLog: RaftLog;
   readonly data: DataStore;
   readonly engine: Engine;
   /** Groups that have begun, or begun again, and are not open yet. */
-  readonly begun: Map<GroupId, Beginning>;
+  readonly begun: Map<GroupId, InheritedState>;
 }
 
 export class SplitOff {

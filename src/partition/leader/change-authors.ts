@@ -4,7 +4,7 @@
  */
 import type { LogIndex } from '../../base/ids.ts';
 import type { Job } from '../evaluate/job.ts';
-import { isStep } from './job-answers.ts';
+import { isStep } from './job-refusals.ts';
 
 /** By key; 0 = nobody, or several. */
 export type Authors = ReadonlyMap<string, number>;

@@ -21,7 +21,7 @@ import type { Job } from '../evaluate/job.ts';
 import { Pins } from '../evaluate/pins.ts';
 import type { ResidentKey } from '../evaluate/resident.ts';
 import { LOAD_ROUNDS_MAX } from '../limits.ts';
-import { refusalOf } from './job-answers.ts';
+import { refusalOf } from './job-refusals.ts';
 import type { BackgroundTasks } from './background-tasks.ts';
 import type { JobScans } from './job-scans.ts';
 import type { SessionOrders } from './session-orders.ts';

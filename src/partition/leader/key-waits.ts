@@ -15,7 +15,7 @@ import type { Job } from '../evaluate/job.ts';
 import { LOCK_GRACE_TIMEOUTS, PARKED_REQUESTS_MAX } from '../limits.ts';
 import { ALL_PARTICIPANTS, type KeyName } from '../records/key-locks.ts';
 import type { Expiries } from './expiries.ts';
-import { refusalOf } from './job-answers.ts';
+import { refusalOf } from './job-refusals.ts';
 import { Parked } from './parked.ts';
 import type { SessionOrders } from './session-orders.ts';
 import type { LeaderTime } from './leader-time.ts';

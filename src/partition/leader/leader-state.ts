@@ -57,7 +57,16 @@ import { BackgroundTasks } from './background-tasks.ts';
 import { authorOf, ChangeAuthors } from './change-authors.ts';
 import { withPublications } from '../records/publications.ts';
 import { Expiries } from './expiries.ts';
-import { distinctKeys, eventsOf, isInternal, isStep, KILL_NAME, killedKind, mayRefuse, nameOf } from './job-answers.ts';
+import {
+  distinctKeys,
+  eventsOf,
+  isInternal,
+  isStep,
+  KILL_NAME,
+  killedKind,
+  mayRefuse,
+  nameOf,
+} from './job-refusals.ts';
 import { JobScans } from './job-scans.ts';
 import { KeyWaits } from './key-waits.ts';
 import { DiskReads } from './disk-reads.ts';

@@ -12,7 +12,7 @@ import type { Job, JobCall } from '../evaluate/job.ts';
 import type { ResidentKey } from '../evaluate/resident.ts';
 import type { BackgroundTasks } from './background-tasks.ts';
 import { evaluateOnCopies } from './copy-evaluation.ts';
-import { isStep } from './job-answers.ts';
+import { isStep } from './job-refusals.ts';
 import type { DiskReads } from './disk-reads.ts';
 import type { LeaderHost } from './leader-host.ts';
 import type { LeaderState } from './leader-state.ts';

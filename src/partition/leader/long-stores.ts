@@ -19,7 +19,7 @@ import { STAGED_WRITES_BYTES_MAX } from '../limits.ts';
 import type { StagedWrites } from './staged-writes.ts';
 import type { BackgroundTasks } from './background-tasks.ts';
 import { evaluateOnCopies } from './copy-evaluation.ts';
-import { isStep } from './job-answers.ts';
+import { isStep } from './job-refusals.ts';
 import type { DiskReads } from './disk-reads.ts';
 import { largeOf } from './long-reads.ts';
 import type { LeaderHost } from './leader-host.ts';

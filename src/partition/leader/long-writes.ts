@@ -21,7 +21,7 @@ import {
   HEADROOM_RETRY_MS,
 } from '../limits.ts';
 import type { StagedWrites } from './staged-writes.ts';
-import { isStep } from './job-answers.ts';
+import { isStep } from './job-refusals.ts';
 import type { DiskReads } from './disk-reads.ts';
 import { LongStrings } from './long-strings.ts';
 import type { PendingAnswers } from './pending-answers.ts';

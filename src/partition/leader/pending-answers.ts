@@ -16,7 +16,7 @@ import type { Batch } from '../evaluate/batch.ts';
 import type { Job } from '../evaluate/job.ts';
 import { UNCOUNTED_ENTRY_BYTES, UNCOMMITTED_BYTES_MAX } from '../limits.ts';
 import { Inflight } from './inflight.ts';
-import { completeRead, refusalOf } from './job-answers.ts';
+import { completeRead, refusalOf } from './job-refusals.ts';
 import { ReadRounds } from './read-rounds.ts';
 import { Repetitions } from './repetitions.ts';
 import type { LeaderHost } from './leader-host.ts';

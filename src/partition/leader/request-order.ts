@@ -7,7 +7,7 @@
 import type { ErrorReply } from '../../resp/reply.ts';
 import type { Job } from '../evaluate/job.ts';
 import { ANSWER_BYTES_PER_MS } from '../limits.ts';
-import { mayRefuse, refusalOf } from './job-answers.ts';
+import { mayRefuse, refusalOf } from './job-refusals.ts';
 import type { KeyWaits } from './key-waits.ts';
 import type { DiskReads } from './disk-reads.ts';
 import { Slices } from './slices.ts';

@@ -23,7 +23,7 @@ const AWAITED_ELECTIONS = 5;
 /** Time between two questions meanwhile, in ms. */
 const ASK_AGAIN_MS = 200;
 
-export interface SuccessionHost {
+export interface GenerationChangeHost {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly log: Logger;
@@ -43,12 +43,12 @@ export function wantedVoters({ partitions }: LiveTopology): readonly NodeId[] {
   return partitions[0]?.replicas ?? [];
 }
 
-export class Succession {
-  readonly #host: SuccessionHost;
+export class GenerationChange {
+  readonly #host: GenerationChangeHost;
   readonly #voterProbe: VoterProbe;
   #isClosed = false;
 
-  constructor(host: SuccessionHost, voterProbe: VoterProbe) {
+  constructor(host: GenerationChangeHost, voterProbe: VoterProbe) {
     this.#host = host;
     this.#voterProbe = voterProbe;
   }

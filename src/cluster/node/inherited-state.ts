@@ -8,7 +8,7 @@ import type { Replica } from '../../partition/replica/replica.ts';
 import type { RecoveredGroup } from '../../storage/log/types.ts';
 
 /** A group that is on the disk, and not open yet. */
-export interface Beginning {
+export interface InheritedState {
   readonly log: RecoveredGroup;
   /** The times of the partitions that it comes from, by which its leases count. */
   readonly timesBefore: readonly PartitionTime[];

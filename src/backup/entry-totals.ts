@@ -9,7 +9,7 @@ import type { Summary } from './manifest.ts';
 
 const HASHED_AT_ONCE_BYTES = 64 * 1024;
 
-export class Tally {
+export class EntryTotals {
   readonly #hash = createHash('sha256');
   readonly #unhashed = new ByteWriter();
   #keyCount = 0;

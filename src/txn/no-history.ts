@@ -3,7 +3,7 @@ import { PAST_ACROSS_PARTITIONS } from '../resp/errors.ts';
 import { ReplyError } from '../resp/reply.ts';
 
 /** A moment of several partitions is read by KAHUNA.ASOF (as-of-view.ts). */
-export const NO_PAST: PastView = {
+export const NO_HISTORY: PastView = {
   keyAt: refusePast,
   revision: refusePast,
   history: refusePast,
