@@ -44,7 +44,7 @@ export const MERGE_BUGS: readonly PlantedBug[] = [
       thinkMs: 5,
       readChance: 0,
     }),
-    firstSeed: 2,
+    firstSeed: 23,
   },
   {
     name: 'partitions are frozen with open transactions',
