@@ -43,8 +43,8 @@ export interface MemberList {
   /** The same since an operator has changed it: for all partitions, and for single ones. */
   readonly factor?: number;
   readonly factors?: Readonly<Record<GroupId, number>>;
-  /** Number of the members at the first start. */
-  readonly initialMemberCount: number;
+  /** Number of the initial members. The name is part of the stored JSON. */
+  readonly founderCount: number;
   /** Number of the next node that joins. Numbers are never used again. */
   readonly nextId: NodeId;
   /** In order of their numbers. */
@@ -130,7 +130,7 @@ export function firstMembers(options: Omit<TopologyOptions, 'selfName'>): Member
   return {
     clusterId: hexOf(JSON.stringify([members.map(({ name }) => name), options.partitions, replicationFactor])),
     replicationFactor,
-    initialMemberCount: nodes.length,
+    founderCount: nodes.length,
     nextId: nodes.length + 1,
     nodes,
     replicas: Array.from({ length: options.partitions }, (_, i) => replicasFrom(ids, i, replicationFactor)),
@@ -249,8 +249,8 @@ export class LiveTopology implements Topology {
 
   /** The voters with which a group has started, if this node was one of them; otherwise none. */
   firstVoters(group: GroupId): readonly NodeId[] {
-    const { initialMemberCount, replicationFactor } = this.#list;
-    const ids = Array.from({ length: initialMemberCount }, (_, i) => i + 1);
+    const { founderCount, replicationFactor } = this.#list;
+    const ids = Array.from({ length: founderCount }, (_, i) => i + 1);
     const isNewer = group > this.#firstSpans.length;
     const voters = group === METADATA_GROUP ? ids : isNewer ? [] : replicasFrom(ids, group - 1, replicationFactor);
     return voters.includes(this.self.id) ? voters : [];
@@ -281,7 +281,7 @@ export class LiveTopology implements Topology {
 
 function withAddresses(list: MemberList, initialMembers: readonly Member[]): MemberList {
   const nodes = list.nodes.map((node) =>
-    node.id > list.initialMemberCount ? node : { ...node, ...initialMembers.find(({ name }) => name === node.name) },
+    node.id > list.founderCount ? node : { ...node, ...initialMembers.find(({ name }) => name === node.name) },
   );
   return { ...list, nodes };
 }

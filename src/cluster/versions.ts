@@ -56,7 +56,7 @@ export const VERSIONS: KnownVersions = [
       ...(['changesWanted', 'changes', 'changesTaken', 'changesFence'] as const),
       ...(['ephemeralQuery', 'ephemeralAnswer', 'quiesced', 'awake', 'coalescedHeartbeat'] as const),
     ],
-    layouts: 'e312fea6a322c8c3',
+    layouts: '467762318230d92c',
     features: ['indirectRecords', 'moves', 'splits', 'merges', 'quiescence', 'globalLocks', 'ephemeral'],
   },
 ];

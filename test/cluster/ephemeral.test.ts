@@ -10,7 +10,7 @@ import {
 } from '../../src/cluster/ephemeral/generation.ts';
 import { nextVoterStep } from '../../src/cluster/ephemeral/voter-steps.ts';
 
-const FIRST = following(decodeGeneration(''), { voters: [1, 2, 3], initialMembers: [[1, 7]], begunAtMs: 5 });
+const FIRST = following(decodeGeneration(''), { voters: [1, 2, 3], founders: [[1, 7]], begunAtMs: 5 });
 
 /** A letter for each voter. m: has its memory. e: empty. l: knows a leader. r: removed. -: does not answer. */
 function verdict(letters: string, generation = FIRST): string {

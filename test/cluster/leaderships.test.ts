@@ -17,6 +17,7 @@ describe('leaderships', () => {
     };
     const leaderships = new Leaderships({
       node: 2,
+      hasSpace: () => true,
       platform: { clock: { monotonicMs: () => nowMs } },
       partitions: [{ id: 1, replicas: [1, 2, 3] }],
       replicas: new Map([[1, replica]]),

@@ -174,7 +174,7 @@ export class EphemeralClass implements EphemeralView {
     const bootEpoch = this.#host.bootEpochOf(node);
     const isInitialMember =
       generation.number !== this.#openedNumber &&
-      generation.initialMembers.some(([id, epoch]) => id === node && epoch === bootEpoch);
+      generation.founders.some(([id, epoch]) => id === node && epoch === bootEpoch);
     // Before its restart, this node may have said that it knows of the generation's end.
     if (!isInitialMember && !text.isCurrent) return;
     this.#openedNumber = generation.number;
@@ -200,7 +200,7 @@ export class EphemeralClass implements EphemeralView {
   get #isFirstCandidate(): boolean {
     const generation = this.#generation;
     const isNew = this.replica === undefined || this.replica.term === firstTermOf(generation);
-    return isNew && this.#here?.hasMemory === true && generation.initialMembers[0]?.[0] === this.#host.node;
+    return isNew && this.#here?.hasMemory === true && generation.founders[0]?.[0] === this.#host.node;
   }
 
   /** The first election need not wait for a time-out. The other founders may open their replicas later than this one. */

@@ -99,13 +99,13 @@ export class GenerationChange {
     const initialMembers = this.#initialMembers();
     if (this.#isClosed || initialMembers === null) return;
     const voters = wantedVoters(host.topology);
-    const next = following(ended, { voters, initialMembers, begunAtMs: host.clock.wallMs() });
+    const next = following(ended, { voters, founders: initialMembers, begunAtMs: host.clock.wallMs() });
     if (await host.text.replace(revision, JSON.stringify(next)))
       host.log.info('the ephemeral class begins, empty', { generation: next.number, voters });
   }
 
   /** The wanted voters that are connected; null if they are no majority. */
-  #initialMembers(): Generation['initialMembers'] | null {
+  #initialMembers(): Generation['founders'] | null {
     const host = this.#host;
     const voters = wantedVoters(host.topology);
     const isThere = (node: NodeId): boolean => host.isUp(node) && host.bootEpochOf(node) !== 0;

@@ -22,8 +22,11 @@ export interface Generation {
   readonly isEnded: boolean;
   /** Wall clock at the beginning, in ms. */
   readonly begunAtMs: number;
-  /** The voters that were connected then, each with its boot epoch: only these processes know that the log is empty. */
-  readonly initialMembers: readonly (readonly [NodeId, number])[];
+  /**
+   * The voters that were connected then, each with its boot epoch: only these processes know that the log is empty. The
+   * name is part of the stored JSON.
+   */
+  readonly founders: readonly (readonly [NodeId, number])[];
   readonly firstVoters: readonly NodeId[];
   readonly voters: readonly NodeId[];
   /** A committed index at which these were the voters. */
@@ -39,7 +42,7 @@ const UNUSED: Generation = {
   number: 0,
   isEnded: true,
   begunAtMs: 0,
-  initialMembers: [],
+  founders: [],
   firstVoters: [],
   voters: [],
   votersIndex: 0,
@@ -70,13 +73,13 @@ export function holdersOf({ voters, nextVoters = [] }: Generation): readonly Nod
 
 export function following(
   ended: Generation,
-  { voters, initialMembers, begunAtMs }: Pick<Generation, 'voters' | 'initialMembers' | 'begunAtMs'>,
+  { voters, founders, begunAtMs }: Pick<Generation, 'voters' | 'founders' | 'begunAtMs'>,
 ): Generation {
   return {
     number: ended.number + 1,
     isEnded: false,
     begunAtMs,
-    initialMembers,
+    founders,
     firstVoters: voters,
     voters,
     votersIndex: 0,
