@@ -62,7 +62,7 @@ export function createFunctionCommands(
     defineCommand({
       ...shared,
       name: 'FCALL_RO',
-      summary: 'Runs a function that changes nothing.',
+      summary: 'Runs a read-only function.',
       flags: [...flags, 'readonly'],
       keyNotes: WORST_READ,
       run: (view, args) => run(view, args, true, null),

@@ -48,7 +48,7 @@ const restore = defineCommand({
   name: 'RESTORE',
   group: 'generic',
   since: '2.6.0',
-  summary: 'Creates a key from what DUMP returned.',
+  summary: 'Creates a key from a value serialized by DUMP.',
   complexity: 'O(N) where N is the number of bytes of the value.',
   flags: ['write', 'denyoom'],
   categories: ['dangerous'],

@@ -123,7 +123,7 @@ const hsetex = defineCommand({
   name: 'HSETEX',
   group: 'hash',
   since: '8.0.0',
-  summary: 'Sets fields of a hash with a time to live, perhaps only if all or none of them are there.',
+  summary: 'Sets fields of a hash with a time to live, optionally only if all or none of them exist.',
   complexity: 'O(N) for N fields.',
   flags: ['write', 'denyoom', 'fast'],
   keyUses: [UPDATES],

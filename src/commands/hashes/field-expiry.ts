@@ -118,25 +118,25 @@ function readExpireOptions(args: Args): { readonly conditions: Conditions; reado
 const expireCommands = [
   defineExpire({
     name: 'HEXPIRE',
-    summary: 'Lets fields of a hash expire after some seconds.',
+    summary: 'Sets the time to live of hash fields in seconds.',
     inSeconds: true,
     isRelative: true,
   }),
   defineExpire({
     name: 'HPEXPIRE',
-    summary: 'Lets fields of a hash expire after some milliseconds.',
+    summary: 'Sets the time to live of hash fields in milliseconds.',
     inSeconds: false,
     isRelative: true,
   }),
   defineExpire({
     name: 'HEXPIREAT',
-    summary: 'Lets fields of a hash expire at a time in Unix seconds.',
+    summary: 'Sets when hash fields expire, in Unix seconds.',
     inSeconds: true,
     isRelative: false,
   }),
   defineExpire({
     name: 'HPEXPIREAT',
-    summary: 'Lets fields of a hash expire at a time in Unix milliseconds.',
+    summary: 'Sets when hash fields expire, in Unix milliseconds.',
     inSeconds: false,
     isRelative: false,
   }),
@@ -178,25 +178,25 @@ function defineTtl(form: ExpireForm): DataCommand {
 const ttlCommands = [
   defineTtl({
     name: 'HTTL',
-    summary: 'Tells the time to live of fields in seconds.',
+    summary: 'Returns the time to live of fields in seconds.',
     inSeconds: true,
     isRelative: true,
   }),
   defineTtl({
     name: 'HPTTL',
-    summary: 'Tells the time to live of fields in milliseconds.',
+    summary: 'Returns the time to live of fields in milliseconds.',
     inSeconds: false,
     isRelative: true,
   }),
   defineTtl({
     name: 'HEXPIRETIME',
-    summary: 'Tells when fields expire, in Unix seconds.',
+    summary: 'Returns when fields expire, in Unix seconds.',
     inSeconds: true,
     isRelative: false,
   }),
   defineTtl({
     name: 'HPEXPIRETIME',
-    summary: 'Tells when fields expire, in Unix milliseconds.',
+    summary: 'Returns when fields expire, in Unix milliseconds.',
     inSeconds: false,
     isRelative: false,
   }),

@@ -8,8 +8,8 @@ const hscan = defineCommand({
   name: 'HSCAN',
   group: 'hash',
   since: '2.8.0',
-  summary: 'Lists the fields of a hash with their values, step by step.',
-  complexity: 'O(1) a call; all calls together O(N) for N elements.',
+  summary: 'Iterates over the fields of a hash with their values.',
+  complexity: 'O(1) per call; O(N) for a complete iteration over N elements.',
   flags: ['readonly'],
   args: [
     key(),

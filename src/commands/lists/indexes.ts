@@ -94,7 +94,7 @@ const ltrim = defineCommand({
   group: 'list',
   since: '1.0.0',
   summary: 'Keeps the elements between two indexes, both included, and removes all others.',
-  complexity: 'O(N) for N elements that go.',
+  complexity: 'O(N) for N elements that are removed.',
   flags: ['write'],
   keyUses: [REMOVES_FROM],
   args: [key(), integer('start'), integer('stop')],

@@ -94,7 +94,7 @@ const lmpop = defineCommand({
   name: 'LMPOP',
   group: 'list',
   since: '7.0.0',
-  summary: 'Removes elements from an end of the first of several lists that has any.',
+  summary: 'Removes and returns elements from one end of the first non-empty list.',
   complexity: 'O(N+M) for N keys and M elements.',
   flags: ['write'],
   keyUses: [TAKES],

@@ -50,7 +50,7 @@ function definePush(spec: {
 const lpush = definePush({
   name: 'LPUSH',
   since: '1.0.0',
-  summary: 'Puts elements in front of a list, one after the other, and returns its length.',
+  summary: 'Prepends elements to a list, one after the other, and returns its length.',
   side: 'LEFT',
   needsList: false,
 });
@@ -66,7 +66,7 @@ const rpush = definePush({
 const lpushx = definePush({
   name: 'LPUSHX',
   since: '2.2.0',
-  summary: 'Puts elements in front of a list, as LPUSH does, if the list exists.',
+  summary: 'Prepends elements to a list if it exists.',
   side: 'LEFT',
   needsList: true,
 });
@@ -155,7 +155,7 @@ const llen = defineCommand({
   name: 'LLEN',
   group: 'list',
   since: '1.0.0',
-  summary: 'Tells how many elements a list has.',
+  summary: 'Returns how many elements a list has.',
   complexity: 'O(1)',
   flags: ['readonly', 'fast'],
   keyUses: [INSPECTS],

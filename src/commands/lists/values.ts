@@ -15,7 +15,8 @@ const linsert = defineCommand({
   name: 'LINSERT',
   group: 'list',
   since: '2.2.0',
-  summary: 'Inserts an element before or after the first one that has a value; returns the length, or -1 without one.',
+  summary:
+    'Inserts an element before or after a pivot element. Returns the new length, or -1 if the pivot is not found.',
   complexity: 'O(N) for a list of N elements.',
   flags: ['write', 'denyoom'],
   keyUses: [EXTENDS],
@@ -47,7 +48,7 @@ const lrem = defineCommand({
   name: 'LREM',
   group: 'list',
   since: '1.0.0',
-  summary: 'Removes elements that have a value: the first few, the last few, or all; returns how many.',
+  summary: 'Removes the first few, the last few or all occurrences of an element. Returns how many were removed.',
   complexity: 'O(N) for a list of N elements.',
   flags: ['write'],
   keyUses: [REMOVES_FROM],
@@ -86,7 +87,7 @@ const lpos = defineCommand({
   name: 'LPOS',
   group: 'list',
   since: '6.0.6',
-  summary: 'Returns the index of an element that has a value, or of several.',
+  summary: 'Returns the index of one or more occurrences of an element in a list.',
   complexity: 'O(N) for N elements that are compared.',
   flags: ['readonly'],
   args: [

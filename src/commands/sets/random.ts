@@ -31,7 +31,7 @@ const spop = defineCommand({
   name: 'SPOP',
   group: 'set',
   since: '1.0.0',
-  summary: 'Removes one or more random members of a set and returns them; the last one takes the key along.',
+  summary: 'Removes one or more random members of a set and returns them. Deletes the key if it becomes empty.',
   complexity: 'O(1); with a count O(N) for N members in the reply.',
   flags: ['write', 'fast'],
   keyUses: [TAKES],

@@ -8,8 +8,8 @@ const sscan = defineCommand({
   name: 'SSCAN',
   group: 'set',
   since: '2.8.0',
-  summary: 'Lists the members of a set, step by step.',
-  complexity: 'O(1) a call; all calls together O(N) for N elements.',
+  summary: 'Iterates over the members of a set.',
+  complexity: 'O(1) per call; O(N) for a complete iteration over N elements.',
   flags: ['readonly'],
   args: [key(), integer('cursor'), optional(after('MATCH', pattern())), optional(after('COUNT', integer('count')))],
   run: (view, args): Reply =>

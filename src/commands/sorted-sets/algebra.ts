@@ -251,7 +251,7 @@ const zintercard = defineCommand({
   name: 'ZINTERCARD',
   group: 'sorted-set',
   since: '7.0.0',
-  summary: 'Counts the members that all sorted sets have.',
+  summary: 'Counts the members of the intersection of sorted sets.',
   complexity: 'O(N*K) for K sources, the smallest with N members.',
   flags: ['readonly'],
   args: [integer('numkeys'), many(key()), optional(after('LIMIT', integer('limit')))],
@@ -271,26 +271,26 @@ function* cardSteps(combination: Combination): InSteps<Reply> {
 }
 
 export const algebraCommands = [
-  defineAnswer('union', 'ZUNION', 'Returns the members that any of the sorted sets has.'),
-  defineAnswer('intersection', 'ZINTER', 'Returns the members that all sorted sets have.'),
-  defineAnswer('difference', 'ZDIFF', 'Returns the members of the first sorted set that no other has.'),
+  defineAnswer('union', 'ZUNION', 'Returns the union of sorted sets.'),
+  defineAnswer('intersection', 'ZINTER', 'Returns the intersection of sorted sets.'),
+  defineAnswer('difference', 'ZDIFF', 'Returns the difference between the first sorted set and the others.'),
   defineStore('union', {
     name: 'ZUNIONSTORE',
     event: 'zunionstore',
     since: '2.0.0',
-    summary: 'Stores the members that any of the sorted sets has.',
+    summary: 'Stores the union of sorted sets in a key.',
   }),
   defineStore('intersection', {
     name: 'ZINTERSTORE',
     event: 'zinterstore',
     since: '2.0.0',
-    summary: 'Stores the members that all sorted sets have.',
+    summary: 'Stores the intersection of sorted sets in a key.',
   }),
   defineStore('difference', {
     name: 'ZDIFFSTORE',
     event: 'zdiffstore',
     since: '6.2.0',
-    summary: 'Stores the members of the first sorted set that no other has.',
+    summary: 'Stores the difference between the first sorted set and the others in a key.',
   }),
   zintercard,
 ];

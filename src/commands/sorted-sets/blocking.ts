@@ -59,7 +59,7 @@ const bzmpop = defineCommand({
   name: 'BZMPOP',
   group: 'sorted-set',
   since: '7.0.0',
-  summary: 'Takes out members as ZMPOP does; waits for some.',
+  summary: 'Removes members as ZMPOP does. Blocks until some are available.',
   complexity: 'O(K+M*log(N)) for K keys, and M members of N.',
   flags: ['write', 'blocking'],
   keyUses: [TAKES],

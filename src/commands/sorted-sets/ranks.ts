@@ -49,13 +49,13 @@ function* rankSteps(
 
 const zrank = defineRank({
   name: 'ZRANK',
-  summary: 'Tells how many members come before a member, the lowest score first.',
+  summary: 'Returns the rank of a member, counted from the lowest score.',
   isReverse: false,
 });
 
 const zrevrank = defineRank({
   name: 'ZREVRANK',
-  summary: 'Tells how many members come before a member, the highest score first.',
+  summary: 'Returns the rank of a member, counted from the highest score.',
   isReverse: true,
 });
 
@@ -97,7 +97,7 @@ const zcount = defineCount({
 const zlexcount = defineCount({
   name: 'ZLEXCOUNT',
   since: '2.8.9',
-  summary: 'Counts the members that lie between two texts, where all scores are equal.',
+  summary: 'Counts the members in a lexicographic range; all scores must be equal.',
   kind: 'name',
 });
 

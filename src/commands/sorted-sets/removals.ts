@@ -68,13 +68,13 @@ function pairOf({ name, score }: Member): readonly Reply[] {
 
 const zpopmin = definePop({
   name: 'ZPOPMIN',
-  summary: 'Takes out the members with the lowest scores.',
+  summary: 'Removes and returns the members with the lowest scores.',
   isMax: false,
 });
 
 const zpopmax = definePop({
   name: 'ZPOPMAX',
-  summary: 'Takes out the members with the highest scores.',
+  summary: 'Removes and returns the members with the highest scores.',
   isMax: true,
 });
 
@@ -82,7 +82,7 @@ const zmpop = defineCommand({
   name: 'ZMPOP',
   group: 'sorted-set',
   since: '7.0.0',
-  summary: 'Takes members with the lowest or highest scores out of the first sorted set that has some.',
+  summary: 'Removes and returns the members with the lowest or highest scores from the first non-empty sorted set.',
   complexity: 'O(K+M*log(N)) for K keys, and M members of N.',
   flags: ['write'],
   keyUses: [TAKES],
@@ -176,7 +176,7 @@ const zremrangebyscore = defineRemoval({
 const zremrangebylex = defineRemoval({
   name: 'ZREMRANGEBYLEX',
   since: '2.8.9',
-  summary: 'Removes the members between two texts, where all scores are equal.',
+  summary: 'Removes the members in a lexicographic range; all scores must be equal.',
   kind: 'name',
   event: 'zremrangebylex',
   args: [text('min'), text('max')],

@@ -106,7 +106,7 @@ const zrange = defineSelection({
 const zrevrange = defineSelection({
   name: 'ZREVRANGE',
   since: '1.2.0',
-  summary: 'Returns the members in a range of ranks that count from the highest score.',
+  summary: 'Returns the members in a range of ranks, counted from the highest score.',
   complexity: RANKED,
   args: [integer('start'), integer('stop'), WITHSCORES],
   fixed: { kind: 'rank', isReverse: true, takesScores: true },
@@ -133,7 +133,7 @@ const zrevrangebyscore = defineSelection({
 const zrangebylex = defineSelection({
   name: 'ZRANGEBYLEX',
   since: '2.8.9',
-  summary: 'Returns the members between two texts, where all scores are equal.',
+  summary: 'Returns the members in a lexicographic range; all scores must be equal.',
   complexity: LIMITED,
   args: [text('min'), text('max'), LIMIT],
   fixed: { kind: 'name', isReverse: false, takesScores: true },
@@ -142,7 +142,7 @@ const zrangebylex = defineSelection({
 const zrevrangebylex = defineSelection({
   name: 'ZREVRANGEBYLEX',
   since: '2.8.9',
-  summary: 'Returns the members between two texts, the last first, where all scores are equal.',
+  summary: 'Returns the members in a lexicographic range, in reverse order; all scores must be equal.',
   complexity: LIMITED,
   args: [text('max'), text('min'), LIMIT],
   fixed: { kind: 'name', isReverse: true, takesScores: true },

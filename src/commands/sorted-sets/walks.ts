@@ -28,8 +28,8 @@ const zscan = defineCommand({
   name: 'ZSCAN',
   group: 'sorted-set',
   since: '2.8.0',
-  summary: 'Lists the members of a sorted set with their scores, step by step.',
-  complexity: 'O(1) a call; all calls together O(N) for N elements.',
+  summary: 'Iterates over the members of a sorted set with their scores.',
+  complexity: 'O(1) per call; O(N) for a complete iteration over N elements.',
   flags: ['readonly'],
   args: [key(), integer('cursor'), optional(after('MATCH', pattern())), optional(after('COUNT', integer('count')))],
   run: (view, args): Reply =>

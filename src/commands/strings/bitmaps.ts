@@ -40,7 +40,7 @@ const setbit = defineCommand({
   name: 'SETBIT',
   group: 'bitmap',
   since: '2.2.0',
-  summary: 'Sets one bit and answers with the old one.',
+  summary: 'Sets one bit and returns its previous value.',
   complexity: 'O(1)',
   flags: ['write', 'denyoom'],
   args: [key(), integer('offset'), integer('value')],
@@ -91,7 +91,7 @@ const bitpos = defineCommand({
   name: 'BITPOS',
   group: 'bitmap',
   since: '2.8.7',
-  summary: 'Finds the first bit that is 1, or 0.',
+  summary: 'Returns the position of the first set or clear bit.',
   complexity: 'O(N)',
   flags: ['readonly'],
   args: [

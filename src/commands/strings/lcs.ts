@@ -18,7 +18,7 @@ const lcs = defineCommand({
   name: 'LCS',
   group: 'string',
   since: '7.0.0',
-  summary: 'Finds the longest sequence of bytes that two strings share in order.',
+  summary: 'Finds the longest common subsequence of two strings.',
   complexity: 'O(N*M) where N and M are the lengths of the two strings.',
   flags: ['readonly'],
   args: [

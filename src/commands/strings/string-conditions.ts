@@ -75,7 +75,7 @@ const delex = defineCommand({
   name: 'DELEX',
   group: 'string',
   since: '8.4.0',
-  summary: 'Deletes a key, with a condition only if its string value compares as wanted.',
+  summary: 'Deletes a key, optionally only if its string value meets a condition.',
   complexity: 'O(1) for IFEQ/IFNE, O(N) for IFDEQ/IFDNE where N is the length of the string value.',
   flags: ['write', 'fast'],
   args: [key(), condition],

@@ -205,7 +205,7 @@ const getset = defineCommand({
   name: 'GETSET',
   group: 'string',
   since: '1.0.0',
-  summary: 'Replaces a string and answers with the old one.',
+  summary: 'Replaces a string and returns the old one.',
   complexity: 'O(1)',
   flags: ['write', 'denyoom', 'fast'],
   countsLookups: true,
