@@ -1,6 +1,6 @@
 /**
- * Internal commands with which nodes read earlier versions for sessions (txn/as-of-reads.ts). Clients cannot call
- * them.
+ * Internal commands that nodes use for the point-in-time reads of their sessions (txn/as-of-reads.ts). Clients cannot
+ * call them.
  */
 import { assert } from '../../base/assert.ts';
 import type { DataCommand } from '../../commands/define.ts';
@@ -55,11 +55,12 @@ export const pageAtSpec = spec(
 );
 
 /**
- * Answers with a timestamp: everything up to it has committed, and nothing more will, whoever leads. It is no less than the
- * one that is asked for, unless a transaction that is prepared here may still commit below. Only where the past is kept.
+ * Answers with a closed timestamp: everything up to it has committed, and no leader will commit anything else at or
+ * below it. It is at least the requested one, unless a transaction that is prepared here may still commit below that.
+ * Requires that history is kept.
  */
 export const closeSpec = spec('%CLOSE', 'readonly', decodeTimestamp, (view, at) => {
-  // Without history, several changes of a collection may be one.
+  // Without history, several changes of a collection may be merged into one version.
   if (!pastOf(view).isKept && view.holds.floor === 0) throw new ReplyError(NO_HISTORY);
   view.clock.promise(at);
   view.observeEvaluated();
@@ -69,16 +70,17 @@ export const closeSpec = spec('%CLOSE', 'readonly', decodeTimestamp, (view, at) 
 /** Answers with a page of the changes between two timestamps. */
 export const changesSpec = spec('%CHANGES', 'readonly', decodeChangesSince, (view, { database, ...since }) => {
   const namespace = view.namespaceOf(database);
-  // Before the last swap, the changes of another space counted as those of the database.
+  // Before the last swap, the changes of another namespace counted as those of the database.
   const namedAt = view.namespaces.namedAt(namespace);
   if (namedAt > since.after) throw new ReplyError(databaseSwapped(database, namedAt));
-  // This time is closed: no transaction that is prepared here commits in it. So the search waits for none, and none for it.
+  // This time range is closed: no transaction that is prepared here commits in it. So the search and those transactions
+  // do not wait for each other.
   view.clock.promise(since.upTo);
   view.observeEvaluated();
   return encodeChangesPage(pastOf(view).changes({ ...since, namespace }));
 });
 
-/** Answers with the strings that versions hold. */
+/** Answers with the string values of the given revisions. */
 export const revisionsSpec = spec('%REVISIONS', 'readonly', decodeRevisions, (view, { database, names }) => {
   const namespace = view.namespaceOf(database);
   const namedAt = view.namespaces.namedAt(namespace);

@@ -23,7 +23,10 @@ export const backupChangesSpec = spec('%BACKUP-CHANGES', 'readonly', decodeChang
   encodeBackupPage(pastOf(view).backupPage(request.upTo, (source) => readChangePage(source, request))),
 );
 
-/** Adds entries to a new cluster. Parts follow their head; if a key takes several requests, each repeats the head. */
+/**
+ * Adds entries to a new cluster. A key's subrecords follow its head entry. If a key takes several requests, each
+ * repeats the head.
+ */
 export const backupLoadSpec = spec('%BACKUP-LOAD', ['write', 'denyoom'], decodeLoadedKeys, (view, keys) => {
   for (const key of keys) load(view, key);
   return OK;
@@ -32,56 +35,56 @@ export const backupLoadSpec = spec('%BACKUP-LOAD', ['write', 'denyoom'], decodeL
 interface LoadedKey {
   readonly key: string;
   readonly head: Head;
-  readonly parts: Subrecord[];
+  readonly subrecords: Subrecord[];
 }
 
 function decodeLoadedKeys(bytes: Uint8Array): readonly LoadedKey[] {
   const keys: LoadedKey[] = [];
   for (const { key, body } of entriesIn(bytes)) {
     const content = decodeContent(body);
-    if ('database' in content) keys.push({ key, head: content, parts: [] });
+    if ('database' in content) keys.push({ key, head: content, subrecords: [] });
     else {
       const last = keys.at(-1);
-      assert(last?.key === key, 'a part follows its head');
-      last.parts.push(content);
+      assert(last?.key === key, 'a subrecord follows its head');
+      last.subrecords.push(content);
     }
   }
   return keys;
 }
 
-function load(view: View, { key, head, parts }: LoadedKey): void {
+function load(view: View, { key, head, subrecords }: LoadedKey): void {
   // A new cluster has swapped no databases.
   const namespace = head.database;
   const byMs = -view.wallAheadOf(namespace, key);
   const expiresAtMs = shiftedTime(head.expiresAtMs, byMs);
   if (hasFieldExpired(expiresAtMs, view.nowMs)) return;
   if (head.kind === 'whole') {
-    const whole = shiftedValue(head.value, byMs);
-    if (!(whole instanceof PackedCollection)) view.put(namespace, key, whole, expiresAtMs);
-    else if (!hasFieldExpired(whole.lastFieldExpiryMs, view.nowMs))
-      view.put(namespace, key, whole.withoutEnded(view.nowMs), expiresAtMs);
+    const shifted = shiftedValue(head.value, byMs);
+    if (!(shifted instanceof PackedCollection)) view.put(namespace, key, shifted, expiresAtMs);
+    else if (!hasFieldExpired(shifted.lastFieldExpiryMs, view.nowMs))
+      view.put(namespace, key, shifted.withoutEnded(view.nowMs), expiresAtMs);
     return;
   }
   let value = view.peek(namespace, key)?.value;
   if (head.kind === 'string') {
     value ??= '';
     assert(isStringValue(value), 'pieces are added to a string');
-    const pieces = parts.map((part) => {
-      assert(part.kind === 'piece', 'a string has pieces');
-      return part.bytes;
+    const pieces = subrecords.map((subrecord) => {
+      assert(subrecord.kind === 'piece', 'a string has pieces');
+      return subrecord.bytes;
     });
     view.put(namespace, key, append(value, Buffer.concat(pieces)), expiresAtMs);
     return;
   }
-  for (const part of parts) {
-    assert(part.kind === 'element', 'a collection has elements');
-    const fieldExpiresAtMs = shiftedTime(part.fieldExpiresAtMs, byMs);
+  for (const subrecord of subrecords) {
+    assert(subrecord.kind === 'element', 'a collection has elements');
+    const fieldExpiresAtMs = shiftedTime(subrecord.fieldExpiresAtMs, byMs);
     if (hasFieldExpired(fieldExpiresAtMs, view.nowMs)) continue;
-    // No collection is empty, so the first element that has not ended creates it.
+    // No collection is empty, so the first element that has not expired creates it.
     if (value === undefined) {
       const empty = { id: '', seed: view.random.u32(), count: 0, bytes: 0, state: head.state };
       view.put(namespace, key, new LargeCollection(head.type, empty), expiresAtMs);
     }
-    value = view.setElement(namespace, key, part.name, withFieldExpiry(part.value, fieldExpiresAtMs));
+    value = view.setElement(namespace, key, subrecord.name, withFieldExpiry(subrecord.value, fieldExpiresAtMs));
   }
 }

@@ -1,5 +1,5 @@
 /**
- * The open batch of a partition's leader: the changes of the commands of this turn, in the order of evaluation, until
+ * The open batch of a partition's leader: the changes of the commands of this tick, in the order of evaluation, until
  * they become one Raft entry.
  *
  * Hot path (bench: compat/bench, SET): changes are written once, in their stored form, into memory that the next batch
@@ -26,7 +26,7 @@ const ANSWER_TOO_LARGE = answerTooLarge(ENTRY_BYTES_MAX);
 /** Up to this size a loop over the bytes is faster than a call into the engine. */
 const SHORT_ANSWER_BYTES = 24;
 /**
- * Short entries share pieces of memory of this size. They live long, so each of them would otherwise keep a piece of
+ * Short entries share buffers of this size. They are long-lived, so each of them would otherwise keep a piece of
  * Node.js's shared buffer pool alive.
  */
 const ENTRIES_BYTES = 64 * 1024;
@@ -37,10 +37,10 @@ const SCRATCH_BYTES_FIRST = 1024;
 const SCRATCH_BYTES_KEPT = 8 * 1024 * 1024;
 /** Changes of this size or more are not copied: the entry takes over the scratch memory. */
 const LONG_CHANGES_BYTES = 256 * 1024;
-/** Maximum size of the entry's part before its changes: each count takes at most 5 bytes. */
+/** Maximum size of the entry's header, which precedes its changes: each count takes at most 5 bytes. */
 const HEAD_BYTES_MAX = 22 + 5 * (NAMESPACE_COUNT + DATABASE_COUNT);
 
-/** Bytes that can be written at any offset; grows by doubling. */
+/** A buffer that can be written at any offset; grows by doubling. */
 class Scratch {
   buffer: Buffer;
   length: number;
@@ -57,7 +57,10 @@ class Scratch {
     return this.length - this.#start;
   }
 
-  /** Makes room for `count` more bytes, so that a value of known length is not moved repeatedly while it is written. */
+  /**
+   * Ensures capacity for `count` more bytes, so that a value of known length is not moved repeatedly while it is
+   * written.
+   */
   expect(count: number): void {
     const needed = this.length + count;
     if (needed > this.buffer.length) this.#move(needed);
@@ -74,7 +77,7 @@ class Scratch {
     this.adopt(Buffer.allocUnsafeSlow(capacity));
   }
 
-  /** Makes room for `count` bytes and returns where they start; `length` moves past them. */
+  /** Reserves `count` bytes and returns where they start; `length` moves past them. */
   reserve(count: number): number {
     const start = this.length;
     const needed = start + count;
@@ -84,9 +87,9 @@ class Scratch {
   }
 
   /**
-   * Returns the memory and continues with new memory for a little more than was used, if that is a size that is kept: the
-   * next batch is probably as long, and would have to be moved each time that it doubles. It is not larger, because the
-   * garbage collector runs more often the more memory there seems to be.
+   * Returns the buffer and allocates a new one, slightly larger than what was used, unless that is too large to keep.
+   * The next batch is probably as long, and would otherwise be copied at every doubling. The new buffer is no larger
+   * than that, because the garbage collector runs more often the more memory is allocated.
    */
   take(): Buffer {
     const taken = this.buffer;
@@ -107,14 +110,14 @@ export class Batch {
   lastTimestamp: Timestamp = 0;
   /** Requests that are answered when the entry commits, in order of evaluation. */
   jobs: Job[] = [];
-  /** Messages that no answer carries: they leave when the entry commits. */
+  /** Messages that no answer carries. They are sent when the entry commits. */
   announcements: Announcement[] = [];
   /** Checksums of pages that the present evaluation may store; null: none were computed. */
   pageSums: PageSums | null = null;
   /** Arguments of the present evaluation that are stored already, and not yet the value of a key. */
   written: readonly WrittenString[] = [];
   readonly #changes = new Scratch(HEAD_BYTES_MAX);
-  /** Known checksums of long parts of the changes, by position; ascending. */
+  /** Known checksums of long ranges of the changes, by position; ascending. */
   #sums: { readonly at: number; readonly end: number; readonly sum: number }[] = [];
   readonly #answers = new Scratch();
   #answerCount = 0;
@@ -152,7 +155,7 @@ export class Batch {
     if (this.sizeBytes + bytes > ENTRY_BYTES_MAX) throw new RequestAborted(ANSWER_TOO_LARGE);
   }
 
-  /** Announces this many bytes of changes. */
+  /** Ensures capacity for this many bytes of changes. */
   expect(bytes: number): void {
     this.#changes.expect(bytes);
   }
@@ -212,7 +215,7 @@ export class Batch {
     return this.#slice;
   }
 
-  /** `space` is a space or ALL_DATABASES. */
+  /** `namespace` is a namespace or ALL_DATABASES. */
   flush(namespace: number, timestamp: Timestamp): void {
     const at = this.#changes.reserve(10);
     const buffer = this.#changes.buffer;
@@ -221,7 +224,7 @@ export class Batch {
     putU64(buffer, at + 2, timestamp);
   }
 
-  /** Exchanges the spaces of two database numbers. */
+  /** Exchanges the namespaces of two database numbers. */
   swap({ first, second, timestamp }: SwapChange): void {
     const at = this.#changes.reserve(11);
     const buffer = this.#changes.buffer;
@@ -231,7 +234,7 @@ export class Batch {
     putU64(buffer, at + 3, timestamp);
   }
 
-  /** Gives slots up to a new group. `split`: as splits.ts encodes it. */
+  /** Hands slots over to a new group. `split`: as splits.ts encodes it. */
   split(split: Uint8Array): void {
     const at = this.#changes.reserve(5 + split.length);
     const buffer = this.#changes.buffer;
@@ -284,7 +287,7 @@ export class Batch {
     this.#expiringChanges[database] = (this.#expiringChanges[database] ?? 0) + change;
   }
 
-  /** Tells the checksum of `bytes` that were written at `at` into the memory of the last change. */
+  /** Records the checksum of `bytes` that were written at `at` into the memory of the last change. */
   noteSum(at: number, bytes: number, sum: number): void {
     this.#sums.push({ at, end: at + bytes, sum });
   }
@@ -312,8 +315,8 @@ export class Batch {
   }
 
   /**
-   * Returns the entry's bytes, which belong to the caller; `reset` must follow, because a long entry takes the memory of
-   * the changes. Short entries share memory, which lives as long as any of them.
+   * Returns the entry's bytes, which belong to the caller; `reset` must follow, because a long entry takes the memory
+   * of the changes. Short entries share memory, which lives as long as any of them.
    */
   encode(): Uint8Array {
     let countChanges = 0;
@@ -356,7 +359,7 @@ export class Batch {
     return this.#entries.subarray(this.#entriesUsed - size, this.#entriesUsed);
   }
 
-  /** Empties the batch for the next turn. The jobs of the closed batch belong to its receiver. */
+  /** Empties the batch for the next tick. The jobs of the closed batch belong to its receiver. */
   reset(): void {
     this.index = 0;
     this.jobs = [];
@@ -390,7 +393,7 @@ function putCounts(
   return at;
 }
 
-/** Memory lent for writing: a place in a larger buffer. */
+/** Memory lent for writing: a range of a larger buffer. */
 export interface Slice {
   buffer: Buffer;
   offset: number;

@@ -25,7 +25,7 @@ export class CommitClock {
   nowSeconds = 0;
   readonly #host: EvaluationHost;
   readonly #batch: Batch;
-  /** Greatest timestamp that was assigned or has passed here. */
+  /** Greatest timestamp that this clock has assigned or passed. */
   #last: Timestamp = 0;
   /** Timestamp of the present evaluation; 0 = none taken yet. */
   #present: Timestamp = 0;
@@ -89,7 +89,7 @@ export class CommitClock {
 
   /**
    * Makes all later commit timestamps greater than this one, which came from another partition. Throws ReplyError if it
-   * is so far ahead of the own time that a clock must be wrong.
+   * is so far ahead of the local time that a clock must be wrong.
    */
   advance(timestamp: Timestamp): void {
     if (timestamp <= this.#last) return;
@@ -131,7 +131,7 @@ export class CommitClock {
     return true;
   }
 
-  /** Writes the time into the log. No answer depends on this, so it need not wait for prepared parts. */
+  /** Writes the time into the log. No answer depends on this, so it need not wait for prepared participants. */
   writeTime(): void {
     this.#pass(timestampFromMs(this.nowMs));
   }

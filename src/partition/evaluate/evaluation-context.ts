@@ -51,11 +51,11 @@ export interface EvaluationHost {
   slotOf(key: string): number;
   /** A transaction was prepared or decided, or a new leader has taken over the open transactions of earlier ones. */
   transactionOpened(): void;
-  /** Long work makes progress. */
+  /** Reports that long-running work is making progress. */
   noteProgress(): void;
 }
 
-/** The tenure of the leader, as evaluations use it. */
+/** The leader state, as evaluations use it. */
 export interface EvaluationContext {
   readonly host: EvaluationHost;
   readonly batch: Batch;
@@ -71,11 +71,14 @@ export interface EvaluationContext {
     wakeAtTime(timeMs: number): void;
   };
   readonly waits: {
-    /** A transaction has released a key. `isGrant`: it was its turn, so those behind it may not have looked at the key. */
+    /**
+     * A transaction has released a key. `isGrant`: it held the key's grant, so the waiters behind it may not have
+     * checked the key.
+     */
     released(name: KeyName, isGrant?: boolean): void;
     /** Number of requests that wait for the key. If the present request is one of them, only those before it count. */
     waiterCount(namespace: Namespace, key: string): number;
-    /** True if a request that arrived before the present one waits until no part is prepared. */
+    /** True if a request that arrived before the present one waits until no participant is prepared. */
     isAllAwaited(): boolean;
     /** True if the present request takes something that others may wait for. */
     readonly isTaking: boolean;
@@ -83,7 +86,7 @@ export interface EvaluationContext {
   readonly scans: {
     /** A page that was read for this evaluation, with all later changes; undefined if it must be read first. */
     next(request: ScanRequest, nowMs: number): ScanPage | undefined;
-    /** A live key of the space; undefined if none is found. */
+    /** A live key of the namespace; undefined if none is found. */
     randomKey(namespace: Namespace): string | undefined;
   };
   readonly expiries: {
@@ -93,7 +96,7 @@ export interface EvaluationContext {
     averageTtlMs(database: Namespace, nowMs: number): number;
   };
   readonly staged: {
-    /** True if the elements of this collection were written, and no key has it. */
+    /** True if the elements of this collection were staged, and no key owns it yet. */
     keeps(id: string): boolean;
     /** See leader/staged-writes.ts. */
     write(content: {
@@ -110,7 +113,7 @@ export interface EvaluationContext {
   readonly sweeper: {
     /** A flush has left dead records in the store: the sweep begins soon. */
     prioritize(nowMs: number): void;
-    /** The elements of a collection are dead once LevelDB holds the entry at `index`, unless that is taken back. */
+    /** The elements of a collection are dead once LevelDB holds the entry at `index`, unless the change is undone. */
     reclaim(collection: { readonly slot: Slot; readonly id: string; readonly index: LogIndex }, nowMs: number): void;
   };
 }

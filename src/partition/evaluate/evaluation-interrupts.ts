@@ -1,6 +1,6 @@
 /**
- * Exceptions that end an evaluation without an answer. They pass through command code; the tenure or a coordinator
- * (txn/) catches them.
+ * Exceptions that end an evaluation without an answer. They pass through command code; the leader state or a
+ * coordinator (txn/) catches them.
  */
 import { NotResident, type ScanRequest, type WantedElements } from '../../commands/view.ts';
 import type { ErrorReply } from '../../resp/reply.ts';
@@ -53,7 +53,7 @@ export class KeyLocked extends NotResident {
   override readonly kind = 'lock';
   readonly namespace: Namespace;
   readonly key: string;
-  /** True if it waits until no part is prepared. Parts that begin later must not overtake it. */
+  /** True if it waits until no participant is prepared. Participants that begin later must not overtake it. */
   readonly isForAll: boolean;
   constructor({ namespace, key }: KeyName, isForAll = false) {
     super();
@@ -63,7 +63,7 @@ export class KeyLocked extends NotResident {
   }
 }
 
-/** The evaluation needs a key of another partition, so a coordinator must do it. */
+/** The evaluation needs a key of another partition, so a coordinator must run it. */
 export class WrongPartition extends NotResident {
   override readonly kind = 'wrongPartition';
 }
@@ -74,7 +74,7 @@ export class WaitForKeys {
   readonly deadlineMs: number;
   /** Only a value of this type ends the wait; null: any change does. */
   readonly type: CollectionType | null;
-  /** The consumer group for which there is to be something new; empty: none. */
+  /** The consumer group that waits for new entries; empty if there is none. */
   readonly group: string;
   constructor(keys: readonly KeyName[], deadlineMs: number, type: CollectionType | null = null, group = '') {
     this.keys = keys;
@@ -84,7 +84,7 @@ export class WaitForKeys {
   }
 }
 
-/** The whole request ends with this error. */
+/** Aborts the whole request with this error. */
 export class RequestAborted {
   readonly reply: ErrorReply;
   constructor(reply: ErrorReply) {

@@ -1,7 +1,7 @@
 /**
  * This folder evaluates commands against the resident keys of a partition, and collects their changes for the log.
- * `EvaluationView` is its entrance: one evaluation sees and changes the keys through it, ahead of commit. Only leader/
- * evaluates; txn/ uses some of the exceptions and codecs.
+ * `EvaluationView` is its entry point: an evaluation reads and changes keys through it, including uncommitted state.
+ * Only leader/ evaluates; txn/ uses some of the exceptions and codecs.
  *
  * The view decides what an evaluation sees, and when it must wait. key-changes.ts makes and undoes its changes,
  * local-participants.ts handles the locks of transactions, and commit-clock.ts assigns timestamps. An evaluation that
@@ -56,12 +56,12 @@ import { type NewestKey, StoredKeys } from './stored-keys.ts';
 import { LocalParticipants } from './local-participants.ts';
 
 export interface ExpiredKey extends KeyName {
-  /** False: only elements of it have ended. */
+  /** False if only some of its elements have expired. */
   readonly isGone: boolean;
 }
 
 export class EvaluationView implements View {
-  /** That of the clock, except in a halted partition (partition-wide/global-lock-specs.ts). */
+  /** The clock's time, except under the global lock (partition-wide/global-lock-specs.ts). */
   nowMs = 0;
   protocol: Protocol = 2;
   waits = 0;
@@ -70,7 +70,7 @@ export class EvaluationView implements View {
   mayWait = false;
   isNoTouch = false;
   countsLookups = false;
-  /** True if the evaluation may continue in a later turn. */
+  /** True if the evaluation may continue in a later tick. */
   mayPause = false;
   /** True if the evaluation must end at its first pause, because it has no job that could continue it. */
   hasPriority = false;
@@ -81,11 +81,11 @@ export class EvaluationView implements View {
   hits = 0;
   misses = 0;
   observedIndex: LogIndex = 0;
-  /** Keys that this evaluation has found expired, or of which it has found elements that have ended. */
+  /** Keys that this evaluation has found expired, or in which it has found expired elements. */
   expired: ExpiredKey[] = [];
   /** The answer carries these messages (records/publications.ts). */
   readonly outbox = new Outbox();
-  /** Classes of events that this evaluation tells; 0: none. */
+  /** Classes of events that this evaluation emits; 0: none. */
   eventClasses = 0;
 
   readonly random: Random;
@@ -101,7 +101,7 @@ export class EvaluationView implements View {
   readonly #context: EvaluationContext;
   readonly #batch: Batch;
   #holds: HoldState = NO_HOLDS;
-  /** Monotonic ms of the first question in this slice whether to pause; -1 = none yet. */
+  /** Monotonic ms at which this slice first checked whether to pause; -1 = none yet. */
   #sliceSinceMs = -1;
 
   constructor(context: EvaluationContext, budget: MemoryBudget) {
@@ -154,7 +154,7 @@ export class EvaluationView implements View {
     this.isUnconfirmed = false;
     this.hits = 0;
     this.misses = 0;
-    // The last swap determines which space a database number names, so the answer depends on it.
+    // The last swap determines which namespace a database number names, so the answer depends on it.
     this.observedIndex = this.namespaces.swapIndex;
     if (this.expired.length !== 0) this.expired = [];
     this.outbox.clear();
@@ -171,7 +171,7 @@ export class EvaluationView implements View {
     return isPauseDue(clock, this.#sliceSinceMs);
   }
 
-  /** The same evaluation continues in a later turn. */
+  /** The same evaluation continues in a later tick. */
   beginSlice(): void {
     this.#sliceSinceMs = this.#context.host.clock.monotonicMs();
   }
@@ -209,12 +209,12 @@ export class EvaluationView implements View {
   }
 
   notify(event: KeyEventName, namespace: Namespace, key: string): void {
-    if (this.eventClasses !== 0) this.#tell(event, namespace, key);
+    if (this.eventClasses !== 0) this.#emit(event, namespace, key);
   }
 
-  #tell(name: KeyEventName, namespace: Namespace, key: string): void {
+  #emit(name: KeyEventName, namespace: Namespace, key: string): void {
     const eventClass = KEY_EVENTS[name];
-    // Locks and sequences are no keys of Redis.
+    // Locks and sequences are not Redis keys.
     if ((this.eventClasses & eventClass) === 0 || namespace >= DATABASE_COUNT) return;
     this.outbox.addEvent({ eventClass, name, database: this.databaseOf(namespace), key });
   }
@@ -262,7 +262,7 @@ export class EvaluationView implements View {
   }
 
   #missed(namespace: Namespace, key: string): undefined {
-    if (this.countsLookups && this.eventClasses !== 0) this.#tell('keymiss', namespace, key);
+    if (this.countsLookups && this.eventClasses !== 0) this.#emit('keymiss', namespace, key);
   }
 
   touch(namespace: Namespace, key: string, secondsAgo = 0): boolean {
@@ -311,7 +311,7 @@ export class EvaluationView implements View {
 
   /**
    * A timestamp at or after which the absent key has not existed in the database of this number. As in Redis, a swap
-   * changes nothing for a key that neither database has, so the spaces that had the number before are checked too.
+   * changes nothing for a key that neither database has, so the namespaces that had the number before are checked too.
    */
   absentSince(namespace: Namespace, key: string): Timestamp {
     let since = this.#tombstoneOf(namespace, key);
@@ -321,7 +321,7 @@ export class EvaluationView implements View {
       if (since >= until) return since;
       const isThere = this.#resident(earlier, key)?.value !== undefined;
       const went = this.#tombstoneOf(earlier, key);
-      // Events in that space after the swap hide the earlier ones.
+      // Events in that namespace after the swap hide the earlier ones.
       if (isThere || went > until) return until;
       since = Math.max(since, went);
     }
@@ -337,7 +337,7 @@ export class EvaluationView implements View {
 
   /**
    * Everything that this leader or a later one evaluates from now on has a version above this one, except prepared
-   * parts.
+   * participants.
    */
   get settledTimestamp(): Timestamp {
     return this.#context.host.appliedState.lastTimestamp;
@@ -373,11 +373,11 @@ export class EvaluationView implements View {
     this.changes.dropEnded(resident, value, this.nowMs);
     this.notify('hexpired', namespace, key);
     this.#observe(resident.changedIndex);
-    // A large collection that is not all in memory learns only now that no other element is left.
+    // A large collection that is not fully loaded may only now prove to be empty.
     return value.count === 0 ? this.#expire(resident, true) : resident;
   }
 
-  /** `isByFields`: the last of its fields has ended. */
+  /** `isByFields`: the last of its fields has expired. */
   #expire(resident: ResidentKey, isByFields = false): undefined {
     const { namespace, key, lock } = resident;
     if (lock !== null) this.participants.pass(lock, true);
@@ -456,7 +456,7 @@ export class EvaluationView implements View {
 
   put(namespace: Namespace, key: string, value: Value, expiresAtMs: number, forgetsPast = false): void {
     if (expiresAtMs !== 0 && expiresAtMs <= this.nowMs) {
-      if (this.eventClasses !== 0) this.#tellNew(namespace, key, this.#resident(namespace, key));
+      if (this.eventClasses !== 0) this.#emitNew(namespace, key, this.#resident(namespace, key));
       this.erase(namespace, key);
     } else {
       this.store(namespace, key, value, expiresAtMs, forgetsPast);
@@ -464,18 +464,19 @@ export class EvaluationView implements View {
   }
 
   /**
-   * As `put`, for a transaction over partitions: if the time of the key has ended since its command was evaluated, the key
-   * is there and expires like any other, and others are told so. Readers of the past find it until it expired.
+   * As `put`, for a cross-partition transaction. If the key's expiry has passed since its command was evaluated, the
+   * key is still stored and then expires like any other, with the usual notifications. Point-in-time reads find it
+   * until its expiry.
    */
   store(namespace: Namespace, key: string, value: Value, expiresAtMs: number, forgetsPast = false): void {
     const present = this.#resident(namespace, key);
     this.participants.passToChange(namespace, key, present);
-    if (this.eventClasses !== 0) this.#tellNew(namespace, key, present);
+    if (this.eventClasses !== 0) this.#emitNew(namespace, key, present);
     const resident = present ?? this.residents.add(namespace, key);
     const forgets = forgetsPast && this.#holds.floor === 0;
     if (typeof value === 'string' || !isCollection(value)) this.changes.put(resident, value, expiresAtMs, forgets);
     else {
-      // The record of a collection is written later, and forgets nothing.
+      // The record of a collection is written later, and does not drop the key's history.
       if (forgets) this.changes.put(resident, '', 0, true);
       this.changes.put(resident, fitted(value, this.random), expiresAtMs, false);
     }
@@ -483,11 +484,11 @@ export class EvaluationView implements View {
   }
 
   /** A command that does not look the key up replaces one that has expired. */
-  #tellNew(namespace: Namespace, key: string, present: ResidentKey | undefined): void {
+  #emitNew(namespace: Namespace, key: string, present: ResidentKey | undefined): void {
     const isThere = present?.value !== undefined;
     const hasExpired = isThere && present.expiresAtMs !== 0 && present.expiresAtMs <= this.nowMs;
-    if (hasExpired) this.#tell('expired', namespace, key);
-    if (hasExpired || !isThere) this.#tell('new', namespace, key);
+    if (hasExpired) this.#emit('expired', namespace, key);
+    if (hasExpired || !isThere) this.#emit('new', namespace, key);
   }
 
   element(namespace: Namespace, key: string, name: string): string | undefined {
@@ -520,7 +521,7 @@ export class EvaluationView implements View {
     return collection;
   }
 
-  /** A changed copy takes the place of the key's large collection; see KeyChanges. */
+  /** Replaces the key's large collection with a changed copy; see KeyChanges. */
   exchange({ namespace, key }: KeyName, copy: LargeCollection, changes: PreparedChanges): void {
     this.changes.exchange(this.#toChange(namespace, key), copy, changes);
   }
@@ -537,7 +538,7 @@ export class EvaluationView implements View {
     return resident;
   }
 
-  /** The key was found; in an evaluation that spans turns it may have left memory since. */
+  /** The key was found; in an evaluation that spans ticks it may have left memory since. */
   #present(namespace: Namespace, key: string): ResidentKey {
     return mustExist(this.#resident(namespace, key), 'a collection that was found is there');
   }
@@ -564,7 +565,9 @@ export class EvaluationView implements View {
     this.changes.renewAbsence(present ?? this.residents.add(namespace, key));
   }
 
-  /** After a split, other partitions must change, too: only a step of a transaction over all of them may go on. */
+  /**
+   * After a split, other partitions must change, too: only a step of a transaction that spans all of them may proceed.
+   */
   #mustBeAll(): void {
     const { slots } = this.#context.host.appliedState;
     if (this.participants.own === null && slots !== null && !hasAllSlots(slots)) throw new WrongPartition();
@@ -643,7 +646,7 @@ export class EvaluationView implements View {
     return this.#holds;
   }
 
-  /** Writes new holds into the log. Must be the last act of an evaluation, because it is not undone. */
+  /** Writes new holds into the log. Must be the last action of an evaluation, because it is not undone. */
   hold(holds: HoldState): void {
     this.#batch.hold(holds);
     this.#holds = holds;

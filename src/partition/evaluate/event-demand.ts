@@ -1,17 +1,18 @@
 /**
- * Which events of keys the nodes want, by their `notify-keyspace-events`. One instance per node. (Hot path: each evaluation
- * reads `classes`.)
+ * Which keyspace events the nodes want, according to their `notify-keyspace-events`. One instance per node. (Hot path:
+ * each evaluation reads `classes`.)
  */
 import type { NodeId } from '../../base/ids.ts';
 import { heardClasses, KEY_EVENTS } from '../../commands/key-events.ts';
 
 export class EventDemand {
-  /** Classes that some node wants (commands/key-events.ts); 0: commands need not tell anything. */
+  /** Classes that some node wants (commands/key-events.ts); 0: commands need not emit any events. */
   classes = 0;
   readonly #bits = new Map<NodeId, number>();
 
   /**
-   * A node has told its setting. It stays in force while the node is not connected: events may reach it through others.
+   * A node has reported its setting. It stays in force while the node is not connected: events may reach it through
+   * others.
    */
   told(node: NodeId, bits: number): void {
     this.#bits.set(node, bits);
@@ -19,7 +20,7 @@ export class EventDemand {
     for (const wanted of this.#bits.values()) this.classes |= heardClasses(wanted);
   }
 
-  /** True if someone must hear of new keys: then keys that are only written must be looked up, too. */
+  /** True if some node wants events for new keys. Then keys that are only written must be looked up, too. */
   get hasNew(): boolean {
     return (this.classes & KEY_EVENTS.new) !== 0;
   }
@@ -28,12 +29,12 @@ export class EventDemand {
     return this.#bits.get(node) ?? 0;
   }
 
-  /** False if the node runs a version that knows no events, and could not read an answer that carries some. */
+  /** False if the node runs a version without keyspace events, and could not read an answer that carries some. */
   takesEvents(node: NodeId): boolean {
     return this.#bits.has(node);
   }
 
-  /** True if subscribers of the node may hear events of this class. */
+  /** True if subscribers of the node may receive events of this class. */
   isWantedBy(node: NodeId, eventClass: number): boolean {
     return (heardClasses(this.bitsOf(node)) & eventClass) !== 0;
   }

@@ -1,8 +1,10 @@
 /**
- * The view of a long read: copies of the large collections that the command names, as they were at one moment. So other
- * requests change them meanwhile. Copying takes a few ms for a million elements, since the texts are shared.
+ * The view of a long read: copies of the large collections that the command names, all taken at one point in time.
+ * Other requests can therefore change the originals meanwhile. Copying takes a few ms for a million elements, since the
+ * strings are shared.
  *
- * It has nothing but these keys. A command that needs more ends with `NotFrozen`, and is evaluated as others are.
+ * The view holds only these keys. A command that needs more throws `NotFrozen`, and falls back to an ordinary
+ * evaluation.
  */
 import type { Random } from '../../base/platform.ts';
 import type { EncodingLimits } from '../../commands/encoding-limits.ts';
@@ -15,7 +17,7 @@ import { RequestAborted } from './evaluation-interrupts.ts';
 import type { EvaluationView } from './evaluation-view.ts';
 import type { JobCall } from './job.ts';
 
-/** The command needs something else. */
+/** The command needs something that the view has not copied. */
 class NotFrozen extends NotResident {
   override readonly kind = 'frozen';
 }
@@ -31,7 +33,7 @@ export class FrozenView implements View {
   readonly protocol: Protocol;
   countsLookups = false;
   readonly script = null;
-  /** Its evaluator takes each step by itself. */
+  /** The caller drives the evaluation step by step. */
   readonly mayPause = true;
   readonly isPauseDue = true;
   readonly mayWait = false;
@@ -45,8 +47,8 @@ export class FrozenView implements View {
   protected readonly objects = new Map<string, KeyObject | undefined>();
 
   /**
-   * `view` has begun an evaluation. Its methods may throw, as in any other. The elements of a collection that the command
-   * only replaces are not copied.
+   * `view` has begun an evaluation. Its methods may throw, as in any other. The elements of a collection that the
+   * command only replaces are not copied.
    */
   constructor(view: EvaluationView, call: JobCall, protocol: Protocol) {
     this.nowMs = view.nowMs;

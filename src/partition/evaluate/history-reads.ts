@@ -5,16 +5,16 @@
  * Problem. Older versions are in LevelDB and can only be read asynchronously; LevelDB lags behind what was evaluated;
  * and an answer about a timestamp T must stay true: no later leader may commit anything at or below T.
  *
- * Idea. If the evaluation needs a version that is not loaded, it ends, the version is loaded, and it starts again, as
- * with long values.
+ * Idea. If the evaluation needs a version that is not loaded, it is aborted, the version is loaded, and the evaluation
+ * restarts, as with long values.
  * - Before anything is read as of T, the clock passes T (CommitClock.promise). If no entry contains a timestamp of T or
  *   more yet, the open batch will, and the answer waits for its commit; every later leader starts from there. One such
- *   entry serves all reads of a turn.
- * - If the newest version of the key is not younger than T, it is the answer, however old it is and whether or not
+ *   entry serves all reads of a tick.
+ * - If the newest version of the key is not newer than T, it is the answer, however old it is and whether or not
  *   history is kept.
  * - Otherwise the versions are read from a snapshot of LevelDB, taken when it holds everything that was evaluated at or
  *   below T.
- * - Prepared parts may still be committed at or below T. The read waits for them, as any other read does.
+ * - Prepared participants may still be committed at or below T. The read waits for them, as any other read does.
  * - Like all answers, this one leaves only when leadership was confirmed after the evaluation.
  *
  * A read as of T uses the database that had the number at T. Revisions and the history of a key are those of the
@@ -51,7 +51,7 @@ import type { EvaluationView } from './evaluation-view.ts';
 import type { Job } from './job.ts';
 import type { NewestKey } from './stored-keys.ts';
 
-/** Values that are read at the same time, and the bytes of them after which no more are read. */
+/** Number of values that are read concurrently, and the total size after which reading stops. */
 const REVISIONS_PER_READ = 16;
 const REVISIONS_BYTES = 4 * 1024 * 1024;
 
@@ -72,7 +72,7 @@ export type PastRequest =
       readonly kind: 'revisions';
       readonly namespace: Namespace;
       readonly names: readonly KeyRevision[];
-      /** The others that the command has asked for. */
+      /** The other revisions that the command has asked for. */
       readonly known: RevisionsRead;
     };
 
@@ -165,7 +165,7 @@ export class HistoryReads implements PastView {
     // `settledIndex` may include changes of the evaluation itself. They were undone, and no entry may come for them.
     await this.reached(Math.min(settledIndex, this.#view.evaluatedIndex));
     const snapshot = this.#host.data.snapshot();
-    // Taken in the same turn as the snapshot: both must be as of the same index.
+    // Taken in the same tick as the snapshot: both must be as of the same index.
     const state = this.#host.appliedState;
     try {
       switch (request.kind) {
@@ -192,7 +192,7 @@ export class HistoryReads implements PastView {
           return;
         }
         case 'changes': {
-          // On a slow disk a full page would miss its deadline, each time that it is asked for.
+          // On a slow disk a full page would miss its deadline, on every attempt.
           const { clock, commandTimeoutMs } = this.#host;
           const untilMs = clock.monotonicMs() + commandTimeoutMs / 4;
           const slots = { ...this.#slotsOf(request.wanted), isLate: () => clock.monotonicMs() > untilMs };
@@ -274,7 +274,7 @@ export class HistoryReads implements PastView {
   }
 
   history(namespace: Namespace, key: string, count: number): readonly PastKey[] {
-    // Waits for prepared parts, which may have been acknowledged.
+    // Waits for prepared participants, which may have been acknowledged.
     this.#view.newest(namespace, key);
     const request = { kind: 'history', namespace, key, count } as const;
     const found = this.#active?.histories.get(nameOf(request));
@@ -299,14 +299,15 @@ export class HistoryReads implements PastView {
   backupPage(at: Timestamp, read: BackupRead): BackupPage {
     const view = this.#view;
     view.promise(at);
-    // Parts that were prepared after the moment commit after it: a long backup does not wait for them, nor they for it.
+    // Participants that were prepared after the timestamp also commit after it: a long backup does not wait for them,
+    // nor they for it.
     if (view.participants.locks.preparedFloor <= at) view.participants.passAll();
     const page = this.#active?.backup ?? null;
     if (page === null) throw this.#missing({ kind: 'backup', read, wallAheadMs: view.wallAheadOf() }, at);
     return known(page);
   }
 
-  /** A page of the changes of a time that is over: nothing more can be committed in it. */
+  /** A page of the changes in a closed time range: nothing more can be committed in it. */
   changes(wanted: ChangesWanted): ChangesPage {
     const known = this.#active?.changes;
     if (known instanceof ErrorReply) return fail(known);
@@ -315,8 +316,8 @@ export class HistoryReads implements PastView {
   }
 
   /**
-   * The strings that versions hold, for as many of the names as fit into an answer. All revisions were committed. Those that
-   * are still the newest are in memory, and neither LevelDB nor the locks of transactions matter to them.
+   * The string values of revisions, for as many of the names as fit into an answer. All revisions were committed. Those
+   * that are still the newest are in memory, and neither LevelDB nor the locks of transactions matter to them.
    */
   revisions(namespace: Namespace, names: readonly KeyRevision[]): RevisionValues {
     const known = this.#active?.revisions ?? this.#newestOf(namespace, names);
@@ -360,7 +361,7 @@ export class HistoryReads implements PastView {
 
   // -------------------------------------------------------------------------------------------------------------
 
-  /** The space that had, at that time, the database number that `space` has now. */
+  /** The namespace that had, at that time, the database number that `namespace` has now. */
   #namespaceAt(namespace: Namespace, at: Timestamp): Namespace {
     const { databases } = this.#view.namespaces;
     return namespaceAt(databases, namespace, at) ?? fail(historyGone(at, databases.earlierSwap));
@@ -386,7 +387,7 @@ export class HistoryReads implements PastView {
     return answers;
   }
 
-  /** Resolves when LevelDB holds everything up to `index`; never, if the tenure ends before. */
+  /** Resolves when LevelDB holds everything up to `index`; never resolves if leadership ends first. */
   reached(index: LogIndex): Promise<void> {
     if (this.#host.appliedIndex >= index) return Promise.resolve();
     return new Promise<void>((resolve) => {
@@ -406,8 +407,8 @@ export class HistoryReads implements PastView {
     if (flushedAt === null) throw new HistoryGone(at, flushesOf(state, namespace).from);
     const live = timestamp <= flushedAt ? undefined : liveAt({ value, expiresAtMs, version: timestamp }, at);
     if (live === undefined || !(value instanceof LargeCollection)) return live;
-    const whole = await this.#host.reader.readElementsAt(snapshot, { key, head: value }, at);
-    return whole.count === 0 ? undefined : { ...live, value: whole };
+    const loaded = await this.#host.reader.readElementsAt(snapshot, { key, head: value }, at);
+    return loaded.count === 0 ? undefined : { ...live, value: loaded };
   }
 
   async #revisions(
@@ -485,7 +486,7 @@ function isAnswer(newest: NewestKey): newest is NewestKey & PastKey {
 function liveAt(found: PastKey, at: Timestamp): PastKey | undefined {
   const atMs = msOfTimestamp(at);
   if (found.value === undefined || hasFieldExpired(found.expiresAtMs, atMs)) return undefined;
-  // The elements of a large collection are looked at when they are read.
+  // The elements of a large collection are checked for expiry when they are read.
   if (!(found.value instanceof PackedCollection)) return found;
   const value = found.value.withoutEnded(atMs);
   return value.count === 0 ? undefined : { ...found, value };

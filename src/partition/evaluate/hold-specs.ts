@@ -24,15 +24,15 @@ export interface HeldFloor {
 }
 
 /**
- * Writes the holds into the log, unless the log has a newer revision. Answers with the timestamp from which on every
- * replica of this partition keeps all versions: `floor`, or a later one, which then stands in the log. Arguments:
+ * Writes the holds into the log, unless the log has a newer revision. Answers with the timestamp from which every
+ * replica of this partition keeps all versions: `floor`, or a later one, which is then recorded in the log. Arguments:
  * revision, floor, retention in ms.
  */
 export const holdSpec: DataCommand = defineCommand({
   name: '%HOLD',
   group: 'kahuna',
   since: '0.2.0',
-  summary: 'Holds moments of one partition; internal',
+  summary: 'Holds timestamps of one partition; internal',
   complexity: 'O(1)',
   flags: ['write'],
   args: [],
@@ -52,7 +52,7 @@ export const floorSpec: DataCommand = defineCommand({
   name: '%PASTFLOOR',
   group: 'kahuna',
   since: '0.2.0',
-  summary: 'Oldest moment that is kept in one partition; internal',
+  summary: 'Oldest timestamp that is kept in one partition; internal',
   complexity: 'O(1)',
   flags: ['readonly', 'fast'],
   args: [],
@@ -61,8 +61,8 @@ export const floorSpec: DataCommand = defineCommand({
 });
 
 /**
- * Writes the holds into the log, as the last act of the evaluation. Returns the timestamp up to which versions may have
- * been collected because no hold protected them (`passed`).
+ * Writes the holds into the log, as the last action of the evaluation. Returns the timestamp up to which versions may
+ * have been collected because no hold protected them (`passed`).
  */
 export function hold(
   view: EvaluationView,
@@ -91,7 +91,7 @@ function begins(view: EvaluationView, retentionMs: number): boolean {
 }
 
 /**
- * The timestamp from which on no replica has collected anything. It depends on the leader's own floor, on what a
+ * The timestamp from which no replica has collected anything. It depends on the leader's own floor, on what a
  * replica may have collected by the time in the log, and, if only holds keep history, on earlier holds that have ended.
  * Versions that are held already have not been collected, and will not be.
  */

@@ -40,7 +40,7 @@ export interface JobOwner {
   retry(job: Job): void;
 }
 
-/** CLIENT UNBLOCK ends the wait of another client: as if its time were over, or with an error. */
+/** CLIENT UNBLOCK ends the wait of another client: as if it had timed out, or with an error. */
 export type Unblocking = 'timeout' | 'error';
 
 export class Job implements RequestId {
@@ -51,7 +51,7 @@ export class Job implements RequestId {
   readonly protocol: Protocol;
   /** Monotonic ms of this node. */
   deadlineMs: number;
-  /** Jobs of one strand are evaluated in order of submission; later ones also wait behind one that waits. */
+  /** Jobs with the same session order are evaluated in order of submission. If one waits, later ones wait behind it. */
   readonly sessionOrder: number;
   readonly node: NodeId;
   readonly epoch: number;
@@ -60,7 +60,7 @@ export class Job implements RequestId {
   isRetry = false;
   /** True once the client is gone. */
   isCancelled = false;
-  /** True if the wait was ended: the command answers as if its time were over. */
+  /** True if the wait was ended: the command answers as if it had timed out. */
   isUnblocked = false;
   /** Reading a key does not count as an access to it (CLIENT NO-TOUCH). */
   isNoTouch = false;
@@ -69,8 +69,8 @@ export class Job implements RequestId {
    */
   supporter: NodeId = 0;
   /**
-   * Time that the request has waited for a key at earlier leaders, in ms. Its time continues, and it keeps its place in
-   * the queue.
+   * Time that the request has waited for a key at earlier leaders, in ms. Its timeout keeps running, and it keeps its
+   * position in the queue.
    */
   waitedMs = 0;
 
@@ -82,7 +82,7 @@ export class Job implements RequestId {
   appliedAt: LogIndex = 0;
   /** Evaluations that ended in waiting for a key. */
   waits = 0;
-  /** Data that they have left for the next one: see View. */
+  /** Data that those evaluations have left for the next one: see View. */
   remembered = '';
   /** Evaluations that ended in waiting for a transaction. */
   lockWaits = 0;
@@ -130,8 +130,8 @@ export class Job implements RequestId {
   }
 
   /**
-   * True if it takes elements or a lock that others may be waiting for. Steps of transactions have rules of their own for
-   * that, and a transaction does not wait.
+   * True if it takes elements or a lock that others may be waiting for. Steps of transactions have rules of their own
+   * for that, and a transaction does not wait.
    */
   get isTaking(): boolean {
     if (this.call === null) return false;

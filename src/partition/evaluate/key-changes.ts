@@ -2,11 +2,11 @@
  * The changes of one evaluation, and how they are undone.
  *
  * A change sets the new value in the resident object at once, writes the record into the open batch, and stores the old
- * fields in a reused undo record. Changes are undone from the last to the first. evaluation-view.ts decides before
+ * fields in a reused undo record. Changes are undone from the last to the first. evaluation-view.ts decides beforehand
  * whether a key may be changed.
  *
  * The record of a collection is written once, when the batch closes, however many evaluations have changed it. While
- * versions are kept for readers of the past, it is written at the end of each evaluation. Each element of a large one
+ * versions are kept for point-in-time reads, it is written at the end of each evaluation. Each element of a large one
  * has a record too, which is written at once.
  *
  * Hot path (bench: compat/bench, SET).
@@ -37,11 +37,11 @@ import type { ResidentKey, ResidentTable } from './resident.ts';
 import type { Namespaces } from './namespaces.ts';
 import { UndoLog, UndoMark, type UndoRecord } from './undo-log.ts';
 
-/** Space that an unsaved record takes in the batch, with a key of common length. */
+/** Bytes that an unsaved record takes in the batch, with a key of common length. */
 const UNSAVED_BYTES = SMALL_BYTES_MAX + 128;
-/** Ended elements of a large collection that whoever looks it up deletes: a millisecond's work. */
+/** Number of expired elements that one look-up of a large collection deletes: a millisecond's work. */
 const EXPIRED_PER_LOOKUP = 100;
-/** The element without a name tells which key owns the collection. */
+/** The element without a name records which key owns the collection. */
 const OWNER = '';
 
 /** A value whose elements or pages are stored under an id. */
@@ -56,7 +56,7 @@ export interface ChangedKey {
   readonly elements: Set<string>;
 }
 
-/** The parts of the leader's state that a change affects. */
+/** The components of the leader state that a change affects. */
 export interface ChangedState {
   readonly residents: ResidentTable;
   readonly namespaces: Namespaces;
@@ -187,7 +187,7 @@ export class KeyChanges {
   // -------------------------------------------------------------------------------------------------------------
   // Changing
 
-  /** `forgetsPast`: readers of the past find no earlier version. */
+  /** `forgetsPast`: point-in-time reads find no earlier version. */
   put(resident: ResidentKey, given: Value, expiresAtMs: number, forgetsPast: boolean): void {
     if (!this.isDecided) this.#batch.mustTakeChange(this.unsavedBytes);
     const { value: old, version, unsaved } = resident;
@@ -216,7 +216,10 @@ export class KeyChanges {
     this.touched.push(resident);
   }
 
-  /** The string with the place of its pages: they are stored already, or go where those of the key's present value are. */
+  /**
+   * Returns the string with the location of its pages: either they are stored already, or they go where those of the
+   * key's present value are.
+   */
   #placed(resident: ResidentKey, value: PagedString): PagedString {
     // Old pages that are stored under the key are deleted with the versions that they belong to.
     if (this.#host.data.trimsVersions) return value.under('');
@@ -228,7 +231,7 @@ export class KeyChanges {
     return value.under(found.id);
   }
 
-  /** Something of the key may expire earlier than it was known. */
+  /** The key or one of its elements may expire earlier than scheduled. */
   schedule(resident: ResidentKey): void {
     const { dueAtMs, scheduledAtMs } = resident;
     if (dueAtMs !== 0 && (scheduledAtMs === 0 || dueAtMs < scheduledAtMs)) this.#context.expiries.schedule(resident);
@@ -270,7 +273,7 @@ export class KeyChanges {
   }
 
   flush(namespace: Namespace | 'all'): void {
-    // Written later, they would hide what is set behind the flush.
+    // If these records were written later, they would hide what is set after the flush.
     for (const resident of this.#unsaved) {
       this.#remember(resident);
       this.#save(resident);
@@ -325,8 +328,8 @@ export class KeyChanges {
   }
 
   /**
-   * Deletes elements that have ended; of a large collection some of those in memory, and only if others are left.
-   * Accepted whatever waits for the log, as the deletion of an expired key.
+   * Deletes expired elements. In a large collection it deletes some of those in memory, and only if others are left.
+   * Like the deletion of an expired key, this is accepted however full the log is.
    */
   dropEnded(resident: ResidentKey, value: Collection, nowMs: number): void {
     const { isDecided } = this;
@@ -340,7 +343,7 @@ export class KeyChanges {
   }
 
   /**
-   * A changed copy takes the place of the key's large collection. `changes`: what differs in the records of the elements.
+   * Replaces the key's large collection with a changed copy. `changes`: what differs in the records of the elements.
    */
   exchange(resident: ResidentKey, copy: LargeCollection, changes: PreparedChanges): void {
     this.#change(resident);
@@ -350,7 +353,7 @@ export class KeyChanges {
     this.schedule(resident);
   }
 
-  /** The order of the key's sorted set, of which all members have a record, belongs to the key from now on. */
+  /** Attaches the stored order of a sorted set to its key. Every member must have a record in that order. */
   keepOrder(resident: ResidentKey, collection: LargeCollection, order: StoredOrder): void {
     // The version stays: what the key holds does not change.
     const undo = this.#remember(resident);
@@ -381,7 +384,7 @@ export class KeyChanges {
     return undo;
   }
 
-  /** Its elements, which were in memory only, get records, unless they were written ahead. */
+  /** Its elements, which were in memory only, get records, unless they were staged. */
   #storeElements(resident: ResidentKey, collection: LargeCollection): void {
     const isWritten = collection.id !== '';
     collection.storedOrder = null;
@@ -395,7 +398,7 @@ export class KeyChanges {
     }
   }
 
-  /** Writes the record that tells whose the elements or pages under an id are. */
+  /** Writes the owner record, which names the key that owns the elements or pages under an id. */
   #own(resident: ResidentKey, value: StoredApart): ElementTarget {
     const owner = this.#elementTarget(resident, value, OWNER);
     putElementRecord(
@@ -406,7 +409,7 @@ export class KeyChanges {
     return owner;
   }
 
-  /** The key holds the value no more. Its elements or pages are deleted later, bit by bit (leader/sweeper.ts). */
+  /** The key no longer holds the value. Its elements or pages are deleted later, incrementally (leader/sweeper.ts). */
   #leave(resident: ResidentKey, value: StoredApart): void {
     if (value instanceof LargeCollection && value.storedOrder?.isComplete === true)
       this.#leave(resident, value.storedOrder);

@@ -17,7 +17,7 @@ const SEGMENT_SIZE = 1 << SEGMENT_BITS;
 const SEGMENT_MASK = SEGMENT_SIZE - 1;
 /** Number of buckets of an empty table. */
 const BUCKETS_MIN = 16;
-/** The table grows from this number of keys per bucket on: a look-up spends most of its time on waiting for memory. */
+/** The table grows at this number of keys per bucket, because a look-up spends most of its time waiting for memory. */
 const DENSE = 1 / 2;
 /** The table shrinks below this number of keys per bucket. */
 const SPARSE = 1 / 8;

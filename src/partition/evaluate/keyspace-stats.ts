@@ -12,7 +12,7 @@ export class KeyspaceStats {
   expiredKeys = 0;
   /** Values that were evicted from memory; they stay in the database. */
   residentEvictions = 0;
-  /** Commit timestamps of other partitions that were refused because they were too far ahead of the own time. */
+  /** Commit timestamps of other partitions that were refused because they were too far ahead of the local time. */
   refusedTimestamps = 0;
 
   reset(): void {

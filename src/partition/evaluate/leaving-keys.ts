@@ -1,7 +1,7 @@
 /**
- * How many keys come and go in the slots that are about to leave the partition, from one log entry on. Together with the keys
- * that were there before (records/key-count.ts), a split knows what each part has without looking at all keys while requests
- * wait (replica/splitting.ts).
+ * Counts the keys that are created and deleted, from one log entry on, in the slots that are about to leave the
+ * partition. With this and the earlier count (records/key-count.ts), a split knows how many keys each side has, and
+ * need not scan all keys while requests wait (replica/splitting.ts).
  */
 import type { LogIndex } from '../../base/ids.ts';
 import { DATABASE_COUNT, NAMESPACE_COUNT, type Namespace } from '../../values/value.ts';
@@ -20,7 +20,7 @@ export class LeavingKeys {
     this.#isLeaving = isLeaving;
   }
 
-  /** A key was created (1) or deleted (-1), or changes back. */
+  /** A key was created (1) or deleted (-1), or such a change was undone. */
   count(namespace: Namespace, key: string, change: number): void {
     if (this.#isLeaving(key)) this.#keys[namespace] = (this.#keys[namespace] ?? 0) + change;
   }
@@ -35,7 +35,7 @@ export class LeavingKeys {
     this.#isUnknown = true;
   }
 
-  /** The keys now, if there were `before` in the beginning; null if that is not known. */
+  /** The present counts, given the counts `before` at the start; null if they are not known. */
   since(before: KeyCounts): KeyCounts | null {
     if (this.#isUnknown) return null;
     return {

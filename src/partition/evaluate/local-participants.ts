@@ -4,7 +4,7 @@
  *
  * Invariants:
  * - The lock of a resident key is also in its object, so a look-up of the key is enough to find it.
- * - Changes of a part are not undone if the evaluation throws later.
+ * - Changes of a participant are not undone if the evaluation throws later.
  *
  * Hot path (bench: compat/bench, GET and SET), where there are no locks.
  */
@@ -34,7 +34,7 @@ import type { ResidentKey, ResidentTable } from './resident.ts';
 export class LocalParticipants {
   /** The transaction for which keys are read and changed; null for all other requests. */
   own: Participant | null = null;
-  /** No new part begins: the partition is to be split or merged as soon as none is prepared. */
+  /** No new participant begins: the partition is to be split or merged as soon as none is prepared. */
   isClosed = false;
   readonly locks: KeyLocks;
   readonly decisions: Map<string, OpenDecision>;
@@ -67,7 +67,7 @@ export class LocalParticipants {
     return this.#context.host.slots.last;
   }
 
-  /** True if the anchor was merged into this partition, which does not know what that one has aborted. */
+  /** True if the anchor was merged into this partition, which does not know what the anchor had aborted. */
   isAnchorGone({ anchor }: Intent): boolean {
     const { group, appliedState } = this.#context.host;
     return appliedState.slots !== null && anchor !== group;
@@ -109,32 +109,36 @@ export class LocalParticipants {
     if (lock !== null && lock !== undefined) this.pass(lock, true);
   }
 
-  /** Waits while a transaction has stopped the whole partition. */
+  /** Waits while a transaction holds the partition exclusively. */
   passExclusiveHolder(): void {
     if (this.locks.exclusiveHolder !== null) throw new KeyLocked(ALL_PARTICIPANTS);
   }
 
   /**
-   * Waits for all prepared parts: they may have been acknowledged, and counts, scans and flushes must not miss them.
+   * Waits for all prepared participants: they may have been acknowledged, and counts, scans and flushes must not miss
+   * them.
    */
   passAll(): void {
     const own = this.own?.isPrepared === true ? 1 : 0;
     if (this.locks.preparedCount > own) throw new KeyLocked(ALL_PARTICIPANTS, true);
   }
 
-  /** A new part must not overtake requests that wait until none is prepared. Returns how to wait for them, or null. */
+  /**
+   * A new participant must not overtake requests that wait until none is prepared. Returns how to wait for them, or
+   * null.
+   */
   obstacleOfNew(): KeyLocked | null {
     return this.isClosed || this.#context.waits.isAllAwaited() ? new KeyLocked(ALL_PARTICIPANTS) : null;
   }
 
-  /** The wait for a key that is not free: for its lock, or for all parts that may hold it. */
+  /** The wait for a key that is not free: for its lock, or for all participants that may hold it. */
   obstacleOf(name: KeyName): KeyLocked {
     const isKey = this.locks.find(name.namespace, name.key)?.isHeld === true;
     return isKey ? new KeyLocked(name) : new KeyLocked(ALL_PARTICIPANTS, isPartitionLock(name));
   }
 
   // -------------------------------------------------------------------------------------------------------------
-  // The life of a part
+  // The life of a participant
 
   /** Takes over the open transactions of earlier leaders. */
   takeUp({ intents, decisions, aborts }: StoredTransactions, nowMs: number): void {
@@ -152,8 +156,8 @@ export class LocalParticipants {
   }
 
   /**
-   * An unprepared part holds its locks for `leaseMs` from now on. A part that already holds some gets no more time
-   * while a flush or a swap waits for the whole partition.
+   * An unprepared participant holds its locks for `leaseMs` from now on. A participant that already holds some gets no
+   * more time while a flush or a swap waits for the partition lock.
    */
   lease(participant: Participant, leaseMs: number): void {
     const untilMs = this.#clock.nowMs + leaseMs;
@@ -170,11 +174,11 @@ export class LocalParticipants {
   }
 
   /**
-   * A flush or a swap waits for the whole partition: the other unprepared parts keep their locks only for a short time.
-   * A request that began before it gets more time, so that each request has its turn, however many flushes and swaps
-   * come: it keeps its age over its attempts. It does not get all the time that it wants, because it may wait elsewhere
-   * behind a transaction that a client conducts, which may be idle for minutes. Another flush or swap keeps its time: it
-   * needs all partitions, one after the other, and several would take them from each other for ever.
+   * A flush or a swap waits for the partition lock, so the leases of the other unprepared participants are cut short.
+   * An older request gets more time, and keeps its age across attempts, so that no number of flushes and swaps can
+   * starve it. That time is still limited, because the request may be waiting in another partition behind an
+   * interactive transaction, which may be idle for minutes. Another flush or swap keeps its full lease: it locks all
+   * partitions one after the other, and several of them would preempt each other for ever.
    */
   prioritizeOthers(): void {
     const { nowMs } = this.#clock;
@@ -188,27 +192,27 @@ export class LocalParticipants {
     }
   }
 
-  /** Locks a free key for a part until the part is closed. */
+  /** Locks a free key for a participant until the participant is closed. */
   lock(participant: Participant, name: KeyName, mode: LockMode): void {
     const lock = this.locks.take(participant, name, mode);
     const resident = this.#residents.get(name.namespace, name.key);
     if (resident !== undefined) resident.lock = lock;
   }
 
-  /** Gives the part the turn of a key, until the part is closed. */
+  /** Gives the participant the grant of a key, until the participant is closed. */
   call(participant: Participant, name: KeyName): void {
     const lock = this.locks.call(participant, name);
     const resident = this.#residents.get(name.namespace, name.key);
     if (resident !== undefined) resident.lock = lock;
   }
 
-  /** The part is prepared: it keeps its locks until it is resolved. */
+  /** The participant is prepared: it keeps its locks until it is resolved. */
   prepare(participant: Participant, intent: Intent): void {
     this.locks.prepare(participant, intent, { nowMs: this.#clock.nowMs, timestamp: this.#clock.timestamp });
     this.#context.host.transactionOpened();
   }
 
-  /** A commit was decided, and its participants must be told. */
+  /** A commit was decided, and its participants must be notified. */
   decided(decision: Omit<OpenDecision, 'index'>): void {
     this.decisions.set(transactionName(decision.id), { ...decision, index: this.#context.batch.index });
     this.#context.host.transactionOpened();
@@ -230,7 +234,7 @@ export class LocalParticipants {
     );
   }
 
-  /** Writes the elements of a draft, which then has an id. */
+  /** Writes the elements of a staged value to the log, which gives it an id. */
   writeAhead(participant: Participant, { key, collection }: StagedValue): void {
     const { staged, host } = this.#context;
     const slot = host.slotOf(key);
@@ -247,11 +251,11 @@ export class LocalParticipants {
     );
   }
 
-  /** Releases the locks of the part. Must be the last act of an evaluation. */
+  /** Releases the locks of the participant. Must be the last action of an evaluation. */
   close(participant: Participant): void {
     const { stagedValue } = participant;
     participant.stagedValue = null;
-    // If the key has got the collection, the sweeper leaves it alone.
+    // If the key now owns the collection, the sweeper leaves it alone.
     if (stagedValue !== null && stagedValue.collection.id !== '')
       this.#context.staged.release(this.#context.host.slotOf(stagedValue.key), stagedValue.collection.id);
     for (const lock of this.locks.close(participant)) {
@@ -262,13 +266,13 @@ export class LocalParticipants {
     this.#context.waits.released(ALL_PARTICIPANTS);
   }
 
-  /** Ends the unprepared parts that match `isLost`: their coordinator is gone or has forgotten them. */
+  /** Ends the unprepared participants that match `isLost`: their coordinator is gone or has forgotten them. */
   drop(isLost: (participant: Participant) => boolean): void {
     for (const participant of [...this.locks.participants])
       if (!participant.isPrepared && isLost(participant)) this.close(participant);
   }
 
-  /** Ends all other parts, for a flush; none of them is prepared. */
+  /** Ends all other participants, for a flush; none of them is prepared. */
   closeOthers(): void {
     for (const participant of [...this.locks.participants]) if (participant !== this.own) this.close(participant);
   }

@@ -56,7 +56,7 @@ function failed(view: View, savepoint: Savepoint, thrown: unknown): Reply {
     view.rollback(savepoint);
     return thrown.reply;
   }
-  // Within EXEC, a blocking command answers as if its time were over.
+  // Within EXEC, a blocking command answers as if it had timed out.
   if (thrown instanceof WaitForKeys) {
     view.rollback(savepoint);
     return null;

@@ -1,9 +1,9 @@
 /**
- * The state of whole spaces at a partition's leader, ahead of commit: their key counts, how many keys have an expiry,
- * the last flush, and the database number of each.
+ * The state of each namespace at a partition's leader, including uncommitted changes: their key counts, how many keys
+ * have an expiry, the last flush, and the database number of each.
  *
- * A flush removes all keys of a space from memory at once and stores its timestamp. Every record of the space that is
- * not newer is dead, and is deleted later.
+ * A flush removes all keys of a namespace from memory at once and stores its timestamp. Every record of the namespace
+ * that is not newer is dead, and is deleted later.
  *
  * Invariant: the counts here are the applied ones plus the changes in entries and in the open batch.
  */
@@ -28,9 +28,9 @@ export class Namespaces {
   readonly #flushedAt: Timestamp[] = new Array<number>(NAMESPACE_COUNT).fill(0);
   readonly #flushIndex: LogIndex[] = new Array<number>(NAMESPACE_COUNT).fill(0);
 
-  /** Ahead of commit, like the counts. */
+  /** Includes uncommitted changes, like the counts. */
   databases: Databases = UNSWAPPED;
-  /** The entry of the last swap in this tenure; 0 if there was none. */
+  /** The entry of the last swap under this leader; 0 if there was none. */
   swapIndex: LogIndex = 0;
   /** Set while the partition is being split. */
   leaving: LeavingKeys | null = null;
@@ -58,7 +58,7 @@ export class Namespaces {
     return { flushedAt: this.#flushedAt, databases: this.databases };
   }
 
-  /** The space of a database number. Other spaces are their own number. */
+  /** The namespace of a database number. Other namespaces are their own number. */
   namespaceOf(number: number): Namespace {
     return this.databases.namespaces[number] ?? number;
   }
@@ -68,12 +68,12 @@ export class Namespaces {
     return namespace < DATABASE_COUNT ? this.databases.namespaces.indexOf(namespace) : namespace;
   }
 
-  /** Timestamp of the swap that gave the space its number; 0 = none. */
+  /** Timestamp of the swap that gave the namespace its number; 0 = none. */
   namedAt(namespace: Namespace): Timestamp {
     return this.databases.namedAt[namespace] ?? 0;
   }
 
-  /** Exchanges the spaces of two database numbers. Returns the previous state, for `restoreNames`. */
+  /** Exchanges the namespaces of two database numbers. Returns the previous state, for `restoreNames`. */
   swap(change: SwapChange, heldFloor: Timestamp): SwappedNames {
     const { databases, swapIndex } = this;
     this.databases = afterSwap(databases, change, heldFloor);
@@ -94,12 +94,12 @@ export class Namespaces {
     return this.#expiringCounts[database] ?? 0;
   }
 
-  /** Commit timestamp below which records of the space are dead. */
+  /** Commit timestamp below which records of the namespace are dead. */
   flushedAt(namespace: Namespace): Timestamp {
     return this.#flushedAt[namespace] ?? 0;
   }
 
-  /** The entry of the last flush in this tenure; 0 if there was none. */
+  /** The entry of the last flush under this leader; 0 if there was none. */
   flushIndex(namespace: Namespace): LogIndex {
     return this.#flushIndex[namespace] ?? 0;
   }

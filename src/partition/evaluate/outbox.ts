@@ -1,4 +1,7 @@
-/** The messages that an evaluation has published, and the events of its changes. They leave after the commit, and are forgotten if the evaluation is undone. */
+/**
+ * The messages that an evaluation has published, and the events of its changes. They are sent after the commit, and are
+ * discarded if the evaluation is undone.
+ */
 import type { KeyEvent } from '../../commands/key-events.ts';
 import { type Announcement, isKeyEvent } from '../../commands/publication.ts';
 import { changesTooLarge } from '../../resp/errors.ts';
@@ -7,7 +10,7 @@ import { RequestAborted } from './evaluation-interrupts.ts';
 
 /** Memory of a message besides its bytes. */
 const MESSAGE_BYTES = 128;
-/** The same of an event: less than a change takes, so the changes of a request are what limits it. */
+/** The same for an event. It is less than a change takes, so a request reaches the limit on changes first. */
 const EVENT_BYTES = 24;
 
 export class Outbox {
@@ -44,7 +47,7 @@ export class Outbox {
     if (this.#bytes > CHANGES_BYTES_MAX) throw new RequestAborted(changesTooLarge(CHANGES_BYTES_MAX));
   }
 
-  /** Forgets the messages behind the first `count`. */
+  /** Discards the messages after the first `count`. */
   truncate(count: number): void {
     if (this.#publications.length > count) this.#publications.length = count;
   }

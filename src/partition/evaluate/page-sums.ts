@@ -1,16 +1,16 @@
 /**
  * Checksums of the pages in a long argument, computed before the evaluation that stores them. An evaluation cannot be
- * interrupted while it writes a value, so for a long one this would hold the thread.
+ * interrupted while it writes a value, so for a long one this would block the event loop.
  */
 import { crc32 } from '../../base/checksum.ts';
 import { PAGE_BYTES } from '../../values/string.ts';
 
 export class PageSums {
-  /** By the offset of the page in `#memory`. Only whole pages are here. */
+  /** By the offset of the page in `#memory`. Only full pages are here. */
   readonly #sums = new Map<number, number>();
   readonly #memory: ArrayBufferLike;
 
-  /** Takes pages that are parts of `memory`, which must not change any more. */
+  /** Takes pages that are slices of `memory`, which must not change any more. */
   constructor(memory: ArrayBufferLike) {
     this.#memory = memory;
   }

@@ -1,5 +1,5 @@
 /**
- * Changes of elements that are encoded beside other requests, before they have a commit timestamp. Adding them to the
+ * Changes of elements that are encoded in the background, before they have a commit timestamp. Adding them to the
  * open batch copies them and sets their timestamp: a tenth of the time that it takes to encode them.
  *
  * The checksum of a record depends on its timestamp. CRC-32 is linear: another timestamp changes it by the same bits in
@@ -12,7 +12,7 @@ import { SEAL_BYTES } from '../../storage/data/records.ts';
 import { CHANGE_OPS } from '../records/entry-format.ts';
 import { Batch } from './batch.ts';
 
-/** Stands for the timestamp until there is one; the record that is replaced has the one below, or 0 = none. */
+/** Placeholder for the commit timestamp. The record that is replaced has the timestamp below it, or 0 = none. */
 export const UNDATED: Timestamp = 2;
 const PUT_BYTES = 25;
 const DELETE_BYTES = 21;
@@ -52,7 +52,7 @@ export class PreparedChanges {
   }
 }
 
-/** By how much the checksum of a record changes that gets this timestamp. */
+/** The bits that change in a record's checksum when the record gets this timestamp. */
 function differenceOf(timestamp: Timestamp, contentBytes: number): number {
   const dated = Buffer.alloc(TIMESTAMP_BYTES + contentBytes);
   const undated = Buffer.alloc(TIMESTAMP_BYTES + contentBytes);

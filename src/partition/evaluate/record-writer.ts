@@ -28,7 +28,7 @@ import type { Namespace, Value } from '../../values/value.ts';
 import { CHANGE_OPS } from '../records/entry-format.ts';
 import type { Batch } from './batch.ts';
 
-/** With this many pages or more, the batch is told their size in advance. */
+/** With this many pages or more, their size is reserved in the batch in advance. */
 const MANY_PAGES = 64;
 const COMMON_KEY_BYTES = 64;
 /** Size of a page's change besides the record's key and content: page number, seal, and the head of the change. */
@@ -55,7 +55,7 @@ export interface KeyPut extends KeyTarget {
   readonly expiresAtMs: number;
   /** True if the replaced record, if any, was committed at or before `replaces`: a flush has left it. */
   readonly isReplacedUnknown: boolean;
-  /** Readers of the past find no earlier version. */
+  /** Point-in-time reads find no earlier version. */
   readonly forgetsPast: boolean;
 }
 
@@ -85,14 +85,14 @@ export function deleteKeyRecords(batch: Batch, target: KeyTarget, old: Value): v
 export interface ElementTarget {
   readonly slot: Slot;
   readonly id: string;
-  /** As LargeCollection.storedName tells it. */
+  /** As LargeCollection.storedName returns it. */
   readonly storedName: string;
   readonly timestamp: Timestamp;
   /** False: it was absent. */
   readonly isReplaced: boolean;
 }
 
-/** An element's record: u8 flags, 1 = it ends | payload, as stored (values/collections/field-ttl.ts). */
+/** An element's record: u8 flags, 1 = it has a TTL | payload, as stored (values/collections/field-ttl.ts). */
 export function putElementRecord(batch: Batch, target: ElementTarget, held: string): void {
   const hasFieldTtl = fieldExpiryOf(held) !== 0;
   const payload = hasFieldTtl ? storedPayload(held) : held;
@@ -157,7 +157,10 @@ export function deleteRecord(batch: Batch, key: Uint8Array, timestamp: Timestamp
   buffer.set(key, offset);
 }
 
-/** The record of a page that is stored under an id: u8 0 | the page. It is an element record whose name is the page's number. */
+/**
+ * The record of a page that is stored under an id: u8 0 | the page. It is an element record whose name is the page's
+ * number.
+ */
 export function putPageRecord(
   batch: Batch,
   { slot, id, timestamp }: { readonly slot: Slot; readonly id: string; readonly timestamp: Timestamp },
@@ -196,7 +199,7 @@ function pagesToWrite(
 ): { readonly id: string; readonly pages: readonly PageChange[] } {
   const [oldId, id] = [pagesIdOf(old), pagesIdOf(value)];
   if (oldId === id) return { id, pages: changedPages(old, value) };
-  // The pages of a new id were written ahead, and those of an old one are deleted later (leader/sweeper.ts).
+  // The pages of a new id were staged, and those of an old one are deleted later (leader/sweeper.ts).
   if (id !== '') return { id: '', pages: changedPages(oldId === '' ? old : undefined, undefined) };
   return { id, pages: changedPages(undefined, value) };
 }

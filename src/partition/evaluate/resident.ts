@@ -1,9 +1,9 @@
 /**
  * The keys of one partition that are in memory, at its leader.
  *
- * Hot path (bench: compat/bench, SET and GET): one table per space maps the key (a string with one character per byte)
- * to an object of one shape. Eviction is CLOCK (second chance) over the buckets of the table, so an access costs one
- * assignment and no change of a list.
+ * Hot path (bench: compat/bench, SET and GET): one table per namespace maps the key (a string with one character per
+ * byte) to an object, always of the same hidden class. Eviction is CLOCK (second chance) over the buckets of the table,
+ * so an access costs one assignment and no change of a list.
  *
  * Invariants:
  * - A key whose last change is not yet in LevelDB is here, even if it was deleted (`value` undefined), because LevelDB
@@ -36,7 +36,7 @@ export class ResidentKey {
   value: Value | undefined = undefined;
   /** Partition time in ms at which the key expires; 0 = never. */
   expiresAtMs = 0;
-  /** Commit timestamp of the last change; 0 while absent and never changed in this tenure. */
+  /** Commit timestamp of the last change; 0 while absent and never changed under this leader. */
   version: Timestamp = 0;
   /** Log index of the entry that carries the last change; 0 if it was loaded and not changed since. */
   changedIndex: LogIndex = 0;
@@ -67,7 +67,7 @@ export class ResidentKey {
     this.key = key;
   }
 
-  /** When the key expires or an element of it ends, whichever is first; 0 = never. */
+  /** When the key expires or one of its elements does, whichever is first; 0 = never. */
   get dueAtMs(): number {
     const { expiresAtMs, value } = this;
     if (value === undefined || typeof value === 'string' || !isCollection(value)) return expiresAtMs;
@@ -99,19 +99,19 @@ export class MemoryBudget {
   }
 
   /**
-   * The bytes of changes that a partition may keep waiting for a majority or for LevelDB. Their keys cannot leave memory,
-   * so an overfull node takes writes only as fast as it stores them.
+   * The bytes of changes that a partition may keep waiting for a majority or for LevelDB. Their keys cannot leave
+   * memory, so an overfull node takes writes only as fast as it stores them.
    */
   waitingBytesMax(usualBytes: number): number {
     return this.usedBytes > this.overfullBytes ? APPLY_EARLY_BYTES : usualBytes;
   }
 }
 
-/** The keys of one space, replaced as a whole by a flush. */
+/** The keys of one namespace, replaced as a whole by a flush. */
 class NamespaceTable {
   readonly keys: KeyTable;
   usedBytes = 0;
-  /** True if the space has no key besides these. */
+  /** True if the namespace has no key besides these. */
   isFullyLoaded = false;
 
   constructor(hashSeed: number) {
@@ -190,8 +190,8 @@ export class ResidentTable {
   }
 
   /**
-   * True if all keys of the space are here: from a moment at which it had none until the first one leaves memory.
-   * `keyCount`: the number of its keys now.
+   * True if all keys of the namespace are here: this holds from any time at which it is empty until the first key
+   * leaves memory. `keyCount`: the number of its keys now.
    */
   isFullyLoaded(namespace: Namespace, keyCount: number): boolean {
     const table = this.#namespaceOf(namespace);
@@ -207,7 +207,7 @@ export class ResidentTable {
     return this.#namespaceOf(namespace).keys.values();
   }
 
-  /** Removes a whole space, for a flush; `restore` undoes it. O(1). */
+  /** Removes all keys of a namespace, for a flush; `restore` undoes it. O(1). */
   takeOut(namespace: Namespace): NamespaceTable {
     const taken = this.#namespaceOf(namespace);
     this.#budget.usedBytes -= taken.usedBytes;

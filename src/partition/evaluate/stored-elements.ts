@@ -1,6 +1,6 @@
 /**
  * Brings a large collection's elements from the store into the leader's memory: one by one within an evaluation, or all
- * of them aside (leader/disk-reads.ts).
+ * of them in the background (leader/disk-reads.ts).
  *
  * Invariant: the store is asked only for elements that are not in memory. Those have not changed since they were
  * stored.
@@ -14,7 +14,7 @@ import type { EvaluationContext, EvaluationHost } from './evaluation-context.ts'
 import { ElementsNotResident } from './evaluation-interrupts.ts';
 import type { ResidentKey, ResidentTable } from './resident.ts';
 
-/** Elements whose index is built within the evaluation: about 5 ms. */
+/** Maximum number of elements whose index is built within the evaluation: about 5 ms. */
 const INDEXED_AT_ONCE_MAX = 4_000;
 
 export class StoredElements {
@@ -54,8 +54,8 @@ export class StoredElements {
   }
 
   /**
-   * The collection with all of its elements, or what else is wanted. Throws ElementsNotResident if that takes long: some
-   * must be read, or the index of many must be built.
+   * The collection with all of its elements, or with the subset that is wanted. Throws ElementsNotResident if that
+   * takes long: some must be read, or the index of many must be built.
    */
   all(resident: ResidentKey, wanted?: WantedElements): LargeCollection {
     const collection = largeOf(resident);

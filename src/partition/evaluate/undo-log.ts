@@ -7,7 +7,7 @@ import type { Namespace, Value } from '../../values/value.ts';
 import type { Databases } from '../records/databases.ts';
 import type { ResidentKey, SavedKey, NamespaceTable } from './resident.ts';
 
-/** Records that are used again. */
+/** Number of records that are kept for reuse. */
 const RECORDS_KEPT = 10_000;
 
 export interface FlushedNamespace {
@@ -68,7 +68,7 @@ export class UndoLog {
   /** Changes that can be undone. */
   count = 0;
 
-  /** Gives memory back after an evaluation that has changed very much. */
+  /** Frees memory after an evaluation with very many changes. */
   tidy(): void {
     if (this.#records.length > RECORDS_KEPT) this.#records.length = RECORDS_KEPT;
   }

@@ -1,7 +1,7 @@
 /**
- * The view of a long write: the command runs on copies, and its changes stay here. Then they are made at once, if the keys
- * have not changed since (leader/long-stores.ts). A key gets a new value, or its large collection is exchanged for the
- * changed copy.
+ * The view of a long write: the command runs on copies, and its changes are collected here as a write set. They are
+ * then applied atomically, if the keys have not changed since (leader/long-stores.ts). A key gets a new value, or its
+ * large collection is exchanged for the changed copy.
  */
 import type { Slot, Timestamp } from '../../base/ids.ts';
 import type { InSteps } from '../../base/in-steps.ts';
@@ -18,9 +18,11 @@ import type { JobCall } from './job.ts';
 import { PreparedChanges, UNDATED } from './prepared-changes.ts';
 import { deleteElementRecord, type ElementTarget, moveMember, putElementRecord } from './record-writer.ts';
 
-/** Changed elements that are encoded between two places at which the work may pause. */
+/** Changed elements that are encoded between two points at which the work may pause. */
 const ENCODED_PER_STEP = 128;
-/** With more changes the copy is stored anew, if it has not many more elements than that. */
+/**
+ * With more changes than this, the copy is stored as a new collection, unless it has far more elements than changes.
+ */
 const EXCHANGED_MAX = 50_000;
 const RENEWED_PER_CHANGE = 4;
 
@@ -93,7 +95,7 @@ export class WriteSetView extends FrozenView {
     }
   }
 
-  /** Makes the changes in `view`; false if a key has changed since. */
+  /** Applies the changes to `view`; false if a key has changed since. */
   makeIn(view: EvaluationView): boolean {
     if (!this.#seen.every(({ namespace, key, version }) => view.isUnchanged(namespace, key, version))) return false;
     for (const [name, { namespace, key }] of this.#changed) {
@@ -153,7 +155,7 @@ export class WriteSetView extends FrozenView {
   #toChange(namespace: number, key: string): LargeCollection {
     this.#change(namespace, key);
     const collection = this.allElements(namespace, key);
-    // One that was made here has no id yet.
+    // A collection that was created here has no id yet.
     if (collection.id !== '' && !this.#copies.has(collection)) {
       this.#copies.set(collection, { elements: new Map(), changes: new PreparedChanges() });
     }

@@ -17,7 +17,7 @@ export class WrittenString {
     this.#bytes = bytes;
   }
 
-  /** True if the value has these pages: parts of the same memory, so no byte is compared. */
+  /** True if the value has these pages. They are slices of the same memory, so no byte is compared. */
   isPagesOf({ pages, byteLength }: PagedString): boolean {
     const { buffer, byteOffset, length } = this.#bytes;
     if (byteLength !== length) return false;

@@ -1,15 +1,16 @@
 /**
  * Applies the flushes of a decided transaction.
  *
- * A flush kills the records up to its own timestamp, and two partitions can be merged only if their flushes and swaps have
- * the same timestamps. So in every partition all flushes get the commit timestamp, and all other changes the one after it.
+ * A flush kills the records up to its own timestamp, and two partitions can be merged only if their flushes and swaps
+ * have the same timestamps. So in every partition all flushes get the commit timestamp, and all other changes the one
+ * after it.
  */
 import { isPartitionLock } from '../../records/key-locks.ts';
 import { partitionWideChangeOf } from '../../records/open-transactions.ts';
 import type { KeyWrite } from '../../records/transaction-messages.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
 
-/** The flushes stand first among the writes. Returns the others. */
+/** The flushes come first among the writes. Returns the remaining writes. */
 export function applyFlushes(view: EvaluationView, writes: readonly KeyWrite[]): readonly KeyWrite[] {
   const flushed: (number | 'all')[] = [];
   for (const write of writes) {

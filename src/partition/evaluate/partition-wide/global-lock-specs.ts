@@ -1,13 +1,16 @@
 /**
- * The steps of a transaction that reads or changes all keys (txn/all-keys/attempt.ts has the protocol). It has locked the
- * whole partition, and then *halts* it.
+ * The steps of a transaction that reads or changes all keys (txn/all-keys/attempt.ts has the protocol). It takes the
+ * partition lock first, and then this partition's share of the *global lock*.
  *
  * Invariants:
- * - While the partition is halted, no other request is evaluated, and no key or element is deleted because it has expired.
- * - The steps of the transaction are evaluated at the time of the halt. So a key that one step has listed is there for the
- *   next, as in a script of Redis. A step may delete keys that had expired by then; each answer has the counts after that.
- * - A halt lives in the leader's memory, like any lock of an unprepared part. If it was lost, no step succeeds, and the
- *   part is not prepared. Once it is prepared, its record stops the partition, also under later leaders.
+ * - While the global lock is held, no other request is evaluated, and no key or element is deleted because it has
+ *   expired.
+ * - The steps of the transaction are evaluated as of the time at which it took the lock. So a key that one step has
+ *   listed is there for the next, as in a Redis script. A step may delete keys that had expired by then; each answer
+ *   has the counts after that.
+ * - The global lock lives in the leader's memory, like any lock of an unprepared participant. If it was lost, no step
+ *   succeeds, and the participant is not prepared. Once it is prepared, its record blocks the partition, also under
+ *   later leaders.
  */
 import type { InSteps } from '../../../base/in-steps.ts';
 import { AnswerSize } from '../../../commands/answer-size.ts';
@@ -34,7 +37,7 @@ import { everyFew, located, spec } from '../steps/transaction-steps.ts';
 const LOST = encodeGlobalLock(null);
 const NO_PAGE: ScanPage = { keys: [], next: 0n };
 
-/** Halts the partition for a transaction that has locked all of it. */
+/** Takes the global lock here for a transaction that holds the partition lock. */
 export const globalLockSpec = spec('%TXHALT', 'readonly', decodeId, (view, id) => {
   const { locks } = view.participants;
   const participant = locks.participant(id);
@@ -56,7 +59,10 @@ export const listSpec = spec('%TXLIST', 'readonly', decodeList, (view, { id, nam
   });
 });
 
-/** Answers once it is certain that the partition is still halted, and that all which the transaction has seen has committed. */
+/**
+ * Answers once it is certain that the global lock is still held here, and that everything the transaction has seen has
+ * committed.
+ */
 export const stillSpec = spec('%TXSTILL', 'readonly', decodeId, (view, id) => {
   if (!enter(view, id)) return LOST;
   view.isUnconfirmed = false;
@@ -66,7 +72,10 @@ export const stillSpec = spec('%TXSTILL', 'readonly', decodeId, (view, id) => {
 
 export const globalLockSpecs: readonly DataCommand[] = [globalLockSpec, fetchSpec, listSpec, stillSpec];
 
-/** Evaluates for the transaction, at the time of its halt. False if the partition is not halted for it. */
+/**
+ * Evaluates for the transaction, as of the time at which it took the global lock. False if it does not hold that lock
+ * here.
+ */
 function enter(view: EvaluationView, id: TransactionId): boolean {
   const { participants } = view;
   view.isUnconfirmed = true;
@@ -92,7 +101,7 @@ function* fetch(view: EvaluationView, { keys, neededCount, bytes: bytesMax }: Fe
     }
     const object = { value: found.value, expiresAtMs: found.expiresAtMs };
     objects.push({ version: found.version, object, namedAt: view.namespaces.namedAt(namespace) });
-    // It goes without its elements.
+    // A large collection is sent without its elements.
     if (found.value instanceof LargeCollection) continue;
     bytes += blobSize(object);
     size.add(blobSize(object));

@@ -1,11 +1,11 @@
 /**
  * Sends a large collection to a node that needs all of its elements, because a command uses them together with keys of
- * other partitions (txn/copied-elements.ts). The leader copies the collection at one moment, which takes a few ms for a
- * million elements, and sends the copy page by page. So nobody waits for the sending, and other requests may change the
- * key meanwhile.
+ * other partitions (txn/copied-elements.ts). The leader copies the collection atomically, which takes a few ms for a
+ * million elements, and sends the copy page by page. So the transfer blocks no other request, and other requests may
+ * change the key meanwhile.
  *
- * A copy belongs to a part without locks, which ends with the last page, or if its reader is silent or lost. Readers of
- * one version share a copy.
+ * A copy belongs to a participant without locks, which ends with the last page, or if its reader is silent or lost.
+ * Readers of one version share a copy.
  */
 import type { Reply } from '../../../resp/reply.ts';
 import { ReplyError } from '../../../resp/reply.ts';
@@ -21,23 +21,23 @@ import { located, spec } from './transaction-steps.ts';
 
 const GONE = encodeCopied(null);
 
-/** Answers with a page of a copy, which the request for the first page makes. */
+/** Answers with a page of a copy, which is made when the first page is requested. */
 export const copySpec = spec('%TXCOPY', 'readonly', decodeCopy, (view, request) => {
   const { participants } = view;
   const participant = request.position === 0 ? begin(view, request) : participants.locks.participant(request.id);
   const copy = participant?.copy ?? null;
   if (participant === undefined || participant === null || copy === null) return GONE;
   participants.lease(participant, COPY_LEASE_MS);
-  // The first page has told that the copy is right.
+  // The answer with the first page has already confirmed the copy.
   view.isUnconfirmed = request.position > 0 || !request.isConfirmed;
-  return page(view, participant, { copy, place: request.position });
+  return page(view, participant, { copy, start: request.position });
 });
 
 /** Null if the key has changed, or if there are too many copies. */
 function begin(view: EvaluationView, { id, term, check }: CopyRequest): Participant | null {
   const { participants } = view;
   const { globalLockHolder } = participants.locks;
-  // The copy may be for the transaction that has halted the partition: it has an id of its own.
+  // The copy may be for the transaction that holds the global lock: a copy has an id of its own.
   if (globalLockHolder === null) participants.passExclusiveHolder();
   else view.nowMs = globalLockHolder.globallyLockedAtMs;
   const [{ namespace, key, version } = check] = located(view, [check]);
@@ -68,10 +68,10 @@ function copiesIn(locks: KeyLocks): readonly CollectionCopy[] {
 function page(
   { participants }: EvaluationView,
   participant: Participant,
-  { copy: { collection, nowMs }, place }: { readonly copy: CollectionCopy; readonly place: number },
+  { copy: { collection, nowMs }, start }: { readonly copy: CollectionCopy; readonly start: number },
 ): Reply {
   const elements: [name: string, payload: string][] = [];
-  let at = place;
+  let at = start;
   for (let bytes = 0; at < collection.count && elements.length < PAGE_ELEMENTS_MAX; at++) {
     const element: [string, string] = [collection.nameAt(at), collection.payloadAt(at)];
     bytes += element[0].length + element[1].length;

@@ -1,7 +1,7 @@
 /**
- * Refuses the part of a transaction for which this partition has no disk space. A participant sees the finished writes,
- * not the commands, so it compares each with the key's present value. It refuses before it prepares: a transaction that is
- * decided is always carried out.
+ * Refuses a transaction for whose writes this partition has no disk space. A participant sees the finished writes,
+ * not the commands, so it compares each with the key's present value. It refuses before it prepares: a transaction that
+ * is decided is always carried out.
  */
 import { DISK_LOW, fail } from '../../../resp/errors.ts';
 import { blobSize } from '../../../values/blob.ts';

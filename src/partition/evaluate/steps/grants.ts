@@ -1,14 +1,15 @@
 /**
- * Clients that wait for keys of several partitions stand in the queues of each (txn/waiting.ts sends them there).
+ * Clients that wait for keys of several partitions are queued in each of them (txn/waiting.ts sends them there).
  *
- * A request that waits in one partition takes its element as soon as its turn comes. One that waits in several must not:
- * two partitions could serve it at once. So it is only called, and takes by a request of its own, or lets others pass.
+ * A request that waits in one partition takes its element as soon as it is first in the queue. One that waits in
+ * several must not, because two partitions could serve it at once. It only receives a *grant*, and then either takes
+ * the element with a separate request or releases the grant.
  *
  * Invariants:
- * - From the call until then, the turn keeps everybody else from taking from the key (records/key-locks.ts). So a client
+ * - Until then, the grant keeps all other clients from taking from the key (records/key-locks.ts). So a client
  *   behind it, in this partition or in several, cannot overtake it.
- * - A turn ends after GRANT_LEASE_MS, or when the client's node or this leader is lost. Nothing is lost with it: until it
- *   is taken, the element is in its key.
+ * - A grant ends after GRANT_LEASE_MS, or when the client's node or this leader is lost. No data is lost with it: the
+ *   element stays in its key until it is taken.
  */
 import { findLock, isHeld } from '../../../commands/lock-tokens.ts';
 import { hasNews } from '../../../commands/streams/reading.ts';
@@ -22,8 +23,8 @@ import type { EvaluationView } from '../evaluation-view.ts';
 import { located, spec } from './transaction-steps.ts';
 
 /**
- * Waits until one of the keys has something: answers with its position and version, and gives the turn to the caller if it
- * is to take something. Answers null when the time is over.
+ * Waits until one of the keys is ready, and answers with its index and version. A caller that wants to take an element
+ * also gets the grant. Answers null on timeout.
  */
 export const awaitSpec = spec('%TXAWAIT', ['readonly', 'blocking'], decodeAwait, (view, { id, takes, ...request }) => {
   view.participants.passExclusiveHolder();
@@ -31,13 +32,13 @@ export const awaitSpec = spec('%TXAWAIT', ['readonly', 'blocking'], decodeAwait,
   const untilMs = view.firstRunMs + request.waitMs;
   let nextMs = untilMs;
   let isTaken = false;
-  // The answer may leave before the change has committed: what is taken next commits behind it.
+  // The answer may leave before the change has committed: what is taken next commits after it.
   view.isUnconfirmed = true;
   for (const [at, key] of keys.entries()) {
     const readyMs = readyAt(view, key, request);
     if (readyMs > view.nowMs) nextMs = Math.min(nextMs, readyMs);
     else if (!takes || claim(view, id, key)) return [at, view.version(key.namespace, key.key)];
-    // The end of the other request's turn wakes this one, also if the key does not change.
+    // The end of the other request's grant wakes this one, also if the key does not change.
     else isTaken = true;
   }
   return view.nowMs >= untilMs ? null : view.waitForAny(keys, isTaken ? null : request.type, nextMs);
@@ -49,7 +50,7 @@ export const findSpec = spec('%TXFIND', 'readonly', decodeKeys, (view, keys) => 
   return located(view, keys).findIndex(({ namespace, key }) => view.peek(namespace, key) !== undefined);
 });
 
-/** Partition time from which the key has something, if nobody changes it. */
+/** Partition time from which the key is ready, unless it is changed. */
 function readyAt(
   view: EvaluationView,
   { namespace, key, version }: KeyCheck,
@@ -66,10 +67,10 @@ function readyAt(
   return isAwaited ? 0 : Number.POSITIVE_INFINITY;
 }
 
-/** False if the key is another's: its end wakes those who wait for the key. */
+/** False if another participant holds the key. The key's waiters are woken when that participant ends. */
 function claim({ participants }: EvaluationView, id: TransactionId, key: KeyName): boolean {
   const present = participants.locks.participant(id) ?? null;
-  // A request that is repeated may have been called before.
+  // A request that is repeated may have received a grant before.
   if (present !== null && present.grant !== null) return true;
   if (!participants.locks.isFree(present, key, 'write')) return false;
   const participant = present ?? participants.locks.open(id, 0);

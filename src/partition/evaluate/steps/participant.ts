@@ -1,17 +1,20 @@
 /**
- * The participant's part of distributed transactions: commands that only coordinators send (txn/coordinator.ts
+ * The participant's side of distributed transactions: commands that only coordinators send (txn/coordinator.ts
  * describes the whole protocol). Like other commands they are routed, repeated exactly once at the next leader,
  * replicated and recovered.
  *
- * Prepared parts and decisions are records of TRANSACTION_NAMESPACE, put and removed like any key. They lie at the
- * beginning of the partition's range, so that a new leader finds them with one short scan (open-transactions.ts).
+ * Prepared participants and decisions are records of TRANSACTION_NAMESPACE, put and removed like any key. They lie at
+ * the beginning of the partition's range, so that a new leader finds them with one short scan (open-transactions.ts).
  *
- * Coordinators name databases by their number. Each name is translated to a space at once, and records contain spaces.
- * No number changes its meaning while a part is prepared, because a swap waits for that, as a flush does.
+ * Coordinators name databases by their number. Each name is translated to a namespace at once, and records contain
+ * namespaces. No number changes its meaning while a participant is prepared, because a swap waits for that, as a flush
+ * does.
  *
  * Invariants:
- * - A part is prepared only if this leader knows that nothing it has read has changed, and all of its keys are free.
- * - From then until the part is resolved, no other request changes its keys, and none reads those that it writes.
+ * - A participant is prepared only if this leader knows that nothing the transaction has read has changed, and all of
+ *   its keys are free.
+ * - From then until the participant is resolved, no other request changes its keys, and none reads those that it
+ *   writes.
  * - A transaction is decided once: a commit, or an abort by `%TXSTATUS`, whichever comes first, leaves a record at the
  *   anchor. No commit is accepted after the time up to which that record is kept.
  * - The commit timestamp is greater than those of all preparations, and than every earlier one of each of its keys.
@@ -95,7 +98,7 @@ function* lock(view: EvaluationView, request: LockRequest): InSteps<Reply> {
     participant.isConducted = request.isConfirmed;
     participant.sinceMs = view.firstRunMs;
   } else if (participant.isPrepared) {
-    // The part is prepared already, and must keep its locks.
+    // The participant is prepared already, and must keep its locks.
     return notGranted(view);
   }
   participants.lease(participant, Math.min(request.leaseMs, LOCK_LEASE_MAX_MS));
@@ -141,7 +144,7 @@ function* asNumber(answer: InSteps<boolean>): InSteps<Reply> {
   return (yield* answer) ? 1 : 0;
 }
 
-/** A long evaluation continues: its keys stay locked, and the deadlines of requests that wait for them do not count. */
+/** Renews the locks of a long evaluation, and suspends the deadlines of the requests that wait for its keys. */
 export const renewSpec = spec('%TXRENEW', 'readonly', decodeRenewal, (view, { id, leaseMs }) => {
   const { participants } = view;
   const participant = participants.locks.participant(id);
@@ -151,7 +154,7 @@ export const renewSpec = spec('%TXRENEW', 'readonly', decodeRenewal, (view, { id
   return 1;
 });
 
-/** Releases the locks of an unprepared part. */
+/** Releases the locks of an unprepared participant. */
 export const releaseSpec = spec('%TXRELEASE', 'readonly', decodeIds, (view, ids) => {
   const { participants } = view;
   for (const id of ids) {
@@ -162,7 +165,7 @@ export const releaseSpec = spec('%TXRELEASE', 'readonly', decodeIds, (view, ids)
   return 1;
 });
 
-/** Makes a part durable, with its locks and its changes. */
+/** Makes a participant durable, with its locks and its changes. */
 export const prepareSpec = spec('%TXPREPARE', 'write', decodeIntent, (view, named, payload) =>
   takeSteps(view, prepare(view, named, payload)),
 );
@@ -170,7 +173,8 @@ export const prepareSpec = spec('%TXPREPARE', 'write', decodeIntent, (view, name
 function* prepare(view: EvaluationView, named: Intent, payload: Uint8Array): InSteps<Reply> {
   const intent = locatedIntent(view, named);
   const { participants } = view;
-  // A coordinator asks only once, and a repetition is answered from the log, so this request is neither.
+  // A coordinator asks only once, and a repetition is answered from the log, so this request is neither the first
+  // attempt nor a repetition.
   if (participants.locks.participant(intent.id)?.isPrepared === true) return REFUSED;
   const participant = yield* admit(view, intent, payload.length);
   if (participant === null || !(yield* takeAll(participants, participant, intent))) return REFUSED;
@@ -209,7 +213,7 @@ function* commit(view: EvaluationView, request: CommitRequest, bytes: number): I
   return encodeOutcome({ isDone: true, timestamp });
 }
 
-/** Carries a decision out. If that has happened already, the answer is the same. */
+/** Applies a decision. If that has happened already, the answer is the same. */
 export const resolveSpec = spec('%TXRESOLVE', 'write', decodeResolve, (view, request) =>
   takeSteps(view, resolve(view, request)),
 );
@@ -248,7 +252,7 @@ export const statusSpec = spec('%TXSTATUS', 'write', decodeStatus, (view, { id, 
   return REFUSED;
 });
 
-/** At the anchor: every participant has carried these decisions out, so their records can go. */
+/** At the anchor: every participant has applied these decisions, so their records can be deleted. */
 export const forgetSpec = spec('%TXFORGET', 'write', decodeIds, (view, ids) => {
   for (const id of ids) forget(view, id);
   return 1;
@@ -279,7 +283,7 @@ function locatedIntent(view: EvaluationView, intent: Intent): Intent {
   return { ...intent, checks: located(view, intent.checks), writes: located(view, intent.writes) };
 }
 
-/** Answers with the objects; large collections go without their elements (transaction-calls.ts). */
+/** Answers with the objects; large collections are sent without their elements (transaction-calls.ts). */
 function* fetch(view: EvaluationView, keys: readonly KeyName[], isConfirmed: boolean): InSteps<Buffer> {
   const size = new AnswerSize(view);
   const objects: (Omit<FetchedObject, 'object'> & ValueBlob)[] = [];
@@ -313,8 +317,8 @@ function headOf(view: EvaluationView, isGranted: boolean): Parameters<typeof beg
 }
 
 /**
- * Returns the part with all its locks, if nothing that it has read has changed and all its keys are free. Otherwise
- * null, and no lock is held.
+ * Returns the participant with all its locks, if nothing that it has read has changed and all its keys are free.
+ * Otherwise null, and no lock is held.
  */
 function* admit(view: EvaluationView, intent: Intent, bytes: number): InSteps<Participant | null> {
   mustBeWritable(intent.writes);
@@ -339,7 +343,10 @@ function* admit(view: EvaluationView, intent: Intent, bytes: number): InSteps<Pa
   return locks.participant(intent.id) ?? locks.open(intent.id, view.nowMs);
 }
 
-/** Keys that cannot be loaded together must fail the transaction before its decision: afterwards the whole partition would wait. */
+/**
+ * Keys that cannot be loaded together must fail the transaction before its decision: afterwards the whole partition
+ * would wait.
+ */
 function* loadAll(view: EvaluationView, names: readonly KeyName[]): InSteps<void> {
   const isStepDue = everyFew();
   for (const name of names) {
@@ -354,7 +361,7 @@ function refuse({ participants }: EvaluationView, id: TransactionId): null {
   return null;
 }
 
-/** Locks all keys of the part; false if it was ended meanwhile. */
+/** Locks all keys of the participant; false if it was ended meanwhile. */
 function* takeAll(
   participants: LocalParticipants,
   participant: Participant,

@@ -1,10 +1,10 @@
 /**
- * Takes a large collection that a transaction will give to a key of this partition (txn/staging.ts): page by page,
- * before the commit. When all elements are there, they are written ahead in many short log entries
- * (leader/staged-writes.ts). The commit then only has to name the collection, so nobody waits for its elements.
+ * Receives a large collection that a transaction will store at a key of this partition (txn/staging.ts), page by page
+ * and before the commit. When all elements have arrived, they are staged in many short log entries
+ * (leader/staged-writes.ts). The commit then only has to name the collection, so its elements block no other request.
  *
- * A draft belongs to the transaction's part, and is dropped with it. Only the leader that has taken it can give it to the
- * key: another one refuses the commit, and the coordinator begins anew.
+ * A staged value belongs to the transaction's participant, and is dropped with it. Only the leader that received it can
+ * attach it to the key. Another leader refuses the commit, and the coordinator starts over.
  */
 import { DISK_LOW, fail } from '../../../resp/errors.ts';
 import type { Reply } from '../../../resp/reply.ts';
@@ -16,10 +16,10 @@ import type { StageRequest } from '../../records/transaction-messages.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
 import { located, spec } from './transaction-steps.ts';
 
-/** Answers: the draft is lost or has no room; more is to come; all is written. */
+/** The possible answers: the staged value is lost or does not fit; more is to come; all of it is written. */
 export const STAGE_STATES = { gone: 0, open: 1, written: 2 } as const;
 
-/** Takes elements of a draft, or tells how far it is. */
+/** Receives elements of a staged value, or reports its progress. */
 export const stageSpec = spec('%TXDRAFT', 'readonly', decodeStage, (view, request): Reply => {
   view.isUnconfirmed = true;
   const participant = participantOf(view, request);
@@ -40,7 +40,7 @@ export const stageSpec = spec('%TXDRAFT', 'readonly', decodeStage, (view, reques
   return STAGE_STATES.open;
 });
 
-/** The part with the draft, which the first page begins; null if it is gone or there is no room. */
+/** The participant that holds the staged value, which the first page creates; null if it is gone or does not fit. */
 function participantOf(view: EvaluationView, { id, name, position, elements }: StageRequest): Participant | null {
   const { locks } = view.participants;
   const present = locks.participant(id);

@@ -1,11 +1,11 @@
 /**
- * Commands of a transaction that are evaluated where their keys lie, because these hold large collections: the command
- * travels, and its changes, never the collection (txn/remote-calls.ts).
+ * Remote calls: commands of a transaction that are evaluated at the leader of their keys, because those hold large
+ * collections. Only the command and its changes are sent, never the collection (txn/remote-calls.ts).
  *
- * The leader makes the changes that the transaction has made so far, evaluates the commands on top of them, answers with
- * the replies and all changes, and takes everything back. So it keeps nothing for the transaction, and no other request
- * ever sees a change before the commit. The coordinator holds the changes, and sends them with the next command, and with
- * the preparation.
+ * The leader replays the changes that the transaction has made so far, evaluates the commands on top of them, answers
+ * with the replies and all changes, and undoes everything. So it keeps nothing for the transaction, and no other
+ * request ever sees a change before the commit. The coordinator holds the changes, and sends them with the next
+ * command, and with the preparation.
  */
 import type { InSteps } from '../../../base/in-steps.ts';
 import { AnswerSize } from '../../../commands/answer-size.ts';
@@ -50,7 +50,7 @@ function* steps(view: EvaluationView, request: CallRequest): InSteps<Reply> {
   mustBeWritable(writes);
   const start = view.savepoint();
   yield* apply(view, located(view, writes));
-  // The transaction has told these changes.
+  // The transaction already has the events of these changes.
   view.outbox.clear();
   view.mayWait = false;
   view.protocol = request.protocol;
@@ -73,8 +73,8 @@ function* steps(view: EvaluationView, request: CallRequest): InSteps<Reply> {
 }
 
 /**
- * The coordinator tells the events after the commit. Only what has expired is told here, when the deletion is made again at
- * the end of the evaluation.
+ * The coordinator publishes the events after the commit. Only expiries are published here, when the deletion is
+ * repeated at the end of the evaluation.
  */
 function withEvents({ outbox }: EvaluationView, reply: Uint8Array): Uint8Array {
   if (outbox.count === 0) return reply;
@@ -94,10 +94,10 @@ function* replyOf(view: EvaluationView, { name, argv, database }: SentCall): InS
     try {
       if (thrown instanceof Unfinished) return yield* thrown.steps;
       throw thrown;
-    } catch (ended) {
-      if (!(ended instanceof ReplyError || ended instanceof WaitForKeys)) throw ended;
+    } catch (failure) {
+      if (!(failure instanceof ReplyError || failure instanceof WaitForKeys)) throw failure;
       view.rollback(savepoint);
-      return ended instanceof ReplyError ? ended.reply : null;
+      return failure instanceof ReplyError ? failure.reply : null;
     }
   }
 }
@@ -111,7 +111,7 @@ function present(view: EvaluationView, { namespace, key }: KeyName): KeyWrite {
     namespace,
     key,
     object: {
-      value: whole(value instanceof LargeCollection ? view.allElements(namespace, key) : value, view.nowMs),
+      value: withAllElements(value instanceof LargeCollection ? view.allElements(namespace, key) : value, view.nowMs),
       expiresAtMs,
     },
   };
@@ -122,13 +122,13 @@ function written({ resident, before, elements }: ChangedKey): KeyWrite {
   const { namespace, key, value, expiresAtMs } = resident;
   if (value === undefined) return { namespace, key, object: null };
   if (!(value instanceof LargeCollection) || value !== before)
-    return { namespace, key, object: { value: whole(value), expiresAtMs } };
+    return { namespace, key, object: { value: withAllElements(value), expiresAtMs } };
   const changed = new Map([...elements].map((name) => [name, value.find(name) ?? undefined]));
   return { namespace, key, object: { value, expiresAtMs }, elements: changed };
 }
 
-/** Without elements that have ended by `nowMs`. */
-function whole(value: Value, nowMs = 0): Value {
+/** Omits elements that have expired by `nowMs`. */
+function withAllElements(value: Value, nowMs = 0): Value {
   return value instanceof LargeCollection ? packAll(value, nowMs) : value;
 }
 

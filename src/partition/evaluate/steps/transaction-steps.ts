@@ -1,6 +1,6 @@
 /**
- * Shared by the steps of transactions (participant.ts, transaction-calls.ts): their rows, the names of their keys, and the
- * changes that a transaction has prepared.
+ * Shared by the steps of transactions (participant.ts, transaction-calls.ts): their specs, the names of their keys, and
+ * the changes that a transaction has prepared.
  */
 import { assert, mustExist } from '../../../base/assert.ts';
 import type { InSteps } from '../../../base/in-steps.ts';
@@ -56,10 +56,10 @@ function decoded<T>(decode: (payload: Uint8Array) => T, payload: Uint8Array): T 
 
 /** Elements of a new collection that are added without a pause. */
 const PUT_AT_ONCE_MAX = 1_000;
-/** Keys or elements between two places at which a step may pause. */
+/** Keys or elements between two points at which a step may pause. */
 const TAKEN_PER_STEP = 32;
 
-/** Is asked for each key or element; true if it is time to pause before this one. */
+/** Returns a function to call for each key or element. It returns true if it is time to pause before this one. */
 export function everyFew(): () => boolean {
   let count = 0;
   return () => {
@@ -77,14 +77,14 @@ export function* everyOf<T>(items: readonly T[], holds: (item: T) => boolean): I
   return true;
 }
 
-/** Translates database numbers to spaces. Throws WrongPartition if a key has left the partition. */
+/** Translates database numbers to namespaces. Throws WrongPartition if a key has left the partition. */
 export function located<T extends KeyName>(view: EvaluationView, names: readonly T[]): readonly T[] {
   view.participants.mustBeHere(names);
   if (view.namespaces.databases === UNSWAPPED) return names;
   return names.map((name) => ({ ...name, namespace: view.namespaceOf(name.namespace) }));
 }
 
-/** Clients' transactions write to the space of transaction records only to change databases as a whole. */
+/** Clients' transactions write to the namespace of transaction records only to change databases as a whole. */
 export function mustBeWritable(writes: readonly KeyWrite[]): void {
   let isPastFlushes = false;
   for (const { namespace, key, object, elements, isStaged = false } of writes) {
@@ -130,7 +130,7 @@ function stagedValueFor({ participants }: EvaluationView, { namespace, key }: Ke
   throw new ReplyError(tryAgain('the elements of a collection were lost with a leader'));
 }
 
-/** The key gets a collection with so many elements that they are added in steps. */
+/** Stores a collection with so many elements that they are added in steps. */
 function* putElements(
   view: EvaluationView,
   { namespace, key }: KeyName,
@@ -146,7 +146,7 @@ function* putElements(
   }
 }
 
-/** The key, which has not changed since the transaction has read it, keeps its collection. */
+/** Changes elements of the key's collection in place. The key has not changed since the transaction read it. */
 function* applyElements(
   view: EvaluationView,
   { namespace, key }: KeyName,
