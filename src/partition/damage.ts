@@ -1,10 +1,11 @@
 /**
- * Errors for records whose checksum does not fit. Such a record is never served, and the replica leaves service until
- * its data was rebuilt from another (cluster/members/quarantine.ts). A replica without others ends its process.
+ * Errors for records whose checksum does not match. Such a record is never served, and the replica leaves service until
+ * its data has been rebuilt from another replica (cluster/members/quarantine.ts). If there is no other replica, the
+ * process exits.
  */
 import { KahunaError } from '../base/errors.ts';
 
-/** Ends an evaluation that has met damage; the damage has already been reported. */
+/** Aborts an evaluation that has found damage; the damage has already been reported. */
 export class ReplicaDamaged extends Error {
   override readonly name = 'ReplicaDamaged';
 }

@@ -7,7 +7,7 @@ import { ANSWER_BYTES_MAX } from '../commands/answer-size.ts';
 export const UNCOMMITTED_BYTES_MAX = 64 * 1024 * 1024;
 /**
  * Entries of this size and more do not count towards the limits at which short writes are refused, because one long
- * value must not stop the others. Requests of this size wait until there is room.
+ * value must not stop the others. Requests of this size wait until there is headroom.
  */
 export const UNCOUNTED_ENTRY_BYTES = 1024 * 1024;
 /**
@@ -20,16 +20,16 @@ export const LONG_UNCOMMITTED_BYTES = 1_000_000;
 export const PREPARED_BYTES_MIN = 4 * 1024 * 1024;
 export const PREPARE_SLICE_MS = 5;
 /**
- * Content that is written ahead of the change that needs it (leader/staged-writes.ts): bytes that may be uncommitted. The
- * changes of others wait behind them, and may share an entry with the next ones. So there are fewer if a commit takes
- * longer than `slowMs`, and more if it takes less than `fastMs`.
+ * Bytes of staged writes (leader/staged-writes.ts) that may be uncommitted. Other requests' changes wait behind them,
+ * and may share an entry with the next ones. So the limit falls if a commit takes longer than `slowMs`, and rises if it
+ * takes less than `fastMs`.
  */
 export const STAGED_WRITES_UNCOMMITTED = { bytesMin: 256 * 1024, bytesMax: 1024 * 1024, fastMs: 15, slowMs: 40 };
-/** Bytes written ahead that LevelDB may lack. */
+/** Bytes of staged writes that may be waiting for LevelDB. */
 export const STAGED_WRITES_UNAPPLIED_BYTES = 8 * 1024 * 1024;
-/** All that may be written ahead for one request. */
+/** Bytes that may be staged for one request. */
 export const STAGED_WRITES_BYTES_MAX = 512 * 1024 * 1024;
-/** Interval at which a long write checks whether there is room, in ms. */
+/** Interval at which a long write checks whether there is headroom, in ms. */
 export const HEADROOM_RETRY_MS = 20;
 /** Committed entries that LevelDB has not taken yet, at a leader. Beyond it writes are refused with TRYAGAIN. */
 export const UNAPPLIED_BYTES_MAX = 96 * 1024 * 1024;
@@ -41,7 +41,7 @@ export const FOLLOWED_BYTES_MAX = 4 * UNAPPLIED_BYTES_MAX;
 /** One open batch is closed early at this size, so that one entry stays far below frame and flush limits. */
 export const BATCH_BYTES_MAX = 4 * 1024 * 1024;
 /**
- * Once the open batch holds so many bytes of a request's changes, the request may not change another key. So each
+ * Once the open batch holds this many bytes of a request's changes, the request may not change another key. So each
  * request may change keys of this total size, or a single one of any length. Beyond that it is refused, and none of it
  * is applied.
  */
@@ -68,30 +68,30 @@ export const INFLIGHT_LARGE_BATCHES_MAX = 4;
 export const LARGE_BATCH_BYTES = 16 * 1024;
 /** Record bytes handed to one LevelDB batch; more wait for the next. */
 export const APPLY_BATCH_BYTES_MAX = 4 * 1024 * 1024;
-/** An entry of this size or more is handed to LevelDB over several turns of the event loop. */
+/** An entry of this size or more is handed to LevelDB over several ticks of the event loop. */
 export const LONG_ENTRY_BYTES = 128 * 1024;
 /**
- * Pause between LevelDB batches of a node, in ms, and the bytes of a group's waiting entries that end it early. A single
- * slice that is written ahead must suffice, because the next ones wait for LevelDB.
+ * Pause between LevelDB batches of a node, in ms, and the bytes of a group's waiting entries that end it early. A
+ * single slice that is staged must suffice, because the next ones wait for LevelDB.
  */
 export const APPLY_PAUSE_MS = 50;
 export const APPLY_EARLY_BYTES = 256 * 1024;
 /** Requests waiting for a key, a load or a range scan in one partition. */
 export const PARKED_REQUESTS_MAX = 100_000;
 /**
- * Time that potentially long evaluations may take together within one turn of the event loop, in ms; later ones wait
- * for the next turn. Well below the interval of heartbeats, which leave between turns. (base/pause.ts limits a single
+ * Time that potentially long evaluations may take together within one tick of the event loop, in ms; later ones wait
+ * for the next tick. Well below the interval of heartbeats, which leave between ticks. (base/pause.ts limits a single
  * evaluation.)
  */
 export const SLICE_MS = 20;
 /**
  * Answers from this length on count towards the slice by their length, even if the command is not measured, because
- * composing and sending them takes time. Otherwise a thousand GETs of a megabyte would be one turn.
+ * composing and sending them takes time. Otherwise a thousand GETs of a megabyte would be one tick.
  */
 export const LONG_ANSWER_BYTES = 16 * 1024;
 export const ANSWER_BYTES_PER_MS = 512 * 1024;
 /**
- * Evaluations may use the same time for so long if no turn ends in between, in ms. Keys may appear to expire later by
+ * Evaluations may use the same time for this long if no tick ends in between, in ms. Keys may appear to expire later by
  * as much.
  */
 export const TIME_HELD_MS = 20;
@@ -107,7 +107,7 @@ export const LOG_FILES_PER_MEMORY = 4;
  * catches up.
  */
 export const LOG_BYTES_MAX = 384 * 1024 * 1024;
-/** Keys and elements that one turn of the expiry cycle deletes at most, or a few more. */
+/** Keys and elements that one run of the expiry cycle deletes at most, or a few more. */
 export const EXPIRED_PER_CYCLE_MAX = 1_000;
 /**
  * Deleted keys whose names are remembered, per partition: about 1.5 MB (tombstones.ts). Fewer if `maxmemory` is small:
@@ -115,24 +115,27 @@ export const EXPIRED_PER_CYCLE_MAX = 1_000;
  */
 export const TOMBSTONES_MAX = 4_096;
 export const BYTES_PER_TOMBSTONE = 8_192;
-/** Resident keys looked at by one turn of eviction. */
+/** Resident keys that eviction visits in one tick. */
 export const EVICTION_STEPS_PER_TICK = 20_000;
 /**
- * Elements of a large collection, in bytes, that are sent at once to a command which also needs keys of other partitions,
- * as SUNION may. A larger collection is copied, and sent in pages. Commands with keys in one partition travel to the
- * collection instead.
+ * Elements of a large collection, in bytes, that are sent at once to a command which also needs keys of other
+ * partitions, as SUNION may. A larger collection is copied, and sent in pages. Commands with keys in one partition are
+ * sent to the collection's leader instead.
  */
 export const SENT_COLLECTION_BYTES_MAX = 1024 * 1024;
 /** Elements in one page of a copy, and their bytes: it is made in less than 10 ms. */
 export const PAGE_ELEMENTS_MAX = 16_000;
 export const PAGE_ELEMENT_BYTES_MAX = 1024 * 1024;
-/** Elements of all copies in a partition; a copy takes some 30 bytes for each, since it shares the texts. */
+/** Elements of all copies in a partition; a copy takes some 30 bytes for each, since it shares the strings. */
 export const COPIED_ELEMENTS_MAX = 20_000_000;
-/** Elements of a draft that are sent at once: they are taken in some ms. */
+/** Elements of a staged value that are sent at once; the receiver adds them in a few ms. */
 export const STAGED_ELEMENTS_MAX = 4_000;
-/** Elements of all drafts in a partition, in bytes. */
+/** Elements of all staged values in a partition, in bytes. */
 export const STAGED_VALUES_BYTES_MAX = 512 * 1024 * 1024;
-/** Time after which a copy is dropped if no page of it was asked for, in ms; also a draft of which nothing was heard. */
+/**
+ * Time after which a copy is dropped if no page of it was asked for, in ms; likewise for a staged value that gets no
+ * request.
+ */
 export const COPY_LEASE_MS = 10_000;
 /**
  * Maximum number of pages of a string that are loaded within an evaluation; longer strings are loaded asynchronously.
@@ -152,9 +155,9 @@ export const LEDGER_KEPT_MS = 30_000;
 export const LEDGER_AGE_MAX_MS = 60_000;
 
 /**
- * A commit timestamp from another partition may be ahead of the own time by at most this, in ms. Timestamps only order
- * commits, so running ahead costs nothing. Beyond this limit a clock must be wrong, and every participating partition
- * would have to follow it.
+ * A commit timestamp from another partition may be ahead of the local time by at most this, in ms. Timestamps only
+ * order commits, so running ahead costs nothing. Beyond this limit a clock must be wrong, and every participating
+ * partition would have to follow it.
  */
 export const CLOCK_AHEAD_MAX_MS = 60_000;
 /**
@@ -164,16 +167,18 @@ export const CLOCK_AHEAD_MAX_MS = 60_000;
  * snapshot.
  */
 export const TIMESTAMP_AHEAD_MAX_MS = 5_000;
-/** Maximum time for which an unprepared part holds its keys if its coordinator does not renew it, in ms. */
+/** Maximum time for which an unprepared participant holds its keys if its coordinator does not renew it, in ms. */
 export const LOCK_LEASE_MAX_MS = 600_000;
-/** Time for which a part that has many keys to lock keeps them until it is prepared, in ms. */
+/** Time for which a participant that has many keys to lock keeps them until it is prepared, in ms. */
 export const PREPARING_LEASE_MS = 10_000;
 /**
- * Time after which a client that was called to take something has lost its turn, in ms. Its request for it usually comes
+ * Time after which a client loses its grant on a key, in ms. Its request for the element usually arrives
  * within a round trip.
  */
 export const GRANT_LEASE_MS = 1_000;
-/** The rest of that time once a flush or a swap of databases waits for the whole partition, in ms. */
+/**
+ * Remaining lease of an unprepared participant once a flush or a swap of databases waits for the partition lock, in ms.
+ */
 export const PRIORITY_LEASE_MS = 200;
 /**
  * An abort that the coordinator did not request is remembered for this time after its transaction can no longer commit,

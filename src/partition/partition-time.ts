@@ -13,7 +13,7 @@
  * leader since its start anchors at its wall clock, minus the lag that a single node has stored
  * (cluster/members/time-lag.ts). A group that a split or a merge begins continues the time of the partitions before it.
  *
- * After that the wall clock only tells how long a second is, not what time it is: setting it, or suspending the
+ * After that the wall clock determines only the rate, not the time: setting it, or suspending the
  * machine, has no effect. Where the two clocks differ, the reading may run slower by a thousandth until they agree. It
  * hardly ever runs faster, because that would shorten leases. As long as both clocks agree how long ago the anchor is,
  * the reading changes when the wall clock shows the next ms. So a client on this machine that counts by the wall clock
@@ -69,7 +69,7 @@ export class PartitionTime {
       this.#heardMs = 0;
       this.#lastMs = 0;
     }
-    // The latest message counts, not the one with the shortest way: the leader's machine may have been suspended in
+    // The latest message counts, not the one with the lowest latency: the leader's machine may have been suspended in
     // between, and then its time is behind. A lower reading belongs to an older message that others have overtaken.
     if (leaderTimeMs < this.#heardMs) return;
     this.#heardMs = leaderTimeMs;
@@ -82,8 +82,8 @@ export class PartitionTime {
   }
 
   /**
-   * The same for an entry of this term that has just arrived. It may be all that this node learns of that term's leader,
-   * whose time may be behind that of earlier ones.
+   * The same for an entry of this term that has just arrived. It may be all that this node learns of that term's
+   * leader, whose time may be behind that of earlier ones.
    */
   appended(timeMs: number, term: Term): void {
     this.logged(timeMs);
@@ -91,8 +91,8 @@ export class PartitionTime {
   }
 
   /**
-   * Takes over what this node knows of the time of the partitions that this group comes from. The one that is behind goes on, so that no
-   * lease ends early. Any leader of this group that is heard replaces it.
+   * Takes over what this node knows of the time of the partitions that this group comes from. The time that is furthest
+   * behind is used, so that no lease ends early. A reading from any leader of this group replaces it.
    */
   continueFrom(others: readonly PartitionTime[]): void {
     const [behind] = others.toSorted((a, b) => a.estimateMs - b.estimateMs);
@@ -130,7 +130,7 @@ export class PartitionTime {
     this.#heardMonotonicMs = monotonicMs;
   }
 
-  /** The time that the latest leader would send at this monotonic moment, as far as this node knows. */
+  /** The time that the latest leader would send at this monotonic time, as far as this node knows. */
   #toldAt(monotonicMs: number): number {
     return this.#heardMs + (monotonicMs - this.#heardMonotonicMs);
   }
@@ -151,7 +151,7 @@ export class PartitionTime {
     return this.#heardMs === 0 ? this.#lagAtStartMs : Math.max(0, this.wallAheadMs);
   }
 
-  /** The reading at the leader, in ms since 1970; whole, never falling. */
+  /** The reading at the leader, in ms since 1970; an integer that never decreases. */
   now(): number {
     const monotonic = this.#clock.monotonicMs();
     const wall = this.#clock.wallMs();

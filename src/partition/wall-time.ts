@@ -6,7 +6,7 @@
  *
  * Idea: voters send their wall clock with their answers. The leader trusts its own clock unless it differs from the
  * median of all by more than CLOCK_ERROR_MS. If the two middle ones contradict each other, the one nearer to the
- * partition's time is right, because earlier leaders agreed with it. When the own clock was set, or the machine was
+ * partition's time is right, because earlier leaders agreed with it. When the local clock was set, or the machine was
  * suspended, older messages count only until a voter answers again.
  *
  * The result changes in steps of STEP_MS. While all clocks are right it is 0, and a key expires at exactly the time

@@ -1,14 +1,17 @@
 /**
- * Long work for requests that is done between evaluations, slice by slice: other requests of the partition are evaluated
- * meanwhile.
+ * Background tasks: long-running work for requests, done in slices between evaluations, so that other requests of the
+ * partition are evaluated meanwhile.
  */
 import type { InSteps } from '../../base/in-steps.ts';
 import { isPauseDue } from '../../base/pause.ts';
 import type { LeaderHost } from './leader-host.ts';
 
-/** Length of a slice in ms. The write of another client takes several turns until its reply, and waits in each of them. */
+/**
+ * Length of a slice in ms. Another client's write takes several ticks until its reply, and is delayed by a slice in
+ * each.
+ */
 const SLICE_MS = 3;
-/** Works that take turns; later ones wait, since each may hold much memory. */
+/** Maximum number of tasks that run round-robin. Later ones wait, since each may hold much memory. */
 const OPEN_MAX = 4;
 
 export class BackgroundTasks {
@@ -24,14 +27,14 @@ export class BackgroundTasks {
     this.#host.wake();
   }
 
-  /** Resolves when all steps are taken; never, if the tenure ends before. */
+  /** Resolves when all steps are taken; never resolves if leadership ends first. */
   run(steps: InSteps<void>): Promise<void> {
     return new Promise((done) => {
       this.add(endingWith(steps, done));
     });
   }
 
-  /** Does one slice of the work; called once per turn, between evaluations. */
+  /** Does one slice of the work; called once per tick, between evaluations. */
   step(): void {
     const steps = this.#works.shift();
     if (steps === undefined) return;

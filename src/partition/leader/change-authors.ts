@@ -1,6 +1,7 @@
 /**
- * Which client has changed a key, for CLIENT TRACKING NOLOOP. Kept only while somebody listens to the changes of the partition, from their
- * evaluation to their commit. If several clients change a key in one log entry, or something besides a request does, nobody is its author.
+ * Records which client has changed a key, for CLIENT TRACKING NOLOOP. Authors are kept from evaluation to commit, and
+ * only while the partition's changes have a listener. A key has no author if several clients change it in one log
+ * entry, or if something other than a request does.
  */
 import type { LogIndex } from '../../base/ids.ts';
 import type { Job } from '../evaluate/job.ts';
@@ -11,7 +12,7 @@ export type Authors = ReadonlyMap<string, number>;
 
 const CLIENTS_PER_NODE = 2 ** 32;
 
-/** The number of a client among those of all nodes. `strand`: that of its requests. */
+/** The cluster-wide number of a client. `sessionOrder`: that of its requests. */
 export function authorNumber(node: number, sessionOrder: number): number {
   return node * CLIENTS_PER_NODE + (sessionOrder % CLIENTS_PER_NODE);
 }
@@ -26,7 +27,7 @@ export class ChangeAuthors {
   /** The first entry of which every change was noted. */
   #first: LogIndex = 0;
 
-  /** Somebody begins to listen. */
+  /** Starts recording, because the changes now have a listener. */
   begin(first: LogIndex): void {
     this.#entries.clear();
     this.#first = first;
@@ -42,7 +43,7 @@ export class ChangeAuthors {
     for (const key of keys) authors.set(key, (authors.get(key) ?? author) === author ? author : 0);
   }
 
-  /** Those of the entry that commits. */
+  /** Removes and returns the authors of the entry that commits. */
   take(index: LogIndex): Authors | null {
     const authors = this.#entries.get(index) ?? null;
     this.#entries.delete(index);

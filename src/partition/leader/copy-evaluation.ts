@@ -18,7 +18,7 @@ import type { FrozenView } from '../evaluate/frozen-view.ts';
 import type { Job, JobCall } from '../evaluate/job.ts';
 import type { LeaderState } from './leader-state.ts';
 
-/** Items of an answer that are encoded between two places at which the work may pause. */
+/** Items of an answer that are encoded between two points at which the work may pause. */
 const ITEMS_PER_STEP = 500;
 /** A shorter answer is encoded by its session, in a few ms at most. */
 const LONG_COUNT = 5_000;
@@ -32,7 +32,8 @@ export interface CopyEvaluation<T extends FrozenView> {
 }
 
 /**
- * - `unavailable`: the keys cannot be copied now, for example because one is locked. An ordinary evaluation waits for it.
+ * - `unavailable`: the keys cannot be copied now, for example because one is locked. An ordinary evaluation waits for
+ *   it.
  * - `unfit`: the command needs more than the copies, or ended late with an error. An ordinary evaluation answers it.
  * - `failed`: it threw an unexpected error, which was logged. The request must fail.
  */
@@ -93,7 +94,7 @@ function* evaluated(view: FrozenView, call: JobCall): InSteps<Reply> {
   }
 }
 
-/** A long list is encoded here, since its session would do that at once. */
+/** A long list is encoded here, since its session would encode it without pausing. */
 function* encoded(reply: Reply, protocol: Protocol): InSteps<Reply> {
   if (!Array.isArray(reply) || reply.length < LONG_COUNT) return reply;
   const items = reply as readonly Reply[];

@@ -4,8 +4,8 @@
  *
  * Invariants:
  * - The data stays in memory until the request is evaluated again, unless it was changed (pins.ts, job-scans.ts,
- *   history-reads.ts). So each round brings the request further, and LOAD_ROUNDS_MAX rounds are enough.
- * - Anything may have changed when a read ends, even the key and whether this tenure still lasts.
+ *   history-reads.ts). So the request makes progress in each round, and LOAD_ROUNDS_MAX rounds are enough.
+ * - Anything may have changed when a read ends, including the key, and leadership may have been lost.
  */
 import { mustExist } from '../../base/assert.ts';
 import { KahunaError } from '../../base/errors.ts';
@@ -148,7 +148,7 @@ export class DiskReads {
       this.#pins.pin(job, resident, this.#host.budget.limitBytes);
   }
 
-  /** Brings all elements of a collection into memory, or what else is wanted. */
+  /** Brings all elements of a collection into memory, or the subset that is wanted. */
   async #loadElements({ namespace, key, wanted }: ElementsNotResident, job: Job): Promise<void> {
     const { residents } = this.#leaderState.view;
     const resident = residents.get(namespace, key);
@@ -180,7 +180,8 @@ export class DiskReads {
     this.#leaderState.view.changes.schedule(resident);
     if (!this.#jobs.has(job)) return;
     this.#pins.pin(job, resident, this.#host.budget.limitBytes);
-    // Large collections take long: what else a read needs has its own time. A write must not outlive its deadline.
+    // Large collections take long to load, so a read gets a new deadline for whatever else it needs. A write must not
+    // outlive its deadline.
     const { clock, commandTimeoutMs } = this.#host;
     if (!job.mayWrite) job.deadlineMs = Math.max(job.deadlineMs, clock.monotonicMs() + commandTimeoutMs);
   }

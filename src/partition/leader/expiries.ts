@@ -1,6 +1,6 @@
 /**
- * Deletes expired keys at a partition's leader, and elements that have ended. The deletion is logged when a request finds
- * the key expired, or shortly after its time has come.
+ * Deletes expired keys and elements at a partition's leader. The deletion is logged when a request finds
+ * the key expired, or shortly after its expiry.
  *
  * Invariant: only keys in memory are deleted here. So nothing is read outside of an evaluation, where a long value or a
  * damaged record could not be handled. Keys that have left memory are deleted by the sweeper (sweeper.ts). A key that a
@@ -77,7 +77,10 @@ export class Expiries {
     return index;
   }
 
-  /** The events of an entry leave before its answers, which carry those of earlier changes: these need an earlier entry. */
+  /**
+   * An entry's own events are sent before its answers, which carry the events of earlier changes. To keep events in
+   * order, those changes must go into an earlier entry.
+   */
   #begin(): void {
     const { batch, host } = this.#leaderState;
     if (host.eventDemand.classes !== 0 && batch.jobs.length > 0) this.#leaderState.closeBatch();
@@ -90,7 +93,7 @@ export class Expiries {
       if (view.residents.get(namespace, key) !== undefined) view.peek(namespace, key);
   }
 
-  /** Deletes the keys whose time has come, and the elements. */
+  /** Deletes the keys and elements that have expired. */
   deleteDue(): void {
     const { view, host, locks } = this.#leaderState;
     this.#begin();
@@ -99,7 +102,7 @@ export class Expiries {
       if (resident === undefined) break;
       const before = elementCount(resident);
       if (locks.exclusiveHolder !== null || resident.lock?.admits(null, true) === false) this.#heap.hold(resident);
-      // Any number of elements may have ended at once: while the log is full, they wait.
+      // Any number of elements may have expired at once: while the log is full, they wait.
       else if (host.isBackedUp && before > 0) this.#heap.add(resident, view.nowMs + BACKED_UP_PAUSE_MS);
       else view.peek(resident.namespace, resident.key);
       count += resident.value === undefined ? 1 : Math.max(1, before - elementCount(resident));
@@ -107,7 +110,7 @@ export class Expiries {
     if (view.hasChanged) this.#leaderState.keepChanges();
   }
 
-  /** Average time to live of a space's keys, in ms, from an even sample of those in memory. */
+  /** Average time to live of a namespace's keys, in ms, from an even sample of those in memory. */
   averageTtlMs(namespace: Namespace, nowMs: number): number {
     return this.#heap.averageTtlMs(namespace, nowMs);
   }

@@ -1,5 +1,5 @@
 /**
- * Resident keys by the time at which they expire, or an element of them ends: a binary heap with at most one node per
+ * Resident keys by the time at which they or one of their elements expire: a binary heap with at most one node per
  * key.
  *
  * A key whose expiry moves to a later time keeps its node, and is scheduled again when that node comes up. So setting a
@@ -39,7 +39,7 @@ export class ExpiryHeap {
     this.#up(this.#heap.length - 1);
   }
 
-  /** Removes and returns one key of which something has expired; undefined if there is none. */
+  /** Removes and returns one key that has expired or has an expired element; undefined if there is none. */
   takeDue(nowMs: number): ResidentKey | undefined {
     while (this.#heap.length > 0 && (this.#times[0] ?? 0) <= nowMs) {
       const scheduledMs = this.#times[0] ?? 0;
@@ -89,7 +89,7 @@ export class ExpiryHeap {
     }
   }
 
-  /** Average time to live of a space's keys, in ms, from an even sample; 0 if the space has none. */
+  /** Average time to live of a namespace's keys, in ms, from an even sample; 0 if the namespace has none. */
   averageTtlMs(namespace: Namespace, nowMs: number): number {
     const step = Math.max(1, Math.floor(this.#heap.length / TTL_SAMPLES));
     let sum = 0;

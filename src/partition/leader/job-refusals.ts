@@ -30,14 +30,18 @@ export function isStep(job: Job): boolean {
   return job.call?.command.name.startsWith('%TX') === true;
 }
 
-/** True for a request that no client has made. Its answer carries no messages, since its receiver does not look for them. */
+/**
+ * True for a request that no client has made. Its answer carries no messages, since its receiver does not look for
+ * them.
+ */
 export function isInternal(job: Job): boolean {
   return originOf(job) === 'node';
 }
 
 /**
- * The classes of events that an evaluation tells. An internal one changes what others have told already; only what it finds
- * expired is news, except where it evaluates commands of a transaction. (Null: it belongs to no request.)
+ * The classes of events that an evaluation emits. The changes of an internal request have had their events already, so
+ * it emits only expiries, unless it evaluates commands of a transaction. `job` is null if the evaluation belongs to no
+ * request.
  */
 export function eventsOf(job: Job | null, demand: EventDemand): number {
   const { classes } = demand;
@@ -58,10 +62,12 @@ function originOf(job: Job): CommandOrigin {
   return job.call?.command.origin ?? 'client';
 }
 
-/** The internal command with which a node asks a leader to end a script. */
+/** The internal command with which a node asks a leader to kill a script. */
 export const KILL_NAME = '%KILL';
 
-/** Tells from a %KILL whether it ends a function or a script. Nodes that know no functions send no second word. */
+/**
+ * Returns whether a %KILL targets a function or a script. Nodes without support for functions send no second argument.
+ */
 export function killedKind({ argv }: JobCall): ScriptKind {
   return argv[1]?.toString('latin1') === 'FUNCTION' ? 'FUNCTION' : 'SCRIPT';
 }

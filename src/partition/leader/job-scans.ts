@@ -1,7 +1,7 @@
 /**
  * Iterations over the keys of a partition, for evaluations, which cannot wait. A page is read from LevelDB while
  * the evaluation is suspended; then the evaluation starts again. The page is corrected by all changes since the read
- * began, committed or not, so it is exact at the moment of the evaluation.
+ * began, committed or not, so it is exact at the time of the evaluation.
  *
  * Invariant: a change is remembered until LevelDB holds it and no page is older than it.
  */
@@ -78,7 +78,7 @@ export class JobScans {
     pages.ranges.length = pages.position + 1;
   }
 
-  /** RANDOMKEY: chooses from one page of keys, which begins at a random place. */
+  /** RANDOMKEY: chooses from one page of keys, which begins at a random position. */
   randomKey(namespace: Namespace): string | undefined {
     const { random, scanner } = this.#host;
     let cursor = this.#drawCursor();
@@ -143,7 +143,7 @@ export class JobScans {
   // -------------------------------------------------------------------------------------------------------------
   // Changes since pages were read
 
-  /** An evaluation whose changes stay has changed the key. */
+  /** An evaluation whose changes are kept has changed the key. */
   touched(resident: ResidentKey): void {
     this.#touchedInBatch.push(resident);
   }

@@ -1,11 +1,11 @@
 /**
  * Requests that wait for keys at a partition's leader: for a key to change (blocking commands, lock queues), or for a
- * distributed transaction to release it. Then, or when their time is over, they are evaluated again.
+ * distributed transaction to release it. They are evaluated again when that happens, or when they time out.
  *
  * Invariants:
  * - Waiting requests are woken between evaluations only, one after the other, in the order of the queue: an earlier one
  *   may change the key so that the next must go on waiting.
- * - Evaluating any of them may end the tenure, or the wait of later ones.
+ * - Evaluating any of them may end the leader state, or the wait of later ones.
  */
 import { isCollection } from '../../values/codec.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
@@ -23,7 +23,7 @@ import type { LeaderState } from './leader-state.ts';
 import type { LeaderHost } from './leader-host.ts';
 
 interface Woken extends KeyName {
-  /** The name may stand for another key now: whoever waits for it must look. */
+  /** The name may stand for another key now: its waiters must check again. */
   readonly isMoved?: true;
 }
 
@@ -99,9 +99,9 @@ export class KeyWaits {
     this.#isWaking = true;
     for (let next = this.#toWake.shift(); next !== undefined; next = this.#toWake.shift()) {
       for (const job of this.parked.jobsOf(next.namespace, next.key)) {
-        // An earlier request of the queue may have ended the tenure or, through its strand, this job.
+        // An earlier request of the queue may have ended the leader state or, through its session order, this job.
         if (this.#leaderState.isOver) break;
-        // An earlier one may have taken what this one waits for. Very many may wait for it.
+        // An earlier request may have taken what this one waits for, and there may be very many waiters.
         const type = this.#typeOf(next);
         if (next.isMoved !== true && !this.parked.isAnyAwaited(type)) break;
         // Requests that only read a stream need not wait for those that take from it.
@@ -113,7 +113,9 @@ export class KeyWaits {
     this.#isWaking = false;
   }
 
-  /** A request was called to take something from the key: the others are woken when it has done so, or does not want to. */
+  /**
+   * True if a request holds the key's grant. The others are woken when it has taken its element or released the grant.
+   */
   #isGrant({ namespace, key }: KeyName): boolean {
     const { locks } = this.#leaderState;
     return !locks.isEmpty && (locks.find(namespace, key)?.taker ?? null) !== null;
@@ -125,7 +127,7 @@ export class KeyWaits {
     return value !== undefined && isCollection(value) ? value.type : null;
   }
 
-  /** Evaluates the requests whose time is over. */
+  /** Evaluates the requests that have timed out. */
   endDue(): void {
     if (this.parked.count === 0) return;
     for (const job of this.parked.due(this.#host.time.now())) {
@@ -139,8 +141,9 @@ export class KeyWaits {
   // Waiting
 
   /**
-   * A distributed transaction holds a key: the job waits in the key's queue until its own deadline, and longer while long
-   * work makes progress. That is limited: the work may be that of others, and two transactions may wait for each other.
+   * A distributed transaction holds a key: the job waits in the key's queue until its own deadline, and longer while
+   * long work makes progress. The grace period is limited, because the work may be unrelated, and two transactions may
+   * wait for each other.
    */
   awaitRelease(job: Job, wait: KeyLocked): void {
     const { clock, graceUntilMs, commandTimeoutMs } = this.#host;
@@ -182,7 +185,7 @@ export class KeyWaits {
     return this.parked.entryCount + this.#sessionOrders.jobCount >= PARKED_REQUESTS_MAX;
   }
 
-  /** Ends the job's wait for a key, or for all prepared parts. False if it did not wait. */
+  /** Ends the job's wait for a key, or for all prepared participants. False if it did not wait. */
   leave(job: Job): boolean {
     if (job.waitsForAll) {
       // Requests behind it may continue.

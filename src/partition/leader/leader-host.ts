@@ -8,7 +8,7 @@ import type { RequestLedger } from '../records/request-ledger.ts';
 import type { Scanner } from '../records/scanner.ts';
 import type { WallTime } from '../wall-time.ts';
 
-/** The replica, as the tenure of its leader uses it. */
+/** The replica, as the leader state uses it. */
 export interface LeaderHost extends EvaluationHost {
   readonly node: NodeId;
   readonly commandTimeoutMs: number;
@@ -19,7 +19,10 @@ export interface LeaderHost extends EvaluationHost {
   /** The record keys of the partition. */
   readonly range: RecordRange;
   readonly budget: MemoryBudget;
-  /** True if the group has no other member, so that leadership needs no confirmation, and only this node repeats requests. */
+  /**
+   * True if the group has no other member, so that leadership needs no confirmation, and only this node repeats
+   * requests.
+   */
   readonly isSoleMember: boolean;
   readonly lastIndex: LogIndex;
   readonly commitIndex: LogIndex;
@@ -29,28 +32,28 @@ export interface LeaderHost extends EvaluationHost {
   readonly isBackedUpByShort: boolean;
   /** Size of the long entries that are not committed yet. */
   readonly longUncommittedBytes: number;
-  /** No deadline counts before this monotonic time (ms), because long work makes progress. */
+  /** Deadlines are suspended until this monotonic time (ms), because long-running work is making progress. */
   readonly graceUntilMs: number;
   readonly isLeaseValid: boolean;
   /** True if this node and another one are a majority. */
   isQuorumWith(node: NodeId): boolean;
   /**
-   * False while leadership is being handed over, or when it was lost and the tenure has not noticed. The log then
+   * False while leadership is being handed over, or when it was lost and the leader state has not noticed. The log then
    * accepts nothing. Only continuations of asynchronous reads must check it; everything else is called only while it is
    * true.
    */
   readonly isActive: boolean;
   /** The version of the cluster allows long strings under an id, and stored orders of sorted sets. */
   readonly readsNewFormat: boolean;
-  /** True if somebody listens to the changes of the partition. */
+  /** True if the changes of the partition have a listener. */
   readonly isReported: boolean;
-  /** Appends to the log; returns the index. Never refuses while the tenure is active. */
+  /** Appends to the log; returns the index. Never refuses while the leader state is active. */
   propose(entry: Uint8Array): LogIndex;
   /** These messages leave once the last proposed entry has committed. */
   announce(announcements: readonly Announcement[]): void;
-  /** Asks for a call at the end of this turn. */
+  /** Asks for a call at the end of this tick. */
   wake(): void;
-  /** Asks for `runDue` at this monotonic moment (ms), or soon after. */
+  /** Asks for `runDue` at this monotonic time (ms), or soon after. */
   wakeAt(atMs: number): void;
   /** Fills a new ledger from the log and from the answers that came with a snapshot. */
   fillLedger(ledger: RequestLedger): void;

@@ -1,19 +1,19 @@
 /**
  * This folder holds the state that only the leader of a partition has: evaluated but uncommitted changes, requests in
- * flight, waiting requests, reads to confirm. `Tenure` is its entrance: leadership.ts creates one when the replica
- * begins to serve, and replica.ts calls it. Other rooms use the replica.
+ * flight, waiting requests, reads to confirm. `LeaderState` is its entry point: leadership.ts creates one when the
+ * replica begins to serve, and replica.ts calls it. Other layers use the replica.
  *
- * A tenure ends with the leadership. All resident objects are dropped then, and all waiting requests are repeated at
- * the next leader, so no uncommitted state outlives a term.
+ * The leader state ends with the leadership. All resident objects are dropped then, and all waiting requests are
+ * repeated at the next leader, so no uncommitted state outlives a term.
  *
- * The tenure evaluates requests one after the other. An evaluated request is answered (pending-answers.ts), or waits
- * for a key (key-waits.ts) or for data that is not in memory (disk-reads.ts). Later requests of the same strand wait behind
- * it (session-orders.ts).
+ * The leader state evaluates requests one after the other. An evaluated request is answered (pending-answers.ts), or
+ * waits for a key (key-waits.ts) or for data that is not in memory (disk-reads.ts). Later requests of the same session
+ * wait behind it (session-orders.ts).
  *
- * An evaluation that holds the thread for too long is *open*: it continues in the next turn (commands/steps.ts), and
- * all other requests of this partition wait. Its changes are alone in their batch, so they become one log entry. If it
- * is interrupted, its changes are undone, and no other request has seen them. Reads of large collections hold up nobody
- * (long-reads.ts).
+ * An evaluation that blocks the event loop for too long is *open*: it continues in the next tick (commands/steps.ts),
+ * and all other requests of this partition wait. Its changes are alone in their batch, so they become one log entry. If
+ * it is interrupted, its changes are undone, and no other request has seen them. Reads of large collections block no
+ * other request (long-reads.ts).
  *
  * Hot path (bench: compat/bench, GET and SET): submit → evaluate → batch or answer, without a promise or a closure.
  *
@@ -82,7 +82,7 @@ import { SweptKeys } from './swept-keys.ts';
 import type { LeaderHost } from './leader-host.ts';
 import { LeaderTime } from './leader-time.ts';
 
-/** An evaluation that spans turns of the event loop. */
+/** An evaluation that spans ticks of the event loop. */
 interface OpenEvaluation {
   readonly job: Job;
   readonly steps: Steps;
@@ -112,7 +112,7 @@ export class LeaderState implements EvaluationContext {
   readonly #backgroundTasks: BackgroundTasks;
   readonly #diskReads: DiskReads;
   readonly #order: RequestOrder;
-  /** The evaluation that continues in the next turn; it alone uses the view and the batch. Null if there is none. */
+  /** The evaluation that continues in the next tick; it alone uses the view and the batch. Null if there is none. */
   #open: OpenEvaluation | null = null;
   /**
    * Requests that arrived during an open evaluation, or must be repeated: they are evaluated before all deferred ones.
@@ -177,7 +177,7 @@ export class LeaderState implements EvaluationContext {
     return this.view.residents.usedBytes;
   }
 
-  /** True when the tenure has ended, and with it every request. */
+  /** True when the leader state has ended, and with it every request. */
   get isOver(): boolean {
     return this.#isOver;
   }
@@ -186,7 +186,7 @@ export class LeaderState implements EvaluationContext {
   // Requests
 
   submit(job: Job): void {
-    assert(!this.#isOver, 'a tenure that is over takes no requests');
+    assert(!this.#isOver, 'a leader state that has ended takes no requests');
     if (this.#open !== null && this.#answerMeanwhile(job)) return;
     this.#order.submit(job);
     // If the answer is delayed, a new round must confirm it.
@@ -234,7 +234,7 @@ export class LeaderState implements EvaluationContext {
     return undefined;
   }
 
-  /** Begins the next slice, with a new time. Called at the end of each turn for which `wake` was called. */
+  /** Begins the next slice, with a new time. Called at the end of each tick for which `wake` was called. */
   nextSlice(): void {
     this.time.pass();
     if (this.host.budget.isExceeded) this.time.wakeAt(0);
@@ -394,7 +394,7 @@ export class LeaderState implements EvaluationContext {
   }
 
   #begin(job: Job | null, tellsTime: boolean): void {
-    assert(this.#open === null, 'an evaluation that spans turns has the view for itself');
+    assert(this.#open === null, 'an evaluation that spans ticks has exclusive use of the view');
     if (this.batch.isEmpty) this.batch.index = this.host.lastIndex + 1;
     const nowMs = tellsTime ? this.time.renewed() : this.time.now();
     this.waits.begin(job);
@@ -424,7 +424,7 @@ export class LeaderState implements EvaluationContext {
       this.waits.touched(resident);
     }
     if (view.changes.hasSwapped) this.waits.databasesSwapped();
-    // The answer to a client has taken its events with it.
+    // The events of a client's request have already been moved into its answer.
     if (view.outbox.count !== 0) this.batch.announce(view.outbox.takeAll());
     view.commit();
     this.host.wake();
@@ -440,14 +440,14 @@ export class LeaderState implements EvaluationContext {
   }
 
   // -------------------------------------------------------------------------------------------------------------
-  // Evaluations that span turns
+  // Evaluations that span ticks
 
   /** True during an open evaluation. Until it ends, nothing else is evaluated and no batch is closed. */
   get isOpen(): boolean {
     return this.#open !== null;
   }
 
-  /** The evaluation has used up its time and must continue in the next turn. */
+  /** The evaluation has used up its time and must continue in the next tick. */
   #pause(job: Job, steps: Steps): void {
     if (this.#longReads.takes(job) || this.#longStores.takes(job)) {
       steps.return(null);
@@ -495,7 +495,7 @@ export class LeaderState implements EvaluationContext {
     this.#conclude(job, reply);
   }
 
-  /** The evaluation makes progress, so neither its deadline nor that of waiting requests counts meanwhile. */
+  /** The evaluation makes progress, so its deadline and those of waiting requests are suspended meanwhile. */
   #goOnLater(): void {
     this.host.noteProgress();
     this.host.wake();
@@ -551,13 +551,13 @@ export class LeaderState implements EvaluationContext {
 
   #onThrown(job: Job, thrown: unknown): void {
     if (thrown instanceof ReplicaDamaged) {
-      // This tenure is about to end; the next leader gets the request.
+      // This leader state is about to end; the next leader gets the request.
       this.#diskReads.leave(job);
       this.waits.leave(job);
       this.#order.defer(job);
     } else if (thrown instanceof ReplyError || thrown instanceof RequestAborted) {
       this.#countLookups();
-      // Only `finish` lets others continue: the deletions that this evaluation has seen must be logged before.
+      // Others continue only in `finish`, because the deletions that this evaluation has seen must be logged first.
       this.waits.leave(job);
       job.observedIndex = Math.max(job.observedIndex, this.expiries.deleteSeen());
       this.finish(job);
@@ -587,7 +587,7 @@ export class LeaderState implements EvaluationContext {
     }
   }
 
-  /** The request has ended its wait: the requests behind it in its strand continue. */
+  /** The request has ended its wait: the requests behind it in its session continue. */
   finish(job: Job): void {
     if (this.#postponed.size !== 0) this.#postponed.delete(job);
     if (job.waits === 0 && job.loads === 0 && job.lockWaits === 0) return;
@@ -600,7 +600,7 @@ export class LeaderState implements EvaluationContext {
 
   /** Answers a request that has changed nothing. */
   answerRead(job: Job, reply: Reply): void {
-    // Completing a request behind it may have ended the tenure.
+    // Completing a request behind it may have ended the leader state.
     if (this.#isOver) job.owner.retry(job);
     else this.answers.addRead(job, reply);
   }
@@ -612,8 +612,8 @@ export class LeaderState implements EvaluationContext {
   }
 
   /**
-   * Reading or writing stored data has failed, perhaps for a job. No damage if a key is elsewhere: the partition was split
-   * meanwhile.
+   * Reading or writing stored data has failed, perhaps for a job. A key in the wrong partition is not damage: the
+   * partition was split meanwhile.
    */
   storeFailed(error: unknown, job: Job | null = null): void {
     if (this.#isOver) return;
@@ -624,7 +624,7 @@ export class LeaderState implements EvaluationContext {
   // -------------------------------------------------------------------------------------------------------------
   // The log
 
-  /** Proposes the collected changes. Called at the end of a turn, or earlier if there are many. */
+  /** Proposes the collected changes. Called at the end of a tick, or earlier if there are many. */
   closeBatch(): void {
     if (this.#open !== null) return;
     this.time.pass();
@@ -663,7 +663,7 @@ export class LeaderState implements EvaluationContext {
   // -------------------------------------------------------------------------------------------------------------
   // Splits (replica/splitting.ts)
 
-  /** Counts the keys that come and go from slot `at` on; null if an evaluation is open. */
+  /** Counts the keys that are created and deleted in the slots from `at` on; null if an evaluation is open. */
   countLeaving(at: Slot): LeavingKeys | null {
     this.closeBatch();
     if (this.#open !== null) return null;
@@ -672,7 +672,7 @@ export class LeaderState implements EvaluationContext {
     return leaving;
   }
 
-  /** While no new transaction begins, those that are prepared end soon. */
+  /** While new transactions are not admitted, the prepared ones soon drain. */
   admitTransactions(isAdmitted: boolean): void {
     this.view.participants.isClosed = !isAdmitted;
     if (!isAdmitted) return;
@@ -680,7 +680,7 @@ export class LeaderState implements EvaluationContext {
     this.waits.wake();
   }
 
-  /** Writes the split as the last entry of this tenure, unless a transaction is prepared. */
+  /** Writes the split as the last entry of this term, unless a transaction is prepared. */
   split(split: () => Split | null): boolean {
     if (this.locks.preparedCount > 0) return false;
     this.interrupt();
@@ -698,8 +698,8 @@ export class LeaderState implements EvaluationContext {
   // Due work
 
   /**
-   * Ends waits, deletes expired keys, refuses requests past their deadline, and gives back memory. Returns when it must
-   * run next (monotonic ms), Infinity if nothing is to come.
+   * Ends waits, deletes expired keys, refuses requests past their deadline, and frees memory. Returns when it must
+   * run next (monotonic ms), Infinity if nothing is scheduled.
    */
   runDue(): number {
     this.time.beginDue();
@@ -723,8 +723,8 @@ export class LeaderState implements EvaluationContext {
   }
 
   /**
-   * Releases the unprepared parts of transactions whose coordinator is lost. Returns true if other unprepared parts are
-   * left.
+   * Releases the unprepared participants of transactions whose coordinator is lost. Returns true if other unprepared
+   * participants are left.
    */
   dropParticipants(isLost: (participant: Participant) => boolean): boolean {
     this.view.participants.drop(isLost);
@@ -741,8 +741,8 @@ export class LeaderState implements EvaluationContext {
   }
 
   /**
-   * Asks to be woken when the earliest of the remaining work falls due. Work that began during this run has asked for
-   * itself.
+   * Asks to be woken when the earliest of the remaining work falls due. Work that began during this run has scheduled
+   * its own wake-up.
    */
   #wakeForRest(monotonicMs: number): void {
     const time = this.time;
@@ -756,12 +756,12 @@ export class LeaderState implements EvaluationContext {
 
   // -------------------------------------------------------------------------------------------------------------
 
-  /** Ends the tenure. Returns all unanswered requests, which are repeated at the next leader. */
+  /** Ends the leader state. Returns all unanswered requests, which are repeated at the next leader. */
   end(): readonly Job[] {
     this.#isOver = true;
     const open = this.#open;
     open?.steps.return(null);
-    // A woken request whose data must be loaded also keeps its place in a queue.
+    // A woken request whose data must be loaded also keeps its position in a queue.
     const jobs = new Set([
       ...(open === null ? [] : [open.job]),
       ...this.#postponed,

@@ -1,10 +1,10 @@
 /**
- * The clock of a tenure. Evaluations that neither set nor show a time share one timestamp, for a turn or for
+ * The clock of the leader state. Evaluations that neither set nor show a time share one timestamp, for a tick or for
  * TIME_HELD_MS. The others read the clock, so that no expiry counts from before its command arrived. Waiting requests
  * ask to be woken at their time.
  *
- * Hot path (bench: compat/bench, GET and SET): the clock is read once a turn, and `wakeAt` is one comparison, since an
- * earlier moment has nearly always been asked for.
+ * Hot path (bench: compat/bench, GET and SET): the clock is read once a tick, and `wakeAt` is one comparison, since an
+ * earlier wake-up has nearly always been requested.
  */
 import { TIME_HELD_MS } from '../limits.ts';
 import type { LeaderHost } from './leader-host.ts';
@@ -28,7 +28,7 @@ export class LeaderTime {
     if (this.#nowMs === 0) {
       this.#wallAheadMs = null;
       this.#nowMs = this.#host.time.now();
-      // The time is valid for this turn. Where answers leave at once, without a turn, it is valid for TIME_HELD_MS, so
+      // The time is valid for this tick. Where answers leave at once, without a tick, it is valid for TIME_HELD_MS, so
       // that the clock is read less often.
       if (!this.#host.isSoleMember && !this.#host.isLeaseValid) this.#host.wake();
       else this.wakeAt(this.#host.clock.monotonicMs() + TIME_HELD_MS);
@@ -53,7 +53,7 @@ export class LeaderTime {
     this.#nowMs = 0;
   }
 
-  /** Asks for `runDue` at this monotonic moment (ms). */
+  /** Asks for `runDue` at this monotonic time (ms). */
   wakeAt(atMs: number): void {
     if (atMs >= this.#wakeAtMs) return;
     this.#wakeAtMs = atMs;
@@ -66,14 +66,14 @@ export class LeaderTime {
     this.wakeAt(clock.monotonicMs() + Math.max(0, timeMs - time.now()));
   }
 
-  /** Begins a run of due work. Everything that is still to come must ask again before `endDue`. */
+  /** Begins a run of due work. All remaining work must request its wake-up again before `endDue`. */
   beginDue(): void {
     this.#nowMs = 0;
     this.#wakeAtMs = Number.POSITIVE_INFINITY;
     this.#isRunningDue = true;
   }
 
-  /** Returns when it must run next (monotonic ms), Infinity if nothing is to come. */
+  /** Returns when it must run next (monotonic ms), Infinity if nothing is scheduled. */
   endDue(): number {
     this.#isRunningDue = false;
     return this.#wakeAtMs;

@@ -2,8 +2,8 @@
  * Decides whether a replica leads and serves, and how long its lease lasts.
  *
  * Raft's core says which node leads. A new leader serves once its own first entry is in LevelDB and it has read the
- * transactions that earlier leaders left open. From then on it has a tenure, which ends with the leadership. While it
- * hands leadership over, the tenure takes no requests.
+ * transactions that earlier leaders left open. From then on it has a leader state, which ends with the leadership.
+ * While it hands leadership over, the leader state takes no requests.
  *
  * Invariants:
  * - Nothing is evaluated before the first entry of the leader's term is in LevelDB: until then resident objects could
@@ -28,7 +28,7 @@ import { LeaderState } from './leader-state.ts';
 export interface LeadingReplica extends LeaderHost {
   readonly core: RaftCore;
   readonly isQuarantined: boolean;
-  /** The members of the cluster know that the partition has these slots, and no merge keeps it frozen. */
+  /** The cluster metadata says that the partition has these slots, and no merge keeps it frozen. */
   readonly isListed: boolean;
   /** The replica has begun to serve as leader, or has stopped. */
   servingChanged(isServing: boolean): void;
@@ -82,7 +82,7 @@ export class Leadership {
     return this.#leaderState;
   }
 
-  /** The tenure, if it may take work; null if the core has stepped down since the last turn, or hands over. */
+  /** The leader state, if it may take work; null if the core has stepped down since the last tick, or hands over. */
   activeLeaderState(): LeaderState | null {
     if (this.#leaderState !== null && this.#isOver) this.#end();
     return this.#isTransferring ? null : this.#leaderState;
@@ -100,7 +100,7 @@ export class Leadership {
   // -------------------------------------------------------------------------------------------------------------
   // Beginning and end
 
-  /** Follows the role that the core reports for this turn. */
+  /** Follows the role that the core reports for this tick. */
   noteRole({ role, leader, term }: Ready['softState']): void {
     const { core, log, group } = this.#replica;
     const wasLeader = this.#role === 'leader';
@@ -124,7 +124,7 @@ export class Leadership {
       this.#serve(NO_TRANSACTIONS);
       return;
     }
-    // Nothing is proposed before the tenure begins, so the records do not change while they are read.
+    // Nothing is proposed before the leader state begins, so the records do not change while they are read.
     const term = this.#term;
     this.#isTakingUp = true;
     readOpenTransactions(data, reader, slots.first).then(
@@ -147,7 +147,8 @@ export class Leadership {
     const { core, appliedIndex, isQuarantined } = this.#replica;
     if (isQuarantined || this.#leaderState !== null || this.#isClosed) return false;
     if (this.#role !== 'leader' || appliedIndex < this.#ownTermIndex) return false;
-    // The core may have stepped down since its last Ready. Whether it is listed comes last, because that takes a search.
+    // The core may have stepped down since its last Ready. Whether it is listed comes last, because that takes a
+    // search.
     return core.role === 'leader' && core.term === this.#term && this.#replica.isListed;
   }
 
@@ -174,7 +175,7 @@ export class Leadership {
     for (const job of jobs) job.owner.retry(job);
   }
 
-  /** Ends the tenure for good. */
+  /** Ends the leader state for good. */
   close(): void {
     this.#isClosed = true;
     this.#end();
@@ -199,8 +200,8 @@ export class Leadership {
   }
 
   /**
-   * Gives slots to a new group, if no transaction is prepared and `split` finds what to write. Requests wait for the next
-   * term, which begins when the entry is applied.
+   * Hands slots over to a new group, if no transaction is prepared and `split` returns a split to write. Requests wait
+   * for the next term, which begins when the entry is applied.
    */
   split(split: () => Split | null): boolean {
     return this.endTerm((leaderState) => leaderState.split(split));
@@ -216,14 +217,20 @@ export class Leadership {
     return true;
   }
 
-  /** Requests wait until the followers have applied that entry, and no later one of this term tells them that it has committed. */
+  /**
+   * Tells the followers at once that the term's last entry has committed. Requests wait until they have applied it, and
+   * no later entry of this term would carry the commit index.
+   */
   maybeTellCommit(): void {
     if (this.#untoldIndex === 0 || this.#replica.core.commitIndex < this.#untoldIndex) return;
     this.#untoldIndex = 0;
     this.#replica.core.tellCommitNow();
   }
 
-  /** That entry was applied here: if this replica has led until now, the next term begins. Returns whether it has. */
+  /**
+   * The term's last entry was applied here: if this replica has led until now, the next term begins. Returns whether it
+   * has.
+   */
   lastApplied(): boolean {
     if (!this.#hasWrittenLast) return false;
     this.#replica.core.standAgain();

@@ -1,6 +1,6 @@
 /**
  * Reads that take long: they are evaluated on copies of their collections (evaluate/frozen-view.ts), while other
- * requests of the partition go on. An answer shows the moment at which the copies were made.
+ * requests of the partition go on. An answer reflects the point in time at which the copies were made.
  */
 import type { InSteps } from '../../base/in-steps.ts';
 import { keyIndices, keyNamespace, keyUse } from '../../commands/key-indices.ts';
@@ -22,7 +22,7 @@ export class LongReads {
   readonly #leaderState: LeaderState;
   readonly #diskReads: DiskReads;
   readonly #backgroundTasks: BackgroundTasks;
-  /** They need more than their collections. */
+  /** Jobs that need more than the copies of their collections. */
   readonly #unfit = new WeakSet<Job>();
 
   constructor(
@@ -76,7 +76,7 @@ export class LongReads {
   }
 }
 
-/** Large collections that the call reads and that are in memory, all or in part. */
+/** Large collections that the call reads and that are in memory, fully or partly. */
 export function largeOf(
   { view }: LeaderState,
   { command, argv, database }: JobCall,

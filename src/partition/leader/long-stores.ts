@@ -1,10 +1,11 @@
 /**
- * Writes of collections that take long, as SUNIONSTORE or SPOP of many: they are evaluated on copies of their keys
- * (evaluate/write-set-view.ts), and the elements of new collections are written ahead (staged-writes.ts), while other requests of
- * the partition go on. Then one evaluation makes the changes, if no key of the command has changed since the copies were
- * made. If one has, all begins anew; after some tries the command is evaluated as others are, and holds them up.
+ * Writes of collections that take long, such as SUNIONSTORE, or SPOP with a large count. They are evaluated on copies
+ * of their keys (evaluate/write-set-view.ts), and the elements of new collections are staged (staged-writes.ts),
+ * while other requests of the partition go on. Then one evaluation makes the changes, if no key of the command has
+ * changed since the copies were made. If one has, the write starts over. After a few tries it falls back to an ordinary
+ * evaluation, which blocks other requests.
  *
- * One write at a time is worked on: the others wait with nothing but their arguments.
+ * One write is processed at a time. The others wait, and hold only their arguments in memory.
  */
 import { mustExist } from '../../base/assert.ts';
 import type { InSteps } from '../../base/in-steps.ts';
@@ -25,11 +26,14 @@ import { largeOf } from './long-reads.ts';
 import type { LeaderHost } from './leader-host.ts';
 import type { LeaderState } from './leader-state.ts';
 
-/** Evaluations on copies, before the request holds up others. */
+/** Attempts on copies before the request falls back to an ordinary evaluation. */
 const TRIES_MAX = 3;
-/** A request with more keys is evaluated as others are. */
+/** A request with more keys gets an ordinary evaluation. */
 const KEYS_MAX = 1_000;
-/** A command with fewer arguments, whose work they are, is soon done. */
+/**
+ * With more than SHORT_ARGUMENTS arguments, a command's work is proportional to their number, so it finishes quickly if
+ * there are fewer than ARGUMENTS_MIN.
+ */
 const SHORT_ARGUMENTS = 20;
 const ARGUMENTS_MIN = 2_000;
 const GROUPS: ReadonlySet<string> = new Set(['set', 'sorted-set', 'list', 'hash', 'stream', 'geo', 'generic']);
@@ -55,10 +59,10 @@ export class LongStores {
   readonly #diskReads: DiskReads;
   readonly #backgroundTasks: BackgroundTasks;
   readonly #staged: StagedWrites;
-  /** The first one is worked on. */
+  /** The first one is being processed. */
   readonly #jobs: Job[] = [];
   readonly #tries = new WeakMap<Job, number>();
-  /** Of the first job, once all of it is written ahead. */
+  /** The write set of the first job, once all of it is staged. */
   #writeSet: WriteSet | null = null;
 
   constructor(
@@ -73,7 +77,7 @@ export class LongStores {
     this.#staged = staged;
   }
 
-  /** The job whose changes are ready: its evaluation makes them. */
+  /** The job whose changes are ready: its evaluation applies them. */
   get ready(): Job | null {
     return this.#writeSet === null ? null : this.#writeSet.job;
   }
@@ -87,7 +91,7 @@ export class LongStores {
     const large = largeOf(this.#leaderState, call);
     const partial = large.find(({ isWhole }) => !isWhole);
     if (partial !== undefined) {
-      // It does without the other elements.
+      // With a single collection, the command does not need the elements that are not loaded.
       if (large.length === 1) return false;
       this.#diskReads.load(job, new ElementsNotResident(partial.resident));
       return true;
@@ -132,7 +136,7 @@ export class LongStores {
     }
   }
 
-  /** Nothing changes. */
+  /** Answers the job without changing anything. */
   #answer(job: Job, { hits, misses }: WriteSetView, reply: Reply): void {
     const { clock, commandTimeoutMs, keyspaceStats } = this.#host;
     keyspaceStats.hits += hits;
@@ -143,7 +147,7 @@ export class LongStores {
     this.#leaderState.answerRead(job, reply);
   }
 
-  /** Writes the elements ahead. Then the job is evaluated again. */
+  /** Stages the elements. Then the job is evaluated again. */
   #store(writeSet: WriteSet): void {
     const { job, view } = writeSet;
     const isWanted = (): boolean => this.#diskReads.isLoading(job);
@@ -163,7 +167,7 @@ export class LongStores {
     );
   }
 
-  /** Makes the changes of the ready job. Undefined: a key has changed, and the job must be evaluated anew. */
+  /** Applies the changes of the ready job. Undefined: a key has changed, and the job must be evaluated anew. */
   attach(job: Job): Reply | undefined {
     const writeSet = mustExist(this.#writeSet, 'the job is ready');
     const { view } = this.#leaderState;
@@ -177,7 +181,7 @@ export class LongStores {
     }
   }
 
-  /** The job was evaluated, or will not be: the sweeper deletes what no key has got. */
+  /** The job was evaluated, or will not be: the sweeper deletes the staged records that no key owns. */
   finish(job: Job): void {
     if (this.#writeSet === null || this.#writeSet.job !== job) return;
     for (const { key, collection } of this.#writeSet.view.collections) {

@@ -1,10 +1,10 @@
 /**
- * SETs of long strings, also within MULTI, and MSETs with a single one. The pages are written ahead (staged-writes.ts), so
- * that other changes pass between them. The evaluation then writes the record of the key alone, with the id of the pages.
- * If it does not set the value after all, the sweeper deletes them.
+ * SETs of long strings, also within MULTI, and MSETs with a single one. The pages are staged (staged-writes.ts),
+ * so that other changes pass between them. The evaluation then writes the record of the key alone, with the id of the
+ * pages. If it does not set the value after all, the sweeper deletes them.
  *
- * If only some older versions of each key are kept, the pages go into the entry: under the key they leave with the version
- * that they belong to.
+ * If only some older versions of each key are kept, the pages go into the entry instead: stored under the key, they are
+ * deleted with the version that they belong to.
  */
 import type { Slot } from '../../base/ids.ts';
 import { slotOfKey } from '../../base/slots.ts';
@@ -48,7 +48,7 @@ export class LongStrings {
 
   /**
    * Begins to write the strings that the job sets; false if there are none, or if much of the job would remain. Calls
-   * `done` when they are written, or when `isWanted` has said no; never, if the tenure ends before.
+   * `done` when they are written, or when `isWanted` has returned false; never, if leadership ends first.
    */
   write(job: Job, isWanted: () => boolean, done: () => void): boolean {
     const strings = this.#stringsOf(job);

@@ -1,9 +1,9 @@
 /**
- * Writes with long arguments, which are evaluated one at a time. They wait while many of their bytes are uncommitted, so
- * that short writes pass, and while the log is full; short writes are refused then, or pass if only long entries fill the
- * log. An evaluation cannot be interrupted while it stores a value. So for very long ones two things are done before,
- * slice by slice: the memory for the entry is touched, because the first write to a page of new memory takes several
- * times longer than later ones, and the pages of the arguments are summed.
+ * Writes with long arguments, which are evaluated one at a time. They wait while many of their bytes are uncommitted,
+ * so that short writes pass, and while the log is full; short writes are refused then, or pass if only long entries
+ * fill the log. An evaluation cannot be interrupted while it stores a value. So two things are done in advance for very
+ * long values, in slices. The memory for the entry is touched, because the first write to a page of new memory takes
+ * several times longer than later ones. And the checksums of the arguments' pages are computed.
  */
 import type { LogIndex } from '../../base/ids.ts';
 import { tryAgain } from '../../resp/errors.ts';
@@ -64,7 +64,7 @@ export class LongWrites {
   /** Evaluated writes whose entries are not committed yet. */
   readonly #uncommitted: { readonly index: LogIndex; readonly bytes: number }[] = [];
   readonly #strings: LongStrings;
-  /** Strings of the first waiting job are being written ahead. */
+  /** Strings of the first waiting job are being staged. */
   #isWriting = false;
 
   constructor(
@@ -99,7 +99,7 @@ export class LongWrites {
     return false;
   }
 
-  /** Evaluates jobs while there is room for them, or does one slice of a preparation; called once per turn. */
+  /** Evaluates jobs while there is headroom for them, or does one slice of a preparation; called once per tick. */
   step(): void {
     if (this.#waiting.length === 0) return;
     const startedMs = this.#host.clock.monotonicMs();
@@ -108,7 +108,7 @@ export class LongWrites {
     }
   }
 
-  /** True if the first job has left and the next may follow in this turn. */
+  /** True if the first job has left and the next may follow in this tick. */
   #stepFirst(startedMs: number): boolean {
     const job = this.#waiting[0];
     if (job === undefined || this.#isWriting) return false;
@@ -144,14 +144,14 @@ export class LongWrites {
     return true;
   }
 
-  /** Asked before anything is written for the job. Steps of transactions decide by themselves. */
+  /** Checked before anything is written for the job. Steps of transactions decide by themselves. */
   #diskRefusalOf(job: Job): ErrorReply | null {
     const { disks } = this.#host;
     if (disks === undefined || isStep(job) || this.#strings.of(job).length > 0) return null;
     return (job.call === null ? null : disks.refusalOf(job.call.command)) ?? disks.refusalOfSize(job.argumentBytes);
   }
 
-  /** A commit brings a turn earlier, but perhaps none comes. */
+  /** Schedules a retry. A commit would trigger an earlier tick, but there may be none. */
   #retryLater(nowMs: number): false {
     this.#time.wakeAt(nowMs + HEADROOM_RETRY_MS);
     return false;
@@ -163,7 +163,7 @@ export class LongWrites {
     return this.#uncommitted.reduce((sum, { bytes }) => sum + bytes, 0);
   }
 
-  /** True if the job may be evaluated. Otherwise more slices must follow, or its strings are written ahead. */
+  /** True if the job may be evaluated. Otherwise more slices must follow, or its strings are staged. */
   #prepare(job: Job, startedMs: number): boolean {
     if (this.#preparation === null && this.#writeAhead(job)) return false;
     this.#preparation ??= preparationOf(job);
@@ -178,7 +178,7 @@ export class LongWrites {
   }
 
   #evaluate(job: Job, startedMs: number): void {
-    // The time spent waiting for room and memory does not count.
+    // The time spent waiting for headroom and memory does not count.
     job.deadlineMs = Math.max(job.deadlineMs, startedMs + this.#host.commandTimeoutMs);
     this.#diskReads.resume(job);
   }

@@ -1,8 +1,8 @@
 /**
  * The queues of requests that wait for keys.
  *
- * Requests for a key are served first come, first served. A request that is woken and must wait again keeps its place.
- * One that has already waited at an earlier leader gets the place that its waiting time gives it.
+ * Requests for a key are served first come, first served. A request that is woken and must wait again keeps its
+ * position. One that has already waited at an earlier leader is inserted according to how long it has waited.
  */
 import { mustExist } from '../../base/assert.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
@@ -12,7 +12,7 @@ import { ALL_PARTICIPANTS, type KeyName } from '../records/key-locks.ts';
 
 interface Waiter {
   readonly job: Job;
-  /** It stands in the queue of each. */
+  /** The job is in the queue of each of these keys. */
   keys: readonly KeyName[];
   /** Partition time in ms. */
   deadlineMs: number;
@@ -28,7 +28,7 @@ export class Parked {
   readonly #byKey = new Map<string, Queue>();
   readonly #byJob = new Map<Job, Waiter>();
 
-  /** Places in all queues. */
+  /** Number of entries in all queues. */
   entryCount = 0;
   /** Jobs that any change of a key wakes. */
   #anyTypeCount = 0;
@@ -61,8 +61,9 @@ export class Parked {
   }
 
   /**
-   * Adds the job to the queues of the keys. A job that waits there already keeps its places, also if it waits for more keys
-   * now; one that has waited at an earlier leader, or in several partitions, goes before those that began to wait later.
+   * Adds the job to the queues of the keys. A job that waits there already keeps its positions, also if it waits for
+   * more keys now; one that has waited at an earlier leader, or in several partitions, goes before those that began to
+   * wait later.
    */
   park(job: Job, keys: readonly KeyName[], deadlineMs: number, type: CollectionType | null = null): void {
     const present = this.#byJob.get(job);
@@ -171,7 +172,7 @@ function placeOf(job: Job, queue: readonly Waiter[]): number {
   return index;
 }
 
-/** The keys that are not among the others. There may be thousands, but then they usually stand in the same order. */
+/** The keys that are not among the others. There may be thousands, but then they usually are in the same order. */
 function without(keys: readonly KeyName[], others: readonly KeyName[]): readonly KeyName[] {
   return keys.filter((name, i) => !isSame(name, others[i]) && !others.some((other) => isSame(name, other)));
 }

@@ -32,7 +32,7 @@ export class PendingAnswers {
   readonly #batch: Batch;
   readonly #inflight = new Inflight();
   readonly #repetitions: Repetitions;
-  /** No request here has an earlier deadline (monotonic ms), so that they need not all be looked at every few ms. */
+  /** No request here has an earlier deadline (monotonic ms), so that they need not all be checked every few ms. */
   #firstDeadlineMs = Number.POSITIVE_INFINITY;
 
   constructor(host: LeaderHost, time: LeaderTime, batch: Batch) {

@@ -1,6 +1,6 @@
 /**
- * The order in which a tenure evaluates requests: as they arrive, except that a request waits for earlier ones of its
- * strand, and all requests wait when evaluations have used up their share of the turn.
+ * The order in which a leader state evaluates requests: as they arrive, except that a request waits for earlier ones of
+ * its session, and all requests wait when evaluations have used up their share of the tick.
  *
  * Hot path (bench: compat/bench, GET and SET): usually no request waits, and each is evaluated at once.
  */
@@ -16,7 +16,7 @@ import type { LeaderHost } from './leader-host.ts';
 import type { LeaderState } from './leader-state.ts';
 import type { LeaderTime } from './leader-time.ts';
 
-/** The parts of a tenure in which requests wait. */
+/** The components of the leader state in which requests wait. */
 export interface Waits {
   readonly time: LeaderTime;
   readonly sessionOrders: SessionOrders;
@@ -69,7 +69,7 @@ export class RequestOrder {
     this.spend(startedMs);
   }
 
-  /** An evaluation that began at this monotonic moment has ended. */
+  /** An evaluation that began at this monotonic time has ended. */
   spend(startedMs: number): void {
     this.#slices.spend(startedMs);
     if (this.#slices.isUsedUp) this.#host.wake();
@@ -81,7 +81,7 @@ export class RequestOrder {
     if (this.#slices.isUsedUp) this.#host.wake();
   }
 
-  /** An evaluation spans turns: no other request is evaluated before `nextSlice` is called again. */
+  /** An evaluation spans ticks: no other request is evaluated before `nextSlice` is called again. */
   block(): void {
     this.#slices.block();
   }
@@ -103,7 +103,7 @@ export class RequestOrder {
     if (this.#slices.isUsedUp) this.#host.wake();
   }
 
-  /** The job has ended its wait: the requests behind it in its strand continue. */
+  /** The job has ended its wait: the requests behind it in its session continue. */
   release(job: Job): void {
     if (!this.#sessionOrders.isHeld(job.sessionOrder)) return;
     const released = this.#sessionOrders.release(job.sessionOrder);
@@ -117,16 +117,16 @@ export class RequestOrder {
     }
   }
 
-  /** Refuses all requests whose turn has not come, except those that must not be refused (see `mayRefuse`). */
+  /** Refuses all queued requests, except those that must not be refused (see `mayRefuse`). */
   refuseWaiting(error: ErrorReply): void {
     for (const job of this.#slices.remove(mayRefuse)) refuse(job, error);
   }
 
-  /** Refuses requests whose deadline has passed before their turn came. */
+  /** Refuses requests whose deadline has passed while they were queued. */
   runDue(nowMs: number): void {
     if (this.#host.graceUntilMs > nowMs) return;
     for (const job of this.#slices.remove(({ deadlineMs }) => deadlineMs <= nowMs)) {
-      refuse(job, refusalOf(job, 'its turn did not come in time'));
+      refuse(job, refusalOf(job, 'the request timed out in the queue'));
     }
   }
 

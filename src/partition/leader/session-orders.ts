@@ -1,16 +1,17 @@
 /**
- * Strands in which a request waits. Later requests of the same strand stand behind it, in order, until it is done.
- * PARKED_REQUESTS_MAX bounds them, together with the requests that wait for keys.
+ * Keeps the requests of each session in order. While one request waits, later ones with the same session order are
+ * queued behind it, in order, until it is done. PARKED_REQUESTS_MAX bounds them, together with the requests that wait
+ * for keys.
  */
 import { mustExist } from '../../base/assert.ts';
 import type { Job } from '../evaluate/job.ts';
 
 export class SessionOrders {
-  /** Holds a strand exactly while a request of it waits. */
+  /** Has an entry for a session order exactly while one of its requests waits. */
   readonly #behind = new Map<number, Job[]>();
   #jobCount = 0;
 
-  /** Number of requests that stand behind others. */
+  /** Number of requests that are queued behind others. */
   get jobCount(): number {
     return this.#jobCount;
   }
@@ -24,11 +25,11 @@ export class SessionOrders {
   }
 
   enqueue(job: Job): void {
-    mustExist(this.#behind.get(job.sessionOrder), 'only a held strand has a queue').push(job);
+    mustExist(this.#behind.get(job.sessionOrder), 'only a held session order has a queue').push(job);
     this.#jobCount++;
   }
 
-  /** Removes the strand and returns the requests behind the first, in order. */
+  /** Removes the session order and returns the requests behind the first, in order. */
   release(sessionOrder: number): readonly Job[] {
     const held = this.#behind.get(sessionOrder) ?? [];
     this.#behind.delete(sessionOrder);
@@ -36,7 +37,10 @@ export class SessionOrders {
     return held;
   }
 
-  /** Removes all strands and returns the requests that stood behind others, in no particular order of strands. */
+  /**
+   * Removes all session orders and returns the requests that were queued behind others. Sessions come in no particular
+   * order.
+   */
   clear(): readonly Job[] {
     const jobs = [...this.#behind.values()].flat();
     this.#behind.clear();

@@ -1,7 +1,7 @@
 /**
- * Limits the share of an event-loop turn that evaluations take. When a slice is used up, the node must first exchange
+ * Limits the share of an event-loop tick that evaluations take. When a slice is used up, the node must first exchange
  * messages with other nodes. Requests that arrive meanwhile are deferred, in order, and nothing is evaluated before
- * them. The same holds while one evaluation spans turns.
+ * them. The same holds while one evaluation spans ticks.
  */
 import type { Clock } from '../../base/platform.ts';
 import type { Job } from '../evaluate/job.ts';
@@ -47,7 +47,7 @@ export class Slices {
     return true;
   }
 
-  /** An evaluation that began at this monotonic moment has ended. */
+  /** An evaluation that began at this monotonic time has ended. */
   spend(startedMs: number): void {
     this.#usedMs += this.#clock.monotonicMs() - startedMs;
   }
@@ -68,7 +68,7 @@ export class Slices {
     do {
       const job = this.#deferred.shift() as Job;
       if (!job.isCancelled) start(job);
-      // The evaluation goes on in the next turn.
+      // The evaluation goes on in the next tick.
       if (this.isBlocked) return;
       left = Math.min(left - 1, this.#deferred.length);
     } while (left > 0 && this.#clock.monotonicMs() - startedMs < SLICE_MS);

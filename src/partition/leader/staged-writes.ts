@@ -1,22 +1,22 @@
 /**
  * Writes the content of a large value to the log before the change that makes it the value of a key. A change that
- * holds all of it would be one long entry, and the log keeps one order: all others would wait behind it. Written
- * ahead, it takes many short entries, and those of other requests pass between them.
+ * holds all of it would be one long entry, and all other requests would wait behind it in the log. Staged content takes
+ * many short entries, and those of other requests pass between them.
  *
  * The content lies in records under an id that no key has (storage/data/keys.ts, elementRange). The change itself is
- * then one short entry with the key's record, which names the id, and the id's owner record. So nobody sees a part, and
- * the commit timestamp of the value is that of this entry; the records have earlier ones, so that readers of the past
- * find them from there on. Replicas, snapshots and the scrub see records like any others.
+ * then one short entry with the key's record, which names the id, and the id's owner record. So no reader sees a
+ * partial value, and the value's commit timestamp is that of this entry. The records have earlier timestamps, so
+ * point-in-time reads find them from that commit on. Replicas, snapshots and the scrub see records like any others.
  *
- *     const id = await writes.write({ slot, next, isWanted });    null: it was not wanted to the end
+ *     const id = await writes.write({ slot, next, isWanted });    null: it was cancelled
  *     … an evaluation gives a key a value that names the id, and writes the owner record …
  *     writes.release(slot, id);                                   always, after that evaluation or instead of it
  *
- * - Only the tenure that wrote an id may attach it, once. After `write` its records do not change.
+ * - Only the leader state that wrote an id may attach it, once. After `write` its records do not change.
  * - From `release` on the sweeper decides, once LevelDB holds the evaluation's entry: an id that belongs to no key is
  *   dead. So is one whose leader was lost: the walk of the next leader deletes it.
  * - The sweeper finds the key through the owner record: `SweptKeys` must know how the value names its id.
- * - One slice is written at a time, and LevelDB is waited for, so few records wait anywhere.
+ * - One slice is written at a time, and the writer waits for LevelDB, so few records are buffered anywhere.
  */
 import type { LogIndex, Slot, Timestamp } from '../../base/ids.ts';
 import { isPauseDue } from '../../base/pause.ts';
@@ -29,12 +29,12 @@ import type { LeaderTime } from './leader-time.ts';
 
 /** Length of a slice in ms, as that of other work between evaluations. */
 const SLICE_MS = 3;
-/** By how many times its length a rest follows a slice that no request waits for. */
+/** A slice that no request waits for is followed by a pause of this many times its length. */
 const REST = 4;
-/** Bytes that are written between two looks at the clock. */
+/** Bytes that are written between two readings of the clock. */
 const STEP_BYTES = 4 * 1024;
 
-/** Under what a record is written. */
+/** The slot, id and timestamp under which a record is written. */
 export interface StagingTarget {
   readonly slot: Slot;
   readonly id: string;
@@ -45,7 +45,7 @@ export interface StagedContent {
   readonly slot: Slot;
   /** Writes the next record, of a few hundred KB at most; false: there are no more. Called once for each. */
   readonly next: (batch: Batch, target: StagingTarget) => boolean;
-  /** Asked before each slice. */
+  /** Checked before each slice. */
   readonly isWanted: () => boolean;
   /** No request waits for it: all others come first. */
   readonly hasGrace?: boolean;
@@ -72,7 +72,7 @@ export class StagedWrites {
   #lastIndex: LogIndex = 0;
   /** Until this monotonic ms, slices that no request waits for are not written. */
   #restsUntilMs = 0;
-  /** Bytes since LevelDB was waited for. */
+  /** Bytes written since the last wait for LevelDB. */
   #bytes = 0;
 
   constructor(host: LeaderHost, leaderState: LeaderState, time: LeaderTime) {
@@ -82,8 +82,8 @@ export class StagedWrites {
   }
 
   /**
-   * Resolves with the id when all records are in the log or in the open batch, so that later changes come behind them;
-   * never, if the tenure ends before.
+   * Resolves with the id when all records are in the log or in the open batch, so that later changes come after them;
+   * never resolves if leadership ends first.
    */
   write(content: StagedContent): Promise<string | null> {
     const id = newCollectionId(this.#host.random);
@@ -101,7 +101,7 @@ export class StagedWrites {
     const index = batch.isEmpty ? this.#host.lastIndex : batch.index;
     for (const kept of this.#kept.keys()) this.keeps(kept);
     this.#kept.set(id, index);
-    // If it has a key by then, the sweeper finds that out.
+    // If a key owns the id by then, the sweeper notices that.
     sweeper.reclaim({ slot, id, index }, this.#host.clock.monotonicMs());
   }
 
@@ -114,7 +114,7 @@ export class StagedWrites {
     return false;
   }
 
-  /** Writes the next slice; called once per turn, between evaluations. */
+  /** Writes the next slice; called once per tick, between evaluations. */
   step(): void {
     const write = this.#writes[0];
     if (write === undefined) return;
@@ -126,7 +126,7 @@ export class StagedWrites {
     const { clock, appliedIndex, isBackedUp } = this.#host;
     this.#noteCommits();
     const headroom = this.#bytesMax - this.#open.reduce((sum, { bytes }) => sum + bytes, 0);
-    // The next commit brings the next turn.
+    // The next commit triggers the next tick.
     if (headroom <= 0) return;
     if (isBackedUp || (this.#bytes >= STAGED_WRITES_UNAPPLIED_BYTES && this.#lastIndex > appliedIndex)) {
       this.#time.wakeAt(clock.monotonicMs() + HEADROOM_RETRY_MS);
@@ -157,7 +157,7 @@ export class StagedWrites {
     }
   }
 
-  /** Writes `room` bytes or a little more. True if all is written. */
+  /** Writes `headroom` bytes or a little more. True if all is written. */
   #writeSlice({ slot, id, next, hasGrace = false }: StagedWrite, headroom: number): boolean {
     const { batch, view } = this.#leaderState;
     const { clock } = this.#host;

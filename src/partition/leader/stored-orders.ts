@@ -15,8 +15,8 @@ import type { LeaderHost } from './leader-host.ts';
 import type { LeaderState } from './leader-state.ts';
 
 /**
- * So many times more members than a listpack holds at most: 16,384, unless `zset-max-listpack-entries` is changed. Fewer
- * are soon loaded, and each change of a score writes two records more.
+ * Minimum size for a stored order, as a multiple of `zset-max-listpack-entries`: 16,384 members by default. Smaller
+ * sets load quickly, and a stored order costs two more records for each change of a score.
  */
 const LISTPACKS_MIN = 128;
 const MEMBERS_PER_STEP = 16;
@@ -26,7 +26,10 @@ export class StoredOrders {
   readonly #leaderState: LeaderState;
   readonly #staged: StagedWrites;
   readonly #backgroundTasks: BackgroundTasks;
-  /** One at a time, since its sorted set stays in memory. The next command that needs another one begins that. */
+  /**
+   * Only one order is stored at a time, since its sorted set stays in memory. The next command that needs another order
+   * starts storing it.
+   */
   #isStoring = false;
 
   constructor(
@@ -55,7 +58,7 @@ export class StoredOrders {
     });
   }
 
-  /** Never resolves if the tenure ends before. */
+  /** Never resolves if leadership ends first. */
   async #store(resident: ResidentKey, zset: LargeCollection): Promise<void> {
     const slot = this.#host.slotOf(resident.key);
     const isWanted = (): boolean => resident.value === zset && !resident.isDropped && !this.#host.data.hasHistory;
@@ -71,7 +74,7 @@ export class StoredOrders {
     if (id !== null) this.#staged.release(slot, id);
   }
 
-  /** Gives the order to the key; called between evaluations. */
+  /** Attaches the order to the key; called between evaluations. */
   *#attach(
     resident: ResidentKey,
     zset: LargeCollection,

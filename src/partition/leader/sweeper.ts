@@ -2,16 +2,16 @@
  * Deletes records that no request reaches: those that a FLUSH has killed, elements of deleted collections, and keys and
  * elements that expired while they were not in memory.
  *
- * A flush is O(1): it moves the time at or before which the records of a space are dead. A key that is not resident has
- * no place in the expiry heap. Both are invisible to clients at once; the sweep frees their disk space. The leader
- * walks through the partition slowly, a few hundred records a step, and deletes through the log like any other change,
- * so replicas stay equal.
+ * A flush is O(1): it moves the time at or before which the records of a namespace are dead. A key that is not resident
+ * is not in the expiry heap. Both are invisible to clients at once; the sweep frees their disk space. The leader walks
+ * through the partition slowly, a few hundred records a step, and deletes through the log like any other change, so
+ * replicas stay equal.
  *
  * The elements of a collection that was deleted under this leader come first. Several such collections are worked on at
- * once, so the sweep speeds up when clients replace collections faster than one step after the other deletes them. The
+ * once, so the sweep speeds up when clients replace collections faster than sequential steps would delete them. The
  * walk of the next leader finds the rest.
  *
- * After a walk that has met nothing that can die with time, an unchanged partition is left alone for an hour.
+ * After a walk that has found nothing that can expire, an unchanged partition is left alone for an hour.
  */
 import type { LogIndex, Slot } from '../../base/ids.ts';
 import { allWhenSettled } from '../../base/when-settled.ts';
@@ -34,9 +34,12 @@ const BYTES_PER_STEP = 1024 * 1024;
 const STEP_PAUSE_MS = 250;
 /** Pause between two walks, in ms. */
 const WALK_PAUSE_MS = 60_000;
-/** The same if the last walk has found only records that last, and no entry was applied since it began. */
+/** The same if the last walk has found only records that cannot expire, and no entry was applied since it began. */
 const UNCHANGED_PAUSE_MS = 3_600_000;
-/** The first steps of so many groups come together, and those of all within so many pauses: a start has more urgent work. */
+/**
+ * First steps are staggered, because startup has more urgent work: this many groups begin together, and all begin
+ * within FIRST_STEP_PAUSES_MAX pauses.
+ */
 const FIRST_STEPS_TOGETHER = 32;
 const FIRST_STEP_PAUSES_MAX = 32;
 /** Share of a step's records that must be dead for the next step to follow at once. */
@@ -54,7 +57,7 @@ interface DeadCollection {
 
 export interface Swept {
   readonly count: number;
-  /** The last record is an element of a collection in which others may have ended. */
+  /** The last record is an element of a collection in which others may have expired. */
   readonly mayHoldExpired: boolean;
   /** None of the records is dead, or can die without a log entry. */
   readonly areLasting: boolean;
@@ -68,7 +71,7 @@ export interface SweepTarget {
   readonly appliedIndex: LogIndex;
   /** Deletes dead and expired records among these. */
   sweep(records: readonly ScannedRecord[]): Swept;
-  /** Asks for `tick` at this monotonic moment (ms). */
+  /** Asks for `tick` at this monotonic time (ms). */
   wakeAt(atMs: number): void;
 }
 
@@ -83,7 +86,10 @@ export class Sweeper {
   /** By id, in the order in which they were deleted. */
   readonly #dead = new Map<string, DeadCollection>();
 
-  /** The applied index at the beginning of the present or last walk; null once that has met a record that does not last. */
+  /**
+   * The applied index at the beginning of the present or last walk; null once that has found a record that is dead or
+   * can expire.
+   */
   #lastingAt: LogIndex | null = null;
   /** Monotonic ms at which the last walk ended; null during a walk, and before the first. */
   #walkedMs: number | null = null;
@@ -105,7 +111,7 @@ export class Sweeper {
     return this.#isRunning ? Number.POSITIVE_INFINITY : this.#nextMs;
   }
 
-  /** A space was flushed: a walk begins soon, and another one if the present walk has passed some records. */
+  /** A namespace was flushed: a walk begins soon, and another one if the present walk has passed some records. */
   prioritize(nowMs: number): void {
     this.#hasMissedFlush = this.#isRunning || this.#position !== this.#range.start;
     this.#stepSoon(nowMs);
@@ -127,7 +133,7 @@ export class Sweeper {
     this.#stepSoon(nowMs);
   }
 
-  /** Starts a step if it is time. `failed` is told when the store cannot be read. */
+  /** Starts a step if it is time. `failed` is called when the store cannot be read. */
   tick(nowMs: number, failed: (error: unknown) => void): void {
     if (this.#isRunning || nowMs < this.#nextMs || this.#target.isBusy) return;
     if (this.#isUnchanged(nowMs)) {
@@ -170,7 +176,7 @@ export class Sweeper {
     // A newer entry for the collection waits until LevelDB has all of its elements.
     if (this.#target.isOver || this.#target.isBusy || this.#dead.get(dead.id) !== dead) return;
     const last = records.at(-1);
-    // If nothing is deleted, the collection is there: its deletion was taken back.
+    // If nothing is deleted, the collection is there: its deletion was undone.
     const isLeft = last !== undefined && this.#target.sweep(records.map(({ key }) => elementAt(key))).count > 0;
     if (isLeft) dead.range = { start: startAfter(last.key), end: dead.range.end };
     else this.#dead.delete(dead.id);

@@ -18,7 +18,7 @@ import type { LeaderState } from './leader-state.ts';
 import type { LeaderTime } from './leader-time.ts';
 
 interface Owner extends KeyName {
-  /** Elements that are not in memory may have ended. */
+  /** Elements that are not in memory may have expired. */
   readonly mayHoldExpired: boolean;
   /** Some of its elements expire. */
   readonly hasFieldTtls?: boolean;
@@ -83,7 +83,7 @@ export class SweptKeys implements SweepTarget {
           if (hasFieldExpired(record.dueAtMs, view.nowMs) && this.#endStored(collection.owner, record)) swept++;
           continue;
         }
-        // For elements, any earlier time says that there is a record.
+        // For elements, any earlier timestamp indicates that there is a record.
         view.changes.dropDead(record.recordKey, view.timestamp - 1);
         swept++;
         continue;
@@ -125,7 +125,7 @@ export class SweptKeys implements SweepTarget {
     const stored = resident === undefined ? reader.readKey(namespace, key) : undefined;
     const value =
       stored !== undefined && stored.timestamp > namespaces.flushedAt(namespace) ? stored.value : resident?.value;
-    // A string that is too long to be read here tells its id. Nothing of it ends.
+    // For a string that is too long to be read here, the record has the id. Its pages have no TTLs.
     const pagesId = value === null ? stored?.pagesId : pagesIdOf(value);
     if (pagesId === id) return { namespace, key, mayHoldExpired: false };
     if (!(value instanceof LargeCollection)) return null;
@@ -141,7 +141,7 @@ export class SweptKeys implements SweepTarget {
     };
   }
 
-  /** Deletes an element that has ended; false if that is impossible now, or if the element was changed since. */
+  /** Deletes an element that has expired; false if that is impossible now, or if the element was changed since. */
   #endStored({ namespace, key, mayHoldExpired }: Owner, { recordKey }: ScannedRecord): boolean {
     if (!mayHoldExpired) return false;
     const { view } = this.#leaderState;
@@ -150,7 +150,7 @@ export class SweptKeys implements SweepTarget {
     try {
       const value = view.peek(namespace, key)?.value;
       if (!(value instanceof LargeCollection) || value.isForgetful) return false;
-      // Looking at it brings it into memory, and the next look-up of the key deletes it.
+      // Reading the element brings it into memory, and the next look-up of the key deletes it.
       const isEnded = view.element(namespace, key, value.nameOf(elementNameOf(recordKey))) === undefined;
       if (isEnded && view.expired.length > before) view.peek(namespace, key);
       return isEnded;
