@@ -74,7 +74,7 @@ describe('a read is answered at once', () => {
     assert.equal(leader.keyspaceStats.expiredKeys, 1);
   });
 
-  it('not if evaluations have used up the turn', async () => {
+  it('not if evaluations have used up the tick', async () => {
     const { leader } = await holding('v');
     let readings = 0;
     Object.assign(leader.clock, { monotonicMs: () => readings++ * SLICE_MS });

@@ -1,5 +1,5 @@
 /**
- * The messages between a node that reads a moment and the partitions.
+ * The messages between a node that makes a point-in-time read and the partitions.
  */
 import { strict as assert } from 'node:assert';
 import fc from 'fast-check';
@@ -68,16 +68,16 @@ const cases: readonly Case[] = [
   }),
 ];
 
-describeCodecs('message about a moment', cases);
+describeCodecs('message of a point-in-time read', cases);
 
-describe('messages about moments', () => {
+describe('messages of point-in-time reads', () => {
   it('that claim to hold more than follows are refused before much is built', () => {
     const countOfMany = Buffer.from('ffffffffffff07', 'hex');
     assert.throws(() => decodeObjects(countOfMany), KahunaError);
     assert.throws(() => decodeFound(Buffer.concat([Buffer.from('0130', 'hex'), countOfMany])), KahunaError);
   });
 
-  it('are refused if they name a space that there is not, no keys at all, or a cursor that is none', () => {
+  it('are refused if they name an unknown namespace, no keys at all, or an invalid cursor', () => {
     const good = { at: 1, namespace: 0, type: 0, count: 1, cursor: 0n };
     for (const bad of [{ namespace: NAMESPACE_COUNT }, { count: 0 }, { cursor: 2n ** 64n }, { cursor: -1n }]) {
       assert.throws(() => decodePageAt(encodePageAt({ ...good, ...bad })), { code: 'REQUEST_MALFORMED' });

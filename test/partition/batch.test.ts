@@ -1,6 +1,6 @@
 /**
- * The log entry of a batch. Other tests check its content (entry format, tenure); this one checks the memory that it
- * keeps.
+ * The log entry of a batch. Other tests check its content (entry format, leader state); this one checks the memory that
+ * it keeps.
  */
 import { strict as assert } from 'node:assert';
 import { crc32 } from '../../src/base/checksum.ts';

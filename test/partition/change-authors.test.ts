@@ -1,4 +1,6 @@
-/** Who has changed the keys of a log entry, as long as somebody listens. Clients are numbered by their strands. */
+/**
+ * Who has changed the keys of a log entry, as long as somebody listens. Clients are numbered by their session orders.
+ */
 import assert from 'node:assert/strict';
 import { authorNumber } from '../../src/partition/leader/change-authors.ts';
 import { TestLeader } from './leader.ts';
@@ -12,7 +14,7 @@ async function reported(): Promise<TestLeader> {
   return leader;
 }
 
-/** The strands of the authors in the last entry; 0 = nobody. */
+/** The session orders of the authors in the last entry; 0 = nobody. */
 function sessionOrders(leader: TestLeader): Record<string, number> {
   const authors = leader.leaderState.authors.take(leader.entries.length) ?? [];
   return Object.fromEntries(

@@ -1,6 +1,7 @@
 /**
- * Rules for every codec of messages and records: golden bytes; every message whole, cut everywhere and changed in each
- * bit. A message is refused with a named error, or decoding and encoding it again gives the same meaning.
+ * Rules for every codec of messages and records: golden bytes; every message intact, truncated at every offset and
+ * changed in each bit. A message is refused with a named error, or decoding and encoding it again gives the same
+ * meaning.
  */
 import { strict as assert } from 'node:assert';
 import fc from 'fast-check';

@@ -1,6 +1,6 @@
 /**
  * Large collections at a leader, with hashes: their elements in memory, their records, and their deletion. The same
- * random commands go to a leader, whose keys leave memory and whose tenures end, and to plain maps.
+ * random commands go to a leader, whose keys leave memory and whose terms end, and to plain maps.
  */
 import { strict as assert } from 'node:assert';
 import { slotOfKey } from '../../src/base/slots.ts';
@@ -138,7 +138,7 @@ describe('large collections', () => {
     }
   });
 
-  it('are read one element at a time after a change of the leader, and whole only for what needs all', async () => {
+  it('are read one element at a time after a change of the leader, and fully loaded only for commands that need all elements', async () => {
     const leader = await TestLeader.create();
     await leader.ask('HSET', 'h', ...numbered(1_000));
     leader.begin();
@@ -244,7 +244,7 @@ describe('large collections', () => {
     assert.equal((await recordsOf(leader)).length, 2, 'no page of the long string is left');
   });
 
-  it('are shown as they were at a moment, also when they are gone', async () => {
+  it('are shown as of a timestamp, also when they are gone', async () => {
     const leader = await TestLeader.create();
     leader.data.setHistory({ retentionMs: 3_600_000, heldFloor: 0 });
     await leader.ask('HSET', 'h', ...numbered(300));

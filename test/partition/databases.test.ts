@@ -1,5 +1,5 @@
 /**
- * The meaning of database numbers after swaps, now and at earlier moments: compared with a list of all states.
+ * The meaning of database numbers after swaps, now and at earlier timestamps: compared with a list of all states.
  */
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
@@ -24,7 +24,7 @@ function history(pairs: readonly (readonly [number, number])[], heldFloor = 0): 
 }
 
 describe('database numbers', () => {
-  it('exchange their spaces, and get them back', () => {
+  it('exchange their namespaces, and get them back', () => {
     const [, once, twice] = history([
       [0, 3],
       [3, 0],
@@ -34,7 +34,7 @@ describe('database numbers', () => {
     assert.deepEqual([twice?.namedAt[0], twice?.namedAt[3], twice?.namedAt[1]], [20, 20, 0]);
   });
 
-  it('mean at each moment what they meant then', () => {
+  it('mean at each timestamp what they meant then', () => {
     const pairs = fc.array(fc.tuple(fc.nat(15), fc.nat(15)), { maxLength: 32 });
     fc.assert(
       fc.property(pairs, fc.nat(330), (swaps, at) => {
@@ -49,7 +49,7 @@ describe('database numbers', () => {
     );
   });
 
-  it('are not known before the last swap that was forgotten, unless an earlier moment was held', () => {
+  it('are not known before the last swap that was forgotten, unless an earlier timestamp was held', () => {
     const swaps = Array.from({ length: 40 }, () => [1, 2] as const);
     const now = history(swaps).at(-1) ?? UNSWAPPED;
     assert.equal(now.earlierSwap, 80);

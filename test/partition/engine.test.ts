@@ -1,11 +1,14 @@
-/** Turns of the engine, with a replica that only counts them and a log whose flush never ends. */
+/**
+ * When the engine lets a replica handle its Ready, with a replica that only counts the calls and a log whose flush
+ * never ends.
+ */
 import { strict as assert } from 'node:assert';
 import type { Platform } from '../../src/base/platform.ts';
 import { STAGED_BYTES_MAX, STAGED_WITH_SHORT_BYTES_MAX, UNCOUNTED_ENTRY_BYTES } from '../../src/partition/limits.ts';
 import { Engine, type EngineOptions } from '../../src/partition/replica/engine.ts';
 import type { Replica } from '../../src/partition/replica/replica.ts';
 
-/** True if a replica with this many bytes of new entries gets its turn. */
+/** True if a replica with this many bytes of new entries may handle its Ready. */
 function hasTurn(stagedBytes: number, unstagedBytes: number): boolean {
   const due: (() => void)[] = [];
   const platform = {
@@ -32,7 +35,7 @@ function hasTurn(stagedBytes: number, unstagedBytes: number): boolean {
 }
 
 describe('engine', () => {
-  it('gives turns, and with them heartbeats, while a long entry waits for the log', () => {
+  it('handles Readys, and so sends heartbeats, while a long entry waits for the log', () => {
     assert.equal(hasTurn(STAGED_BYTES_MAX, 2 * STAGED_BYTES_MAX), true);
     assert.equal(hasTurn(5 * STAGED_BYTES_MAX, 0), true);
     assert.equal(hasTurn(5 * STAGED_BYTES_MAX, UNCOUNTED_ENTRY_BYTES), true);

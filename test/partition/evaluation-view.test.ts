@@ -138,17 +138,17 @@ class Bench implements EvaluationContext {
         const held = model.get(nameOf(namespace, key));
         const found = view.peek(namespace, key);
         const shown = found === undefined ? undefined : { bytes: told(found.value), expiresAtMs: found.expiresAtMs };
-        assert.deepEqual(shown, held, `space ${namespace}, key ${key}`);
+        assert.deepEqual(shown, held, `namespace ${namespace}, key ${key}`);
         if (held !== undefined) count++;
         if (held !== undefined && held.expiresAtMs !== 0) expiring++;
       }
-      assert.equal(view.keyCount(namespace), count, `keys of space ${namespace}`);
+      assert.equal(view.keyCount(namespace), count, `keys of namespace ${namespace}`);
       if (namespace >= DATABASE_COUNT) continue;
       const averageTtlMs = expiring === 0 ? 0 : 7;
       assert.deepEqual(
         view.expiring(namespace),
         { count: expiring, averageTtlMs },
-        `keys of space ${namespace} that expire`,
+        `keys of namespace ${namespace} that expire`,
       );
     }
     view.commit();

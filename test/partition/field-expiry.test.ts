@@ -1,6 +1,6 @@
 /**
- * Fields that expire, at a leader. The same random commands go to a leader, whose keys leave memory and whose tenures
- * end while time passes, and to plain maps. Then what happens to the records of large hashes.
+ * Fields that expire, at a leader. The same random commands go to a leader, whose keys leave memory and whose terms end
+ * while time passes, and to plain maps. Then what happens to the records of large hashes.
  */
 import { strict as assert } from 'node:assert';
 import { Args } from '../../src/commands/args.ts';
@@ -235,7 +235,7 @@ describe('fields that expire', () => {
     });
   }
 
-  it('are deleted in the background, some in each turn, and give back disk and memory', async () => {
+  it('are deleted in the background, some in each tick, and give back disk and memory', async () => {
     const leader = await TestLeader.create();
     await leader.ask('HSET', 'h', ...numbered(5_000));
     await leader.ask('HPEXPIRE', 'h', '500', ...fieldsOf(0, 4_000));
@@ -306,7 +306,7 @@ describe('fields that expire', () => {
     assert.ok(!valueIn(leader, 'h').isFullyLoaded);
     // Two walks: the first one meets more absent elements than the hash may remember.
     await pass(leader, 130_000, 1_000);
-    assert.ok(!valueIn(leader, 'h').isFullyLoaded, 'the sweep needs no whole hash');
+    assert.ok(!valueIn(leader, 'h').isFullyLoaded, 'the sweep needs no fully loaded hash');
     assert.equal(await elementCount(leader), 1_001);
     assert.equal(await leader.ask('HLEN', 'h'), ':1000');
     leader.begin();
@@ -333,7 +333,7 @@ describe('fields that expire', () => {
     }
   });
 
-  it('are shown as they were at a moment', async () => {
+  it('are shown as of a timestamp', async () => {
     for (const count of [3, 300]) {
       const leader = await TestLeader.create();
       leader.data.setHistory({ retentionMs: 3_600_000, heldFloor: 0 });
@@ -355,7 +355,7 @@ describe('fields that expire', () => {
     }
   });
 
-  it('are no part of a long read, which holds up nobody', async () => {
+  it('are left out of a long read, which blocks no other request', async () => {
     const leader = await TestLeader.create();
     await leader.ask('HSET', 'h', ...numbered(6_000));
     await leader.ask('HPEXPIRE', 'h', '500', ...fieldsOf(0, 1_000));

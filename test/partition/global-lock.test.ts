@@ -1,4 +1,4 @@
-/** A partition that is halted for a transaction about all keys, step by step, on one real leader. */
+/** A partition under the global lock of a transaction on all keys, step by step, on one real leader. */
 import { strict as assert } from 'node:assert';
 import {
   decodeFetch,
@@ -55,7 +55,7 @@ function fetch(world: World, keys: readonly string[], { neededCount = keys.lengt
   );
 }
 
-describe('a halt', () => {
+describe('the global lock', () => {
   it('holds up other requests from its beginning to its release, but its lock alone does not', async () => {
     const world = await World.create();
     assert.equal(await step(world, '%TXHALT'), null, 'without the lock');
@@ -98,7 +98,7 @@ describe('a halt', () => {
     assert.equal(await world.ask('DBSIZE'), '0');
   });
 
-  it('hands out the keys that are needed, and more only while there is room', async () => {
+  it('hands out the keys that are needed, and more only while they fit', async () => {
     const world = await World.create();
     await world.ask('MSET', ...['a', 'b', 'c', 'd'].flatMap((key) => [key, key.repeat(1_000)]));
     await halt(world);
@@ -175,7 +175,7 @@ describe('a halt', () => {
   });
 });
 
-describe('the messages of a halt', () => {
+describe('the messages of the global lock', () => {
   const fetched = { isGranted: true, term: 1, closed: 2, settled: 3, nowMs: 4, wallMs: 5, objects: [] };
   const namespaces = Array.from({ length: TRANSACTION_NAMESPACE }, (_, storedAs) => ({ storedAs, keyCount: 7 }));
   const ids = '15010500000001000000000000000100000000000000';

@@ -1,6 +1,6 @@
 /**
- * Turns of clients that wait in several partitions, at the leader of one: who is called, and who must wait meanwhile. The
- * clients' node is the test.
+ * Grants for clients that wait in several partitions, at the leader of one: who gets the grant, and who must wait
+ * meanwhile. The clients' node is the test.
  */
 import { strict as assert } from 'node:assert';
 import type { TransactionId } from '../../src/partition/records/key-locks.ts';
@@ -13,7 +13,7 @@ import { A, B, put, shown, valuesOf, WAITING, World } from './transaction-world.
 
 const REQUEST = { takes: true, type: 'list', group: '', waitMs: Number.POSITIVE_INFINITY } as const;
 
-describe('the turn of a client that waits in several partitions', () => {
+describe('the grant of a client that waits in several partitions', () => {
   let world: World;
 
   beforeEach(async () => {

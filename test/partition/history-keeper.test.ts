@@ -56,7 +56,7 @@ describe('the history that a node keeps', () => {
     assert.equal(bench.keeper.heldFloor, 50);
   });
 
-  it('is the oldest moment that any partition holds', () => {
+  it('is the oldest timestamp that any partition holds', () => {
     const { keeper, told } = new Bench(new Map([[1, 70]]));
     void keeper.holds(2, 50);
     void keeper.holds(1, 90);

@@ -1,6 +1,6 @@
 /**
- * Reads of the past at a partition's leader: against a simple model that keeps every state, while keys leave memory,
- * expire and are flushed, and leaders change; and the guarantees of an answer about a moment.
+ * Point-in-time reads at a partition's leader: against a simple model that keeps every state, while keys leave memory,
+ * expire and are flushed, and leaders change; and the guarantees of an answer as of a timestamp.
  */
 import { strict as assert } from 'node:assert';
 import { KahunaError } from '../../src/base/errors.ts';
@@ -133,7 +133,7 @@ async function scanAt(leader: TestLeader, at: Timestamp): Promise<readonly strin
 }
 
 describe('reads of the past', () => {
-  it('show every moment as it was @slow', () =>
+  it('show the state as of every timestamp @slow', () =>
     withSeeds(1, 25, async (seed) => {
       const leader = await TestLeader.create(seed);
       leader.data.setHistory(KEEP);
@@ -152,7 +152,7 @@ describe('reads of the past', () => {
           if (leader.entries.length > before) apply(lastTimestamp(leader));
         } else if (dice < 55) {
           leader.pass(random.below(120));
-          // The time of a turn is read once.
+          // The time of a tick is read once.
           leader.endTurn();
         } else if (dice < 60) leader.evictAll();
         else if (dice < 63) {
@@ -228,14 +228,14 @@ describe('reads of the past', () => {
     assert.match(await ask(leader, 'KAHUNA.GET', 'k', 'ASOF', String(moment)), /old/);
   });
 
-  it('at a moment that is not over let nothing be committed at or below it any more, also by the next leader', async () => {
+  it('at a timestamp that is not closed prevent later commits at or below it, also by the next leader', async () => {
     const leader = await TestLeader.create();
     const moment = timestampFromMs(leader.time.now() + 5_000);
     leader.submit('past', ['KAHUNA.GET', 'k', 'ASOF', String(moment)]);
     leader.submit('again', ['KAHUNA.GET', 'l', 'ASOF', String(moment)]);
     leader.submit('before', ['KAHUNA.GET', 'l', 'ASOF', String(moment - 9)]);
     leader.endTurn();
-    assert.equal(leader.entries.length, 1, 'one entry for all of a turn');
+    assert.equal(leader.entries.length, 1, 'one entry for all reads of a tick');
     assert.deepEqual(leader.answers, [], 'the promise has not committed');
     leader.commit();
     assert.deepEqual(leader.answers, ['past: *-1', 'again: *-1', 'before: *-1']);
@@ -269,7 +269,7 @@ describe('reads of the past', () => {
     assert.equal(leader.entries.length, 0);
   });
 
-  it('inside a transaction see nothing of it, and never a moment that it is part of', async () => {
+  it('inside a transaction see nothing of it, and never a timestamp that includes it', async () => {
     const leader = await TestLeader.create();
     leader.data.setHistory(KEEP);
     await ask(leader, 'SET', 'k', 'one');
@@ -340,7 +340,7 @@ describe('reads of the past', () => {
     assert.equal(flagOf(), false);
   });
 
-  it('that is under way when the tenure ends reports nothing: the store may be closed', async () => {
+  it('that is under way when leadership ends reports nothing: the store may be closed', async () => {
     const leader = await TestLeader.create();
     leader.data.setHistory(KEEP);
     await ask(leader, 'SET', 'k', 'v');

@@ -1,5 +1,6 @@
 /**
- * The leader's answer when moments are held: from which moment on it keeps all versions. One rule after the other.
+ * The leader's answer when timestamps are held: from which timestamp on it keeps all versions. One rule after the
+ * other.
  */
 import { strict as assert } from 'node:assert';
 import { timestampFromMs } from '../../src/base/hlc.ts';
@@ -7,7 +8,7 @@ import type { Timestamp } from '../../src/base/ids.ts';
 import { decodeHeader } from '../../src/partition/records/entry-format.ts';
 import { TestLeader } from './leader.ts';
 
-/** Sends the held moments to the leader; returns the moment from which on it keeps all versions. */
+/** Sends the held timestamps to the leader; returns the timestamp from which it keeps all versions. */
 async function tell(
   leader: TestLeader,
   what: { readonly revision: number; readonly floor: Timestamp; readonly retentionMs?: number },

@@ -141,7 +141,7 @@ describe('a key that expires', () => {
 describe('messages of log entries', () => {
   const event = (key: string): readonly Announcement[] => [{ eventClass: 1, name: 'expired', database: 0, key }];
 
-  it('leave when the entry has committed, also under a later leader, and never if another has taken its place', () => {
+  it('leave when the entry has committed, also under a later leader, and never if another has replaced it', () => {
     const left: string[] = [];
     const waiting = new AnnouncementsOfEntries((announcements) => left.push(...named(announcements)));
     waiting.add({ index: 5, term: 1, announcements: event('a') });

@@ -1,6 +1,6 @@
 /**
  * Locks of transactions, against a simple list of locks and their owners: after any sequence of locking, preparing and
- * releasing, both agree on the parts that may lock, read and change a key.
+ * releasing, both agree on the participants that may lock, read and change a key.
  */
 import { strict as assert } from 'node:assert';
 import fc from 'fast-check';
@@ -97,7 +97,7 @@ function agree(locks: KeyLocks, twin: Twin): void {
     );
     for (let number = 0; number < PART_COUNT; number++) {
       const one = locks.participant(idOf(number)) ?? null;
-      if (one === null && twin.open.has(number)) assert.fail('an open part is known');
+      if (one === null && twin.open.has(number)) assert.fail('an open participant is known');
       for (const mode of ['read', 'write'] as const) {
         assert.equal(locks.isFree(one, name, mode), twin.isFree(one === null ? -1 : number, key, mode));
       }
@@ -167,7 +167,7 @@ describe('key locks', () => {
     assert.equal(locks.isFree(first, name, 'write'), false);
   });
 
-  it('a transaction has one part here, which is prepared once, and its name tells node, boot and count', () => {
+  it('a transaction has one participant here, which is prepared once, and its name contains node, boot and count', () => {
     const locks = new KeyLocks();
     const own = locks.open(idOf(7), 55);
     assert.deepEqual([own.name, own.untilMs, own.isPrepared], ['1.2.7', 55, false]);

@@ -1,5 +1,5 @@
 /**
- * A leader's tenure: the time of each answer, the order of requests, the answer to a repetition, and the state at the
+ * The leader state: the time of each answer, the order of requests, the answer to a repetition, and the state at the
  * end.
  */
 import { strict as assert } from 'node:assert';
@@ -23,7 +23,7 @@ const wait = (owner: string, ms = 50_000, ttl = 60_000): string[] => [
 ];
 const release = (owner: string): string[] => ['KAHUNA.LOCK', 'RELEASE', 'r', owner];
 
-describe('tenure', () => {
+describe('leader state', () => {
   it('answers a write when its entry has committed, not before', async () => {
     const leader = await TestLeader.create();
     leader.submit('set', ['SET', 'k', 'v']);
@@ -166,7 +166,7 @@ describe('tenure', () => {
     assert.equal(leader.entries.length, 1);
   });
 
-  it('reads keys again that have left memory, long ones aside', async () => {
+  it('reads keys again that have left memory, long ones in the background', async () => {
     const leader = await TestLeader.create();
     await leader.ask('SETRANGE', 'long', '399999', 'x');
     await leader.ask('SET', 'short', 's');
@@ -296,7 +296,7 @@ describe('tenure', () => {
       assert.deepEqual(leader.answers, ['holder: :1', 'a: $-1']);
     });
 
-    it('goes on for the rest of its time, at the place that its time gives it, after it has waited elsewhere', async () => {
+    it('goes on for the rest of its time, queued by how long it has waited, after it has waited at another leader', async () => {
       const leader = await TestLeader.create();
       leader.submit('holder', HOLD);
       leader.submit('new', wait('new'));
@@ -412,7 +412,7 @@ describe('tenure', () => {
     });
   });
 
-  describe('a turn that has taken long enough', () => {
+  describe('a tick that has taken long enough', () => {
     /** From here on the clock advances with each reading. */
     const slow = async (stepMs: number): Promise<TestLeader> => {
       const leader = await TestLeader.create();
@@ -438,7 +438,7 @@ describe('tenure', () => {
       assert.match(leader.answers[99] ?? '', /^get99: /);
     });
 
-    it('evaluates what comes later in the next turns, in order, and wakes for them', async () => {
+    it('evaluates what comes later in the next ticks, in order, and wakes for them', async () => {
       const leader = await slow(8);
       leader.submit('a', ['MSET', 'k', '1']);
       leader.submit('b', ['MSET', 'k', '2']);
@@ -687,7 +687,7 @@ describe('tenure', () => {
     };
 
     for (const field of ['isSoleMember', 'isLeaseValid'] as const) {
-      it(`goes on where answers leave without a turn (${field})`, async () => {
+      it(`goes on where answers leave without a tick (${field})`, async () => {
         const leader = await TestLeader.create();
         await leader.ask('SET', 'k', 'v', 'PX', '10000');
         leader[field] = true;
@@ -699,7 +699,7 @@ describe('tenure', () => {
       });
     }
 
-    it('holds for one turn elsewhere, which is asked for', async () => {
+    it('holds for one tick otherwise, and requests that tick', async () => {
       const leader = await TestLeader.create();
       await leader.ask('SET', 'k', 'v', 'PX', '10000');
       await leader.ask(...HOLD);
@@ -872,7 +872,7 @@ describe('tenure', () => {
         ['DEL', 'gone'],
       ]);
       await leader.settle();
-      // The same moment for a key that exists and for an absent one; memory drops both.
+      // The same timestamp for a key that exists and for an absent one; memory drops both.
       const version = leader.applier.state.lastTimestamp;
       leader.evictAll();
       await leader.ask('FLUSHDB');
@@ -920,7 +920,7 @@ describe('tenure', () => {
     });
   });
 
-  it('whose answer is due when an answer to another has ended the tenure is repeated', async () => {
+  it('whose answer is due when an answer to another has ended the leader state is repeated', async () => {
     const leader = await TestLeader.create();
     leader.isLeaseValid = true;
     await leader.ask(...HOLD);

@@ -42,7 +42,7 @@ async function holdingTime(): Promise<TestLeader> {
   return leader;
 }
 
-/** The answer, without the end of a turn. */
+/** The answer, without the end of a tick. */
 function answerNow(leader: TestLeader, ...argv: readonly string[]): string {
   leader.submit('now', argv);
   leader.commit(leader.entries.length);

@@ -1,5 +1,5 @@
 /**
- * A leader's tenure over a real data store in memory. The test controls everything around it: the closing, commit and
+ * A leader state over a real data store in memory. The test controls everything around it: the closing, commit and
  * application of its batches, the confirmation of reads, and the time.
  */
 import { DEFAULT_ENCODING_LIMITS, type EncodingLimits } from '../../src/commands/encoding-limits.ts';
@@ -50,7 +50,7 @@ for (const spec of [...dataCommands, ...participantSpecs, ...asOfSpecs, holdSpec
   for (const sub of spec.subcommands) specs.set(sub.name, sub);
 }
 
-/** The row of a request: containers by their second word. */
+/** The spec of a request: containers by their second word. */
 export function specOf(argv: readonly string[]): DataCommand {
   const [name = '', sub = ''] = argv.map((word) => word.toUpperCase());
   const spec = specs.get(`${name}|${sub}`) ?? specs.get(name);
@@ -109,7 +109,7 @@ export class TestLeader implements LeaderHost {
   nowMs = 0;
   /** Total steps of the wall clock. */
   wallStepMs = 0;
-  /** The time at which the tenure wants `runDue` to be called. */
+  /** The time at which the leader state wants `runDue` to be called. */
   #wakeAtMs = Number.POSITIVE_INFINITY;
   /** Decides between two steps whether long work pauses. */
   pauses: () => boolean = () => false;
@@ -230,7 +230,7 @@ export class TestLeader implements LeaderHost {
     return this.entries.length;
   }
 
-  /** Number of turns that were requested; the test decides when one ends. */
+  /** Number of ticks that were requested; the test decides when one ends. */
   wakes = 0;
 
   wake(): void {
@@ -318,7 +318,7 @@ export class TestLeader implements LeaderHost {
     return job;
   }
 
-  /** Ends the turn; confirms leadership for the reads of the round that starts. */
+  /** Ends the tick; confirms leadership for the reads of the round that starts. */
   endTurn(): void {
     this.leaderState.closeBatch();
     const context = this.leaderState.answers.reads.startRound(this.nowMs, false);
@@ -336,7 +336,7 @@ export class TestLeader implements LeaderHost {
     this.leaderState.answers.releaseReads();
   }
 
-  /** Ends turns, commits and applies until nothing is left to do. */
+  /** Ends ticks, commits and applies until nothing is left to do. */
   async settle(): Promise<void> {
     for (let rounds = 0, last = 40; rounds < Math.min(last, 10_000); rounds++) {
       const before = this.entries.length;
@@ -364,7 +364,7 @@ export class TestLeader implements LeaderHost {
     await this.ask('KAHUNA.LOCK', 'ACQUIRE', resource, 'second', 'PX', '60000');
   }
 
-  /** Ends the tenure, and begins another one with the applied state. */
+  /** Ends the leader state, and begins another one with the applied state. */
   begin(): readonly Job[] {
     const jobs = this.leaderState.end();
     this.time.logged(this.applier.state.timeMs);
@@ -394,7 +394,7 @@ export class TestLeader implements LeaderHost {
     this.#wakeAtMs = Math.min(this.#wakeAtMs, atMs);
   }
 
-  /** Due work runs only when the tenure has asked for it, and at least WAKE_GAP_MS apart. */
+  /** Due work runs only when the leader state has asked for it, and at least WAKE_GAP_MS apart. */
   pass(ms: number): void {
     const untilMs = this.nowMs + ms;
     while (this.#wakeAtMs <= untilMs) {

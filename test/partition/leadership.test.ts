@@ -52,7 +52,7 @@ describe('a leader that reads which transactions are open', () => {
     const leadership = new Leadership(replica, { readConsistency: 'quorum', leaseMs: 0 });
     leadership.noteRole({ role: 'leader', leader: 1, term: 2 });
 
-    // The snapshot is taken, and read aside. Meanwhile the next leader's entry is applied.
+    // The snapshot is taken, and read in the background. Meanwhile the next leader's entry is applied.
     Object.assign(core, { role: 'follower', term: 3 });
     leadership.noteRole({ role: 'follower', leader: 2, term: 3 });
     const settled = apply(data, 1, [change(null, 11)], 2);

@@ -1,5 +1,5 @@
 /**
- * Lists at a leader: the same random commands go to a leader, whose keys leave memory and whose tenures end, and to
+ * Lists at a leader: the same random commands go to a leader, whose keys leave memory and whose terms end, and to
  * plain arrays.
  */
 import { strict as assert } from 'node:assert';

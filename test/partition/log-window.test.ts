@@ -11,7 +11,7 @@ import { RequestLedger } from '../../src/partition/records/request-ledger.ts';
 import { VirtualTime } from '../doubles/virtual-time.ts';
 
 describe('window of the log', () => {
-  it('is at the checkpoint of a snapshot from the moment at which the log is told, not only when that is durable', () => {
+  it('is at the checkpoint of a snapshot as soon as the log is told, not only when that is durable', () => {
     const staged: number[] = [];
     const host = {
       group: 1,
@@ -31,7 +31,7 @@ describe('window of the log', () => {
     assert.equal(window.checkpointIndex, 481);
   });
 
-  it('knows the answers of an entry that was proposed in this turn, also after a long time without entries', () => {
+  it('knows the answers of an entry that was proposed in this tick, also after a long time without entries', () => {
     const id = { node: 2, epoch: 7, counter: 5 };
     const batch = new Batch();
     batch.answer(id, Buffer.from('+OK\r\n'));

@@ -1,6 +1,6 @@
 /**
  * Reads of large collections that take long. Here all long work pauses wherever it may. Others are answered meanwhile,
- * and change what is read; the answer shows one moment.
+ * and change what is read; the answer shows one point in time.
  */
 import { strict as assert } from 'node:assert';
 import { drainPromises } from '../doubles/stepping.ts';
@@ -30,7 +30,7 @@ async function turn(leader: TestLeader): Promise<void> {
   await drainPromises();
 }
 
-/** Runs turns until the request is answered. Returns their number. */
+/** Runs ticks until the request is answered. Returns their number. */
 async function answered(leader: TestLeader, name: string): Promise<number> {
   for (let turns = 0; turns < 500; turns++) {
     if (leader.replies.has(name)) return turns;
@@ -80,7 +80,7 @@ describe('a long read', () => {
     assert.equal(textOf(leader, 'read'), 'read: *2 $5 05999 $5 00000');
   });
 
-  it('keeps its place among the requests of its connection', async () => {
+  it('keeps its position among the requests of its connection', async () => {
     const leader = await filled();
     leader.submit('read', ['SMEMBERS', 'set'], { sessionOrder: 5 });
     leader.submit('change', ['DEL', 'set'], { sessionOrder: 5 });
@@ -91,7 +91,7 @@ describe('a long read', () => {
     );
   });
 
-  it('goes to the next leader if the tenure ends', async () => {
+  it('goes to the next leader if leadership ends', async () => {
     const leader = await filled();
     const job = leader.submit('read', ['SMEMBERS', 'set']);
     await turn(leader);

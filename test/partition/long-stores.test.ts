@@ -39,7 +39,7 @@ async function turn(leader: TestLeader): Promise<void> {
   await drainPromises();
 }
 
-/** Runs turns until the request is answered. Returns their number. */
+/** Runs ticks until the request is answered. Returns their number. */
 async function answered(leader: TestLeader, name: string): Promise<number> {
   for (let turns = 0; turns < 20_000; turns++) {
     if (leader.replies.has(name)) return turns;
@@ -78,7 +78,7 @@ describe('a long write of a collection', () => {
     [['ZRANGESTORE', 'to', 'z', '0', '-1'], COUNT],
   ];
   for (const [argv, count] of stores) {
-    it(`holds up nobody, and is seen whole: ${argv[0]}`, async () => {
+    it(`blocks no other request, and is seen atomically: ${argv[0]}`, async () => {
       const leader = await filled();
       const before = leader.entries.length;
       leader.submit('store', argv);
@@ -148,7 +148,7 @@ describe('a long write of a collection', () => {
     let last = 0;
     while (!leader.replies.has('store')) {
       last++;
-      // At each moment one of these is there.
+      // At any time one of these is there.
       const [to, from] = last % 2 === 0 ? ['a', 'b'] : ['b', 'a'];
       leader.submitTransaction('change', [
         ['SADD', to, `moving${last}`],

@@ -1,6 +1,6 @@
 /**
- * Strings whose pages are written ahead, under an id: others' changes pass between, and every command finds the string as
- * any other. What no key holds in the end is deleted.
+ * Strings whose pages are staged, under an id: others' changes pass between, and every command finds the string
+ * as any other. What no key holds in the end is deleted.
  */
 import { strict as assert } from 'node:assert';
 import { APPLY_EARLY_BYTES, PREPARED_BYTES_MIN } from '../../src/partition/limits.ts';
@@ -42,7 +42,7 @@ async function sweep(leader: TestLeader): Promise<void> {
   }
 }
 
-describe('a long string that is written ahead', () => {
+describe('a long string that is staged', () => {
   it('lets changes of others pass between its pages', async () => {
     const leader = await TestLeader.create();
     leader.submit('long', ['SET', 'k', valueOf('a')]);

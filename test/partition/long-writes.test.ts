@@ -18,7 +18,7 @@ import { TestLeader } from './leader.ts';
 const LONG = 'x'.repeat(PREPARED_BYTES_MIN);
 
 describe('a write of a long value', () => {
-  it('lets others pass until its turn has come, but not those of its own connection', async () => {
+  it('lets others pass while it is queued, but not those of its own connection', async () => {
     const leader = await TestLeader.create();
     leader.submit('long', ['SET', 'k', LONG], { sessionOrder: 5 });
     leader.submit('behind', ['STRLEN', 'k'], { sessionOrder: 5 });
@@ -116,7 +116,7 @@ describe('a write of a long value', () => {
     assert.equal(leader.answers.length, 1);
   });
 
-  it('beyond a limit is refused in its first turn, and nothing of it is applied', async () => {
+  it('beyond a limit is refused in its first tick, and nothing of it is applied', async () => {
     const leader = await TestLeader.create();
     const half = 'x'.repeat(CHANGES_BYTES_MAX / 2);
     const { lastIndex } = leader;

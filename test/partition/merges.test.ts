@@ -1,4 +1,4 @@
-/** The first state of a merged partition, and what it does with the transactions of its parts. */
+/** The first state of a merged partition, and what it does with the transactions of its source partitions. */
 import { strict as assert } from 'node:assert';
 import { afterSwap, UNSWAPPED } from '../../src/partition/records/databases.ts';
 import { ALL_DATABASES } from '../../src/partition/records/entry-format.ts';
@@ -56,7 +56,7 @@ describe('the first state of a merged partition', () => {
     assert.equal(both({}, { databases: afterSwap(UNSWAPPED, { first: 0, second: 1, timestamp: 50 }, 0) }), null);
   });
 
-  it('does not show a past that one part has forgotten', () => {
+  it('does not show a past that one source partition has forgotten', () => {
     const flushes = [10, 20].map((timestamp) => ({ namespace: ALL_DATABASES, timestamp }));
     const { state } = both(
       { flushes },
@@ -68,7 +68,7 @@ describe('the first state of a merged partition', () => {
     );
   });
 
-  it('holds what both parts hold, and accepts the revision that one has missed', () => {
+  it('holds what both source partitions hold, and accepts the revision that one has missed', () => {
     const holds = (floor: number, revision: number) => ({ lastTimestamp: 99, holds: { floor, passed: 1, revision } });
     assert.deepEqual(both(holds(10, 4), holds(10, 4)).state.holds, { floor: 10, passed: 1, revision: 4 });
     assert.deepEqual(both(holds(10, 4), holds(30, 5)).state.holds, { floor: 30, passed: 30, revision: 4 });
@@ -77,7 +77,7 @@ describe('the first state of a merged partition', () => {
 });
 
 describe('a merged partition', () => {
-  it('commits no transaction whose anchor was one of its parts, which may have aborted it', async () => {
+  it('commits no transaction whose anchor was one of its source partitions, which may have aborted it', async () => {
     const world = await World.create();
     const { leader } = world;
     await leader.applier.suspend();

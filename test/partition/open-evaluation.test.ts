@@ -1,6 +1,6 @@
 /**
- * Evaluations that span turns of the event loop. Here each one pauses wherever it may. All of its changes are applied
- * at one moment, in one entry, or none of them, and no other request sees a part of them.
+ * Evaluations that span ticks of the event loop. Here each one pauses wherever it may. All of its changes are applied
+ * atomically, in one entry, or none of them, and no other request sees only some of them.
  */
 import { strict as assert } from 'node:assert';
 import { mustExist } from '../../src/base/assert.ts';
@@ -17,7 +17,7 @@ async function pausing(): Promise<TestLeader> {
   return leader;
 }
 
-/** Runs turns until no work is left. */
+/** Runs ticks until no work is left. */
 async function turn(leader: TestLeader, count = 40): Promise<void> {
   for (let i = 0; i < count; i++) {
     leader.leaderState.nextSlice();
@@ -34,7 +34,7 @@ const EXEC = [
 ];
 const manyKeys = (count: number): string[] => Array.from({ length: count }, (_, i) => [`k${i}`, 'v']).flat();
 
-describe('an evaluation that spans turns', () => {
+describe('an evaluation that spans ticks', () => {
   it('is one entry, and later requests wait for its end, in order', async () => {
     const leader = await pausing();
     leader.submitTransaction('exec', EXEC);
@@ -68,7 +68,7 @@ describe('an evaluation that spans turns', () => {
     assert.deepEqual(leader.answers, ['mset: +OK']);
   });
 
-  it('does not keep those waiting who were evaluated before it in the same turn', async () => {
+  it('does not keep those waiting who were evaluated before it in the same tick', async () => {
     const leader = await pausing();
     leader.submit('set', ['SET', 'n', '5']);
     leader.submitTransaction('exec', EXEC);
@@ -93,7 +93,7 @@ describe('an evaluation that spans turns', () => {
     );
   });
 
-  it('leaves nothing if the tenure ends, and is returned to be repeated', async () => {
+  it('leaves nothing if leadership ends, and is returned to be repeated', async () => {
     const leader = await pausing();
     await leader.ask('SET', 'n', '7');
     const exec = leader.submitTransaction('exec', EXEC);
@@ -177,7 +177,7 @@ describe('an evaluation that spans turns', () => {
     assert.deepEqual(leader.answers, ['get: $-1', 'exec: *3 :1 :400000 :2']);
   });
 
-  it('sees keys as of one moment; what expires meanwhile is deleted after it', async () => {
+  it('sees keys as of one point in time; what expires meanwhile is deleted after it', async () => {
     const leader = await pausing();
     await leader.ask('SET', 'short', 'v', 'PX', '50');
     leader.submitTransaction('exec', [
@@ -211,8 +211,8 @@ describe('an evaluation that spans turns', () => {
   });
 });
 
-describe('a script that spans turns', () => {
-  /** Rows of EVAL over an engine that may pause at every tenth instruction; slow after 100 ms. */
+describe('a script that spans ticks', () => {
+  /** Specs of EVAL over an engine that may pause at every tenth instruction; slow after 100 ms. */
   const scripted = async (): Promise<{ leader: TestLeader; run: (name: string, script: string) => void }> => {
     const leader = await pausing();
     const host = await createTestHost({ instructionsPerCheck: 10 });
@@ -239,7 +239,7 @@ describe('a script that spans turns', () => {
     assert.deepEqual(leader.answers, ['script: $1 2', 'get: $1 2']);
   });
 
-  it('leaves nothing if the tenure ends, and may run again at once', async () => {
+  it('leaves nothing if leadership ends, and may run again at once', async () => {
     const { leader, run } = await scripted();
     run('script', `redis.call('set', 'a', '1') ${LOOP} return 1`);
     leader.leaderState.nextSlice();

@@ -4,7 +4,7 @@ import { crc32 } from '../../src/base/checksum.ts';
 import { PageSums } from '../../src/partition/evaluate/page-sums.ts';
 import { PAGE_BYTES } from '../../src/values/string.ts';
 
-it('sums of pages belong to whole pages of one memory', () => {
+it('sums of pages belong to full pages of one buffer', () => {
   const memory = Buffer.allocUnsafeSlow(3 * PAGE_BYTES);
   memory.forEach((_, at) => (memory[at] = at >>> 7));
   const argument = memory.subarray(5, 5 + 2 * PAGE_BYTES + 9);

@@ -1,4 +1,4 @@
-/** Parked requests: order and places. */
+/** Parked requests: order and queue positions. */
 import { strict as assert } from 'node:assert';
 import type { Job } from '../../src/partition/evaluate/job.ts';
 import { Parked } from '../../src/partition/leader/parked.ts';
@@ -14,7 +14,7 @@ function job(name: string): Job {
 const told = (jobs: readonly Job[]): string[] => jobs.map((one) => names.get(one) ?? '');
 
 describe('parked requests', () => {
-  it('stand in the order in which they came, and keep their place if they wait again', () => {
+  it('are queued in order of arrival, and keep their position if they wait again', () => {
     const parked = new Parked();
     const [a, b, c] = [job('a'), job('b'), job('c')] as [Job, Job, Job];
     for (const one of [a, b, c]) parked.park(one, [{ namespace: 1, key: 'k' }], 10);
@@ -34,7 +34,7 @@ describe('parked requests', () => {
     assert.equal(parked.hasWaiters(1, 'k'), false);
   });
 
-  it('do not mix spaces', () => {
+  it('do not mix namespaces', () => {
     const parked = new Parked();
     parked.park(job('a'), [{ namespace: 1, key: '2:k' }], 10);
     parked.park(job('b'), [{ namespace: 12, key: ':k' }], 10);
@@ -88,7 +88,7 @@ describe('parked requests', () => {
     assert.equal(parked.entryCount, 2);
   });
 
-  it('keep their place in a queue when they wait for further keys as well', () => {
+  it('keep their position in a queue when they wait for further keys as well', () => {
     const parked = new Parked();
     const [a, b] = [job('a'), job('b')] as [Job, Job];
     const [k, l] = [

@@ -19,7 +19,7 @@ describe('an anchor', () => {
     assert.equal(decision?.index, world.leader.entries.length);
   });
 
-  it('commits its own part and the decision in one entry', async () => {
+  it('commits its own participant and the decision in one entry', async () => {
     const world = await World.create();
     await world.ask('SET', 'k', 'v');
     const checks = await world.checksOf('k');
@@ -175,7 +175,7 @@ describe('an anchor', () => {
     assert.equal(world.leader.leaderState.residentKeys, 2);
   });
 
-  it('keeps a prepared part if its coordinator is refused another key', async () => {
+  it('keeps a prepared participant if its coordinator is refused another key', async () => {
     const world = await World.create();
     await world.lock(B, ['j'])();
     await world.prepare(A, { writes: [put('k', 'v')] });
@@ -197,7 +197,7 @@ describe('an anchor', () => {
 
 describe('a command about all keys', () => {
   for (const argv of [['DBSIZE'], ['KEYS', '*'], ['SCAN', '0'], ['RANDOMKEY'], ['FLUSHALL'], ['FLUSHDB']]) {
-    it(`waits for prepared parts, and for no others: ${argv.join(' ')}`, async () => {
+    it(`waits for prepared participants, and for no others: ${argv.join(' ')}`, async () => {
       const world = await World.create();
       await world.lock(A, ['a'])();
       await world.prepare(B, { writes: [put('b', '1')] });
@@ -270,7 +270,7 @@ describe('a command about all keys', () => {
     }
   });
 
-  it('a flush takes the keys of parts that are not prepared, which then are refused', async () => {
+  it('a flush takes the keys of participants that are not prepared, which then are refused', async () => {
     const world = await World.create();
     await world.ask('SET', 'k', 'v');
     await world.lock(A, ['k'])();
@@ -281,7 +281,7 @@ describe('a command about all keys', () => {
     assert.equal(await world.ask('DBSIZE'), '0');
   });
 
-  it('a transaction that changes all keys waits for parts that hold some, but not for long', async () => {
+  it('a transaction that changes all keys waits for participants that hold some, but not for long', async () => {
     const world = await World.create();
     const key = partitionLockKey(
       { transactionTag: world.leader.transactionTag, lastSlot: null },
@@ -293,7 +293,7 @@ describe('a command about all keys', () => {
       assert.equal((await world.prepare(A, { writes })).isDone, false, 'at once it is refused');
       const whole = world.lock(A, [key], { waits: true, namespace: TRANSACTION_NAMESPACE });
       assert.equal(await whole(), WAITING);
-      // A part that requests further locks gets no additional time.
+      // A participant that requests further locks gets no additional time.
       assert.deepEqual(valuesOf(await world.lock(B, ['l'])()), [null]);
       if (end === 'released') await world.release(B);
       else world.leader.pass(PRIORITY_LEASE_MS + 1);
@@ -333,7 +333,7 @@ describe('a command about all keys', () => {
 });
 
 describe('a new leader', () => {
-  it('holds the keys of prepared parts, and carries their decisions out', async () => {
+  it('holds the keys of prepared participants, and carries their decisions out', async () => {
     const world = await World.create();
     await world.ask('SET', 'read', '1');
     const checks = await world.checksOf('read');
@@ -399,7 +399,7 @@ describe('a new leader', () => {
     assert.ok(first.every(({ isDone }) => isDone));
   });
 
-  it('takes up a thousand prepared parts', async () => {
+  it('takes up a thousand prepared participants', async () => {
     const world = await World.create();
     for (let i = 0; i < 1_001; i++) {
       world.send('%TXPREPARE', encodeIntent(world.intent({ ...A, counter: i }, { writes: [put(`k${i}`, 'v')] })));

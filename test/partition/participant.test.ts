@@ -1,5 +1,5 @@
 /**
- * The leader's part in transactions across partitions, step by step, on one real leader: the objects that it hands out,
+ * The leader's role in transactions across partitions, step by step, on one real leader: the objects that it hands out,
  * the order of waiting transactions, refusals, and the effects of a decision. participant-anchor.test.ts tests the
  * decisions themselves.
  */
@@ -36,7 +36,7 @@ import {
   World,
 } from './transaction-world.ts';
 
-describe('a part that was resolved', () => {
+describe('a participant that was resolved', () => {
   it('is said to be so only when that has committed: then its decision may be forgotten', async () => {
     const world = await World.create();
     const { leader } = world;
@@ -170,7 +170,7 @@ describe('a lock of a transaction', () => {
     await world.release(A);
     assert.deepEqual(valuesOf(await first()), ['0']);
     assert.deepEqual([await between(), await last()], [WAITING, WAITING]);
-    // A later request that does not wait gets no lock, and takes no place in the queue.
+    // A later request that does not wait gets no lock, and does not join the queue.
     assert.equal(valuesOf(await world.lock(A, ['k'])()), '(taken)');
     await world.release(B);
     assert.equal(await between(), '2');
@@ -260,7 +260,7 @@ describe('a lock of a transaction', () => {
     assert.deepEqual(await Promise.all(waiting.map((answer) => answer())), ['OK', WAITING, WAITING]);
   });
 
-  it('ends with the tenure, in which nothing was promised', async () => {
+  it('ends with the leader state, in which nothing was promised', async () => {
     const world = await World.create();
     await world.lock(A, ['k'])();
     await world.leader.settle();
@@ -396,7 +396,7 @@ describe('a read of a transaction', () => {
   });
 });
 
-describe('a part that is prepared', () => {
+describe('a participant that is prepared', () => {
   it('has others wait who would read or change what it writes, or change what it has read', async () => {
     const world = await World.create();
     for (const key of ['read', 'written']) await world.ask('SET', key, '1');
@@ -499,7 +499,7 @@ describe('a part that is prepared', () => {
     assert.equal(await world.ask('MGET', 'k', 'j'), '1,null');
   });
 
-  it('is a record from the moment on that its answer leaves, and none when it is resolved', async () => {
+  it('is a record from when its answer leaves, and none when it is resolved', async () => {
     const world = await World.create();
     const prepared = world.send('%TXPREPARE', encodeIntent(world.intent(A, { writes: [put('k', 'v')] })));
     world.leader.endTurn();

@@ -217,7 +217,7 @@ describe('partition state', () => {
     assert.equal(flushedBefore(state, LOCK_NAMESPACE, 90), 0);
   });
 
-  it('remembers the flushes that came after a moment that is held, for as long as it is', () => {
+  it('remembers the flushes that came after a timestamp that is held, for as long as it is', () => {
     const flush = (state: PartitionState, timestamp: number): PartitionState =>
       afterEntry(state, BYTES, { ...NOTHING, flushes: [{ namespace: timestamp % 2, timestamp }] });
     const hold = (state: PartitionState, floor: number): PartitionState =>
@@ -232,7 +232,7 @@ describe('partition state', () => {
     assert.equal(state.flushes.length, 32);
   });
 
-  it('says which moments are held as the last entry that speaks of it did', () => {
+  it('says which timestamps are held, as of the last entry that sets them', () => {
     const holds = { floor: 7, passed: 3, revision: 9 };
     const one = afterEntry(emptyPartitionState(MEMBERS), BYTES, { ...NOTHING, holds });
     assert.deepEqual(afterEntry(one, BYTES, NOTHING).holds, holds);

@@ -85,7 +85,7 @@ describe('partition time', () => {
     }
   });
 
-  it('tells how far the wall clock is ahead, at a leader and at those who hear it', () => {
+  it('reports how far the wall clock is ahead, at a leader and at those who hear it', () => {
     const world = new World();
     const clocks = new Clocks(world);
     const leading = new PartitionTime(clocks);

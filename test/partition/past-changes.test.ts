@@ -1,6 +1,6 @@
 /**
- * The changes that the history of a partition tells, against those that its log entries have told: the same ones for any
- * two timestamps, while keys expire, are flushed and swept.
+ * The changes that the history of a partition tells, against those that its log entries have told: the same ones for
+ * any two timestamps, while keys expire, are flushed and swept.
  */
 import assert from 'node:assert/strict';
 import { timestampFromMs } from '../../src/base/hlc.ts';
@@ -143,7 +143,7 @@ describe('past changes', () => {
     const after = leader.applier.state.lastTimestamp;
     await leader.ask('SET', 'a', '2');
     const upTo = timestampFromMs(world.nowMs + 1);
-    // In one turn, so that the data of the partition still lags behind the closed time.
+    // In one tick, so that the data of the partition still lags behind the closed time.
     const closed = world.send('%CLOSE', encodeTimestamp(upTo));
     const prepared = world.send('%TXPREPARE', encodeIntent(world.intent(A, { writes: [put('b', '1')] })));
     const since = { after, upTo, database: 0, filter: ALL, start: Buffer.alloc(0) };

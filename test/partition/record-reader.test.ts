@@ -1,5 +1,5 @@
 /**
- * Reads keys from the store, aside, while other events happen.
+ * Reads keys from the store in the background while other events happen.
  */
 import { strict as assert } from 'node:assert';
 import { RecordReader } from '../../src/partition/records/record-reader.ts';
@@ -35,11 +35,11 @@ describe('a long value that is read in steps', () => {
     const read = reader.readLongKey(0, 'long', isOver);
     read.catch(() => undefined);
     await turns.step();
-    assert.equal(turns.size, 1, 'it goes on in another turn');
+    assert.equal(turns.size, 1, 'it goes on in another tick');
     return { data, turns, reader, read };
   }
 
-  it('is whole in the end', async () => {
+  it('is fully loaded in the end', async () => {
     const { turns, read } = await reading();
     const found = await turns.until(read);
     assert.ok(found !== undefined && isStringValue(found.value));

@@ -14,7 +14,7 @@ export function miscounts(budget: MemoryBudget): readonly string[] {
       for (const resident of table.keysOf(namespace)) {
         tableBytes += resident.memoryBytes;
         const wrong = miscountOf(resident);
-        if (wrong !== null) found.push(`${resident.key.slice(0, 40)} in space ${namespace} ${wrong}`);
+        if (wrong !== null) found.push(`${resident.key.slice(0, 40)} in namespace ${namespace} ${wrong}`);
       }
     }
     if (table.usedBytes !== tableBytes) found.push(`a leader counts ${table.usedBytes} bytes, its keys ${tableBytes}`);

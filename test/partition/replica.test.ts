@@ -153,7 +153,7 @@ class Group {
     return job;
   }
 
-  /** Runs turns and delivers messages until there are no more. */
+  /** Runs ticks and delivers messages until there are no more. */
   async settle(): Promise<void> {
     for (let rounds = 0; rounds < 40; rounds++) {
       const ready = this.replica.handleReady(false);
@@ -215,7 +215,7 @@ describe('a replica whose log is long', () => {
 });
 
 describe('a replica whose data falls behind its log', () => {
-  it('is spared further entries by its leader until there is room', async () => {
+  it('is spared further entries by its leader until there is headroom', async () => {
     const group = await Group.create();
     const { replica } = group;
     const leader = group.followers[0] ?? assert.fail('there are others');
@@ -303,7 +303,7 @@ describe('a replica that hands leadership over in vain', () => {
     assert.deepEqual(group.answers, ['KAHUNA.LOCK: $-1', 'KAHUNA.LOCK: :1', 'KAHUNA.LOCK: :2']);
   });
 
-  it('does not say that it serves if it steps down in the moment in which it gives up', async () => {
+  it('does not say that it serves if it steps down just as it gives up', async () => {
     // The leader checks every ten ticks whether it still has a majority.
     for (let ticks = 0; ticks < 10; ticks++) {
       const group = await Group.create();

@@ -1,6 +1,6 @@
 /**
- * SCAN, KEYS and RANDOMKEY while the keyspace changes: results are exact at one moment, no key that stays is missed,
- * and cursors survive.
+ * SCAN, KEYS and RANDOMKEY while the keyspace changes: results are exact at one point in time, no key that stays is
+ * missed, and cursors survive.
  */
 import { strict as assert } from 'node:assert';
 import fc from 'fast-check';
@@ -72,7 +72,7 @@ describe('scanner', () => {
     );
   });
 
-  it('is right at the moment of its answer, though the data store lags and is read aside', async () => {
+  it('is right at the time of its answer, though the data store lags and is read in the background', async () => {
     const leader = await TestLeader.create();
     for (const key of ['a', 'b', 'c']) await leader.ask('SET', key, 'v');
     leader.submit('keys', ['KEYS', '*'], { sessionOrder: 1 });

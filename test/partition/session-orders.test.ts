@@ -1,5 +1,5 @@
 /**
- * Strands: later requests wait behind a request that waits.
+ * Session order: later requests wait behind a request that waits.
  */
 import { strict as assert } from 'node:assert';
 import type { Job } from '../../src/partition/evaluate/job.ts';
@@ -7,7 +7,7 @@ import { SessionOrders } from '../../src/partition/leader/session-orders.ts';
 
 const job = (name: string, sessionOrder: number): Job => ({ name, sessionOrder }) as unknown as Job;
 
-describe('held strands', () => {
+describe('held session orders', () => {
   it('hold back later requests, in order, until they are released', () => {
     const sessionOrders = new SessionOrders();
     const [x, y] = [job('x', 5), job('y', 5)];

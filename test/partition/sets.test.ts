@@ -1,6 +1,6 @@
 /**
- * Sets at a leader whose keys leave memory, whose tenures end, and whose evaluations pause at any place. The same random
- * commands go to plain sets.
+ * Sets at a leader whose keys leave memory, whose terms end, and whose evaluations pause at any point. The same
+ * random commands go to plain sets.
  */
 import { strict as assert } from 'node:assert';
 import { type Reply, SetReply } from '../../src/resp/reply.ts';

@@ -1,5 +1,5 @@
 /**
- * Sorted sets at a leader whose keys leave memory, whose tenures end, and whose evaluations are undone or pause at every
+ * Sorted sets at a leader whose keys leave memory, whose terms end, and whose evaluations are undone or pause at every
  * step. The same random commands go to plain maps.
  */
 import { strict as assert } from 'node:assert';

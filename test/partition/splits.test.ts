@@ -34,7 +34,7 @@ describe('a split', () => {
     }
   });
 
-  it('divides slots and counts, and both parts keep the rest', () => {
+  it('divides slots and counts, and both partitions keep the rest', () => {
     const before = {
       ...emptyPartitionState(MEMBERS),
       timeMs: 99,
@@ -105,7 +105,7 @@ describe('a request for a key that has left', () => {
   const GONE = 'k1';
   assert.ok(slotOfKey(GONE) >= MIDDLE);
 
-  it('is refused also if its value would be written ahead', async () => {
+  it('is refused also if its value would be staged', async () => {
     const { leader } = await split();
     leader.submit('long', ['SET', GONE, 'x'.repeat(PREPARED_BYTES_MIN + 1)]);
     await leader.settle();

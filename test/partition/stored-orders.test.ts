@@ -1,6 +1,6 @@
 /**
- * Sorted sets whose order is stored, at a leader whose memory holds only parts of them. The same random commands go to a
- * leader that stores no order and never forgets anything.
+ * Sorted sets whose order is stored, at a leader whose memory holds only parts of them. The same random commands go to
+ * a leader that stores no order and never forgets anything.
  */
 import { strict as assert } from 'node:assert';
 import { DEFAULT_ENCODING_LIMITS } from '../../src/commands/encoding-limits.ts';
@@ -94,7 +94,7 @@ async function checkOrder(leader: TestLeader, context: string): Promise<void> {
 }
 
 describe('sorted sets with a stored order', () => {
-  it('answer from parts as from the whole, through eviction and changes of the leader @slow', async () => {
+  it('answer the same when partly loaded as when fully loaded, through eviction and changes of the leader @slow', async () => {
     let partialCount = 0;
     for (let seed = 1; seed <= 4; seed++) {
       const random = new SeededRandom(seed);
@@ -112,7 +112,7 @@ describe('sorted sets with a stored order', () => {
         await checkOrder(leader, context);
       }
     }
-    assert.ok(partialCount > 30, `only ${partialCount} answers came from a part`);
+    assert.ok(partialCount > 30, `only ${partialCount} answers came from a partly loaded set`);
   });
 
   it('know all ranks while most members are not in memory, and change while they are counted', async () => {
@@ -149,7 +149,7 @@ describe('sorted sets with a stored order', () => {
     }
   });
 
-  it('are deleted at any moment while their order is stored', async () => {
+  it('are deleted at any time while their order is stored', async () => {
     const members = Array.from({ length: 300 }, (_, i) => [String(i), `m${i}`]).flat();
     const leader = await createLeader();
     let isStored = false;

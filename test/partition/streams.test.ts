@@ -76,7 +76,7 @@ function countRecords({ data }: TestLeader): { records: number } {
 }
 
 describe('large streams at a leader', () => {
-  it('answer from parts as from the whole, through eviction and changes of the leader', async () => {
+  it('answer the same when partly loaded as when fully loaded, through eviction and changes of the leader', async () => {
     for (let seed = 1; seed <= 2; seed++) {
       const random = new SeededRandom(seed);
       const [leader, twin] = [await TestLeader.create(seed), await TestLeader.create(seed)];

@@ -1,6 +1,6 @@
 /**
- * The walk over a partition for dead records. The tests of the tenure check its results; this one checks the state that
- * it leaves.
+ * The walk over a partition for dead records. The tests of the leader state check its results; this one checks the
+ * state that it leaves.
  */
 import { strict as assert } from 'node:assert';
 import { Sweeper } from '../../src/partition/leader/sweeper.ts';
