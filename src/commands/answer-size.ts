@@ -1,11 +1,11 @@
 /**
- * Counts the size of an answer that is collected piece by piece, so that an answer beyond the limit is stopped before
- * it takes more memory.
+ * Tracks the size of a reply that is built incrementally, so that an oversized reply is stopped before it takes more
+ * memory.
  */
 import { answerTooLarge } from '../resp/errors.ts';
 import type { View } from './view.ts';
 
-/** Texts in one answer, in bytes: the longest value fits. */
+/** Limit on the strings in one reply, in bytes. The longest value fits. */
 export const ANSWER_BYTES_MAX = 768 * 1024 * 1024;
 
 const TOO_LARGE = answerTooLarge(ANSWER_BYTES_MAX);
@@ -18,7 +18,7 @@ export class AnswerSize {
     this.#view = view;
   }
 
-  /** Ends the request if the answer has become too long. */
+  /** Aborts the request if the reply has become too long. */
   add(bytes: number): void {
     this.#bytes += bytes;
     if (this.#bytes > ANSWER_BYTES_MAX) this.#view.abort(TOO_LARGE);

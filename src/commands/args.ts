@@ -21,7 +21,9 @@ export class Args {
   #next = 1;
   #database: Namespace = 0;
 
-  /** Starts over with another command. `argv[0]` is its name; the buffers are only read, and valid until the next reset. */
+  /**
+   * Starts over with another command. `argv[0]` is its name; the buffers are only read, and valid until the next reset.
+   */
   reset(argv: readonly Buffer[], database: Namespace): this {
     this.#argv = argv;
     this.#next = 1;
@@ -44,7 +46,7 @@ export class Args {
     return this.#argv.length - this.#next;
   }
 
-  /** `count` below 0 goes back. */
+  /** A negative `count` moves backwards. */
   skip(count: number): void {
     this.#next += count;
   }
@@ -55,12 +57,12 @@ export class Args {
     return bytes === undefined ? fail(SYNTAX_ERROR) : bytes;
   }
 
-  /** One character a byte. */
+  /** One character per byte. */
   key(): string {
     return this.bytes().toString('latin1');
   }
 
-  /** One character a byte. */
+  /** One character per byte. */
   text(): string {
     return this.bytes().toString('latin1');
   }
@@ -79,7 +81,7 @@ export class Args {
     return parseLongDouble(this.text()) ?? fail(NOT_A_FLOAT);
   }
 
-  /** Takes the next argument if it is this word, in any case. `token` is upper case. */
+  /** Takes the next argument if it is this word, ignoring case. `token` is upper case. */
   maybeToken(token: string): boolean {
     const bytes = this.#argv[this.#next];
     if (bytes === undefined || !isToken(bytes, token)) return false;
@@ -93,7 +95,9 @@ export class Args {
   }
 }
 
-/** True if the bytes are this word, in any case. `token` is upper case and has letters, digits and underscores only. */
+/**
+ * True if the bytes are this word, ignoring case. `token` is upper case and has letters, digits and underscores only.
+ */
 export function isToken(bytes: Uint8Array, token: string): boolean {
   if (bytes.length !== token.length) return false;
   for (let i = 0; i < token.length; i++) {

@@ -1,6 +1,7 @@
 /**
- * Commands that wait until a key has something for them (blocked.c, Redis 7.2). The view evaluates them again, from the
- * start, when one of their keys gets a value of their type, first come, first served; or when their time is over.
+ * Blocking commands, which wait until a key has something for them (blocked.c, Redis 7.2). The view evaluates them
+ * again from the start when one of their keys gets a value of their type (first come, first served), or when they time
+ * out.
  */
 import { NULL_ARRAY, type Reply } from '../resp/reply.ts';
 import type { CollectionType } from '../values/collections/types.ts';
@@ -11,9 +12,9 @@ export interface Wait {
   readonly keys: readonly KeyRef[];
   /** Null: any change of a key may end the wait. */
   readonly type: CollectionType | null;
-  /** Only what this consumer group has not delivered ends the wait, or the loss of the group. */
+  /** The wait ends only for entries that this consumer group has not delivered, or when the group is deleted. */
   readonly group?: string;
-  /** Counted from the first evaluation; Infinity: without end. */
+  /** Counted from the first evaluation; Infinity: no timeout. */
   readonly timeoutMs: number;
   /** The answer within EXEC and scripts, where nothing waits. */
   readonly atOnce?: Reply;

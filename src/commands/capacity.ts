@@ -1,9 +1,12 @@
-/** Refuses writes for lack of disk space, or of memory in the ephemeral class. Redis does so for the commands with the flag `denyoom`. */
+/**
+ * Refuses writes for lack of disk space, or of memory in the ephemeral class. Redis does so for the commands with the
+ * flag `denyoom`.
+ */
 import { EPHEMERAL_FULL, fail } from '../resp/errors.ts';
 import type { DataCommand } from './define.ts';
 import type { View } from './view.ts';
 
-/** Throws ReplyError if the command needs space that is not there. */
+/** Throws ReplyError if the command needs more headroom than is left. */
 export function mustHaveHeadroom({ ephemeral, disks }: View, command: DataCommand): void {
   if (ephemeral?.isFull === true && command.flags.includes('denyoom')) fail(EPHEMERAL_FULL);
   const refusal = disks?.refusalOf(command) ?? null;
@@ -11,8 +14,8 @@ export function mustHaveHeadroom({ ephemeral, disks }: View, command: DataComman
 }
 
 /**
- * The same in a script that has written already, and must not stop halfway. Redis lets it finish, and so does the
- * ephemeral class. A disk has no space beyond its end, so there the whole request is taken back.
+ * The same for a script that has already written and must not stop halfway. Redis lets it finish, and so does the
+ * ephemeral class. A full disk cannot be overcommitted, so in that case the whole request is rolled back.
  */
 export function mustHaveHeadroomToGoOn({ disks }: View, command: DataCommand): void {
   const refusal = disks?.refusalOf(command) ?? null;

@@ -1,5 +1,5 @@
 /**
- * The row of a command. Dispatch, arity, key positions, ACL, COMMAND * and the documentation follow from it.
+ * The spec of a command. Dispatch, arity, key positions, ACL, COMMAND * and the documentation follow from it.
  */
 import { assert } from '../base/assert.ts';
 import { fail, unknownSubcommand } from '../resp/errors.ts';
@@ -89,28 +89,39 @@ export interface CommandSpec {
   /** Number of arguments with the name; negative = at least. */
   readonly arity: number;
   readonly keys: KeyPositions;
-  /** Returns the indices of the keys in argv, for commands without fixed positions (numkeys …). Throws ReplyError if argv is malformed. */
+  /**
+   * Returns the indices of the keys in argv, for commands without fixed positions (numkeys …). Throws ReplyError if
+   * argv is malformed.
+   */
   readonly keysOf: ((argv: readonly Uint8Array[]) => readonly number[]) | null;
-  /** The index of `numkeys` in argv, and the number of words for each key behind it; null if there is no such argument. */
+  /**
+   * The index of `numkeys` in argv, and the number of words for each key after it; null if there is no such argument.
+   */
   readonly keyCount: { readonly at: number; readonly step: number } | null;
-  /** Words of which each may have a further key behind it, and the first place in argv where they count; null if there are none. */
+  /**
+   * Keywords that may each be followed by another key, and the first index in argv at which they count; null if there
+   * are none.
+   */
   readonly keyWords: KeyWords | null;
   readonly keyUses: KeyUses;
   /** For `variable_flags`: how this request uses its keys; null if the uses do not vary. */
   readonly keyUseOf: ((argv: readonly Uint8Array[]) => KeyUse) | null;
   /** A remark of Redis's COMMAND INFO on `keyUses`. */
   readonly keyNotes: string | null;
-  /** Uses of keys that only the whole request shows, or the value of another key, with Redis's remarks. */
+  /**
+   * Uses of keys that can be determined only from the whole request or from the value of another key, with Redis's
+   * notes.
+   */
   readonly hiddenKeys: readonly HiddenKeys[];
   /**
    * The time that a request may wait, read from its arguments, in ms: 0 = it does not wait, or the arguments are wrong;
-   * Infinity = without end. The client's node adds this time to the deadline, and lets later requests wait too. Null if
-   * the command never waits.
+   * Infinity = indefinitely. The client's node adds this time to the deadline, and lets later requests wait too. Null
+   * if the command never waits.
    */
   readonly waitMsOf: ((argv: readonly Buffer[]) => number) | null;
   /**
-   * For commands that take from the first of their keys that has something: the same request about the key at this index
-   * only. Null for all others.
+   * For commands that pop from the first non-empty key: returns the same request for only the key at this index. Null
+   * for all other commands.
    */
   readonly aboutOne: ((argv: readonly Buffer[], at: number) => readonly Buffer[]) | null;
   /** ACL categories without '@', derived from flags and group, plus extras. */
@@ -119,11 +130,14 @@ export interface CommandSpec {
   readonly subcommands: readonly CommandSpec[];
 }
 
-/** How a command that treats each of its keys by itself is divided, to be evaluated where the keys lie. */
+/**
+ * How to split a command that treats each of its keys independently, so that each key is evaluated in its own
+ * partition.
+ */
 export interface PerKey {
   /** A request for each key, in their order. None of them waits. */
   readonly requests: (view: View, args: Args) => readonly (readonly Buffer[])[];
-  /** The answer, made of those to the requests. */
+  /** Combines the replies to those requests into the command's reply. */
   readonly join: (view: View, args: Args, replies: readonly Reply[]) => Reply;
 }
 
@@ -146,8 +160,8 @@ export interface DataCommand extends CommandSpec {
    */
   readonly mayRunLongFrom: number;
   /**
-   * A read that is short unless it takes steps (steps.ts). The leader tries to answer it within the call, and makes a job
-   * of it at its first pause.
+   * A read that is short unless it takes steps (steps.ts). The leader tries to answer it within the call, and turns it
+   * into a job at its first pause.
    */
   readonly isQuickRead: boolean;
   /** Follows from the name, which starts with % unless clients call the command. */
@@ -158,17 +172,22 @@ export interface DataCommand extends CommandSpec {
   readonly mayBlock: boolean;
   /**
    * A request of at least this many words sets or returns a time: the leader reads the clock after the request has
-   * arrived. For others it may use the time that it read a moment before.
+   * arrived. For others it may use the time that it read last.
    */
   readonly tellsTimeFrom: number;
-  /** For locks and sequences, which SELECT does not concern: whether a request names the ephemeral class. Else null. */
+  /**
+   * For locks and sequences, which ignore SELECT: whether a request names the ephemeral class. Null for other commands.
+   */
   readonly asksEphemeral: ((argv: readonly Buffer[]) => boolean) | null;
-  /** Finds words that the arity permits, but that count as a wrong number of arguments, so that they fail a whole MULTI. */
+  /**
+   * Detects words that the arity permits but that count as a wrong number of arguments, and therefore fail a whole
+   * MULTI.
+   */
   readonly hasExtraWords: ((argv: readonly Buffer[]) => boolean) | null;
   readonly subcommands: readonly DataCommand[];
 }
 
-/** The fields that a row states; the rest of CommandSpec follows from them. */
+/** The fields that a spec states; the rest of CommandSpec follows from them. */
 export interface CommandDefinition {
   readonly name: string;
   readonly group: CommandGroup;
@@ -177,9 +196,9 @@ export interface CommandDefinition {
   readonly complexity: string;
   readonly flags: readonly CommandFlag[];
   readonly args: readonly ArgSpec[];
-  /** Only where the grammar does not tell. */
+  /** Needed only if it cannot be derived from the grammar. */
   readonly arity?: number;
-  /** Only where the grammar does not tell. */
+  /** Needed only if it cannot be derived from the grammar. */
   readonly keys?: KeyPositions;
   readonly keysOf?: (argv: readonly Uint8Array[]) => readonly number[];
   readonly keyWords?: KeyWords;
@@ -199,7 +218,7 @@ export interface CommandDefinition {
 }
 
 /**
- * For frequent writes that neither set nor tell a time, and whose run time grows with their arguments only: short
+ * For frequent writes that neither set nor return a time, and whose run time grows with their arguments only: short
  * requests need not read the clock.
  */
 export const NEEDS_NO_CLOCK = { mayRunLongFrom: 16, tellsTimeFrom: Infinity } as const;
@@ -228,8 +247,8 @@ const GROUP_CATEGORIES: Readonly<Record<CommandGroup, string | null>> = {
 };
 
 /**
- * A data command's row with everything that follows from it. The arguments that `run` reads start behind the command's
- * name, and behind the subcommand's for `A|B`. A row that contradicts itself throws when the module is loaded.
+ * A data command's spec with everything that follows from it. The arguments that `run` reads start after the command's
+ * name, and after the subcommand's for `A|B`. A row that contradicts itself throws when the module is loaded.
  */
 export function defineCommand(
   definition: CommandDefinition & {
@@ -243,7 +262,7 @@ export function defineCommand(
     readonly mayRunLongFrom?: number;
     /** Only for exceptions: reads that never run long are quick, all others are not. */
     readonly isQuickRead?: true;
-    /** Only for exceptions: quick reads tell no time, all other commands may. */
+    /** Only for exceptions: quick reads return no time, all other commands may. */
     readonly tellsTimeFrom?: number;
   },
 ): DataCommand {
@@ -298,7 +317,7 @@ export function defineContainer(
   };
 }
 
-/** The row of any command, also one without `run`: checks it, and fills in what follows. */
+/** The spec of any command, also one without `run`: checks it, and fills in what follows. */
 export function deriveSpec(definition: CommandDefinition): CommandSpec {
   const { name, group, since, summary, complexity, args } = definition;
   const start = name.includes('|') ? 2 : 1;
@@ -371,7 +390,10 @@ function deriveArity(args: readonly ArgSpec[], start: number): number {
   return isFixed ? least : -least;
 }
 
-/** Positions of keys that do not depend on the arguments; a key that this cannot see must be declared in the row. */
+/**
+ * Positions of keys that do not depend on the arguments; a key that this function cannot find must be declared in the
+ * spec.
+ */
 function fixedKeys(definition: Pick<CommandDefinition, 'name' | 'args'>, start: number): KeyPositions {
   const positions: number[] = [];
   let at = start;
@@ -409,7 +431,10 @@ function holdsKey(arg: ArgSpec): boolean {
   return arg.type === 'key' || (arg.args ?? []).some(holdsKey);
 }
 
-/** Words before the only key of a mandatory argument without a word of its own; null if there is no such place. */
+/**
+ * The number of words before the only key of a mandatory argument that has no keyword; null if there is no such
+ * position.
+ */
 function keyOffset(arg: ArgSpec): number | null {
   if (arg.optional === true || arg.token !== undefined) return null;
   if (arg.type === 'key') return 0;
@@ -431,7 +456,7 @@ function numkeysIndex(args: readonly ArgSpec[], start: number): CommandSpec['key
   return { at: start + index, step };
 }
 
-/** `leading`: the place of another key; 0 = none. */
+/** `leading`: the index of another key; 0 = none. */
 function countedKeys(
   { at, step }: NonNullable<CommandSpec['keyCount']>,
   leading: number,
@@ -447,7 +472,7 @@ function countedKeys(
   };
 }
 
-/** The first argument, and the one behind each of the words. */
+/** The first argument, and the one after each of the words. */
 function keysBehindWords({ words, from }: KeyWords): NonNullable<CommandSpec['keysOf']> {
   return (argv) => {
     const positions = [1];
@@ -512,7 +537,7 @@ function checkSpec(spec: CommandSpec): void {
 }
 
 function checkNames(command: string, args: readonly ArgSpec[]): void {
-  // Redis itself gives two arguments one name where their words tell them apart.
+  // Redis itself gives two arguments one name where their keywords distinguish them.
   const names = args.map((arg) => `${arg.token ?? ''} ${arg.name}`);
   assert(new Set(names).size === names.length, `${command}: two arguments have one name`);
   for (const arg of args) {
@@ -525,7 +550,7 @@ function checkNames(command: string, args: readonly ArgSpec[]): void {
   }
 }
 
-/** Rows by name, containers and subcommands (`OBJECT|ENCODING`) alike. Throws if a name occurs twice. */
+/** Specs by name, containers and subcommands (`OBJECT|ENCODING`) alike. Throws if a name occurs twice. */
 export function commandsByName(commands: readonly DataCommand[]): ReadonlyMap<string, DataCommand> {
   const byName = new Map<string, DataCommand>();
   for (const command of commands) {

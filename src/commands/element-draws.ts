@@ -1,4 +1,6 @@
-/** HRANDFIELD, SRANDMEMBER and ZRANDMEMBER: random elements of a collection (t_hash.c, t_set.c, t_zset.c, Redis 7.2). */
+/**
+ * HRANDFIELD, SRANDMEMBER and ZRANDMEMBER: random elements of a collection (t_hash.c, t_set.c, t_zset.c, Redis 7.2).
+ */
 import { fail, OUT_OF_RANGE, rangeError, SYNTAX_ERROR } from '../resp/errors.ts';
 import type { Reply } from '../resp/reply.ts';
 import type { CollectionType } from '../values/collections/types.ts';
@@ -20,7 +22,7 @@ interface ElementDraw {
   readonly shownPayload: (payload: string) => Reply;
 }
 
-/** Reads `key [count [token]]` and answers with one element, or with some. */
+/** Reads `key [count [token]]` and replies with one element, or with some. */
 export function drawElements(view: View, args: Args, draw: ElementDraw): Reply {
   const keyRef = readKeyRef(args);
   if (args.remaining === 0) {

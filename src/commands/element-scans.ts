@@ -10,13 +10,13 @@ import type { View } from './view.ts';
 interface ElementScan {
   readonly type: CollectionType;
   readonly takesNoValues: boolean;
-  /** The part of the answer that shows one element. */
+  /** Formats one element for the reply. */
   readonly shown: (name: string, payload: string, noValues: boolean, elements: Elements) => readonly Reply[];
 }
 
 /**
- * Reads `key cursor [MATCH pattern] [COUNT count]` and answers with a page of elements. A small collection comes at
- * once, as in Redis.
+ * Reads `key cursor [MATCH pattern] [COUNT count]` and replies with a page of elements. A small collection is returned
+ * in one page, as in Redis.
  */
 export function scanElements(view: View, args: Args, { type, takesNoValues, shown }: ElementScan): Reply {
   const keyRef = readKeyRef(args);

@@ -1,7 +1,7 @@
 /**
  * A collection at a key, as commands see it: elements with names and payloads. Commands do not see whether it is small
- * and lies in the record of its key, or large and perhaps only partly in memory. Each type gives the names and payloads
- * their meaning (hashes/hash.ts is an example).
+ * and is stored in the record of its key, or large and perhaps only partly in memory. Each type gives the names and
+ * payloads their meaning (hashes/hash.ts is an example).
  *
  *   const hash = openElements(view, { space, key }, 'hash');     absent: empty, the first `put` creates the key
  *   hash.put('field', 'value');                                  true if the field is new
@@ -30,7 +30,7 @@ import type { KeyObject, View } from './view.ts';
 
 /** Longest name, and longest payload: V8 has no strings for the 512 MB that Redis takes. */
 const TEXT_BYTES_MAX = 256 * 1024 * 1024;
-/** Elements that are copied between two places at which the evaluation may pause. */
+/** Elements that are copied per step; the evaluation may pause between steps. */
 const COPIED_PER_STEP = 128;
 
 export interface KeyRef {
@@ -39,8 +39,8 @@ export interface KeyRef {
 }
 
 /**
- * All elements of a collection by their places, from 0 on. It is valid until the collection changes. It is read fastest
- * in order.
+ * All elements of a collection by index, from 0 on. It is valid until the collection changes. It is read fastest in
+ * order.
  */
 export interface ElementList {
   readonly count: number;
@@ -76,24 +76,24 @@ export class Elements {
     return nowMs === 0 ? value.count : value.count - this.large().endedCount(nowMs);
   }
 
-  /** The number of elements with those that have ended but were not deleted yet. */
+  /** The number of elements, including those that have expired but have not been deleted yet. */
   get heldCount(): number {
     return this.#value.count;
   }
 
-  /** No element ends before this time (partition time in ms); 0: none of them ends. */
+  /** No element expires before this time (partition time in ms); 0: no element has a TTL. */
   get nextEndMs(): number {
     return this.#value.nextFieldExpiryMs;
   }
 
-  /** Elements that end up to this time may still be in the large collection; 0: there are none. */
+  /** Elements that expired up to this time may still be in the large collection; 0: there are none. */
   #endedUntil(value: LargeCollection): number {
     if (value.nextFieldExpiryMs === 0) return 0;
     const nowMs = this.#view.endedUntil(this.#keyRef.namespace, this.#keyRef.key);
     return value.nextFieldExpiryMs <= nowMs ? nowMs : 0;
   }
 
-  /** The type's own data besides the elements; one character a byte, empty in a new collection. */
+  /** The type's own data besides the elements; one character per byte, empty in a new collection. */
   get state(): string {
     return this.#value.state;
   }
@@ -108,7 +108,7 @@ export class Elements {
     return payload === undefined ? undefined : valueOf(payload);
   }
 
-  /** When an element ends: partition time in ms, 0 = never; undefined if there is none. */
+  /** When an element expires: partition time in ms, 0 = never; undefined if there is none. */
   fieldExpiryOf(name: string): number | undefined {
     const payload = this.#payload(name);
     return payload === undefined ? undefined : fieldExpiryOf(payload);
@@ -123,7 +123,7 @@ export class Elements {
     return hasFieldExpired(fieldExpiryOf(known), this.#endedUntil(value)) ? undefined : known;
   }
 
-  /** Sets an element, which ends at a time (partition time in ms, 0 = never); true if it is new. */
+  /** Sets an element, which expires at a time (partition time in ms, 0 = never); true if it is new. */
   put(name: string, value: string, fieldExpiresAtMs = 0): boolean {
     const before = this.heldCount;
     const collection = this.#value;
@@ -150,7 +150,7 @@ export class Elements {
     if (value.count === 1) this.#remove();
     else if (value instanceof LargeCollection) {
       this.#setElement(name, undefined);
-      // All others may have ended.
+      // All other elements may have expired.
       if (hasFieldExpired(value.lastFieldExpiryMs, this.#endedUntil(value))) this.#remove();
     } else this.#replace(value.without(name));
     return true;
@@ -161,14 +161,14 @@ export class Elements {
     this.#value = emptyCollection(this.#value.type);
   }
 
-  /** Tells what a command has done to the key, and that the key has gone if no element is left. */
+  /** Emits the keyspace event of a command, and that of the key's deletion if no element is left. */
   notify(event: KeyEventName): void {
     const { namespace, key } = this.#keyRef;
     this.#view.notify(event, namespace, key);
     if (this.heldCount === 0) this.#view.notify('del', namespace, key);
   }
 
-  /** An empty collection gets it with its first element. */
+  /** An empty collection stores the state when it gets its first element. */
   setState(state: string): void {
     if (this.#value instanceof LargeCollection) {
       this.#value = this.#view.setElementState(this.#keyRef.namespace, this.#keyRef.key, state);
@@ -186,7 +186,7 @@ export class Elements {
     return this.#value instanceof LargeCollection ? null : this.#value;
   }
 
-  /** The collection if it is large and all of it is in memory. */
+  /** The collection if it is large and fully loaded. */
   get fullyLoaded(): LargeCollection | null {
     return this.#value instanceof LargeCollection && this.#value.isFullyLoaded ? this.#value : null;
   }
@@ -216,7 +216,7 @@ export class Elements {
     return this.#view.allElements(this.#keyRef.namespace, this.#keyRef.key);
   }
 
-  /** The collection with a range of its elements in memory. Of a type that is sorted by name. */
+  /** The collection with a range of its elements in memory. Only for types that are sorted by name. */
   ranged(wanted: WantedRange): LargeCollection {
     return this.#view.allElements(this.#keyRef.namespace, this.#keyRef.key, wanted);
   }
@@ -237,14 +237,17 @@ export class Elements {
     return this.#value instanceof LargeCollection && countsOf(this.#value)?.isComplete === true;
   }
 
-  /** Counts the members of a sorted set in its stored order, for `countBelow` and `membersAt`. False if all are in memory. */
+  /**
+   * Counts the members of a sorted set in its stored order, for `countBelow` and `membersAt`. False if all are in
+   * memory.
+   */
   countMembers(): boolean {
     return (
       this.isPartlyOrdered && !this.#view.allElements(this.#keyRef.namespace, this.#keyRef.key, 'counts').isFullyLoaded
     );
   }
 
-  /** How many members come before a place of the order, which need not be that of a member. */
+  /** How many members come before an order key, which need not be that of a member. */
   countBelow(index: string): number {
     const block = this.#counts.blockAt(index);
     const { namespace, key } = this.#keyRef;
@@ -300,12 +303,12 @@ class PackedList implements ElementList {
   }
 }
 
-/** The elements of a large collection, of which some end, without those that have ended up to a time. */
+/** The elements of a large collection with field TTLs, without those that have expired by a given time. */
 class EndingList implements ElementList {
   readonly count: number;
   readonly #collection: LargeCollection;
   readonly #nowMs: number;
-  /** Places in the collection of the first elements that have not ended; null if none has. */
+  /** Indexes in the collection of the first elements that have not expired; null if none has expired. */
   readonly #indexes: number[] | null;
   #looked = 0;
 
@@ -371,8 +374,8 @@ export function readElement(args: Args): string {
 }
 
 /**
- * Gives another key the value of this one and its time to live; then `end` makes the reply. A large collection takes
- * several steps.
+ * Copies the value of this key and its time to live to another key; then `end` builds the reply. A large collection
+ * takes several steps.
  */
 export function copyKey(
   view: View,

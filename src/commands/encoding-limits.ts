@@ -1,4 +1,7 @@
-/** The settings by which Redis chooses the encoding of a collection; OBJECT ENCODING tells what it would be. */
+/**
+ * The settings by which Redis chooses the encoding of a collection; OBJECT ENCODING reports the encoding that Redis
+ * would choose.
+ */
 export const DEFAULT_ENCODING_LIMITS = {
   'hash-max-listpack-entries': 512,
   'hash-max-listpack-value': 64,

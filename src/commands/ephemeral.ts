@@ -6,7 +6,10 @@ import { EPHEMERAL_DATABASE } from '../values/value.ts';
 import type { DataCommand } from './define.ts';
 import type { View } from './view.ts';
 
-/** The database that a request is sent to. It tells the class, also of locks and sequences, which have no database. */
+/**
+ * The database that a request is sent to. It determines the class, even for locks and sequences, which have no
+ * database.
+ */
 export function databaseOfCall(command: DataCommand, argv: readonly Buffer[], selected: number): number {
   if (command.asksEphemeral === null) return selected;
   if (command.asksEphemeral(argv)) return EPHEMERAL_DATABASE;

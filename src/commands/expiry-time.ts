@@ -37,7 +37,10 @@ export interface Expiring {
   readonly command: string;
 }
 
-/** Tells that the key was set to expire at a partition time, ms. If that is over, `View.put` has deleted the key. */
+/**
+ * Emits the event for a key that was set to expire at a partition time (ms). If that time has passed, `View.put` has
+ * deleted the key.
+ */
 export function notifyExpiry(
   view: View,
   { namespace, key }: Pick<Expiring, 'namespace' | 'key'>,
@@ -70,7 +73,7 @@ export function toWall(view: View, atMs: number, { namespace, key }: Pick<Expiri
   return Math.min(Number.MAX_SAFE_INTEGER, atMs + view.wallAheadOf(namespace, key));
 }
 
-/** Undefined if the time leaves 64 bits on the way. May lie in the past, or be negative. */
+/** Undefined if the computation overflows 64 bits. The result may be in the past, or negative. */
 export function absoluteMs(
   amount: Int64,
   form: { readonly inSeconds: boolean; readonly fromMs: number },

@@ -1,7 +1,7 @@
 /**
  * FCALL and FCALL_RO: functions of the cluster's libraries. The node of the client sends `%FCALL`, with the revision of
- * the libraries that it knows, and the rights of a user with limited ones, in place of the name. So a leader that has not
- * heard of a change yet does not run the function as it was before.
+ * the libraries that it knows, and the rights of a user with limited ones, in place of the name. So a leader that has
+ * not learned of a change yet does not run the old version of the function.
  */
 import { fail, FUNCTION_KEY_COUNT, FUNCTION_NOT_FOUND, tryAgain } from '../resp/errors.ts';
 import type { Reply } from '../resp/reply.ts';
@@ -18,7 +18,7 @@ import type { View } from './view.ts';
 export interface FunctionSource {
   /** Rises with each change. */
   readonly revision: number;
-  /** In any case. */
+  /** Case-insensitive. */
   find(name: string): FoundFunction | undefined;
 }
 

@@ -142,7 +142,7 @@ const renamenx = defineCommand({
   run: (view, args): Reply => move(view, args, { onlyIfAbsent: true, reply: 1 }),
 });
 
-/** Takes value and expiry along; answers 0 if the new name is taken and must not be. */
+/** Moves the value and its expiry. Replies 0 if the new name exists and must not be overwritten. */
 function move(view: View, args: Args, options: { readonly onlyIfAbsent: boolean; readonly reply: Reply }): Reply {
   const from = args.key();
   const to = args.key();

@@ -1,4 +1,4 @@
-/** Words for writing the argument grammar of a row, so that it reads like the command's own syntax line. */
+/** Helpers for writing the argument grammar of a spec, so that it reads like the command's own syntax line. */
 import type { ArgSpec } from './define.ts';
 
 export const key = (name = 'key'): ArgSpec => ({ name, type: 'key' });
@@ -10,7 +10,7 @@ export const unixTime = (name: string): ArgSpec => ({ name, type: 'unix-time' })
 
 /** A word that stands for itself: `NX`. */
 export const token = (word: string, name = word.toLowerCase()): ArgSpec => ({ name, type: 'pure-token', token: word });
-/** An argument behind a word: `EX seconds`. */
+/** An argument after a word: `EX seconds`. */
 export const after = (word: string, arg: ArgSpec): ArgSpec => ({ ...arg, token: word });
 export const optional = (arg: ArgSpec): ArgSpec => ({ ...arg, optional: true });
 /** One or more. */
@@ -18,7 +18,9 @@ export const many = (arg: ArgSpec): ArgSpec => ({ ...arg, multiple: true });
 export const oneOf = (name: string, ...args: readonly ArgSpec[]): ArgSpec => ({ name, type: 'oneof', args });
 export const block = (name: string, ...args: readonly ArgSpec[]): ArgSpec => ({ name, type: 'block', args });
 
-/** `EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds`, and what else a command takes. */
+/**
+ * `EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds`, and what else a command takes.
+ */
 export const expiration = (...others: readonly ArgSpec[]): ArgSpec =>
   optional(
     oneOf(

@@ -1,4 +1,4 @@
-/** All commands that are evaluated at a leader, family by family. */
+/** All commands that are evaluated at a leader, group by group. */
 import { type DataCommand, commandsByName } from './define.ts';
 import { valueDumpCommands } from './dumps/index.ts';
 import { expiryCommands } from './expiry.ts';
@@ -50,5 +50,5 @@ export const dataCommands: readonly DataCommand[] = [
   ...versionCommands,
 ];
 
-/** Rows by upper-case name: subcommands as 'OBJECT|ENCODING', containers too. */
+/** Specs by upper-case name: subcommands as 'OBJECT|ENCODING', containers too. */
 export const dataCommandsByName: ReadonlyMap<string, DataCommand> = commandsByName(dataCommands);

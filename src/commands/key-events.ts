@@ -1,6 +1,6 @@
 /**
- * Keyspace events: what commands tell about the keys that they change. A command names its events where it computes its
- * effect, in Redis's order, by `View.notify`. Names and classes are those of Redis 7.2 (notify.c, t_*.c).
+ * Keyspace events: what commands report about the keys that they change. A command names its events where it computes
+ * its effect, in Redis's order, by `View.notify`. Names and classes are those of Redis 7.2 (notify.c, t_*.c).
  */
 import type { Namespace } from '../values/value.ts';
 
@@ -96,7 +96,7 @@ export interface KeyEvent {
   readonly eventClass: number;
   readonly name: string;
   readonly database: Namespace;
-  /** One character a byte. */
+  /** One character per byte. */
   readonly key: string;
 }
 
@@ -107,7 +107,7 @@ export function eventBitsOf(letters: string): number {
   return bits;
 }
 
-/** The classes among these bits whose events someone can hear. */
+/** The classes among these bits whose events can reach a subscriber. */
 export function heardClasses(bits: number): number {
   return (bits & (KEYSPACE | KEYEVENT)) === 0 ? 0 : bits & ~(KEYSPACE | KEYEVENT);
 }

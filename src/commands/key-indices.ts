@@ -31,7 +31,7 @@ export function keyUse(spec: CommandSpec, argv: readonly Uint8Array[], i: number
   return spec.keyUseOf?.(argv) ?? first;
 }
 
-/** The space of the keys that a command names, if the session has selected `database`. */
+/** The namespace of the keys that a command names, if the session has selected `database`. */
 export function keyNamespace({ name }: CommandSpec, database: Namespace): Namespace {
   if (name.startsWith('KAHUNA.LOCK|') || name === 'KAHUNA.FENCE') return LOCK_NAMESPACE;
   return name.startsWith('KAHUNA.SEQ|') ? SEQUENCE_NAMESPACE : database;

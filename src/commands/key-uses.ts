@@ -1,11 +1,12 @@
 /**
- * The use that a command makes of its keys, in the words of Redis (server.h CMD_KEY_*, addReplyFlagsForKeyArgs): its access
- * to the key, then the effect on the value. Clients and proxies read it from COMMAND INFO and COMMAND GETKEYSANDFLAGS.
+ * The use that a command makes of its keys, in the words of Redis (server.h CMD_KEY_*, addReplyFlagsForKeyArgs): its
+ * access to the key, then the effect on the value. Clients and proxies read it from COMMAND INFO and COMMAND
+ * GETKEYSANDFLAGS.
  *
  *   RO  looks at the key        RW  looks at it and changes it      OW  replaces it unseen     RM  removes it unseen
- *   access  tells the user of the value     insert, update, delete  what becomes of the value
+ *   access  reveals the value to the user     insert, update, delete  what becomes of the value
  *   variable_flags  the arguments decide; the other flags are the most that may happen
- *   not_key  stands in the place of a key: the name of a shard channel
+ *   not_key  is in a key's position: the name of a shard channel
  */
 export type KeyFlag =
   | 'RO'
@@ -27,14 +28,14 @@ export const INSPECTS: KeyUse = ['RO'];
 export const REPLACES: KeyUse = ['OW', 'update'];
 export const CREATES: KeyUse = ['OW', 'insert'];
 export const REMOVES: KeyUse = ['RM', 'delete'];
-/** Tells the value and removes the key: GETDEL. */
+/** Returns the value and removes the key: GETDEL. */
 export const TAKES: KeyUse = ['RW', 'access', 'delete'];
-/** Changes the value without telling it: SETRANGE. */
+/** Changes the value without returning it: SETRANGE. */
 export const UPDATES: KeyUse = ['RW', 'update'];
 /** Takes something out of the value. */
 export const REMOVES_FROM: KeyUse = ['RW', 'delete'];
 export const EXTENDS: KeyUse = ['RW', 'insert'];
-/** Tells something of the value, and may store it in another form: PFCOUNT. */
+/** Returns something about the value, and may store it in another form: PFCOUNT. */
 export const READS_AND_REWRITES: KeyUse = ['RW', 'access'];
 export const READS_AND_EXTENDS: KeyUse = ['RW', 'access', 'insert'];
 export const READS_AND_UPDATES: KeyUse = ['RW', 'access', 'update'];
@@ -44,7 +45,7 @@ export const NO_KEY: KeyUse = ['not_key'];
 /** One use for all keys, or one for the first key and one for the others. */
 export type KeyUses = readonly [all: KeyUse] | readonly [first: KeyUse, others: KeyUse];
 
-/** The uses of a row that states none: a write may do anything except remove the key. */
+/** The uses of a spec that states none: a write may do anything except remove the key. */
 export function usualKeyUses(isWrite: boolean): KeyUses {
   return [isWrite ? READS_AND_UPDATES : READS];
 }

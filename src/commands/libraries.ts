@@ -1,6 +1,6 @@
 /**
- * All libraries of the cluster at one moment: an immutable value. As text it has a line for each library, a JSON array of
- * its name, its code, and its functions with name, description and flags.
+ * All libraries of the cluster at one point in time: an immutable value. As text it has a line for each library, a JSON
+ * array of its name, its code, and its functions with name, description and flags.
  */
 import { fail, genericError } from '../resp/errors.ts';
 import type { Library, LibraryFunction, ScriptFlag } from '../scripting/library.ts';
@@ -57,12 +57,12 @@ export class Libraries {
     return this.#byName.has(name);
   }
 
-  /** In any case. */
+  /** Case-insensitive. */
   find(functionName: string): FoundFunction | undefined {
     return this.#functions.get(functionName.toLowerCase());
   }
 
-  /** These libraries too, in place of those with their names. Throws ReplyError. */
+  /** Returns a copy with these libraries added, replacing those of the same names. Throws ReplyError. */
   with(libraries: readonly Library[]): Libraries {
     const names = new Set(libraries.map(({ name }) => name));
     for (const { name } of libraries.flatMap(({ functions }) => functions)) {
@@ -76,7 +76,7 @@ export class Libraries {
     return new Libraries(new Map([...this.#byName].filter(([one]) => one !== name)));
   }
 
-  /** One character a byte. Throws ReplyError past a limit. */
+  /** One character per byte. Throws ReplyError past a limit. */
   toText(): string {
     if (this.count > LIBRARIES_MAX) fail(genericError(`there are at most ${LIBRARIES_MAX} libraries`));
     const text = this.all()

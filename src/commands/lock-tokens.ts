@@ -1,9 +1,10 @@
 /**
  * Fencing tokens, and how plain `SET key value NX PX ttl` gets one.
  *
- * Most lock libraries take a lock by SET with NX and an expiry. They lack a number that grows with each new holder, by
- * which the protected resource can refuse a holder that was paused and comes late. So each successful SET of this kind
- * grants a token: the record of a lock of the same name holds it, and `KAHUNA.LOCK TOKEN key` returns it.
+ * Most lock libraries take a lock by SET with NX and an expiry. They lack a fencing token: a number that grows with
+ * each new holder, with which the protected resource can refuse a holder that was paused and comes late. So each
+ * successful SET of this kind grants a token: the record of a lock of the same name holds it, and `KAHUNA.LOCK TOKEN
+ * key` returns it.
  *
  * - Tokens of a name are one rising sequence, whether KAHUNA.LOCK or SET grants them, in any of the sixteen databases.
  * - A token that SET grants is the commit timestamp of that SET (or one more than the last, if that is greater).
@@ -15,7 +16,8 @@
  * Two limits remain: FENCE accepts a late holder if its successor's lease has been over for longer than TOKEN_KEPT_MS;
  * and a name that SET uses first, that is then unused for as long, and that KAHUNA.LOCK uses next, starts again from 1.
  *
- * Ephemeral locks take no memory while they are free. So all of them draw from one counter, and SET grants no tokens there.
+ * Ephemeral locks take no memory while they are free. So all of them draw from one counter, and SET grants no tokens
+ * there.
  */
 import { Lock } from '../values/lock.ts';
 import { LOCK_NAMESPACE } from '../values/value.ts';
@@ -33,7 +35,7 @@ export function findLock(view: View, name: string): Lock | undefined {
   return value instanceof Lock ? value : undefined;
 }
 
-/** Its lease lasts by the time of its own partition. */
+/** Its lease is measured by the time of its own partition. */
 export function isHeld(view: View, name: string, lock: Lock): boolean {
   return lock.owner !== null && lock.expiresAtMs > view.nowOf(LOCK_NAMESPACE, name);
 }
@@ -54,7 +56,7 @@ export function nextToken(view: View, lock: Lock | undefined): number {
 
 /** The key `name` was set by NX with an expiry at `expiresAtMs` (partition time): a new token is granted. */
 export function grantByKey(view: View, name: string, expiresAtMs: number): void {
-  // No lock can be asked for by this name.
+  // No lock can have this name.
   if (name === '' || view.ephemeral !== undefined) return;
   const { countsLookups } = view;
   view.countsLookups = false;

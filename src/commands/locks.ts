@@ -246,7 +246,9 @@ function readOwner(args: Args): string {
   return owner === '' ? fail(EMPTY_OWNER) : owner;
 }
 
-/** For a command of `count` words, after which only EPHEMERAL may follow. A misspelt option must not let a MULTI pass. */
+/**
+ * For a command of `count` words, after which only EPHEMERAL may follow. A misspelt option must not let a MULTI pass.
+ */
 function mayEndInEphemeral(
   count: number,
 ): Record<'asksEphemeral' | 'hasExtraWords', (argv: readonly Buffer[]) => boolean> {
@@ -313,8 +315,9 @@ function isHeldBy(
 }
 
 /**
- * Null if the owner may have the lock now; else the time at which to try again. If others wait for a free lock, that
- * time is soon: if all of them gave up, the record would not change, and the view would wake no waiter.
+ * Null if the owner may have the lock now; else the time at which to try again. If the lock is free but others wait for
+ * it, that time is soon, because if all of them gave up, the record would not change, and the view would wake no
+ * waiter.
  */
 function obstacle(view: View, resource: string, owner: string): number | null {
   const lock = findLock(view, resource);

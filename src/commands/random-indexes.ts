@@ -1,9 +1,9 @@
-/** Random elements of a collection, by their places. */
+/** Random elements of a collection, by index. */
 import type { View } from './view.ts';
 
 /**
- * Draws `count` places from 0 up to, not including, `size`, which is at least 1: all different, so at most `size` of
- * them. For a negative count each is drawn from all places. The caller must ask `at` for each place once, from the
+ * Draws `count` indexes from 0 up to, not including, `size`, which is at least 1: all different, so at most `size` of
+ * them. For a negative count each is drawn from all indexes. The caller must ask `at` for each index once, from the
  * first to the last.
  */
 export function randomIndexes(
@@ -13,7 +13,7 @@ export function randomIndexes(
 ): { readonly count: number; at(i: number): number } {
   if (count < 0) return { count: -count, at: () => random.u32() % size };
   if (count >= size) return { count: size, at: (i) => i };
-  // The first places of a shuffled list. Only exchanged places are stored.
+  // The first indexes of a shuffled list. Only swapped indexes are stored.
   const exchanged = new Map<number, number>();
   const at = (i: number): number => {
     const drawn = i + (random.u32() % (size - i));

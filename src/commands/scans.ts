@@ -16,7 +16,7 @@ const ANY_KEY = '*';
 const CURSOR = /^(?:[+-]?\d{1,20})?$/;
 const LEADING_ZEROS = /^([+-]?)0+(?=\d)/;
 const CURSOR_MAX = 18_446_744_073_709_551_615n;
-/** A type that no key has: a scan for it walks on and finds nothing, as in Redis. */
+/** A type that no key has: a scan for it continues and finds nothing, as in Redis. */
 const NO_TYPE = 0;
 
 const ABOUT_ALL_KEYS: ReadonlySet<string> = new Set([
@@ -32,7 +32,7 @@ const ABOUT_ALL_KEYS: ReadonlySet<string> = new Set([
   'KAHUNA.SEQ|LIST',
 ]);
 
-/** True for a command that reads or changes keys without naming them: a transaction with it concerns all partitions. */
+/** True for a command that reads or changes keys without naming them: a transaction with it involves all partitions. */
 export function concernsAllKeys({ name }: { readonly name: string }): boolean {
   return ABOUT_ALL_KEYS.has(name);
 }
@@ -53,7 +53,7 @@ export function readScanOptions(args: Args, takesType: boolean): ScanOptions {
   return { cursor, ...readScanFilters(args, { takesType, takesNoValues: false }) };
 }
 
-/** Reads the options behind the cursor. */
+/** Reads the options after the cursor. */
 export function readScanFilters(
   args: Args,
   { takesType, takesNoValues }: { readonly takesType: boolean; readonly takesNoValues: boolean },

@@ -1,4 +1,6 @@
-/** The user who has sent a script, if that may not do everything. Commands by full upper-case name. */
+/**
+ * The user who sent a script, if that user has limited rights. Commands are identified by their full upper-case names.
+ */
 import type { ErrorReply } from '../resp/reply.ts';
 
 export interface ScriptCaller {

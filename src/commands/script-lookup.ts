@@ -18,7 +18,7 @@ export interface NodeCommand {
 export interface ScriptEntry {
   readonly name: string;
   readonly arity: number;
-  /** Both are null for commands that scripts.ts answers itself, and for forbidden ones. */
+  /** Both are null for commands that scripts.ts handles itself, and for forbidden ones. */
   readonly spec: DataCommand | null;
   readonly node: NodeCommand | null;
   readonly hasSubcommands: boolean;
@@ -35,8 +35,8 @@ const OWN_COMMANDS: Readonly<Record<string, number>> = {
 };
 
 /**
- * Commands that need a connection, the node or the whole cluster: the leader that runs a script has none of these. Redis
- * forbids most of them too; it answers MEMORY, SLOWLOG, LASTSAVE and LOLWUT.
+ * Commands that need a connection, the node or the whole cluster: the leader that runs a script has none of these.
+ * Redis forbids most of them too; it answers MEMORY, SLOWLOG, LASTSAVE and LOLWUT.
  */
 const FORBIDDEN_COMMANDS = [
   'ACL',
@@ -116,7 +116,7 @@ const FORBIDDEN_CONTAINERS = new Set([
   'SLOWLOG',
 ]);
 
-/** Spellings of names that are remembered; scripts write theirs in few ways. */
+/** Limit on the cached spellings of command names; scripts use only a few. */
 const SPELLINGS_MAX = 2_000;
 
 export class CommandLookup {

@@ -1,13 +1,14 @@
 /**
- * Runs scripts and functions at the leader, over the same view as any command. Hot path: EVALSHA (benchmark: compat/bench).
+ * Runs scripts and functions at the leader, over the same view as any command. Hot path: EVALSHA (benchmark:
+ * compat/bench).
  *
- * They run their commands through a view of their own, in which nothing waits and replies take the protocol that the
- * script chose. One that runs long pauses between two instructions, and continues in a later turn of the event
- * loop (steps.ts). A command that fails is undone by itself and the script continues; a key that is not resident ends
+ * Scripts run their commands through a view of their own, in which nothing waits and replies take the protocol that the
+ * script chose. A script that runs long pauses between two instructions, and continues in a later tick of the event
+ * loop (steps.ts). A command that fails is undone by itself and the script continues; a key that is not resident aborts
  * the whole run, which is evaluated again from the start. A script that exceeds a limit is undone as a whole.
  *
- * They may touch keys that they did not declare. Each call is checked against the rights of the user who sent the request,
- * unless that may do everything.
+ * Scripts may touch keys that they did not declare. Each call is checked against the rights of the user who sent the
+ * request, unless that user is unrestricted.
  */
 import { mustExist } from '../base/assert.ts';
 import type { Clock } from '../base/platform.ts';
@@ -66,7 +67,7 @@ export interface ScriptRunnerOptions {
   readonly commandOf: (name: string) => DataCommand | undefined;
   /** The same for commands that a node answers, where there is one. */
   readonly nodeCommandOf?: (name: string) => NodeCommand | undefined;
-  /** Scripts that have paused are in here until they end. */
+  /** Holds the paused scripts until they finish. */
   readonly paused?: Set<RunningScript>;
   /** Counts the commands that scripts call; absent = they are not counted. */
   readonly calls?: ScriptCallCounter;
@@ -78,7 +79,7 @@ export interface ScriptRunnerOptions {
 export const WORST_WRITE = 'We cannot tell how the keys will be used so we assume the worst, RW and UPDATE';
 export const WORST_READ = 'We cannot tell how the keys will be used so we assume the worst, RO and ACCESS';
 
-/** The place of the first key in a request. */
+/** The index of the first key in a request. */
 const FIRST_KEY = 3;
 /** Lines that one run may log; more are dropped. */
 const LOG_LINES_MAX = 100;
@@ -118,7 +119,7 @@ export interface Script {
   readonly argv: readonly Buffer[];
   readonly keyCount: number;
   readonly readOnly: boolean;
-  /** Null: its user may do everything. */
+  /** Null if the user is unrestricted. */
   readonly caller: ScriptCaller | null;
 }
 
@@ -178,7 +179,7 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
     throw new Unfinished(this);
   }
 
-  /** Runs the script, or a further part of it. */
+  /** Runs the script, or resumes it after a pause. */
   #guarded(step: () => Reply | typeof PAUSED): Reply | typeof PAUSED {
     let outcome: Reply | typeof PAUSED = null;
     try {
@@ -239,7 +240,7 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
     return this.library === null ? 'SCRIPT' : 'FUNCTION';
   }
 
-  /** Only that of a function is asked for. */
+  /** Needed only for functions. */
   get argv(): readonly Buffer[] {
     const words = [this.readOnly ? 'FCALL_RO' : 'FCALL', this.name, String(this.keys.length)];
     return [...words.map((word) => Buffer.from(word, 'latin1')), ...this.keys, ...this.args];
@@ -265,7 +266,10 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
   // -------------------------------------------------------------------------------------------------------------
   // Calls from the script
 
-  /** As scriptCall in script.c of Redis 7.2: unknown, arity, allowed at all, allowed to the user, allowed to write; then the command. */
+  /**
+   * As scriptCall in script.c of Redis 7.2: unknown, arity, allowed at all, allowed to the user, allowed to write; then
+   * the command.
+   */
   call(argv: Buffer[], mode: CallMode): Reply {
     const entry = this.#entries.find(argv);
     if (entry === undefined) return SCRIPT_UNKNOWN_COMMAND;
@@ -323,7 +327,7 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
     return this.#view.random.u32();
   }
 
-  /** A command that answers an error has changed nothing. */
+  /** A command that replies with an error has changed nothing. */
   #callWrite(spec: DataCommand, argv: Buffer[]): Reply {
     if (this.#hasWritten) mustHaveHeadroomToGoOn(this.#view, spec);
     else mustHaveHeadroom(this.#view, spec);
@@ -380,7 +384,7 @@ function acceptsCount(arity: number, count: number): boolean {
   return arity >= 0 ? count === arity : count >= -arity;
 }
 
-/** `numkeys` of a request. Throws ReplyError, `notANumber` if it is none. */
+/** `numkeys` of a request. Throws ReplyError, `notANumber` if it is not a number. */
 export function keyCountOf(argv: readonly Buffer[], notANumber: ErrorReply): number {
   const count = parseInt64(argv[2] ?? NO_BYTES) ?? fail(notANumber);
   if (count > argv.length - FIRST_KEY) fail(KEY_COUNT_TOO_BIG);

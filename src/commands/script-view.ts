@@ -1,6 +1,6 @@
 /**
- * The view for the commands of a script: that of the request, except that no command waits, and that the script chooses the
- * protocol. One instance serves all scripts of a partition, one after the other.
+ * The view for the commands of a script: that of the request, except that no command waits, and that the script chooses
+ * the protocol. One instance serves all scripts of a partition, one after the other.
  */
 import type { Timestamp } from '../base/ids.ts';
 import type { Random } from '../base/platform.ts';
@@ -20,7 +20,7 @@ const DETACHED = new Error('a script uses its view after its end');
 export class ScriptView implements View {
   /** The protocol that the script chose with redis.setresp. */
   protocol: Protocol = 2;
-  /** A command that would wait answers as if its time were over. */
+  /** A command that would block replies as if it had timed out. */
   readonly mayWait = false;
   /** A script pauses between its commands, not within one. */
   readonly mayPause = false;

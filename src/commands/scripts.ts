@@ -1,6 +1,6 @@
 /**
- * EVAL and its kin. For a user with limited rights, the node of the client sends `%EVAL` and its kin: the same requests,
- * with the rights in place of the name.
+ * EVAL and its variants. For a user with limited rights, the node of the client sends `%EVAL` and its variants: the
+ * same requests, with the rights in place of the name.
  */
 import { fail, NO_SCRIPT, NOT_AN_INTEGER, SCRIPT_NOT_ALLOWED } from '../resp/errors.ts';
 import type { Reply } from '../resp/reply.ts';
@@ -23,7 +23,7 @@ export interface ScriptCommandOptions extends ScriptRunnerOptions {
   readonly callerOf?: (rights: Uint8Array) => ScriptCaller;
 }
 
-/** Rows of EVAL, FCALL and their kin. */
+/** Specs of EVAL, FCALL and their variants. */
 export function createScriptCommands(options: ScriptCommandOptions): readonly DataCommand[] {
   const runners = new ScriptRunners(options);
   const runner = new StoredScripts(runners, options.bodyOf);
@@ -85,7 +85,7 @@ export function createScriptCommands(options: ScriptCommandOptions): readonly Da
   ];
 }
 
-/** `%EVAL`: the same row for a user with limited rights. */
+/** `%EVAL`: the same spec for a user with limited rights. */
 function forUsers(
   spec: DataCommand,
   runner: StoredScripts,
@@ -132,7 +132,7 @@ class StoredScripts {
   }
 }
 
-/** `numkeys` of EVAL and its kin; what Redis checks before it looks for the script. Throws ReplyError. */
+/** `numkeys` of EVAL and its variants; what Redis checks before it looks for the script. Throws ReplyError. */
 export function scriptKeyCount(argv: readonly Buffer[]): number {
   return keyCountOf(argv, NOT_AN_INTEGER);
 }

@@ -1,6 +1,6 @@
 /**
  * Commands that may take long run in steps. Between two steps the evaluation may pause, if its view requests it, and
- * continue in a later turn of the event loop: the command then throws `Unfinished`, and its evaluator takes the further
+ * continue in a later tick of the event loop: the command then throws `Unfinished`, and its evaluator takes the further
  * steps (partition/leader/leader-state.ts, txn/evaluate.ts).
  *
  * No other evaluation uses the view before the last step. But keys may leave memory during a pause: each step looks up
@@ -37,9 +37,9 @@ export function takeSteps(view: Pick<View, 'isPauseDue'>, steps: Steps): Reply {
   }
 }
 
-/** Arguments between two places at which a command with many may pause. */
+/** Arguments per step; a command with many arguments may pause between steps. */
 const ARGUMENTS_PER_STEP = 32;
-/** Elements of a collection between two such places. */
+/** Elements of a collection per step. */
 const REPEATED_PER_STEP = 500;
 
 /** Calls `take`, which reads one argument or more, until all are read; then `end` makes the reply. */

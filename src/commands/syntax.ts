@@ -1,4 +1,6 @@
-/** Syntax lines from the argument grammar: what HELP and the documentation show. `SET key value [NX | XX] [EX seconds]` */
+/**
+ * Syntax lines from the argument grammar: what HELP and the documentation show. `SET key value [NX | XX] [EX seconds]`
+ */
 import { type Reply, Status } from '../resp/reply.ts';
 import { type ArgSpec, type CommandSpec, type DataCommand, defineCommand } from './define.ts';
 
@@ -30,7 +32,7 @@ export function helpLines(container: string, subcommands: readonly CommandSpec[]
   ].map((line) => new Status(line));
 }
 
-/** The row `CONTAINER|HELP` of a container whose subcommands are all data commands. */
+/** The spec `CONTAINER|HELP` of a container whose subcommands are all data commands. */
 export function defineHelp(
   container: string,
   group: DataCommand['group'],

@@ -10,13 +10,13 @@ import type { View } from './view.ts';
 /** An answer with this many texts or more is long. */
 const LONG_COUNT = 20_000;
 
-/** The form of the answer in RESP3: a map has names and values in turn. In RESP2 every list is an array. */
+/** The form of the answer in RESP3: a map has names and values alternating. In RESP2 every list is an array. */
 export type ListShape = 'array' | 'set' | 'map';
 
 /** Texts that are collected at once at most. */
 export const SHORT_COUNT_MAX = 500;
 
-/** An answer of a few texts. Ends the request if it is too long. */
+/** An answer of a few texts. Aborts the request if it is too long. */
 export function shortList(view: View, texts: readonly string[]): Reply {
   let bytes = 0;
   for (const { length } of texts) bytes += length;
@@ -41,7 +41,7 @@ export class TextList {
     this.#encoded?.write(new EncodedReply(Buffer.from(this.#header(count))), view.protocol);
   }
 
-  /** A text, or a text with what belongs to it. Ends the request if the answer has become too long. */
+  /** A text, or a text with what belongs to it. Aborts the request if the answer has become too long. */
   add(text: Reply): void {
     this.#size.add(typeof text === 'string' ? text.length : bulkBytes(text));
     if (this.#encoded === null) this.#texts.push(text);

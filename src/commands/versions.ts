@@ -5,7 +5,7 @@
  * re-creation, and needs no counter; changes of one key within one transaction share it. So REVISION and ASOF take the
  * same kind of number: `ASOF t` reads the key as it was at t, `REVISION r` the version that was committed exactly at r.
  *
- * Sessions ask for versions through a row of their own, which no client can call (rows whose names start with '%' are
+ * Sessions ask for versions through a spec of their own, which no client can call (specs whose names start with '%' are
  * hidden).
  */
 import { msOfTimestamp } from '../base/hlc.ts';
@@ -23,11 +23,11 @@ import { asString } from './lookup.ts';
 import { readScanCount, readScanCursor } from './scans.ts';
 import type { PastKey, View } from './view.ts';
 
-/** Versions that HISTORY answers with if it is not told how many, and at most. */
+/** Versions that HISTORY replies with by default, and at most. */
 const HISTORY_COUNT_DEFAULT = 10;
 const HISTORY_COUNT_MAX = 1_000;
 
-/** Answers with the version of each key, absent ones too. */
+/** Replies with the version of each key, absent ones too. */
 export const watchVersions = defineCommand({
   name: '%WATCH',
   group: 'transactions',

@@ -1,8 +1,8 @@
 /**
  * The view through which a command reads and changes the keys of one replica, at the leader, synchronously.
  *
- * Any method may throw `NotResident`: the leader then undoes the evaluation, loads the missing keys, and runs the command
- * again from the start. So command code holds no state of its own and never catches `NotResident`.
+ * Any method may throw `NotResident`: the leader then undoes the evaluation, loads the missing keys, and runs the
+ * command again from the start. So command code holds no state of its own and never catches `NotResident`.
  */
 import type { Timestamp } from '../base/ids.ts';
 import type { Random } from '../base/platform.ts';
@@ -37,8 +37,8 @@ export interface ElementPage {
 }
 
 /**
- * The part of a large collection that must be in memory: a page of a scan, a range of names, all of it with its index (by
- * score, for example), or the counts in its stored order (values/collections/order-counts.ts).
+ * The part of a large collection that must be in memory: a page of a scan, a range of names, all of it with its index
+ * (by score, for example), or the counts in its stored order (values/collections/order-counts.ts).
  */
 export type WantedElements = ElementPage | WantedRange | WantedMembers | 'index' | 'counts';
 
@@ -51,15 +51,15 @@ export interface View {
   /** Partition time: milliseconds since 1970, decided by the leader, never falls. */
   readonly nowMs: number;
   /**
-   * The same in the partition of this key, which was looked up before: for times that its value tells. Clocks differ, and `nowMs` of several
-   * partitions is the latest.
+   * The same in the partition of this key, which was looked up before: for the times in its value. Clocks differ, and
+   * `nowMs` of several partitions is the latest.
    */
   nowOf(namespace: Namespace, key: string): number;
   /** Time since 1970 as clients know it, in ms. `nowMs` may differ from it by hours: it never steps. */
   readonly wallMs: number;
-  /** `wallMs` less the time of the key's partition, by which the key expires (expiry-time.ts). */
+  /** `wallMs` minus the time of the key's partition, by which the key expires (expiry-time.ts). */
   wallAheadOf(namespace: Namespace, key: string): number;
-  /** Commit timestamp that a change made now will carry; in a transaction across partitions only nearly. */
+  /** Commit timestamp that a change made now will carry; in a transaction across partitions it is only approximate. */
   readonly timestamp: Timestamp;
   /** The same, exactly; 0 if it is not known before the commit. */
   readonly revision: Timestamp;
@@ -73,12 +73,12 @@ export interface View {
   readonly disks?: DiskView | undefined;
   /** Protocol of the session that will read the reply. */
   readonly protocol: Protocol;
-  /** True while `find` and `peek` count as hits and misses (INFO); set for each command from its row. */
+  /** True while `find` and `peek` count as hits and misses (INFO); set for each command from its spec. */
   countsLookups: boolean;
 
   /**
-   * The live key, or undefined if absent or expired (an expired one is deleted by this call). Counts as an access, unless
-   * the client asked for CLIENT NO-TOUCH.
+   * The live key, or undefined if absent or expired (an expired one is deleted by this call). Counts as an access,
+   * unless the client asked for CLIENT NO-TOUCH.
    */
   find(namespace: Namespace, key: string): KeyObject | undefined;
   /** Like `find`, without counting as an access (TTL, OBJECT, TYPE …: Redis's LOOKUP_NOTOUCH). */
@@ -88,11 +88,16 @@ export interface View {
    * key.
    */
   touch(namespace: Namespace, key: string, secondsAgo?: number): boolean;
-  /** These keys, all different, will be looked up: if they must be fetched from other nodes, they are fetched together. */
+  /**
+   * These keys, all different, will be looked up: if they must be fetched from other nodes, they are fetched together.
+   */
   expect(keys: () => readonly { readonly namespace: Namespace; readonly key: string }[]): void;
-  /** The version that WATCH remembers, for `isUnchanged`: the last change of a live key, or a moment since which the key is absent. */
+  /**
+   * The version that WATCH remembers, for `isUnchanged`: the last change of a live key, or a timestamp since which the
+   * key is absent.
+   */
   version(namespace: Namespace, key: string): Timestamp;
-  /** False if the key has changed since `version` was asked for, also from absent over present to absent. */
+  /** False if the key has changed since `version` was asked for, even if it was created and deleted again. */
   isUnchanged(namespace: Namespace, key: string, version: Timestamp): boolean;
   /**
    * Creates or replaces the key. A collection that is not small becomes a large one. `expiresAtMs` 0 = no expiry; a
@@ -106,13 +111,15 @@ export interface View {
   // Large collections: commands use Elements (elements.ts), which treats small ones alike. The key must hold a large
   // one.
 
-  /** The payload of an element; undefined if there is none, or if it has ended. */
+  /** The payload of an element; undefined if there is none, or if it has expired. */
   element(namespace: Namespace, key: string, name: string): string | undefined;
-  /** The collection with all of its elements in memory, or what else is wanted. Its index may still have to be built. */
+  /**
+   * The collection with all of its elements in memory, or what else is wanted. Its index may still have to be built.
+   */
   allElements(namespace: Namespace, key: string, wanted?: WantedElements): LargeCollection;
   /**
-   * Elements that end at or before this time may still be in a large collection: they count as absent. 0: there are
-   * none. Time that passes within a transaction over partitions ends nothing.
+   * Elements that expire at or before this time may still be in a large collection, and count as absent. 0: there are
+   * none. Nothing expires in the course of a cross-partition transaction.
    */
   endedUntil(namespace: Namespace, key: string): number;
   /**
@@ -124,22 +131,25 @@ export interface View {
   setElementState(namespace: Namespace, key: string, state: string): LargeCollection;
 
   /**
-   * Scripts and EXEC call it before a command that reads or changes all keys. It ends the evaluation if the view does not cover
-   * all partitions.
+   * Scripts and EXEC call it before a command that reads or changes all keys. It aborts the evaluation if the view does
+   * not cover all partitions.
    */
   beforeAllKeys(): void;
-  /** Some live key of the space, each about as likely as any other; undefined if there is none. */
+  /** Some live key of the namespace, each about as likely as any other; undefined if there is none. */
   randomKey(namespace: Namespace): string | undefined;
 
   /** Live and not yet collected keys in the database, as DBSIZE counts. */
   keyCount(namespace: Namespace): number;
   /** The number of keys with an expiry, and their average time to live in ms, from a sample. */
   expiring(database: Namespace): { readonly count: number; readonly averageTtlMs: number };
-  /** Keys of a space in scan order; see ScanRequest. */
+  /** Keys of a namespace in scan order; see ScanRequest. */
   scan(request: ScanRequest): ScanPage;
-  /** The space that holds the keys of a database, by the database's number. It stays the same during an evaluation until `swap`. */
+  /**
+   * The namespace that holds the keys of a database, by the database's number. It stays the same during an evaluation
+   * until `swap`.
+   */
   namespaceOf(database: number): Namespace;
-  /** The number of the database whose keys the space holds. */
+  /** The number of the database whose keys the namespace holds. */
   databaseOf(namespace: Namespace): number;
   /** Exchanges what two database numbers mean. O(1). */
   swap(first: number, second: number): void;
@@ -152,25 +162,25 @@ export interface View {
    */
   run(command: DataCommand, args: Args, through?: View): Reply;
 
-  /** In the middle of which the evaluation has paused; null if it is not within a script. */
+  /** The script in the middle of which the evaluation has paused; null if it is not within a script. */
   script: RunningScript | null;
 
-  /** False where the evaluation must end at once. */
+  /** False if the evaluation must finish without pausing. */
   readonly mayPause: boolean;
-  /** The evaluation has held the thread for long enough: it goes on in a later turn (steps.ts). */
+  /** The evaluation has held the thread for long enough: it continues in a later tick (steps.ts). */
   readonly isPauseDue: boolean;
 
   /** Marks the present state; `rollback` returns to it. Used around the commands inside EXEC and scripts. */
   savepoint(): Savepoint;
   rollback(savepoint: Savepoint): void;
-  /** The message leaves once the changes of the request have committed; never if they are undone. */
+  /** The message is sent once the changes of the request have committed; never if they are undone. */
   publish(publication: Publication): void;
   /**
-   * Tells subscribers what has happened to a key (key-events.ts), as `publish` does. Costs one comparison while nobody
-   * wants such events. The view itself names `new`, `expired` and `keymiss`.
+   * Notifies subscribers of what has happened to a key (key-events.ts), as `publish` does. Costs one comparison while
+   * nobody wants such events. The view itself emits `new`, `expired` and `keymiss`.
    */
   notify(event: KeyEventName, namespace: Namespace, key: string): void;
-  /** Ends the whole request with this error, EXEC and scripts included: nothing of it is applied. */
+  /** Aborts the whole request with this error, EXEC and scripts included: nothing of it is applied. */
   abort(reply: ErrorReply): never;
 
   /** Parks the command until `key` changes or `deadlineMs` (partition time) passes, then evaluates it again. */
@@ -185,7 +195,7 @@ export interface View {
     deadlineMs: number,
     group?: string,
   ): never;
-  /** False inside EXEC and scripts: a command that would wait answers there as if its time were over. */
+  /** False inside EXEC and scripts: a command that would wait replies there as if it had timed out. */
   readonly mayWait: boolean;
   /** Evaluations of this request that ended in `waitFor` before this one; 0 on the first run. */
   readonly waits: number;
@@ -194,7 +204,9 @@ export interface View {
    * a change of leader.
    */
   remembered: string;
-  /** `nowMs` of the first evaluation of this request; relative waits count from it. Equals `nowMs` while `waits` is 0. */
+  /**
+   * `nowMs` of the first evaluation of this request; relative waits count from it. Equals `nowMs` while `waits` is 0.
+   */
   readonly firstRunMs: number;
   /** Number of requests that wait for the key; of those that came before this one, if it has waited for it itself. */
   waiterCount(namespace: Namespace, key: string): number;
@@ -203,7 +215,7 @@ export interface View {
 export interface DiskView {
   /** The error for a command that the free space does not allow; null if it may run. */
   refusalOf(command: DataCommand): ErrorReply | null;
-  /** Ends the whole request with this error, and takes all its changes back. */
+  /** Aborts the whole request with this error, and rolls back all its changes. */
   abort(refusal: ErrorReply): never;
 }
 
@@ -227,7 +239,10 @@ export interface RunningScript {
   readonly argv: readonly Buffer[];
   /** Monotonic ms of its first pause; valid only if there is a clock for slow scripts. */
   readonly startedMs: number;
-  /** Ends it, unless it has written something or is of the other kind. Returns the reply to SCRIPT KILL or FUNCTION KILL. */
+  /**
+   * Kills the script, unless it has written something or is of the other kind. Returns the reply to SCRIPT KILL or
+   * FUNCTION KILL.
+   */
   kill(kind: ScriptKind): Reply;
 }
 
@@ -244,20 +259,20 @@ export interface PastKey {
 }
 
 /**
- * Keys as they were at an earlier moment. Changes of the present evaluation are not included. Only `keyAt` and `scanAt`
- * tell keys that had expired, but were not deleted yet, from live ones. All methods throw ReplyError HISTORYGONE for a
- * moment whose versions are deleted.
+ * Keys as they were at an earlier timestamp. Changes of the present evaluation are not included. Only `keyAt` and
+ * `scanAt` distinguish keys that had expired, but were not deleted yet, from live ones. All methods throw ReplyError
+ * HISTORYGONE for a timestamp whose versions are deleted.
  */
 export interface PastView {
-  /** The key as it was at a moment: undefined if it was absent, or had expired by then. */
+  /** The key as it was at a timestamp: undefined if it was absent, or had expired by then. */
   keyAt(namespace: Namespace, key: string, at: Timestamp): PastKey | undefined;
   /** The version that was committed at exactly this timestamp; undefined if none was. */
   revision(namespace: Namespace, key: string, revision: Timestamp): PastKey | undefined;
   /** Versions of the key that are kept, the newest first, deletions among them; at most `count`. */
   history(namespace: Namespace, key: string, count: number): readonly PastKey[];
-  /** As `View.scan`, for the keys that existed at a moment. */
+  /** As `View.scan`, for the keys that existed at a timestamp. */
   scanAt(request: ScanRequest, at: Timestamp): ScanPage;
-  /** Oldest moment that can be read of every key. */
+  /** The oldest timestamp at which every key can be read. */
   readonly floor: Timestamp;
 }
 
@@ -269,7 +284,7 @@ export interface ScanRequest {
   readonly cursor: bigint;
   /** Keys to look at, at least 1; Infinity for all. */
   readonly count: number;
-  /** Is asked for each key before it is loaded; one character a byte. */
+  /** Is asked for each key before it is loaded; one character per byte. */
   readonly matches: (key: string) => boolean;
   /** The glob pattern that lets through the same keys as `matches`. */
   readonly filter: string;

@@ -1,6 +1,6 @@
 /**
- * Evaluates a command and takes back all that it did. V8 compiles each function when it is first called, so the first
- * client would wait for that: a node rehearses common commands after its start (node/warm-up.ts).
+ * Evaluates a command and undoes all its effects. V8 compiles each function when it is first called, and the first
+ * client would have to wait for that. So a node warms up common commands after it starts (node/warm-up.ts).
  */
 import { ReplyError } from '../resp/reply.ts';
 import { LOCK_NAMESPACE } from '../values/value.ts';
@@ -38,8 +38,8 @@ export function createWarmUp(
         if (!(thrown instanceof ReplyError)) throw thrown;
       }
       view.rollback(before);
-      // An absent lock that has ended long ago stays absent. But this makes a log entry, without any record, so that the
-      // way of writes is rehearsed too.
+      // An absent lock that expired long ago stays absent. But this produces a log entry without any record, which
+      // warms up the write path too.
       if (view.peek(LOCK_NAMESPACE, name) === undefined) view.put(LOCK_NAMESPACE, name, '', 1);
       return null;
     },

@@ -1,4 +1,4 @@
-/** DUMP (cluster.c, rdb.c rdbSaveObject, Redis 7.2): a value in Redis's own format, which RESTORE takes back. */
+/** DUMP (cluster.c, rdb.c rdbSaveObject, Redis 7.2): a value in Redis's own format, which RESTORE accepts. */
 import type { InSteps } from '../../base/in-steps.ts';
 import { WRONG_TYPE, fail } from '../../resp/errors.ts';
 import { formatDouble } from '../../resp/double.ts';
@@ -28,10 +28,10 @@ import { dumpStream } from './streams.ts';
 const SCORE_BYTES = 8;
 /** Redis's estimate for an element of a list besides its text (quicklist.c). */
 const NODE_SLACK_BYTES = 8;
-/** Elements between two places at which the evaluation may pause. */
+/** Elements per step; the evaluation may pause between steps. */
 const ELEMENTS_PER_STEP = 500;
 
-/** Pages of a string between two such places. */
+/** Pages of a string per step. */
 const PAGES_PER_STEP = 256;
 
 /** Yields where the evaluation may pause. */

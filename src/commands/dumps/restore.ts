@@ -34,7 +34,7 @@ import { takeSteps } from '../steps.ts';
 import type { View } from '../view.ts';
 import { restoreStream } from './streams.ts';
 
-/** Elements between two places at which the evaluation may pause. */
+/** Elements per step; the evaluation may pause between steps. */
 const ELEMENTS_PER_STEP = 100;
 const FREQUENCY_MAX = 255;
 

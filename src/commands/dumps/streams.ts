@@ -1,4 +1,4 @@
-/** Streams as DUMP writes and RESTORE takes them. In a dump all times are those of the wall clock. */
+/** Streams in the format of DUMP and RESTORE. All times in a dump are wall-clock times. */
 import type { InSteps } from '../../base/in-steps.ts';
 import { FORMS } from '../../values/rdb/format.ts';
 import { malformed } from '../../values/rdb/malformed.ts';
@@ -12,10 +12,10 @@ import { Group, groupsOf, pendingAt } from '../streams/group.ts';
 import { idOf, openStream, Stream } from '../streams/stream.ts';
 import type { View } from '../view.ts';
 
-/** Entries between two places at which the evaluation may pause. */
+/** Entries per step; the evaluation may pause between steps. */
 const ENTRIES_PER_STEP = 100;
 
-/** `aheadMs`: the wall clock less the time of the key's partition. */
+/** `aheadMs`: the wall clock minus the time of the key's partition. */
 export function* dumpStream(elements: Elements, size: AnswerSize, aheadMs: number): InSteps<DumpWriter> {
   const stream = new Stream(elements);
   const all = stream.entries({ from: ID_MIN, to: ID_MAX, count: Number.POSITIVE_INFINITY });

@@ -39,7 +39,7 @@ function coordinateReply(view: View, degrees: number): Reply {
   return view.protocol === 3 ? new DoubleReply(degrees, digits) : digits;
 }
 
-/** Four digits behind the point, rounded like util.c fixedpoint_d2string: a half to the even digit. */
+/** Four digits after the point, rounded like util.c fixedpoint_d2string: ties go to the even digit. */
 export function distanceReply(distance: number): Reply {
   const nearestEven = 2 ** 52;
   const digits = String(distance * 10_000 + nearestEven - nearestEven).padStart(5, '0');

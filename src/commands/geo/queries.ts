@@ -25,7 +25,10 @@ import { type Elements, readElement, readKeyRef } from '../elements.ts';
 import type { ChangedKeyRef } from '../sorted-sets/sorted-set.ts';
 import { positionIn, readPosition, readUnit } from './position.ts';
 
-/** GEORADIUS and its kin name centre and radius first, GEOSEARCH and its kin behind words. */
+/**
+ * GEORADIUS and its variants take centre and radius as positional arguments; GEOSEARCH and its variants take them after
+ * keywords.
+ */
 export type QueryForm = 'around position' | 'around member' | 'search';
 
 export interface QuerySyntax {
@@ -37,7 +40,7 @@ export interface QuerySyntax {
 export interface Query {
   /** Null: the key is absent, and the area was not read. */
   readonly area: Area | null;
-  /** The length of the unit in which distances are told, in metres. */
+  /** The length of the unit in which distances are returned, in metres. */
   readonly unit: number;
   /** Infinity: no limit. */
   readonly count: number;
@@ -47,7 +50,7 @@ export interface Query {
   readonly withDistance: boolean;
   readonly withCell: boolean;
   readonly withPosition: boolean;
-  /** Null: the members are told. */
+  /** Null: the members are returned, not stored. */
   readonly target: ChangedKeyRef | null;
   /** Distances become the scores of what is stored. */
   readonly storesDistances: boolean;
@@ -55,7 +58,7 @@ export interface Query {
 
 type Draft = { -readonly [Name in keyof Query]: Query[Name] } & {
   center: Position | null;
-  /** Told by a word. */
+  /** Given by a keyword. */
   centerBy: 'member' | 'position' | null;
   size: Size | null;
 };

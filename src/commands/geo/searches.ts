@@ -16,7 +16,7 @@ import type { View } from '../view.ts';
 import { distanceReply, positionReply, UNIT } from './position.ts';
 import { type Query, type QueryForm, readQuery } from './queries.ts';
 
-/** Members that are measured or told between two places at which the evaluation may pause. */
+/** Members that are measured or returned per step; the evaluation may pause between steps. */
 const MEMBERS_PER_STEP = 256;
 
 interface Found extends Member {
@@ -41,7 +41,7 @@ function* membersInside(tree: CountedTree, area: Area, countMax: number): InStep
   return found;
 }
 
-/** The first `count` in this order. Members that are equally far stay in theirs. */
+/** The first `count` in this order. Members at equal distances keep their relative order. */
 function* firstInOrder(found: readonly Found[], order: Query['order'], count: number): InSteps<readonly Found[]> {
   if (order === 'none') return found.length > count ? found.slice(0, count) : found;
   const sign = order === 'nearest first' ? 1 : -1;
@@ -131,7 +131,7 @@ const geosearchstore = defineCommand({
   },
 });
 
-/** The older searches for members in a circle; the form for reading alone ends in _RO. */
+/** The older searches for members in a circle; the read-only form ends in _RO. */
 function defineRadius(spec: {
   readonly name: string;
   readonly form: QueryForm;

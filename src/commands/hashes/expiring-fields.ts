@@ -59,7 +59,7 @@ const hgetdel = defineCommand({
   },
 });
 
-/** Answers with the values of fields; `use` gets each field that is there. Then `end` is called. */
+/** Replies with the values of fields; `use` gets each field that is there. Then `end` is called. */
 function takeValues(
   view: View,
   args: Args,

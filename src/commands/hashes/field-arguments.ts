@@ -1,4 +1,7 @@
-/** `FIELDS numfields field …` and times of expiry, as the commands for fields that expire take them (t_hash.c, Redis 8.8). */
+/**
+ * `FIELDS numfields field …` and times of expiry, as the commands for fields that expire take them (t_hash.c, Redis
+ * 8.8).
+ */
 import {
   FIELD_COUNT_MISMATCH,
   FIELD_COUNT_NOT_POSITIVE,
@@ -47,7 +50,7 @@ export function readFieldCount(args: Args, most: number, error: ErrorReply): num
   return count === undefined || count < 1 || count > most ? fail(error) : Number(count);
 }
 
-/** The fields that come next, each with `words` arguments. They are passed over. */
+/** The fields that come next, each with `words` arguments. They are skipped. */
 export function blockHere(args: Args, count: number, words: number): FieldBlock {
   const at = args.argv.length - args.remaining;
   args.skip(count * words);
@@ -61,7 +64,7 @@ export function takeFields(view: View, args: Args, fields: FieldBlock, take: () 
 }
 
 export interface FieldTime {
-  /** From now on, or since 1970. */
+  /** Relative to now, or to 1970. */
   readonly ms: number;
   readonly isRelative: boolean;
 }
@@ -79,7 +82,7 @@ export function readFieldTime(
   return { ms, isRelative };
 }
 
-/** The time of the key's partition at which the field expires; null if that is over. */
+/** The time of the key's partition at which the field expires; null if that time has passed. */
 export function expiryOfField(view: View, keyRef: KeyRef, { ms, isRelative }: FieldTime): number | null {
   if (isRelative) return ms === 0 ? null : view.nowMs + ms;
   const fieldExpiresAtMs = fromWall(view, ms, keyRef);

@@ -144,7 +144,7 @@ const expireCommands = [
 
 // ---------------------------------------------------------------------------------------------------------------
 
-/** Defines a command that answers with a number for each field; `show` gets the time at which the field expires. */
+/** Defines a command that replies with a number for each field; `show` gets the time at which the field expires. */
 function defineTtl(form: ExpireForm): DataCommand {
   return defineCommand({
     name: form.name,

@@ -182,7 +182,7 @@ function defineAll(spec: {
   readonly summary: string;
   readonly shape: ListShape;
   readonly textsPerField: number;
-  /** Adds what the answer tells of the field at a place. */
+  /** Adds the field at an index to the reply. */
   readonly add: (reply: TextList, fields: ElementList, at: number) => void;
 }): DataCommand {
   return defineCommand({

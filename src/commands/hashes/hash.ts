@@ -1,6 +1,6 @@
 /**
- * A hash: its elements are the fields, with their values as payloads. Its state says in which form Redis would keep it:
- * it never goes back (t_hash.c, Redis 7.2; fields that expire are those of 8.8).
+ * A hash: its elements are the fields, with their values as payloads. Its state says which encoding Redis would use,
+ * which never reverts (t_hash.c, Redis 7.2; fields that expire are those of 8.8).
  */
 import type { Args } from '../args.ts';
 import { type Elements, findElements, openElements, readKeyRef } from '../elements.ts';
@@ -15,12 +15,12 @@ export function findHash(view: View, args: Args): Elements | undefined {
   return findElements(view, readKeyRef(args), 'hash');
 }
 
-/** The same to be changed; empty if it is absent. */
+/** The same, for writing; empty if it is absent. */
 export function openHash(view: View, args: Args): Elements {
   return openElements(view, readKeyRef(args), 'hash');
 }
 
-/** True if the field is new. `expected`: so many come together, which Redis takes for all different. */
+/** True if the field is new. `expected`: how many the command adds, which Redis assumes to be all distinct. */
 export function setField(hash: Elements, field: string, value: string, expected = 1): boolean {
   const isNew = hash.put(field, value);
   if (hash.state !== HASH_TABLE && isBeyondListpack(hash, Math.max(field.length, value.length), expected))

@@ -37,8 +37,16 @@ function definePop(name: string, summary: string, from: Side): DataCommand {
   });
 }
 
-const blpop = definePop('BLPOP', 'Removes the first element of the first list that has any; waits for one.', 'LEFT');
-const brpop = definePop('BRPOP', 'Removes the last element of the first list that has any; waits for one.', 'RIGHT');
+const blpop = definePop(
+  'BLPOP',
+  'Pops the first element of the first non-empty list. Blocks until one is available.',
+  'LEFT',
+);
+const brpop = definePop(
+  'BRPOP',
+  'Pops the last element of the first non-empty list. Blocks until one is available.',
+  'RIGHT',
+);
 
 function moveOrWait(view: View, move: Move, timeoutMs: number): Reply {
   const moved = moveElement(view, move);

@@ -1,7 +1,7 @@
 /**
  * A list: its elements are named by their positions (values/collections/positions.ts), with the values as payloads.
  *
- * A large one that is in memory knows its elements in their order. Its state holds both ends: as long as no position
+ * A large list that is in memory knows its elements in their order. Its state holds both ends: as long as no position
  * between them is free or off the grid, the element at an index is found by arithmetic, and a push or pop touches one
  * element, however little of the list is in memory. Otherwise all of it is loaded.
  */
@@ -20,11 +20,11 @@ export type Side = 'LEFT' | 'RIGHT';
 export const PUSHES = { LEFT: 'lpush', RIGHT: 'rpush' } as const;
 export const POPS = { LEFT: 'lpop', RIGHT: 'rpop' } as const;
 
-/** Elements between two places at which reading or moving them may pause. */
+/** Elements per step; reading or moving them may pause between steps. */
 const STEP = 500;
-/** From so many elements on it is faster to load the list than to read them one by one. */
+/** From this many elements on, loading the list is faster than reading them one by one. */
 const POINTS_MAX = 1000;
-/** Elements that make room for an inserted one: so many, or twice as many, and so on. */
+/** Elements that are moved to make a gap for an insertion: this many, or twice as many, and so on. */
 const MOVED_MIN = 8;
 const HEADROOM_MIN = 8;
 
@@ -34,7 +34,7 @@ const QUICKLIST = '\u0001';
 interface Ends {
   readonly first: number;
   readonly last: number;
-  /** Elements off the grid that pushes keep to. */
+  /** The number of elements that are off the grid on which pushes place them. */
   readonly strayCount: number;
 }
 
@@ -51,7 +51,7 @@ export type Positions = readonly number[];
 export class List {
   readonly #elements: Elements;
   readonly #limit: ListpackLimit;
-  /** More is being pushed than Redis keeps in one piece. */
+  /** More is being pushed than Redis keeps in one listpack. */
   #isLong = false;
   /** The state that was read or written last, and the shape in it: a push asks for the shape three times. */
   #known: { readonly state: string; readonly shape: Shape } | null = null;
@@ -79,7 +79,9 @@ export class List {
     return (packed ?? fullyLoaded)?.payloadAt(index) ?? this.#valueAt(this.#positionAt(index));
   }
 
-  /** The elements from one index up to, not including, another; null if they are not in memory, or all are few. */
+  /**
+   * The elements from one index up to, not including, another; null if they are not in memory, or the list is small.
+   */
   slice(start: number, end: number): string[] | null {
     return this.#elements.fullyLoaded?.payloads(start, end) ?? null;
   }
@@ -145,7 +147,7 @@ export class List {
   // -------------------------------------------------------------------------------------------------------------
   // Changing
 
-  /** So many elements will be pushed by one command. */
+  /** Announces how many elements one command will push. */
   expect(count: number, bytes: number): void {
     this.#isLong = this.count + count > this.#limit.count;
     // A small list has much less than any limit of bytes.
@@ -160,7 +162,7 @@ export class List {
     else this.#add((Math.floor(this.#positionAt(this.count - 1) / SPACING) + 1) * SPACING, value);
   }
 
-  /** The list must not be empty. The last element takes the key along. */
+  /** The list must not be empty. Popping the last element deletes the key. */
   pop(side: Side): string {
     return this.#drop(this.#positionAt(side === 'LEFT' ? 0 : this.count - 1));
   }
@@ -191,7 +193,7 @@ export class List {
     let left = 0;
     let right = positions.length;
     let done = 0;
-    // Taken from the ends, they leave no gaps.
+    // Elements that are removed from the ends leave no gaps.
     while (left < right) {
       if (positions[left] === this.#positionAt(0)) this.#drop(positions[left++] as number);
       else if (positions[right - 1] === this.#positionAt(this.count - 1)) this.#drop(positions[--right] as number);
@@ -204,7 +206,7 @@ export class List {
     }
   }
 
-  /** Elements from an index on move to the right, with space between them. */
+  /** Moves the elements from an index on to the right, leaving gaps between them. */
   #makeRoom(index: number): void {
     const before = this.#positionAt(index - 1);
     let count = MOVED_MIN;
@@ -267,7 +269,10 @@ export class List {
     return strayCount === 0 && last - first === (this.count - 1) * SPACING;
   }
 
-  /** The list in memory if the index of an element does not tell its position; null if it is even and not there. */
+  /**
+   * The loaded list, if an element's position cannot be computed from its index; null if the list is evenly spaced and
+   * not in memory.
+   */
   #inOrder(): LargeCollection | null {
     return this.#elements.fullyLoaded ?? (this.#isEven(this.#shape()) ? null : this.#elements.large());
   }
@@ -275,7 +280,7 @@ export class List {
   #keep(before: Shape, addedBytes: number, { first, last, strayCount }: Ends): void {
     const packedBytes = before.packedBytes + addedBytes;
     const wasQuicklist = before.isQuicklist || this.#isLong;
-    // Redis goes back at half of the limit.
+    // Redis converts back to a listpack at half of the limit.
     const isQuicklist =
       addedBytes > 0
         ? wasQuicklist || this.#exceeds(packedBytes, 1)
@@ -296,7 +301,7 @@ export class List {
     else if (this.#isLong && this.#elements.state !== QUICKLIST) this.#elements.setState(QUICKLIST);
   }
 
-  /** Of a list that is small, or was a moment ago. */
+  /** Measures a list that is small, or has only just become large. */
   #measured(): Shape {
     const all = this.#elements.all();
     let first = Number.POSITIVE_INFINITY;
@@ -341,7 +346,7 @@ export function findList(view: View, keyRef: KeyRef): List | undefined {
   return elements === undefined ? undefined : new List(elements);
 }
 
-/** The same to be changed; empty if it is absent. */
+/** The same, for writing; empty if it is absent. */
 export function openList(view: View, keyRef: KeyRef): List {
   return new List(openElements(view, keyRef, 'list'));
 }

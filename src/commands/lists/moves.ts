@@ -25,7 +25,7 @@ export interface Move {
   readonly toSide: Side;
 }
 
-/** Answers with the element; undefined if there is none. */
+/** Replies with the element; undefined if there is none. */
 export function moveElement(view: View, { from, to, fromSide, toSide }: Move): string | undefined {
   const source = findList(view, from);
   if (source === undefined) return undefined;
@@ -81,7 +81,7 @@ export function readListPop(args: Args): MultiPop<Side> {
   return readMultiPop(args, readSide);
 }
 
-/** Answers with the first list that has elements, and the elements; undefined if none has. */
+/** Replies with the first list that has elements, and the elements; undefined if none has. */
 export function popFromFirst(view: View, { keyRefs, end: side, count }: MultiPop<Side>): Reply | undefined {
   for (const keyRef of keyRefs) {
     const list = findList(view, keyRef);

@@ -1,4 +1,4 @@
-/** The size of an element in a listpack (listpack.c, Redis 7.2): by it Redis chooses the encoding of a list. */
+/** The size of an element in a listpack (listpack.c, Redis 7.2): Redis uses it to choose the encoding of a list. */
 import { parseInt64Text } from '../../values/integer.ts';
 import { fits } from '../../values/rdb/elements.ts';
 import { sizeBehind } from '../../values/rdb/listpack.ts';
@@ -12,7 +12,7 @@ export const LISTPACK_HEAD_BYTES = 7;
 
 const INTEGER_TEXT_MAX = 20;
 
-/** Up to it Redis keeps a list in one listpack (quicklistNodeLimit in quicklist.c). */
+/** Up to this limit, Redis keeps a list in one listpack (quicklistNodeLimit in quicklist.c). */
 export interface ListpackLimit {
   readonly bytes: number;
   readonly count: number;

@@ -113,7 +113,7 @@ export function popOne(list: List, side: Side): string {
   return value;
 }
 
-/** Answers with so many elements, or all. */
+/** Replies with that many elements, or with all if there are fewer. */
 export function popMany(
   view: View,
   {

@@ -16,9 +16,9 @@ import { TextList } from '../text-list.ts';
 import type { View } from '../view.ts';
 import { addMember, inOrder, type Members, membersOf } from './set.ts';
 
-/** Look-ups between two places at which the evaluation may pause. */
+/** Look-ups per step; the evaluation may pause between steps. */
 const LOOKUPS_PER_STEP = 500;
-/** Members of a set that are loaded together in the time of one look-up in the store, roughly. */
+/** Roughly how many members of a set can be loaded in bulk in the time of one look-up in the store. */
 const LOOKUPS_PER_LOADED = 8;
 
 const INTERSECTION_COMPLEXITY = 'O(N*M) for M sets, the smallest with N members.';
@@ -185,7 +185,7 @@ function* union(view: View, sets: readonly MaybeSet[]): InSteps<readonly string[
 function* difference(view: View, [first, ...rest]: readonly MaybeSet[]): InSteps<readonly string[]> {
   if (first === undefined) return [];
   const others = rest.filter((set) => set !== undefined);
-  // Looks for each member in each set, or gathers their members first: whichever is less.
+  // Looks for each member in each set, or gathers their members first: whichever is cheaper.
   const gathered = others.reduce((sum, set) => sum + set.count, 0);
   if (gathered < first.count * others.length) {
     const members = yield* gather(view, others);
@@ -197,7 +197,7 @@ function* difference(view: View, [first, ...rest]: readonly MaybeSet[]): InSteps
   return inOrder(yield* chosen(first.all(), { isWanted: isLeft, lookups: rest.length }));
 }
 
-/** Loads those sets of which so many members will be asked for that reading them one by one would take longer. */
+/** Loads the sets from which so many members are needed that reading them one by one would take longer. */
 function prepare(sets: readonly Elements[], lookups: number): void {
   for (const set of sets) if (!set.isSmall && set.count < LOOKUPS_PER_LOADED * lookups) set.large();
 }
@@ -220,7 +220,7 @@ interface GatheredMembers extends Members {
   readonly get: (member: string) => string | undefined;
 }
 
-/** The members that are wanted, up to a limit. `lookups`: so many each of them takes. */
+/** The members that are wanted, up to a limit. `lookups`: the number of look-ups per member. */
 function* chosen(
   members: Members,
   {

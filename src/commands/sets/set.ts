@@ -1,13 +1,13 @@
 /**
- * A set: its elements are the members, without payloads. Its state says how Redis would keep it; from a hash table it
- * never goes back (t_set.c, Redis 7.2).
+ * A set: its elements are the members, without payloads. Its state says which encoding Redis would use; a hash table
+ * never reverts (t_set.c, Redis 7.2).
  */
 import { parseInt64Text } from '../../values/integer.ts';
 import type { Args } from '../args.ts';
 import { type ElementList, type Elements, findElements, openElements, readKeyRef } from '../elements.ts';
 import type { View } from '../view.ts';
 
-/** More members are not put in order: that would take long. */
+/** Sets with more members are not sorted, because that would take too long. */
 const ORDERED_MAX = 512;
 
 const LISTPACK = '';
@@ -21,12 +21,12 @@ export function findSet(view: View, args: Args): Elements | undefined {
   return findElements(view, readKeyRef(args), 'set');
 }
 
-/** The same to be changed; empty if it is absent. */
+/** The same, for writing; empty if it is absent. */
 export function openSet(view: View, args: Args): Elements {
   return openElements(view, readKeyRef(args), 'set');
 }
 
-/** True if the member is new. `expected`: so many come together, which Redis takes for all different. */
+/** True if the member is new. `expected`: how many the command adds, which Redis assumes to be all distinct. */
 export function addMember(set: Elements, member: string, expected = 1): boolean {
   if (set.get(member) !== undefined) return false;
   if (set.count === 0 && expected <= set.limits['set-max-intset-entries'] && isInteger(member)) set.setState(INTSET);

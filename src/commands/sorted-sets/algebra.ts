@@ -29,9 +29,9 @@ import { type Member, sorted, storeMembers } from './sorted-set.ts';
 
 type Operation = 'union' | 'intersection' | 'difference';
 
-/** Members that are looked at between two places at which the evaluation may pause. */
+/** Members that are looked at per step; the evaluation may pause between steps. */
 const MEMBERS_PER_STEP = 500;
-/** A union spreads its members over many maps: V8 rebuilds a growing map in one piece, which holds up all clients. */
+/** A union spreads its members over many maps: V8 rehashes a growing map all at once, which blocks all clients. */
 const MEMBERS_PER_MAP = 4_096;
 
 interface Source {

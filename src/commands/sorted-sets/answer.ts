@@ -7,10 +7,10 @@ import type { View } from '../view.ts';
 import type { RankRange } from './ranges.ts';
 import type { Member } from './sorted-set.ts';
 
-/** Members that are taken between two places at which the evaluation may pause. */
+/** Members that are taken per step; the evaluation may pause between steps. */
 const MEMBERS_PER_STEP = 500;
 
-/** Members at these places of a tree, which does not change meanwhile; `isReverse`: from the last to the first. */
+/** Members at these ranks of a tree, which does not change meanwhile; `isReverse`: from the last to the first. */
 function* takeMembers(
   tree: CountedTree,
   { from, to }: RankRange,

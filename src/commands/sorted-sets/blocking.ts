@@ -46,12 +46,12 @@ function* popOrWait(
 
 const bzpopmin = definePop(
   'BZPOPMIN',
-  'Takes the member with the lowest score out of the first sorted set that has any; waits for one.',
+  'Pops the member with the lowest score from the first non-empty sorted set. Blocks until one is available.',
   false,
 );
 const bzpopmax = definePop(
   'BZPOPMAX',
-  'Takes the member with the highest score out of the first sorted set that has any; waits for one.',
+  'Pops the member with the highest score from the first non-empty sorted set. Blocks until one is available.',
   true,
 );
 

@@ -17,15 +17,15 @@ export interface RankRange {
 }
 
 export interface Range {
-  /** Finds its places in the order of all members, or of those that `near` tells. */
+  /** Finds the ranks of the range among all members, or among those that `near` selects. */
   readonly ranks: (tree: CountedTree) => RankRange;
-  /** Members that tell the first `count` of the range as all do, or the last. */
+  /** Selects enough members to determine the first (or last) `count` of the range. */
   readonly near: (count: number, isReverse: boolean) => Finder;
-  /** As `places`, for an order in which members are counted; null: only all members tell. */
+  /** As `ranks`, for an order in which members are counted; null if all members are needed. */
   readonly countedRanks: (order: CountedOrder) => RankRange | null;
 }
 
-/** Members that are counted by their places in a stored order (values/collections/order-counts.ts). */
+/** Members that are counted by their order keys in a stored order (values/collections/order-counts.ts). */
 export interface CountedOrder {
   readonly size: number;
   readonly countBelow: (orderKey: string) => number;
@@ -34,15 +34,15 @@ export interface CountedOrder {
 }
 
 /**
- * Null: only all members do. `equalScore` tells the score of all of them as they are sorted by it, or null if they have
- * several.
+ * Returns null if all members are needed. `equalScore` returns the score that all members share, in its sortable form,
+ * or null if they have several scores.
  */
 export type Finder = (equalScore: () => string | null) => Near | null;
 
-/** By the places in a stored order (values/collections/stored-order.ts). */
+/** A range of order keys in a stored order (values/collections/stored-order.ts). */
 export type Near = WantedRange;
 
-/** Those at one end of all. */
+/** The members at one end of the sorted set. */
 export function nearEnd(count: number, isReverse: boolean): Near {
   return { from: FIRST_ORDER_KEY, to: NAMES_END, count, isReverse };
 }
@@ -106,14 +106,14 @@ function nameRange(first: string, last: string): Range {
   return { ranks, ...storedRange((equalScore) => bounds(equalScore())) };
 }
 
-/** The name at which members begin to lie behind a limit. */
+/** The name from which members are past a limit. */
 function nameBound(text: string, isLast: boolean): string {
   if (text.startsWith('-')) return '';
   if (text.startsWith('+')) return NAMES_END;
   return text.slice(1) + (text.startsWith('[') === isLast ? '\0' : '');
 }
 
-/** `bounds`: the places from the first one up to, not including, the second one. */
+/** `bounds`: the order keys from the first one up to, not including, the second one. */
 function storedRange(
   bounds: (equalScore: () => string | null) => NameRange | null,
 ): Pick<Range, 'near' | 'countedRanks'> {
@@ -129,7 +129,10 @@ function storedRange(
   };
 }
 
-/** Tells whether a name comes before the limit; one that is the limit itself: as `isLast` says, unless it is open. */
+/**
+ * Reports whether a name comes before the limit. For a name equal to the limit, `isLast` decides, unless the limit is
+ * open.
+ */
 function parseNameLimit(text: string): (name: string, isLast: boolean) => boolean {
   const limit = text.slice(1);
   if ((text.startsWith('-') || text.startsWith('+')) && (limit === '' || limit.startsWith('\0'))) {
@@ -144,7 +147,7 @@ function ranksBetween(from: number, to: number): RankRange {
   return from < to ? { from, to } : { from: 0, to: 0 };
 }
 
-/** Skips and limits as LIMIT says, in the direction in which the members are told. A negative count is no limit. */
+/** Skips and limits as LIMIT says, in the direction in which the members are returned. A negative count is no limit. */
 export function limited({ from, to }: RankRange, limit: Limit, isReverse: boolean): RankRange {
   const { offset, count } = limit;
   if (offset < 0 || offset >= to - from) return { from: 0, to: 0 };
@@ -161,7 +164,7 @@ export interface Limit {
 
 export const NO_LIMIT: Limit = { offset: 0, count: -1 };
 
-/** Members that `near` must tell for what `limited` keeps. */
+/** How many members `near` must select to cover what `limited` keeps. */
 export function neededBy({ offset, count }: Limit): number {
   return count < 0 ? Number.POSITIVE_INFINITY : Math.max(0, offset) + count;
 }

@@ -1,4 +1,4 @@
-/** Removing members by their place: ZPOPMIN and its kin, ZREMRANGEBY… (t_zset.c, Redis 7.2). */
+/** Removing members by their position in the order: ZPOPMIN and its variants, ZREMRANGEBY… (t_zset.c, Redis 7.2). */
 import type { InSteps } from '../../base/in-steps.ts';
 import { fail, MUST_BE_POSITIVE, SYNTAX_ERROR } from '../../resp/errors.ts';
 import { DoubleReply, NULL_ARRAY, type Reply } from '../../resp/reply.ts';
@@ -22,7 +22,7 @@ export interface Pop {
   readonly count: number;
 }
 
-/** Takes members out of a sorted set. Null: the key is absent. */
+/** Removes members from a sorted set. Null: the key is absent. */
 export function* popMembers(view: View, keyRef: KeyRef, { isMax, count }: Pop): InSteps<readonly Member[] | null> {
   const zset = findSortedSet(view, keyRef);
   if (zset === undefined) return null;

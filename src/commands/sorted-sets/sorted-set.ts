@@ -1,9 +1,9 @@
 /**
  * A sorted set: its elements are the members, with their scores as payloads. Its state says whether Redis would keep it
- * as a skiplist: it never goes back (t_zset.c, Redis 7.2).
+ * as a skiplist: that never reverts (t_zset.c, Redis 7.2).
  *
- * The members in order are a CountedTree. That of a large sorted set (score-index.ts) is built when a command first asks
- * for order, and follows all changes from then on. That of a small one is built for each command.
+ * The members in order are a CountedTree. That of a large sorted set (score-index.ts) is built when a command first
+ * asks for order, and follows all changes from then on. That of a small one is built for each command.
  */
 import type { InSteps } from '../../base/in-steps.ts';
 import { fail, NOT_A_FLOAT } from '../../resp/errors.ts';
@@ -28,7 +28,7 @@ import {
 } from './ranges.ts';
 
 const SKIPLIST = '\u0001';
-/** Members that are sorted or removed between two places at which the evaluation may pause. */
+/** Members that are sorted or removed per step; the evaluation may pause between steps. */
 const MEMBERS_PER_STEP = 512;
 
 export interface Member {
@@ -68,7 +68,7 @@ export function scoreIn(zset: Elements | undefined, name: string): number | unde
   return payload === undefined ? undefined : scoreOf(payload);
 }
 
-/** True if the member is new. `expected`: so many come together, which Redis takes for all different. */
+/** True if the member is new. `expected`: how many the command adds, which Redis assumes to be all distinct. */
 export function setScore(zset: Elements, name: string, score: number, expected = 1): boolean {
   const isNew = zset.put(name, scorePayload(score));
   if (zset.state === SKIPLIST) return isNew;
@@ -76,7 +76,7 @@ export function setScore(zset: Elements, name: string, score: number, expected =
   const isBeyond =
     name.length > limits['zset-max-listpack-value'] || Math.max(count, expected) > limits['zset-max-listpack-entries'];
   if (isNew && isBeyond) zset.setState(SKIPLIST);
-  // A listpack has whole numbers without a sign of zero.
+  // A listpack stores whole numbers as integers, which have no negative zero.
   else if (Object.is(score, -0)) zset.put(name, scorePayload(0));
   return isNew;
 }
@@ -88,14 +88,14 @@ export function sortedSetEncoding({ state }: Pick<Elements, 'state'>): string {
 // ---------------------------------------------------------------------------------------------------------------
 // Members in order
 
-/** More members near a place are only read together with all others. */
+/** If more members than this are needed near an order key, the sorted set is fully loaded instead. */
 const NEAR_MAX = 10_000;
-/** So many are read rather than found by their counts. */
+/** Up to this many members are read directly rather than located by counting. */
 const NEAR_COUNTED_MAX = 100;
 
 /**
- * Members in order: all of them, or only those that `near` finds if others are not in memory. The tree is valid until the
- * sorted set changes.
+ * Members in order: all of them, or only those that `near` finds if others are not in memory. The tree is valid until
+ * the sorted set changes.
  */
 export function* membersNear(zset: Elements, near: Finder): InSteps<CountedTree> {
   const wanted = zset.isPartlyOrdered ? near(() => equalScore(zset)) : null;
@@ -103,7 +103,7 @@ export function* membersNear(zset: Elements, near: Finder): InSteps<CountedTree>
   return members === null ? yield* membersInOrder(zset) : yield* sorted(members);
 }
 
-/** Members in order, and places among them. */
+/** Members in order, and ranks among them. */
 export interface Selected {
   readonly tree: CountedTree;
   readonly ranks: RankRange;
@@ -143,7 +143,7 @@ export function* countIn(zset: Elements, range: Range): InSteps<number> {
   return to - from;
 }
 
-/** The places of a range among all members; null if these must be in memory to tell. */
+/** The ranks of a range among all members; null if the sorted set must be fully loaded to determine them. */
 function countedRanks(zset: Elements, range: Range): RankRange | null {
   if (!zset.countMembers()) return null;
   return range.countedRanks({
@@ -153,7 +153,7 @@ function countedRanks(zset: Elements, range: Range): RankRange | null {
   });
 }
 
-/** How many members come before this one, which is there. */
+/** The number of members before this one, which must exist. */
 export function* rankOf(zset: Elements, { name, score }: Member): InSteps<number> {
   if (zset.isSmall) {
     let before = 0;
@@ -177,7 +177,7 @@ function nearMembers(zset: Elements, near: Near): readonly Member[] | null {
   return members.map(memberOf);
 }
 
-/** The score of all members, as they are sorted by it; null if they have several. */
+/** The score that all members share, in its sortable form; null if they have several scores. */
 function equalScore(zset: Elements): string | null {
   const [first, last] = [false, true].map((isReverse) => zset.partOfOrder(nearEnd(1, isReverse))?.[0]?.[1]);
   if (first === undefined || last === undefined) return null;
@@ -225,7 +225,7 @@ export interface ChangedKeyRef extends KeyRef {
   readonly event: KeyEventName;
 }
 
-/** Makes the members the value of a key, whatever it was. Returns how many they are; none: the key is absent. */
+/** Stores the members at a key, replacing any value. Returns their number; if it is 0, the key is deleted. */
 export function* storeMembers(view: View, keyRef: ChangedKeyRef, members: readonly Member[]): InSteps<number> {
   const isReplaced = view.remove(keyRef.namespace, keyRef.key);
   const zset = openSortedSet(view, keyRef);
@@ -238,7 +238,7 @@ export function* storeMembers(view: View, keyRef: ChangedKeyRef, members: readon
   return members.length;
 }
 
-/** The last member takes the key along. */
+/** Removing the last member deletes the key. */
 export function* dropMembers(view: View, keyRef: ChangedKeyRef, members: readonly Member[]): InSteps<void> {
   if (members.length === 0) return;
   const zset = openSortedSet(view, keyRef);

@@ -19,7 +19,7 @@ import { readSortOptions, type SortOptions, sortedKeys } from './options.ts';
 import { sortedInSteps } from './order.ts';
 import type { Pattern } from './pattern.ts';
 
-/** Elements that are looked up or read between two places at which the evaluation may pause. */
+/** Elements that are looked up or read per step; the evaluation may pause between steps. */
 const ELEMENTS_PER_STEP = 500;
 /** Keys of other partitions that are fetched together. */
 const KEYS_PER_FETCH = 2000;
@@ -74,7 +74,7 @@ function defineSort(spec: {
 function* sortSteps(view: View, keyRef: KeyRef, options: SortOptions): InSteps<Reply> {
   const { type, texts } = yield* elementsOf(view, keyRef);
   const { gets, destination } = options;
-  // Redis stores a set that is not to be sorted in the order of its texts.
+  // When it stores an unsorted set, Redis orders the elements lexicographically.
   const isUnordered = !options.isSorted && type === 'set' && destination !== null;
   const order = isUnordered ? { ...options, isSorted: true, isAlphabetic: true, by: null } : options;
   const { first, end } = rangeOf(texts.length, options);
@@ -102,7 +102,7 @@ function* sortSteps(view: View, keyRef: KeyRef, options: SortOptions): InSteps<R
 
 type Sortable = 'list' | 'set' | 'zset' | null;
 
-/** As they stand: sorted sets by their scores. */
+/** In their natural order, which for sorted sets is by score. */
 function* elementsOf(
   view: View,
   keyRef: KeyRef,
@@ -131,7 +131,7 @@ function* elementsOf(
   return { type, texts };
 }
 
-/** The elements that LIMIT leaves, of so many. */
+/** The range that LIMIT selects from this many elements. */
 function rangeOf(length: number, { first, count }: SortOptions): { readonly first: number; readonly end: number } {
   const start = Math.min(Math.max(first, 0), length);
   return { first: start, end: count < 0 ? length : Math.min(length, start + count) };
@@ -184,7 +184,7 @@ function byWeightAndText(a: Weighted, b: Weighted): number {
   return byWeight(a, b) || (a.text < b.text ? -1 : Number(a.text > b.text));
 }
 
-/** As C's strtod reads it: up to a zero byte, behind blanks; nothing is 0. */
+/** As C's strtod reads it: up to a zero byte, skipping leading blanks; an empty text is 0. */
 function numberIn(text: string): number | undefined {
   // Most begin with a digit and hold no zero byte.
   const [whole = ''] = text.includes('\0') ? text.split('\0', 1) : [text];
@@ -195,7 +195,9 @@ function numberIn(text: string): number | undefined {
 // ---------------------------------------------------------------------------------------------------------------
 // Other keys
 
-/** Before the keys are looked up that patterns name for elements: so those of other partitions come together. */
+/**
+ * Called before looking up the keys that the patterns name, so that keys of other partitions are fetched in one batch.
+ */
 function* expectKeys(
   view: View,
   { namespace }: KeyRef,
@@ -215,7 +217,7 @@ function* expectKeys(
   }
 }
 
-/** Makes the answer the list at a key, whatever it held. */
+/** Stores the result as a list at a key, replacing any value. */
 function* store(
   view: View,
   keyRef: KeyRef,

@@ -13,7 +13,7 @@ export interface SortOptions {
   readonly count: number;
   /** False after BY with a pattern that names one key only: then the elements stay as they are. */
   readonly isSorted: boolean;
-  /** Where the weight of an element is found; null: it is its own. */
+  /** Where the weight of an element is found; null: the element is its own weight. */
   readonly by: Pattern | null;
   readonly gets: readonly Pattern[];
   /** The key that takes the answer. */
@@ -46,7 +46,7 @@ export function readSortOptions(args: Args, takesDestination: boolean): SortOpti
   return { isDescending, isAlphabetic, first, count, isSorted, by, gets, destination };
 }
 
-/** Words behind an option that are no options themselves. */
+/** Words after an option that are no options themselves. */
 const ARGUMENT_COUNTS: Readonly<Record<string, number>> = { LIMIT: 2, GET: 1, BY: 1 };
 
 /** Indices of the keys that the request names: what it sorts, and the last destination (db.c sortGetKeys). */

@@ -1,10 +1,10 @@
 /** Sorting in steps: a long array sorted at once would block all other requests. */
 import type { InSteps } from '../../base/in-steps.ts';
 
-/** Items that are sorted, or merged, between two places at which the caller may pause. */
+/** Items that are sorted, or merged, per step; the caller may pause between steps. */
 const ITEMS_PER_STEP = 4096;
 
-/** The first `countMax` items in order; equal ones stay as they stand. */
+/** The first `countMax` items in order; the sort is stable. */
 export function* sortedInSteps<T>(
   items: readonly T[],
   compare: (a: T, b: T) => number,

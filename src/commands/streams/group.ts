@@ -21,15 +21,15 @@ export interface PendingEntry {
 }
 
 export interface ConsumerTimes {
-  /** It has tried to read or claim. */
+  /** When the consumer last tried to read or claim. */
   readonly seenAtMs: number;
-  /** It has got something; -1 if it never has. */
+  /** When the consumer last received an entry; -1 if it never has. */
   readonly activeAtMs: number;
 }
 
 /** The number of entries that a group has read is not known. */
 export const UNKNOWN = -1;
-/** Consumers that get nothing are written so often at most. */
+/** The record of a consumer that receives nothing is written at most this often. */
 const SEEN_EVERY_MS = 1_000;
 
 export class Group {
@@ -92,8 +92,8 @@ export class Group {
   }
 
   /**
-   * The consumer has tried to get something, and may have got it. One that only tries is written once in a while: who
-   * asks often and gets nothing must not fill the log.
+   * Records that the consumer has tried to get entries, and whether it got any. Attempts without a result are written
+   * only once in a while, so that a polling consumer does not fill the log.
    */
   saw(name: string, nowMs: number, hasGot: boolean): void {
     const known = this.consumer(name);
@@ -173,12 +173,12 @@ function readTimes(payload: string): ConsumerTimes {
 // ---------------------------------------------------------------------------------------------------------------
 // How far a group is
 
-/** Something was deleted at or behind this id. */
+/** Something was deleted at or after this id. */
 function hasGapFrom({ length, maxDeletedId }: Stream, id: StreamId): boolean {
   return length > 0 && maxDeletedId !== ID_MIN && id <= maxDeletedId;
 }
 
-/** How many entries the stream had up to this id, from its first ever on; UNKNOWN if that cannot be told. */
+/** How many entries the stream had up to this id, from its first ever on; UNKNOWN if that cannot be determined. */
 function entriesUpTo(stream: Stream, id: StreamId): Int64 {
   const { length, lastId, maxDeletedId, entriesAdded } = stream;
   if (entriesAdded === 0) return 0;
@@ -192,14 +192,14 @@ function entriesUpTo(stream: Stream, id: StreamId): Int64 {
   return Number(entriesAdded) - length + (id === firstId ? 1 : 0);
 }
 
-/** The group was given this entry, which is behind all that it had. */
+/** Records that the group was delivered this entry, which comes after all that it had before. */
 export function advance(group: Group, stream: Stream, id: StreamId): void {
   if (group.entriesRead !== UNKNOWN && !hasGapFrom(stream, id)) group.entriesRead = Number(group.entriesRead) + 1;
   else if (stream.entriesAdded !== 0) group.entriesRead = entriesUpTo(stream, id);
   group.lastId = id;
 }
 
-/** Entries that the group has not read yet; null if that cannot be told. */
+/** Entries that the group has not read yet; null if that cannot be determined. */
 export function lagOf(group: Group, stream: Stream): number | null {
   const { entriesAdded } = stream;
   if (entriesAdded === 0) return 0;

@@ -24,7 +24,7 @@ export function maybeId(text: string): StreamId | undefined {
   return written?.hasSequence === true ? written.id : undefined;
 }
 
-/** One id; its sequence number is 0 if it is not said. */
+/** One id; its sequence number is 0 if it is omitted. */
 export function exactId(text: string, missing: 'first' | 'last' = 'first'): StreamId {
   const { id, hasSequence } = writtenId(text, missing);
   return hasSequence ? id : fail(BAD_STREAM_ID);

@@ -17,7 +17,7 @@ import { findGroup, type Group, groupsOf, lagOf, pendingAt, type PendingEntry, U
 import { entrySteps } from './listing.ts';
 import { findStream, showEntry, type Stream, USUAL_NODE_ENTRIES } from './stream.ts';
 
-/** Entries of each kind that FULL shows if it is not told how many. */
+/** Entries of each kind that FULL shows by default. */
 const USUAL_COUNT = 10;
 const PENDING_PER_STEP = 500;
 const NO_BYTES = new Uint8Array(0);
@@ -59,7 +59,7 @@ function readFull(args: Args): number {
 }
 
 function headOf(stream: Stream): Field[] {
-  // Redis keeps some entries together; the numbers of its tree follow from that.
+  // Redis groups entries into nodes; the size of its radix tree follows from that.
   const nodes = Math.ceil(stream.length / (stream.nodeEntriesMax || USUAL_NODE_ENTRIES));
   return [
     ['length', stream.length],

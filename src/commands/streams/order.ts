@@ -3,7 +3,7 @@ import type { LargeCollection } from '../../values/collections/large.ts';
 import type { WantedRange } from '../../values/collections/name-ranges.ts';
 import type { ElementList, Elements } from '../elements.ts';
 
-/** More elements of a range are only read together with all others. */
+/** If more elements of a range than this are needed, the collection is fully loaded instead. */
 const RANGE_MAX = 10_000;
 
 /** The elements of a large collection that are wanted, in order. Valid until the collection changes. */

@@ -18,7 +18,7 @@ import { endId, exactId, type IdRange, maybeId, startId } from './ids.ts';
 import { findStream, idOf, showEntry, type Stream } from './stream.ts';
 
 const PENDING_PER_STEP = 500;
-/** XAUTOCLAIM looks at so many entries for each that it may return. */
+/** XAUTOCLAIM looks at this many entries for each one that it may return. */
 const ATTEMPTS_PER_ENTRY = 10;
 /** Greatest COUNT of XAUTOCLAIM: 2^63 / 128. */
 const CLAIM_COUNT_MAX = 2 ** 56;
@@ -139,7 +139,7 @@ interface Claim {
 
 type Claimed = { readonly reply: Reply } | 'deleted' | 'left';
 
-/** Gives an entry to the consumer. One that was deleted since is pending no more. */
+/** Assigns an entry to the consumer. An entry that has been deleted is no longer pending. */
 function claimEntry(
   { stream, group }: Membership,
   id: StreamId,
@@ -201,7 +201,7 @@ function readIdle(args: Args, command: string): number {
   return Math.max(0, clampToSafe(minIdleMs));
 }
 
-/** Ids end where the first word is none. */
+/** The ids end at the first word that is not an id. */
 function readClaimedIds(args: Args): readonly StreamId[] {
   const ids: StreamId[] = [];
   for (;;) {
@@ -304,7 +304,7 @@ function* autoclaimSteps(
   claim: Claim & { readonly nowMs: number; readonly size: AnswerSize },
 ): InSteps<Reply> {
   const { group } = membership;
-  // One more than it may look at: there the next call begins.
+  // Fetches one entry more than the call may examine; the next call begins at that one.
   const all = group.allPending({ from, count: count * ATTEMPTS_PER_ENTRY + 1 });
   const ids = Array.from({ length: all.count }, (_, at) => idOf(all.nameAt(at)));
   const found: Reply[] = [];

@@ -44,7 +44,7 @@ interface Request {
   readonly sources: readonly Source[];
   /** Infinity: all there are. */
   readonly count: number;
-  /** Null: the command does not wait. Infinity: it waits without end. */
+  /** Null: the command does not wait. Infinity: it waits indefinitely. */
   readonly timeoutMs: number | null;
   readonly reader: Reader | null;
 }
@@ -224,7 +224,7 @@ function readTimeout(args: Args): number {
 // ---------------------------------------------------------------------------------------------------------------
 // XREAD
 
-/** Entries behind these ids are wanted. A request that has waited keeps those that it began with. */
+/** Entries after these ids are wanted. A request that has waited keeps those that it began with. */
 function startsOf(view: View, sources: readonly Source[]): readonly StreamId[] {
   const { remembered } = view;
   if (remembered !== '') return sources.map((_, i) => remembered.slice(i * ID_BYTES, (i + 1) * ID_BYTES));
@@ -236,8 +236,8 @@ function startsOf(view: View, sources: readonly Source[]): readonly StreamId[] {
 }
 
 /**
- * The last id of the stream when the request came. If another leader has known it, entries count as newer whose ids tell a
- * time since then.
+ * The last id of the stream when the request arrived. If only an earlier leader knew that id, entries count as newer if
+ * the time in their id is since the arrival.
  */
 function lastIdAtFirst(view: View, stream: Stream | undefined): StreamId {
   const lastId = stream?.lastId ?? ID_MIN;
@@ -301,7 +301,7 @@ export function hasNews(view: View, keyRef: KeyRef, groupName: string): boolean 
   return from !== undefined && hasFrom(stream, from);
 }
 
-/** `starts`: what is pending behind these ids is repeated; null: new entries are wanted. */
+/** `starts`: what is pending after these ids is repeated; null: new entries are wanted. */
 function* deliverySteps(
   view: View,
   request: Request & { readonly reader: Reader },

@@ -1,6 +1,6 @@
 /**
- * A stream: a collection whose elements are its entries, and what its consumer groups know (group.ts). Their names begin
- * with their kind, so that each kind lies together, in order:
+ * A stream: a collection whose elements are its entries, and what its consumer groups know (group.ts). Their names
+ * begin with their kind, so that each kind lies together, in order:
  *
  *   0                                         the stream itself, which may have no entries
  *   1 group                                   16 characters last delivered id, entries read in decimals
@@ -8,7 +8,7 @@
  *   3 varint length of the group, group, id   a pending entry: delivered at (ms), times delivered, consumer
  *   4 id                                      an entry: values/streams/entry.ts
  *
- * The collection's state is: last id, greatest deleted id, then length and entries ever added in decimals.
+ * The collection's state is: last id, greatest deleted id, then length and entries ever added as decimal numbers.
  */
 import { assert } from '../../base/assert.ts';
 import { addInt64, type Int64, parseInt64Text } from '../../values/integer.ts';
@@ -62,7 +62,7 @@ export class Stream {
     return this.#elements.get(ENTRY + id);
   }
 
-  /** Adds an entry behind all others. `save` must follow. */
+  /** Adds an entry after all others. `save` must follow. */
   append(id: StreamId, packed: string): void {
     assert(id > this.lastId, 'ids rise');
     this.#all = null;

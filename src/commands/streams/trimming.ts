@@ -1,8 +1,8 @@
 /**
  * Trimming streams: `MAXLEN | MINID [= | ~] threshold [LIMIT count]` (t_stream.c, Redis 7.2).
  *
- * With `~` Redis removes only whole nodes of up to `stream-node-max-entries` entries. So do we, as if the oldest entries filled their nodes:
- * clients see about the same lengths.
+ * With `~` Redis removes only whole nodes of up to `stream-node-max-entries` entries. So do we, as if the oldest
+ * entries filled their nodes: clients see about the same lengths.
  */
 import { mustExist } from '../../base/assert.ts';
 import {
@@ -37,15 +37,15 @@ export const trimGrammar = block(
 
 export interface Trim {
   readonly threshold: { readonly lengthMax: number } | { readonly minId: StreamId };
-  /** Only whole nodes go. */
+  /** Only whole nodes are removed. */
   readonly isApproximate: boolean;
-  /** Entries that may go at most; 0 = any number, null = the usual number. */
+  /** The most entries that may be removed; 0 = no limit, null = the default. */
   readonly limit: number | null;
 }
 
 /**
- * Reads options up to the first word that is none. `takeOther` reads that word, or others between the options, and says
- * whether options may follow.
+ * Reads options up to the first word that is not an option. `takeOther` reads that word, or others between the options,
+ * and says whether options may follow.
  */
 export function readTrim(args: Args, takeOther: () => boolean, isRequired = false): Trim | null {
   let threshold: Trim['threshold'] | null = null;
@@ -71,7 +71,7 @@ export function readTrim(args: Args, takeOther: () => boolean, isRequired = fals
   return { threshold, isApproximate, limit };
 }
 
-/** The same, of XTRIM: nothing else may be there. */
+/** The same for XTRIM, which allows no other arguments. */
 export function readOnlyTrim(args: Args): Trim {
   return mustExist(
     readTrim(args, () => fail(SYNTAX_ERROR), true),
@@ -89,7 +89,7 @@ function readAmount(args: Args, name: string): number {
   return amount < 0 ? fail(negativeTrim(name)) : clampToSafe(amount);
 }
 
-/** Removes the oldest entries. Then the reply is what `end` says of their number; it must save the stream. */
+/** Removes the oldest entries. Then `end` builds the reply from their number; it must save the stream. */
 export function trimStream(view: View, stream: Stream, trim: Trim, end: (count: number) => Reply): Reply {
   const count = trimmedCount(stream, trim);
   if (count === 0) return end(0);

@@ -45,7 +45,10 @@ const OVERFLOWS: readonly Overflow[] = ['WRAP', 'SAT', 'FAIL'];
 
 const getOperation = after('GET', block('get-block', text('encoding'), integer('offset')));
 
-/** True if no operation writes. A malformed operation counts as a write, as in COMMAND GETKEYSANDFLAGS (db.c bitfieldGetKeys). */
+/**
+ * True if no operation writes. A malformed operation counts as a write, as in COMMAND GETKEYSANDFLAGS (db.c
+ * bitfieldGetKeys).
+ */
 function onlyGets(argv: readonly Uint8Array[]): boolean {
   let i = 2;
   while (i < argv.length) {
@@ -130,7 +133,7 @@ function writeFields(view: View, args: Args, fields: Fields): Reply {
   const old = object === undefined ? '' : asString(object.value);
   let value = grownFor(old, fields.operations);
   const isGrown = value !== old;
-  // An operation that fails may have made the string longer, but tells nothing.
+  // An operation that fails may have made the string longer, but emits no event.
   let isTold = false;
   const replies: Reply[] = [];
   for (const operation of fields.operations) {

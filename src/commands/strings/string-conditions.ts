@@ -1,6 +1,6 @@
 /**
- * Strings changed or deleted only if they hold what the caller expects, in one step: DIGEST, DELEX and the conditions of
- * SET (Redis 8.4, t_string.c), DELIFEQ (Valkey 9). Digests are XXH3-64 as sixteen hexadecimal digits, in any case.
+ * Strings changed or deleted only if they hold what the caller expects, in one step: DIGEST, DELEX and the conditions
+ * of SET (Redis 8.4, t_string.c), DELIFEQ (Valkey 9). Digests are XXH3-64 as sixteen hexadecimal digits, ignoring case.
  */
 import { BAD_CONDITION, BAD_DIGEST, CONDITION_NEEDS_STRING, fail, wrongArity } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';

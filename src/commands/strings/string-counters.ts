@@ -1,5 +1,5 @@
 /**
- * Strings that hold numbers: INCR and its family (t_string.c, Redis 7.2) and INCREX (Redis 8.8). A hot path: INCR
+ * Strings that hold numbers: INCR and its variants (t_string.c, Redis 7.2) and INCREX (Redis 8.8). A hot path: INCR
  * (benchmark: compat/bench). Integers have 64 bits; floats have 80, see values/float.ts.
  */
 import {

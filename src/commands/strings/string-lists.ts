@@ -1,4 +1,4 @@
-/** Several strings in one step (t_string.c, Redis 7.2; MSETEX of Redis 8.4). */
+/** Several strings atomically (t_string.c, Redis 7.2; MSETEX of Redis 8.4). */
 import type { InSteps } from '../../base/in-steps.ts';
 import { BAD_KEY_COUNT, BAD_PAIR_COUNT, SYNTAX_ERROR, fail, wrongArity } from '../../resp/errors.ts';
 import { OK, type Reply } from '../../resp/reply.ts';
@@ -123,7 +123,8 @@ const msetex = defineCommand({
     const { expiry, presence, keepsTtl } = options;
     const expiryAt = (key: string): number =>
       expiry === null ? 0 : expiryOf(view, expiry, { namespace: args.database, key, command: 'MSETEX' });
-    // A bad time is an error whether or not the keys are to be set. A time of the wall clock is another one in each partition.
+    // A bad time is an error whether or not the keys are to be set. A wall-clock time maps to a different partition
+    // time in each partition.
     const first = expiryAt(args.argv[pairs.from]?.toString('latin1') ?? '');
     const expiresAtMs = expiry === null || isRelative(expiry) ? (): number => first : expiryAt;
     return takeSteps(

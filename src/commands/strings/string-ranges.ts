@@ -1,4 +1,4 @@
-/** Parts of strings: reading, appending, overwriting (t_string.c, Redis 7.2). */
+/** Substrings: reading, appending, overwriting (t_string.c, Redis 7.2). */
 import { OFFSET_OUT_OF_RANGE, STRING_TOO_LONG, fail } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { clampToSafe } from '../../values/integer.ts';

@@ -1,6 +1,6 @@
 /**
- * Reading and writing whole strings. A hot path: GET, SET without options (benchmark: compat/bench). Semantics and order of
- * errors are those of t_string.c, Redis 7.2; the conditions of SET are Redis 8.4's.
+ * Reading and writing whole strings. A hot path: GET, SET without options (benchmark: compat/bench). Semantics and
+ * order of errors are those of t_string.c, Redis 7.2; the conditions of SET are Redis 8.4's.
  */
 import { SYNTAX_ERROR, fail } from '../../resp/errors.ts';
 import { OK, type Reply } from '../../resp/reply.ts';
@@ -40,7 +40,7 @@ const set = defineCommand({
   keyUses: [['RW', 'access', 'update', 'variable_flags']],
   keyUseOf: (argv) => (argv.slice(3).some((word) => isToken(word, 'GET')) ? READS_AND_UPDATES : REPLACES),
   keyNotes: 'RW and ACCESS due to the optional `GET` argument',
-  // Behind the value there may be a condition or an expiry.
+  // After the value there may be a condition or an expiry.
   mayRunLongFrom: 4,
   tellsTimeFrom: 4,
   args: [
