@@ -1,13 +1,13 @@
 /**
- * Proves that the diagram in docs/architecture.md shows the actual imports between layers. REWRITE=1 renews it. Imports
- * of base/, config/ and resp/ are left out: every layer may have them, and they would hide the rest.
+ * Proves that the diagram in docs/internals/architecture.md shows the actual imports between layers. REWRITE=1 renews
+ * it. Imports of base/, config/ and resp/ are left out: every layer may have them, and they would hide the rest.
  */
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { LAYERS } from '../../tools/layers.js';
 import { filesUnder, projectUrl, readProjectFile } from './tree.ts';
 
-const PAGE = 'docs/architecture.md';
+const PAGE = 'docs/internals/architecture.md';
 const BEGIN = '<!-- layers: begin (generated: REWRITE=1 npx mocha test/tidy/diagram.test.ts) -->';
 const END = '<!-- layers: end -->';
 const COMMON = new Set(['base', 'config', 'resp']);
@@ -34,7 +34,7 @@ function diagram(): string {
   return [BEGIN, '```mermaid', 'graph TD', ...layerEdges().map((edge) => `  ${edge}`), '```', END].join('\n');
 }
 
-describe('docs/architecture.md', () => {
+describe('docs/internals/architecture.md', () => {
   it('shows the imports between layers', () => {
     const page = readProjectFile(PAGE);
     const begin = page.indexOf(BEGIN);
