@@ -42,13 +42,16 @@ export function writeBlob(writer: ByteWriter, { value: held, expiresAtMs }: Valu
   for (const { payload } of pages) writer.lengthPrefixed(payload ?? NO_PAGE);
 }
 
-/** The value without what only its key has: an id, unless its elements are not sent. */
+/** The value without what is specific to its key: the id is dropped, unless the elements are not sent. */
 function alone(held: Value): Value {
   if (held instanceof PagedString) return held.under('');
   return held instanceof LargeCollection && held.id === '' ? packAll(held) : held;
 }
 
-/** Approximate size of the output of `writeBlob`, rather too high: a limit on transactions needs no exact number. */
+/**
+ * Approximate size of the output of `writeBlob`, erring on the high side: a limit on transactions needs no exact
+ * number.
+ */
 export function blobSize({ value }: ValueBlob): number {
   return 32 + valueBytes(value);
 }

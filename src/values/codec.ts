@@ -1,28 +1,24 @@
 /**
- * The stored form of keys: one key record, and additional page records for long values. A hot path for short strings and locks:
- * computing the size and encoding allocate nothing (benchmark: SET in compat/bench).
+ * The stored form of keys: one key record, and additional page records for long values. A hot path for short strings
+ * and locks: computing the size and encoding allocate nothing (benchmark: SET in compat/bench).
  *
  * Key record (integers little-endian; u64 at most 2^53 - 1; i64 two's complement; varint as in base/varint.ts):
  *
  *   0  u8   type, a number of VALUE_TYPES
- *   1  u8   flags: 1 = the key expires, 2 = paged, 4 = its elements or pages have records under an id, 8 = some of those
- *           elements end, 16 = the order of its members is stored, too
+ *   1  u8   flags: 1 = the key expires, 2 = paged, 4 = its elements or pages have records under an id, 8 = some of those elements expire, 16 = the order of its members is stored, too
  *   2  u64  time of expiry in ms, at least 1                        (only with flag 1)
  *   …  body to the end of the record
  *
- *   string          the bytes, at most STRING_INLINE_BYTES_MAX
- *   string, paged   u32 length > STRING_INLINE_BYTES_MAX, u32 PAGE_BYTES; pages 0 … are the bytes;
- *                   with flag 4 behind that: 10 bytes id
- *   lock            u64 token ≥ 1, u64 expiresAtMs, u64 acquiredAt, u8 state (0 free, 1 held, 2 held and a higher token was
- *                   granted since); if 2, u64 highest token > token; if not 0, the owner's bytes
- *   sequence        i64 start, i64 increment, i64 current, u8 hasMax, i64 max if 1,
- *                   u64 revision, u64 createdAtMs, u64 updatedAtMs, u32 firstPage, u32 number of closed pages
- *                   (flag 2 if not 0), varint number of open answers, answers
- *   answer          varint length and bytes of the id, i64 count (0 = NEXT), i64 last, u64 atMs
- *   collection      varint length and bytes of its state, varint number of elements ≥ 1, elements (collections/packed.ts)
- *   …, with flag 4  10 bytes id, u32 seed, varint number of elements ≥ 1, varint bytes of them, varint length and bytes of its state
- *   …, with flag 8  behind that: varint number of elements that end ≥ 1, u64 times between which they do
- *   …, with flag 16 behind that: 10 bytes id of the order (collections/stored-order.ts)
+ *   string the bytes, at most STRING_INLINE_BYTES_MAX string, paged u32 length > STRING_INLINE_BYTES_MAX, u32
+ *   PAGE_BYTES; pages 0 … are the bytes; with flag 4 after that: 10 bytes id lock u64 token ≥ 1, u64 expiresAtMs, u64
+ *   acquiredAt, u8 state (0 free, 1 held, 2 held and a higher token was granted since); if 2, u64 highest token >
+ *   token; if not 0, the owner's bytes sequence i64 start, i64 increment, i64 current, u8 hasMax, i64 max if 1, u64
+ *   revision, u64 createdAtMs, u64 updatedAtMs, u32 firstPage, u32 number of closed pages (flag 2 if not 0), varint
+ *   number of open answers, answers answer varint length and bytes of the id, i64 count (0 = NEXT), i64 last, u64 atMs
+ *   collection varint length and bytes of its state, varint number of elements ≥ 1, elements (collections/packed.ts) …,
+ *   with flag 4 10 bytes id, u32 seed, varint number of elements ≥ 1, varint bytes of them, varint length and bytes of
+ *   its state …, with flag 8 after that: varint number of elements that expire ≥ 1, u64 times between which they do …,
+ *   with flag 16 after that: 10 bytes id of the order (collections/stored-order.ts)
  *
  * Page record: the bytes of a string's page, or an empty record for a page of zeros; the answers of a sequence's page.
  *
@@ -202,12 +198,16 @@ export function assembleValue(decoded: DecodedKey, pages: readonly Uint8Array[])
 
 /**
  * Puts the value of a paged key together, page by page, so that a long one can be read in steps. The pages of a string
- * are copied next to each other: a reply needs them so, and would have to copy all of them at once (PagedString.joined).
+ * are copied next to each other: a reply needs them contiguous, and would otherwise have to copy all of them at once
+ * (PagedString.joined).
  */
 export class ValueAssembly {
   readonly #decoded: DecodedKey;
   readonly #pages: Uint8Array[] = [];
-  /** For all pages. Null if the first one contains only zeros: others probably do, and share their memory. */
+  /**
+   * Memory for all pages. Null if the first page contains only zeros: then others probably do too, and zero pages share
+   * their memory.
+   */
   #memory: Buffer | null = null;
 
   constructor(decoded: DecodedKey) {

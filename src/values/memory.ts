@@ -1,6 +1,6 @@
 /**
  * Estimates the memory that a resident key counts for against `maxmemory`, from the object layouts of V8 (64 bits, as
- * in builds of Node). A page shared by several keys counts for each of them, so the estimate is rather too high.
+ * in builds of Node). A page shared by several keys counts for each of them, so the estimate errs on the high side.
  */
 import { unreachable } from '../base/assert.ts';
 import { LargeCollection } from './collections/large.ts';
@@ -50,7 +50,7 @@ export function valueBytes(value: Value): number {
   return unreachable(value);
 }
 
-/** Estimated bytes that the value would take besides if all of it were in memory. */
+/** Estimated bytes that the value would take in addition if it were fully loaded. */
 export function absentBytes(value: Value): number {
   return value instanceof LargeCollection ? value.fullyLoadedBytes - value.memoryBytes : 0;
 }

@@ -48,8 +48,8 @@ export class PagedString {
   }
 
   /**
-   * All bytes in one array, which must not be changed. The pages become parts of it, so only the first reader of a value
-   * pays for the copy.
+   * All bytes in one array, which must not be changed. The pages become views into it, so only the first reader of a
+   * value pays for the copy.
    */
   joined(): Uint8Array {
     const present = neighbours(this);

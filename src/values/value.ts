@@ -30,18 +30,19 @@ export const VALUE_TYPES = {
 export type ValueType = keyof typeof VALUE_TYPES;
 
 /**
- * Keys belong to spaces, so that they never collide: the sixteen databases of SELECT, and one space each for names of
- * locks, names of sequences, and records of open transactions. The number is part of each stored key: append-only.
+ * Keys belong to namespaces, so that they never collide: the sixteen databases of SELECT, and one namespace each for
+ * names of locks, names of sequences, and records of open transactions. The number is part of each stored key:
+ * append-only.
  */
 export const DATABASE_COUNT = 16;
 export const LOCK_NAMESPACE = 16;
 export const SEQUENCE_NAMESPACE = 17;
 /**
- * Prepared parts and decisions of transactions that span partitions (partition/records/transaction-codec.ts); no command can
- * access it.
+ * Intents and decisions of cross-partition transactions (partition/records/transaction-codec.ts); no command can access
+ * it.
  */
 export const TRANSACTION_NAMESPACE = 18;
 export const NAMESPACE_COUNT = 19;
 export type Namespace = number;
-/** The number by which clients select the ephemeral keys. They lie in space 0 of a group of their own. */
+/** The number by which clients select the ephemeral keys. They are in namespace 0 of a group of their own. */
 export const EPHEMERAL_DATABASE = 255;

@@ -1,20 +1,20 @@
 /**
- * Entries in order, of which the n-th is found as fast as a given one: a B+ tree, changed in place, whose nodes know how
- * many entries lie below each child. An entry is a number and a text, sorted by the number, then by the text: score and
+ * Sorted entries that can be found by rank as fast as by value: a B+ tree, changed in place, whose nodes know how many
+ * entries are below each child. An entry is a number and a text, sorted by the number, then by the text: score and
  * member of a sorted set, or the position of an element in a list.
  *
- * A leaf has entries, a branch has children; both keep keys in arrays of their own, so no entry has an object. The key of
- * a child is at most its first entry, and above all entries of the child before it.
+ * A leaf has entries, a branch has children; both keep keys in arrays of their own, so no entry has an object. The key
+ * of a child is at most its first entry, and above all entries of the child before it.
  *
- * Entries that are added at either end fill the nodes: so a tree is built from sorted entries. Nodes join when both
- * are sparse, and go when they are empty.
+ * Entries that are added at either end fill the nodes completely, so a tree is best built from sorted entries.
+ * Neighbouring nodes merge when both are sparse, and empty nodes are removed.
  */
 import { assert } from '../../base/assert.ts';
 
 const NODE_MAX = 64;
-/** A node with fewer looks for a neighbour to join. */
+/** A node with fewer entries looks for a neighbour to merge with. */
 const SPARSE = NODE_MAX / 4;
-/** Together so many at most: the next entry must not divide them again. */
+/** The most entries in a merged node, so that the next insertion does not split it again. */
 const JOINED_MAX = (NODE_MAX * 3) / 4;
 
 interface Node {
@@ -29,7 +29,7 @@ interface Node {
 export class CountedTree {
   size = 0;
   #root: Node = newLeaf();
-  /** The leaf that was read last and the place of its first entry: neighbours are read one after the other. */
+  /** The leaf that was read last and the rank of its first entry: neighbours are read one after the other. */
   #read: Node | null = null;
   #readFrom = 0;
 
@@ -40,7 +40,7 @@ export class CountedTree {
     return copy;
   }
 
-  /** Adds an entry that is not there. */
+  /** Adds an entry, which must be absent. */
   add(number: number, text: string): void {
     this.#read = null;
     if (this.#append(number, text)) return;
@@ -57,7 +57,7 @@ export class CountedTree {
     };
   }
 
-  /** Adds an entry behind all others without a search, if the last leaf has room. */
+  /** Adds an entry after all others without a search, if the last leaf has room. */
   #append(number: number, text: string): boolean {
     const root = this.#root;
     let leaf = root;
@@ -76,7 +76,7 @@ export class CountedTree {
     return true;
   }
 
-  /** Removes an entry that is there. */
+  /** Removes an entry, which must be present. */
   remove(number: number, text: string): void {
     this.#read = null;
     removeBelow(this.#root, number, text);
@@ -85,7 +85,7 @@ export class CountedTree {
     if (this.size === 0) this.#root = newLeaf();
   }
 
-  /** How many entries come before this one, which is there. */
+  /** The number of entries before this one, which must be present. */
   countBefore(number: number, text: string): number {
     let node = this.#root;
     let count = 0;
@@ -97,7 +97,10 @@ export class CountedTree {
     return count + rankOfEntry(node, number, text);
   }
 
-  /** How many entries fulfil a condition that holds for none behind one for which it does not hold. */
+  /**
+   * The number of leading entries that satisfy a condition. Once it is false for an entry, it must be false for all
+   * later ones.
+   */
   countWhile(holds: (number: number, text: string) => boolean): number {
     let node = this.#root;
     let count = 0;
@@ -116,7 +119,7 @@ export class CountedTree {
     }
   }
 
-  /** `place`: 0 up to, not including, `size`. */
+  /** The rank is from 0 up to, not including, `size`. */
   numberAt(rank: number): number {
     const leaf = this.#leafOf(rank);
     return leaf.numbers[rank - this.#readFrom] as number;
@@ -127,7 +130,7 @@ export class CountedTree {
     return leaf.texts[rank - this.#readFrom] as string;
   }
 
-  /** The texts from a place up to, not including, another. */
+  /** The texts from a rank up to, not including, another. */
   texts(from: number, to: number): string[] {
     const found: string[] = [];
     for (let rank = from; rank < to; ) {
@@ -184,7 +187,10 @@ function rankFor({ numbers, texts }: Node, number: number, text: string): number
   return from;
 }
 
-/** Where an entry of this leaf stands. Texts lie anywhere in memory: only those of equal numbers are read. */
+/**
+ * The index of an entry in this leaf. Texts are scattered in memory, so they are read only for entries with equal
+ * numbers.
+ */
 function rankOfEntry(leaf: Node, number: number, text: string): number {
   const { numbers } = leaf;
   let from = 0;
@@ -224,7 +230,7 @@ interface Addition {
   readonly isLast: boolean;
 }
 
-/** If the node is too full, it gives its upper part to a new one, which follows it. */
+/** If the node overflows, its upper entries move to a new node that follows it. */
 function addBelow(node: Node, addition: Addition): Node | null {
   const { number, text, isFirst, isLast } = addition;
   if (node.children.length === 0) {
@@ -256,7 +262,10 @@ function addBelow(node: Node, addition: Addition): Node | null {
   return divided(node, at === 0 ? 0 : at + 1, addition);
 }
 
-/** `changed`: where the node grew. At an end of the tree all but that stays together, since more will come there. */
+/**
+ * `changed`: where the node grew. At either end of the tree, all other entries stay in one node, since more will be
+ * added at that end.
+ */
 function divided(node: Node, changed: number, { isFirst, isLast }: Addition): Node | null {
   const { length } = node.numbers;
   if (length <= NODE_MAX) return null;
@@ -297,7 +306,7 @@ function takeChild(node: Node, at: number): void {
   node.counts.splice(at, 1);
 }
 
-/** Gives a child all that the next one has. */
+/** Moves all contents of the next child into this one. */
 function joinNext(node: Node, at: number): void {
   const child = node.children[at] as Node;
   const next = node.children[at + 1] as Node;

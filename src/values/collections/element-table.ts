@@ -1,12 +1,12 @@
 /**
  * Names with payloads, in memory: a hash table that grows by one bucket at a time (linear hashing, as
- * partition/evaluate/key-table.ts), so that nobody waits for a table of a million elements to be built anew. No element
- * has an object of its own. They lie next to each other, so that the n-th of them is known: random ones are drawn
- * evenly. A removed one leaves its place to the last.
+ * partition/evaluate/key-table.ts), so that no request waits for a million elements to be rehashed. No element has an
+ * object of its own. The elements are stored densely, so they can be accessed by index and sampled uniformly. The last
+ * element takes over the index of a removed one.
  *
  * A bucket holds the hashes that end with the same bits. Read backwards, bit by bit, these are a range of numbers: the
- * *order* of an element. It does not depend on the size of the table, so a walk that says how far it has come goes on
- * in any other table of the same elements.
+ * *order* of an element. It does not depend on the size of the table, so a scan that remembers the order it has reached
+ * can continue in any other table of the same elements.
  */
 import { hashOfName } from '../../base/name-hash.ts';
 
@@ -14,9 +14,9 @@ const SEGMENT_BITS = 10;
 const SEGMENT_SIZE = 1 << SEGMENT_BITS;
 const SEGMENT_MASK = SEGMENT_SIZE - 1;
 const BUCKETS_MIN = 16;
-/** Below this share of elements for each bucket, buckets are given back. */
+/** Buckets are released when the load factor falls below this value. */
 const SPARSE = 1 / 4;
-/** Orders are below this one. */
+/** The exclusive upper bound of orders. */
 export const ORDER_END = 0x1_0000_0000;
 
 export class ElementTable {
@@ -25,7 +25,7 @@ export class ElementTable {
   readonly #names: string[][] = [];
   readonly #payloads: string[][] = [];
   #hashes = new Integers();
-  /** The next element of the same bucket: its position + 1, 0 = none. So are the heads of the buckets. */
+  /** The next element of the same bucket: its position + 1, 0 = none. The heads of the buckets are encoded likewise. */
   #nexts = new Integers();
   #heads = new Integers();
   #bucketCount = BUCKETS_MIN;
@@ -105,7 +105,7 @@ export class ElementTable {
     while (this.#bucketCount > BUCKETS_MIN && this.size < this.#bucketCount * SPARSE) this.#merge();
   }
 
-  /** `at`: 0 up to, not including, `size`; the place of an element changes when another one goes. */
+  /** `at`: 0 up to, not including, `size`; the index of an element may change when another one is removed. */
   nameAt(at: number): string {
     return (this.#names[at >>> SEGMENT_BITS] as string[])[at & SEGMENT_MASK] as string;
   }
@@ -114,13 +114,14 @@ export class ElementTable {
     return (this.#payloads[at >>> SEGMENT_BITS] as string[])[at & SEGMENT_MASK] as string;
   }
 
-  /** By it elements are scanned, here and where they are stored: 0 up to, not including, ORDER_END. */
+  /** The order in which elements are scanned, both in memory and in the store: 0 up to, not including, ORDER_END. */
   orderOf(name: string): number {
     return reversed(this.#hashOf(name));
   }
 
   /**
-   * Places of the elements from an order on, up to `end`: `count` or a few more. The page that follows begins at `next`.
+   * Indexes of the elements from an order on, up to `end`: `count` or a few more. The page that follows begins at
+   * `next`.
    */
   page(start: number, count: number, end = ORDER_END): { readonly indexes: readonly number[]; readonly next: number } {
     const indexes: number[] = [];
@@ -136,7 +137,7 @@ export class ElementTable {
     return { indexes, next: Math.min(next, end) };
   }
 
-  /** Where the orders end that fall into a bucket. */
+  /** The end of the range of orders that fall into a bucket. */
   #orderBehind(bucket: number): number {
     const half = (this.#mask >>> 1) + 1;
     // Until the other half of it is split off, a bucket holds what will be in both.
@@ -160,7 +161,7 @@ export class ElementTable {
     return link - 1;
   }
 
-  /** The link to the element at this place gets another target. */
+  /** Redirects the link that points to the element at this index. */
   #replaceLink(at: number, link: number): void {
     const bucket = this.#bucketOf(this.#hashes.at(at));
     let before = this.#heads.at(bucket);
@@ -211,7 +212,7 @@ export class ElementTable {
   }
 }
 
-/** The first one grows as it is filled; others get their size at once, since growing leaves much garbage. */
+/** The first segment grows as it is filled; others get their size at once, since growing leaves much garbage. */
 function newSegment(at: number): string[] {
   return at === 0 ? [] : new Array<string>(SEGMENT_SIZE).fill('');
 }

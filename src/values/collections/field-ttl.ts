@@ -1,9 +1,9 @@
 /**
- * An element may end at a time: a field of a hash that expires. Its payload then carries the time before its value.
- * In memory four characters hold it, the first of them above all that a byte can be, so the payloads of all other
- * elements are just their values. Such a text takes two bytes a character.
+ * Field TTLs: a field of a hash may expire. Its payload then carries the time of expiry before its value. In memory
+ * four characters hold it, the first of which is greater than any byte, so the payloads of all other elements are just
+ * their values. Such a text takes two bytes per character.
  *
- * Stored, the time is a u64, the high byte first. The bytes before it say whether there is one (packed.ts,
+ * In the store, the time is a u64, the high byte first. The bytes before it say whether there is one (packed.ts,
  * partition/evaluate/record-writer.ts).
  */
 import { u32At, u32Text } from '../../base/u32-text.ts';
@@ -16,7 +16,7 @@ const TWO_32 = 0x1_0000_0000;
 const TWO_48 = TWO_16 * TWO_32;
 export const FIELD_TTL_BYTES = 8;
 
-/** Partition time in ms at which the element ends; 0 = never. */
+/** Partition time in ms at which the element expires; 0 = never. */
 export function fieldExpiryOf(payload: string): number {
   const first = payload.charCodeAt(0);
   // The first character of an empty text is NaN.
@@ -29,7 +29,7 @@ export function valueOf(payload: string): string {
   return payload.charCodeAt(0) >= MARK ? payload.slice(MARKED) : payload;
 }
 
-/** The payload of a value that ends at a time below 2^53; 0 = never. */
+/** The payload of a value that expires at a time below 2^53; 0 = never. */
 export function withFieldExpiry(value: string, fieldExpiresAtMs: number): string {
   if (fieldExpiresAtMs === 0) return value;
   const low = fieldExpiresAtMs % TWO_32;
@@ -51,7 +51,7 @@ export function payloadBytes(payload: string): number {
   return payload.charCodeAt(0) >= MARK ? 2 * payload.length : payload.length;
 }
 
-/** The payload of an element that ends, with one character a byte. */
+/** The payload of an element that expires, with one character per byte. */
 export function storedPayload(payload: string): string {
   const fieldExpiresAtMs = fieldExpiryOf(payload);
   return u32Text(Math.floor(fieldExpiresAtMs / TWO_32)) + u32Text(fieldExpiresAtMs % TWO_32) + valueOf(payload);
@@ -62,7 +62,10 @@ export function fromStored(stored: string): string {
   return withFieldExpiry(stored.slice(FIELD_TTL_BYTES), storedFieldExpiry(stored));
 }
 
-/** The time in a stored payload, which begins at a place. Not from 1 up to 2^53 - 1: the payload is malformed. */
+/**
+ * The time in a stored payload that begins at an offset. A time outside 1 to 2^53 - 1 means that the payload is
+ * malformed.
+ */
 export function storedFieldExpiry(text: string, at = 0): number {
   return u32At(text, at) * TWO_32 + u32At(text, at + 4);
 }

@@ -1,7 +1,7 @@
 /**
- * A collection that is too large to lie in the record of its key: there is the *head*, and each element has a record of
- * its own (partition/evaluate/record-writer.ts). Unlike all other values it changes in place; the code that
- * changes it remembers how to take that back.
+ * A collection that is too large for the record of its key. That record holds only the *head*, and each element has a
+ * record of its own (partition/evaluate/record-writer.ts). Unlike all other values it changes in place; the code that
+ * changes it remembers how to undo the change.
  *
  * It may be only partly in memory: then elements are read from the store one by one as they are needed, or all
  * together. Elements in memory, and the names of deleted elements, are newer than the store.
@@ -20,7 +20,10 @@ import { PackedCollection, pack } from './packed.ts';
 import { SortedTable } from './sorted-table.ts';
 import { type CollectionType, isSorted } from './types.ts';
 
-/** An index that a type derives from the elements, for example by score. It is told of each change, also of those taken back. */
+/**
+ * An index that a type derives from the elements, for example by score. It is notified of each change, including those
+ * that undo others.
+ */
 export interface ElementIndex {
   /** Undefined: the element was absent, or is from now on. */
   changed(name: string, before: string | undefined, after: string | undefined): void;
@@ -37,29 +40,30 @@ export interface StoredOrder {
   readonly id: string;
   /** All members with lower orders have a record. */
   readonly reached: number;
-  /** All have one, and the record of the key names the id. */
+  /** All members have a record, and the record of the key names the id. */
   readonly isComplete: boolean;
 }
 
 /** The collection as the record of its key describes it. */
 export interface CollectionHead {
   /**
-   * Names the records of the elements, for ever; COLLECTION_ID_BYTES characters. Empty: there are none, all elements are in memory only.
+   * Names the records of the elements, for ever; COLLECTION_ID_BYTES characters. Empty: there are none, all elements
+   * are in memory only.
    */
   readonly id: string;
   readonly seed: number;
   readonly count: number;
   readonly bytes: number;
   readonly state: string;
-  /** Null or left out: none of the elements ends. */
+  /** Null or left out: none of the elements expires. */
   readonly ending?: EndingElements | null;
   readonly storedOrder?: StoredOrder | null;
 }
 
-/** Those that end at a time (field-ttl.ts). */
+/** The elements that have a TTL (field-ttl.ts). */
 export interface EndingElements {
   readonly count: number;
-  /** No element ends before this time, and none after the other one. */
+  /** No element expires before this time, and none after the other one. */
   readonly nextMs: number;
   readonly lastMs: number;
 }
@@ -71,10 +75,10 @@ export function newCollectionId(random: Pick<Random, 'bytes'>): string {
   return String.fromCharCode(...random.bytes(COLLECTION_ID_BYTES).map((byte) => byte | 0x80));
 }
 
-/** Absent elements that a collection remembers before all of it is loaded. */
+/** The most absent elements that a collection remembers before it is fully loaded. */
 export const ABSENT_MAX = 10_000;
 const ORDER_BYTES = 4;
-/** Memory for an element besides its name and payload: two strings and its place in the table. */
+/** Memory for an element besides its name and payload: two strings and its entry in the table. */
 const ELEMENT_BYTES = 72;
 /** The same in a SortedTable, which has no buckets. Measured: 51 to 56. */
 const SORTED_ELEMENT_BYTES = 56;
@@ -95,7 +99,7 @@ export class LargeCollection implements CollectionHead {
   id: string;
   count: number;
   bytes: number;
-  /** The type's own data besides the elements; one character a byte. */
+  /** The type's own data besides the elements; one character per byte. */
   state: string;
   /** All elements are in memory. */
   isFullyLoaded: boolean;
@@ -106,17 +110,20 @@ export class LargeCollection implements CollectionHead {
   readonly #table: ElementTable | SortedTable;
   /** Elements that are absent, whatever the store says; null if there is none, and while all are in memory. */
   #absent: Set<string> | null = null;
-  /** Those that were remembered before: the store knows them too once it holds the log up to `#earlierIndex`. */
+  /**
+   * Absent elements that were remembered earlier. The store reflects their absence once it has applied the log up to
+   * `#earlierIndex`.
+   */
   #earlierAbsent: Set<string> | null = null;
   #earlierIndex: LogIndex = 0;
   #heldBytes = 0;
-  /** The elements in memory that end, by time and name; null before there is one. */
+  /** The elements in memory that have a TTL, by time and name; null until there is one. */
   #fieldExpiries: CountedTree | null = null;
-  /** Of all elements. While all are in memory, only the number counts. */
+  /** Describes all elements. While the collection is fully loaded, only the count matters. */
   #ending: EndingElements | null;
-  /** All elements with orders in this range are in memory, besides those that are by chance. */
+  /** All elements with orders in this range are in memory, and others may happen to be. */
   #scanned: OrderRange = { start: 0, end: 0 };
-  /** The same by names, of a sorted type; null before it is asked for. */
+  /** The same by name, for a sorted type; null until it is first needed. */
   #partial: PartialTable | null = null;
 
   constructor(type: CollectionType, head: CollectionHead, table?: ElementTable | SortedTable) {
@@ -143,8 +150,8 @@ export class LargeCollection implements CollectionHead {
   }
 
   /**
-   * Of a whole collection; `at` counts from 0. Elements of a sorted type are in the order of their names, others in one
-   * that changes when elements go.
+   * Requires a fully loaded collection; `at` counts from 0. Elements of a sorted type are in the order of their names;
+   * the order of others changes when elements are removed.
    */
   nameAt(at: number): string {
     return this.#table.nameAt(at);
@@ -154,17 +161,17 @@ export class LargeCollection implements CollectionHead {
     return this.#table.payloadAt(at);
   }
 
-  /** How many elements have lower names. Of a whole collection of a sorted type. */
+  /** How many elements have lower names. Requires a fully loaded collection of a sorted type. */
   countBelow(name: string): number {
     return this.#sortedTable.countBelow(name);
   }
 
-  /** True if all that is wanted is in memory. Of a sorted type. */
+  /** True if all that is wanted is in memory. Only for sorted types. */
   holds(wanted: WantedRange): boolean {
     return this.isFullyLoaded || this.#partialTable.holds(wanted);
   }
 
-  /** The places of what is wanted, which is in memory. */
+  /** The indexes of the wanted elements, which must be in memory. */
   indexRangeOf(wanted: WantedRange): IndexRange {
     return this.#partialTable.indexRangeOf(wanted);
   }
@@ -174,13 +181,13 @@ export class LargeCollection implements CollectionHead {
     return this.#partial;
   }
 
-  /** Of a whole collection of a sorted type, from a place up to, not including, another. */
+  /** The payloads from one index up to, not including, another. Requires a fully loaded collection of a sorted type. */
   payloads(from: number, to: number): string[] {
     return this.#sortedTable.payloads(from, to);
   }
 
   get #sortedTable(): SortedTable {
-    assert(this.isFullyLoaded, 'the places of the elements are known');
+    assert(this.isFullyLoaded, 'the indexes of the elements are known');
     return this.#nameTable;
   }
 
@@ -190,7 +197,7 @@ export class LargeCollection implements CollectionHead {
     return table;
   }
 
-  /** Of a whole collection, which must not change meanwhile. */
+  /** Requires a fully loaded collection, which must not change meanwhile. */
   *entries(): Generator<readonly [name: string, payload: string], void> {
     assert(this.isFullyLoaded, 'elements are missing');
     yield* this.held();
@@ -205,7 +212,10 @@ export class LargeCollection implements CollectionHead {
     return this.#table.size;
   }
 
-  /** A whole collection as it is now; it may replace the original. Texts are shared: a few ns for an element. */
+  /**
+   * A copy of a fully loaded collection, which may replace the original. Texts are shared, so it costs a few ns per
+   * element.
+   */
   copy(): LargeCollection {
     assert(this.isFullyLoaded, 'elements are missing');
     const copy = new LargeCollection(this.type, this, this.#table.copy());
@@ -217,9 +227,9 @@ export class LargeCollection implements CollectionHead {
   }
 
   /**
-   * A page of a scan: places of `count` elements or a few more, from a cursor on, and the cursor of the next page; 0 =
-   * beginning, and end. Elements that stay come once, whatever comes and goes meanwhile, also if the cursor was given by
-   * another replica. Undefined: the elements there must be read first.
+   * A page of a scan: indexes of `count` elements or a few more, from a cursor on, and the cursor of the next page; 0 =
+   * beginning, and end. An element that exists throughout the scan is returned once, whatever is added or removed
+   * meanwhile, even if the cursor came from another replica. Undefined: the elements there must be read first.
    */
   page(cursor: number, count: number): { readonly indexes: readonly number[]; readonly next: number } | undefined {
     const { start, end } = this.isFullyLoaded ? ALL : this.#scanned;
@@ -230,8 +240,8 @@ export class LargeCollection implements CollectionHead {
   }
 
   /**
-   * By which the records of the elements are sorted: the name, behind four bytes of its order if the type is not sorted
-   * by name.
+   * The sort key of an element's record: its name, prefixed with four bytes of its order if the type is not sorted by
+   * name.
    */
   storedName(name: string): string {
     return isSorted(this.type) ? name : storedOrder(this.orderOf(name)) + name;
@@ -244,7 +254,7 @@ export class LargeCollection implements CollectionHead {
     return storedOrder.isComplete || this.orderOf(name) < storedOrder.reached;
   }
 
-  /** By it elements are scanned, if their type is not sorted by name. */
+  /** The order in which elements are scanned, if their type is not sorted by name. */
   orderOf(name: string): number {
     return this.#scannedTable.orderOf(name);
   }
@@ -260,13 +270,13 @@ export class LargeCollection implements CollectionHead {
     return isSorted(this.type) ? storedName : storedName.slice(ORDER_BYTES);
   }
 
-  /** Estimated memory of what is held of it. */
+  /** Estimated memory of the loaded elements. */
   get memoryBytes(): number {
     const indexBytes = (this.#fieldExpiries?.size ?? 0) * INDEXED_BYTES + (this.index?.memoryBytes ?? 0);
     return this.#heldBytes + this.#table.size * this.#elementBytes + indexBytes;
   }
 
-  /** Estimated memory of all of it. */
+  /** Estimated memory of the collection if it were fully loaded. */
   get fullyLoadedBytes(): number {
     return this.bytes + this.count * this.#elementBytes + (this.#ending?.count ?? 0) * INDEXED_BYTES;
   }
@@ -276,7 +286,7 @@ export class LargeCollection implements CollectionHead {
     return this.index === null ? ELEMENT_BYTES : ELEMENT_BYTES + INDEXED_BYTES;
   }
 
-  /** It remembers so many absent elements that it should be loaded. */
+  /** True if it remembers so many absent elements that it should be fully loaded. */
   get isForgetful(): boolean {
     return this.#absent !== null && this.#absent.size > ABSENT_MAX;
   }
@@ -294,7 +304,7 @@ export class LargeCollection implements CollectionHead {
     };
   }
 
-  /** When the first element may end; 0 = never. */
+  /** When the first element may expire; 0 = never. */
   get nextFieldExpiryMs(): number {
     if (this.#ending === null) return 0;
     return this.isFullyLoaded && this.#fieldExpiries !== null ? this.#fieldExpiries.numberAt(0) : this.#ending.nextMs;
@@ -307,7 +317,7 @@ export class LargeCollection implements CollectionHead {
     return this.lastFieldExpiryMs;
   }
 
-  /** Elements in memory that have ended and were not deleted yet. */
+  /** Elements in memory that have expired and were not deleted yet. */
   endedCount(nowMs: number): number {
     return this.#fieldExpiries?.countWhile((fieldExpiresAtMs) => fieldExpiresAtMs <= nowMs) ?? 0;
   }
@@ -318,12 +328,15 @@ export class LargeCollection implements CollectionHead {
     return Array.from({ length: count }, (_, index) => this.#fieldExpiries?.textAt(index) ?? '');
   }
 
-  /** When the last element ends; 0 = never, if one of them does not end. While some are not in memory, perhaps later. */
+  /**
+   * When the last element expires; 0 = never, if one of them has no TTL. The result may be too late while some elements
+   * are not in memory.
+   */
   get lastFieldExpiryMs(): number {
     return this.#ending?.count === this.count ? (this.ending?.lastMs ?? 0) : 0;
   }
 
-  /** An element ends at another time than before; 0 = never, or there is no element. */
+  /** Records that an element's expiry has changed; 0 = never, or there is no element. */
   #changeEnd(name: string, before: number, after: number): void {
     if (before === after) return;
     const count = (this.#ending?.count ?? 0) - (before === 0 ? 0 : 1) + (after === 0 ? 0 : 1);
@@ -343,7 +356,8 @@ export class LargeCollection implements CollectionHead {
   // Changing
 
   /**
-   * Sets an element, or removes it (undefined). Returns what it was, which must be known: `find` does not answer null.
+   * Sets an element, or removes it (undefined). Returns what it was, which must be known: `find` must not return null
+   * for it.
    */
   set(name: string, payload: string | undefined): string | undefined {
     const before = this.find(name);
@@ -383,12 +397,12 @@ export class LargeCollection implements CollectionHead {
     this.index?.admitted(name, payload);
   }
 
-  /** All elements in this range that the store holds were admitted. */
+  /** Records that all stored elements in this range have been admitted. */
   completeRange(range: OrderRange): void {
     this.#scanned = range;
   }
 
-  /** The same of a range of names. */
+  /** The same for a range of names. */
   completeNames(range: NameRange): void {
     this.#partialTable.complete(range);
     if (this.#table.size === this.count) this.complete();
@@ -402,9 +416,9 @@ export class LargeCollection implements CollectionHead {
   }
 
   /**
-   * A type that is sorted by name does not ask for elements that it has removed: it need not load the collection to be
-   * rid of them. Forgets some that the store does not hold either; false if there are none. `changedIndex`: of the last
-   * change.
+   * Forgets some absent elements that the store no longer holds either; false if there are none. A type that is sorted
+   * by name never asks for elements that it has removed, so it can forget them without loading the collection.
+   * `changedIndex`: the log index of the last change.
    */
   forgetAbsent(changedIndex: LogIndex, appliedIndex: LogIndex): boolean {
     if (!isSorted(this.type) || this.#earlierIndex > appliedIndex) return false;
@@ -414,14 +428,14 @@ export class LargeCollection implements CollectionHead {
     return true;
   }
 
-  /** All elements that the store holds were admitted. False if some are missing, or too many. */
+  /** Records that all stored elements have been admitted. False if some are missing, or if there are too many. */
   complete(): boolean {
     if (this.isFullyLoaded) return true;
     this.isFullyLoaded = this.#table.size === this.count;
     if (this.isFullyLoaded) {
       this.#absent = null;
       this.#earlierAbsent = null;
-      // It was made for a part.
+      // The index was built for a partly loaded collection.
       this.index = null;
     }
     return this.isFullyLoaded;
@@ -454,12 +468,12 @@ export function fitted<T>(
   return value instanceof PackedCollection && !value.isSmall ? unpack(value, random.u32()) : value;
 }
 
-/** The whole collection as it travels, without elements that have ended by `nowMs`. */
+/** The whole collection in the form that is sent between nodes, without elements that have expired by `nowMs`. */
 export function packAll(collection: LargeCollection, nowMs = 0): PackedCollection {
   return pack(collection.type, collection.state, collection.entries(), nowMs);
 }
 
-/** The value without elements that have ended; undefined if none is left. A large collection must be whole. */
+/** The value without elements that have expired; undefined if none is left. A large collection must be fully loaded. */
 export function withoutEnded<T>(
   value: T | PackedCollection | LargeCollection,
   nowMs: number,

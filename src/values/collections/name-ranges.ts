@@ -1,7 +1,7 @@
-/** Ranges of names of elements that are sorted by name, and those ranges of which all elements are in memory. */
+/** Ranges of names of elements that are sorted by name, and which of those ranges are fully loaded. */
 import type { SortedTable } from './sorted-table.ts';
 
-/** Behind a name: the end of all names that begin with it. Names have no such character. */
+/** Appended to a name, it gives the upper bound of all names with that prefix. Names contain no such character. */
 export const NAMES_END = '\u0100';
 
 /** Both names are included. */
@@ -14,11 +14,11 @@ export interface NameRange {
 export interface WantedRange extends NameRange {
   readonly count: number;
   readonly isReverse?: boolean;
-  /** There are just so many in the range. */
+  /** The range has exactly that many elements. */
   readonly isAll?: boolean;
 }
 
-/** More are forgotten, the oldest first. */
+/** Beyond this number, ranges are forgotten, the oldest first. */
 const RANGES_MAX = 64;
 
 /** From the first up to, not including, the end. */
@@ -27,7 +27,7 @@ export interface IndexRange {
   readonly end: number;
 }
 
-/** Elements by name of which only some are in memory, and the ranges of which all are. */
+/** The loaded elements of a partly loaded collection, by name, and the ranges that are fully loaded. */
 export class PartialTable {
   readonly #table: SortedTable;
   /** None of them overlaps another. */
@@ -62,7 +62,7 @@ export class PartialTable {
     return end - first >= count;
   }
 
-  /** The places of what is wanted, which is in memory. */
+  /** The indexes of the wanted elements, which must be in memory. */
   indexRangeOf(wanted: WantedRange): IndexRange {
     const { first, end } = this.#between(wanted);
     if (end - first <= wanted.count) return { first, end };

@@ -1,15 +1,15 @@
 /**
- * How many members of a sorted set lie in each part of its stored order (stored-order.ts), so that ranks are known while
- * most members are not in memory: a *block* has some hundred of them.
+ * Counts the members of a sorted set in each *block* of its stored order (stored-order.ts), so that ranks are known
+ * while most members are not in memory. A block has a few hundred members.
  *
- * The places of all members are read once from a snapshot of the store, which takes a while. Changes that are made
- * meanwhile to places that were not reached are noted; there the notes count, whatever the snapshot says. So it does not
- * matter which of them the snapshot has.
+ * The order keys of all members are read once from a snapshot of the store, which takes a while. Changes that are made
+ * meanwhile to order keys that have not been reached yet are noted, and the notes override the snapshot. So it does not
+ * matter which of those changes the snapshot contains.
  */
 import { NAMES_END } from './name-ranges.ts';
 import { SortedTable } from './sorted-table.ts';
 
-/** Below the places of all members. */
+/** Below the order keys of all members. */
 export const FIRST_ORDER_KEY = '\0';
 
 const BLOCK_MEMBERS = 128;
@@ -19,7 +19,7 @@ const BLOCK_BYTES = 96;
 const PRESENT = '1';
 const ABSENT = '';
 
-/** The members between two places of the order; both are included. */
+/** The members between two order keys; both are included. */
 export interface Block {
   readonly from: string;
   readonly to: string;
@@ -28,19 +28,19 @@ export interface Block {
   readonly before: number;
 }
 
-/** Places in order, as they were read. */
+/** Order keys in order, as they were read. */
 export interface ReadOrderKeys {
   readonly length: number;
   at(index: number): string;
 }
 
 export class OrderCounts {
-  /** The last place of each block. */
+  /** The last order key of each block. */
   readonly #ends: string[] = [NAMES_END];
   readonly #counts: number[] = [0];
-  /** No member has a higher place, of those that were counted. */
+  /** The highest order key among the members that were counted. */
   #last = '';
-  /** All members up to this place are counted. */
+  /** All members up to this order key are counted. */
   #reached = '';
   #noted = new SortedTable();
 
@@ -52,7 +52,7 @@ export class OrderCounts {
     return this.#ends.length * BLOCK_BYTES;
   }
 
-  /** The next places of the snapshot; none: there are no more. */
+  /** Takes the next order keys of the snapshot; an empty list means that there are no more. */
   read(orderKeys: ReadOrderKeys): void {
     const { length } = orderKeys;
     const reached = length === 0 ? NAMES_END : orderKeys.at(length - 1);
@@ -79,7 +79,7 @@ export class OrderCounts {
     return found;
   }
 
-  /** Places behind all others. Only the last one of a block is looked at. */
+  /** Appends order keys that follow all others. Only the last one of each block is looked at. */
   #appendAll(orderKeys: ReadOrderKeys): void {
     for (let from = 0; from < orderKeys.length; ) {
       const at = this.#counts.length - 1;
@@ -102,7 +102,7 @@ export class OrderCounts {
     this.#counts.push(0);
   }
 
-  /** A member has come to a place, or left it. */
+  /** Records that a member was added or removed at an order key. */
   changed(orderKey: string, isPresent: boolean): void {
     if (orderKey > this.#reached) {
       this.#noted.set(orderKey, isPresent ? PRESENT : ABSENT);
@@ -114,7 +114,7 @@ export class OrderCounts {
     if (isLast && isPresent) this.#last = orderKey;
   }
 
-  /** The first block that ends at or behind the place. */
+  /** The first block that ends at or after the order key. */
   #indexOf(orderKey: string): number {
     let low = 0;
     let high = this.#ends.length - 1;
@@ -130,7 +130,7 @@ export class OrderCounts {
     return this.#counts.reduce((sum, count) => sum + count, 0);
   }
 
-  /** The block in which a place lies. */
+  /** The block in which an order key lies. */
   blockAt(orderKey: string): Block {
     const index = this.#indexOf(orderKey);
     let before = 0;

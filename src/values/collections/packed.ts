@@ -1,18 +1,18 @@
 /**
- * A small collection: one immutable text, stored in the record of its key as it stands. A change makes another one, so
- * it is undone, sent and kept for readers of the past like a string. Beyond SMALL_BYTES_MAX or SMALL_COUNT_MAX a
- * collection becomes a LargeCollection (large.ts).
+ * A small collection: one immutable text, stored in the record of its key as it is. A change makes a new text, so it is
+ * undone, sent and kept for readers of the past like a string. Beyond SMALL_BYTES_MAX or SMALL_COUNT_MAX a collection
+ * becomes a LargeCollection (large.ts).
  *
  * The text holds the elements one after the other, each as
  *
  *   varint 2 × bytes of the name | name | varint bytes of the payload | payload
  *
- * or, if it ends (field-ttl.ts),
+ * or, if it expires (field-ttl.ts),
  *
  *   varint 2 × bytes of the name + 1 | name | varint 8 + bytes of the value | time in ms (u64, little-endian) | value
  *
  * in the order in which they were added; those of SORTED_TYPES in the order of their names. Names and payloads have one
- * character a byte.
+ * character per byte.
  *
  * Hot path (bench: HSET in compat/bench): finding an element decodes nothing but lengths.
  */
@@ -27,17 +27,17 @@ import {
 } from './field-ttl.ts';
 import { type CollectionType, isSorted } from './types.ts';
 
-/** (Measured: up to there a change costs less processor time than the two records of a large collection.) */
+/** (Measured: up to this size a change costs less CPU time than the two records of a large collection.) */
 export const SMALL_BYTES_MAX = 1024;
 export const SMALL_COUNT_MAX = 128;
 
 export class PackedCollection {
   readonly type: CollectionType;
-  /** The type's own data besides the elements; one character a byte. */
+  /** The type's own data besides the elements; one character per byte. */
   readonly state: string;
   readonly count: number;
   readonly body: string;
-  /** Time at which the first element ends; 0 = never. */
+  /** Time at which the first element expires; 0 = never. */
   readonly nextFieldExpiryMs: number;
 
   /** `body` must hold `count` elements. */
@@ -53,7 +53,7 @@ export class PackedCollection {
     return this.nextFieldExpiryMs;
   }
 
-  /** When the last element ends; 0 = never, if one of them does not end. */
+  /** When the last element expires; 0 = never, if one of them does not expire. */
   get lastFieldExpiryMs(): number {
     if (this.nextFieldExpiryMs === 0) return 0;
     let lastFieldExpiryMs = 0;
@@ -65,7 +65,7 @@ export class PackedCollection {
     return lastFieldExpiryMs;
   }
 
-  /** A key may hold it like this. */
+  /** True if a key may hold it in this form. */
   get isSmall(): boolean {
     return this.body.length <= SMALL_BYTES_MAX && this.count <= SMALL_COUNT_MAX;
   }
@@ -76,7 +76,7 @@ export class PackedCollection {
     return at === -1 ? undefined : payloadAt(this.body, at);
   }
 
-  /** The element at a place, counted from 0. */
+  /** The element at an index, counted from 0. */
   nameAt(index: number): string {
     return nameAt(this.body, this.#skip(index));
   }
@@ -110,7 +110,7 @@ export class PackedCollection {
     return this.#changed(this.count - 1, body, this.nextFieldExpiryMs !== 0);
   }
 
-  /** Without the elements that have ended; the same object if there are none. */
+  /** Without the elements that have expired; the same object if there are none. */
   withoutEnded(nowMs: number): PackedCollection {
     return this.nextFieldExpiryMs === 0 || this.nextFieldExpiryMs > nowMs
       ? this
@@ -147,7 +147,7 @@ export class PackedCollection {
     return -1;
   }
 
-  /** Where an element begins before which the name belongs. */
+  /** The offset of the element before which the name belongs. */
   #positionOf(name: string): number {
     const { body } = this;
     let at = 0;
@@ -161,8 +161,8 @@ export function emptyCollection(type: CollectionType): PackedCollection {
 }
 
 /**
- * All elements in one text, however many: the form in which a collection travels. Those that have ended by `nowMs` stay
- * out.
+ * All elements in one text, however many: the form in which a collection is sent between nodes. Those that have expired
+ * by `nowMs` are left out.
  */
 export function pack(
   type: CollectionType,
@@ -181,7 +181,7 @@ export function pack(
   return new PackedCollection(type, { state, count: parts.length, body: parts.join(''), nextFieldExpiryMs });
 }
 
-/** When the first of these elements ends; 0 = never. */
+/** When the first of these elements expires; 0 = never. */
 function nextEndIn(body: string): number {
   let nextFieldExpiryMs = 0;
   for (let at = 0; at < body.length; at = endAt(body, at)) {

@@ -1,7 +1,7 @@
 /**
  * The members of a large sorted set by score, then by name. It is built in steps, while the sorted set may change:
- * members are added in the order in which they are scanned, and a change is made here if it lies before the place that
- * was reached.
+ * members are added in the order in which they are scanned, and a change is made here if it lies before the scan's
+ * position.
  */
 import { mustExist } from '../../base/assert.ts';
 import type { InSteps } from '../../base/in-steps.ts';
@@ -10,7 +10,7 @@ import { CountedTree } from './counted-tree.ts';
 import { ORDER_END } from './element-table.ts';
 import type { ElementIndex, LargeCollection } from './large.ts';
 
-/** Members that are added between two places at which the work may pause. */
+/** Members that are added per step; the work may pause between steps. */
 const MEMBERS_PER_STEP = 512;
 
 export class ScoreIndex implements ElementIndex {
@@ -20,7 +20,7 @@ export class ScoreIndex implements ElementIndex {
   /** All members with lower orders are in the tree. */
   #reached = 0;
 
-  /** `zset`: a whole collection. `tree`: has all of its members, if it is given. */
+  /** `zset` must be fully loaded. `tree`, if it is given, must have all of its members. */
   constructor(zset: LargeCollection, tree?: CountedTree) {
     this.#zset = zset;
     this.tree = tree ?? new CountedTree();
@@ -31,7 +31,7 @@ export class ScoreIndex implements ElementIndex {
     return this.#reached === ORDER_END;
   }
 
-  /** Several may build it, in turns. */
+  /** Several callers may drive the build, each taking some of its steps. */
   *build(): InSteps<void> {
     const { tree } = this;
     while (!this.isComplete) {
@@ -40,7 +40,7 @@ export class ScoreIndex implements ElementIndex {
         'all members are in memory',
       );
       const members = indexes.map((at) => ({ name: this.#zset.nameAt(at), score: scoreOf(this.#zset.payloadAt(at)) }));
-      // Neighbours are added faster than members at random places.
+      // Neighbours are added faster than members in random order.
       members.sort((a, b) => (a.score === b.score ? (a.name < b.name ? -1 : 1) : a.score - b.score));
       for (const { name, score } of members) tree.add(score, name);
       this.#reached = next === 0 ? ORDER_END : next;
@@ -63,7 +63,7 @@ export class ScoreIndex implements ElementIndex {
   }
 }
 
-/** The index of a sorted set, complete or not, which is whole. */
+/** The index, complete or not, of a fully loaded sorted set. */
 export function scoreIndexOf(zset: LargeCollection): ScoreIndex {
   if (zset.index instanceof ScoreIndex) return zset.index;
   const index = new ScoreIndex(zset);

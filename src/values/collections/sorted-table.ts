@@ -1,22 +1,22 @@
 /**
- * Names with payloads in the order of the names, in memory, for lists and streams: the n-th element is known, and one
- * at either end is added, found and removed without a search.
+ * Names with payloads in the order of the names, in memory, for lists and streams: elements can be accessed by index,
+ * and one at either end is added, found and removed without a search.
  *
  * The elements lie in runs of up to RUN_MAX. A run has its elements somewhere in the middle of its arrays, so that it
  * grows at both ends. Each knows the *number* of its first element. Numbers rise by one from element to element; the
- * first one's may be any, so that neither end changes the runs behind it.
+ * first element's number is arbitrary, so a change at either end does not renumber the other runs.
  *
  * Hot path (bench: LPUSH, RPOP and LRANGE in compat/bench).
  */
 import { mustExist } from '../../base/assert.ts';
 
 const RUN_MAX = 128;
-/** A run with fewer looks for a neighbour to join. */
+/** A run with fewer elements looks for a neighbour to merge with. */
 const SPARSE = RUN_MAX / 4;
-/** Together so many at most: the next element must not divide them again. */
+/** The most elements in a merged run, so that the next insertion does not split it again. */
 const JOINED_MAX = (RUN_MAX * 3) / 4;
 
-/** The elements are at `from` up to, not including, `to`. Only while a table is empty, a run is. */
+/** The elements are at `from` up to, not including, `to`. A run is empty only if the whole table is. */
 class Run {
   readonly names: string[];
   readonly payloads: string[];
@@ -62,7 +62,7 @@ class Run {
     return index < this.to && this.names[index] === name;
   }
 
-  /** There must be room. */
+  /** The run must not be full. */
   insert(index: number, name: string, payload: string): void {
     const isEarly = index - this.from < this.to - index;
     if (this.from > 0 && (isEarly || this.to === RUN_MAX)) {
@@ -84,7 +84,7 @@ class Run {
     }
   }
 
-  /** Gives the elements from a place on to an empty run. */
+  /** Moves the elements from a position on to an empty run. */
   give(index: number, other: Run): void {
     for (let at = index; at < this.to; at++) {
       other.#put(other.to++, this.names[at] as string, this.payloads[at] as string);
@@ -112,7 +112,7 @@ function emptyRun(at: number, number: number): Run {
 export class SortedTable {
   size = 0;
   #runs: Run[] = [emptyRun(0, 0)];
-  /** That which was read last: neighbours are read one after the other. */
+  /** The run that was read last: neighbours are read one after the other. */
   #read: Run = this.#runAt(0);
 
   copy(): SortedTable {
@@ -170,7 +170,7 @@ export class SortedTable {
     return run.payloads[this.#positionIn(run, at)] as string;
   }
 
-  /** The payloads from a place up to, not including, another. */
+  /** The payloads from an index up to, not including, another. */
   payloads(from: number, to: number): string[] {
     const found: string[] = [];
     for (let at = from; at < to; ) {
@@ -228,14 +228,14 @@ export class SortedTable {
     return this.#read;
   }
 
-  /** A run has got or lost an element: the numbers on the shorter side of it change. */
+  /** A run has gained or lost an element: the numbers on the shorter side of it change. */
   #renumber(index: number, by: 1 | -1): void {
     const runs = this.#runs;
     if (index < runs.length >>> 1) for (let i = 0; i <= index; i++) (runs[i] as Run).number -= by;
     else for (let i = index + 1; i < runs.length; i++) (runs[i] as Run).number += by;
   }
 
-  /** Finds room for an element at a place of a run that is full. Returns the run in which it belongs. */
+  /** Makes room for an element at a position in a full run. Returns the run in which the element belongs. */
   #makeRoom(index: number, position: number): number {
     const run = this.#runAt(index);
     // At the ends runs stay full, since more will come there.
@@ -251,7 +251,7 @@ export class SortedTable {
     return position >= from ? index + 1 : index;
   }
 
-  /** The run has few elements, or none. */
+  /** Handles a run that has few elements, or none. */
   #thin(index: number): void {
     const run = this.#runAt(index);
     const previous = this.#runs[index - 1];
@@ -261,7 +261,7 @@ export class SortedTable {
     else if (previous !== undefined && previous.size + run.size <= JOINED_MAX) this.#join(index - 1);
   }
 
-  /** Gives a new run all that this one and the next have. */
+  /** Merges this run and the next into a new one. */
   #join(index: number): void {
     const run = this.#runAt(index);
     const next = mustExist(this.#runs[index + 1], 'a run has a next one');

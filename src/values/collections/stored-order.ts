@@ -1,9 +1,10 @@
 /**
- * The members of a large sorted set in the order of their scores, as they are stored: under an id of its own each member
- * has a second record, whose name is its place (`placeOf`). So the members near a place are read without the others.
+ * The members of a large sorted set in the order of their scores, as they are stored: under an id of its own each
+ * member has a second record, whose name is its order key (`orderKeyOf`). So the members near an order key can be read
+ * without the others.
  *
- * The leader writes the order behind other requests, in the order in which members are scanned, and follows every change
- * of those that have a record already (partition/leader/stored-orders.ts). The record of the key names the id once all
+ * The leader writes the order in the background, in the order in which members are scanned, and follows every change of
+ * those that have a record already (partition/leader/stored-orders.ts). The record of the key names the id once all
  * have one.
  */
 import { sortedScore } from '../score.ts';
@@ -17,7 +18,7 @@ const SCORE_BYTES = 8;
 /** Members that are put in order at once: a few ms. */
 const ORDERED_AT_ONCE_MAX = 4_000;
 
-/** Where a member stands among the others: they are sorted by this text. */
+/** The order key of a member: the text by which members are sorted. */
 export function orderKeyOf(name: string, payload: string): string {
   return sortedScore(payload) + name;
 }
@@ -27,11 +28,11 @@ export function memberAt(orderKey: string): string {
   return orderKey.slice(SCORE_BYTES);
 }
 
-/** The members in memory of a sorted set, in order, while others are not in memory. */
+/** The loaded members of a partly loaded sorted set, in order. */
 export class PartialOrder implements ElementIndex {
   readonly #positions = new SortedTable();
   readonly #partial = new PartialTable(this.#positions);
-  /** Of all members, in memory or not; null before a rank is asked for. */
+  /** Counts all members, whether loaded or not; null until a rank is first needed. */
   counts: OrderCounts | null = null;
 
   admitted(name: string, payload: string): void {
@@ -57,7 +58,7 @@ export class PartialOrder implements ElementIndex {
     return null;
   }
 
-  /** All members in this range of places are in memory. */
+  /** All members in this range of order keys are in memory. */
   complete(range: NameRange): void {
     this.#partial.complete(range);
   }
@@ -67,7 +68,7 @@ export class PartialOrder implements ElementIndex {
     return this.#partial.holds(wanted);
   }
 
-  /** How many members lie below a place of this block, which is in memory. */
+  /** The number of members below an order key in this block, which must be in memory. */
   countBelow(orderKey: string, { from, before }: Block): number {
     return before + this.#positions.countBelow(orderKey) - this.#positions.countBelow(from);
   }
@@ -82,21 +83,23 @@ export class PartialOrder implements ElementIndex {
   }
 }
 
-/** Takes the place of the index while all elements are being loaded: the order of a part would only slow that down. */
+/**
+ * Replaces the index while the collection is being fully loaded: maintaining a partial order would only slow that down.
+ */
 export const NO_ORDER: ElementIndex = { changed: () => undefined, admitted: () => undefined, copyFor: () => null };
 
-/** True if the members in memory are worth an order of their own: others are not, and are stored in order. */
+/** True if the loaded members are worth ordering separately: the others are not in memory, but are stored in order. */
 export function mayOrderPart(zset: LargeCollection): boolean {
   if (zset.isFullyLoaded || zset.storedOrder?.isComplete !== true) return false;
   return zset.index === null ? zset.heldCount <= ORDERED_AT_ONCE_MAX : zset.index instanceof PartialOrder;
 }
 
-/** Of a sorted set of which only a part is in memory; null before a rank was asked for. */
+/** The counts of a partly loaded sorted set; null until a rank is first needed. */
 export function countsOf(zset: LargeCollection): OrderCounts | null {
   return zset.index instanceof PartialOrder ? zset.index.counts : null;
 }
 
-/** Of a sorted set of which a part may be ordered. */
+/** The order of the loaded members. Requires `mayOrderPart`. */
 export function partialOrderOf(zset: LargeCollection): PartialOrder {
   if (zset.index instanceof PartialOrder) return zset.index;
   const order = new PartialOrder();

@@ -1,14 +1,14 @@
 /**
- * Sine, cosine and arcsine, rounded to the nearest double. Redis computes distances with glibc's functions, which nearly
- * always round so, and STOREDIST shows all digits. JavaScript's own functions are often one digit off.
+ * Sine, cosine and arcsine, rounded to the nearest double. Redis computes distances with glibc's functions, which
+ * nearly always round so, and STOREDIST shows all digits. JavaScript's own functions are often off in the last digit.
  *
- * An angle is a multiple of 1/64 and a small rest. The sine and cosine of the multiples are in a table, each as the sum of
- * two doubles. The rest needs a short series.
+ * An angle is a multiple of 1/64 and a small remainder. The sine and cosine of the multiples are in a table, each as
+ * the sum of two doubles. The remainder needs a short series.
  */
 import { assert } from '../../base/assert.ts';
 
 const STEPS_PER_RADIAN = 64;
-/** Up to here angles have an entry in the table. */
+/** Angles up to this one have an entry in the table. */
 const ANGLE_MAX = 3.2;
 /** Beyond it the correction of an arcsine would be less exact than the value. */
 const ARCSINE_CORRECTED_MAX = 0.9999;
@@ -71,7 +71,10 @@ function turned(a: Pair, b: Pair, rest: number, less = 0): number {
   return sum - less + (lost + (small + a.high * cosineLessOne));
 }
 
-/** The rounding error of a product (T. J. Dekker, A Floating-Point Technique for Extending the Available Precision, 1971). */
+/**
+ * The rounding error of a product (T. J. Dekker, A Floating-Point Technique for Extending the Available Precision,
+ * 1971).
+ */
 function productError(a: number, b: number, product: number): number {
   const aHigh = upperHalf(a);
   const bHigh = upperHalf(b);

@@ -1,6 +1,6 @@
 /**
- * The area of a search, and the cells in which its members lie: the square with the centre, and up to eight around it, so
- * large that together they cover the area. Members are told in the order of these squares, which is Redis's
+ * The area of a search, and the cells in which its members lie: the square with the centre, and up to eight around it,
+ * so large that together they cover the area. Members are returned in the order of these squares, which is Redis's
  * (geohash_helper.c geohashCalculateAreasByShapeWGS84, geo.c membersOfAllNeighbors, Redis 7.2).
  *
  * Redis's squares do not always cover an area that is large or near a pole; then larger ones are taken here.
@@ -16,7 +16,7 @@ import {
 } from './cell.ts';
 import { distanceBetween, EARTH_RADIUS, latitudeDistance, toDegrees, toRadians } from './distance.ts';
 
-/** A circle has one radius; a box reaches so far to the east and west, and to the north and south. In metres. */
+/** A circle has one radius; a box has one extent to the east and west, and one to the north and south. In metres. */
 export interface Area {
   readonly center: Position;
   readonly shape: 'circle' | 'box';
@@ -61,7 +61,7 @@ const NEIGHBOURS: readonly (readonly [east: number, north: number])[] = [
     [-1, -1],
   ] as const),
 ];
-/** Positions on the eastern and northern edges of the map lie behind all squares. */
+/** Positions on the eastern and northern edges of the map lie after all squares. */
 const EDGES: ScoreRange = { from: 2 ** 52, to: 2 ** 54 };
 
 /** The distance from the centre in metres; undefined if the position is outside. */
@@ -72,7 +72,8 @@ export function distanceInside(area: Area, position: Position): number | undefin
     if (distanceBetween({ ...center, latitude: position.latitude }, position) > eastward) return undefined;
     return distanceBetween(center, position);
   }
-  // Most members outside are so far to the north or south; the margin leaves doubtful ones to the exact distance.
+  // Most members outside the area are at least this far to the north or south. The margin leaves doubtful ones to the
+  // exact distance.
   if (latitudeDistance(center, position) > northward * 1.000001) return undefined;
   const distance = distanceBetween(center, position);
   return distance > eastward ? undefined : distance;
@@ -169,7 +170,7 @@ function isCovered({ column, row, divisions }: Square, { west, east, south, nort
 
 /** True unless the bounds end before the neighbour in this direction. */
 function isTouched({ column, row, divisions }: Square, bounds: Bounds, east: number, north: number): boolean {
-  // Of two columns each is the neighbour on both sides.
+  // With only two columns, each is the other's neighbour on both sides.
   if (divisions === 1) return true;
   return (
     (east !== 1 || beginningOf(column + 1, LONGITUDE_MAX, divisions) <= bounds.east) &&

@@ -1,6 +1,6 @@
 /**
- * Positions on earth as numbers, for the scores of a sorted set (geohash.c, Redis 7.2). The map is divided into 2^26 columns
- * and as many rows. A cell's number has the bits of its column and of its row in turn, the column's first:
+ * Positions on earth as numbers, for the scores of a sorted set (geohash.c, Redis 7.2). The map is divided into 2^26
+ * columns and as many rows. A cell's number interleaves the bits of its column and of its row, the column's first:
  *
  *   column 2^25 … 2^0     c25 r25 c24 r24 … c0 r0     52 bits
  *
@@ -15,7 +15,7 @@ export interface Position {
 export const LONGITUDE_MAX = 180;
 /** The map ends where it would be higher than wide (Web Mercator). */
 export const LATITUDE_MAX = 85.05112878;
-/** Columns and rows are divided in halves so often. */
+/** Columns and rows are halved this many times. */
 export const DIVISIONS_MAX = 26;
 
 const ALPHABET = '0123456789bcdefghjkmnpqrstuvwxyz';
@@ -24,7 +24,7 @@ export function isOnMap({ longitude, latitude }: Position): boolean {
   return Math.abs(longitude) <= LONGITUDE_MAX && Math.abs(latitude) <= LATITUDE_MAX;
 }
 
-/** A position on the eastern or northern edge of the map is in a column or row of its own, behind the last. */
+/** A position on the eastern or northern edge of the map is in a column or row of its own, after the last. */
 export function cellAt(position: Position): number {
   const column = cellIndexOf(position.longitude, LONGITUDE_MAX, DIVISIONS_MAX);
   const row = cellIndexOf(position.latitude, LATITUDE_MAX, DIVISIONS_MAX);
@@ -41,7 +41,7 @@ export function positionOf(score: number): Position {
   return { longitude: middleOf(column, LONGITUDE_MAX), latitude: middleOf(row, LATITUDE_MAX) };
 }
 
-/** The standard name of the place (https://en.wikipedia.org/wiki/Geohash). Its map reaches to the poles. */
+/** The standard geohash of the position (https://en.wikipedia.org/wiki/Geohash). Its map reaches to the poles. */
 export function geohashOf(score: number): string {
   const { longitude, latitude } = positionOf(score);
   const cell = cellNumber(cellIndexOf(longitude, 180, DIVISIONS_MAX), cellIndexOf(latitude, 90, DIVISIONS_MAX));
@@ -51,7 +51,7 @@ export function geohashOf(score: number): string {
   return `${text}0`;
 }
 
-/** The column or row of a coordinate, if the map from -max to max is divided so often. */
+/** The column or row of a coordinate, if the map from -max to max is divided that many times. */
 export function cellIndexOf(degrees: number, max: number, divisions: number): number {
   return Math.floor(((degrees + max) / (2 * max)) * 2 ** divisions);
 }

@@ -14,7 +14,7 @@ const WORD_BYTES = 8;
 const INDEX_BITS = 14;
 
 export interface ElementRank {
-  /** Of the register: 0 to 16,383. */
+  /** The index of the register: 0 to 16,383. */
   readonly index: number;
   /** 1 for every second element, 2 for every fourth, and so on up to 51. */
   readonly rank: number;
@@ -34,7 +34,7 @@ export function rankOf(element: Uint8Array): ElementRank {
   return { index: low & ((1 << INDEX_BITS) - 1), rank: zeros + 1 };
 }
 
-/** Four bytes as they follow each other; those behind the end are 0. */
+/** Four consecutive bytes; those past the end are 0. */
 function halfAt(bytes: Uint8Array, at: number): number {
   return (bytes[at] ?? 0) | ((bytes[at + 1] ?? 0) << 8) | ((bytes[at + 2] ?? 0) << 16) | ((bytes[at + 3] ?? 0) << 24);
 }

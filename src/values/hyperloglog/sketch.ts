@@ -1,6 +1,6 @@
 /**
- * A HyperLogLog: an estimate of how many different elements were seen, in at most 12 KiB. It is a string in the bytes of
- * Redis (hyperloglog.c, Redis 7.2):
+ * A HyperLogLog: an estimate of how many different elements were seen, in at most 12 KiB. It is a string in Redis's
+ * format (hyperloglog.c, Redis 7.2):
  *
  *    0  "HYLL" | u8 form: 0 dense, 1 sparse | 3 bytes, not used
  *    8  u64 the number of elements when it was last counted; the highest bit is set if it has changed since
@@ -29,11 +29,11 @@ const SPARSE_BYTES_MAX = 3_000;
 /** No run of a sparse one takes more than two bytes. */
 export const SKETCH_BYTES_MAX = HEADER_BYTES + 2 * REGISTER_COUNT;
 
-/** Methods that answer undefined have met registers that make no sense; the sketch is of no use then. */
+/** A method that returns undefined has found corrupt registers; the sketch is unusable then. */
 export class Sketch {
   #bytes: Buffer;
 
-  /** Takes the bytes over. */
+  /** Takes ownership of the bytes. */
   private constructor(bytes: Buffer) {
     this.#bytes = bytes;
   }
@@ -47,7 +47,7 @@ export class Sketch {
     return new Sketch(bytes);
   }
 
-  /** Takes the bytes over. Undefined if they are none of a HyperLogLog. */
+  /** Takes ownership of the bytes. Undefined if they are not a HyperLogLog. */
   static from(bytes: Buffer): Sketch | undefined {
     if (bytes.length < HEADER_BYTES || bytes.toString('latin1', 0, FORM_AT) !== MAGIC) return undefined;
     const form = bytes[FORM_AT];
@@ -63,7 +63,7 @@ export class Sketch {
     return this.#bytes[FORM_AT] === DENSE;
   }
 
-  /** Notes an element; true if that has changed anything. */
+  /** Adds an element; true if that changed anything. */
   add(element: Uint8Array): boolean | undefined {
     const { index, rank } = rankOf(element);
     return this.#raise(index, rank);
@@ -76,7 +76,7 @@ export class Sketch {
     return this.raiseAll(registers) ? countOf(registers) : undefined;
   }
 
-  /** From now on the number of elements must be counted anew. */
+  /** Invalidates the cached count. */
   forgetCount(): void {
     this.#bytes[COUNT_END_AT] = (this.#bytes[COUNT_END_AT] ?? 0) | OUTDATED;
   }
@@ -111,7 +111,7 @@ export class Sketch {
     return true;
   }
 
-  /** Gives each register its 6 bits. */
+  /** Converts to the dense form, with 6 bits per register. */
   makeDense(): true | undefined {
     if (this.isDense) return true;
     const registers = new Uint8Array(REGISTER_COUNT);
@@ -156,7 +156,7 @@ export class Sketch {
   }
 }
 
-/** The estimated number of elements behind these registers. */
+/** The estimated number of elements represented by these registers. */
 export function countOf(registers: Uint8Array): number {
   const histogram = new Uint32Array(REGISTER_MAX + 1);
   for (let index = 0; index < registers.length; index++) (histogram[registers[index] as number] as number) += 1;

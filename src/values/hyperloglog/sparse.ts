@@ -5,7 +5,8 @@
  *   01nnnnnn nnnnnnnn   the same
  *   1vvvvvnn            n + 1 registers are v + 1
  *
- * Several texts of runs may mean the same. A change leaves the one that Redis would choose, to the byte.
+ * Several sequences of runs may encode the same registers. A change produces the one that Redis would choose, byte for
+ * byte.
  */
 const ZERO_RUN_MAX = 64;
 const VALUE_RUN_MAX = 4;
@@ -86,7 +87,7 @@ function joined(runs: Uint8Array, start: number): Uint8Array {
   return runs.subarray(0, end);
 }
 
-/** So many registers of this value as one run; nothing for none. */
+/** Encodes this many registers of one value as a single run; empty for 0 registers. */
 function run(value: number, count: number): readonly number[] {
   if (count === 0) return [];
   const rest = count - 1;

@@ -1,12 +1,12 @@
 /**
- * Reads the compact forms in which Redis keeps and dumps small collections: a row of texts in one piece of memory. Its
- * users check every number that a form states twice, and throw 'BYTES_MALFORMED' for bytes that Redis cannot have
+ * Reads the compact forms in which Redis keeps and dumps small collections: a sequence of texts in one piece of memory.
+ * Callers check every number that a form states twice, and throw 'BYTES_MALFORMED' for bytes that Redis cannot have
  * written.
  */
 import { asBuffer } from '../string.ts';
 import { malformed } from './malformed.ts';
 
-/** Behind the last entry. */
+/** After the last entry. */
 export const END = 0xff;
 const COUNT_UNKNOWN = 0xffff;
 

@@ -1,11 +1,13 @@
 /**
  * CRC-64 "Jones", the checksum of Redis's dumps (crc64.c), computed with eight tables of 256 entries as
- * storage/data/crc32c.ts does. A number of 64 bits is two of 32, the low one first.
+ * storage/data/crc32c.ts does. A 64-bit number is held as two 32-bit halves, the low one first.
  */
 const POLYNOMIAL_LOW = 0xac4bc9b5;
 const POLYNOMIAL_HIGH = 0x95ac9329;
 const ENTRIES = 256;
-/** Table n, entry e: the effect of byte e on the checksum if n others follow it. Each entry takes two places. */
+/**
+ * Table n, entry e: the effect of byte e on the checksum if n others follow it. Each entry takes two array elements.
+ */
 const TABLES = buildTables();
 
 export class Crc64 {

@@ -19,7 +19,7 @@ export function checkScore(score: number): number {
   return score;
 }
 
-/** Scores as texts: the length of one, or one of these. */
+/** A score in text form begins with its length, or is one of these markers. */
 const NOT_A_NUMBER = 253;
 const INFINITE = 254;
 const MINUS_INFINITE = 255;
@@ -48,7 +48,7 @@ export class DumpReader {
     return mustBeSafe(length);
   }
 
-  /** A number of 64 bits without sign, in the form of a length. */
+  /** An unsigned 64-bit number, encoded like a length. */
   u64(): Int64 {
     const first = this.#reader.u8();
     return first === LENGTH_64 ? this.#long(first) : this.length(first);

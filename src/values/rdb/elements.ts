@@ -1,4 +1,4 @@
-/** Numbers and characters as the forms of Redis hold them: numbers signed, the low byte first. */
+/** Numbers and characters as Redis's encodings hold them: numbers are signed and little-endian. */
 import type { ByteWriter } from '../../base/bytes.ts';
 import { writeLatin1 } from '../../base/latin1.ts';
 import type { Int64 } from '../integer.ts';

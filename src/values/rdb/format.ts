@@ -7,11 +7,11 @@
  *
  *   00llllll   01llllll llllllll   0x80 u32   0x81 u64 (both with the highest byte first)
  *
- * A text is its length and bytes, or, in place of the length, 0xc0 i8, 0xc1 i16, 0xc2 i32 for the digits of that number,
- * or 0xc3, length as compressed, length, bytes compressed by LZF.
+ * A text is its length and bytes, or, in place of the length, 0xc0 i8, 0xc1 i16, 0xc2 i32 for the digits of that
+ * number, or 0xc3, length as compressed, length, bytes compressed by LZF.
  */
 export const VERSION = 11;
-/** Of dumps with fields that expire: Redis 7.4. */
+/** The version of dumps with fields that expire: Redis 7.4. */
 export const VERSION_OF_FIELD_TTL = 12;
 /** The newest version whose dumps can be read: Redis 8.8. Kinds of values that it added have forms of their own. */
 export const VERSION_MAX = 14;
@@ -31,7 +31,7 @@ export const FORMS = {
   setIntset: 11,
   zsetZiplist: 12,
   hashZiplist: 13,
-  /** A row of ziplists. */
+  /** A sequence of ziplists. */
   listOfZiplists: 14,
   /** Streams of Redis 5 and 6, of 7.0, and of 7.2 (stream-form.ts). */
   stream5: 15,
@@ -39,12 +39,12 @@ export const FORMS = {
   stream: 21,
   hashListpack: 16,
   zsetListpack: 17,
-  /** A row of listpacks, and of texts that are too long for them. */
+  /** A sequence of listpacks, and of texts that are too long for them. */
   listOfListpacks: 18,
   setListpack: 20,
   /**
-   * Hashes with fields that expire: i64 first time, then each field with its time less the first one, plus 1 (0 = never);
-   * or a listpack with field, value and time.
+   * Hashes with fields that expire: i64 first time, then each field with its time minus the first one, plus 1 (0 =
+   * never); or a listpack with field, value and time.
    */
   hashEnding: 24,
   hashEndingListpack: 25,

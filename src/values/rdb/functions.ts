@@ -1,6 +1,6 @@
 /**
- * The dump of all libraries (rdb.c rdbFunctionLoad): for each one the opcode and its code, then version and checksum as in
- * other dumps (format.ts). The version is that of Redis 7.0, which has the same form and refuses later ones.
+ * The dump of all libraries (rdb.c rdbFunctionLoad): for each one the opcode and its code, then version and checksum as
+ * in other dumps (format.ts). The version is that of Redis 7.0, which has the same form and refuses later ones.
  */
 import { atOnce } from '../../base/in-steps.ts';
 import { latin1 } from '../string.ts';
@@ -13,7 +13,7 @@ import { DumpWriter } from './writer.ts';
 const LIBRARY_BEFORE_RELEASE = 246;
 const VERSION_OF_FUNCTIONS = 10;
 
-/** The codes have one character a byte. */
+/** The codes have one character per byte. */
 export function dumpLibraries(codes: readonly string[]): Uint8Array {
   const bytes = codes.reduce((sum, code) => sum + code.length, 0);
   const writer = new DumpWriter(null, bytes, VERSION_OF_FUNCTIONS);

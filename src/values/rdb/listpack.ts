@@ -1,5 +1,5 @@
 /**
- * Listpacks (listpack.c, Redis 7.2): a row of short texts.
+ * Listpacks (listpack.c, Redis 7.2): a sequence of short texts.
  *
  *   u32 bytes | u16 texts, 65,535 = more than 65,534 | entries, each followed by its length | 0xff
  *
@@ -136,7 +136,10 @@ export class ListpackWriter {
   }
 }
 
-/** The bytes of the length behind an entry. The limits are Redis's: of those with two bytes and more, the last needs one more. */
+/**
+ * The size of the length that follows an entry. The limits are Redis's: for sizes of two bytes and more, the largest
+ * value that would fit takes one more byte.
+ */
 export function sizeBehind(length: number): number {
   if (length < 0x80) return 1;
   if (length < 0x3fff) return 2;

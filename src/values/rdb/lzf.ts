@@ -1,5 +1,5 @@
 /**
- * LZF, the compression of long texts in Redis's dumps (lzf_d.c). The input is a row of commands:
+ * LZF, the compression of long texts in Redis's dumps (lzf_d.c). The input is a sequence of commands:
  *
  *   000lllll                     l + 1 bytes follow that stand for themselves
  *   lllooooo oooooooo            l + 2 bytes (l from 1 to 6) are repeated that lie o + 1 bytes back
@@ -13,7 +13,7 @@ const EXPANSION_MAX = 88;
 const LITERAL_END = 32;
 const LONG = 7;
 
-/** Bytes between two places at which the caller may pause. */
+/** Bytes that are produced per step; the caller may pause between steps. */
 const MADE_PER_STEP = 4 * 1024 * 1024;
 
 /** New memory of exactly `length` bytes. */
@@ -41,7 +41,7 @@ export function* decompress(input: Uint8Array, length: number): InSteps<Uint8Arr
     const count = 2 + (short === LONG ? LONG + (input[from++] ?? 0) : short);
     const back = 1 + (((control & 0x1f) << 8) | (input[from++] ?? 0));
     if (from > input.length || back > to || to + count > length) throw malformed('a compressed text is damaged');
-    // Byte by byte: the repeated part may overlap what it makes.
+    // Byte by byte: the repeated part may overlap its own output.
     for (const end = to + count; to < end; to++) output[to] = output[to - back] ?? 0;
   }
   if (to !== length) throw malformed(`a compressed text of ${to} bytes where ${length} were announced`);

@@ -8,9 +8,9 @@
  *           consumers: name, last seen, last active (since 7.2), 16 bytes id of each of their pending entries
  *
  * The listpack of a node begins with its live and deleted entries, the number of fields of its first entry, these
- * fields, and 0. An entry is: flags (1 deleted, 2 with the fields of the first), ms and sequence number less those of the
- * node's id, its own number of fields and the fields unless flag 2 is set, the values behind their fields, and the number
- * of texts of all this.
+ * fields, and 0. An entry is: flags (1 deleted, 2 with the fields of the first), ms and sequence number minus those of
+ * the node's id, its own number of fields and the fields unless flag 2 is set, the values after their fields, and the
+ * number of texts of all this.
  */
 import { type Int64, parseInt64Text } from '../integer.ts';
 import { ID_BYTES, ID_MIN, msOf, sequenceOf, type StreamId, streamId } from '../streams/stream-id.ts';
@@ -26,18 +26,18 @@ const SAME_FIELDS = 2;
 /** Redis's defaults of stream-node-max-bytes and stream-node-max-entries. */
 const NODE_BYTES_MAX = 4096;
 const NODE_ENTRIES_MAX = 100;
-/** Of the entries that a group has read: their number is not known. */
+/** Stands for an unknown number of entries read by a group. */
 const UNKNOWN_COUNT = 2n ** 64n - 1n;
 
 export interface StreamEntry {
   readonly id: StreamId;
-  /** Fields and values in turn. */
+  /** Alternating fields and values. */
   readonly texts: readonly string[];
 }
 
 export interface DumpedPending {
   readonly id: StreamId;
-  /** On the clock of the wall, as all times here. */
+  /** Wall-clock time, like all times here. */
   readonly deliveredAtMs: number;
   readonly count: number;
   readonly consumer: string;
@@ -184,7 +184,7 @@ function* entriesIn({ id, listpack }: Node): Generator<StreamEntry, void, undefi
     throw malformed('a node of a stream has other entries than it says');
 }
 
-/** In 64 bits without sign. */
+/** In unsigned 64-bit arithmetic. */
 function sum(a: Int64, b: Int64): Int64 {
   const value = BigInt.asUintN(64, BigInt(a) + BigInt(b));
   return value > Number.MAX_SAFE_INTEGER ? value : Number(value);
@@ -223,7 +223,7 @@ export class StreamNodes {
     packed.setFirst(++this.#count);
   }
 
-  /** Behind the last entry. */
+  /** After the last entry. */
   end(): void {
     if (this.#count === 0) return;
     this.nodes.push({ id: this.#id, listpack: Buffer.from(this.#packed.finish()) });

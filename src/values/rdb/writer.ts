@@ -29,7 +29,7 @@ export class DumpWriter {
     this.u64(length);
   }
 
-  /** A number of 64 bits without sign, in the form of a length. */
+  /** An unsigned 64-bit number, encoded like a length. */
   u64(length: Int64): void {
     const writer = this.#writer;
     if (typeof length === 'bigint') {
@@ -59,7 +59,7 @@ export class DumpWriter {
     writeInteger(this.#writer, number, size);
   }
 
-  /** A text that is no number. */
+  /** A text that is not a number. */
   blob(bytes: Uint8Array): void {
     this.length(bytes.length);
     this.bytes(bytes);
@@ -85,7 +85,7 @@ export class DumpWriter {
     this.#writer.bytes(bytes);
   }
 
-  /** The whole dump. Nothing may be written behind it. */
+  /** The whole dump. Nothing may be written after it. */
   *finish(): InSteps<Uint8Array> {
     const writer = this.#writer;
     writer.u16(this.#version);

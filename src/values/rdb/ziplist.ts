@@ -1,7 +1,8 @@
 /**
  * Ziplists (ziplist.c), the form of small collections before Redis 7.
  *
- *   u32 bytes | u32 place of the last entry | u16 texts, 65,535 = unknown | entries, each behind the length of the one before | 0xff
+ *   u32 bytes | u32 offset of the last entry | u16 texts, 65,535 = unknown | entries, each after the length of the one
+ *   before | 0xff
  */
 import { CompactReader, END, checkCount } from './compact-reader.ts';
 import { malformed } from './malformed.ts';

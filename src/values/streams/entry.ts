@@ -1,4 +1,4 @@
-/** An entry of a stream: its fields and their values in turn, each as varint length and bytes. */
+/** An entry of a stream: alternating fields and values, each as varint length and bytes. */
 import { varintSize } from '../../base/varint.ts';
 import { varint, varintAt } from '../collections/packed.ts';
 

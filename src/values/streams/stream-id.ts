@@ -66,13 +66,13 @@ export function previousStreamId(id: StreamId): StreamId | undefined {
   return id.slice(0, at) + String.fromCharCode(id.charCodeAt(at) - 1) + ID_MAX.slice(at + 1);
 }
 
-/** The id of a new entry of this time, behind `last`; undefined if there is none. */
+/** The id of a new entry at this time, after `last`; undefined if there is none. */
 export function generatedStreamId(last: StreamId, ms: number): StreamId | undefined {
   const id = u64Text(ms) + ID_MIN.slice(8);
   return id > last ? id : nextStreamId(last);
 }
 
-/** The first 8 characters tell the time of an entry. */
+/** The first 8 characters hold the time of an entry. */
 export function isSameMs(a: StreamId, b: StreamId): boolean {
   return a.startsWith(b.slice(0, 8));
 }
