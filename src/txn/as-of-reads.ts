@@ -1,11 +1,11 @@
 /**
- * Reads of a session that has chosen a moment (KAHUNA.ASOF), at the node that the client called. Requests of any kind,
- * over keys of any partitions, are evaluated here. The leaders hand out the objects as they were at that moment.
+ * Reads of a session that has chosen a point in time (KAHUNA.ASOF), at the node that the client called. Requests of any
+ * kind, over keys of any partitions, are evaluated here. The leaders return the objects as they were at that timestamp.
  *
- * Each leader makes sure that nothing is committed at or below the moment after it has answered
- * (partition/evaluate/history-reads.ts). So all answers belong to one state, whenever and in whatever order they are fetched,
- * and the same request gets the same answer as long as the moment is kept. There are no locks, no validation and no
- * second round.
+ * Each leader makes sure that nothing is committed at or below the timestamp after it has answered
+ * (partition/evaluate/history-reads.ts). So all answers belong to one state, whenever and in whatever order they are
+ * fetched, and the same request gets the same answer as long as the history of that timestamp is retained. There are no
+ * locks, no validation and no second round.
  */
 import { mustExist, AssertionFailure } from '../base/assert.ts';
 import { KahunaError } from '../base/errors.ts';
@@ -46,7 +46,7 @@ export class AsOfReads {
     this.#groupOfCursor = groupOfCursor;
   }
 
-  /** Answers as if the request had been evaluated at the moment. */
+  /** Answers as if the request had been evaluated at the timestamp. */
   async run(request: Request, at: Timestamp): Promise<Reply> {
     try {
       return await this.#run(request, at);
@@ -73,10 +73,10 @@ export class AsOfReads {
       }
       if (this.#participants.clock.monotonicMs() >= request.deadlineMs) break;
     }
-    return tryAgain('it names too many keys, one after the other, to be read at a moment in time');
+    return tryAgain('it names too many keys, one after the other, to be read at a point in time');
   }
 
-  /** Keys as they were at a moment; null = absent. Throws ReplyError. */
+  /** Keys as they were at a timestamp; null = absent. Throws ReplyError. */
   async fetch(
     keys: readonly KeyName[],
     { at, deadlineMs }: { readonly at: Timestamp; readonly deadlineMs: number },
@@ -128,7 +128,7 @@ export class AsOfReads {
       }),
     );
     await fetched.catch((thrown: unknown) => {
-      // A partition was split, and its keys lie elsewhere now.
+      // A partition was split, and its keys are in another partition now.
       if (!(thrown instanceof ReplyError) || present === this.#participants.groups) throw thrown;
       return this.#fetch(view, keys, options);
     });

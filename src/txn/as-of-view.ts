@@ -1,8 +1,8 @@
 /**
- * The view of an evaluation that reads a moment (KAHUNA.ASOF): keys of any partitions as they were then, fetched from
- * their leaders. A missing key ends the evaluation with NotFetched or PageNotFetched; the key is fetched, and the
- * evaluation runs again. Nothing can be changed. The view's time is the moment, so keys that had expired by then are
- * absent.
+ * The view of an evaluation that reads as of a timestamp (KAHUNA.ASOF): keys of any partitions as they were then,
+ * fetched from their leaders. A missing key interrupts the evaluation with NotFetched or PageNotFetched; the key is
+ * fetched, and the evaluation runs again. Nothing can be changed. The view's time is that timestamp, so keys that had
+ * expired by then are absent.
  */
 import { assert, mustExist } from '../base/assert.ts';
 import { msOfTimestamp } from '../base/hlc.ts';
@@ -34,7 +34,7 @@ import { residentBytes } from '../values/memory.ts';
 import type { Namespace, Value } from '../values/value.ts';
 import { NotFetched } from './transaction-view.ts';
 
-/** A request for the keys that a space had at the moment, starting at a cursor. */
+/** A request for the keys that a namespace had at the timestamp, starting at a cursor. */
 export type PageRequest = Pick<ScanRequest, 'namespace' | 'cursor' | 'count' | 'type'>;
 
 export class PageNotFetched extends NotResident {
@@ -178,7 +178,7 @@ export class AsOfView implements View {
   /** Fetched collections have all of their elements. */
   allElements(namespace: Namespace, key: string): LargeCollection {
     const value = this.#objects.get(nameOf(namespace, key))?.value;
-    assert(value instanceof LargeCollection && value.isFullyLoaded, 'a large collection was fetched whole');
+    assert(value instanceof LargeCollection && value.isFullyLoaded, 'a large collection was fully loaded');
     return value;
   }
 
@@ -202,7 +202,7 @@ export class AsOfView implements View {
     return refuse();
   }
 
-  /** The partitions translate the database number to its space at that moment. */
+  /** The partitions translate the database number to its namespace at that timestamp. */
   namespaceOf(database: number): Namespace {
     return database;
   }
@@ -278,7 +278,7 @@ export class AsOfView implements View {
 
   // -------------------------------------------------------------------------------------------------------------
 
-  /** All pages show the same moment, so a page that was fetched once can be used again. */
+  /** All pages show the same snapshot, so a page that was fetched once can be used again. */
   #page({ namespace, cursor, count, type }: PageRequest): ScanPage {
     const request = { namespace, cursor, count, ...(type === undefined ? {} : { type }) };
     const found = this.#pages.find(({ request: other }) => isSame(other, request));
@@ -287,7 +287,7 @@ export class AsOfView implements View {
   }
 }
 
-/** A command that names a moment itself is refused on a connection that reads another one. */
+/** A command that names its own timestamp is refused on a connection that already reads as of another. */
 const ITS_OWN_TIMESTAMP: PastView = {
   keyAt: refuseNamed,
   revision: refuseNamed,

@@ -1,4 +1,4 @@
-/** A coordinator's knowledge of one attempt of a transaction. */
+/** The coordinator's state for one attempt of a transaction. */
 import { assert, mustExist } from '../base/assert.ts';
 import type { GroupId, Term, Timestamp } from '../base/ids.ts';
 import { type KeyName, type TransactionId, transactionName } from '../partition/records/key-locks.ts';
@@ -7,9 +7,9 @@ import { KeyMap } from './key-map.ts';
 import type { Mark } from './participants.ts';
 import type { TransactionView } from './transaction-view.ts';
 
-/** The coordinator's knowledge of one partition. */
+/** The coordinator's state for one participant. */
 export interface ParticipantProgress {
-  /** Term of the leader that handed out objects before they had committed; 0 = none did. */
+  /** Term of the leader that returned objects before they had committed; 0 = none did. */
   term: Term;
   /** Partition time of its last answer, ms; 0 = none yet. */
   nowMs: number;
@@ -31,13 +31,18 @@ export class Attempt {
   /** Keeps the steps that lock, prepare and release in order. */
   readonly mark: Mark;
   readonly participants: Map<GroupId, ParticipantProgress>;
-  /** The partitions when it began. If one is split, the new part's leader does not know what was read: the attempt is repeated. */
+  /**
+   * The partitions when the attempt began. If one is split, the leader of the new partition does not know what was
+   * read, so the attempt is retried.
+   */
   readonly groups: readonly GroupId[];
-  /** Monotonic ms from which its place in the queues of keys counts: later attempts keep that of the first one. */
+  /**
+   * Monotonic ms that determines its position in the wait queues of keys. Retries keep the value of the first attempt.
+   */
   readonly sinceMs: number;
   /** Monotonic ms. */
   deadlineMs: number;
-  /** All objects handed out have committed: a client may see them before the end. */
+  /** All returned objects have committed, so a client may see them before the transaction ends. */
   readonly isConfirmed: boolean;
   /** Monotonic ms up to which leaders keep its locks. */
   leaseUntilMs: number;
@@ -74,7 +79,7 @@ export class Attempt {
     return transactionName(this.id);
   }
 
-  /** The same attempt with another view, which receives the objects that leaders hand out. */
+  /** The same attempt with another view, which receives the objects that leaders return. */
   over(view: TransactionView): Attempt {
     const { id, sessionMark, mark, participants, groups, sinceMs, deadlineMs, isConfirmed, leaseUntilMs } = this;
     return new Attempt({
@@ -99,7 +104,7 @@ export class Attempt {
     return participant;
   }
 
-  /** Stores the objects that a leader handed out. False if earlier ones came from another leader of the partition. */
+  /** Stores the objects that a leader returned. False if earlier ones came from another leader of the partition. */
   take(group: GroupId, names: readonly KeyName[], fetched: Fetched): boolean {
     const participant = this.participant(group);
     if (!this.isConfirmed) {

@@ -2,24 +2,24 @@
  * Coordinates requests whose keys lie in several partitions, at the node that the client called.
  *
  * A request that only reads takes no locks. The leader of each partition reads its keys. Promises that leaders made
- * earlier (closed-timestamps.ts) can show that no key has changed since a moment before the reads; then all values were
- * current at that moment. Otherwise a second round asks whether the keys have changed. If none has, all values were
- * current at one moment between the two rounds. Timestamps of different partitions are not compared: two writes in
- * different partitions may have timestamps in another order than they had in real time.
+ * earlier (closed-timestamps.ts) can show that no key has changed since an instant before the reads; then all values
+ * were current at that instant. Otherwise a second round asks whether the keys have changed. If none has, all values
+ * were current at one instant between the two rounds. Timestamps of different partitions are not compared: two writes
+ * in different partitions may have timestamps in the opposite of their real-time order.
  *
  * Writes are two-phase commit over Raft groups (Gray & Lamport, "Consensus on Transaction Commit", 2006, §2; Corbett et
  * al., "Spanner", 2012, §4.2.1), with strict two-phase locking:
  *   1. Lock the keys at their leaders, which answer with the objects. The first attempt asks all leaders at once and
- *      does not wait. If a key is taken, the coordinator releases all and locks again in order of partition and key,
- *      waiting in the keys' queues. So no cycle of waiters can form, and every request gets its turn: its later attempts
- *      go before requests that began after it. (A request that only sets keys needs no objects, and no locks before
- *      step 3.)
+ *      does not wait. If a key is already locked, the coordinator releases all locks and locks again in order of
+ *      partition and key, waiting in the keys' queues. So no cycle of waiters can form, and no request starves: its
+ *      retries queue ahead of requests that began after it. (A request that only sets keys needs no objects, and no
+ *      locks before step 3.)
  *   2. Evaluate over the objects (transaction-view.ts). If the evaluation needs another key, lock that too. Commands on
  *      large collections are evaluated by the partitions that hold them (remote-calls.ts).
- *   3. Prepare in parallel at every partition except the anchor: a replicated record of the versions read and the
+ *   3. Prepare in parallel at every partition except the anchor: each replicates a record of the versions read and the
  *      objects to write.
  *   4. Commit at the anchor, the partition of the first key that is written: its own changes and the decision are one
- *      entry. At this moment the transaction takes effect, and the client gets its answer.
+ *      entry. At this point the transaction takes effect, and the client gets its answer.
  *   5. After the answer, every participant carries out the decision; then the anchor forgets it.
  *
  * Why this is strictly serializable: between preparation and decision, no partition changes a key that the transaction
@@ -27,11 +27,12 @@
  * whole transaction takes effect at the decision, which lies between call and answer. Locks before the preparation only
  * avoid conflicts: the preparation compares versions.
  *
- * A failure before step 4 leaves nothing behind: the attempt is aborted and repeated under another id, until the
- * request's deadline. The client has seen nothing of it, so repeating is safe. If the outcome of step 4 is unknown, the
- * client is told so. If this node fails, the participants settle prepared parts through the anchor (recovery.ts).
+ * A failure before step 4 leaves nothing behind: the attempt is aborted and retried under another id, until the
+ * request's deadline. The client has seen nothing of it, so retrying is safe. If the outcome of step 4 is unknown, the
+ * client is told so. If this node fails, the prepared participants resolve the transaction through the anchor
+ * (recovery.ts).
  *
- * A request that turns out to concern all keys begins again, in another way (all-keys/attempt.ts).
+ * A request that turns out to concern all keys restarts under the global lock (all-keys/attempt.ts).
  */
 import { TAKES } from '../commands/key-uses.ts';
 import type { WaitForKeys } from '../partition/evaluate/evaluation-interrupts.ts';
@@ -68,18 +69,18 @@ interface Try {
   /** Counts from 0 after each wait. */
   readonly count: number;
   readonly mayWait: boolean;
-  /** Holds the turn of a key for which the request has waited; null if there is none. */
+  /** Holds the grant of a key for which the request has waited; null if there is none. */
   readonly grant: Attempt | null;
 }
 
 /** The partition of this key gives the time to scripts that name no key. */
 const ANY_KEY: KeyName = { namespace: 0, key: '' };
 
-/** Later attempts of a request that waits know this of the first one. */
+/** What later attempts of a blocking request know about the first attempt. */
 interface FirstAttempt {
   /** Monotonic ms at which the request began. */
   readonly sinceMs: number;
-  /** Partition time at that moment. */
+  /** Partition time at that instant. */
   ms: number;
   remembered: string;
 }
@@ -93,7 +94,7 @@ export class Coordinator {
     this.#twoPhase = twoPhase;
   }
 
-  /** Answers as if the request were evaluated at one moment between call and answer. */
+  /** Answers as if the request were evaluated atomically at one instant between call and answer. */
   async run(request: Request): Promise<Reply> {
     try {
       return await this.#run(request);
@@ -125,7 +126,7 @@ export class Coordinator {
     return this.#again(request, ({ count }) => new AllKeysAttempt(tools, request, sinceMs).run(count > 0));
   }
 
-  /** Each key is taken from where it lies, so that no list is sent. */
+  /** Pops from each key in its own partition, so that no list is transferred. */
   async #takeFromFirst(request: Request, keys: KeySet, sinceMs: number): Promise<Reply> {
     const { log } = this.#participants;
     // Its arguments are checked as if no key existed.
@@ -177,7 +178,7 @@ export class Coordinator {
     return new Promise((resolve) => this.#participants.after(ms, resolve));
   }
 
-  /** Carries out FLUSHALL, FLUSHDB or SWAPDB in every partition at one moment. */
+  /** Runs FLUSHALL, FLUSHDB or SWAPDB in every partition atomically. */
   async changeAllPartitions(request: Request): Promise<Reply> {
     const view = new TransactionView(this.#participants, ANY_KEY);
     view.begin(request.protocol);
@@ -264,7 +265,7 @@ export class Coordinator {
     }
   }
 
-  /** From now on, all that the attempt has read counts as of this moment. False if something has changed. */
+  /** Makes the present instant the snapshot of everything that the attempt has read. False if something has changed. */
   async #confirmSnapshot(attempt: Attempt): Promise<boolean> {
     attempt.isOfOneSnapshot ||= await this.#twoPhase.confirm(attempt, attempt.view.allFetched());
     return attempt.isOfOneSnapshot;
@@ -393,7 +394,7 @@ export class Coordinator {
   }
 }
 
-/** A key lies elsewhere, because its partition was split meanwhile. */
+/** A key is in another partition, because its partition was split meanwhile. */
 function conflictAfterSplit(thrown: unknown): typeof CONFLICT {
   if (thrown instanceof ReplyError && isWrongPartition(thrown.reply)) return CONFLICT;
   throw thrown;

@@ -1,7 +1,7 @@
 /**
- * Fetches a large collection of another partition, with all of its elements, for an evaluation here. Its leader copies it
- * at one moment and sends the copy in pages (partition/evaluate/steps/collection-copies.ts), so this holds up nobody there. Long
- * pages are taken over several turns of the event loop here.
+ * Fetches a large collection of another partition, with all of its elements, for an evaluation here. Its leader takes a
+ * point-in-time copy and sends the copy in pages (partition/evaluate/steps/collection-copies.ts), so no request there
+ * is blocked. Long pages are decoded over several ticks of the event loop here.
  */
 import { mustExist } from '../base/assert.ts';
 import type { InSteps } from '../base/in-steps.ts';
@@ -21,7 +21,7 @@ import type { Mark, Participants } from './participants.ts';
 import { copiedOf } from './step-replies.ts';
 import type { RemoteRequest, Written } from './remote-evaluator.ts';
 
-/** Elements that are taken between two places at which this may pause. */
+/** Number of elements that are processed between two chances to pause. */
 const ELEMENTS_PER_STEP = 500;
 
 export class CopiedElements {
@@ -41,7 +41,7 @@ export class CopiedElements {
     this.#participants = participants;
     this.#attempt = attempt;
     const [name] = remoteRequest.names;
-    this.#name = mustExist(name, 'a question is about a key');
+    this.#name = mustExist(name, 'a remote request is about a key');
     this.#written = remoteRequest.written[0] ?? null;
     this.#isIndexed = remoteRequest.isIndexed === true;
     this.#mark = participants.newMark();
@@ -51,7 +51,9 @@ export class CopiedElements {
     this.#collection = new LargeCollection(type, { id: '', seed, count: 0, bytes: 0, state });
   }
 
-  /** Has the collection copied. False if the key has changed, or if its leader has no room for a copy. */
+  /**
+   * Asks the leader to copy the collection. False if the key has changed, or if its leader has no headroom for a copy.
+   */
   async begin(): Promise<boolean> {
     this.#first = await this.#page(0);
     return this.#first !== null;

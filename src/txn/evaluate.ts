@@ -25,9 +25,9 @@ export interface Evaluated {
 }
 
 /**
- * `missing`: keys to fetch; `questions`: for the partitions of large collections (remote-calls.ts). After both, the
- * evaluation must run again. `isAborted`: the command asked for the whole request to end with this error. `waitsFor`: it
- * waits for keys.
+ * `missing`: keys to fetch; `remoteRequests`: to send to the partitions of large collections (remote-calls.ts). In both
+ * cases, the evaluation must run again. `isAborted`: the command asked for the whole request to end with this error.
+ * `waitsFor`: it waits for keys.
  */
 export type Evaluation =
   | { readonly reply: Reply; readonly isAborted?: true }
@@ -37,8 +37,8 @@ export type Evaluation =
 
 /**
  * Evaluates on top of the view's earlier changes; a failed evaluation changes nothing. `begin` of the view must have
- * been called. Long work continues in later turns of the event loop; nothing else may change the view meanwhile.
- * `isWanted` is asked before each of these turns: once it is false, the work stops. Throws the exceptions of
+ * been called. Long work continues in later ticks of the event loop; nothing else may change the view meanwhile.
+ * `isWanted` is called before each of these ticks: once it is false, the work stops. Throws the exceptions of
  * all-keys/interrupts.ts.
  */
 export async function evaluate(
@@ -59,13 +59,13 @@ export async function evaluate(
   }
 }
 
-/** A view whose evaluations may pause: `pauses` tells whether a pause is due. */
+/** A view whose evaluations may pause: `pauses` reports whether a pause is due. */
 export interface PausingView extends Pick<View, 'isPauseDue'> {
   pauses: (() => boolean) | null;
 }
 
 /**
- * Evaluates on the view, over as many turns of the event loop as it takes. Null if the answer is not wanted any more.
+ * Evaluates on the view, over as many ticks of the event loop as it takes. Null if the answer is not wanted any more.
  */
 export async function overTicks(
   view: PausingView,
@@ -93,7 +93,7 @@ export async function overTicks(
   }
 }
 
-/** As `evaluate`, but in one turn: for commands that take little time. */
+/** As `evaluate`, but in one tick: for commands that take little time. */
 export function evaluateAtOnce(request: Evaluated, view: TransactionView, log: Logger): Evaluation {
   const start = view.savepoint();
   try {

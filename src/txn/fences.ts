@@ -1,5 +1,5 @@
 /**
- * The fences (KAHUNA.FENCE) of a transaction that a client conducts.
+ * The fences (KAHUNA.FENCE) of an interactive transaction.
  *
  * A fence that held when the client asked must also hold at the commit. So the commit validates the lock's record like
  * any other key that was read. If the validation fails, the fences are evaluated again: a client that lost its lock
@@ -22,7 +22,7 @@ export class Fences {
    */
   readonly #calls = new Map<string, JobCall>();
 
-  /** Locks that another command than KAHUNA.FENCE has read. */
+  /** Locks that a command other than KAHUNA.FENCE has read. */
   readonly #shown = new Set<string>();
   /** A script ran, which may have read any lock. */
   #hasScript = false;
@@ -43,8 +43,8 @@ export class Fences {
   }
 
   /**
-   * Selects the locks that may be renewed while the transaction runs: it has fenced them, has shown nothing else of
-   * them, and does not write them.
+   * Selects the locks that may be renewed while the transaction runs: it has fenced them, has not otherwise read them,
+   * and does not write them.
    */
   renewable(writes: readonly KeyName[]): (name: KeyName) => boolean {
     if (this.#calls.size === 0 || this.#hasScript) return () => false;

@@ -1,27 +1,27 @@
 /**
- * Transactions that a client conducts command by command (KAHUNA.TX).
+ * Interactive transactions, which a client runs command by command (KAHUNA.TX).
  *
  * Commands run at once, on a view that lasts for the whole transaction: it has the objects that were read, and on top
  * of them the transaction's own writes, which others do not see before the commit.
  *
  * Optimistic: nothing is locked before the commit. When the transaction reads another key that may have changed since
  * its first read, the leaders compare all earlier reads again, after the new one. If one has changed, the transaction
- * ends with CONFLICT at once. So everything that the client has seen was current at one moment: that of the first read,
- * or the present one. The commit compares once more, under the locks of two-phase commit. If another transaction holds
- * a key, the commit queues for the locks and tries again; the values read must still be current then.
+ * ends with CONFLICT at once. So everything that the client has seen was current at one instant: that of the first
+ * read, or the present one. The commit compares once more, under the locks of two-phase commit. If another transaction
+ * holds a key, the commit queues for the locks and tries again; the values read must still be current then.
  *
- * Pessimistic: every key is locked before it is read or written, until the end of the transaction. Two transactions
- * that wait for each other end by time: a command waits for a lock no longer than its time limit.
+ * Pessimistic: every key is locked before it is read or written, until the end of the transaction. Deadlocks are
+ * resolved by timeout: a command waits for a lock no longer than its time limit.
  *
  * Serializable: in both modes the commit validates all reads, absent keys included, even if nothing was written. So
  * correctness depends on no clock and on no lock in a leader's memory. A change of leader does no harm, unless a lock
  * was lost and another transaction used that: then the answer is CONFLICT.
  *
- * Snapshot: all reads show one moment, that of BEGIN, whatever is committed meanwhile (as-of-reads.ts). Others must
+ * Snapshot: all reads see the snapshot taken at BEGIN, whatever is committed meanwhile (as-of-reads.ts). Others must
  * not have changed the keys that the transaction writes (first committer wins, Berenson et al. 1995, §4.2); they may
  * have changed keys that it only read. Locks are the exception: a lock that the transaction has looked at must be
- * unchanged, and a fence must hold at the commit. A read-only transaction evaluates its commands on the moment itself,
- * scans included; so does BEGIN … ASOF.
+ * unchanged, and a fence must hold at the commit. A read-only transaction evaluates its commands directly on the
+ * snapshot, scans included; so does BEGIN … ASOF.
  */
 import { msOfTimestamp } from '../base/hlc.ts';
 import type { Timestamp } from '../base/ids.ts';
@@ -49,7 +49,7 @@ import { TransactionView } from './transaction-view.ts';
 export interface TransactionOptions {
   readonly mode: 'optimistic' | 'pessimistic';
   readonly isolation: 'serializable' | 'snapshot';
-  /** The moment that is read; 0 = the present, for a serializable transaction. */
+  /** The read timestamp; 0 = the present, for a serializable transaction. */
   readonly timestamp: Timestamp;
   readonly isReadOnly: boolean;
   /** The server rolls back after this time, ms. */
@@ -140,7 +140,7 @@ export class InteractiveTransaction {
     }
   }
 
-  /** The message leaves after the commit. Returns the error that ended the transaction, if it is over. */
+  /** The message is sent after the commit. Returns the error that ended the transaction, if it is over. */
   publish(publication: Publication): ErrorReply | null {
     if (this.#failure !== null) return this.#failure;
     try {
@@ -230,7 +230,7 @@ export class InteractiveTransaction {
     // Either all reads are current as of the first one, or the transaction is over.
     if (this.#attempt.isOfOneSnapshot || this.#failure !== null) return true;
     this.#view.forgetUnread(names);
-    // Objects from one leader belong to one moment, so only the earlier reads must be checked against it.
+    // Objects from one leader belong to one snapshot, so only the earlier reads must be checked against it.
     const earlier = this.#view.reads();
     const isOfOneLeader = this.#twoPhase.groupCount(names) === 1;
     const reads = isOfOneLeader ? earlier : [...earlier, ...this.#view.checksOf(names)];
@@ -249,7 +249,7 @@ export class InteractiveTransaction {
     return this.#twoPhase.confirm(this.#attempt, this.#view.checksOf(reads));
   }
 
-  /** Locks the keys against changes; false if one has changed since the moment. */
+  /** Locks the keys against changes; false if one has changed since the read timestamp. */
   async #lockForSnapshot(names: readonly KeyName[]): Promise<boolean> {
     const view = new TransactionView(this.#participants, ANY_KEY);
     const locked = await this.#twoPhase.lockInOrder(this.#attempt.over(view), names);
@@ -305,7 +305,7 @@ export class InteractiveTransaction {
     const first = await this.#twoPhase.commit(this.#attempt, { reads, writes });
     if (first !== CONFLICT) return first;
     if (this.#options.mode === 'pessimistic') return CHANGED;
-    // Another transaction held a key for a moment, or has changed it. Queue behind it and compare again.
+    // Another transaction briefly held a key, or has changed it. Queue behind it and compare again.
     const view = new TransactionView(this.#participants, ANY_KEY);
     const { sessionMark, deadlineMs } = this.#attempt;
     const attempt = this.#twoPhase.begin(view, { sessionMark, deadlineMs, isConfirmed: true });

@@ -1,4 +1,4 @@
-/** A map by key. Each space has a map of its own, so a lookup does not have to build a combined name. */
+/** A map by key. Each namespace has a map of its own, so a lookup does not have to build a combined name. */
 import type { Namespace } from '../values/value.ts';
 
 export class KeyMap<T> {

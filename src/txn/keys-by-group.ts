@@ -1,7 +1,10 @@
 import type { GroupId } from '../base/ids.ts';
 import type { KeyName } from '../partition/records/key-locks.ts';
 
-/** Sorts keys by partition, in order of first mention. `Steps` has a faster way of its own for each request. */
+/**
+ * Sorts keys by partition, in order of first mention. `TwoPhaseClient` has its own faster version, which runs for each
+ * request.
+ */
 export function keysByGroup<T extends KeyName>(
   keys: readonly T[],
   groupOf: (key: string) => GroupId,

@@ -1,10 +1,10 @@
 /** Limits of transactions, with unit and reason. */
 
-/** Attempts of a request that only reads, before it takes locks because keys kept changing. */
+/** Number of lock-free attempts of a read-only request. If keys keep changing, it takes locks after that. */
 export const READ_ROUNDS_MAX = 8;
 /**
- * Time after which a request that only reads begins no further attempt without locks, in ms. An attempt waits for each
- * flush or swap of databases that it meets, so it may take long.
+ * Time after which a read-only request begins no further attempt without locks, in ms. An attempt waits for each flush
+ * or swap of databases that it meets, so it may take long.
  */
 export const LOCK_FREE_READS_MS = 100;
 /**
@@ -13,26 +13,30 @@ export const LOCK_FREE_READS_MS = 100;
  */
 export const WRITTEN_BYTES_MAX = 64 * 1024 * 1024;
 /**
- * Total size of what an interactive transaction reads, or one that concerns all keys, in bytes: it stays in memory until the
- * end.
+ * Total size of what an interactive transaction reads, or one that concerns all keys, in bytes: it stays in memory
+ * until the end.
  */
 export const READ_BYTES_MAX = 256 * 1024 * 1024;
-/** Command timeouts for which a transaction may halt all partitions. Other requests wait no longer (LOCK_GRACE_TIMEOUTS). */
+/**
+ * Time for which a transaction may hold the global lock, in command timeouts. Other requests do not wait longer than
+ * that (LOCK_GRACE_TIMEOUTS).
+ */
 export const GLOBAL_LOCK_TIMEOUTS_MAX = 4;
 /** Keys that an interactive transaction may read or write. */
 export const TRANSACTION_KEYS_MAX = 10_000;
 /**
- * Evaluations of one attempt that each needed one more key, as of a script that computes the names one after the other.
+ * Maximum number of evaluations in one attempt that each need one more key, as when a script computes key names one
+ * after the other.
  */
 export const FETCH_ROUNDS_MAX = 1_000;
 /**
- * Times that an evaluation waits for commands on large collections elsewhere before it fetches the elements of those
- * that are not too large. A script sends its commands one by one.
+ * Number of times that an evaluation waits for remote calls on large collections before it fetches the elements of
+ * those that are not too large. A script sends its commands one by one.
  */
 export const CALLS_BEFORE_ELEMENTS_MAX = 16;
 /**
- * Memory for the elements of large collections that all requests of a node together have fetched from other partitions, in
- * bytes: some five million members of ten characters. The results take as much again.
+ * Memory for the elements of large collections that all requests of a node together have fetched from other partitions,
+ * in bytes: some five million members of ten characters. The results take as much again.
  */
 export const FETCHED_ELEMENT_BYTES_MAX = 512 * 1024 * 1024;
 /** Commands of one EXEC that are sent together to the partition of a large collection. */
@@ -50,8 +54,8 @@ export const SETTLED_KEPT_MS = 1_000;
 /** Number of times that a coordinator sends a decision to a participant before it leaves the rest to recovery. */
 export const RESOLVE_TRIES_MAX = 3;
 /**
- * A prepared part whose coordinator lives is settled through the anchor when its age exceeds the command timeout by
- * this much, in ms.
+ * A prepared participant whose coordinator is alive is settled through the anchor when its age exceeds the command
+ * timeout by this much, in ms.
  */
 export const SETTLE_SLACK_MS = 2_000;
 /**

@@ -2,7 +2,7 @@ import type { PastView } from '../commands/view.ts';
 import { PAST_ACROSS_PARTITIONS } from '../resp/errors.ts';
 import { ReplyError } from '../resp/reply.ts';
 
-/** A moment of several partitions is read by KAHUNA.ASOF (as-of-view.ts). */
+/** Point-in-time reads across partitions go through KAHUNA.ASOF (as-of-view.ts). */
 export const NO_HISTORY: PastView = {
   keyAt: refusePast,
   revision: refusePast,

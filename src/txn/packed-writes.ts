@@ -1,6 +1,6 @@
 /**
- * Large collections that a transaction has made are sent as one text (values/collections/packed.ts). Packing them takes
- * some ms for thousands of elements, so it is done over several turns of the event loop.
+ * Large collections that a transaction has made are sent as one string (values/collections/packed.ts). Packing them
+ * takes a few ms for thousands of elements, so it is done over several ticks of the event loop.
  */
 import type { KeyWrite } from '../partition/records/transaction-messages.ts';
 import { earlierOf } from '../values/collections/field-ttl.ts';

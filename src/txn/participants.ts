@@ -18,11 +18,11 @@ export interface StepOptions {
   readonly deadlineMs: number;
   /** Steps to one partition with the same mark are evaluated in the order in which they were given. */
   readonly mark: Mark;
-  /** Monotonic time from which its place in queues counts, if that is earlier than now. */
+  /** Monotonic time that determines its position in wait queues, if that is earlier than now. */
   readonly sinceMs?: number;
 }
 
-/** The part of a read for one partition. */
+/** One partition's step of a read. */
 export interface PartitionStep {
   readonly group: GroupId;
   readonly payload: Buffer;
@@ -52,13 +52,16 @@ export interface Participants {
   groupOf(key: string): GroupId;
   /** The partitions. Another array means that one was split. */
   readonly groups: readonly GroupId[];
-  /** The same, for changes of whole databases. */
+  /** The same, for flushes and swaps of databases. */
   readonly lockablePartitions: readonly LockablePartition[];
-  /** False while a node runs a build that cannot halt its partitions (all-keys/attempt.ts). */
+  /** False while a node runs a build that does not support the global lock (all-keys/attempt.ts). */
   readonly mayLockGlobally: boolean;
   newMark(): Mark;
   after(ms: number, callback: () => void): TimerHandle;
-  /** The request waits for keys: `end` is called, perhaps at once, if its client is gone or CLIENT UNBLOCK ends the wait. */
+  /**
+   * The request waits for keys: `end` is called, perhaps at once, if its client is gone or CLIENT UNBLOCK ends the
+   * wait.
+   */
   waits(request: Request, end: (how: EndOfWait) => void): void;
   waitsNoMore(request: Request): void;
   /**
@@ -73,13 +76,15 @@ export interface Participants {
     complete: (reply: Reply) => void,
   ): () => void;
   /**
-   * Runs calls in one partition, all or nothing, for the request's client: it receives the position of the write. A single
-   * call is answered without waiting, but after those that came before it.
+   * Runs calls in one partition, all or nothing, for the request's client: it receives the position of the write. A
+   * single call is answered without waiting, but after those that came before it.
    */
   runIn(group: GroupId, calls: readonly JobCall[], request: Request): Promise<Reply>;
   /** Sends the messages of a committed transaction to the subscribers. */
   publish(publications: readonly Announcement[]): void;
-  /** Announces decisions that anchors may forget: `Steps.forgetSettled` is to be called within about a second. */
+  /**
+   * Announces decisions that anchors may forget: `TwoPhaseClient.forgetSettled` must be called within about a second.
+   */
   settledLater(): void;
   /**
    * Has the group's leader carry out a step. A write is carried out once, even if leaders change meanwhile. Never
@@ -88,9 +93,9 @@ export interface Participants {
    */
   step(group: GroupId, command: DataCommand, payload: Buffer, options: StepOptions): Promise<Reply>;
   /**
-   * Sends a read-only step to several partitions, in no order. `take` gets the answer to each part as it arrives, and
-   * must not throw; its bytes are valid during the call only. Resolves when all answers have arrived. Hot path: one
-   * promise for all.
+   * Sends a read-only step to several partitions, in no particular order. `take` gets the answer of each partition as
+   * it arrives, and must not throw; its bytes are valid during the call only. Resolves when all answers have arrived.
+   * Hot path: one promise for all.
    */
   readEach(
     command: DataCommand,

@@ -1,10 +1,10 @@
 /**
- * Ends transactions whose coordinator has failed. The leader of each partition does this for the records in its
+ * Resolves transactions whose coordinator has failed. The leader of each partition does this for the records in its
  * partition.
  *
- * - A prepared part is settled if its coordinator is lost or if it is older than any deadline. The leader asks the
- *   anchor for the outcome (`%TXSTATUS`); if the anchor has not decided yet, it decides to abort. Asking early is safe
- *   and costs only an attempt.
+ * - A prepared participant is settled if its coordinator is lost or if it is older than any deadline. The leader asks
+ *   the anchor for the outcome (`%TXSTATUS`); if the anchor has not decided yet, it decides to abort. Asking early is
+ *   safe and costs only an attempt.
  * - A committed decision that the anchor still holds is sent to all participants again, then forgotten.
  *
  * So after the loss of any one node, everything is settled as soon as the remaining leaders serve: within about a

@@ -1,16 +1,17 @@
 /**
- * Commands of a transaction that use the elements of a large collection. They are sent to the partition of their keys
- * and evaluated there, together with what the transaction has written to these keys (partition/evaluate/steps/transaction-calls.ts).
- * The answer has the reply and the changes, so the collection itself never travels.
+ * Remote calls: commands of a transaction that use the elements of a large collection. They are sent to the partition
+ * of their keys and evaluated there, together with what the transaction has written to these keys
+ * (partition/evaluate/steps/transaction-calls.ts). The answer has the reply and the changes, so the collection itself
+ * is never transferred.
  *
- * A command that was not sent yet ends the evaluation with NotAnswered. When its answer is there, the evaluation runs
- * again from its start and finds the answers in the same order. If a call differs from the one that was answered, its
- * answer is asked for again: a script may take another way, since it may use random numbers.
+ * A command that was not sent yet interrupts the evaluation with NotAnswered. When its answer has arrived, the
+ * evaluation runs again from its start and finds the answers in the same order. If a call differs from the one that was
+ * answered, it is sent again: a script may take another branch, since it may use random numbers.
  *
- * A script that goes on and on gets the elements, if these are few, and works on them here.
+ * A script that keeps making such calls fetches the elements instead, if there are few, and works on them locally.
  *
- * A command with keys in several partitions is evaluated here. Where it treats each key by itself, or only takes elements
- * from one key and gives them to another, it is replaced by commands that each have one key (`#runAcross`).
+ * A command with keys in several partitions is evaluated here. Where it treats each key by itself, or only takes
+ * elements from one key and gives them to another, it is replaced by commands that each have one key (`#runAcross`).
  */
 import { mustExist } from '../base/assert.ts';
 import type { GroupId } from '../base/ids.ts';
@@ -34,7 +35,7 @@ import type { RemoteEvaluator, RemoteRequest, Written } from './remote-evaluator
 import { ElementsNotFetched, type TransactionView } from './transaction-view.ts';
 import { writeOf } from './write-encoding.ts';
 
-/** The evaluation needs the answers to these questions, in this order. */
+/** The evaluation needs the answers to these remote requests, in this order. */
 class NotAnswered extends NotResident {
   override readonly kind = 'call';
   readonly remoteRequests: readonly RemoteRequest[];
@@ -46,7 +47,7 @@ class NotAnswered extends NotResident {
 
 interface Answered {
   readonly remoteRequest: RemoteRequest;
-  /** The place of the call in the question. */
+  /** The index of the call in the remote request. */
   readonly at: number;
   readonly reply: Reply;
   readonly events: CalledReply['events'];
@@ -62,7 +63,7 @@ const GROUPS: ReadonlySet<CommandGroup> = new Set<CommandGroup>([
   'geo',
   'generic',
 ]);
-/** These need the head alone. */
+/** These commands need only the head of a collection. */
 const HEAD_IS_ENOUGH: ReadonlySet<string> = new Set([
   'DEL',
   'UNLINK',
@@ -74,7 +75,7 @@ const HEAD_IS_ENOUGH: ReadonlySet<string> = new Set([
   'EXPIRETIME',
   'PEXPIRETIME',
 ]);
-/** They take from the first key that holds something. */
+/** These commands pop from the first non-empty key. */
 const FROM_FIRST: ReadonlySet<string> = new Set([
   'LMPOP',
   'BLMPOP',
@@ -95,7 +96,7 @@ export class RemoteCalls implements RemoteEvaluator {
   readonly #answers: Answered[] = [];
   /** Number of answers that this evaluation has used. */
   #used = 0;
-  /** Number of questions to which they belong. */
+  /** Number of remote requests to which they belong. */
   #remoteRequestCount = 0;
   /** The commands of EXEC, and the number of those that this evaluation has begun. */
   #calls: readonly JobCall[] = [];
@@ -135,7 +136,7 @@ export class RemoteCalls implements RemoteEvaluator {
     return { kind, names, written: this.#view.readWritten(names), protocol: this.#view.protocol, calls: [] };
   }
 
-  /** Stores the answer to a question. */
+  /** Stores the answer to a remote request. */
   answered(remoteRequest: RemoteRequest, { replies, writes }: Called): void {
     const { kind, names, written } = remoteRequest;
     if (kind === 'elements') {
@@ -175,7 +176,7 @@ export class RemoteCalls implements RemoteEvaluator {
     return this.#send(sent, names, { through, at });
   }
 
-  /** The keys of the command if it needs elements that lie elsewhere; otherwise none. */
+  /** The keys of the command if it needs elements from another partition; otherwise none. */
   #elementKeys(command: DataCommand, { argv, database }: SentCall): readonly KeyName[] {
     if (!GROUPS.has(command.group) || HEAD_IS_ENOUGH.has(command.name) || command.hiddenKeys.length > 0) return [];
     // The key in the other database is not among those that are sent along, and a swap may have changed its number.
@@ -225,12 +226,12 @@ export class RemoteCalls implements RemoteEvaluator {
       asked.argv.length === argv.length &&
       asked.argv.every((word, i) => word.equals(argv[i] as Buffer));
     if (!isSameCall || at > 0) return isSameCall;
-    // The commands behind the first one were evaluated on top of it.
+    // The commands after the first one were evaluated on top of it.
     const written = this.#view.readWritten(remoteRequest.names);
     return remoteRequest.names.every((key, i) => isSameChange(key, written[i], remoteRequest.written[i]));
   }
 
-  /** The commands of EXEC that follow and concern the same partition go along. */
+  /** The commands of EXEC that follow and concern the same partition are sent in the same request. */
   #remoteRequest(
     first: SentCall,
     names: readonly KeyName[],
@@ -277,7 +278,10 @@ export class RemoteCalls implements RemoteEvaluator {
     }
   }
 
-  /** Each key's part of the command is evaluated where the key lies. Parts without an answer are asked together. */
+  /**
+   * Splits the command by key, and evaluates each piece in its key's partition. Pieces without an answer are requested
+   * together.
+   */
   *#keySteps(
     { requests, join }: PerKey,
     { args, sent: { name, argv: all, database } }: { readonly args: Args; readonly sent: SentCall },
@@ -299,7 +303,10 @@ export class RemoteCalls implements RemoteEvaluator {
     return join(through, new Args().reset(all, database), replies);
   }
 
-  /** Fetches together what the command needs of several collections: it asks for the first, and then for those behind. */
+  /**
+   * Fetches together what the command needs of several collections: it asks for the first, and then for the following
+   * ones.
+   */
   #runOverElements(
     command: DataCommand,
     { args, names }: { readonly args: Args; readonly names: readonly KeyName[] },
@@ -334,7 +341,7 @@ export class RemoteCalls implements RemoteEvaluator {
     return value;
   }
 
-  /** Evaluates a command with one key there or here, as its elements lie. */
+  /** Evaluates a single-key command remotely or locally, depending on where its elements are. */
   #runAt(sent: SentCall, through: View): Reply {
     const command = mustExist(dataCommandsByName.get(sent.name), 'the command exists');
     const names = this.#elementKeys(command, sent);
@@ -353,7 +360,7 @@ function withKeyAlone(command: DataCommand, { name, argv, database }: SentCall, 
   return { name, argv: withOneKey(command, argv, mustExist(at, 'the request names the key')), database };
 }
 
-/** A change that was made here is made anew in each evaluation. */
+/** A local change is made again in each evaluation. */
 function isSameChange(name: KeyName, a: Written | null = null, b: Written | null = null): boolean {
   if (a === b) return true;
   if (a === null || b === null) return false;
@@ -364,7 +371,7 @@ function isSameName(a: KeyName, b: KeyName): boolean {
   return a.namespace === b.namespace && a.key === b.key;
 }
 
-/** The words of a script's call are valid during the call only. */
+/** The arguments of a script's call are valid during the call only. */
 function copied({ name, argv, database }: SentCall): SentCall {
   return { name, argv: argv.map((word) => Buffer.from(word)), database };
 }

@@ -17,11 +17,11 @@ export interface Written {
   readonly elements: Map<string, string | undefined> | null;
 }
 
-/** A question to the partition in which all of the keys lie. */
+/** A request to the partition in which all of the keys lie. */
 export interface RemoteRequest {
   /**
-   * For the answers to `calls`, or for all elements of the keys: at once, or, if they are many, of one key from a copy
-   * (copied-elements.ts).
+   * Asks for the answers to `calls`, or for all elements of the keys. These come in one answer or, if there are many,
+   * from a copy of one key (copied-elements.ts).
    */
   readonly kind: 'calls' | 'elements' | 'copy';
   readonly names: readonly KeyName[];
@@ -33,16 +33,18 @@ export interface RemoteRequest {
   readonly calls: readonly SentCall[];
 }
 
-/** Has commands evaluated in other places than here. */
+/** Evaluates commands in remote partitions. */
 export interface RemoteEvaluator {
   /** Begins an evaluation. `calls`: of EXEC. */
   begin(calls: readonly JobCall[]): void;
   run(command: DataCommand, args: Args, through: View): Reply;
-  /** Questions that an evaluation which ended with this exception needs answered. Call it before the rollback. */
+  /**
+   * The remote requests that must be answered for an evaluation that threw this exception. Call it before the rollback.
+   */
   remoteRequestsFor(thrown: unknown): readonly RemoteRequest[];
   answered(remoteRequest: RemoteRequest, called: Called): void;
   /** The answers so far are not needed again. */
   forget(): void;
-  /** The command at hand has another way than to look at the elements here. */
+  /** The current command has an alternative to reading the elements locally. */
   readonly isAvoiding: boolean;
 }

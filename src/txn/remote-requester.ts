@@ -1,8 +1,8 @@
 /**
- * Puts the questions of an evaluation to the partitions of large collections (remote-calls.ts): commands that are
- * evaluated there, or all elements of a collection for commands that are evaluated here.
+ * Sends the remote requests of an evaluation to the partitions of large collections (remote-calls.ts): commands that
+ * are evaluated there, or all elements of a collection for commands that are evaluated here.
  *
- * The elements that all requests of this node have fetched take a limited amount of memory.
+ * It also limits the memory of the elements that all requests of this node have fetched.
  */
 import { mustExist } from '../base/assert.ts';
 import { callSpec } from '../partition/evaluate/steps/transaction-calls.ts';
@@ -27,7 +27,7 @@ export class RemoteRequester {
   /** Its limit; tests set a lower one. */
   heldBytesMax = FETCHED_ELEMENT_BYTES_MAX;
 
-  /** `goesOn`: long work for the attempt makes progress. */
+  /** `goesOn` is called when long work for the attempt makes progress. */
   constructor(
     participants: Participants,
     { newId, goesOn }: { readonly newId: () => TransactionId; readonly goesOn: (attempt: Attempt) => void },
@@ -38,8 +38,9 @@ export class RemoteRequester {
   }
 
   /**
-   * False if a key has changed since it was fetched, or if a leader was lost. `copied` is called if collections are sent
-   * in pages, which may take long: all of them were copied, and had not changed; if it returns false, so does this.
+   * False if a key has changed since it was fetched, or if a leader was lost. `copied` is called if collections are
+   * sent in pages, which may take long: all of them were copied, and had not changed; if it returns false, so does
+   * this.
    */
   async ask(
     attempt: Attempt,
@@ -58,7 +59,7 @@ export class RemoteRequester {
     ]);
     if (answers.includes(null) || areCopied.includes(false)) return false;
     short.forEach((remoteRequest, i) => {
-      attempt.view.remote?.answered(remoteRequest, mustExist(answers[i], 'each question has an answer'));
+      attempt.view.remote?.answered(remoteRequest, mustExist(answers[i], 'each remote request has an answer'));
     });
     if (copies.length === 0) return true;
     if (!(await copied())) return false;
@@ -112,5 +113,5 @@ export class RemoteRequester {
 
 /** All of its keys lie in the same partition. */
 function keyOf({ names }: RemoteRequest): KeyName {
-  return mustExist(names[0], 'a question is about keys');
+  return mustExist(names[0], 'a remote request is about keys');
 }

@@ -1,7 +1,7 @@
 /**
- * Sends the elements of a large collection that a transaction gives to a key before the commit, page by page
- * (partition/evaluate/steps/staged-values.ts). Of several such collections this is done with the longest; the transaction is
- * decided in its partition.
+ * Stages a large collection that a transaction writes to a key: its elements are sent page by page before the commit
+ * (partition/evaluate/steps/staged-values.ts). If there are several such collections, only the longest is staged. Its
+ * partition becomes the anchor.
  */
 import { STAGE_STATES, stageSpec } from '../partition/evaluate/steps/staged-values.ts';
 import { STAGED_ELEMENTS_MAX, STAGED_VALUES_BYTES_MAX, PAGE_ELEMENT_BYTES_MAX } from '../partition/limits.ts';
@@ -26,7 +26,7 @@ interface LongWrite {
   readonly collection: LargeCollection;
 }
 
-/** The writes as they are committed; null if the draft was lost. `goesOn` is told of progress. */
+/** The writes as they are committed; null if the staged value was lost. `goesOn` is called on progress. */
 export async function withStagedValue(
   writes: readonly KeyWrite[],
   { participants, attempt, goesOn }: { participants: Participants; attempt: Attempt; goesOn: () => void },

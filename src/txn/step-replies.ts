@@ -56,8 +56,8 @@ export function copiedOf(reply: Reply): CopyAnswer | null {
 }
 
 /**
- * The answer of a halted partition that was asked for `keyCount` keys; null if it is not halted. Throws ReplyError if it cannot
- * be read.
+ * The answer of a globally locked partition that was asked for `keyCount` keys; null if the global lock is not held
+ * there. Throws ReplyError if it cannot be read.
  */
 export function globalLockOf(reply: Reply, keyCount: number): GlobalLockAnswer | null {
   const globalLock = decoded(reply, (bytes) => decodeGlobalLock(bytes) ?? CHANGED);

@@ -2,14 +2,14 @@
  * The view of an evaluation over several partitions: objects that were fetched from their leaders, and on top of them
  * the transaction's own changes. It is the second implementation of View; commands cannot tell the difference.
  *
- * A key that was not fetched ends the evaluation with NotFetched; the coordinator fetches it and evaluates again.
+ * A key that was not fetched interrupts the evaluation with NotFetched; the coordinator fetches it and evaluates again.
  * Changes are finished objects, so participants only store them.
  *
- * A large collection comes as its head. Commands that use its elements are evaluated where it lies
+ * A large collection is fetched as its head only. Commands that use its elements are evaluated in its partition
  * (remote-calls.ts); those that need keys of other partitions as well get all elements, if these are not too many.
  *
  * Time: each partition has its own. `nowMs` is the latest of those concerned, so nothing expires earlier than promised.
- * Whether a key has expired is decided by the time of its own partition, when it hands out the object; otherwise a
+ * Whether a key has expired is decided by the time of its own partition, when it returns the object; otherwise a
  * transaction could miss a key that the next read shows. The same holds for locks: by the latest of the times, a lock
  * could be taken while its lease lasts.
  */
@@ -74,7 +74,7 @@ export class NotFetched extends NotResident {
 
 /** The evaluation needs the elements of large collections, which lie in one partition or several. */
 export class ElementsNotFetched extends NotFetched {
-  /** Their order will be asked for as well. */
+  /** The evaluation also needs their order. */
   isIndexed = false;
 }
 
@@ -100,7 +100,7 @@ interface Change {
   readonly state: KeyState;
   /** The transaction's earlier change of the key. */
   readonly before: Written | null;
-  /** Of a change within a collection, which the transaction changes in place. */
+  /** Undoes a change within a collection, which the transaction changes in place. */
   readonly takeBack: (() => void) | null;
 }
 
@@ -122,9 +122,14 @@ export class TransactionView implements View {
   hits = 0;
   misses = 0;
   script: RunningScript | null = null;
-  /** The evaluation is of a single command that changes whole databases; `whole` receives the change. */
+  /**
+   * The evaluation runs a single command that flushes or swaps databases; `partitionWideChange` receives the change.
+   */
   mayChangeAllPartitions = false;
-  /** If these may be halted, a command about all keys ends the evaluation with AllKeysNeeded, and is not refused. */
+  /**
+   * If these support the global lock, a keyspace-wide command interrupts the evaluation with AllKeysNeeded instead of
+   * being refused.
+   */
   partitions: Pick<Participants, 'mayLockGlobally'> | null = null;
   /** Null: all commands are evaluated here. */
   remote: RemoteEvaluator | null = null;
@@ -139,8 +144,8 @@ export class TransactionView implements View {
   /** A command that would wait throws WaitForKeys; inside EXEC it answers as if its timeout had passed. */
   mayWait = false;
   /**
-   * Called between two steps of long work: true if the rest must run in a later turn. Null if the work must end in this
-   * turn.
+   * Called between two steps of long work: true if the rest must run in a later tick. Null if the work must end in this
+   * tick.
    */
   pauses: (() => boolean) | null = null;
   readonly waits = 0;
@@ -221,7 +226,7 @@ export class TransactionView implements View {
 
   // Large collections of other partitions
 
-  /** True if the key holds a collection whose elements lie elsewhere. */
+  /** True if the key holds a collection whose elements were not fetched from its partition. */
   holdsHead(namespace: Namespace, key: string): boolean {
     const state = this.#states.get(namespace, key);
     return (
@@ -299,7 +304,7 @@ export class TransactionView implements View {
     );
   }
 
-  /** True if one of the keys, which were fetched, may have changed since the moment. */
+  /** True if one of the keys, which were fetched, may have changed since the timestamp. */
   hasChangedSince(timestamp: Timestamp, names: readonly KeyName[]): boolean {
     return names.some(({ namespace, key }) => {
       const { fetched } = mustExist(this.#states.get(namespace, key), 'the key was fetched');
@@ -309,7 +314,7 @@ export class TransactionView implements View {
 
   /**
    * True if one of the keys had ended for this transaction but not for `now`, which has fetched them again. A key has
-   * ended if it is absent at the transaction's moment; a lock, if it is free. Clocks differ.
+   * ended if it is absent at the transaction's read timestamp; a lock, if it is free. Clocks differ.
    */
   hasSeenEndOf(names: readonly KeyName[], now: TransactionView): boolean {
     return names.some(({ namespace, key }) => {
@@ -609,7 +614,7 @@ export class TransactionView implements View {
     this.partitionWideChange = { kind: 'swap', first, second };
   }
 
-  /** The view names databases by number; the partitions translate the numbers to spaces. */
+  /** The view names databases by number; the partitions translate the numbers to namespaces. */
   namespaceOf(database: number): Namespace {
     return database;
   }
@@ -662,7 +667,7 @@ export class TransactionView implements View {
   // -------------------------------------------------------------------------------------------------------------
   // For all-keys/view.ts
 
-  /** True if the transaction has deleted all stored keys of the space. */
+  /** True if the transaction has deleted all stored keys of the namespace. */
   protected isFlushed(_namespace: Namespace): boolean {
     return false;
   }
@@ -683,7 +688,7 @@ export class TransactionView implements View {
     const state = this.#states.get(namespace, key);
     if (state !== undefined && state.written !== null) {
       const { object } = state.written;
-      // In a transaction that a client conducts, the key may have expired since it was written.
+      // In an interactive transaction, the key may have expired since it was written.
       const isOver = object !== null && object.expiresAtMs !== 0 && object.expiresAtMs <= this.nowOf(namespace, key);
       if (isOver) {
         this.#change(namespace, key, null);

@@ -1,5 +1,5 @@
 /**
- * The steps of a transaction as its coordinator takes them, one function each: read, lock, confirm, commit, release.
+ * The coordinator's side of two-phase commit, with one function for each step: read, lock, confirm, commit, release.
  * coordinator.ts describes how they work together.
  */
 import { assert, mustExist } from '../base/assert.ts';
@@ -45,7 +45,7 @@ import { fetchedOf, outcomeOf } from './step-replies.ts';
 import type { TransactionView } from './transaction-view.ts';
 import { elementsSize } from './write-encoding.ts';
 
-/** A change of more bytes decides in which partition the transaction is decided. */
+/** A write of more bytes than this determines which partition is the anchor. */
 const LONG_WRITE_BYTES = 64 * 1024;
 
 /** Another transaction interfered; nothing of the attempt remains. */
@@ -134,12 +134,12 @@ export class TwoPhaseClient {
 
   #noteClosed(attempt: Attempt, group: GroupId): void {
     const { term, timestamp } = this.#closed.of(group);
-    const part = attempt.participant(group);
-    part.closedTerm = term;
-    part.closed = timestamp;
+    const participant = attempt.participant(group);
+    participant.closedTerm = term;
+    participant.closed = timestamp;
   }
 
-  /** True if all values read are still current and committed: then all were current at one moment. */
+  /** True if all values read are still current and committed: then all were current at one instant. */
   async confirm(attempt: Attempt, reads: readonly KeyCheck[]): Promise<boolean> {
     if (attempt.groups !== this.#participants.groups) return false;
     const parts = this.#byGroup(reads).map(({ group, names: checks }) => ({
@@ -188,20 +188,20 @@ export class TwoPhaseClient {
     const { id, isConfirmed } = attempt;
     const leaseMs = Math.max(1, Math.ceil(attempt.leaseUntilMs - this.#nowMs));
     const keys = names.map((name) => ({ ...name, mode: 'write' as const }));
-    const part = attempt.participant(group);
-    part.isLocked = true;
-    part.isWaiting = waits;
+    const participant = attempt.participant(group);
+    participant.isLocked = true;
+    participant.isWaiting = waits;
     const payload = encodeLock({ id, waits, isConfirmed, leaseMs, keys });
     // The attempt's mark orders its steps: a release arrives after the lock request.
     const { deadlineMs, mark, sinceMs } = attempt;
     const reply = await this.#participants.step(group, lockSpec, payload, { deadlineMs, mark, sinceMs });
-    part.isWaiting = false;
+    participant.isWaiting = false;
     if (reply instanceof ErrorReply) throw new ReplyError(reply);
     const fetched = fetchedOf(reply, names.length, true);
     this.#closed.heard(group, fetched);
-    part.heardMs = this.#nowMs;
+    participant.heardMs = this.#nowMs;
     if (fetched.isGranted) return attempt.take(group, names, fetched);
-    part.isLocked = false;
+    participant.isLocked = false;
     return false;
   }
 
@@ -211,7 +211,10 @@ export class TwoPhaseClient {
     attempt.leaseUntilMs = attempt.deadlineMs + this.#participants.commandTimeoutMs;
   }
 
-  /** A long evaluation gets as much time again as at first; so do its locks, and the requests that wait for them. */
+  /**
+   * Gives a long evaluation its initial time limit again. Its locks, and the requests that wait for them, are extended
+   * too.
+   */
   prolong(attempt: Attempt): void {
     const { commandTimeoutMs } = this.#participants;
     if (attempt.deadlineMs - this.#nowMs > commandTimeoutMs / 2) return;
@@ -219,20 +222,21 @@ export class TwoPhaseClient {
     attempt.deadlineMs = this.#laterMs;
     attempt.leaseUntilMs = attempt.deadlineMs + commandTimeoutMs;
     const payload = encodeRenewal(id, 2 * commandTimeoutMs);
-    for (const [group, part] of attempt.participants) {
-      // If it is lost, and the lock with it, the preparation finds that out.
-      if (part.isLocked) void this.#participants.step(group, renewSpec, payload, { deadlineMs: this.#laterMs, mark });
+    for (const [group, participant] of attempt.participants) {
+      // If this step is lost and the lock expires, the prepare step detects that.
+      if (participant.isLocked)
+        void this.#participants.step(group, renewSpec, payload, { deadlineMs: this.#laterMs, mark });
     }
   }
 
   /** Releases the attempt's locks, except in partitions `but`, where it is prepared or committed. */
   release({ id, mark, participants }: Attempt, but: readonly GroupId[] = []): void {
-    for (const [group, part] of participants) {
-      if (!part.isLocked || but.includes(group)) continue;
-      part.isLocked = false;
+    for (const [group, participant] of participants) {
+      if (!participant.isLocked || but.includes(group)) continue;
+      participant.isLocked = false;
       // This mark queues behind a lock request that still waits; so locks already held are released first, with a mark
       // of their own.
-      const marks = part.isWaiting ? [this.#participants.newMark(), mark] : [mark];
+      const marks = participant.isWaiting ? [this.#participants.newMark(), mark] : [mark];
       for (const one of marks) {
         // If the release is lost, the lease ends the lock.
         void this.#participants.step(group, releaseSpec, encodeIds([id]), { deadlineMs: this.#laterMs, mark: one });
@@ -314,11 +318,11 @@ export class TwoPhaseClient {
    * attempt.
    */
   #decideBy(attempt: Attempt, anchor: GroupId): number {
-    const part = attempt.participants.get(anchor);
+    const participant = attempt.participants.get(anchor);
     const [thenMs, heardMs] =
-      part === undefined || part.nowMs === 0
+      participant === undefined || participant.nowMs === 0
         ? [Math.floor(this.#participants.clock.wallMs()), this.#nowMs]
-        : [part.nowMs, part.heardMs];
+        : [participant.nowMs, participant.heardMs];
     return thenMs + Math.max(0, Math.ceil(attempt.deadlineMs - heardMs));
   }
 
@@ -487,9 +491,12 @@ export class TwoPhaseClient {
   }
 }
 
-/** The anchor stores its changes once, the others in their preparation as well: so it is to have the longest one. */
+/**
+ * The anchor stores its writes once; the other participants store them in their prepare record as well. So the
+ * partition with the longest write should be the anchor.
+ */
 function decisive(writes: readonly KeyWrite[]): KeyWrite {
-  // The elements of a draft are there already.
+  // The elements of a staged value are already in its partition.
   const stagedValue = writes.find(({ isStaged }) => isStaged);
   if (stagedValue !== undefined) return stagedValue;
   let chosen = mustExist(writes[0], 'a commit writes something');

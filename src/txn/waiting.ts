@@ -1,13 +1,15 @@
 /**
- * How a request waits for keys of several partitions: in the queue of each, at the leaders (partition/evaluate/steps/grants.ts).
+ * How a request waits for keys of several partitions: in the queue of each, at the leaders
+ * (partition/evaluate/steps/grants.ts).
  *
- * The first partition that has something calls the request. It is then withdrawn from the queues of the others, and takes
- * an element by an ordinary request to the partition that called, which is applied once whatever happens. If something
- * came between, it returns to its places. A request that needs more than one of its keys (BLMOVE, KAHUNA.LOCK MACQUIRE) is
- * evaluated again as a whole instead, and keeps its turn until then.
+ * The first partition that has something for the request wakes it with a grant. The request then leaves the queues of
+ * the other partitions, and takes an element with an ordinary request to the granting partition, which is applied
+ * exactly once. If something intervened, it returns to its positions in the queues. A request that needs more than one
+ * of its keys (BLMOVE, KAHUNA.LOCK MACQUIRE) is instead evaluated again in full, and keeps its grant until then.
  *
- * First come, first served: a place counts from the beginning of the request, so the queues of all partitions have the same
- * order, and a new leader has it too. No request holds a turn while it waits for a lock, so no cycle can form.
+ * First come, first served: the position in a queue is determined by the start time of the request, so the queues of
+ * all partitions have the same order, and a new leader has it too. No request holds a grant while it waits for a lock,
+ * so no cycle can form.
  */
 import { assert, mustExist } from '../base/assert.ts';
 import type { GroupId } from '../base/ids.ts';
@@ -35,7 +37,7 @@ export interface Waiting {
   readonly group: string;
   /** Monotonic ms at which the request began. */
   readonly sinceMs: number;
-  /** An attempt that has not begun; it gets the turn. */
+  /** An attempt that has not begun; it gets the grant. */
   readonly attempt: Attempt;
 }
 
@@ -80,8 +82,8 @@ export async function waitForGrant(
 }
 
 /**
- * Takes from the first of the keys that has something, where it lies, or waits in turn. Between the look at the keys and
- * that, an earlier key may get something.
+ * Pops from the first non-empty key, in its partition, or waits for a grant. An earlier key may receive an element
+ * between the check of the keys and the pop.
  */
 export async function takeFromFirst(participants: Participants, request: Request, waiting: Waiting): Promise<Reply> {
   const call = mustExist(request.call, 'only a single command waits');
@@ -119,7 +121,7 @@ async function findFirst(
   return errors[0] ?? keys.find((key) => found.has(key)) ?? null;
 }
 
-/** Stands in the queues of all partitions until one calls, or the wait ends. */
+/** Waits in the queues of all partitions until one gives a grant, or the wait ends. */
 function nextCall(
   participants: Participants,
   request: Request,
@@ -140,7 +142,7 @@ function nextCall(
       for (const [group, withdraw] of withdrawals) {
         if (group === from) continue;
         withdraw();
-        // It may have been called there meanwhile. The mark lets this arrive last.
+        // It may have received a grant there meanwhile. The mark makes this step arrive last.
         if (takes) {
           const laterMs = participants.clock.monotonicMs() + participants.commandTimeoutMs;
           void participants.step(group, releaseSpec, encodeIds([id]), { deadlineMs: laterMs, mark });

@@ -18,7 +18,7 @@ export function isHead(object: ValueBlob | null): boolean {
   return object !== null && object.value instanceof LargeCollection && !object.value.isFullyLoaded;
 }
 
-/** The collection without its elements. One that was whole gets an id that no partition has given. */
+/** The collection without its elements. One that was stored as a blob gets an id that no partition has given. */
 export function headOf(value: Value): Value {
   if (!(value instanceof LargeCollection)) return value;
   const { type, id, seed, count, bytes, state, ending } = value;

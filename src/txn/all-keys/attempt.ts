@@ -1,23 +1,24 @@
 /**
  * One attempt of an EXEC or a script that reads or changes all keys: KEYS, SCAN, RANDOMKEY, DBSIZE, flushes and SWAPDB.
  *
- * Problem: its answer depends on keys that it cannot name, so locks on keys do not keep out phantoms. Checking afterwards
- * that nothing has changed would never succeed under steady writes.
+ * Problem: its answer depends on keys that it cannot name, so locks on keys do not keep out phantoms. Checking
+ * afterwards that nothing has changed would never succeed under steady writes.
  *
- * Idea: do as Redis does, and let nothing else happen meanwhile.
- *   1. Lock each partition as a whole, as a flush does, and in the order of all other locks. That keeps out other
- *      transactions over partitions. Other requests go on.
- *   2. Halt all partitions, in parallel (partition/evaluate/partition-wide/global-lock-specs.ts). Now all other requests wait.
- *   3. Evaluate (view.ts). What is missing is listed or fetched, and the evaluation starts again.
- *   4. Without changes: ask each partition whether it is still halted, and release it. With changes: two-phase commit in all
- *      partitions, each of which checks the halt in place of the versions of keys.
+ * Idea: as Redis does, let nothing else run in the meantime. The attempt takes the *global lock* for that.
+ *   1. Take the partition lock of every partition, as a flush does, in the same order as all other locks. That keeps
+ *      out other cross-partition transactions. Other requests continue.
+ *   2. Take the global lock in all partitions, in parallel (partition/evaluate/partition-wide/global-lock-specs.ts).
+ *      Now all other requests wait.
+ *   3. Evaluate (view.ts). Missing keys are listed or fetched, and the evaluation restarts.
+ *   4. Without writes: ask each partition whether the global lock is still held, and release it. With writes: run
+ *      two-phase commit in all partitions, each of which checks the global lock instead of key versions.
  *
- * Why this is strictly serializable: a halt that was lost never comes back, so each partition was unchanged from step 2 to
- * its check, and from its preparation to the decision. All reads show the moment after the last halt, and nothing takes
- * effect between that moment and the decision.
+ * Why this is strictly serializable: a global lock that was lost is never regained, so each partition was unchanged
+ * from step 2 to its check, and from its preparation to the decision. All reads show the instant after the last
+ * partition granted the global lock, and nothing takes effect between that instant and the decision.
  *
- * Bounds: READ_BYTES_MAX for listed and fetched keys, GLOBAL_LOCK_TIMEOUTS_MAX for the time. Only one such attempt gets past step 1 at a
- * time, in the whole cluster.
+ * Bounds: READ_BYTES_MAX for listed and fetched keys, GLOBAL_LOCK_TIMEOUTS_MAX for the time. Only one such attempt gets
+ * past step 1 at a time, in the whole cluster.
  */
 import type { KeyName } from '../../partition/records/key-locks.ts';
 import {
@@ -47,10 +48,10 @@ export class AllKeysAttempt {
   readonly #view: AllKeysView;
   readonly #attempt: Attempt;
   readonly #lockablePartitions: readonly LockablePartition[];
-  /** The locks of the partitions. */
+  /** The partition locks. */
   readonly #locks: readonly KeyName[];
   readonly #partitions: GlobalLock;
-  /** Monotonic ms at which it gives up the halt. */
+  /** Monotonic ms at which the attempt gives up the global lock. */
   #untilMs = Number.POSITIVE_INFINITY;
 
   /** `sinceMs`: when the request began. */
@@ -169,7 +170,7 @@ export class AllKeysAttempt {
     );
   }
 
-  /** Keeps the locks for longer. Throws ReplyError if the time is over. */
+  /** Extends the locks. Throws ReplyError if the time limit has passed. */
   #goOn(): void {
     if (this.#isLate) throw new ReplyError(allKeysTooLong(this.#globalLockMsMax));
     this.#twoPhase.prolong(this.#attempt);

@@ -1,6 +1,6 @@
 /**
- * The flushes and swaps of a transaction so far. A *space* is here the number that a database had when the transaction
- * began: the partitions know it by that number until the commit.
+ * The flushes and swaps of a transaction so far. Here a *namespace* is the number that a database had when the
+ * transaction began: the partitions know it by that number until the commit.
  */
 import { exchanged, UNSWAPPED } from '../../partition/records/databases.ts';
 import type { PartitionWideChange } from '../../partition/records/open-transactions.ts';
@@ -13,7 +13,7 @@ const ALL_FLUSHED = 2 ** DATABASE_COUNT - 1;
 export class ChangedDatabases {
   /** By number. */
   readonly #namespaces: readonly Namespace[];
-  /** One bit for each space. */
+  /** One bit for each namespace. */
   readonly #flushed: number;
 
   constructor(namespaces = NUMBERS, flushed = 0) {

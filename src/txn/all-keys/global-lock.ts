@@ -1,7 +1,8 @@
 /**
- * Sends the steps of one attempt to the partitions that it halts (partition/evaluate/partition-wide/global-lock-specs.ts), and gives their
- * answers to its view. All methods throw GlobalLockLost, or ReplyError if a partition does not answer or a limit is passed.
- * They wait for all of their steps, also if one fails: no step may be sent once the attempt has ended.
+ * Sends the steps of one attempt to the partitions in which it holds the global lock
+ * (partition/evaluate/partition-wide/global-lock-specs.ts), and passes their answers to its view. All methods throw
+ * GlobalLockLost, or ReplyError if a partition does not answer or a limit is exceeded. They wait for all of their
+ * steps, even if one fails: no step may be sent once the attempt has ended.
  */
 import { mustExist } from '../../base/assert.ts';
 import { type GroupId, SLOT_COUNT, type Slot } from '../../base/ids.ts';
@@ -32,14 +33,16 @@ const LISTED_PER_STEP = 20_000;
 /** Memory of a key that was listed or fetched, besides its name and value. */
 const LISTED_KEY_BYTES = 100;
 const FETCHED_KEY_BYTES = 300;
-/** Listed keys that are fetched along with the first one that is needed. Each further time they are four times as many. */
+/**
+ * Number of listed keys that are prefetched with the first one that is needed. It quadruples with each further fetch.
+ */
 const PREFETCH_KEYS_MIN = 32;
 const PREFETCH_GROWTH = 4;
 const PREFETCH_KEYS_MAX = 100_000;
 /** Bytes of their values in one answer. */
 const PREFETCH_BYTES_MAX = 16 * 1024 * 1024;
 
-/** A partition is not halted for the attempt any more: it has another leader, or other slots. */
+/** The attempt has lost the global lock in a partition, because the partition's leader or slots have changed. */
 export class GlobalLockLost extends Error {
   override readonly name = 'HaltLost';
 }
@@ -76,13 +79,15 @@ export class GlobalLock {
     );
   }
 
-  /** Resolves if each partition has been halted all the time. */
+  /** Resolves if every partition has held the global lock without interruption. */
   async confirm(): Promise<void> {
     const { attempt, groups } = this.#options;
     await allWhenSettled(groups.map((_, index) => this.#ask(index, stillSpec, encodeIds([attempt.id]))));
   }
 
-  /** Fetches the keys. A script that needs a listed key usually goes on with the next ones, so these come along. */
+  /**
+   * Fetches the keys. A script that needs a listed key usually needs the following ones next, so they are prefetched.
+   */
   async fetch(needed: readonly KeyName[]): Promise<void> {
     const { attempt, groups } = this.#options;
     const groupOf = (key: string): GroupId => this.#participants.groupOf(key);
@@ -137,9 +142,12 @@ export class GlobalLock {
     return shares;
   }
 
-  /** A `count` of 0 says that the partition has no keys. It begins with its first slot if the cursor lies before that. */
+  /**
+   * A `count` of 0 means that the partition has no keys. The partition starts at its first slot if the cursor lies
+   * before that.
+   */
   async #listIn(index: number, request: ScanRequest): Promise<ScanPage & { readonly isComplete: boolean }> {
-    const lastSlot = mustExist(this.#lastSlots[index], 'a halted partition has told its slots');
+    const lastSlot = mustExist(this.#lastSlots[index], 'a globally locked partition has reported its slots');
     const pages: (readonly string[])[] = [];
     let { cursor, count: left } = request;
     while (left > 0) {

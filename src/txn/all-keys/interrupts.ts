@@ -1,7 +1,10 @@
-/** Exceptions that end an evaluation which concerns all keys. They pass through command code and through `evaluate`. */
+/**
+ * Exceptions that interrupt an evaluation that concerns all keys. They pass through command code and through
+ * `evaluate`.
+ */
 import { NotResident, type ScanPage, type ScanRequest } from '../../commands/view.ts';
 
-/** The request must be evaluated while all partitions are halted (attempt.ts). */
+/** The request must be evaluated under the global lock (attempt.ts). */
 export class AllKeysNeeded extends NotResident {
   override readonly kind = 'all keys';
 }

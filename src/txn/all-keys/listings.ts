@@ -1,4 +1,6 @@
-/** The keys that an attempt has listed in the halted partitions. The lists stay valid for all evaluations of the attempt. */
+/**
+ * The keys that an attempt has listed under the global lock. The lists stay valid for all evaluations of the attempt.
+ */
 import type { ScanPage, ScanRequest } from '../../commands/view.ts';
 import type { NamespaceCensus } from '../../partition/records/global-lock-codec.ts';
 import type { KeyName } from '../../partition/records/key-locks.ts';
@@ -10,15 +12,15 @@ import { type OwnChanges, type Position, Walk } from './walk.ts';
 const NOTHING: ScanPage = { keys: [], next: 0n };
 
 export class Listings {
-  /** By partition, in order of their slots, and then by space. */
+  /** By partition, in order of their slots, and then by namespace. */
   readonly censuses: (readonly NamespaceCensus[])[] = [];
-  /** By space: the keys that were listed, each once. */
+  /** By namespace: the keys that were listed, each once. */
   readonly #listed: string[][] = [];
-  /** The index of each among them. */
+  /** The index of each key in `#listed`. */
   readonly #indices = new KeyMap<number>();
   /** The answers to KEYS, by the name of the request. */
   readonly #complete = new Map<string, readonly string[]>();
-  /** Where the cursors of SCAN go on, by the name of the request. */
+  /** The positions at which SCAN cursors continue, by the name of the request. */
   readonly #positions = new Map<string, Position>();
 
   keyCount(namespace: Namespace): number {
@@ -30,7 +32,7 @@ export class Listings {
     return this.#indices.get(namespace, key) !== undefined;
   }
 
-  /** The other keys of its space that were listed, from the one after it; none if the key was not listed itself. */
+  /** The other keys of its namespace that were listed, from the one after it; none if the key was not listed itself. */
   *following({ namespace, key }: KeyName): Generator<KeyName, void> {
     const index = this.#indices.get(namespace, key);
     if (index === undefined) return;

@@ -1,6 +1,6 @@
 /**
- * The view of a transaction for which all partitions are halted. It adds the commands about all keys: what the partitions
- * have listed and counted, corrected by the transaction's own changes.
+ * The view of a transaction that holds the global lock. It adds the keyspace-wide commands, which see what the
+ * partitions have listed and counted, corrected by the transaction's own changes.
  */
 import { assert } from '../../base/assert.ts';
 import { SLOT_COUNT } from '../../base/ids.ts';
@@ -18,7 +18,10 @@ import { Listings } from './listings.ts';
 
 /** Number of keys among which RANDOMKEY chooses. */
 const RANDOM_PAGE_KEYS = 16;
-/** Keys that one evaluation asks for at most, to learn whether they existed: they are arguments of a call. */
+/**
+ * Maximum number of keys that one evaluation fetches to learn whether they existed. They are passed as the arguments of
+ * a call.
+ */
 const ASKED_KEYS_MAX = 50_000;
 const DELETED: Written = { object: null, forgetsPast: false, elements: null };
 
@@ -35,12 +38,12 @@ class Mark {
 export class AllKeysView extends TransactionView {
   readonly listings = new Listings();
   databases = new ChangedDatabases();
-  /** By space: keys that this evaluation has set. Some stand there twice, and some were deleted or taken back since. */
+  /** By namespace: keys that this evaluation has set. Some appear twice, and some were deleted or rolled back since. */
   #setKeys: string[][] = [];
-  /** Random numbers that each evaluation draws again: with other ones it would need other keys. */
+  /** Random numbers that every evaluation reuses: with different numbers it would need different keys. */
   readonly #draws: number[] = [];
   #drawnCount = 0;
-  /** By space: where the next RANDOMKEY looks. */
+  /** By namespace: where the next RANDOMKEY looks. */
   #randomCursors: bigint[] = [];
 
   override begin(protocol: Protocol): void {
@@ -136,7 +139,10 @@ export class AllKeysView extends TransactionView {
     return { keys, next: 0n };
   }
 
-  /** The first call begins at a random place. Later ones go on from there, so that they share the stretches of a walk. */
+  /**
+   * The first call begins at a random position. Later ones continue from there, so that they share the stretches of a
+   * walk.
+   */
   override randomKey(namespace: Namespace): string | undefined {
     let cursor = this.#randomCursors[namespace] ?? cursorAtSlot(this.#draw() % SLOT_COUNT);
     const found = new Set<string>();

@@ -2,14 +2,15 @@
  * The pages of one SCAN iteration within a transaction.
  *
  * The partitions send the keys in *stretches*, each four times as long as the one before, because the evaluation starts
- * again after each. A walk cuts them into pages of the size that was asked for: scripts pass pages to `unpack`, which takes
- * only some thousand. Keys that the transaction has set are put in their places, and those that it has deleted are left out.
+ * again after each. A walk cuts them into pages of the size that was asked for: scripts pass pages to `unpack`, which
+ * takes only a few thousand values. Keys that the transaction has set are merged in, and those that it has deleted are
+ * left out.
  *
- * A *place* is a text that sorts as the records of keys do: by slot, then by name. Cursors are those of scanner.ts, so a
- * client can go on with them outside of the transaction.
+ * A *position* is a string that sorts like key records: by slot, then by name. Cursors are those of scanner.ts, so a
+ * client can continue with them outside of the transaction.
  *
- * Invariant: no page reaches past the end of its stretch. So an evaluation that is repeated gets the same pages, however
- * many stretches have come since.
+ * Invariant: no page reaches past the end of its stretch. So an evaluation that is repeated gets the same pages,
+ * however many stretches have come since.
  */
 import { mustExist } from '../../base/assert.ts';
 import { SLOT_COUNT, type Slot } from '../../base/ids.ts';
@@ -22,10 +23,10 @@ import type { Namespace } from '../../values/value.ts';
 const STRETCH_GROWTH = 4;
 /** Stretches grow to this number of keys. */
 const STRETCH_KEYS_MAX = 100_000;
-/** Characters of a place before the name. */
+/** Characters of a position before the name. */
 const SLOT_LENGTH = 2;
 
-/** The beginning of a page: behind a place, in a stretch. */
+/** The beginning of a page: after a position, in a stretch. */
 export interface Position {
   readonly walk: Walk;
   readonly after: string;
@@ -45,16 +46,16 @@ export class Walk {
   readonly start: Position;
   readonly #storedAs: Namespace;
   readonly #firstCursor: bigint;
-  /** Places of the keys that the partitions have listed, in order. */
+  /** Positions of the keys that the partitions have listed, in order. */
   readonly #stored: string[] = [];
   /** The ends of the stretches. */
   readonly #ends: { readonly position: string; readonly cursor: bigint }[] = [];
-  /** Places of the matching keys among the first `#takenCount` of `#setKeys`, in order. */
+  /** Positions of the matching keys among the first `#takenCount` of `#setKeys`, in order. */
   #own: string[] = [];
   #setKeys: readonly string[] = [];
   #takenCount = 0;
 
-  /** `storedAs`: the space in the records of the keys. */
+  /** `storedAs`: the namespace in the records of the keys. */
   constructor(cursor: bigint, storedAs: Namespace) {
     this.#storedAs = storedAs;
     this.#firstCursor = cursor;
@@ -117,8 +118,8 @@ export class Walk {
   }
 
   /**
-   * No page may lead back behind the first cursor. If that lies within a slot, keys that the transaction has set may stand
-   * before it; and so may those of the first stretch, if the partition has not found its key.
+   * No page may lead back before the first cursor. If that cursor is within a slot, keys that the transaction has set
+   * may sort before it. So may keys of the first stretch, if the partition has not found the cursor's key.
    */
   #mayEndAt(position: string, stretch: number): boolean {
     const { slot, hash } = positionOfCursor(this.#firstCursor);
@@ -134,7 +135,7 @@ export class Walk {
   }
 }
 
-/** The place before all keys of a slot. */
+/** The position before all keys of a slot. */
 function startOf(slot: Slot): string {
   return twoBytes(2 * slot);
 }
@@ -147,7 +148,7 @@ function twoBytes(number: number): string {
   return String.fromCharCode(number >> 8, number & 0xff);
 }
 
-/** The places of both lists that lie behind `after`, in order, each once. */
+/** The positions in both lists that come after `after`, in order and without duplicates. */
 function* merged(some: readonly string[], others: readonly string[], after: string): Generator<string, void> {
   let i = firstAfter(some, after);
   let j = firstAfter(others, after);
@@ -161,7 +162,7 @@ function* merged(some: readonly string[], others: readonly string[], after: stri
   }
 }
 
-/** Index of the first of the sorted places that is greater. */
+/** Index of the first of the sorted positions that is greater. */
 function firstAfter(positions: readonly string[], position: string): number {
   let [low, high] = [0, positions.length];
   while (low < high) {
