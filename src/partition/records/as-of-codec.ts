@@ -3,7 +3,8 @@
  *
  *   keys    u64 timestamp | keys (transaction-codec.ts)
  *   objects varint n, each: u64 revision, 0 = absent; else: object (values/blob.ts)
- *   page    u64 timestamp | u8 space | u8 stored type, 0 = any | u32 maximum number of keys | varint bytes, cursor in decimal digits
+ *   page    u64 timestamp | u8 namespace | u8 stored type, 0 = any | u32 maximum number of keys |
+ *           varint bytes, cursor in decimal digits
  *   time    u64 timestamp
  *   found   varint bytes, next cursor | varint n, each: varint bytes, key
  *
@@ -104,7 +105,7 @@ export function decodePageAt(bytes: Uint8Array): PageAt {
   const count = reader.u32();
   const cursor = readCursor(reader);
   reader.expectEnd();
-  if (namespace >= NAMESPACE_COUNT) throw malformed(`there is no space ${namespace}`);
+  if (namespace >= NAMESPACE_COUNT) throw malformed(`there is no namespace ${namespace}`);
   if (count === 0) throw malformed('it asks for no keys');
   return { at, namespace, type, count, cursor };
 }
@@ -134,5 +135,5 @@ function readCursor(reader: ByteReader): bigint {
 }
 
 function malformed(what: string): KahunaError<'REQUEST_MALFORMED'> {
-  return new KahunaError('REQUEST_MALFORMED', `a message about a moment cannot be read: ${what}`);
+  return new KahunaError('REQUEST_MALFORMED', `a point-in-time read message cannot be read: ${what}`);
 }

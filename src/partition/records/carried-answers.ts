@@ -13,7 +13,7 @@ import { sealRecord } from '../../storage/data/records.ts';
 import type { DataStore, RecordChange } from '../../storage/data/types.ts';
 import type { RecordedAnswer } from './entry-format.ts';
 
-/** Space number of a node's own records, beside those of the metadata group. */
+/** Namespace number of a node's own records, beside those of the metadata group. */
 export const NODE_NAMESPACE = 255;
 const FORMAT = 1;
 
@@ -21,7 +21,10 @@ export interface CarriedAnswers {
   readonly answers: readonly RecordedAnswer[];
 }
 
-/** A run of carried answers that a split or a merge has first handed on at one moment. Kept in memory only, and known by its identity. */
+/**
+ * A run of carried answers that a split or a merge has first passed on at the same time. Kept in memory only, and known
+ * by its identity.
+ */
 export interface AnswerGeneration {
   readonly count: number;
   /** Monotonic ms. */

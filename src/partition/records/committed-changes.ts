@@ -1,8 +1,8 @@
 /**
- * Tells which keys the entries of a partition change, as clients name them: by database number and key. Pages, elements,
- * locks and internal records are left out: whoever changes a part of a key also writes the key's own record.
+ * Reports which keys the entries of a partition change, as clients name them: by database number and key. Pages,
+ * elements, locks and internal records are left out: every change of a subrecord also writes the key's own record.
  *
- * A record has the number of a space, and the sweeper deletes records that a flush has killed long before. So the
+ * A record has the number of a namespace, and the sweeper deletes records that a flush made obsolete long ago. So the
  * entries must be read in order, from a known state on.
  */
 import type { Timestamp } from '../../base/ids.ts';
@@ -46,9 +46,9 @@ export function bytesOfChange(change: KeyChange): number {
 const CHANGE_BYTES = 64;
 
 export class CommittedChanges {
-  /** By space: the database number. */
+  /** By namespace: the database number. */
   readonly #numbers: number[];
-  /** By space: records that are not newer are dead. */
+  /** By namespace: records that are not newer are dead. */
   readonly #flushedAt: Timestamp[];
   /** Greatest commit timestamp of the entries so far. */
   #lastTimestamp: Timestamp;
@@ -64,7 +64,7 @@ export class CommittedChanges {
     return this.#lastTimestamp;
   }
 
-  /** Goes past an entry without telling its changes. */
+  /** Skips an entry without reporting its changes. */
   pass(data: Uint8Array): void {
     if (data.length === 0) return;
     const { lastTimestamp, flushes, swaps } = decodePartitionWideChanges(data);

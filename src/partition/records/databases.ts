@@ -1,12 +1,13 @@
 /**
- * Maps database numbers to spaces of the data store. SWAPDB exchanges the spaces of two numbers, and moves no record.
+ * Maps database numbers to namespaces of the data store. SWAPDB exchanges the namespaces of two numbers, and moves no
+ * record.
  *
  * Readers of the past need the mapping as of their timestamp, so the last swaps are stored, as flushes are
  * (partition-state.ts). Earlier timestamps cannot be read. A partition without swaps has UNSWAPPED, and stores none of
  * this.
  *
- * In the state: for each number: u8 its space | for each space: u64 since when it has its number | u8 stored swaps,
- * then each: u8 number | u8 number | u64 timestamp | u64 the last swap that is not stored
+ * In the state: for each number: u8 its namespace | for each namespace: u64 since when it has its number | u8 stored
+ * swaps, then each: u8 number | u8 number | u64 timestamp | u64 the last swap that is not stored
  */
 import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
@@ -28,7 +29,7 @@ export interface SwapChange {
 export interface Databases {
   /** By number. */
   readonly namespaces: readonly Namespace[];
-  /** By space: timestamp of the swap that gave it its number; 0 = it has always had it. */
+  /** By namespace: timestamp of the swap that gave it its number; 0 = it has always had it. */
   readonly namedAt: readonly Timestamp[];
   /** The last swaps, oldest first. */
   readonly swaps: readonly SwapChange[];
@@ -59,7 +60,7 @@ export function afterSwap(databases: Databases, swap: SwapChange, heldFloor: Tim
   return { namespaces, namedAt, swaps, earlierSwap };
 }
 
-/** The space that had, at a given time, the number that `space` has now; null if that is unknown. */
+/** The namespace that had, at a given time, the number that `namespace` has now; null if that is unknown. */
 export function namespaceAt(databases: Databases, namespace: Namespace, at: Timestamp): Namespace | null {
   if (databases === UNSWAPPED || namespace >= DATABASE_COUNT) return namespace;
   if (at < databases.earlierSwap) return null;
@@ -72,7 +73,7 @@ export function namespaceAt(databases: Databases, namespace: Namespace, at: Time
   return namespaces[number] ?? namespace;
 }
 
-/** The spaces that the number of `space` meant before, the latest first, each with the swap that ended that. */
+/** The namespaces that the number of `namespace` meant before, the latest first, each with the swap that ended that. */
 export function earlierNamespaces(
   databases: Databases,
   namespace: Namespace,
@@ -88,7 +89,7 @@ export function earlierNamespaces(
   return earlier;
 }
 
-/** The spaces by number after a swap. */
+/** The namespaces by number after a swap. */
 export function exchanged(
   namespaces: readonly Namespace[],
   { first, second }: Pick<SwapChange, 'first' | 'second'>,
@@ -114,7 +115,7 @@ export function writeDatabases(writer: ByteWriter, { namespaces, namedAt, swaps,
 export function readDatabases(reader: ByteReader): Databases {
   const namespaces = Array.from({ length: DATABASE_COUNT }, () => reader.u8());
   if (new Set(namespaces).size !== DATABASE_COUNT || namespaces.some((namespace) => namespace >= DATABASE_COUNT)) {
-    throw new KahunaError('STATE_FORMAT', `databases cannot lie in the spaces ${namespaces.join(' ')}`);
+    throw new KahunaError('STATE_FORMAT', `databases cannot be in the namespaces ${namespaces.join(' ')}`);
   }
   const namedAt = Array.from({ length: DATABASE_COUNT }, () => reader.u64());
   const swaps: SwapChange[] = [];

@@ -4,15 +4,15 @@
  *   u8  format = 1
  *   u64 partition time of the batch, ms
  *   u64 greatest commit timestamp in the batch
- *   u8  number of count changes, then each: u8 counter | i32 change. Counters: keys of a space under its number; keys of a
- *       database that have an expiry under 128 + its number
+ *   u8  number of count changes, then each: u8 counter | i32 change. Counters: keys of a namespace under its number;
+ *       keys of a database that have an expiry under 128 + its number
  *   u32 bytes of changes, then the changes:
  *         1 put    u32 key bytes | u32 sealed bytes | u64 timestamp | u64 replaced timestamp | key | sealed record
  *         2 delete u32 key bytes | u64 timestamp | u64 replaced timestamp | key
- *         3 flush  u8 space, 255 for all databases | u64 timestamp
+ *         3 flush  u8 namespace, 255 for all databases | u64 timestamp
  *         4 put    as 1, of a record that a flush may have left something under: replaced is what was committed at that timestamp
  *                  or before, if anything
- *         5 holds  u64 oldest moment that is held, 0 if none | u64 oldest moment that need be kept | u64 revision
+ *         5 holds  u64 oldest timestamp that is held, 0 if none | u64 oldest timestamp that need be kept | u64 revision
  *         6 swap   u8 database number | u8 database number | u64 timestamp
  *         7 split  u32 bytes | what leaves the partition (splits.ts)
  *         8 freeze u32 the group that is to get the slots | u64 term (merges.ts)
@@ -60,7 +60,7 @@ export interface RecordedAnswer extends RequestId {
 }
 
 export interface FlushChange {
-  /** A space, or ALL_DATABASES. */
+  /** A namespace, or ALL_DATABASES. */
   readonly namespace: number;
   readonly timestamp: Timestamp;
 }
@@ -204,7 +204,7 @@ export function decodeAnswers(data: Uint8Array): readonly RecordedAnswer[] {
 /** Size of an answer before its reply; request-ledger.ts parses it without creating objects. */
 export const ANSWER_HEADER_BYTES = 24;
 
-/** The offset of an entry's first answer, behind their number. */
+/** The offset of an entry's first answer, after their count. */
 export function answersOf(data: Uint8Array): { readonly offset: number; readonly count: number } {
   const reader = new ByteReader(data);
   readHeader(reader);

@@ -1,11 +1,13 @@
 /**
- * Messages between a coordinator and a partition that is halted for its transaction (evaluate/partition-wide/global-lock-specs.ts).
- * `ids`, `keys` and `objects` are messages of transaction-codec.ts, each with its length in front.
+ * Messages between a coordinator and a partition that is under its transaction's global lock
+ * (evaluate/partition-wide/global-lock-specs.ts). `ids`, `keys` and `objects` are messages of transaction-codec.ts,
+ * each with its length in front.
  *
  *   fetch    ids, one | keys | varint keys that are needed | u64 bytes
- *   list     ids, one | u8 space | u64 cursor | varint keys to look at | varint bytes, pattern | u8 type + 1, 0 for any
- *   answer   u8 (0 = the partition is not halted for the transaction, and nothing follows) | u16 last slot |
- *            for each space but that of transactions: u8 where it is stored | u64 keys | then objects |
+ *   list     ids, one | u8 namespace | u64 cursor | varint keys to look at | varint bytes, pattern |
+ *            u8 type + 1, 0 for any
+ *   answer   u8 (0 = the transaction does not hold the global lock here, and nothing follows) | u16 last slot |
+ *            for each namespace but that of transactions: u8 where it is stored | u64 keys | then objects |
  *            u64 next cursor | varint n, each: varint bytes, key
  *
  * Little-endian; append-only.
@@ -33,7 +35,7 @@ export interface ListRequest extends Omit<ScanRequest, 'matches'> {
 }
 
 export interface NamespaceCensus {
-  /** The space under which its records lie: another one after SWAPDB. */
+  /** The namespace under which its records lie: another one after SWAPDB. */
   readonly storedAs: Namespace;
   readonly keyCount: number;
 }
@@ -42,7 +44,7 @@ export interface GlobalLockAnswer {
   readonly lastSlot: Slot;
   /** By number. */
   readonly namespaces: readonly NamespaceCensus[];
-  /** Its time is that of the halt. */
+  /** Its time is that at which the global lock was taken. */
   readonly fetched: Fetched;
   readonly page: ScanPage;
 }
@@ -88,7 +90,7 @@ export function decodeList(message: Uint8Array): ListRequest {
   const type = reader.u8() - 1;
   reader.expectEnd();
   if (namespace >= TRANSACTION_NAMESPACE || count === 0)
-    throw malformed(`it asks for ${count} keys of space ${namespace}`);
+    throw malformed(`it asks for ${count} keys of namespace ${namespace}`);
   return { id, namespace, cursor, count, filter, ...(type === -1 ? {} : { type }) };
 }
 
@@ -99,7 +101,7 @@ export function decodeId(message: Uint8Array): TransactionId {
   return id;
 }
 
-/** Null: the partition is not halted for the transaction. */
+/** Null: the transaction does not hold the global lock here. */
 export function encodeGlobalLock(answer: GlobalLockAnswer | null): Buffer {
   if (answer === null) return Buffer.of(0);
   const { lastSlot, namespaces, fetched, page } = answer;

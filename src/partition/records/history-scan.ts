@@ -3,7 +3,7 @@
  * meanwhile.
  *
  * A page is one walk over newest records and their versions (storage/data/versions.ts). A cursor is a slot and a hash
- * of the last key, as in scanner.ts. Its place is remembered, or found by walking over the slot. If the key's last
+ * of the last key, as in scanner.ts. Its position is remembered, or found by walking over the slot. If the key's last
  * version was collected meanwhile, the slot is walked over again: keys may be returned twice, but none is missed.
  */
 import { msOfTimestamp } from '../../base/hlc.ts';
@@ -61,7 +61,7 @@ export class HistoryScanner {
         const next = await walk.next(isEnough);
         if (next === null) return { keys, next: this.#afterPartition() };
         if (isElement(next.key)) {
-          // No key lies behind the elements of collections in their slot.
+          // No key is stored after the elements of collections in their slot.
           const slot = slotOfRecord(next.key) + 1;
           if (slot > last) return { keys, next: this.#afterPartition() };
           await walk.close();

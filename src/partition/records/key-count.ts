@@ -1,4 +1,4 @@
-/** Counts the keys in a range of slots, for a split. Requests go on meanwhile. */
+/** Counts the keys in a range of slots, for a split. Requests continue meanwhile. */
 import { recordKeyLength, slotOfRecord } from '../../storage/data/keys.ts';
 import { openRecord } from '../../storage/data/records.ts';
 import type { DataSnapshot, RawRecord } from '../../storage/data/types.ts';
@@ -29,7 +29,7 @@ export async function countKeys(
       expiring[namespace] = (expiring[namespace] ?? 0) + 1;
   };
   const end = slotEnd(last);
-  // With older versions: else it would go past all those of elements before it could skip them.
+  // Includes older versions: otherwise the scan would step over all versions of elements before it could skip them.
   const options = { withVersions: true };
   for (let slot = first; slot <= last; ) {
     const iterator = snapshot.iterate({ start: slotStart(slot), end }, options);

@@ -1,23 +1,24 @@
 /**
  * Locks that distributed transactions hold on the keys of one partition, at its leader.
  *
- * A part is the share of one transaction that concerns this partition. It locks keys exclusively ('write'), or shares
- * them with other readers ('read'). Until the part is prepared, its locks exist only in memory. Other requests may then
- * read the keys, because the transaction cannot have been decided yet, but must wait to change them. Once the part is
- * prepared (a replicated record, see participant.ts), the transaction may have been decided and acknowledged elsewhere,
- * so reads of keys that it writes wait too.
+ * A participant is the share of one transaction that concerns this partition. It locks keys exclusively ('write'), or
+ * shares them with other readers ('read'). Until the participant is prepared, its locks exist only in memory. Other
+ * requests may then read the keys, because the transaction cannot have been decided yet, but must wait to change them.
+ * Once the participant is prepared (a replicated record, see participant.ts), the transaction may have been decided and
+ * acknowledged in another partition, so reads of keys that it writes wait too.
  *
- * A part may also lock the whole partition (for a flush). No other part can hold locks then, and once this one is
- * prepared, all other requests wait. It waits only a short time for the locks of unprepared parts
- * (`LocalParticipants.prioritizeOthers`). If it reads all keys, it *halts* the partition first: others wait from then on
- * (evaluate/partition-wide/global-lock-specs.ts).
+ * A participant may also take the partition lock (for a flush). No other participant can hold locks then, and once this
+ * one is prepared, all other requests wait. It waits only a short time for the locks of unprepared participants
+ * (`LocalParticipants.prioritizeOthers`). If it reads all keys, it first takes the *global lock*, and other requests
+ * wait from then on (evaluate/partition-wide/global-lock-specs.ts).
  *
- * A part may also hold the *turn* of a key: a client that waits for keys of several partitions was called, because this
- * key has something for it (evaluate/steps/grants.ts). Until the part is closed, nobody else takes anything from the key; it can
- * be read, and more can be added.
+ * A participant may also hold the *grant* of a key: a client that waits for keys of several partitions was woken
+ * because this key has something for it (evaluate/steps/grants.ts). Until the participant is closed, nobody else takes
+ * anything from the key; it can be read, and more can be added.
  *
- * Correctness does not depend on unprepared locks, because preparing a part compares versions, or checks the halt. So they
- * are simply dropped when this leader or the coordinator's node is lost, and when their lease ends.
+ * Correctness does not depend on unprepared locks, because preparing a participant compares versions, or checks the
+ * global lock. So they are simply dropped when this leader or the coordinator's node is lost, and when their lease
+ * ends.
  */
 import { assert } from '../../base/assert.ts';
 import type { NodeId, Timestamp } from '../../base/ids.ts';
@@ -46,18 +47,18 @@ export interface KeyName {
 /** The queue of requests that concern all keys, and of those that must wait for them: first come, first served. */
 export const ALL_PARTICIPANTS: KeyName = { namespace: TRANSACTION_NAMESPACE, key: '*' };
 
-/** A large collection as it was at one moment. */
+/** A point-in-time copy of a large collection. */
 export interface CollectionCopy extends KeyName {
   readonly version: Timestamp;
   readonly collection: LargeCollection;
-  /** Partition time of that moment, in ms. */
+  /** Partition time of the copy, in ms. */
   readonly nowMs: number;
 }
 
 /** A large collection that arrives before the change that gives it to a key. */
 export interface StagedValue extends KeyName {
   readonly collection: LargeCollection;
-  /** All elements are there, and are written ahead (leader/staged-writes.ts); then the collection has an id. */
+  /** All elements have arrived and are staged (leader/staged-writes.ts); then the collection has an id. */
   isComplete: boolean;
 }
 
@@ -67,7 +68,7 @@ export class Participant {
   readonly name: string;
   /** The locks that it holds, with their mode. */
   readonly held = new Map<KeyLock, LockMode>();
-  /** The key whose turn it has; null if it has none. */
+  /** The key whose grant it holds; null if it has none. */
   grant: KeyLock | null = null;
   /** The content of its record once it is prepared; null before. */
   intent: Intent | null = null;
@@ -79,11 +80,11 @@ export class Participant {
   copy: CollectionCopy | null = null;
   /** A collection that the transaction will give to a key; null if there is none. */
   stagedValue: StagedValue | null = null;
-  /** A client conducts the transaction, and may leave it idle for minutes. */
+  /** The transaction is interactive, and its client may leave it idle for minutes. */
   isConducted = false;
   /** Partition time in ms at which the request began, with its earlier attempts; 0 if that is not known. */
   sinceMs = 0;
-  /** Partition time in ms at which it has halted the partition; 0 if it has not. */
+  /** Partition time in ms at which it took the global lock; 0 if it has not. */
   globallyLockedAtMs = 0;
   /** Partition time in ms at which it is dropped unless it is prepared. */
   untilMs: number;
@@ -105,7 +106,7 @@ export class KeyLock implements KeyName {
   readonly key: string;
   writer: Participant | null = null;
   readonly readers = new Set<Participant>();
-  /** The part that has the turn; it may lock the key as well. */
+  /** The participant that holds the grant; it may lock the key as well. */
   taker: Participant | null = null;
 
   constructor(namespace: Namespace, key: string) {
@@ -117,20 +118,20 @@ export class KeyLock implements KeyName {
     return this.writer !== null || this.readers.size > 0 || this.taker !== null;
   }
 
-  /** True if an evaluation for `part` (null: for none) may read or change the key now. */
+  /** True if an evaluation for `participant` (null: for none) may read or change the key now. */
   admits(participant: Participant | null, isWrite: boolean): boolean {
     const { writer } = this;
     if (writer !== null && writer !== participant) return !isWrite && !writer.isPrepared;
     return !isWrite || this.#isSharedWithNoneBut(participant);
   }
 
-  /** True if `part` may lock the key. */
+  /** True if `participant` may lock the key. */
   isFree(participant: Participant | null, mode: LockMode): boolean {
     if (this.writer !== null && this.writer !== participant) return false;
     return mode === 'read' || (this.mayTake(participant) && this.#isSharedWithNoneBut(participant));
   }
 
-  /** False if it is another's turn to take something from the key. */
+  /** False if another participant holds the grant to take something from the key. */
   mayTake(participant: Participant | null): boolean {
     return this.taker === null || this.taker === participant;
   }
@@ -142,13 +143,13 @@ export class KeyLock implements KeyName {
   }
 }
 
-/** True for the name that stands for the whole partition: no key of a user is in this space. */
+/** True for the name that stands for the whole partition: no user key is in this namespace. */
 export function isPartitionLock({ namespace }: KeyName): boolean {
   return namespace === TRANSACTION_NAMESPACE;
 }
 
 export class KeyLocks {
-  /** The part that has locked the whole partition. */
+  /** The participant that holds the partition lock. */
   #partitionLockHolder: Participant | null = null;
   readonly #byKey = new Map<string, KeyLock>();
   readonly #participants = new Map<string, Participant>();
@@ -170,7 +171,7 @@ export class KeyLocks {
     return this.#preparedCount;
   }
 
-  /** No prepared part will commit at or below this timestamp; Infinity if none is prepared. */
+  /** No prepared participant will commit at or below this timestamp; Infinity if none is prepared. */
   get preparedFloor(): Timestamp {
     let floor = Number.POSITIVE_INFINITY;
     if (this.#preparedCount === 0) return floor;
@@ -179,13 +180,13 @@ export class KeyLocks {
     return floor;
   }
 
-  /** Readers of keys that the part writes wait from now on. */
+  /** Readers of keys that the participant writes wait from now on. */
   prepare(
     participant: Participant,
     intent: Intent,
     when: { readonly nowMs: number; readonly timestamp: Timestamp },
   ): void {
-    assert(participant.intent === null, 'a part is prepared once');
+    assert(participant.intent === null, 'a participant is prepared once');
     participant.intent = intent;
     participant.preparedMs = when.nowMs;
     participant.preparedAt = when.timestamp;
@@ -202,17 +203,17 @@ export class KeyLocks {
 
   open(id: TransactionId, untilMs: number): Participant {
     const participant = new Participant(id, untilMs);
-    assert(!this.#participants.has(participant.name), `transaction ${participant.name} has one part here`);
+    assert(!this.#participants.has(participant.name), `transaction ${participant.name} has one participant here`);
     this.#participants.set(participant.name, participant);
     return participant;
   }
 
-  /** The part for which everything else waits; null if there is none. */
+  /** The participant for which everything else waits; null if there is none. */
   get exclusiveHolder(): Participant | null {
     return this.#partitionLockHolder?.isPrepared === true ? this.#partitionLockHolder : this.globalLockHolder;
   }
 
-  /** The part that has halted the partition, until it is prepared; null if there is none. */
+  /** The participant that holds the global lock, until it is prepared; null if there is none. */
   get globalLockHolder(): Participant | null {
     const partitionLockHolder = this.#partitionLockHolder;
     return partitionLockHolder !== null &&
@@ -222,7 +223,7 @@ export class KeyLocks {
       : null;
   }
 
-  /** The part has locked the whole partition. */
+  /** True if the participant holds the partition lock. */
   holdsPartitionLock(participant: Participant): boolean {
     return this.#partitionLockHolder === participant;
   }
@@ -240,7 +241,7 @@ export class KeyLocks {
     return false;
   }
 
-  /** The key must be free for the part. An exclusive lock stays exclusive. */
+  /** The key must be free for the participant. An exclusive lock stays exclusive. */
   take(participant: Participant, name: KeyName, mode: LockMode): KeyLock {
     const lock = this.#lockOf(name);
     assert(lock.isFree(participant, mode), 'a key that another transaction holds is not taken');
@@ -256,12 +257,12 @@ export class KeyLocks {
     return lock;
   }
 
-  /** Gives the part the turn of a key that is free for writing. */
+  /** Gives the participant the grant of a key that is free for writing. */
   call(participant: Participant, name: KeyName): KeyLock {
     const lock = this.#lockOf(name);
     assert(
       participant.grant === null && lock.isFree(participant, 'write'),
-      'a turn is given once, and while no other holds the key',
+      'a grant is given once, and while no other holds the key',
     );
     lock.taker = participant;
     participant.grant = lock;
@@ -277,7 +278,7 @@ export class KeyLocks {
     return lock;
   }
 
-  /** Releases all locks of the part and returns them: other requests may wait for these keys. */
+  /** Releases all locks of the participant and returns them: other requests may wait for these keys. */
   close(participant: Participant): readonly KeyLock[] {
     if (this.#partitionLockHolder === participant) this.#partitionLockHolder = null;
     if (this.#participants.delete(participant.name) && participant.isPrepared) this.#preparedCount--;

@@ -1,7 +1,7 @@
 /**
- * How two neighbouring partitions become one new group (cluster/rebalancing/merges.ts has the whole procedure). An entry in the log of
- * each *freezes* it: its leaders write nothing more, unless the merge is called off. The first state of the new group follows
- * from the two frozen states alone, so each node computes the same one. No record moves.
+ * How two neighbouring partitions become one new group (cluster/rebalancing/merges.ts has the whole procedure). An
+ * entry in the log of each *freezes* it: its leaders write nothing more, unless the merge is cancelled. The first state
+ * of the new group follows from the two frozen states alone, so each node computes the same one. No record moves.
  */
 import type { GroupId, Term, Timestamp } from '../../base/ids.ts';
 import { DATABASE_COUNT } from '../../values/value.ts';
@@ -21,20 +21,20 @@ export interface Freeze {
 export const MERGED_AT_INDEX = 1;
 
 /**
- * Equal for two partitions whose records can be read by one state: the same records are dead, and spaces have the same numbers.
- * Flushes and swaps are transactions over all partitions, so it differs only while one is under way.
+ * Equal for two partitions whose records can be read by one state: the same records are dead, and namespaces have the
+ * same numbers. Flushes and swaps are transactions over all partitions, so it differs only while one is under way.
  */
 export function databasesSignature({ flushedAt, databases }: Pick<PartitionState, 'flushedAt' | 'databases'>): string {
   return [flushedAt.slice(0, DATABASE_COUNT), databases.namespaces, databases.namedAt].join(' ');
 }
 
 export interface Merged {
-  /** No leader of the two partitions has served in a later term, so nobody takes a new leader for one of them. */
+  /** No leader of the two partitions has served in a later term, so nobody mistakes a new leader for one of them. */
   readonly term: Term;
   readonly state: PartitionState;
 }
 
-/** The beginning of the group `into`; null unless both partitions are frozen for it and fit together. */
+/** The initial state of the group `into`; null unless both partitions are frozen for it and fit together. */
 export function merged(
   [left, right]: readonly [PartitionState, PartitionState],
   { into, slots }: { readonly into: GroupId; readonly slots: SlotSpan },
@@ -64,8 +64,8 @@ function sums(some: readonly number[], others: readonly number[]): readonly numb
 }
 
 /**
- * The holds that both partitions have. A hold is acknowledged only when all partitions have it, so none is lost. With the older revision, the
- * new group accepts the next one (cluster/holds.ts).
+ * The holds that both partitions have. A hold is acknowledged only when all partitions have it, so none is lost. With
+ * the older revision, the new group accepts the next one (cluster/holds.ts).
  */
 function jointHolds(a: HoldState, b: HoldState, lastTimestamp: Timestamp): HoldState {
   const floor = a.floor === 0 || b.floor === 0 ? 0 : Math.max(a.floor, b.floor);

@@ -1,8 +1,8 @@
 /**
- * Records of prepared parts and decisions of distributed transactions, and how a new leader reads them.
+ * Records of prepared participants and decisions of distributed transactions, and how a new leader reads them.
  *
- * The records are in TRANSACTION_NAMESPACE, under the first slot of the partition, because their keys contain its hash tag.
- * So they are split, moved and sent in snapshots like all records, and reading them is one scan of a range that is
+ * The records are in TRANSACTION_NAMESPACE, under the first slot of the partition, because their keys contain its hash
+ * tag. So they are split, moved and sent in snapshots like all records, and reading them is one scan of a range that is
  * nearly always empty.
  */
 import { assert } from '../../base/assert.ts';
@@ -49,12 +49,12 @@ export function decisionKey({ transactionTag }: Tagged, id: TransactionId): stri
   return `{${transactionTag}}d${transactionName(id)}`;
 }
 
-/** A change of whole databases, named by their numbers. */
+/** A flush or swap of databases, which are named by their numbers. */
 export type PartitionWideChange =
   | { readonly kind: 'flush'; readonly what: number | 'all' }
   | { readonly kind: 'swap'; readonly first: number; readonly second: number };
 
-/** A partition, as somebody knows it who changes whole databases. */
+/** A partition, as seen by a coordinator that flushes or swaps databases. */
 export interface LockablePartition {
   readonly transactionTag: string;
   /** Null if it was never split. */
@@ -62,16 +62,17 @@ export interface LockablePartition {
 }
 
 /**
- * The key that a transaction writes in a partition to change databases as a whole. It locks the whole partition, and names
- * its last slot: after a split, the other part must be changed, too.
+ * The key that a transaction writes in a partition to flush or swap databases. It takes the partition lock, and names
+ * the partition's last slot: after a split, the other half must be changed, too.
  */
 export function partitionLockKey(partition: LockablePartition, change: PartitionWideChange): string {
   return partitionLockKeyOf(partition, change.kind === 'flush' ? change.what : `${change.first}x${change.second}`);
 }
 
 /**
- * The same for a transaction that halts the partition, which checks this key at the commit. Each has a key of its own: in the
- * queue of a shared one they would pass the lock to each other, past all other transactions.
+ * The same for a transaction that takes the global lock; the partition checks this key at the commit. Each such
+ * transaction has its own key: in the queue of a shared key they would pass the lock to each other, ahead of all other
+ * transactions.
  */
 export function globalLockKey(partition: LockablePartition, id: TransactionId): string {
   return partitionLockKeyOf(partition, `h${transactionName(id)}`);

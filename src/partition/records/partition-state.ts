@@ -6,14 +6,14 @@
  *   u8  format = 8 if the partition is frozen; else 7; 6 if it was never split or merged; 5 if no databases were ever swapped either
  *   u64 time of the last entry, ms | u64 greatest commit timestamp | u32 rolling hash
  *   u32 bytes, configuration (raft/conf-codec.ts)
- *   u8  spaces, then each: u64 live keys | u64 flushed at (records not newer than this are dead)
+ *   u8  namespaces, then each: u64 live keys | u64 flushed at (records not newer than this are dead)
  *   u8  databases, then each: u64 keys that have an expiry
  *   u64 oldest timestamp that is held | u64 oldest timestamp that need be kept | u64 revision of the holds
- *   u8  stored flushes, then each: u8 space, 255 for all databases | u64 timestamp
- *   u8  databases with earlier flushes, then each: u8 space | u64 timestamp of the last of these
+ *   u8  stored flushes, then each: u8 namespace, 255 for all databases | u64 timestamp
+ *   u8  databases with earlier flushes, then each: u8 namespace | u64 timestamp of the last of these
  *   format 8: u32 the group that is to get the slots | u64 term (merges.ts) | u8 format of the rest, 5 to 7
  *   format 7: u16 first slot | u16 last slot | u8 1 if databases were ever swapped, else 0
- *   if they were: which space each database number means (databases.ts)
+ *   if they were: which namespace each database number means (databases.ts)
  *
  * Readers of the past must know which flush had killed a record at their timestamp. The last FLUSHES_MAX flushes are
  * stored, more of them while an earlier timestamp is held. Of the others, only the last one of each database is stored:
@@ -59,11 +59,11 @@ export interface PartitionState {
   readonly lastTimestamp: Timestamp;
   readonly rollingHash: number;
   readonly confState: ConfState;
-  /** By space. */
+  /** By namespace. */
   readonly keyCounts: readonly number[];
   /** By database: keys that have an expiry. */
   readonly expiringCounts: readonly number[];
-  /** By space: records whose commit timestamp is not greater are dead. 0 = never flushed. */
+  /** By namespace: records whose commit timestamp is not greater are dead. 0 = never flushed. */
   readonly flushedAt: readonly Timestamp[];
   readonly holds: HoldState;
   /** The last flushes, oldest first. */
@@ -71,9 +71,14 @@ export interface PartitionState {
   /** By database: the last flush that is not in `flushes`; 0 = all are. */
   readonly earlierFlushes: readonly Timestamp[];
   readonly databases: Databases;
-  /** The slots of the partition since a split or a merge; null if there was none: then the members of the cluster know them. */
+  /**
+   * The slots of the partition since a split or a merge; null if there was none: then the members of the cluster know
+   * them.
+   */
   readonly slots: SlotSpan | null;
-  /** Set if the last entry with data has frozen the partition. Only the list of members tells whether that still holds. */
+  /**
+   * Set if the last entry with data has frozen the partition. Only the list of members tells whether that still holds.
+   */
   readonly frozen: Freeze | null;
 }
 
@@ -153,7 +158,7 @@ function mayForgetOldest(
 }
 
 /**
- * The last flush of a space at or before a timestamp: records committed up to then were dead at the timestamp. 0 if
+ * The last flush of a namespace at or before a timestamp: records committed up to then were dead at the timestamp. 0 if
  * there was none, null if that is unknown.
  */
 export function flushedBefore(state: PartitionState, namespace: Namespace, at: Timestamp): Timestamp | null {
@@ -164,7 +169,7 @@ export function flushedBefore(state: PartitionState, namespace: Namespace, at: T
   return earlier <= at ? earlier : null;
 }
 
-/** Timestamps of the known flushes of a space, oldest first. All flushes after `from` are known. */
+/** Timestamps of the known flushes of a namespace, oldest first. All flushes after `from` are known. */
 export function flushesOf(
   state: PartitionState,
   namespace: Namespace,
@@ -177,7 +182,7 @@ export function flushesOf(
 
 function count(counts: number[], at: number, change: number): void {
   const changed = (counts[at] ?? 0) + change;
-  if (changed < 0) throw new KahunaError('STATE_DIVERGED', `a count of space ${at} would be ${changed}`);
+  if (changed < 0) throw new KahunaError('STATE_DIVERGED', `a count of namespace ${at} would be ${changed}`);
   counts[at] = changed;
 }
 
@@ -207,8 +212,8 @@ export class PartitionStateEncoder {
 }
 
 /**
- * True if everything after the head is identical, compared by reference: states share the parts that an entry does not
- * change.
+ * True if everything after the head is identical, compared by reference: states share the objects that an entry does
+ * not change.
  */
 function hasEqualRest(a: PartitionState, b: PartitionState): boolean {
   return (

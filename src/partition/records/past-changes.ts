@@ -1,9 +1,9 @@
 /**
- * The changes of keys between two timestamps, from the versions that the history keeps. They come in the order of keys:
- * whoever wants them in the order of time has to read all pages and sort.
+ * The changes of keys between two timestamps, from the versions that the history keeps. They come in key order: a
+ * caller that wants them in time order has to read all pages and sort.
  *
- * Keys with a common prefix lie in all slots. The walk reads on as long as records match, and otherwise continues at the
- * next place where one can.
+ * Keys with a common prefix lie in all slots. The walk reads on as long as records match, and otherwise continues at
+ * the next position where one can match.
  */
 import type { Slot, Timestamp } from '../../base/ids.ts';
 import {
@@ -27,8 +27,8 @@ import { flushesOf, type PartitionState } from './partition-state.ts';
 import { slotEnd } from './record-reader.ts';
 
 /**
- * A page ends after this many records and versions, or this many bytes of them. Writing and reading the message takes some
- * milliseconds at most.
+ * A page ends after this many records and versions, or this many bytes of them. Writing and reading the message takes
+ * some milliseconds at most.
  */
 const RECORDS_PER_PAGE_MAX = 2_000;
 const BYTES_PER_PAGE_MAX = 16 * 1024 * 1024;
@@ -106,7 +106,7 @@ export async function readPastChanges(
   }
 }
 
-/** The versions of one key, the youngest first, down to the one that was there before the wanted changes. */
+/** The versions of one key, the newest first, down to the one that was there before the wanted changes. */
 class Versions {
   readonly recordKey: Uint8Array;
   readonly #after: Timestamp;
@@ -157,7 +157,7 @@ class Walk {
   readonly #slots: ChangedSlots;
   #iterator: RecordIterator | null = null;
   #ready: RawRecord[] = [];
-  /** Everything before this place was read; null at the end. */
+  /** Everything before this position was read; null at the end. */
   #position: Uint8Array | null;
   #records = 0;
   #bytes = 0;
@@ -202,7 +202,9 @@ class Walk {
     return this.#records >= (this.#slots.recordsMax ?? RECORDS_PER_PAGE_MAX) || this.#bytes >= BYTES_PER_PAGE_MAX;
   }
 
-  /** Reads on; if nothing more is needed of the key `at`, from the next place that is of interest. Null at the end. */
+  /**
+   * Reads on; if nothing more is needed of the key `at`, from the next position that is of interest. Null at the end.
+   */
   async #read(at: Versions | null): Promise<RawRecord | null> {
     if (at?.isSettled !== false && this.#position !== null) {
       await this.close();
@@ -224,7 +226,7 @@ class Walk {
     return isKeyRecord(recordKey) && isWithin(recordKey, this.#rangeIn(slotOfRecord(recordKey)));
   }
 
-  /** The first place from `key` on where a record can match; null if there is none. */
+  /** The first position from `key` on where a record can match; null if there is none. */
   #positionFrom(key: Uint8Array): Uint8Array | null {
     const { first, last, only } = this.#slots;
     if (key.length === 0) return this.#rangeIn(only ?? first).start;

@@ -1,6 +1,7 @@
 /**
- * Messages that a request has published, and events of the keys that it has changed, carried by its answer. The node of the client takes them from the answer and sends them to the
- * subscribers: so they leave after the commit, and once, since repeated requests get the answer that was logged.
+ * Messages that a request has published, and events of the keys that it has changed, carried by its answer. The node of
+ * the client takes them from the answer and sends them to the subscribers: so they are sent after the commit, and once,
+ * since repeated requests get the answer that was logged.
  *
  *   u8 1 (no reply begins so) | varint number of messages | messages | reply
  *   message: u8 (1 = for a shard channel) | channel | payload (both after their lengths, as varints)

@@ -1,6 +1,6 @@
 /**
  * Reads keys from LevelDB for a leader: short values synchronously, long ones asynchronously, and the records of scans.
- * A damaged value is never served: the replica leaves service, or a node without other replicas ends (damage.ts).
+ * A damaged value is never served: the replica leaves service, or a node without other replicas exits (damage.ts).
  */
 import { mustExist } from '../../base/assert.ts';
 import { KahunaError } from '../../base/errors.ts';
@@ -69,16 +69,19 @@ export interface ScannedRecord {
   readonly key: string;
   /** Type number; 0 if it is not a key record. */
   readonly type: number;
-  /** When the key expires, or the last element of a collection has ended; 0 = never. */
+  /** When the key expires, or the last element of a collection has expired; 0 = never. */
   readonly expiresAtMs: number;
-  /** When something of the record expires: the key, the first element within it, or the element that it holds; 0 = never. */
+  /**
+   * When something of the record expires: the key, the first element within it, or the element that it holds; 0 =
+   * never.
+   */
   readonly dueAtMs: number;
   readonly timestamp: Timestamp;
 }
 
-/** Pages read between two turns of the event loop. */
+/** Pages read between two ticks of the event loop. */
 const PAGES_PER_STEP = 64;
-/** Elements read between two turns. */
+/** Elements read between two ticks. */
 const ELEMENTS_PER_STEP = 500;
 const ELEMENT_BYTES_PER_STEP = 1024 * 1024;
 const NAMES_PER_STEP = 1_000;
@@ -121,7 +124,7 @@ export class RecordReader {
 
   /**
    * Like `readKey`, for any length. Undefined if the key changed during the read, or if `isOver` returns true: the data
-   * may then be in replacement by another replica's.
+   * may then be in the process of being replaced by another replica's copy.
    */
   async readLongKey(
     namespace: Namespace,
@@ -217,15 +220,15 @@ export class RecordReader {
     return pageIn(found.payload, decoded);
   }
 
-  /** The payload of an element; undefined if there is none. `storedName`: as LargeCollection tells it. */
+  /** The payload of an element; undefined if there is none. `storedName`: as LargeCollection reports it. */
   readElement(slot: Slot, id: string, storedName: string): string | undefined {
     const record = this.#get(encodeElementKey(slot, id, storedName));
     return record === undefined ? undefined : elementPayload(record.payload);
   }
 
   /**
-   * Takes all elements of a stored collection into memory, or those of a page, as they are in this turn; those in memory
-   * stay as they are. Ends early once `isOver` says that no request needs them any more.
+   * Loads all elements of a stored collection into memory, or those of a page, as they are in this tick; those in
+   * memory stay as they are. Ends early once `isOver` says that no request needs them any more.
    */
   async readElements(
     slot: Slot,
@@ -302,7 +305,7 @@ export class RecordReader {
     });
   }
 
-  /** Tells all names under an id in order, as they are in this turn, and at last none. */
+  /** Reports all names under an id in order, as they are in this tick, and finally an empty list. */
   async readNames(
     slot: Slot,
     { id, take }: { readonly id: string; readonly take: (names: ReadOrderKeys) => void },
@@ -359,8 +362,8 @@ export class RecordReader {
   }
 
   /**
-   * The collection in memory only, with the elements that it had at a moment. Rejects with HistoryGone, or ReplyError
-   * if they take too many bytes.
+   * The collection in memory only, with the elements that it had at a timestamp. Rejects with HistoryGone, or
+   * ReplyError if they take too many bytes.
    */
   async readElementsAt(
     snapshot: DataSnapshot,
@@ -409,7 +412,7 @@ export class RecordReader {
     this.#isClosed = true;
   }
 
-  /** Damage was found, or a read has failed: the replica leaves service, or the process ends. */
+  /** Damage was found, or a read has failed: the replica leaves service, or the process exits. */
   fail(error: unknown): void {
     if (error instanceof ReplicaDamaged || this.#isClosed) return;
     const message = error instanceof Error ? error.message : String(error);
@@ -493,7 +496,7 @@ export function slotEnd(slot: Slot): Uint8Array {
   return slotRange(slot, slot).end;
 }
 
-/** The end of a slot's keys: the elements of its collections lie behind them. */
+/** The end of a slot's keys: the elements of its collections are stored after them. */
 export function keysEnd(slot: Slot): Uint8Array {
   return namespaceRange(slot, ELEMENT_NAMESPACE).start;
 }
@@ -523,15 +526,15 @@ export function keyRecordOf(record: RawRecord): ScannedRecord {
   return keyRecordAt(record.key, openRecord(record.key, record.sealed));
 }
 
-/** An element or a page of which only the key was read: its time and its end are 0. */
+/** An element or a page of which only the key was read: its time and its expiry are 0. */
 export function elementAt(recordKey: Uint8Array): ScannedRecord {
   const { slot, namespace, key } = decodeRecordKey(recordKey);
   return { recordKey, isKeyRecord: false, slot, namespace, key, type: 0, expiresAtMs: 0, dueAtMs: 0, timestamp: 0 };
 }
 
 /**
- * The sweep calls it all the time. V8 makes dictionaries of such objects if they begin with a spread: that took six times
- * as long, and filled the old generation.
+ * The sweep calls it all the time. V8 makes dictionaries of such objects if they begin with a spread: that took six
+ * times as long, and filled the old generation.
  */
 export function keyRecordAt(recordKey: Uint8Array, { timestamp, payload }: OpenedRecord): ScannedRecord {
   const { slot, namespace, key, kind } = decodeRecordKey(recordKey);

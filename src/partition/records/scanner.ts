@@ -1,5 +1,5 @@
 /**
- * SCAN, KEYS and RANDOMKEY: pages of keys that are exact as of one moment although LevelDB is read asynchronously.
+ * SCAN, KEYS and RANDOMKEY: pages of keys that are exact as of one instant although LevelDB is read asynchronously.
  *
  * Problem: evaluation is synchronous and must be atomic, but a range of LevelDB can only be read asynchronously, and
  * LevelDB lags behind what was evaluated.
@@ -10,7 +10,7 @@
  * changed keys for as long as a scan needs them.
  *
  * Cursors are numbers of 53 bits, because some clients read them as floating-point numbers: slot * 2^39 + a hash of 39
- * bits of the last key. The hash finds the place in the order of keys within the slot: usually in a small table of
+ * bits of the last key. The hash finds the position in the order of keys within the slot: usually in a small table of
  * recent cursors, otherwise by reading the slot from its beginning. If the key was deleted meanwhile, the slot is read
  * again from its beginning: SCAN may return a key twice, but never misses one that stayed.
  */
@@ -120,9 +120,9 @@ export class Scanner {
     let recordCount = 0;
     let wanted = Math.min(RECORDS_PER_READ, request.count);
     let last: ScannedRecord | null = null;
-    /** All keys of the space in lower slots were read. */
+    /** All keys of the namespace in lower slots were read. */
     let reachedSlot = slotOfRecord(from.start);
-    // With older versions: else it would go past all of them before it could skip any.
+    // Includes older versions: otherwise the scan would step over all of them before it could skip any.
     const options = { withVersions: true };
     let iterator = this.#data.iterate({ start: from.start, end: rangeEnd }, options);
     try {
@@ -199,8 +199,8 @@ export class Scanner {
 }
 
 /**
- * Where the next key of the space can begin, if a read has ended among other records; null if it has ended with such a
- * key. So a page costs one read for each run of those records, however many bytes the run has.
+ * Where the next key of the namespace can begin, if a read has ended among other records; null if it has ended with
+ * such a key. So a page costs one read for each run of those records, however many bytes the run has.
  */
 function skipFrom(stored: Uint8Array, namespace: Namespace): Uint8Array | null {
   const { slot, namespace: found, kind, version } = decodeRecordKey(stored);

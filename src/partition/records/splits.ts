@@ -1,10 +1,10 @@
 /**
- * How one partition becomes two. An entry in its log says so: from then on the slots from `at` on belong to a new group. Each
- * replica of the partition makes a replica of the new group when it applies the entry (replica/splitting.ts). No record moves,
- * because LevelDB holds the records of both in the order of their slots.
+ * How one partition becomes two. An entry in its log says so: from then on the slots from `at` on belong to a new
+ * group. Each replica of the partition makes a replica of the new group when it applies the entry
+ * (replica/splitting.ts). No record moves, because LevelDB holds the records of both in the order of their slots.
  *
  *   u16 first slot | u16 first slot that leaves | u16 last slot | u32 new group
- *   u8  spaces, then each: u64 keys that leave | u8 databases, then each: u64 of these that have an expiry
+ *   u8  namespaces, then each: u64 keys that leave | u8 databases, then each: u64 of these that have an expiry
  */
 import { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
@@ -28,7 +28,7 @@ export function hasAllSlots({ first, last }: SlotSpan): boolean {
 
 /** Keys in some slots. */
 export interface KeyCounts {
-  /** By space. */
+  /** By namespace. */
   readonly keys: readonly number[];
   /** By database: those that have an expiry. */
   readonly expiring: readonly number[];
@@ -101,7 +101,7 @@ export function splitOff(state: PartitionState, { at, last, counts }: Split): Pa
 function less(counts: readonly number[], gone: readonly number[]): readonly number[] {
   return counts.map((count, i) => {
     const left = count - (gone[i] ?? 0);
-    if (left < 0) throw new KahunaError('STATE_DIVERGED', `a split would leave ${left} keys in space ${i}`);
+    if (left < 0) throw new KahunaError('STATE_DIVERGED', `a split would leave ${left} keys in namespace ${i}`);
     return left;
   });
 }

@@ -2,7 +2,7 @@
  * The bytes of the messages and records of distributed transactions (transaction-messages.ts).
  *
  *   id        u32 node | u64 boot epoch | u64 counter
- *   key       u8 space | varint bytes, key
+ *   key       u8 namespace | varint bytes, key
  *   lock      id | u8 flags (1 = wait for locked keys, 2 = answer when the objects have committed) | u32 lease ms |
  *             varint n, each: key | u8 mode (0 read, 1 write)
  *   objects   u8 granted | u64 term | u64 settled timestamp | u64 partition time, ms |
@@ -14,16 +14,16 @@
  *             varint n checks, each: key | u64 version | varint n writes
  *   write     key | u8 flags (1 = object follows, 2 = without a past, 8 = elements follow, 16 = its elements
  *             were sent before) | object |
- *             if elements: varint n, each: varint bytes, name | u8 (0 = removed, 1 = payload follows, 2 = one that ends) |
+ *             if elements: varint n, each: varint bytes, name | u8 (0 = removed, 1 = payload follows, 2 = with a TTL) |
  *             varint bytes, payload as stored
  *   calls     id | u8 flags (1 = answer when all has committed) | u64 term, as in an intent | u8 protocol |
  *             varint n, each check | varint n, each write |
- *             varint n, each: u8 space | varint bytes, command | varint n, each: varint bytes, argument
+ *             varint n, each: u8 namespace | varint bytes, command | varint n, each: varint bytes, argument
  *   called    u8 (0 = a key has changed) | varint n, each: varint bytes, reply in RESP | varint n, each write
- *   copying   id | u8 flags (1 = answer when all has committed) | u64 term, as in an intent | check | u64 place
- *   copied    u8 (0 = there is no such copy, 1 = elements follow, 2 = none do) | u64 place behind the last of these
+ *   copying   id | u8 flags (1 = answer when all has committed) | u64 term, as in an intent | check | u64 position
+ *   copied    u8 (0 = there is no such copy, 1 = elements follow, 2 = none do) | u64 position after the last of these
  *             elements, 0 = there is no other | object with these elements
- *   draft     id | key | u64 elements that were sent before | u8 (1 = elements follow, 2 = these are the last) |
+ *   stage     id | key | u64 elements that were sent before | u8 (1 = elements follow, 2 = these are the last) |
  *             object with these elements
  *   commit    u64 least timestamp | varint n, each u32 group | varint n, each id of a decision that all know | intent
  *   outcome   u8 (0 = refused, 1 = done) | u64 timestamp
@@ -34,7 +34,7 @@
  *   status    id | u64 time of the anchor after which it accepts no commit, ms
  *   decision  u64 commit timestamp, 0 if aborted | varint n, each u32 group        (a record)
  *
- * The record of a prepared part is its intent. Little-endian; on disk and on the wire: append-only.
+ * The record of a prepared participant is its intent. Little-endian; on disk and on the wire: append-only.
  */
 import { ByteReader, type ByteWriter } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
@@ -232,7 +232,7 @@ export function encodeIntent(intent: Intent): Buffer {
   return endMessage(writer);
 }
 
-/** Also the record of a prepared part. */
+/** Also the record of a prepared participant. */
 export function decodeIntent(bytes: Uint8Array): Intent {
   const reader = new ByteReader(bytes);
   const intent = readIntent(reader);
@@ -338,7 +338,7 @@ export function decodeCalls(bytes: Uint8Array): CallRequest {
   const checks = readChecks(reader);
   const writes = readWrites(reader);
   const calls = list(reader, (): SentCall => {
-    const database = oneOf(reader.u8(), NAMESPACE_COUNT - 1, 'space');
+    const database = oneOf(reader.u8(), NAMESPACE_COUNT - 1, 'namespace');
     return { database, name: reader.latin1(), argv: list(reader, () => Buffer.from(reader.lengthPrefixed())) };
   });
   reader.expectEnd();
@@ -387,7 +387,10 @@ export function decodeStage(bytes: Uint8Array): StageRequest {
   reader.expectEnd();
   if (elements === null || elements instanceof PackedCollection)
     return { id, name, position, elements, isLast: flags >= 2 };
-  throw new KahunaError('REQUEST_MALFORMED', 'a message of a transaction cannot be read: a draft is no collection');
+  throw new KahunaError(
+    'REQUEST_MALFORMED',
+    'a message of a transaction cannot be read: a staged value is not a collection',
+  );
 }
 
 // ---------------------------------------------------------------------------------------------------------------
@@ -490,7 +493,7 @@ function writeKey(writer: ByteWriter, { namespace, key }: KeyName): void {
 }
 
 function readKey(reader: ByteReader): KeyName {
-  const namespace = oneOf(reader.u8(), NAMESPACE_COUNT - 1, 'space');
+  const namespace = oneOf(reader.u8(), NAMESPACE_COUNT - 1, 'namespace');
   return { namespace, key: reader.latin1() };
 }
 

@@ -28,13 +28,13 @@ export interface KeyWrite extends KeyName {
    * key gets a value of its own.
    */
   readonly elements?: ElementChanges;
-  /** The key gets a large collection that was sent ahead, and of which `object` has the head. */
+  /** The key gets a large collection that was staged, and of which `object` has the head. */
   readonly isStaged?: true;
 }
 
 /** A command for the partition in which its keys lie. */
 export interface SentCall {
-  /** The name of its row. */
+  /** The name of its command spec. */
   readonly name: string;
   readonly argv: readonly Buffer[];
   readonly database: Namespace;
@@ -52,7 +52,7 @@ export interface CallRequest {
   readonly checks: readonly KeyCheck[];
   /** The transaction's changes of these keys so far. */
   readonly writes: readonly KeyWrite[];
-  /** Without any, the answer has the whole objects of the keys. */
+  /** Without any, the answer has the fully loaded objects of the keys. */
   readonly calls: readonly SentCall[];
 }
 
@@ -73,14 +73,14 @@ export interface CopyRequest {
   readonly term: Term;
   /** The key of a large collection: it is not copied if it has changed. */
   readonly check: KeyCheck;
-  /** Of the first element that is wanted; 0 for a new copy. */
+  /** Position of the first element that is wanted; 0 for a new copy. */
   readonly position: number;
 }
 
 export interface CopyAnswer {
-  /** Behind the last of these elements; 0 = there is no other. */
+  /** Position after the last of these elements; 0 = there is no other. */
   readonly next: number;
-  /** Null: all that stood there have ended. */
+  /** Null: all elements of this page have expired. */
   readonly elements: PackedCollection | null;
 }
 
@@ -90,7 +90,7 @@ export interface StageRequest {
   readonly name: KeyName;
   /** Elements that were sent before. */
   readonly position: number;
-  /** Null: asks how far it is. */
+  /** Null: only asks for the progress. */
   readonly elements: PackedCollection | null;
   readonly isLast: boolean;
 }
@@ -107,7 +107,7 @@ export interface LockRequest {
 
 export interface AwaitRequest {
   readonly id: TransactionId;
-  /** The caller is to have the turn of the key. */
+  /** The caller wants the grant of the key. */
   readonly takes: boolean;
   /** Null: any change will do. */
   readonly type: CollectionType | null;
@@ -133,7 +133,9 @@ export interface Fetched {
   readonly term: Term;
   /** Everything that the leader of this term evaluates after its answer has a version above this one. */
   readonly closed: Timestamp;
-  /** This leader and later ones evaluate nothing at or below this timestamp from now on, except prepared parts. */
+  /**
+   * This leader and later ones evaluate nothing at or below this timestamp from now on, except prepared participants.
+   */
   readonly settled: Timestamp;
   readonly nowMs: number;
   /** Wall-clock time as the leader knows it. */
@@ -141,7 +143,7 @@ export interface Fetched {
   readonly objects: readonly FetchedObject[];
 }
 
-/** The content of a part: keys that must not have changed since they were read, and the changes to make. */
+/** What a participant prepares: keys that must not have changed since they were read, and the changes to make. */
 export interface Intent {
   readonly id: TransactionId;
   readonly anchor: GroupId;

@@ -1,6 +1,6 @@
 /**
- * The messages with which the changes of an interval are read. As in a backup (cursor.ts), any leader can go on
- * from a cursor. It may point between two versions of a key, or of one of its parts.
+ * The messages with which the changes of an interval are read. As in a backup (cursor.ts), any leader can continue from
+ * a cursor. It may point between two versions of a key, or of one of its subrecords.
  *
  *   cursor   u64 headAt | u64 runEnd | u64 subkeyAt | cursor of a backup
  *   request  u64 after | u64 upTo | cursor
@@ -18,13 +18,13 @@ export interface Interval {
   readonly upTo: Timestamp;
 }
 
-/** `after` names the key, and the part of it, that is being read. */
+/** `after` names the key, and the subrecord of it, that are being read. */
 export interface ChangeCursor extends BackupCursor {
   /** The versions of the key up to this timestamp are still to be read; 0 = none. */
   readonly headAt: Timestamp;
-  /** The youngest version that was read and shares its parts with the one at `headAt`; 0 if there is none. */
+  /** The newest version that was read and shares its subrecords with the one at `headAt`; 0 if there is none. */
   readonly runEnd: Timestamp;
-  /** As `headAt`, for the part. */
+  /** As `headAt`, for the subrecord. */
   readonly subkeyAt: Timestamp;
 }
 

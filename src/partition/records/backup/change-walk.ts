@@ -1,14 +1,14 @@
 /**
  * Reads one page of the changes (changes.ts) that were committed in an interval, from the versions that a hold keeps.
  *
- * Problem. The elements of a large collection and the pages of a long value have records and versions of their own. They
- * may lie under an id, may have been written before the key got them, and are deleted some time after it has lost them.
- * A backup knows no ids, only keys and their parts.
+ * Problem. The elements of a large collection and the pages of a long value have records and versions of their own.
+ * They may lie under an id, may have been written before the key got them, and are deleted some time after it has lost
+ * them. A backup knows no ids, only keys and their subrecords.
  *
- * Idea. Every change of a part also writes the key's record, so the walk reads only those, the youngest version first.
- * Consecutive versions that keep their parts in one place are a *run*. The parts are read once for each run: their
- * versions within it, and, if it begins in the interval, what they were at its beginning. A run also ends where the key
- * was flushed or had expired, because a backup of that time does not have the key.
+ * Idea. Every change of a subrecord also writes the key's record, so the walk reads only those, the newest version
+ * first. Consecutive versions that keep their subrecords under the same id or key are a *run*. The subrecords are read
+ * once for each run: their versions within it, and, if it begins in the interval, what they were at its beginning. A
+ * run also ends where the key was flushed or had expired, because a backup of that time does not have the key.
  *
  * Rejected: reading the Raft log, which is cut without regard to readers and has prepared changes that never commit; an
  * index by time, which every write would pay for. The price is that each interval reads the records of all keys.
@@ -66,7 +66,7 @@ interface Run extends Interval {
   readonly isBegun: boolean;
 }
 
-/** Where the reading of a key goes on. */
+/** Where the reading of a key continues. */
 type Rest = Pick<ChangeCursor, 'headAt' | 'runEnd' | 'subkeyAt'> & { readonly subkey: string };
 
 const NO_REST: Rest = { headAt: 0, runEnd: 0, subkeyAt: 0, subkey: '' };
@@ -87,7 +87,7 @@ class ChangeWalk {
   readonly #walked = { records: 0, bytes: 0 };
   readonly #source: BackupSource;
   readonly #interval: Interval;
-  /** The space that each database had at the start of the interval, and after each swap within it. */
+  /** The namespace that each database had at the start of the interval, and after each swap within it. */
   readonly #numberings: readonly { readonly since: Timestamp; readonly namespaces: readonly Namespace[] }[];
 
   constructor(source: BackupSource, { after, upTo }: Interval) {
@@ -98,7 +98,7 @@ class ChangeWalk {
     this.#numberings = [after, ...swaps].map((since) => ({ since, namespaces: namespacesAt(databases, since) }));
   }
 
-  /** Adds the flushes and swaps. Each page has them, because the next one may come from the other part of a split. */
+  /** Adds the flushes and swaps. Each page has them, because the next one may come from the other half of a split. */
   namespaces(): void {
     const { state, slots } = this.#source;
     const { after, upTo } = this.#interval;
@@ -114,7 +114,7 @@ class ChangeWalk {
     }
   }
 
-  /** Adds the changes of keys until the page is full. Returns where to go on. */
+  /** Adds the changes of keys until the page is full. Returns where to continue. */
   async keys(cursor: ChangeCursor): Promise<ChangeCursor> {
     const { snapshot, slots } = this.#source;
     const fresh = { ...NO_REST, headAt: this.#interval.upTo };
@@ -162,7 +162,7 @@ class ChangeWalk {
       if (runEnd === 0) runEnd = timestamp;
       if (decoded !== null && positionOf(decoded) !== null && (isBegun || isOldest)) {
         const run = { decoded, isBegun, after: isBegun ? timestamp : after, upTo: runEnd };
-        const rest = await this.#parts(name, run, parts);
+        const rest = await this.#subrecords(name, run, parts);
         if (rest !== null) return { ...rest, headAt: timestamp, runEnd };
       }
       if (isOldest) return NO_REST;
@@ -179,7 +179,7 @@ class ChangeWalk {
     if (before.decoded === null || version.decoded === null) return false;
     const position = positionOf(version.decoded);
     if (position === null || position !== positionOf(before.decoded)) return false;
-    // `spaces` has made sure that the flushes of the interval are known.
+    // `namespaces` has made sure that the flushes of the interval are known.
     const isFlushed = before.timestamp <= (flushedBefore(this.#source.state, namespace, version.timestamp) ?? 0);
     return !isFlushed && !hasFieldExpired(before.decoded.expiresAtMs, msOfTimestamp(version.timestamp));
   }
@@ -196,8 +196,8 @@ class ChangeWalk {
     this.#add(name, { kind: 'entry', timestamp, begun, body: encodeContent(head, this.#content) });
   }
 
-  /** Adds the changes of the parts within a run. Returns null if that was all. */
-  async #parts(head: EntryName, run: Run, from: Rest): Promise<Pick<Rest, 'subkey' | 'subkeyAt'> | null> {
+  /** Adds the changes of the subrecords within a run. Returns null if that was all. */
+  async #subrecords(head: EntryName, run: Run, from: Rest): Promise<Pick<Rest, 'subkey' | 'subkeyAt'> | null> {
     const scan = new VersionScan(this.#source.snapshot, partsFrom(head, run.decoded, from), this.#walked);
     try {
       for (let recordKey = await scan.nextRecord(); recordKey !== null; recordKey = await scan.nextRecord()) {
@@ -238,7 +238,7 @@ function opened({ timestamp, payload }: PastRecord): Version {
   return { timestamp, payload, decoded: payload === null ? null : decodeKeyRecord(payload) };
 }
 
-/** The id under which the parts lie, '' if they lie under the key, and null if there are none. */
+/** The id under which the subrecords are stored, '' if they are stored under the key, and null if there are none. */
 function positionOf(decoded: DecodedKey): string | null {
   if (decoded.value === undefined) return pagesIdOf(decoded);
   return decoded.value instanceof LargeCollection ? decoded.value.id : null;
@@ -249,12 +249,12 @@ function isLeftOver(subkey: string, { value, firstPage, pageCount }: DecodedKey)
   return value === undefined && (u32At(subkey, 0) < firstPage || u32At(subkey, 0) >= firstPage + pageCount);
 }
 
-/** The records of the parts that are still to be read. */
+/** The subrecords that are still to be read. */
 function partsFrom({ slot, namespace, key }: EntryName, decoded: DecodedKey, { subkey, subkeyAt }: Rest): RecordRange {
   const id = positionOf(decoded) ?? '';
   const head = recordKeyOf(slot, namespace, key);
   const { end } = id === '' ? keyRange(slot, namespace, key) : elementRange(slot, id);
-  // Under an id, the element without a name only says whose the others are.
+  // Under an id, the element without a name only records which key owns the others.
   if (subkey === '') return { start: afterRecord(id === '' ? head : encodeElementKey(slot, id, '')), end };
   const recordKey = id === '' ? encodePageKey(head, u32At(subkey, 0)) : encodeElementKey(slot, id, subkey);
   return { start: subkeyAt === 0 ? afterRecord(recordKey) : recordKey, end };

@@ -1,7 +1,7 @@
 /**
  * The changes of which the archive consists; docs/operations/backup.md shows their bytes. A change has the form of an
  * entry (entries.ts). Its name is that of the entry that it changes, and its body says when and how. Only the newest
- * change of a name up to a moment counts, so changes may come in any order, and more than once.
+ * change of a name up to a timestamp counts, so changes may come in any order, and more than once.
  *
  * In archives and on the wire: append-only.
  */
@@ -12,18 +12,19 @@ import type { Slot, Timestamp } from '../../../base/ids.ts';
 
 export interface KeyChange {
   /**
-   * `sequence`: the body is the key record of a sequence (values/codec.ts), whose pages of remembered ids are its parts. A
-   * backup has such a sequence in one entry, which is too long to repeat with each value that is given out.
+   * `sequence`: the body is the key record of a sequence (values/codec.ts), whose pages of remembered ids are its
+   * subrecords. A backup has such a sequence in one entry, which is too long to repeat with each value that is given
+   * out.
    */
   readonly kind: 'entry' | 'sequence';
   readonly timestamp: Timestamp;
-  /** Of a head: the parts from before this timestamp are gone. 0 = they stay. */
+  /** For a head: the subrecords from before this timestamp are gone. 0 = they stay. */
   readonly begun: Timestamp;
   /** Empty: the entry is gone. */
   readonly body: Uint8Array;
 }
 
-/** Concerns the space in its name, in the slots from that of its name to `lastSlot`. */
+/** Concerns the namespace in its name, in the slots from that of its name to `lastSlot`. */
 export type NamespaceChange = { readonly timestamp: Timestamp; readonly lastSlot: Slot } & (
   | { readonly kind: 'flush' }
   | { readonly kind: 'swap'; readonly database: number }

@@ -1,4 +1,7 @@
-/** The parts of a stored record that a backup or an archive takes. `wallAheadMs` turns times of the partition into those of the wall clock. */
+/**
+ * The fields of a stored record that a backup or an archive takes. `wallAheadMs` converts partition time to wall-clock
+ * time.
+ */
 import { METADATA_SLOT } from '../../../storage/data/keys.ts';
 import type { DecodedKey } from '../../../values/codec.ts';
 import { fieldExpiryOf, valueOf } from '../../../values/collections/field-ttl.ts';

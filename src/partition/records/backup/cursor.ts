@@ -1,10 +1,9 @@
 /**
- * The messages with which a backup is read. A cursor says everything about its place, so any leader can go on from it,
- * also after a split.
+ * The messages with which a backup is read. A cursor fully describes its position, so any leader can continue from it,
+ * even after a split.
  *
- *   cursor   u16 slot | unless it is the start of the slot: u8 space | varint bytes, key | varint bytes, part
- *   request  u64 timestamp | cursor
- *   page     varint bytes, next cursor (none at the end) | entries (entries.ts)
+ *   cursor u16 slot | unless it is the start of the slot: u8 namespace | varint bytes, key | varint bytes, subkey
+ *   request u64 timestamp | cursor page varint bytes, next cursor (none at the end) | entries (entries.ts)
  *
  * On the wire: append-only.
  */
@@ -18,7 +17,9 @@ import type { EntryName } from './entries.ts';
 
 export interface BackupCursor {
   readonly slot: Slot;
-  /** The last part that was read; without a part, all of the key was. Null: nothing of the slot was read. */
+  /**
+   * The last subrecord that was read; without a subkey, the entire key was read. Null: nothing of the slot was read.
+   */
   readonly after: Omit<EntryName, 'slot'> | null;
 }
 

@@ -9,7 +9,7 @@ export function shiftedTime(ms: number, byMs: number): number {
   return ms === 0 ? 0 : Math.min(Math.max(ms + byMs, 1), Number.MAX_SAFE_INTEGER);
 }
 
-/** The value with its lease, or the ends of its fields, shifted. */
+/** The value with its lease, or its field TTLs, shifted. */
 export function shiftedValue(value: Value, byMs: number): Value {
   if (byMs === 0) return value;
   if (value instanceof Lock) {

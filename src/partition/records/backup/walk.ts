@@ -1,5 +1,5 @@
 /**
- * Reads one page of a backup: the keys of all spaces as they were at a timestamp, with their values. Unlike a scan
+ * Reads one page of a backup: the keys of all namespaces as they were at a timestamp, with their values. Unlike a scan
  * (history-scan.ts) it returns nothing twice, and a page may end within a collection or a long string.
  */
 import { ByteWriter } from '../../../base/bytes.ts';
@@ -54,13 +54,16 @@ export async function readBackupPage(source: BackupSource, { at, cursor }: Backu
   return { next: next.slot > METADATA_SLOT ? null : encodeCursor(next), entries: walk.entries.finish() };
 }
 
-/** Throws ReplyError unless the partition has the slot of the cursor, and HistoryGone unless it has the moment. */
+/**
+ * Throws ReplyError unless the partition has the slot of the cursor, and HistoryGone unless it has the history of the
+ * timestamp.
+ */
 export function mustServe({ snapshot, slots }: BackupSource, { at, cursor }: BackupRequest): void {
   if (cursor.slot < slots.first || cursor.slot > slots.last) fail(tryAgain('the partition was split'));
   if (at < snapshot.historyFloor) throw new HistoryGone(at, snapshot.historyFloor);
 }
 
-/** The space that each database had at a moment. Throws HistoryGone. */
+/** The namespace that each database had at a timestamp. Throws HistoryGone. */
 export function namespacesAt(databases: Databases, at: Timestamp): readonly Namespace[] {
   return databases.namespaces.map((namespace) => {
     const then = namespaceAt(databases, namespace, at);
@@ -75,7 +78,7 @@ class BackupWalk {
   readonly #walked = { records: 0, bytes: 0 };
   readonly #source: BackupSource;
   readonly #at: Timestamp;
-  /** The space that each database had then. */
+  /** The namespace that each database had then. */
   readonly #namespaces: readonly Namespace[];
 
   constructor(source: BackupSource, at: Timestamp) {
@@ -87,7 +90,7 @@ class BackupWalk {
   readonly isFull = (): boolean =>
     this.#walked.records >= RECORDS_PER_PAGE || Math.max(this.#walked.bytes, this.entries.length) >= BYTES_PER_PAGE;
 
-  /** Adds keys until the page is full, or records must be skipped. Returns where to go on. */
+  /** Adds keys until the page is full, or records must be skipped. Returns where to continue. */
   async keys(cursor: BackupCursor): Promise<BackupCursor> {
     const { last } = this.#source.slots;
     const scan = this.#scan(startOf(cursor), keysEnd(last));
@@ -107,7 +110,7 @@ class BackupWalk {
     }
   }
 
-  /** Adds the key, or what follows the part that `name` has. Returns the last part if more may follow, otherwise ''. */
+  /** Adds the key, or what follows the subkey of `name`. Returns the last subkey if more may follow, otherwise ''. */
   async #key(name: EntryName, { timestamp, payload }: OpenedRecord): Promise<string> {
     const { state, wallAheadMs } = this.#source;
     const { namespace, subkey } = name;
@@ -125,7 +128,7 @@ class BackupWalk {
   }
 
   async #pieces(name: EntryName, decoded: DecodedKey): Promise<string> {
-    // The part comes from a client's cursor, and may have any length.
+    // The subkey comes from a client's cursor, and may have any length.
     const first = name.subkey === '' ? 0 : (u32At(name.subkey.padEnd(4), 0) >>> 0) + 1;
     for (let page = first; page < decoded.pageCount; page++) {
       const bytes = await this.#page(name, decoded, page);
@@ -137,7 +140,7 @@ class BackupWalk {
   }
 
   async #elements(name: EntryName, collection: LargeCollection): Promise<string> {
-    // The element without a name only says whose the others are, so it is always skipped.
+    // The element without a name only records which key owns the others, so it is always skipped.
     const start = afterRecord(encodeElementKey(name.slot, collection.id, name.subkey));
     const scan = this.#scan(start, elementRange(name.slot, collection.id).end);
     try {
