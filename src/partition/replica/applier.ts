@@ -5,7 +5,7 @@
  * changes, the applied index, and the partition's state. Further entries collect while a batch is being written, and in
  * the pause after it (apply-pace.ts). So many small entries cost one batch, and a single entry is applied at once.
  *
- * A long entry is applied alone, over several turns of the event loop.
+ * A long entry is applied alone, over several ticks of the event loop.
  *
  * A caller that needs the data exactly as of one index asks for a stop there (scrub-point.ts): a batch then ends at
  * that index.
@@ -32,15 +32,15 @@ export interface ApplierEvents {
    */
   holdsChanged(holds: HoldState): Promise<void>;
   /**
-   * An entry to be applied gives slots to a new group. It is applied after this has resolved with true: then the new group is on
-   * the disk. False: the replica has turned out damaged, and has left service. Never rejects.
+   * An entry to be applied gives slots to a new group. It is applied after this has resolved with true: then the new
+   * group is on the disk. False: the replica has turned out damaged, and has left service. Never rejects.
    */
   splitting(entry: SplitEntry): Promise<boolean>;
   /** The entry was applied. */
   hasSplit(split: Split): void;
   /** The last entry that was applied has frozen the partition (records/merges.ts). */
   hasFrozen(): void;
-  /** A record to be replaced cannot be read. Nothing was applied; the replica leaves service, or the process ends. */
+  /** A record to be replaced cannot be read. Nothing was applied; the replica leaves service, or the process exits. */
   damaged(error: unknown): void;
   /** Membership after a configuration entry that is being applied. */
   confStateAfter(entry: Entry): ConfState;
@@ -192,7 +192,7 @@ export class Applier {
     let long: LongChanges | null = null;
     let split: Split | null = null;
     /** The state before the split. */
-    let whole = state;
+    let beforeSplit = state;
     for (const entry of this.#queue) {
       // The new holds decide whether versions that later entries replace are kept.
       if (holds !== null || long !== null || split !== null) break;
@@ -215,8 +215,8 @@ export class Applier {
         for (const record of decoded.records) records.push(record);
         state = afterEntry(state, entry.data, decoded);
         ({ holds, split } = decoded);
-        whole = state;
-        if (split !== null) state = afterSplit(whole, split);
+        beforeSplit = state;
+        if (split !== null) state = afterSplit(beforeSplit, split);
       }
       bytes += entry.data.length;
       count++;
@@ -259,7 +259,7 @@ export class Applier {
     if (holds !== null) void this.#events.holdsChanged(holds).then(apply);
     else if (split === null) apply();
     else {
-      void this.#events.splitting({ index, split, first: splitOff(whole, split) }).then((hasBegun) => {
+      void this.#events.splitting({ index, split, first: splitOff(beforeSplit, split) }).then((hasBegun) => {
         if (hasBegun) apply();
         else this.#giveUpBatch();
       });
@@ -289,7 +289,7 @@ const NO_BYTES = new Uint8Array(0);
 /** The entry was sent in pieces of this size, so their checksums are known. */
 const HASHED_BYTES = 128 * 1024;
 
-/** The records of a long entry. Before them come empty pieces; each computes a part of the entry's hash. */
+/** The records of a long entry. Before them come empty pieces; each computes one step of the entry's hash. */
 function* piecesWithHash(
   data: Uint8Array,
   records: Iterable<readonly RecordChange[]>,

@@ -1,5 +1,5 @@
 /**
- * Coordinates when the appliers of a node hand batches to LevelDB. All waiting appliers do so in the same turn, and the
+ * Coordinates when the appliers of a node hand batches to LevelDB. All waiting appliers do so in the same tick, and the
  * store combines their batches into one write.
  *
  * A write costs the same for one entry as for a hundred (two thread switches, a record in the write-ahead file), and

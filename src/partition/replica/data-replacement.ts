@@ -46,7 +46,10 @@ export class DataReplacement {
     return this.#damage !== null;
   }
 
-  /** Until the copy is there, no entry can be applied and dropped. What the replica refuses meanwhile comes afterwards, or by a snapshot. */
+  /**
+   * Until the copy is there, no entry can be applied and dropped. What the replica refuses meanwhile comes afterwards,
+   * or by a snapshot.
+   */
   get isLogFull(): boolean {
     return this.isQuarantined && this.#replica.window.excessBytes > LOG_BYTES_MAX;
   }
@@ -63,7 +66,7 @@ export class DataReplacement {
   }
 
   /**
-   * A leader with damaged data hands over to the follower with the longest log, or stops leading if that is not
+   * A leader with damaged data transfers leadership to the follower with the longest log, or steps down if that is not
    * possible.
    */
   leaveOffice(): void {
@@ -72,7 +75,8 @@ export class DataReplacement {
     const { voters } = core.confState;
     const successors = core.followers().filter(({ id, isRecentlyActive }) => isRecentlyActive && voters.includes(id));
     const best = successors.sort((a, b) => b.match - a.match)[0];
-    // It was elected for its log, and waits until a follower has taken that. Without answers the core steps down.
+    // It was elected for its log, and waits until a follower has received that log. Without answers the core steps
+    // down.
     if (core.term > this.#damagedTerm && (best?.match ?? 0) === 0) return;
     const hasFailed = this.#transferTerm === core.term;
     this.#transferTerm = core.term;

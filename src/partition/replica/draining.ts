@@ -2,11 +2,14 @@
 import type { Timers } from '../../base/platform.ts';
 import type { Replica } from './replica.ts';
 
-/** Time between two looks whether transactions are open, and for how many looks no new ones begin. */
+/** Interval between two checks for open transactions, and the number of checks during which no new ones may begin. */
 const LOOK_MS = 5;
 const LOOKS_MAX = 100;
 
-/** Repeats `attempt` while it returns null, because transactions are open. Resolves with its result, or with null if they stay open. */
+/**
+ * Repeats `attempt` while it returns null, because transactions are open. Resolves with its result, or with null if
+ * they stay open.
+ */
 export async function whileDraining<T>(
   replicas: readonly Replica[],
   timers: Timers,

@@ -1,12 +1,12 @@
 /**
  * All replicas of a node, and the log that they share.
  *
- * In each turn, every replica with new events hands out its Raft work. Messages leave, and all replicas share one flush
- * of the log. Further work collects during a flush, so under load one flush carries everything that arrived during the
- * one before (group commit without a timer).
+ * In each event-loop tick, every replica with new events hands out its Raft work. Messages are sent, and all replicas
+ * share one flush of the log. Further work collects during a flush, so under load one flush carries everything that
+ * arrived during the one before (group commit without a timer).
  *
- * Besides turns there are two timers for all replicas: Raft's ticks, and one for all work that falls due with time
- * (waits, expiry, deadlines, checkpoints, old versions). The second one is only set when something asks for it.
+ * There are also two timers for all replicas: one for Raft ticks, and one for all work that falls due with time (waits,
+ * expiry, deadlines, checkpoints, old versions). The second one is only set when something asks for it.
  */
 import { Alarm } from '../../base/alarm.ts';
 import { assert } from '../../base/assert.ts';
@@ -31,11 +31,11 @@ import type { Replica } from './replica.ts';
 
 /** Events that the engine reports to the cluster. */
 export interface EngineEvents {
-  /** The messages of this turn may leave. */
+  /** The messages of this tick may be sent. */
   flushMessages(): void;
-  /** A part of a long flush has reached the disk, and the group has entries in it. */
+  /** A chunk of a long flush has reached the disk, and the group has entries in it. */
   progressed(group: GroupId): void;
-  /** The replicas that do not sleep are about to get a tick. */
+  /** The replicas that are not quiesced are about to get a Raft tick. */
   beforeTick(): void;
 }
 
@@ -68,8 +68,8 @@ const COLLECT_GAP_MS = 250;
 /** Longest time between two checkpoints on a tight disk, in ms. Only a checkpoint lets the log free its files. */
 const TIGHT_CHECKPOINT_MS = 1_000;
 /**
- * While older versions are kept, deleting a key frees nothing. So a disk that has been low for `afterMs` keeps them only
- * for `retentionMs`. A compaction that takes space for a moment does not last that long.
+ * While older versions are kept, deleting a key frees nothing. So a disk that has been low for `afterMs` keeps them
+ * only for `retentionMs`. A compaction that briefly takes disk space does not last that long.
  */
 const LOW_DISK_HISTORY = { afterMs: 10_000, retentionMs: 1_000 } as const;
 
@@ -83,9 +83,9 @@ export class Engine {
   readonly history: HistoryKeeper;
   readonly #options: EngineOptions;
   readonly #ticking = new Set<Replica>();
-  /** Replicas that have asked for a turn. */
+  /** Replicas that have asked for a call of `handleReady`. */
   readonly #awake = new Set<Replica>();
-  /** Replicas that had a turn while the log was busy: their open batch may wait for the next flush. */
+  /** Replicas that handled a Ready while the log was busy: their open batch may wait for the next flush. */
   readonly #held = new Set<Replica>();
   #isReadyScheduled = false;
   /** Readies that wait for the next flush, and those that the present flush makes durable. */
@@ -95,10 +95,10 @@ export class Engine {
   #waiting: (() => void)[] = [];
   readonly #alarm: Alarm;
   #ticker: TimerHandle | null = null;
-  /** Number of parts that the log had written at the last tick. */
+  /** Number of chunks that the log had written at the last Raft tick. */
   #writtenChunks = 0;
   #lastCheckpointMs = 0;
-  /** Earliest time at which the logs of sleeping replicas are looked at again. */
+  /** Earliest time at which the logs of quiesced replicas are looked at again. */
   #compactQuiescedAtMs = 0;
   #checkpointing: Promise<void> | null = null;
   #isCollecting = false;
@@ -124,19 +124,19 @@ export class Engine {
     this.#ticking.add(replica);
   }
 
-  /** The replica gets no more turns. Resolves when it does not use the data. */
+  /** The engine stops driving the replica. Resolves when it no longer uses the data. */
   remove(replica: Replica): Promise<void> {
     this.replicas.delete(replica.group);
     this.#ticking.delete(replica);
     return replica.close();
   }
 
-  /** The replicas that do not sleep. */
+  /** The replicas that are not quiesced. */
   get ticking(): ReadonlySet<Replica> {
     return this.#ticking;
   }
 
-  /** The replica was roused, or has fallen asleep. */
+  /** The replica was unquiesced or quiesced. */
   setTicking(replica: Replica, isTicking: boolean): void {
     if (!isTicking) this.#ticking.delete(replica);
     else if (this.#has(replica)) {
@@ -179,7 +179,7 @@ export class Engine {
     this.history.applied(group, applier.index, applier.term);
   }
 
-  /** Asks for a turn of this replica at the end of the present event-loop turn. */
+  /** Schedules this replica's `handleReady` for the end of the current event-loop tick. */
   wake(replica: Replica): void {
     this.#awake.add(replica);
     if (this.#isReadyScheduled) return;
@@ -190,7 +190,7 @@ export class Engine {
     });
   }
 
-  /** Asks for all due work of all replicas to run at this monotonic moment at the latest. */
+  /** Asks for all due work of all replicas to run at this monotonic time at the latest. */
   wakeAt(atMs: number): void {
     this.#alarm.at(atMs);
   }
@@ -213,7 +213,7 @@ export class Engine {
     return this.#lastCheckpointMs + (space?.isTight === true ? TIGHT_CHECKPOINT_MS : checkpointIntervalMs);
   }
 
-  /** Size of the entries that LevelDB does not hold yet. A replica that sleeps has none. */
+  /** Size of the entries that LevelDB does not hold yet. A quiesced replica has none. */
   get unappliedBytes(): number {
     let bytes = 0;
     for (const replica of this.#ticking) bytes += replica.unappliedBytes;
@@ -283,7 +283,7 @@ export class Engine {
       const staged = this.#staged;
       this.#staged = [];
       for (const { replica, ready } of staged) replica.persisted(ready);
-      // No turn may follow that would send the answers of followers.
+      // There may be no later tick that would send the answers of followers.
       if (staged.length > 0) events.flushMessages();
       return;
     }
@@ -294,14 +294,14 @@ export class Engine {
       this.#flushing = [];
       for (const { replica, ready } of flushed) replica.persisted(ready);
       for (const done of waiting) done();
-      // The log is idle: writes what has collected during the flush now, instead of at the end of the turn.
+      // The log is idle: writes what has collected during the flush now, instead of at the end of the tick.
       for (const replica of this.#held) this.#awake.add(replica);
       this.#held.clear();
       this.#handleReady();
     }, !this.#leadsOthers);
   }
 
-  /** Followers wait for signs of life from this node, also while its disk hangs. */
+  /** Followers wait for heartbeats from this node, even while its disk hangs. */
   get #leadsOthers(): boolean {
     for (const replica of this.replicas.values()) {
       if (replica.core.role === 'leader' && !replica.isSoleMember) return true;

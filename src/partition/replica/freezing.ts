@@ -1,9 +1,10 @@
 /**
  * Freezes two partitions for a merge, on a node that leads both.
  *
- * The records of open transactions belong to their partition: others name it as anchor or participant. So no new transaction begins,
- * and the leader waits until none is prepared and each decision has been carried out. Then it writes the last entry of its term in
- * both partitions at once. If it froze one first, the other might wait for that one's decisions for ever.
+ * The records of open transactions belong to their partition: others name it as anchor or participant. So no new
+ * transaction begins, and the leader waits until none is prepared and each decision has been carried out. Then it
+ * writes the last entry of its term in both partitions at once. If it froze one first, the other might wait for that
+ * one's decisions for ever.
  */
 import type { GroupId } from '../../base/ids.ts';
 import type { Timers } from '../../base/platform.ts';
@@ -13,7 +14,10 @@ import { whileDraining } from './draining.ts';
 import type { Replica } from './replica.ts';
 import { areVotersReady } from './splitting.ts';
 
-/** The keys of both partitions are not served for as long as their clocks differ (cluster/rebalancing/merges.ts), in ms. */
+/**
+ * The keys of both partitions are not served for a time equal to the gap between their clocks
+ * (cluster/rebalancing/merges.ts), in ms.
+ */
 const CLOCK_GAP_MAX_MS = 500;
 
 /** Two partitions can be merged only if they agree in these. */
@@ -24,14 +28,17 @@ export interface MergeFacts {
   readonly databases: string;
 }
 
-/** Why two partitions cannot be merged, in words; null if they can. `slackMs`: the time between the two readings, at most. */
+/**
+ * Why two partitions cannot be merged, in words; null if they can. `slackMs`: the time between the two readings, at
+ * most.
+ */
 export function obstacleTo(left: MergeFacts, right: MergeFacts, slackMs = 0): string | null {
   const gapMs = Math.abs(left.nowMs - right.nowMs);
   if (gapMs > CLOCK_GAP_MAX_MS + slackMs)
     return `their clocks differ by ${gapMs} ms; set the clocks of all nodes, then stop all nodes and start them again`;
   return left.databases === right.databases
     ? null
-    : 'their databases were flushed or swapped at different moments; try again while nobody flushes or swaps';
+    : 'their databases were flushed or swapped at different times; try again while nobody flushes or swaps';
 }
 
 export interface FreezingHost {
@@ -78,7 +85,7 @@ function freeze(leaderState: LeaderState, into: GroupId): boolean {
   if (leaderState.isOpen || !isDrained(leaderState)) return false;
   leaderState.beginInBackground();
   batch.freeze({ into, term: host.term });
-  // The new group begins behind every time and timestamp that this leader has shown.
+  // The new group begins after every time and timestamp that this leader has shown.
   batch.promise(view.clock.last, host.time.now());
   leaderState.closeBatch();
   return true;

@@ -10,7 +10,8 @@
  * need another snapshot, again and again while clients write. So entries that a connected follower lacks are kept
  * longer, within limits. The leader keeps the rest in files (cluster/snapshots/backlog.ts).
  *
- * Young entries, too, leave a log that is far longer than it shall be. Their answers stay (shed-entries.ts).
+ * If the log is far over its target size, even recent entries are dropped from memory. Their answers are kept
+ * (shed-entries.ts).
  *
  * The age of entries is kept as a timeline on the monotonic clock: the index that was appended, once every
  * TIMELINE_STEP_MS. An entry is never younger than its request. After a restart, all entries count as new.
@@ -38,7 +39,10 @@ const ENTRY_MEMORY_BYTES = 256;
 /** Additional memory for entries that connected followers lack: a multiple of `keepBytes`, and a maximum in bytes. */
 const CATCH_UP_MEMORIES = 3;
 const CATCH_UP_BYTES_MAX = LOG_BYTES_MAX / 2;
-/** Young entries leave memory when the log is longer than it shall be by `keepBytes`, and by this many bytes at least. */
+/**
+ * Recent entries are dropped from memory when the log exceeds its target size by `keepBytes`, and by this many bytes at
+ * least.
+ */
 const SHED_EXCESS_BYTES_MIN = 4 * 1024 * 1024;
 /** Resolution of the timeline. The request window exceeds the longest deadline by more than this. */
 const TIMELINE_STEP_MS = 250;
@@ -202,7 +206,7 @@ export class LogWindow {
       start = Math.max(start, index);
       youngestMs = appendedMs + TIMELINE_STEP_MS;
     }
-    // Entries that were proposed in this turn are not in the timeline yet.
+    // Entries that were proposed in this tick are not in the timeline yet.
     return youngestMs <= keepFromMs ? Math.max(start, Math.min(core.lastIndex, this.#notedIndex) + 1) : start;
   }
 
@@ -309,7 +313,10 @@ export class LogWindow {
     this.#dropFromMemory(last);
   }
 
-  /** A monotonic time in ms after which no entry up to this index was appended; Infinity if the timeline does not tell. */
+  /**
+   * A monotonic time in ms after which no entry up to this index was appended; Infinity if the timeline does not show
+   * it.
+   */
   #appendedBy(last: LogIndex): number {
     const step = this.#timeline.findLast(({ index }) => index <= last);
     if (step !== undefined) return step.appendedMs + TIMELINE_STEP_MS;

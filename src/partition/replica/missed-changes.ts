@@ -1,9 +1,10 @@
 /**
- * The changes of the last entries, for a node that has missed some because a link or a leader was lost. The log keeps the
- * last entries in memory for followers that return, so most losses cost no search through the history.
+ * The changes of the last entries, for a node that has missed some because a link or a leader was lost. The log keeps
+ * the last entries in memory for followers that return, so most losses cost no search through the history.
  *
- * After a failure, all nodes ask for those of all partitions at the same time, and there may be ten thousands of entries.
- * So they are read in small pieces: a leader that is held up by this would lose its leadership, and all would ask again.
+ * After a failure, all nodes ask for those of all partitions at the same time, and there may be tens of thousands of
+ * entries. So they are read in small pieces: a leader that is stalled by this would lose its leadership, and all would
+ * ask again.
  */
 import type { LogIndex, Timestamp } from '../../base/ids.ts';
 import type { RaftCore } from '../../raft/core.ts';
@@ -40,7 +41,7 @@ export class MissedChanges {
   /** Null if the entries are not all in memory, or cannot be read without earlier ones. */
   static after(host: MissedChangesHost, after: Timestamp): MissedChanges | null {
     const { flushedAt, databases } = host.applier.state;
-    // The state is that behind these entries: without flushes and swaps, it was the same before them.
+    // The state is the one after these entries: without flushes and swaps, it was the same before them.
     if (Math.max(...flushedAt, ...databases.namedAt) > after) return null;
     const first = firstAfter(host, after);
     return first === null ? null : new MissedChanges(host, after, first);

@@ -1,15 +1,15 @@
 /**
- * Whether a replica sleeps, and for how long it has had nothing to do. cluster/members/quiescer.ts puts replicas to sleep, and
- * explains the whole.
+ * Whether a replica is quiesced, and for how long it has been idle. cluster/members/quiescer.ts quiesces replicas, and
+ * explains the mechanism.
  *
  * Hot path: `used` runs for each request, `end` for each message and each Ready.
  */
 export class Quiescence {
-  /** Monotonic ms of the replica's next due work. The engine passes over a sleeping replica until then. */
+  /** Monotonic ms of the replica's next due work. The engine skips a quiesced replica until then. */
   dueMs = 0;
-  /** Ticks since the last request or proposal, or since the last sleep. */
+  /** Raft ticks since the last request or proposal, or since the replica was last quiesced. */
   #quietTicks = 0;
-  /** Null while the replica is awake. */
+  /** Null while the replica is not quiesced. */
   #onEnd: (() => void) | null = null;
 
   get isQuiesced(): boolean {
@@ -38,7 +38,7 @@ export class Quiescence {
     this.#onEnd = onEnd;
   }
 
-  /** Does nothing if the replica is awake. Must not be called from within the core. */
+  /** Does nothing if the replica is not quiesced. Must not be called from within the core. */
   end(): void {
     const onEnd = this.#onEnd;
     if (onEnd === null) return;

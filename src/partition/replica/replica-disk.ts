@@ -1,12 +1,12 @@
 /**
- * What the free space of the disks allows one replica (storage/space/disk-space.ts has the levels).
+ * What one replica may do, given the free disk space (storage/space/disk-space.ts has the levels).
  *
  * A leader accepts more data while a majority of the voters is above its reserve. That majority need not include the
- * leader, which then hands over (cluster/rebalancing/disk-relief.ts). Without such a majority it accepts only writes that add
- * nothing, and the followers spend their reserves on those.
+ * leader, which then transfers leadership (cluster/rebalancing/disk-relief.ts). Without such a majority it accepts only
+ * writes that add nothing, and the followers spend their reserves on those.
  *
  * A follower whose disk is critical takes no entries if the group can do without it. It drops them as the network may,
- * and tells its leader that it is full. It goes on voting, confirming reads and forwarding requests.
+ * and tells its leader that it is full. It continues voting, confirming reads and forwarding requests.
  */
 import { METADATA_GROUP, type GroupId, type NodeId } from '../../base/ids.ts';
 import type { Clock } from '../../base/platform.ts';
@@ -25,7 +25,7 @@ const PAUSE_MS = 10_000;
 
 export interface ClusterDisks {
   readonly own: DiskSpace;
-  /** By other node. One that is absent has plenty of space, or runs a build that does not tell. */
+  /** By other node. One that is absent has plenty of space, or runs a build that does not report it. */
   readonly reports: ReadonlyMap<NodeId, DiskReport>;
   isConnected(node: NodeId): boolean;
 }

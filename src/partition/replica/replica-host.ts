@@ -41,9 +41,9 @@ export interface ReplicaHost {
   readonly timeLagMs: number;
   /** Sends messages of committed entries to the subscribers. */
   publish(announcements: readonly Announcement[]): void;
-  /** Asks for a turn of this replica at the end of the present event-loop turn. */
+  /** Schedules this replica's `handleReady` for the end of the current event-loop tick. */
   wake(replica: Replica): void;
-  /** Asks for `runDue` at this monotonic moment (ms), or soon after. */
+  /** Asks for `runDue` at this monotonic time (ms), or soon after. */
   wakeAt(atMs: number): void;
   send(group: GroupId, message: Message): void;
   /** Monotonic ms at which long work of the group last made progress; -Infinity if none did. */
@@ -68,7 +68,9 @@ export interface ReplicaHost {
   appliedTo(replica: Replica): void;
   /** An entry changes the holds of the partition. Resolves when that is in effect; until then nothing is applied. */
   holdsChanged(replica: Replica, holds: HoldState): Promise<void>;
-  /** The members of the cluster know that the partition has the slots that it has here, and no merge keeps it frozen. */
+  /**
+   * The members of the cluster know that the partition has the slots that it has here, and no merge keeps it frozen.
+   */
   isListed(replica: Replica): boolean;
   /**
    * An entry that is about to be applied gives slots to a new group. See ApplierEvents.splitting.

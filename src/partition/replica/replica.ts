@@ -2,9 +2,10 @@
  * This folder holds one replica of a partition: it drives Raft's core and keeps the log and LevelDB in step with it.
  * cluster/ calls `Replica` (one partition) and `Engine` (all partitions of a node); nothing below calls this folder.
  *
- * The engine calls `turn` once per event-loop turn in which something happened to the replica. All replicas of the node
- * share one flush of the log. While the replica leads, its tenure evaluates requests (leader/leadership.ts).
- * log-window.ts decides how long the log is; data-replacement.ts replaces damaged or outdated data.
+ * The engine calls `handleReady` once per event-loop tick in which something happened to the replica. All replicas of
+ * the node share one flush of the log. While the replica leads, its leader state evaluates requests
+ * (leader/leadership.ts). log-window.ts decides how long the log is; data-replacement.ts replaces damaged or outdated
+ * data.
  *
  * Invariant: only entries that are committed and durable on this node are applied.
  */
@@ -105,7 +106,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
   /** Gets each entry that commits, before its requests are answered; null if nobody listens. */
   onCommit: ((entry: Entry, authors: Authors | null) => void) | null = null;
   readonly #announcements: AnnouncementsOfEntries;
-  /** Results of `turn` that were not passed to `persisted`. */
+  /** Results of `handleReady` that were not passed to `persisted`. */
   unpersistedReadies = 0;
   readonly requests = new RequestSample();
   readonly quiescence = new Quiescence();
@@ -394,7 +395,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
     else leaderState.submit(job);
   }
 
-  /** See Tenure.answerAtOnce. */
+  /** See LeaderState.answerAtOnce. */
   answerAtOnce(call: JobCall, supporter: NodeId): Reply | undefined {
     this.quiescence.used();
     const reply = this.#leadership.activeLeaderState()?.answerAtOnce(call, supporter);
@@ -402,7 +403,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
     return reply;
   }
 
-  /** See Tenure.readAtOnce. */
+  /** See LeaderState.readAtOnce. */
   readAtOnce(call: DirectCall): Reply | undefined {
     this.quiescence.used();
     const reply = this.#leadership.activeLeaderState()?.readAtOnce(call);
@@ -428,7 +429,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
     return changes;
   }
 
-  /** The changes after a timestamp that `onCommit` has missed; null if the log in memory does not tell them all. */
+  /** The changes after a timestamp that `onCommit` has missed; null if the log in memory does not contain them all. */
   missedChanges(after: Timestamp): MissedChanges | null {
     return MissedChanges.after(this, after);
   }
@@ -445,7 +446,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
 
   // Distributed transactions
 
-  /** Prepared parts that wait for a decision; empty if this replica does not lead. */
+  /** Prepared participants that wait for a decision; empty if this replica does not lead. */
   get preparedParticipants(): readonly Participant[] {
     const locks = this.#leadership.activeLeaderState()?.locks;
     return locks === undefined || locks.preparedCount === 0
@@ -458,7 +459,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
     return [...(this.#leadership.activeLeaderState()?.decisions.values() ?? [])];
   }
 
-  /** Drops unprepared parts of lost coordinators. True if others are left. */
+  /** Drops unprepared participants of lost coordinators. True if others are left. */
   dropParticipants(isLost: (participant: Participant) => boolean): boolean {
     return this.#leadership.activeLeaderState()?.dropParticipants(isLost) ?? false;
   }
@@ -483,7 +484,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
     return this.#memberChange !== null || isJoint(confState) || confIndex > commitIndex;
   }
 
-  /** See Tenure.countLeaving. */
+  /** See LeaderState.countLeaving. */
   countLeaving(at: Slot): LeavingKeys | null {
     return this.#leadership.activeLeaderState()?.countLeaving(at) ?? null;
   }
@@ -493,7 +494,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
     return this.#leadership.activeLeaderState()?.view.namespaces.leaving === leaving;
   }
 
-  /** See Tenure.admitTransactions. */
+  /** See LeaderState.admitTransactions. */
   admitTransactions(isAdmitted: boolean): void {
     this.#leadership.activeLeaderState()?.admitTransactions(isAdmitted);
   }
@@ -529,16 +530,17 @@ export class Replica implements LeadingReplica, LogWindowHost {
   tickRaft(): void {
     this.core.tick();
     this.quiescence.ticked();
-    // Hot path (bench: compat/bench/idle.ts). A tick gives work to a follower only by ending the wait for its leader.
+    // Hot path (bench: compat/bench/idle.ts). A Raft tick gives work to a follower only by ending the wait for its
+    // leader.
     if (this.core.role === 'follower' && this.core.leader !== 0) return;
     if (this.isQuarantined) this.replacement.leaveOffice();
     this.#leadership.tick();
-    // A lease is renewed in turns.
+    // A lease is renewed in `handleReady`.
     if (this.#leadership.leaderState !== null && this.#options.readConsistency === 'lease') this.#host.wake(this);
     else this.#wakeIfDue();
   }
 
-  /** Asks for a turn if the core has work to hand out. */
+  /** Schedules `handleReady` if the core has work to hand out. */
   #wakeIfDue(): void {
     const { core } = this;
     if (core.hasReady() || core.entryWanted > core.lastIndex || core.mustLeaveJoint) this.#host.wake(this);
@@ -560,7 +562,8 @@ export class Replica implements LeadingReplica, LogWindowHost {
     if (this.isMuted) return;
     if (isResponse(message.type)) this.wallTime.heard(message.from, message.senderTimeMs);
     else if (message.term >= this.core.term) this.time.heard(message.senderTimeMs, message.term);
-    // The counted entries are committed: LevelDB will take them without further messages, and then there is room again.
+    // The counted entries are committed: LevelDB will take them without further messages, and then there is headroom
+    // again.
     if (message.type === MESSAGE_TYPES.heartbeat) {
       const { applier, window, core } = this;
       const isBehind = applier.pendingBytes - window.longBytes(applier.index, core.commitIndex) > FOLLOWED_BYTES_MAX;
@@ -572,7 +575,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
 
   /**
    * The connection to a node ended. If it was the leader, starts an election at once (quorum reads only: a lease relies
-   * on silence). A replica that still sleeps has nothing to do with that node.
+   * on silence). A replica that is still quiesced has nothing to do with that node.
    */
   nodeLost(node: NodeId): void {
     if (this.quiescence.isQuiesced) return;
@@ -597,7 +600,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
   }
 
   /**
-   * One turn: closes the batch unless the log is busy (then more joins it), and hands out what Raft wants done. Returns
+   * Closes the batch unless the log is busy (then more requests join it), and hands out what Raft wants done. Returns
    * the Ready whose persistence the engine must report with `persisted`, or null if there was nothing.
    */
   handleReady(isLogBusy: boolean): Ready | null {
@@ -612,8 +615,8 @@ export class Replica implements LeadingReplica, LogWindowHost {
       }
       this.#leadership.startRound(leaderState, !this.quiescence.isQuiesced);
     }
-    // An open batch knows its index, so no other entry may come before it. It may look empty while it has changes that are
-    // not encoded yet.
+    // An open batch knows its index, so no other entry may come before it. It may look empty while it has changes that
+    // are not encoded yet.
     if (isBatchClosed) this.#proposeOwn();
     this.#leadership.maybeTellCommit();
     if (!this.core.hasReady()) return null;
@@ -687,7 +690,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
       this.replacement.handed(entry.index);
     }
     for (const { context } of ready.readStates) this.#leadership.confirmed(context);
-    // A committed batch makes room for the open one.
+    // A committed batch frees headroom for the open one.
     if (leaderState !== null && ready.committed.length > 0) this.#host.wake(this);
     leaderState?.answers.releaseReads();
     // A finished round allows the next one.
@@ -724,7 +727,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
   }
 
   hasSplit(split: Split): void {
-    // The tenure ends before its keys are elsewhere.
+    // The leader state is dropped before its keys move to the new partition.
     const hasLed = this.#leadership.lastApplied();
     this.slotsFollow();
     this.#host.hasSplit(this, split, hasLed);

@@ -1,11 +1,17 @@
-/** Counts the requests of a partition, and keeps the slots of a few, for the balancer. Hot path: `note` runs once a request. */
+/**
+ * Counts the requests of a partition, and keeps the slots of a few, for the balancer. Hot path: `note` runs once a
+ * request.
+ */
 import type { Slot } from '../../base/ids.ts';
 import { slotOfKey } from '../../base/slots.ts';
 import { firstKeyOf } from '../../commands/key-indices.ts';
 import type { JobCall } from '../evaluate/job.ts';
 import { hasSlot, type SlotSpan } from '../records/splits.ts';
 
-/** One in so many requests is looked at. A prime, so that clients that repeat a few requests are not always met at the same one. */
+/**
+ * One in so many requests is looked at. A prime, so that clients that repeat a few requests are not always sampled at
+ * the same one.
+ */
 const GAP = 61;
 const SAMPLES_MAX = 128;
 

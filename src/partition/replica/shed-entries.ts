@@ -28,7 +28,7 @@ export class ShedEntries {
     return this.#runs.length === 0;
   }
 
-  /** Size of the whole entries, which a start would read. */
+  /** Size of the complete entries, which a restart would read. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -56,7 +56,9 @@ export class ShedEntries {
     this.#shortBytes += shortBytes;
   }
 
-  /** Forgets the entries that were appended before this monotonic time. Returns the last of them; null if there is none. */
+  /**
+   * Forgets the entries that were appended before this monotonic time. Returns the last of them; null if there is none.
+   */
   forgetBefore(ms: number): Run['last'] | null {
     let last: Run['last'] | null = null;
     for (let [run] = this.#runs; run !== undefined && run.appendedMs < ms; [run] = this.#runs) {

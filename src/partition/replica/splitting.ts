@@ -1,10 +1,11 @@
 /**
  * Splits a partition at its leader, while requests go on.
  *
- * The entry that splits it must say how many keys leave, because the counts of both parts must be exact. So the leader counts
- * them in LevelDB as of one entry, and notes what comes and goes since. Then it waits until no transaction is prepared, whose keys
- * could lie in both parts. The entry is the last one of the leader's term: requests wait, for some round trips, until the
- * next term has begun. So whatever was sent to the partition before is sent again, to the part that has its keys.
+ * The entry that splits it must say how many keys leave, because the counts of both halves must be exact. So the leader
+ * counts them in LevelDB as of one entry, and notes what comes and goes since. Then it waits until no transaction is
+ * prepared, whose keys could lie in both halves. The entry is the last one of the leader's term: requests wait, for a
+ * few round trips, until the next term has begun. So whatever was sent to the partition before is sent again, to the
+ * half that has its keys.
  */
 import type { GroupId, Slot } from '../../base/ids.ts';
 import type { Timers } from '../../base/platform.ts';
@@ -15,7 +16,10 @@ import { whileDraining } from './draining.ts';
 import type { Replica } from './replica.ts';
 import { type DataAtIndex, whenAppliedExactly } from './scrub-point.ts';
 
-/** Resolves with true when the split is in the log, and with false if it is not possible now. Rejects if the data cannot be read, or has other keys than it should. */
+/**
+ * Resolves with true when the split is in the log, and with false if it is not possible now. Rejects if the data cannot
+ * be read, or has other keys than it should.
+ */
 export async function splitPartition(
   replica: Replica,
   { at, group }: { readonly at: Slot; readonly group: GroupId },
@@ -39,8 +43,8 @@ export async function splitPartition(
 }
 
 /**
- * The new group begins with the same voters, and needs a majority of them for its first election. One that leaves the partition, or
- * gets past the split by a snapshot, has no vote there.
+ * The new group begins with the same voters, and needs a majority of them for its first election. One that leaves the
+ * partition, or gets past the split by a snapshot, has no vote there.
  */
 export function areVotersReady({ core, isChangingMembers }: Replica): boolean {
   const voters = core.followers().filter(({ id }) => core.confState.voters.includes(id));
@@ -67,7 +71,7 @@ async function countedBefore(replica: Replica, index: number, at: Slot): Promise
       const found = (staying.keys[namespace] ?? 0) + (leaving.keys[namespace] ?? 0);
       if (found === count) continue;
       throw new Error(
-        `this leader stores ${found} keys in space ${namespace}, not ${count}; the scrub must mend it first`,
+        `this leader stores ${found} keys in namespace ${namespace}, not ${count}; the scrub must mend it first`,
       );
     }
     return leaving;
