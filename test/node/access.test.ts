@@ -1,6 +1,6 @@
 /**
- * The rights of users over whole nodes: every command of the table, by every way that a command can take, sent to a node
- * that leads some of the keys and forwards the rest.
+ * The rights of users over complete nodes: every command of the table, by every way that a command can take, sent to a
+ * node that leads some of the keys and forwards the rest.
  */
 import assert from 'node:assert/strict';
 import type { ArgSpec } from '../../src/commands/define.ts';
@@ -56,10 +56,13 @@ const WAYS: Readonly<Record<string, Way>> = {
     isInScript: true,
     after: ['KAHUNA.TX', 'COMMIT'],
   },
-  'as of a moment': { before: ['KAHUNA.ASOF', '4096'], after: ['KAHUNA.ASOF', 'OFF'] },
+  'as of a timestamp': { before: ['KAHUNA.ASOF', '4096'], after: ['KAHUNA.ASOF', 'OFF'] },
 };
 
-/** Sends the requests one behind the other, each by this way. Resolves with the text of the reply to each: an error or nothing. */
+/**
+ * Sends the requests one behind the other, each by this way. Resolves with the text of the reply to each: an error or
+ * nothing.
+ */
 async function answersTo(
   { world, client }: { readonly world: SmallCluster; readonly client: TestClient },
   { before, isInScript = false, after }: Way,

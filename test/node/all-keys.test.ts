@@ -1,4 +1,6 @@
-/** KEYS, SCAN, RANDOMKEY, DBSIZE, flushes and SWAPDB within EXEC and scripts, on whole nodes with several partitions. */
+/**
+ * KEYS, SCAN, RANDOMKEY, DBSIZE, flushes and SWAPDB within EXEC and scripts, on complete nodes with several partitions.
+ */
 import { strict as assert } from 'node:assert';
 import fc from 'fast-check';
 import type { SettingValues } from '../../src/config/settings.ts';

@@ -1,4 +1,7 @@
-/** Clients that wait for elements, on whole nodes: served in the order in which they came, wherever they are connected. */
+/**
+ * Clients that wait for elements, on complete nodes: served in the order in which they came, wherever they are
+ * connected.
+ */
 import assert from 'node:assert/strict';
 import type { RunningNode } from '../../src/node/compose.ts';
 import { ErrorReply, NULL_ARRAY, type Reply } from '../../src/resp/reply.ts';
@@ -125,7 +128,7 @@ for (const partitions of [1, 8]) {
       );
     });
 
-    it('keep their places, and lose and double nothing, when leaders change', async () => {
+    it('keep their queue positions, and lose and duplicate nothing, when leaders change', async () => {
       clients.push(await world.client('n2'), await world.client('n3'));
       clients.splice(0, 1);
       await wait('BLPOP', 'queue', '0');
@@ -140,7 +143,7 @@ for (const partitions of [1, 8]) {
       assert.equal(await other.call('LLEN', 'queue'), 1);
     });
 
-    it('keep their places in the queues of all keys when leaders change, beside those that wait for one', async () => {
+    it('keep their positions in the queues of all keys when leaders change, beside those that wait for one', async () => {
       clients.push(await world.client('n2'), await world.client('n3'));
       clients.splice(0, 1);
       for (const [i, client] of clients.entries()) {

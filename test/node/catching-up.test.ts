@@ -1,5 +1,5 @@
 /**
- * A node returns after a long absence while clients continue to write: whole nodes over a slow network.
+ * A node returns after a long absence while clients continue to write: complete nodes over a slow network.
  */
 import assert from 'node:assert/strict';
 import type { RunningNode } from '../../src/node/compose.ts';

@@ -1,5 +1,5 @@
 /**
- * A node that shuts down lets each client finish. Whole nodes in one virtual time; each client speaks for itself.
+ * A node that shuts down drains its clients. Complete nodes in one virtual time; each client speaks for itself.
  */
 import assert from 'node:assert/strict';
 import { OK, Status } from '../../src/resp/reply.ts';

@@ -1,5 +1,5 @@
 /**
- * The descriptions of the nodes that clients get from whole nodes: announced addresses, and no nodes that are down.
+ * The descriptions of the nodes that clients get from complete nodes: announced addresses, and no nodes that are down.
  */
 import assert from 'node:assert/strict';
 import type { RunningNode } from '../../src/node/compose.ts';
@@ -35,7 +35,7 @@ describe('CLUSTER SLOTS of three nodes', () => {
     assert.deepEqual(cluster.failures, []);
   });
 
-  it('is warned about if clients from elsewhere would be told loopback addresses', async () => {
+  it('is warned about if remote clients would be told loopback addresses', async () => {
     const warned = async (isProtected: boolean): Promise<boolean> => {
       const members = ['localhost', 'n1'];
       const cluster = new SmallCluster({ members, values: { 'protected-mode': isProtected } });

@@ -29,13 +29,13 @@ describe('a node that is put together', () => {
     assert.deepEqual(world.failures, []);
   });
 
-  it('rehearses locking through log and scripts, and leaves no trace', async () => {
+  it('warms up locking through log and scripts, and leaves no trace', async () => {
     const world = new SmallCluster();
     const node = await world.start('n1');
     await world.ready(node);
     const client = await world.client('n1');
     const key = `{${tagOfSlot(0)}}`;
-    // The value with which the rehearsal releases: its DEL is taken back.
+    // The value with which the warm-up releases the lock: its DEL is rolled back.
     await client.call('SET', key, '0123456789abcdef');
     const logged = (): number => mustExist(node.cluster.engine.replicas.get(1), 'the partition').core.lastIndex;
     const before = logged();

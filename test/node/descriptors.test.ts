@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { clientsWithin, readDescriptorsMax } from '../../src/node/descriptors.ts';
 
 describe('descriptors', () => {
-  it('leave room for the node itself, and for at least one client', () => {
+  it('leave headroom for the node itself, and for at least one client', () => {
     assert.equal(clientsWithin(1_024), 627);
     assert.equal(clientsWithin(20_000), 15_808);
     assert.equal(clientsWithin(100), 1);

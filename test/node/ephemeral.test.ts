@@ -1,4 +1,4 @@
-/** Ephemeral keys and locks, in whole nodes and virtual time. */
+/** Ephemeral keys and locks, in complete nodes and virtual time. */
 import { strict as assert } from 'node:assert';
 import { TOKEN_BLOCK } from '../../src/cluster/ephemeral/generation.ts';
 import type { SettingValues } from '../../src/config/settings.ts';

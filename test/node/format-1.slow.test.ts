@@ -1,6 +1,6 @@
 /**
- * Data that the release of format 1 stored opens whole: test/node/format-1/ holds a directory that commit 2d4627e wrote
- * (make.sh there describes it), and a node on the real disk reads back each kind of data in it.
+ * Data that the release of format 1 stored opens without loss: test/node/format-1/ holds a directory that commit
+ * 2d4627e wrote (make.sh there describes it), and a node on the real disk reads back each kind of data in it.
  */
 import assert from 'node:assert/strict';
 import { openStored } from './stored-directory.ts';

@@ -1,6 +1,6 @@
 /**
- * Data of format 2 opens whole: test/node/format-2/ holds a directory that commit 2dfda23 wrote (make.sh there describes
- * it). Format 1 has what this lacks: locks, sequences, scripts.
+ * Data of format 2 opens without loss: test/node/format-2/ holds a directory that commit 2dfda23 wrote (make.sh there
+ * describes it). Format 1 has what this lacks: locks, sequences, scripts.
  */
 import assert from 'node:assert/strict';
 import { openStored } from './stored-directory.ts';

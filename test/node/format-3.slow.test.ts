@@ -1,6 +1,6 @@
 /**
- * Data of format 3 opens whole: test/node/format-3/ holds a directory that commit f52fe86 wrote (make.sh there describes
- * it). Formats 1 and 2 have the other types.
+ * Data of format 3 opens without loss: test/node/format-3/ holds a directory that commit f52fe86 wrote (make.sh there
+ * describes it). Formats 1 and 2 have the other types.
  */
 import assert from 'node:assert/strict';
 import { openStored } from './stored-directory.ts';

@@ -1,6 +1,6 @@
 /**
- * Data of format 4 opens whole: test/node/format-4/ holds a directory that commit 12fe8e9 wrote (make.sh there describes
- * it), with a sorted set whose order is stored. Formats 1 to 3 have the other data.
+ * Data of format 4 opens without loss: test/node/format-4/ holds a directory that commit 12fe8e9 wrote (make.sh there
+ * describes it), with a sorted set whose order is stored. Formats 1 to 3 have the other data.
  */
 import assert from 'node:assert/strict';
 import { openStored } from './stored-directory.ts';

@@ -1,6 +1,6 @@
 /**
- * Data of format 5 opens whole: test/node/format-5/ holds a directory that commit db072681 wrote (make.sh there describes
- * it), with a partition that was split. Formats 1 to 4 have the other data.
+ * Data of format 5 opens without loss: test/node/format-5/ holds a directory that commit db072681 wrote (make.sh there
+ * describes it), with a partition that was split. Formats 1 to 4 have the other data.
  */
 import assert from 'node:assert/strict';
 import { openStored } from './stored-directory.ts';

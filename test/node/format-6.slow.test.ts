@@ -1,6 +1,6 @@
 /**
- * What release 0.2.0 stored opens whole: test/node/format-6/ holds a directory with a merged partition, a backup and an
- * archive that commit c1ec5471 wrote (make.sh there describes them).
+ * What release 0.2.0 stored opens without loss: test/node/format-6/ holds a directory with a merged partition, a backup
+ * and an archive that commit c1ec5471 wrote (make.sh there describes them).
  */
 import assert from 'node:assert/strict';
 import { mkdtemp } from 'node:fs/promises';

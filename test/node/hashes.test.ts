@@ -1,5 +1,5 @@
 /**
- * Hashes of all sizes on whole nodes: in requests that span partitions, in the past, and after restarts.
+ * Hashes of all sizes on complete nodes: in requests that span partitions, in the past, and after restarts.
  */
 import assert from 'node:assert/strict';
 import type { RunningNode } from '../../src/node/compose.ts';
@@ -93,7 +93,7 @@ for (const partitions of [1, 8]) {
       assert.equal(await run('EXISTS', 'b'), 0);
     });
 
-    it('are read as they were at a moment, and are there after a restart', async () => {
+    it('are read as they were at a point in time, and are there after a restart', async () => {
       await run('HSET', 'a', ...fields(300));
       const moment = String(await run('KAHUNA.TIME'));
       await run('HSET', 'a', 'f1', 'x');

@@ -1,6 +1,6 @@
 /**
- * The past as clients of whole nodes see it: moments over all partitions, through any node, after restarts and changes
- * of leader.
+ * The past as clients of complete nodes see it: point-in-time reads across all partitions, through any node, after
+ * restarts and changes of leader.
  */
 import assert from 'node:assert/strict';
 import type { SettingValues } from '../../src/config/settings.ts';
@@ -76,7 +76,7 @@ describe('the past, for clients', () => {
     );
   });
 
-  it('is one state of all partitions for whatever a connection asks at a moment', async () => {
+  it('is one state of all partitions for whatever a connection reads at a timestamp', async () => {
     const world = new SmallCluster({ values: KEPT });
     const node = await world.start('n1');
     await world.ready(node);
@@ -138,7 +138,7 @@ describe('the past, for clients', () => {
     assert.deepEqual(world.failures, []);
   });
 
-  it('refuses moments that are not over, and those whose versions are deleted', async () => {
+  it('refuses timestamps that have not passed yet, and those whose versions are deleted', async () => {
     const world = new SmallCluster({ values: { partitions: 2 } });
     const node = await world.start('n1');
     await world.ready(node);
@@ -220,7 +220,7 @@ describe('the past, for clients', () => {
     await world.finished(again.close(0));
   });
 
-  it('refuses moments in the future, which would hide keys with an earlier expiry from snapshots', async () => {
+  it('refuses timestamps in the future, which would hide keys with an earlier expiry from snapshots', async () => {
     const world = new SmallCluster({ values: KEPT });
     const node = await world.start('n1');
     await world.ready(node);
@@ -411,7 +411,7 @@ describe('the past, for clients', () => {
     assert.deepEqual(world.failures, []);
   });
 
-  it('can be held by so many and no more, who may go on renewing, and make room @slow', async () => {
+  it('has a limit on holds, at which renewing still works and a release frees capacity @slow', async () => {
     const world = new SmallCluster({ values: { partitions: 1 } });
     const node = await world.start('n1');
     await world.ready(node);
@@ -430,7 +430,7 @@ describe('the past, for clients', () => {
     assert.deepEqual(world.failures, []);
   });
 
-  it('that is held is whole at nodes that were down when it was acquired, and after all were', async () => {
+  it('that is held is complete on nodes that were down when it was acquired, and after all were', async () => {
     const names = ['n1', 'n2', 'n3'];
     const world = new SmallCluster({ members: names, values: { partitions: 2 } });
     let nodes = await startAll(world, names);

@@ -1,4 +1,4 @@
-/** Events of keys on whole nodes, as clients hear them: three nodes with eight partitions. */
+/** Events of keys on complete nodes, as clients hear them: three nodes with eight partitions. */
 import assert from 'node:assert/strict';
 import { OK, type Reply } from '../../src/resp/reply.ts';
 import { SmallCluster, type TestClient } from './small-cluster.ts';

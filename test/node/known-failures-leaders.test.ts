@@ -1,4 +1,7 @@
-/** Failures that other systems had when leaders changed or links broke, each replayed with whole nodes (../known-failures.md). */
+/**
+ * Failures that other systems had when leaders changed or links broke, each replayed with complete nodes
+ * (../known-failures.md).
+ */
 import { strict as assert } from 'node:assert';
 import { ErrorReply, OK, type Reply } from '../../src/resp/reply.ts';
 import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
@@ -122,7 +125,7 @@ describe('a leader', () => {
     await scene.close();
   });
 
-  it('stays in office in a healthy cluster, and every node knows it', async () => {
+  it('keeps its leadership in a healthy cluster, and every node knows it', async () => {
     const scene = await Scene.start({ members: THREE, latencyMs: 5 });
     await scene.cluster.time.pass(10_000);
     const terms = (): number[] => [0, 1, 2].map((group) => scene.replicaAt('n1', group).term);
@@ -189,7 +192,7 @@ describe('a node that passes requests on', () => {
 });
 
 describe('the past', () => {
-  it('is whole at each of several holds, although keys keep only four versions', async () => {
+  it('is complete at each of several holds, although keys keep only four versions', async () => {
     const values = { partitions: 1, 'version-retention': 1_000, 'version-retention-count': 4 };
     const scene = await Scene.start({ members: THREE, values });
     const held = new Map<Reply, string>();

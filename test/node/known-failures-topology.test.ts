@@ -1,4 +1,7 @@
-/** Failures that other systems had while they changed their shape, each replayed with whole nodes (../known-failures.md). */
+/**
+ * Failures that other systems had while they changed their topology, each replayed with complete nodes
+ * (../known-failures.md).
+ */
 import { strict as assert } from 'node:assert';
 import { DistributedTransactions } from '../../src/cluster/requests/distributed-transactions.ts';
 import { ErrorReply, OK } from '../../src/resp/reply.ts';
@@ -21,7 +24,7 @@ function untilSteady({ cluster, nodes }: Scene): Promise<void> {
   );
 }
 
-describe('a cluster that changes its shape', () => {
+describe('a cluster that changes its topology', () => {
   for (const [split, after] of [
     [1, ['1: 0-0', '3: 1-8191', '2: 8192-16383']],
     [2, ['1: 0-8191', '2: 8192-8192', '3: 8193-16383']],

@@ -1,5 +1,5 @@
 /**
- * Nodes that shut down hand over their leaderships: whole nodes in one virtual time.
+ * Nodes that shut down hand over their leaderships: complete nodes in one virtual time.
  */
 import assert from 'node:assert/strict';
 import type { RunningNode } from '../../src/node/compose.ts';

@@ -1,4 +1,4 @@
-/** Nodes with many partitions: whole nodes in one virtual time. */
+/** Nodes with many partitions: complete nodes in one virtual time. */
 import assert from 'node:assert/strict';
 import type { Disk } from '../../src/base/platform.ts';
 import type { RunningNode } from '../../src/node/compose.ts';
@@ -44,7 +44,7 @@ describe('nodes with many partitions', () => {
     }
   });
 
-  it('elect the preferred leaders at the first attempt if the last founder comes late', async () => {
+  it('elect the preferred leaders at the first attempt if the last initial member starts late', async () => {
     const world = createWorld();
     const nodes = await start(world, ['n2', 'n3']);
     await world.time.pass(5 * ELECTION_TIMEOUT_MS);

@@ -1,4 +1,6 @@
-/** Partitions that are merged while clients go on. Whole nodes in virtual time; the simulation adds random faults. */
+/**
+ * Partitions that are merged while clients continue. Complete nodes in virtual time; the simulation adds random faults.
+ */
 import { strict as assert } from 'node:assert';
 import { MergeIn } from '../../src/cluster/node/merge-in.ts';
 import { COLD_ROUNDS } from '../../src/cluster/rebalancing/cold-pairs.ts';
@@ -135,7 +137,7 @@ describe('a merge', () => {
       writtenMs.forEach((atMs, i) => {
         const ageMs = time.monotonicMs() - atMs;
         const found = counts.filter((count) => count === i + 1).length;
-        // Both parts of a split hand on what was written just before it.
+        // Both halves of a split pass on what was written just before it.
         assert.ok(found >= (ageMs < requestWindowMs ? 1 : 0), `${i} is missing after ${ageMs} ms`);
         assert.ok(found <= (ageMs < requestWindowMs + 2_000 ? 2 : 0), `${i} is there ${found} times after ${ageMs} ms`);
       });
@@ -197,7 +199,7 @@ describe('a merge', () => {
     await scene.close();
   });
 
-  it('rebuilds the new replica on a node where a part turns out damaged after the node has prepared', async () => {
+  it('rebuilds the new replica on a node where one of the partitions turns out damaged after the node has prepared', async () => {
     const scene = await Scene.start({ members: THREE, latencyMs: 1 });
     const { cluster } = scene.nodes.get('n3');
     await scene.ask('KAHUNA.CLUSTER MERGE 1 2');

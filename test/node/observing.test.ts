@@ -32,7 +32,7 @@ describe('monitoring of a node', () => {
   it('counts the commands that scripts call, once where a script is evaluated again', async () => {
     await begin();
     await client.call('SET', 'text', 'x');
-    // KEYS is read aside, and then the script runs again.
+    // KEYS is read in the background, and then the script runs again.
     const script = `
       redis.call('INCR', 'a')
       redis.call('KEYS', '*')

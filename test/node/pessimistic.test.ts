@@ -1,6 +1,6 @@
 /**
- * KAHUNA.TX BEGIN PESSIMISTIC on whole nodes: keys that the transaction has read or written stay locked until its end,
- * however long it lasts.
+ * KAHUNA.TX BEGIN PESSIMISTIC on complete nodes: keys that the transaction has read or written stay locked until its
+ * end, however long it lasts.
  */
 import { strict as assert } from 'node:assert';
 import { ErrorReply } from '../../src/resp/reply.ts';

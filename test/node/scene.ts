@@ -1,4 +1,4 @@
-/** Whole nodes in virtual time, with two partitions unless a test wants others, and an operator at n1. */
+/** Complete nodes in virtual time, with two partitions unless a test wants others, and an operator at n1. */
 import { strict as assert } from 'node:assert';
 import { tagOfSlot } from '../../src/base/slots.ts';
 import type { RunningNode } from '../../src/node/compose.ts';

@@ -1,4 +1,4 @@
-/** Sets and HyperLogLogs on whole nodes, with the keys of one command in different partitions. */
+/** Sets and HyperLogLogs on complete nodes, with the keys of one command in different partitions. */
 import assert from 'node:assert/strict';
 import type { RunningNode } from '../../src/node/compose.ts';
 import { ErrorReply, type Reply, SetReply, Status } from '../../src/resp/reply.ts';

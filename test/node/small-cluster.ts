@@ -1,6 +1,6 @@
 /**
- * Whole nodes, as node/compose.ts builds them, in one virtual time. Network, disks and ordered stores are in memory;
- * nothing fails, and nothing takes time, unless the test says so. For tests of several rooms together; the simulation
+ * Complete nodes, as node/compose.ts builds them, in one virtual time. Network, disks and ordered stores are in memory;
+ * nothing fails, and nothing takes time, unless the test says so. For tests of several layers together; the simulation
  * adds random faults.
  */
 import type { LogFields, Logger } from '../../src/base/log.ts';
@@ -116,7 +116,9 @@ export class SmallCluster {
     this.#machines.delete(name);
   }
 
-  /** Starts a node; resolves when startNode has. `platform` replaces parts of the node's world, `values` its settings. */
+  /**
+   * Starts a node; resolves when startNode has. `platform` replaces parts of the node's world, `values` its settings.
+   */
   async start(
     name: string,
     platform: Partial<Platform> = {},

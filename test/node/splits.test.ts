@@ -11,7 +11,7 @@ import { SmallCluster } from './small-cluster.ts';
 
 const KEYS = 40;
 
-/** The slots of the partitions, as each node knows them, once both parts have a leader. */
+/** The slots of the partitions, as each node knows them, once both halves have a leader. */
 async function partitionsOf(cluster: SmallCluster, nodes: readonly RunningNode[], count: number): Promise<string[]> {
   const seen = (): string[] =>
     nodes.map((node) =>
@@ -101,7 +101,7 @@ describe('a split', () => {
   });
 
   for (const damaged of ['n1', 'n3']) {
-    it(`rebuilds both parts at ${damaged} if the answers that it must hand on are damaged there`, async () => {
+    it(`rebuilds both halves at ${damaged} if the answers that it must pass on are damaged there`, async () => {
       const scene = await Scene.start({ members: THREE, values: { partitions: 1 } });
       await scene.ask(`SET ${RIGHT}k v`);
       await scene.ask('KAHUNA.CLUSTER SPLIT 1');

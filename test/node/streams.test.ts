@@ -1,4 +1,4 @@
-/** Streams on whole nodes: readers that wait, keys of several partitions in one request, and streams of any size. */
+/** Streams on complete nodes: readers that wait, keys of several partitions in one request, and streams of any size. */
 import assert from 'node:assert/strict';
 import type { RunningNode } from '../../src/node/compose.ts';
 import { ErrorReply, NullArray, type Reply, Status } from '../../src/resp/reply.ts';

@@ -1,4 +1,6 @@
-/** SWAPDB on whole nodes: with one partition, where it is an evaluation, and with several, where it is a transaction. */
+/**
+ * SWAPDB on complete nodes: with one partition, where it is an evaluation, and with several, where it is a transaction.
+ */
 import assert from 'node:assert/strict';
 import type { RunningNode } from '../../src/node/compose.ts';
 import { ErrorReply, NullArray, type Reply, Status } from '../../src/resp/reply.ts';
@@ -162,7 +164,7 @@ for (const partitions of [1, 4]) {
       assert.match(String(await run('KAHUNA.TX COMMIT')), /^CONFLICT/);
     });
 
-    it('refuses moments before the swaps that it has forgotten', async () => {
+    it('refuses timestamps before the swaps that it has forgotten', async () => {
       await run('SET a zero');
       const before = Number(await run('KAHUNA.TIME'));
       for (let i = 0; i < 33; i++) await run('SWAPDB 0 1');
@@ -183,7 +185,7 @@ for (const partitions of [1, 4]) {
       assert.deepEqual(replies, ['OK', null]);
       assert.equal(shown(await client.call(...script)), 'zero');
       assert.deepEqual([await run('MGET a b'), await run('DBSIZE', other)], [['zero', '1'], 0]);
-      // KEYS is read aside: the part of the evaluation before it is undone, and evaluated again.
+      // KEYS is read in the background: the part of the evaluation before it is undone, and evaluated again.
       const again = "redis.call('SWAPDB', 0, 1) return redis.call('KEYS', '*')";
       assert.deepEqual(shown(await client.call('EVAL', again, '0')), []);
       assert.deepEqual([await run('DBSIZE'), await run('DBSIZE', other)], [0, 2]);
@@ -192,7 +194,7 @@ for (const partitions of [1, 4]) {
 }
 
 describe('SWAPDB on three nodes', () => {
-  it('leaves others their turn, though one client swaps all the time', async () => {
+  it('does not starve others, although one client swaps all the time', async () => {
     const world = new SmallCluster({ members: ['n1', 'n2', 'n3'], values: { partitions: 3 }, latencyMs: 2 });
     const nodes: RunningNode[] = [];
     for (const name of world.members) nodes.push(await world.start(name));

@@ -1,4 +1,4 @@
-/** Replicas that move by an operator's command or by the balancer, in whole nodes and virtual time. */
+/** Replicas that move by an operator's command or by the balancer, in complete nodes and virtual time. */
 import { strict as assert } from 'node:assert';
 import type { SettingValues } from '../../src/config/settings.ts';
 import type { RunningNode } from '../../src/node/compose.ts';
@@ -84,7 +84,7 @@ async function restsAt(...wanted: readonly string[]): Promise<void> {
 
 const stepCount = (): number => world.events.filter((line) => line.endsWith('the balancer takes a step')).length;
 
-describe('the shape of a cluster', () => {
+describe('the topology of a cluster', () => {
   afterEach(async () => {
     assert.deepEqual(world.failures, []);
     for (const node of nodes.values()) await world.finished(node.close(0));
@@ -109,7 +109,7 @@ describe('the shape of a cluster', () => {
       assert.ok(Number(waiter.replies[0]) > Number(token));
     });
 
-    it('keeps a held moment readable at the new node', async () => {
+    it('keeps a held timestamp readable at the new node', async () => {
       await begin(2, { 'replication-factor': 1 });
       const held = await client.call('KAHUNA.HOLD', 'ACQUIRE', 'me', '0', 'PX', '600000');
       assert.ok(!(held instanceof ErrorReply), held.text);
@@ -148,7 +148,7 @@ describe('the shape of a cluster', () => {
       await restsAt('n1 n2 n3');
     });
 
-    it('takes one part of a split away, and leaves the other over a restart', async () => {
+    it('takes one half of a split away, and leaves the other over a restart', async () => {
       await begin(4);
       await must('SPLIT 1');
       await restsAt('n1 n2 n3', 'n1 n2 n3');

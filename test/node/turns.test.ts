@@ -1,6 +1,6 @@
 /**
- * A transaction over partitions gets its turn, though the links are slow and other clients swap databases without a pause:
- * each swap needs all partitions to itself.
+ * A cross-partition transaction does not starve, although the links are slow and other clients swap databases without a
+ * pause: each swap needs all partitions to itself.
  */
 import assert from 'node:assert/strict';
 import { OK, type Reply } from '../../src/resp/reply.ts';

@@ -1,4 +1,6 @@
-/** KAHUNA.WATCH as clients of whole nodes see it: over several partitions, at any node, and after changes of leader. */
+/**
+ * KAHUNA.WATCH as clients of complete nodes see it: over several partitions, at any node, and after changes of leader.
+ */
 import assert from 'node:assert/strict';
 import type { SettingValues } from '../../src/config/settings.ts';
 import { ErrorReply, type Reply } from '../../src/resp/reply.ts';

@@ -56,7 +56,7 @@ describe('a coordinator of reads', () => {
     assert.equal(world.lines.filter((line) => line.includes('GET')).length, 3);
   });
 
-  it('evaluates a long request over several turns', async () => {
+  it('evaluates a long request over several ticks', async () => {
     const world = await Partitions.create();
     let pauses = 0;
     Object.assign(world.clock, { isPauseDue: () => pauses++ < 3 });
@@ -149,7 +149,7 @@ describe('a coordinator of reads', () => {
     assert.equal(await world.settled(read), '*2 $1 x $1 x');
   });
 
-  it('reads again if something has changed in between, and answers with what was true at one moment', async () => {
+  it('reads again if something has changed in between, and answers with what was true at one instant', async () => {
     const world = await Partitions.create();
     await world.ask('MSET', '1a', '0');
     await world.ask('MSET', '2b', '0');
@@ -316,7 +316,7 @@ describe('a coordinator of writes', () => {
     assert.deepEqual(world.leftovers, []);
   });
 
-  it('keeps its place in the queues for its keys when it is made again', async () => {
+  it('keeps its position in the queues for its keys when it is retried', async () => {
     const world = await Partitions.create();
     const beganMs = world.nowMs;
     const refused = (): Reply => tryAgain('x');
@@ -342,7 +342,7 @@ describe('a coordinator of writes', () => {
     }
   });
 
-  it('aborts a part that was prepared without an answer, and tries again', async () => {
+  it('aborts a participant that was prepared without an answer, and tries again', async () => {
     const world = await Partitions.create();
     answerFirst(world, /^2 PREPARE/, async ({ run }) => {
       await run();
@@ -580,7 +580,7 @@ describe('a coordinator', () => {
     }
   });
 
-  it('empties all partitions at one moment', async () => {
+  it('empties all partitions atomically', async () => {
     const world = await Partitions.create();
     for (const key of ['1a', '2b', '3c']) await world.ask('SET', key, 'x');
     const reply = await world.settled(
@@ -628,7 +628,7 @@ describe('a coordinator', () => {
     assert.deepEqual([await world.ask('PTTL', '1a'), await world.ask('PTTL', '2b')], [':50000', ':50000']);
   });
 
-  it('ends no key earlier because the clock of another partition is ahead', async () => {
+  it('expires no key earlier because the clock of another partition is ahead', async () => {
     const world = await Partitions.create();
     world.leader(2).pass(3_000);
     await world.ask('SET', '1a', '5', 'PX', '1000');

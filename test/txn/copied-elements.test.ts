@@ -48,7 +48,7 @@ describe('a command that needs large collections of several partitions', () => {
     assert.deepEqual(world.leftovers, []);
   });
 
-  it('sees what its transaction has changed in them, as they were at one moment @slow', async () => {
+  it('sees what its transaction has changed in them, as they were at one instant @slow', async () => {
     const world = await withSets();
     let isFirst = true;
     // Both change while their pages are sent.

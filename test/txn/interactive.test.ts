@@ -88,7 +88,7 @@ describe('an optimistic transaction', () => {
     assert.equal(await world.ask('GET', '2b'), '$-1');
   });
 
-  it('does not see a later part of what had not happened when it read an earlier one', async () => {
+  it('does not see one write of a transaction after it has missed another', async () => {
     const world = await heardOf();
     const run = begin(world);
     assert.equal(await run('GET', '1a'), '$-1');
@@ -104,7 +104,7 @@ describe('an optimistic transaction', () => {
     assert.equal(await run('MSETNX', '1a', 'x', '2b', 'x'), ':0');
     await world.run(['MSET', '2b', '1', '3c', '1']);
     assert.equal(await run('GET', '3c'), '$1 1');
-    assert.equal(await run('GET', '2b'), '$1 1', 'both were set at one moment');
+    assert.equal(await run('GET', '2b'), '$1 1', 'both were set atomically');
   });
 
   it('does not see its own writes after their time to live, and leaves nothing of them', async () => {

@@ -1,5 +1,5 @@
 /**
- * Transactions over so many keys that each step of a partition takes several turns of the event loop. Here it pauses
+ * Transactions over so many keys that each step of a partition takes several ticks of the event loop. Here it pauses
  * wherever it may.
  */
 import { strict as assert } from 'node:assert';
@@ -33,14 +33,14 @@ async function all(world: Partitions, reply: Reply): Promise<void> {
 }
 
 describe('a transaction over thousands of keys', () => {
-  it('leaves others a turn between the pieces of each step', async () => {
+  it('yields to other requests between the pieces of each step', async () => {
     const { world, pauses } = await withPauses();
     assert.equal(await world.run(['MSETNX', ...PAIRS]), ':1');
     assert.ok(pauses() > 12, `${pauses()} pauses`);
     await all(world, '$1 v');
   });
 
-  it('is repeated if a partition gives up its part while the keys are locked', async () => {
+  it('is retried if a partition drops its participant while the keys are locked', async () => {
     let lossesLeft = 3;
     const { world } = await withPauses(() => {
       if (lossesLeft-- > 0) world.leader(2).leaderState.dropParticipants(() => true);

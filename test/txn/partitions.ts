@@ -110,7 +110,7 @@ export class Partitions implements Participants {
   readonly waiting = new Map<Request, (how: EndOfWait) => void>();
   interfere: Interference = () => undefined;
   forgetsAsked = 0;
-  /** From when on the places of lock requests in the queues count. */
+  /** The start times that determine the positions of lock requests in the queues. */
   readonly queuedSince = new Set<number>();
   readonly twoPhase: TwoPhaseClient;
   readonly coordinator: Coordinator;
@@ -311,7 +311,7 @@ export class Partitions implements Participants {
     return this.coordinator.run(this.request({ calls }));
   }
 
-  /** Ends turns, and commits and applies entries, in all partitions, until no work is left. */
+  /** Ends ticks, and commits and applies entries, in all partitions, until no work is left. */
   async settle(): Promise<void> {
     for (let quiet = 0, before = -1; quiet < 4; ) {
       let isOpen = false;
@@ -360,7 +360,7 @@ export class Partitions implements Participants {
     await drainPromises();
   }
 
-  /** Remaining parts and records, by partition. */
+  /** Remaining participants and records, by partition. */
   get leftovers(): readonly string[] {
     return [...this.leaders].flatMap(([group, { leaderState, applier }]) => {
       const records = applier.state.keyCounts[TRANSACTION_NAMESPACE] ?? 0;

@@ -33,7 +33,7 @@ async function addScripts(): Promise<void> {
   addSpecs(createScriptCommands({ host, bodyOf: () => undefined, commandOf: (name) => dataCommandsByName.get(name) }));
 }
 
-describe('a transaction with a large collection elsewhere', () => {
+describe('a transaction with a remote large collection', () => {
   it('sends the change of a field, and never the hash', async () => {
     const world = await withLarge();
     const bytes: number[] = [];
@@ -370,7 +370,7 @@ describe('a transaction with a large collection elsewhere', () => {
     });
   }
 
-  it('lets its fields end at their time', async () => {
+  it('expires its fields on time', async () => {
     const world = await withLarge();
     const reply = await world.run(
       ['SET', '1a', 'x'],

@@ -124,7 +124,7 @@ class Whole {
 
   pass(ms: number): void {
     this.#leader.pass(ms);
-    // Expired keys were accessed in this turn, which would hold its time.
+    // Expired keys were accessed in this tick, which would hold its time.
     this.#leader.endTurn();
   }
 }
@@ -162,7 +162,7 @@ describe('the view of a transaction', () => {
     await fc.assert(fc.asyncProperty(fc.array(step, { maxLength: 25 }), agree), { numRuns: 60 });
   });
 
-  it('refuses commands about all keys while partitions cannot be halted, and names the alternative', async () => {
+  it('refuses keyspace-wide commands while the global lock is unavailable, and names the alternative', async () => {
     for (const argv of [['KEYS', '*'], ['SCAN', '0'], ['RANDOMKEY'], ['DBSIZE'], ['FLUSHDB'], ['FLUSHALL']]) {
       const world = await Partitions.create();
       const refusal = shown(notAcrossPartitions());
