@@ -1,4 +1,7 @@
-/** The entrance of this folder: what the backup commands of kahuna-cli do and print. Errors have messages for people. */
+/**
+ * The entry point of this folder: what the backup commands of kahuna-cli do and print. Errors have human-readable
+ * messages.
+ */
 import { resolve } from 'node:path';
 import Table from 'cli-table3';
 import type { RedisOptions } from 'ioredis';
@@ -19,7 +22,7 @@ import type { TargetOptions } from './s3-options.ts';
 export interface Invocation {
   readonly target: string;
   readonly options: TargetOptions;
-  /** Prints the text for people, or the facts for programs. */
+  /** Prints the human-readable text, or the machine-readable report. */
   print(text: string, facts: unknown): void;
   warn(text: string): void;
 }

@@ -2,10 +2,11 @@
  * Writes the archive of a running cluster, one segment after the other.
  *
  * Invariants:
- * - The archive has a hold, named as its folder, at or before the end of its newest segment. The hold moves on only after
- *   the segment is durable. So the place and the cluster together say where to go on, wherever this program was killed.
- * - A segment is finished only if the cluster still has that hold after all of it was read. No backup contains holds, so
- *   this also proves that it is the same cluster, and not one that was restored or emptied under the same address.
+ * - The archive has a hold, named after its folder, at or before the end of its newest segment. The hold advances only
+ *   after the segment is durable. So the target and the cluster together determine where to resume, no matter when this
+ *   program was killed.
+ * - A segment is finished only if the cluster still has that hold after all of it was read. No backup contains holds,
+ *   so this also proves that it is the same cluster, and not one that was restored or emptied under the same address.
  * - Without the hold the archive ends. Another one begins, with a full backup.
  */
 import { messageOf } from '../base/errors.ts';
@@ -22,7 +23,7 @@ import { pause, presentTimestamp, readPages, type Source } from './source.ts';
 
 /** After a failure the pause doubles up to this length, unless the interval is longer. */
 const RETRY_MS_MAX = 60_000;
-/** A hold that is gone may only have been moved on, by a second program. */
+/** A hold that is gone may merely have been advanced by a second archiver. */
 const ATTEMPTS_MAX = 3;
 
 export type ArchiveEvent =
@@ -61,14 +62,18 @@ export class Archiver {
     this.#options = options;
   }
 
-  /** Stores everything that was acknowledged before the call, after a gap as a new backup. One call at a time; after a failure, another may follow. */
+  /**
+   * Stores everything that was acknowledged before the call, after a gap as a new backup. One call at a time; after a
+   * failure, another may follow.
+   */
   catchUp(): Promise<void> {
     return this.#whileRenewing(() => this.#catchUp());
   }
 
   /**
-   * Catches up again and again, until the signal of the source ends it by an error. It also rejects if the first attempt
-   * fails, which most likely has a wrong place or user. Later failures are reported: nobody is there to start it again.
+   * Catches up repeatedly, until the source's signal aborts it with an error. It also rejects if the first attempt
+   * fails, most likely because of a wrong target or user. Later failures are only reported, because nobody is there to
+   * restart it.
    */
   run(): Promise<never> {
     const { intervalMs, report } = this.#options;
@@ -102,7 +107,7 @@ export class Archiver {
     throw new Error(`another program writes the archive in ${this.#target.name}`);
   }
 
-  /** Null if the place has no archive that the cluster still holds. */
+  /** Null if the target has no archive that the cluster still holds. */
   async #resume(): Promise<Position | null> {
     // In this order, because a hold follows the segments.
     const holds = await listHolds(this.#source);
@@ -111,7 +116,7 @@ export class Archiver {
     const { end } = await openArchive(this.#target, folder);
     const own = holds.filter(({ holder }) => holder === folder).sort((a, b) => a.at - b.at);
     const hold = own.find(({ at }) => at <= end);
-    // Holds behind the end mean that the newest segments were lost.
+    // Holds later than the end mean that the newest segments were lost.
     if (hold === undefined) for (const useless of own) await releaseHold(this.#source, useless);
     if (end !== 0)
       this.#options.report({ event: hold === undefined ? 'gap' : 'resumed', archive: folder, timestamp: end });
@@ -137,7 +142,7 @@ export class Archiver {
     }
   }
 
-  /** Adds a segment. False if the past since the last one is not held. */
+  /** Adds a segment. False if the history since the last one is not held. */
   async #extend({ hold, end: after }: Position): Promise<boolean> {
     const source = this.#source;
     const { holder: folder } = hold;

@@ -1,6 +1,7 @@
 /**
- * The archives of a place: lists, verifies and prunes them. An archive is all that was committed in one cluster during
- * one hold. When the hold is lost another archive begins, so nothing ever leads from one to the next.
+ * The archives of a target: lists, verifies and prunes them. An archive contains everything that was committed in one
+ * cluster during one hold. When the hold is lost another archive begins, so a restore never continues from one archive
+ * into the next.
  */
 import type { Timestamp } from '../base/ids.ts';
 import type { Interval } from '../partition/records/backup/change-cursor.ts';
@@ -9,7 +10,7 @@ import { type Manifest, timeOf } from './manifest.ts';
 import { hasFiles, type BackupTarget } from './target.ts';
 import { fileNamesOf, isArchiveFolder, readSegment, type Segment, segmentFileOf } from './segments.ts';
 
-/** Moments; both ends belong to it. */
+/** A range of timestamps; both ends are inclusive. */
 export interface Span {
   readonly from: Timestamp;
   readonly to: Timestamp;
@@ -17,11 +18,11 @@ export interface Span {
 
 export interface Archive {
   readonly folder: string;
-  /** Those that have all their files, in the order of their beginnings. Those of two writers may overlap. */
+  /** The segments that have all their files, ordered by their start. Segments of two writers may overlap. */
   readonly segments: readonly Segment[];
   /** The end of the newest segment that was finished; 0 if none was. */
   readonly end: Timestamp;
-  /** Between the oldest finished segment and `end`: what no segment covers. */
+  /** The intervals between the oldest finished segment and `end` that no segment covers. */
   readonly holes: readonly Hole[];
 }
 
@@ -78,7 +79,7 @@ export function uncovered(segments: readonly Segment[], wanted: Interval): reado
   return reached < wanted.upTo ? [...gaps, { after: reached, upTo: wanted.upTo }] : gaps;
 }
 
-/** True if the backup was made of the cluster that the archive follows. */
+/** True if the backup was taken from the cluster that the archive follows. */
 export function isBaseOf({ folder }: Archive, { archives = [] }: Manifest): boolean {
   return archives.includes(folder);
 }
@@ -96,7 +97,7 @@ export async function verifyArchive(target: BackupTarget, archive: Archive): Pro
     for await (const { body } of readSegment(target, archive.folder, segment)) decodeChange(body);
 }
 
-/** Deletes the segments that no moment from `before` on needs. Resolves with the number of files. */
+/** Deletes the segments that no point in time from `before` on needs. Resolves with the number of files. */
 export async function pruneArchives(target: BackupTarget, backups: readonly Manifest[], before: Span): Promise<number> {
   const archives = await listArchives(target);
   let count = 0;
@@ -104,10 +105,11 @@ export async function pruneArchives(target: BackupTarget, backups: readonly Mani
     const { folder, end } = archive;
     const isOver = archive !== archives.at(-1) && end < before.from;
     const base = backups.findLast((backup) => backup.timestamp <= before.to && isBaseOf(archive, backup));
-    // The newest segment tells a program that starts again where to go on.
+    // The newest segment tells a restarted archiver where to resume.
     const upTo = isOver ? Number.POSITIVE_INFINITY : Math.min(base?.timestamp ?? 0, end - 1);
     const files = (await target.files(folder)).flatMap((name) => segmentFileOf(name) ?? []);
-    // If this is interrupted, it leaves no hole: the oldest segment goes first, and of each the last file.
+    // If this is interrupted, it leaves no hole: the oldest segment is deleted first, and within each segment the last
+    // file is deleted first.
     files.sort((a, b) => a.after - b.after || Number(b.isLast) - Number(a.isLast));
     for (const { name } of files.filter((file) => file.upTo <= upTo)) {
       await target.remove(folder, name);

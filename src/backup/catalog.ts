@@ -1,4 +1,4 @@
-/** The backups of a place: lists, reads, verifies and deletes them. */
+/** The backups of a target: lists, reads, verifies and deletes them. */
 import { decodeContent } from '../partition/records/backup/entries.ts';
 import { type Entries, readChunks } from './chunks.ts';
 import { changed } from './differences.ts';
@@ -14,7 +14,7 @@ export type Chain = readonly [Manifest, ...Manifest[]];
 
 export interface Listed {
   readonly id: string;
-  /** As far as the manifest tells. */
+  /** As far as the manifest shows. */
   readonly state: 'complete' | 'incomplete' | 'damaged';
   readonly manifest: Manifest | null;
 }
@@ -35,7 +35,7 @@ export async function listBackups(target: BackupTarget): Promise<readonly Listed
   return listed;
 }
 
-/** Those whose manifest is intact, in the order of their moments. */
+/** The backups whose manifest is intact, ordered by timestamp. */
 export async function completeBackups(target: BackupTarget): Promise<readonly Manifest[]> {
   return manifestsOf(await listBackups(target));
 }
@@ -44,7 +44,10 @@ export function manifestsOf(listed: readonly Listed[]): readonly Manifest[] {
   return listed.flatMap(({ manifest }) => manifest ?? []).sort((a, b) => a.timestamp - b.timestamp);
 }
 
-/** The newest backup that was finished; null if none was. Rejects if it is damaged: an older one is the user's choice. */
+/**
+ * The newest backup that was finished; null if none was. Rejects if it is damaged: only the user may choose an older
+ * one.
+ */
 export async function newestChain(target: BackupTarget): Promise<Chain | null> {
   for (const id of (await idsIn(target)).toReversed()) {
     const manifest = await readManifest(target, id);
@@ -78,7 +81,10 @@ export async function chainOf(target: BackupTarget, manifest: Manifest): Promise
   return chain;
 }
 
-/** All entries of the backup's moment. Throws, at the latest after the last one, unless they are those that the cluster sent. */
+/**
+ * All entries at the backup's timestamp. Throws, at the latest after the last one, unless they are those that the
+ * cluster sent.
+ */
 export async function* readBackup(target: BackupTarget, chain: Chain): Entries {
   const totals = new EntryTotals();
   const layers = chain.map((manifest) => readChunks(target, manifest));

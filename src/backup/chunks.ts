@@ -1,4 +1,4 @@
-/** Stores entries in compressed files of a few megabytes, so that one of them at a time is in memory. */
+/** Stores entries in compressed files of a few megabytes, so that only one file is in memory at a time. */
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { ByteWriter } from '../base/bytes.ts';
 import { type Entry, entriesIn, writeEntry } from '../partition/records/backup/entries.ts';

@@ -7,7 +7,7 @@ import { ConnectionLost, type Source } from './source.ts';
 const RECONNECT_MS = 500;
 const REPLY_MS_MAX = 30_000;
 
-/** Rejects at once if the server cannot be reached. A connection that breaks later is made again. */
+/** Rejects at once if the server cannot be reached. A connection that breaks later is reopened. */
 export async function withSource<T>(server: RedisOptions, use: (source: Source) => Promise<T>): Promise<T> {
   const redis = new Redis({
     ...server,

@@ -1,4 +1,4 @@
-/** Which moments a place can bring back, and from which backup and segments. */
+/** Determines which points in time a target can restore, and from which backup and segments. */
 import type { Timestamp } from '../base/ids.ts';
 import { type Archive, describeHole, isBaseOf, listArchives, type Span, uncovered } from './archives.ts';
 import { completeBackups, mustFindChain } from './catalog.ts';
@@ -15,13 +15,13 @@ export interface Stock {
 export interface Plan {
   readonly at: Timestamp;
   readonly backup: Manifest;
-  /** The segments that lead from the backup to `at`; null if `at` is the backup's own moment. */
+  /** The segments that lead from the backup to `at`; null if `at` is the backup's own timestamp. */
   readonly archived: { readonly folder: string; readonly segments: readonly Segment[] } | null;
 }
 
 /**
- * Finds the way to a moment; without one, to that of the named backup, or else to the newest one that was stored. Rejects
- * if something is missing on that way: an older moment is the user's choice.
+ * Plans the restore of a point in time. The default is that of the named backup, or else the newest one stored. Rejects
+ * if anything that it needs is missing: only the user may choose an older point in time.
  */
 export async function planRestore(
   target: BackupTarget,
@@ -38,7 +38,7 @@ export async function planRestore(
   return mustPlan({ backups: await completeBackups(target), archives }, { from: newest, to: newest });
 }
 
-/** In order, and apart from each other. A backup that no archive continues covers its own moment only. */
+/** Sorted and disjoint. A backup that no archive continues covers only its own timestamp. */
 export function coveredSpans({ backups, archives }: Stock): readonly Span[] {
   const spans: Span[] = [];
   for (const backup of backups) {
@@ -50,7 +50,10 @@ export function coveredSpans({ backups, archives }: Stock): readonly Span[] {
   return spans;
 }
 
-/** For the latest covered moment within `wanted`, from the newest backup that leads to it. Throws if there is none. */
+/**
+ * Plans the restore of the latest covered point in time within `wanted`, from the newest backup that leads to it.
+ * Throws if there is none.
+ */
 function mustPlan(stock: Stock, wanted: Span): Plan {
   const span = coveredSpans(stock).findLast(({ from, to }) => from <= wanted.to && to >= wanted.from);
   const at = Math.min(span?.to ?? 0, wanted.to);
@@ -68,7 +71,7 @@ export function describeSpan({ from, to }: Span): string {
   return from === to ? timeOf(from) : `${timeOf(from)} to ${timeOf(to)}`;
 }
 
-/** The last moment to which the archive leads from the backup. */
+/** The last point in time to which the archive leads from the backup. */
 function reachOf(backup: Manifest, archive: Archive): Timestamp {
   if (!isBaseOf(archive, backup)) return 0;
   const [gap] = uncovered(archive.segments, { after: backup.timestamp, upTo: archive.end });

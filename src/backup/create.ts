@@ -11,15 +11,15 @@ import { readPages, type Source } from './source.ts';
 import { EntryTotals } from './entry-totals.ts';
 
 export interface CreateOptions {
-  /** The backup is a full one all the same if the place has none, or if the chain would get too long. */
+  /** A full backup is made regardless if the target has none, or if the chain would get too long. */
   readonly isIncremental: boolean;
   /** 0 = no limit. */
   readonly bytesPerSecond: number;
-  /** A moment that the cluster still keeps; absent = the present. */
+  /** A point in time that the cluster still retains; absent = the present. */
   readonly at?: Timestamp | undefined;
 }
 
-/** If it rejects, the place may have an incomplete backup. */
+/** If it rejects, the target may have an incomplete backup. */
 export async function createBackup(source: Source, target: BackupTarget, options: CreateOptions): Promise<Manifest> {
   const newest = options.isIncremental ? await newestChain(target) : null;
   const bases = newest !== null && newest.length < CHAIN_LENGTH_MAX ? newest : null;

@@ -1,8 +1,9 @@
 /**
  * An incremental backup is the difference between two ordered lists of entries.
  *
- * Rejected: asking the cluster what has changed. That would read less, but the cluster would have to keep its past from
- * one backup to the next, and the result would be wrong if the base came from another cluster, or from before a restore.
+ * Rejected: asking the cluster what has changed. That would read less, but the cluster would have to keep its history
+ * from one backup to the next, and the result would be wrong if the base came from another cluster, or from before a
+ * restore.
  */
 import { type Entry, compareNames } from '../partition/records/backup/entries.ts';
 import type { Entries } from './chunks.ts';

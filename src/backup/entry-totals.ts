@@ -1,4 +1,6 @@
-/** Sums up the entries of a moment when they leave the cluster, and again whenever they are read from a backup. */
+/**
+ * Computes totals of a backup's entries when they leave the cluster, and again whenever they are read from the backup.
+ */
 import { createHash } from 'node:crypto';
 import { ByteWriter } from '../base/bytes.ts';
 import { SLOT_COUNT } from '../base/ids.ts';

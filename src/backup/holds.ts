@@ -1,4 +1,4 @@
-/** The holds with which backups and archives keep the past of a running cluster. */
+/** The holds with which backups and archives retain the history of a running cluster. */
 import { randomUUID } from 'node:crypto';
 import { rethrowIfBug } from '../base/assert.ts';
 import type { Timestamp } from '../base/ids.ts';
@@ -56,7 +56,7 @@ export async function whileRenewing<T>(
   }
 }
 
-/** Holds a moment, by default the present, while `use` runs. */
+/** Holds a point in time, by default the present, while `use` runs. */
 export async function withHeldTimestamp<T>(
   source: Source,
   at: Timestamp | undefined,
@@ -76,7 +76,10 @@ export function abandonHold(source: Source, { id }: Hold): Promise<unknown> {
   return tell(source, 'RELEASE', String(id));
 }
 
-/** Failures need no handling: the cluster refuses pages of a moment that is gone, and a lease ends by itself. */
+/**
+ * Failures need no handling: the cluster refuses pages at a timestamp that it no longer retains, and a lease expires by
+ * itself.
+ */
 function tell(source: Source, ...args: readonly string[]): Promise<unknown> {
   return source.call('KAHUNA.HOLD', ...args).catch(rethrowIfBug);
 }

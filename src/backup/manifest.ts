@@ -16,7 +16,7 @@ export interface Chunk {
   readonly sha256: string;
 }
 
-/** Describes all of a moment, also in an incremental backup. */
+/** Describes the full data set at the backup's timestamp, even in an incremental backup. */
 export interface Summary {
   /** Keys of the databases. */
   readonly keyCount: number;
@@ -38,7 +38,7 @@ export function timeOf(timestamp: Timestamp): string {
   return new Date(msOfTimestamp(timestamp)).toISOString();
 }
 
-/** Ids sort by their moment. The random end keeps backups of the same moment apart. */
+/** Ids sort by timestamp. The random suffix distinguishes backups with the same timestamp. */
 export function newId(timestamp: Timestamp): string {
   return `${timeOf(timestamp).replace(/[-:]/g, '')}-${randomBytes(4).toString('hex')}`;
 }

@@ -1,4 +1,4 @@
-/** The last flush and the last swap of each space in each slot, since a backup. */
+/** The last flush and the last swap of each namespace in each slot, since a backup. */
 import { SLOT_COUNT, type Timestamp } from '../base/ids.ts';
 import type { NamespaceChange } from '../partition/records/backup/changes.ts';
 import type { EntryName } from '../partition/records/backup/entries.ts';
@@ -27,14 +27,14 @@ export class NamespaceChanges {
     return this.#flushedAt[indexOf(name)] ?? 0;
   }
 
-  /** The number that the space has; null if there was no swap. */
+  /** The database number of the namespace; null if there was no swap. */
   databaseOf(name: EntryName): number | null {
     const index = indexOf(name);
     return (this.#swappedAt[index] ?? 0) === 0 ? null : (this.#databases[index] ?? null);
   }
 }
 
-/** Behind the tables for locks and sequences, which are neither flushed nor swapped. */
+/** Points past the end of the tables for locks and sequences, which are neither flushed nor swapped. */
 function indexOf({ slot, namespace }: EntryName): number {
   return namespace * SLOTS + slot;
 }

@@ -2,8 +2,8 @@
  * Writes the data directory of a new node, for a restore or a recovery. The node runs within this process, without a
  * network, and stores the entries as it stores any write.
  *
- * No server may ever start on a part of the data, even if this process is killed. So from before the first file until
- * after the last entry, a notice lies in place of the list of members, and a node refuses a list that it cannot read.
+ * No server may ever start on partial data, even if this process is killed. So from before the first file until after
+ * the last entry, a notice is stored in place of the list of members, and a node refuses a list that it cannot read.
  * Rejected: renaming a finished directory, which fails for a mounted volume.
  */
 import { join } from 'node:path';
@@ -91,7 +91,7 @@ function startWithoutNetwork(options: NewDirectory): Promise<RunningNode> {
     maxmemory: RESIDENT_BYTES,
     'command-timeout': GRACE_MS,
   });
-  // A node that must stop, as with a full disk, says why and ends the process.
+  // A node that must stop, as with a full disk, reports why and exits the process.
   const { logger } = createLogger('warning', { isForPeople: true });
   const platform = { ...createNodePlatform(logger), network: NO_NETWORK, disk: withoutNotice(options.directory) };
   return startNode({

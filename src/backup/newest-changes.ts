@@ -1,6 +1,6 @@
 /**
- * Keeps the newest change of each name, and gives them back in the order of names, with bounded memory. When enough have
- * come they are sorted and stored as a *run*. Two runs that were merged equally often become one, so their number
+ * Keeps the newest change of each name, and returns them in the order of names, with bounded memory. When enough have
+ * arrived, they are sorted and stored as a *run*. Two runs that were merged equally often become one, so their number
  * grows with the logarithm of the changes, and a reader has one file of each in memory.
  */
 import { assert } from '../base/assert.ts';
@@ -81,11 +81,11 @@ export class NewestChanges {
 
 export function keyChangeOf({ body }: Entry): KeyChange {
   const change = decodeChange(body);
-  assert(change.kind === 'entry' || change.kind === 'sequence', 'changes of spaces are kept apart');
+  assert(change.kind === 'entry' || change.kind === 'sequence', 'changes of namespaces are kept apart');
   return change;
 }
 
-/** The newer of two changes of one name, which also remembers when the older one began the key anew. */
+/** The newer of two changes of one name, which also remembers when the older one re-created the key. */
 function combined(a: Entry, b: Entry): Entry {
   const [ofA, ofB] = [keyChangeOf(a), keyChangeOf(b)];
   const [entry, newer] = ofA.timestamp >= ofB.timestamp ? [a, ofA] : [b, ofB];

@@ -1,4 +1,4 @@
-/** Finds the place that a command line or a setting names. */
+/** Opens the backup target that a command line or a setting names. */
 import { DirectoryTarget } from './directory-target.ts';
 import type { BackupTarget } from './target.ts';
 import { type Environment, type TargetOptions, s3OptionsOf } from './s3-options.ts';

@@ -1,7 +1,7 @@
 /**
- * Computes the entries of a moment from an earlier backup and the archive. Nothing is executed again: each name gets its
- * newest change up to the moment, or stays as in the backup. All changes of a transaction have one timestamp, so they
- * count together or not at all.
+ * Computes the entries at a point in time from an earlier backup and the archive. Nothing is executed again: each name
+ * gets its newest change up to that time, or stays as in the backup. All changes of a transaction have one timestamp,
+ * so they apply together or not at all.
  */
 import type { Timestamp } from '../base/ids.ts';
 import { u32At } from '../base/u32-text.ts';
@@ -25,8 +25,8 @@ interface Pair {
 }
 
 /**
- * Reads and checks the segments of the plan. Resolves with a function that reads the entries of its moment, as often as
- * it is called; those throw if the backup is damaged.
+ * Reads and checks the segments of the plan. Resolves with a function that reads the entries at its point in time, and
+ * may be called repeatedly; reading them throws if the backup is damaged.
  */
 export async function openPointInTime(target: BackupTarget, plan: Plan, newest: NewestChanges): Promise<() => Entries> {
   const { at, backup, archived } = plan;
@@ -50,7 +50,9 @@ function pairOf(old: Entry | null, changed: Entry | null): Pair | null {
 }
 
 async function* replayed(pairs: AsyncIterable<Pair>, namespaces: NamespaceChanges): Entries {
-  /** Parts of the present key count from this timestamp on, 0 = those of the backup too; null if the key is absent. */
+  /**
+   * Subkeys of the current key count from this timestamp on, 0 = those of the backup too; null if the key is absent.
+   */
   let begun: Timestamp | null = null;
   let sequence: PagedSequence | null = null;
   for await (const pair of pairs) {

@@ -1,4 +1,4 @@
-/** The contents of a place, in the form that kahuna-cli prints as JSON and KAHUNA.BACKUP answers. */
+/** The contents of a target, in the form that kahuna-cli prints as JSON and KAHUNA.BACKUP returns. */
 import { type Archive, isBaseOf, listArchives, verifyArchive } from './archives.ts';
 import { type Listed, manifestsOf, mustFindChain, verifyBackup } from './catalog.ts';
 import { coveredSpans } from './coverage.ts';

@@ -17,7 +17,7 @@ import { openPointInTime } from './replay.ts';
 import { EntryTotals } from './entry-totals.ts';
 
 export interface RestoreOptions extends NewDirectory {
-  /** Values that each lock and each sequence skips. */
+  /** The number of values that each lock and each sequence skips. */
   readonly advance: number;
 }
 

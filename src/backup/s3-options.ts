@@ -1,4 +1,4 @@
-/** Reads the name of an S3 place. Endpoint and credentials come from options and variables, nowhere else. */
+/** Reads the name of an S3 target. Endpoint and credentials come from options and variables, nowhere else. */
 import type { S3Options } from './s3-target.ts';
 
 export interface TargetOptions {
@@ -14,7 +14,7 @@ export function s3OptionsOf(name: string, options: TargetOptions, environment: E
   const [, bucket, path = ''] = /^s3:\/\/(\w[\w.-]*)(\/.*)?$/.exec(name) ?? [];
   const steps = path.split('/').filter((step) => step !== '');
   if (bucket === undefined || steps.some((step) => step === '.' || step === '..'))
-    throw new Error('a place is a directory, or s3://BUCKET/PREFIX');
+    throw new Error('a backup target is a directory, or s3://BUCKET/PREFIX');
   return {
     endpoint: endpointOf(options.s3Endpoint ?? environment['AWS_ENDPOINT_URL'] ?? ''),
     bucket,
@@ -30,7 +30,7 @@ function endpointOf(text: string): URL {
   const url = URL.canParse(text) ? new URL(text) : null;
   if (url === null || !/^https?:$/.test(url.protocol) || url.username + url.password + url.search !== '')
     throw new Error(
-      'an S3 place needs AWS_ENDPOINT_URL, or --s3-endpoint of kahuna-cli, in the form https://HOST[:PORT]',
+      'an S3 target needs AWS_ENDPOINT_URL, or --s3-endpoint of kahuna-cli, in the form https://HOST[:PORT]',
     );
   return url;
 }
@@ -38,6 +38,6 @@ function endpointOf(text: string): URL {
 /** Checked here, because the error about a bad header would show the value. */
 function credential(environment: Environment, name: string): string {
   const value = environment[name] ?? '';
-  if (!/^[ -~]+$/.test(value)) throw new Error(`an S3 place needs the variable ${name}, in printable ASCII`);
+  if (!/^[ -~]+$/.test(value)) throw new Error(`an S3 target needs the variable ${name}, in printable ASCII`);
   return value;
 }

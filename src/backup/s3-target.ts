@@ -1,4 +1,6 @@
-/** Backups in a bucket of an S3-compatible store. Requests go to the given endpoint only: redirects are not followed. */
+/**
+ * Backups in a bucket of an S3-compatible store. Requests go to the given endpoint only: redirects are not followed.
+ */
 import { createHash } from 'node:crypto';
 import { basename } from 'node:path/posix';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -32,7 +34,7 @@ interface S3Request {
 
 interface S3Answer {
   readonly status: number;
-  /** Cut soon after the limit of the request. */
+  /** Truncated shortly after the request's limit. */
   readonly body: Buffer;
 }
 

@@ -1,4 +1,4 @@
-/** Asks a running cluster, and reads it page by page. */
+/** Sends requests to a running cluster, and reads its data page by page. */
 import type { Timestamp } from '../base/ids.ts';
 import type { Platform } from '../base/platform.ts';
 import { entriesIn } from '../partition/records/backup/entries.ts';
@@ -38,7 +38,7 @@ export async function* readPages(source: Source, request: readonly string[], byt
   } while (cursor !== '0');
 }
 
-/** Repeats the request while its failure may pass. */
+/** Retries the request while its failure may be transient. */
 export async function ask(source: Source, command: string, ...args: readonly string[]): Promise<unknown> {
   const untilMs = source.clock.monotonicMs() + GRACE_MS;
   for (;;) {

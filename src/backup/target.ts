@@ -1,15 +1,15 @@
 /** Where backups are kept: one folder for each, with files that are written once. */
 export interface BackupTarget {
-  /** For messages; holds no secret. */
+  /** For messages; contains no secret. */
   readonly name: string;
   folders(): Promise<readonly string[]>;
   /** Empty if the folder is absent. */
   files(folder: string): Promise<readonly string[]>;
   /** Null if the file is absent. Rejects if it has more than `bytesMax`. */
   read(folder: string, file: string, bytesMax: number): Promise<Buffer | null>;
-  /** The file is durable when this resolves, and never visible in part. */
+  /** The file is durable when this resolves, and never partially visible. */
   write(folder: string, file: string, bytes: Buffer): Promise<void>;
-  /** A folder goes with its last file, but some stores go on listing it. */
+  /** A folder disappears with its last file, but some stores keep listing it. */
   remove(folder: string, file: string): Promise<void>;
 }
 

@@ -24,7 +24,7 @@ export async function runTask(task: BackupTask, target: BackupTarget, source: So
   }
 }
 
-/** The answer as `Source.call` returns it. */
+/** The reply as `Source.call` returns it. */
 export function withBuffers(answer: ClusterAnswer): unknown {
   if (typeof answer === 'number') return answer;
   if (answer instanceof Uint8Array) return Buffer.from(answer.buffer, answer.byteOffset, answer.byteLength);

@@ -1,6 +1,7 @@
 /**
- * Runs each task of a server in a thread of its own. Compressing, hashing and comparing then delay no request, a fault in them does
- * not end the node, and a task can be stopped wherever it is, also while a store does not answer. The node's thread only reads pages.
+ * Runs each task of a server in a thread of its own. Compressing, hashing and comparing then delay no request, a fault
+ * in them does not end the node, and a task can be stopped wherever it is, also while a store does not answer. The
+ * node's thread only reads pages.
  */
 import { Worker } from 'node:worker_threads';
 import { KahunaError, messageOf } from '../base/errors.ts';
@@ -14,7 +15,9 @@ export type FromThread =
 
 export type ToThread = { readonly id: number } & ({ readonly answer: ClusterAnswer } | { readonly error: string });
 
-/** `script` calls `workInThread`. Throws KahunaError if the environment lacks something that one of the places needs. */
+/**
+ * `script` calls `workInThread`. Throws KahunaError if the environment lacks something that one of the targets needs.
+ */
 export function createThreadRunner(script: URL, targets: ReadonlyMap<string, string>): BackupRunner {
   for (const [name, location] of targets) {
     try {

@@ -1,4 +1,4 @@
-/** The inside of a thread that thread-runner.ts has started. */
+/** The code that runs in a thread started by thread-runner.ts. */
 import { parentPort, workerData } from 'node:worker_threads';
 import { mustExist } from '../base/assert.ts';
 import { messageOf } from '../base/errors.ts';

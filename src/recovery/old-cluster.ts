@@ -1,8 +1,9 @@
 /**
- * What the survivors tell about the cluster that they come from: that it is one cluster, and how it divided the slots.
+ * What the survivors reveal about the cluster that they come from: that it is one cluster, and how it divided the
+ * slots.
  *
- * A cluster id follows from the names of the first members, so two clusters with equal settings have the same one. Their
- * logs tell them apart: within one cluster, entries with the same index and term are equal.
+ * A cluster id follows from the names of the first members, so two clusters with equal settings have the same one.
+ * Their logs tell them apart: within one cluster, entries with the same index and term are equal.
  *
  * Nodes store the list of members only after its first change. Until then the number of partitions is only in their
  * settings, and a survivor may lack the last partitions. The number is then found by elimination.
@@ -24,10 +25,13 @@ import { readSharedText } from './readers.ts';
 import { Replay } from './replay.ts';
 import type { Logs, Survivor } from './survivor.ts';
 
-/** Entries at each end of a log that are compared with the logs of others. If two logs overlap, an end of one lies in both. */
+/**
+ * Entries at each end of a log that are compared with the logs of others. If two logs overlap, an end of one lies in
+ * both.
+ */
 const SAMPLE_ENTRIES = 64;
 
-/** The little that is kept of a survivor's logs while those of others are read. */
+/** The summary that is kept of a survivor's logs while those of the others are read. */
 export interface Outline {
   readonly survivor: Survivor;
   /** Null if the list has never changed. */
@@ -62,7 +66,7 @@ export async function outlineOf(survivor: Survivor, logs: Logs, timers: Timers):
   return { survivor, groups, members: survivor.members ?? (await loggedMembers(survivor, logs, timers)) };
 }
 
-/** A node writes its file only after the metadata group has changed the list, and may have ended in between. */
+/** A node writes its file only after the metadata group has changed the list, and may have stopped in between. */
 async function loggedMembers(survivor: Survivor, logs: Logs, timers: Timers): Promise<MemberList | null> {
   const replay = new Replay(survivor, () => undefined);
   await replay.run(new Map([...logs].filter(([group]) => group === METADATA_GROUP)));
@@ -84,7 +88,9 @@ export function mustShareHistory(survivor: Survivor, logs: Logs, other: Outline)
   }
 }
 
-/** The newest list that a survivor has stored, or else the first one. `partitions`: what the operator says, if anything. */
+/**
+ * The newest list that a survivor has stored, or else the first one. `partitions`: what the operator says, if anything.
+ */
 export async function membersOf(outlines: readonly Outline[], partitions: number | undefined): Promise<MemberList> {
   const stored = outlines.flatMap((outline) => outline.members ?? []);
   const [newest] = stored.sort((a, b) => (b.epoch ?? 0) - (a.epoch ?? 0));

@@ -1,9 +1,9 @@
 /**
  * The commits of transactions over several partitions that the log of one replica shows.
  *
- * The records of the store are not enough, because replicas of different partitions end at different times. The anchor may
- * have forgotten a decision that the surviving replica of a participant never got. Or a participant may have carried out a
- * commit that the surviving replica of the anchor lacks. The log still shows both.
+ * The records of the store are not enough, because replicas of different partitions end at different points. The anchor
+ * may have forgotten a decision that the surviving replica of a participant never got. Or a participant may have
+ * applied a commit that the surviving replica of the anchor lacks. The log still shows both.
  */
 import type { GroupId, Timestamp } from '../base/ids.ts';
 import type { DecodedEntry } from '../partition/records/entry-format.ts';
@@ -22,7 +22,7 @@ const NAMESPACE_AT = 2;
 
 export interface Commit {
   readonly timestamp: Timestamp;
-  /** Partitions that are known to have a part in it. */
+  /** Partitions that are known to participate in it. */
   readonly groups: readonly GroupId[];
   readonly keys: readonly string[];
 }
@@ -60,7 +60,9 @@ export class LoggedOutcomes {
     }
   }
 
-  /** A commit changes the locked keys at the timestamp at which it deletes the intent. An abort changes none of them. */
+  /**
+   * A commit changes the locked keys at the timestamp at which it deletes the intent. An abort changes none of them.
+   */
   #resolved(
     name: string,
     { entry, timestamp, keys }: { entry: DecodedEntry; timestamp: Timestamp; keys: readonly string[] },
@@ -69,7 +71,8 @@ export class LoggedOutcomes {
     this.#prepared.delete(name);
     if (intent === undefined) return;
     const changed = new Set(keys);
-    // Other changes of a transaction get the timestamp after that of its flushes (partition/evaluate/partition-wide/flushes.ts).
+    // Other changes of a transaction get the timestamp after that of its flushes
+    // (partition/evaluate/partition-wide/flushes.ts).
     const whole = [...entry.flushes, ...entry.swaps].find((change) => [0, 1].includes(timestamp - change.timestamp));
     const at = intent.writes.some(isPartitionLock) ? whole?.timestamp : undefined;
     if (at === undefined && !intent.writes.some(({ key }) => changed.has(key))) return;

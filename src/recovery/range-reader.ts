@@ -2,8 +2,8 @@
  * Reads a range of slots from a replayed replica as the entries of a backup (partition/records/backup/entries.ts), with
  * the changes of committed transactions on top. Only one value, or one chunk of a collection, is in memory at a time.
  *
- * The reader of backups cannot serve here. It reads a past timestamp from older versions, which the replay does not write,
- * and it stops at the first damaged record. This one leaves the damaged key out, says so, and goes on.
+ * The reader that backups use does not work here. It reads a past timestamp from older versions, which the replay does
+ * not write, and it stops at the first damaged record. This one leaves the damaged key out, reports it, and continues.
  */
 import { mustExist } from '../base/assert.ts';
 import type { Slot } from '../base/ids.ts';
@@ -46,7 +46,7 @@ export interface RangeSource {
 
 export class RangeReader {
   readonly #source: RangeSource;
-  /** By space: records up to this timestamp are dead. */
+  /** By namespace: records up to this timestamp are dead. */
   readonly #flushedAt: number[];
   /** By the number of the database. */
   readonly #namespaces: readonly Namespace[];
@@ -80,7 +80,7 @@ export class RangeReader {
     }
   }
 
-  /** Reads keys until other records, or damage, must be skipped. Returns the slot at which to go on. */
+  /** Reads keys until other records, or damage, must be skipped. Returns the slot at which to continue. */
   async *#keysFrom(first: Slot): AsyncGenerator<Entry, Slot> {
     const { slots, onDamage } = this.#source;
     let slot = first;
@@ -137,7 +137,7 @@ export class RangeReader {
     const { wallAheadMs } = this.#source;
     for await (const [recordKey, sealed] of this.#records(elementRange(name.slot, collection.id))) {
       const subkey = elementNameOf(recordKey);
-      // The element without a name only says whose the others are.
+      // The element without a name only identifies the key that the others belong to.
       if (subkey === '' || changes.has(collection.nameOf(subkey))) continue;
       yield entryOf(
         name,

@@ -1,9 +1,9 @@
 /**
  * Chooses for each slot the most advanced replica among the survivors.
  *
- * All groups that ever had a slot form one line of splits and merges, with rising numbers. So a later group is ahead of an
- * earlier one. Within a group, Raft's rule for elections decides: the later last term, then the longer log. If the survivors
- * include a majority of the group's voters, that replica has every committed entry.
+ * All groups that ever had a slot form one lineage of splits and merges, with rising numbers. So a later group is ahead
+ * of an earlier one. Within a group, Raft's rule for elections decides: the later last term, then the longer log. If
+ * the survivors include a majority of the group's voters, that replica has every committed entry.
  */
 import type { Slot } from '../base/ids.ts';
 import { hasSlot, type SlotSpan } from '../partition/records/splits.ts';
@@ -19,7 +19,7 @@ export interface Range extends SlotSpan {
 
 /** The ranges cover all slots in order. The last one is that of the metadata group. */
 export function chooseRanges(replicas: readonly Replayed[]): readonly Range[] {
-  // A replica with damage is better than none.
+  // A damaged replica is better than none.
   const ranked = replicas.toSorted((a, b) => Number(a.isQuarantined) - Number(b.isQuarantined) || compareLogs(a, b));
   const borders = new Set<Slot>([0, METADATA_SLOT, ...replicas.flatMap(({ slots }) => [slots.first, slots.last + 1])]);
   const starts = [...borders].filter((slot) => slot <= METADATA_SLOT).sort((a, b) => a - b);

@@ -1,8 +1,8 @@
 /**
  * `kahuna-cli recover`: writes the directory of a new node from those of stopped ones (salvage.ts).
  *
- * The copies of their stores lie in the new directory until the end: its disk is meant for that much data, while the
- * system's temporary folder often is not.
+ * The copies of their stores are kept in the new directory until the end: its disk is meant for that much data, while
+ * the system's temporary folder often is not.
  */
 import { existsSync, statSync } from 'node:fs';
 import { realpath, rm } from 'node:fs/promises';
@@ -29,7 +29,7 @@ const SCRATCH = 'recovery';
 
 export interface RecoverOptions extends NewDirectory, Pick<SalvageOptions, 'advance' | 'oldPartitions'> {
   readonly signal: AbortSignal;
-  /** Is told each step that may take long. */
+  /** Called for each step that may take long. */
   readonly onProgress: (text: string) => void;
 }
 

@@ -1,12 +1,12 @@
 /**
  * Brings each replica in the copy of a survivor's store to the end of its log.
  *
- * Entries count whether they are known to be committed or not: a follower learns of a commit after the client, so an
- * acknowledged write may be only in this tail. Entries hold finished records, so applying one twice does no harm. Replay
- * therefore always starts at the checkpoint, as after a crash of the machine (cluster/node/open-replica.ts).
+ * Entries are applied whether they are known to be committed or not: a follower learns of a commit after the client, so
+ * an acknowledged write may be only in this tail. Entries hold finished records, so applying one twice does no harm.
+ * Replay therefore always starts at the checkpoint, as after a crash of the machine (cluster/node/open-replica.ts).
  *
- * Groups are replayed in the order of their numbers. A group that a split or a merge begins has a higher number than the
- * groups that had its slots, so its changes come last.
+ * Groups are replayed in the order of their numbers. A group that a split or a merge creates has a higher number than
+ * the groups that had its slots, so its changes come last.
  */
 import { KahunaError } from '../base/errors.ts';
 import { FORGOTTEN, type GroupId, type LogIndex, METADATA_GROUP, type NodeId, type Term } from '../base/ids.ts';
@@ -40,13 +40,18 @@ export interface Replayed {
   readonly group: GroupId;
   readonly slots: SlotSpan;
   readonly state: PartitionState;
-  /** The end of the log. If the log has split these slots off and the new group has no log here, it is that of the parent. */
+  /**
+   * The end of the log. If the log has split these slots off and the new group has no log here, it is that of the
+   * parent.
+   */
   readonly last: { readonly group: GroupId; readonly term: Term; readonly index: LogIndex };
   /** Entries with changes that the node did not know to be committed. */
   readonly uncommittedCount: number;
   /** Null if they are not known for certain, or are being changed. */
   readonly voters: readonly NodeId[] | null;
-  /** The node has lost an earlier directory, and may have acknowledged entries that it does not have (raft/amnesia.ts). */
+  /**
+   * The node has lost an earlier directory, and may have acknowledged entries that it does not have (raft/amnesia.ts).
+   */
   readonly isAmnesiac: boolean;
   readonly isQuarantined: boolean;
   readonly outcomes: LoggedOutcomes;
@@ -58,7 +63,7 @@ export interface Unusable {
   readonly reason: string;
 }
 
-/** The state that the store has for certain, and the entries that belong to the same history. */
+/** The state that the store is certain to have, and the entries that belong to the same history. */
 interface Start extends LogCheckpoint {
   readonly entries: readonly LogEntry[];
 }
@@ -185,7 +190,10 @@ export class Replay {
   }
 }
 
-/** Slots of later groups that have a checkpoint of their own. Their logs would not repair what an earlier group overwrites. */
+/**
+ * Slots of later groups that have a checkpoint of their own. Their logs would not repair what an earlier group
+ * overwrites.
+ */
 function slotsPastSplits(group: GroupId, logs: Logs): readonly SlotSpan[] {
   return [...logs].flatMap(([other, { checkpoint }]) =>
     other > group && checkpoint.index > SPLIT_OFF_AT.index ? (decodePartitionState(checkpoint.state).slots ?? []) : [],

@@ -1,16 +1,16 @@
 /**
  * Turns the directories of stopped nodes into the entries of a backup, from which a new node is loaded as by a restore.
  *
- * Problem. When a majority of a group is lost, Raft must not go on: the others may lack acknowledged writes. An operator may
- * decide to go on with what is left.
+ * Problem. When a majority of a group is lost, Raft must not make progress, because the survivors may lack acknowledged
+ * writes. An operator may decide to continue with what is left.
  *
- * Idea. Nothing of the old cluster's identity survives: no member, term or log. So a lost node that returns cannot disturb
+ * Idea. None of the old cluster's identity survives: no member, term or log. So a lost node that returns cannot disturb
  * the new cluster, and splits, merges and moves that were under way need not be finished.
  *
  * 1. Each replica is brought to the end of its log, in a copy of its store (replay.ts).
  * 2. Each slot is taken from the most advanced replica (ranges.ts).
  * 3. Prepared transactions are settled (transactions.ts).
- * 4. The records are read (range-reader.ts), and tokens and sequences are moved ahead (tokens.ts, backup/token-margin.ts).
+ * 4. The records are read (range-reader.ts), and tokens and sequences are advanced (tokens.ts, backup/token-margin.ts).
  */
 import { advanced } from '../backup/token-margin.ts';
 import type { Entries } from '../backup/chunks.ts';
@@ -37,9 +37,9 @@ import { durableTokenFloor, ephemeralTokenFloor, generationEntries } from './tok
 import { type Participant, settle } from './transactions.ts';
 
 export interface SalvageOptions extends Pick<Platform, 'clock' | 'timers'> {
-  /** Values that each sequence skips. */
+  /** The number of values that each sequence skips. */
   readonly advance: number;
-  /** Needed only if the directories do not tell it (old-cluster.ts). */
+  /** Needed only if the directories do not reveal it (old-cluster.ts). */
   readonly oldPartitions?: number | undefined;
   /** Takes all entries. */
   readonly load: (entries: Entries) => Promise<void>;

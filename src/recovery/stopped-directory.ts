@@ -1,9 +1,9 @@
 /**
  * Reads the directory of a stopped node on the real disk without changing a byte of it.
  *
- * A node holds kernel locks on the files LOCK of two LevelDB databases (node/kernel-lock.ts). Opening either to test its
- * lock would write to it. So an empty database in the scratch folder is opened, whose LOCK is a symbolic link to that
- * file. This takes the same lock, which also keeps a node from starting meanwhile.
+ * A node holds kernel locks on the files LOCK of two LevelDB databases (node/kernel-lock.ts). Opening either to test
+ * its lock would write to it. So an empty database in the scratch folder is opened, whose LOCK is a symbolic link to
+ * that file. This takes the same lock, which also keeps a node from starting meanwhile.
  *
  * A file that cannot be opened for writing, as on a read-only mount, cannot be locked either. Then only a change of the
  * files during the recovery shows that a node is running.
@@ -22,7 +22,7 @@ import { openPlatformStore } from '../node/platform-store.ts';
 import { type Source, THROWING_PROCESS } from './survivor.ts';
 
 const LOCK = 'LOCK';
-/** Builds before the first of these held only the second. */
+/** Older builds locked only the second of these. */
 const LOCKED_DATABASES = ['lock.db', 'data'];
 const CANNOT_LOCK: ReadonlySet<unknown> = new Set(['ENOENT', 'EROFS', 'EACCES', 'EPERM']);
 /** The copy is read once, in order. */
@@ -76,7 +76,7 @@ export class StoppedDirectory implements Source {
     await mkdir(directory, { recursive: true, mode: 0o700 });
     // A log that begins with its first entry needs no store.
     for (const file of existsSync(original) ? await readdir(original, { withFileTypes: true }) : []) {
-      // To close any descriptor of the file would end its lock.
+      // Closing any descriptor of the file would release its lock.
       if (file.name === LOCK || file.isDirectory()) continue;
       await copyFile(join(original, file.name), join(directory, file.name), constants.COPYFILE_FICLONE);
       // The original may be protected against writes.

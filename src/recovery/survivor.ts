@@ -50,7 +50,10 @@ export interface Survivor extends Source {
 
 export type Logs = ReadonlyMap<GroupId, RecoveredGroup>;
 
-/** What would stop a node is an error for a recovery. The id of no boot makes the store distrust what was not synced. */
+/**
+ * Whatever would stop a node is an error in a recovery. A boot id that matches no boot makes the store distrust what
+ * was not synced.
+ */
 export const THROWING_PROCESS: ProcessControl = {
   machineBootId: '',
   fatal: (reason, message, cause) => {

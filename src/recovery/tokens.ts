@@ -1,5 +1,5 @@
 /**
- * Moves fencing tokens ahead of those that the lost nodes may have granted.
+ * Advances fencing tokens beyond those that the lost nodes may have granted.
  *
  * Durable locks. A grant either adds one to the highest token of its name, or takes its commit timestamp
  * (commands/lock-tokens.ts). Timestamps rise by 4,096 in each millisecond, far faster than a lock can be granted. So no

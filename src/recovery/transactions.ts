@@ -1,10 +1,11 @@
 /**
- * Settles the transactions that are prepared in the chosen replicas. All parts of a transaction get the same outcome: it
- * commits if any chosen replica shows a commit, and is rolled back otherwise. The anchor makes its own changes in the entry
- * with its decision, so without a decision they are absent, too.
+ * Settles the transactions that are prepared in the chosen replicas. All participants of a transaction get the same
+ * outcome: it commits if any chosen replica shows a commit, and is rolled back otherwise. The anchor makes its own
+ * changes in the entry with its decision, so without a decision they are absent, too.
  *
- * A committed transaction cannot be completed if a replica ends before its part was prepared. It is reported then. To undo
- * the other parts would lose acknowledged writes, and all later ones that depend on them.
+ * A committed transaction cannot be completed if a replica ends before that participant was prepared. Such a
+ * transaction is reported. Undoing the other participants would lose acknowledged writes, and all later ones that
+ * depend on them.
  */
 import { msOfTimestamp } from '../base/hlc.ts';
 import type { GroupId } from '../base/ids.ts';
@@ -24,7 +25,7 @@ export interface Participant {
 
 export interface DoubtfulTransaction {
   readonly name: string;
-  /** The partitions whose replicas lack the decision, or their part of the changes. */
+  /** The partitions whose replicas lack the decision, or their share of the changes. */
   readonly partitions: readonly GroupId[];
   /** Some of its keys, with one character per byte. */
   readonly keys: readonly string[];
@@ -112,7 +113,9 @@ function commitsOf(participants: readonly Participant[]): ReadonlyMap<string, Co
   return commits;
 }
 
-/** An anchor keeps a commit until every participant has carried it out. So two complete replicas prove that there was none. */
+/**
+ * An anchor keeps a commit until every participant has applied it. So two complete replicas prove that there was none.
+ */
 function isCertainlyUndecided(parts: Prepared, byGroup: ReadonlyMap<GroupId, Participant>): boolean {
   return parts.some(({ participant, intent }) => participant.isComplete && byGroup.get(intent.anchor)?.isComplete);
 }

@@ -1,7 +1,7 @@
 /**
- * Archives of whole nodes in virtual time. A test notes what the cluster holds at some moments, by reading it then, and
- * later compares that with what backup and archive give for these moments. ARCHIVE_SEEDS=50 tries more
- * random commands; `-g 'seed 7'` with it repeats one run.
+ * Archives of complete nodes in virtual time. A test notes what the cluster holds at some points in time, by reading it
+ * then, and later compares that with what backup and archive give for these points. ARCHIVE_SEEDS=50 tries more random
+ * commands; `-g 'seed 7'` with it repeats one run.
  */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
@@ -69,7 +69,7 @@ async function entriesAt(target: MemoryTarget, at: number) {
 
 async function mustGiveBack(target: MemoryTarget, notes: readonly { at: number; lines: string[] }[]) {
   for (const [i, { at, lines }] of notes.entries())
-    assert.deepEqual(await linesOf(await entriesAt(target, at), at), lines, `moment ${i}`);
+    assert.deepEqual(await linesOf(await entriesAt(target, at), at), lines, `point in time ${i}`);
 }
 
 async function restored(backupTarget: MemoryTarget, at: number) {
@@ -140,7 +140,7 @@ function randomCommands(random: SeededRandom): unknown[][] {
 
 describe('the archive of a running cluster @slow', () => {
   for (const seed of range(Number(process.env['ARCHIVE_SEEDS'] ?? 2))) {
-    it(`gives back each moment of random commands of all kinds (seed ${seed})`, async () => {
+    it(`restores each point in time of random commands of all kinds (seed ${seed})`, async () => {
       const world = await open({ values: { partitions: [1, 3][seed % 2] } });
       const { cluster, call, send, backup, target } = world;
       const random = new SeededRandom(seed + 1);
@@ -148,7 +148,7 @@ describe('the archive of a running cluster @slow', () => {
       const notes = [];
       for (const step of range(130)) {
         await cluster.finished(Promise.allSettled(randomCommands(random).map((argv) => send(...argv))));
-        // Sometimes the sweeper gets its turn.
+        // Sometimes the sweeper gets to run.
         await cluster.time.pass(step % 7 === 0 ? 600 : 10);
         if (step >= 10 && step % 2 === 0) notes.push(await note(world));
         if (step % 20 === 9) await program(world).catchUp();
@@ -160,7 +160,7 @@ describe('the archive of a running cluster @slow', () => {
     });
   }
 
-  it('gives back the moments around a merge, also one within a segment, with a flush and a swap before it', async () => {
+  it('restores the points in time around a merge, also one within a segment, with a flush and a swap before it', async () => {
     const world = await open(THREE);
     const { cluster, node, call, send, sleep, target } = world;
     const merge = async () => {
@@ -194,7 +194,7 @@ describe('the archive of a running cluster @slow', () => {
     await mustGiveBack(target, notes);
   });
 
-  it('has each transfer whole or not at all, despite a split and the loss of a leader within a segment', async () => {
+  it('has each transfer completely or not at all, despite a split and the loss of a leader within a segment', async () => {
     const world = await open(THREE);
     const { cluster, node, call, send, sleep, target: backupTarget } = world;
     await cluster.time.until(() => node.partitionOfSlot(7365).leader === 2);
@@ -244,7 +244,7 @@ describe('the archive of a running cluster @slow', () => {
     await comparePagesAroundLateDecisions((before, at) => ['KAHUNA.BACKUP', 'CHANGES', before, at, 0]);
   });
 
-  it('reads many versions of a key or an element, and values that were written ahead, in bounded pages', async () => {
+  it('reads many versions of a key or an element, and values that were staged, in bounded pages', async () => {
     const world = await open();
     const { cluster, call, send, target } = world;
     // With so long a name, pages end between the versions of the key, too.
@@ -275,7 +275,7 @@ describe('the archive of a running cluster @slow', () => {
     await assert.rejects(entriesAt(target, notes[0].at), new RegExp(`is damaged: ${part.split('/')[1]} is missing`));
   });
 
-  it('forgets the parts that a key had before a flush, and keeps those of a key that the backup saw expired', async () => {
+  it('forgets the subkeys that a key had before a flush, and keeps those of a key that the backup saw expired', async () => {
     const world = await open();
     const { call, target } = world;
     await call('SET', 'k', 'x'.repeat(70_000));
@@ -320,7 +320,7 @@ describe('the archive of a running cluster @slow', () => {
     assert.equal((await call('KAHUNA.HOLD', 'LIST')).length, 1);
   });
 
-  it('keeps its hold and catches up while the place fails for longer than a lease, and ends at its signal', async () => {
+  it('keeps its hold and catches up while the target fails for longer than a lease, and stops at its signal', async () => {
     const { world, cluster, call, target, notes } = await counted(1);
     const stop = new AbortController();
     const failing: MemoryTarget = Object.create(target);
@@ -381,7 +381,7 @@ describe('the archive of a running cluster @slow', () => {
     assert.deepEqual(kinds(), ['resumed', 'gap', 'began']);
   });
 
-  it('stays whole when two programs write it', async () => {
+  it('stays intact when two programs write it', async () => {
     const { world, cluster, call, target, notes } = await counted(1);
     const programs = [program(world), program(world)];
     while (notes.length < 5) {
@@ -419,13 +419,13 @@ describe('the archive of a running cluster @slow', () => {
     assert.equal((await spansOf(target)).length, 2);
   });
 
-  it('does not fall back to an older moment if the way to the newest is broken', async () => {
+  it('does not fall back to an older point in time if the newest cannot be restored', async () => {
     const { target } = await counted(3);
     target.stored.delete(segmentsIn(target)[2]);
     await assert.rejects(planRestore(target, {}), /is not covered. archive-\S+ is damaged/);
   });
 
-  it('is pruned only of what later moments do not need', async () => {
+  it('is pruned only of what later points in time do not need', async () => {
     const { world, cluster, target, notes, add, backup } = await counted(2);
     const prune = async (at: number) => pruneArchives(target, await completeBackups(target), only(at));
     await backup();

@@ -181,7 +181,7 @@ describe('kahuna-cli backup and restore', () => {
     await assert.rejects(cli('restore', target, other), /is not empty/);
   });
 
-  it('bring back moments between two backups from an archive, and write nothing if a segment is damaged', async () => {
+  it('restore points in time between two backups from an archive, and write nothing if a segment is damaged', async () => {
     const target = newPath();
     const archive = () => cli('backup', 'archive', target, '--once');
     const began = await archive();
@@ -307,7 +307,7 @@ describe('kahuna-cli backup and restore', () => {
     assert.equal((await cli('backup', 'verify', target)).id, later);
   });
 
-  it('refuse a later format, and intact files that do not add up to the moment', async () => {
+  it('refuse a later format, and intact files that do not add up to the manifest', async () => {
     const { target, later } = await copyOfFormat1();
     const opened = new DirectoryTarget(target);
     await writeManifest(opened, { ...(await mustFindChain(opened, later))[0], chunks: [] });

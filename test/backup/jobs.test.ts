@@ -1,4 +1,7 @@
-/** The backups that a node makes itself, under faults in virtual time. The task runs in this thread, with the code of the real one. */
+/**
+ * The backups that a node makes itself, under faults in virtual time. The task runs in this thread, with the code of
+ * the real one.
+ */
 import assert from 'node:assert/strict';
 import { mustFindChain, readBackup } from '../../src/backup/catalog.ts';
 import { loadEntries } from '../../src/backup/load.ts';
@@ -26,7 +29,7 @@ function jobsOf({ cluster: { time }, node, target }: Awaited<ReturnType<typeof o
 }
 
 describe('a backup that a node makes', () => {
-  it('shows one moment although the node is cut off for a while, and the backup outlasts its lease @slow', async () => {
+  it('shows one point in time although the node is cut off for a while, and the backup outlasts its lease @slow', async () => {
     const world = await open(THREE);
     const { cluster, call, target: backupTarget } = world;
     for (const key of ['a', 'b', 'c']) await call('SET', key, 'x'.repeat(100_000));

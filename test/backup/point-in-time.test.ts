@@ -1,4 +1,4 @@
-/** Backups of whole nodes in virtual time, loaded into a new cluster and read there with ordinary commands. */
+/** Backups of complete nodes in virtual time, loaded into a new cluster and read there with ordinary commands. */
 import assert from 'node:assert/strict';
 import { CHAIN_LENGTH_MAX, listBackups, mustFindChain, readBackup } from '../../src/backup/catalog.ts';
 import { loadEntries } from '../../src/backup/load.ts';
@@ -27,7 +27,7 @@ describe('a backup of a running cluster', () => {
     await assert.rejects(backup({}), /was deleted while it was written/);
   });
 
-  it('shows one moment despite transfers, a split and the loss of a leader in the middle of a collection @slow', async () => {
+  it('shows one point in time despite transfers, a split and the loss of a leader in the middle of a collection @slow', async () => {
     const { cluster, node, call, send, sleep, backup, target: backupTarget } = await open(THREE);
     // The key lies in slot 7365: in the second partition, and behind the split.
     const fields = range(150).flatMap((i) => [`f${i}`, String(i).padEnd(10_000, 'x')]);
@@ -69,7 +69,7 @@ describe('a backup of a running cluster', () => {
     await comparePagesAroundLateDecisions((_before, at) => ['KAHUNA.BACKUP', 'PAGE', at, 0]);
   });
 
-  it('has the databases, users and scripts of its moment, whatever is swapped and flushed around it', async () => {
+  it('has the databases, users and scripts of its point in time, whatever is swapped and flushed around it', async () => {
     const { call, send, backup, target: backupTarget } = await open({ values: { partitions: 3 } });
     await call('SET', 'flushed', 1);
     await call('FLUSHDB');
@@ -125,7 +125,7 @@ describe('a backup of a running cluster', () => {
     assert.equal(await target.call('KAHUNA.LOCK', 'ACQUIRE', 'held', 'b', 'PX', 1), null);
   });
 
-  it('keeps to its rate, and holds its moment for longer than one lease', async () => {
+  it('keeps to its rate, and holds its timestamp for longer than one lease', async () => {
     const { cluster, call, start } = await open();
     await call('SET', 'k', 'v'.repeat(1_000_000));
     let isDone = false;
@@ -149,7 +149,7 @@ describe('a backup of a running cluster', () => {
     assert.deepEqual(await listBackups(target), []);
   });
 
-  it('can be of a past moment that the cluster keeps', async () => {
+  it('can be of a past point in time that the cluster retains', async () => {
     const { cluster, call, backup, target } = await open({ values: { 'version-retention': 600_000 } });
     await cluster.time.pass(1_000);
     const at = await call('KAHUNA.SET', 'k', 'good');

@@ -218,9 +218,9 @@ describe('backups that a node stores', () => {
     for (const secret of Object.values(CREDENTIALS)) assert.ok(!shown.includes(secret), secret);
   });
 
-  it('keep a node from starting if a place is wrong', () => {
+  it('keep a node from starting if a backup target is wrong', () => {
     for (const [target, reason] of [
-      [['far', 's3://bucket'], /backup-place far: an S3 place needs AWS_ENDPOINT_URL/],
+      [['far', 's3://bucket'], /backup-place far: an S3 target needs AWS_ENDPOINT_URL/],
       [['far', 's3://id:hidden@bucket'], /far must be a directory, or s3:/],
       [['a', 'x', 'a', 'y'], /a is named twice/],
       [['/backups'], /pairs of: name/],

@@ -1,4 +1,4 @@
-/** One contract for all places, and what only an S3 store can do wrong. */
+/** One contract for all backup targets, and what only an S3 store can do wrong. */
 import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { openTarget } from '../../src/backup/open-target.ts';
 import { CREDENTIALS, startS3 } from './s3-stand-in.ts';
 
-describe('places of backups', () => {
+describe('backup targets', () => {
   let s3: Awaited<ReturnType<typeof startS3>>;
   let root = '';
   const open = (name: string, environment = {}) =>

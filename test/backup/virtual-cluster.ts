@@ -1,4 +1,4 @@
-/** Whole nodes in virtual time, with clients and a place for their backups. */
+/** Complete nodes in virtual time, with clients and a target for their backups. */
 import { createBackup } from '../../src/backup/create.ts';
 import type { Source } from '../../src/backup/source.ts';
 import { ReplyDecoder } from '../../src/resp/decode.ts';

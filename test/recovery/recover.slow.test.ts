@@ -110,7 +110,7 @@ describe('kahuna-cli recover', () => {
     assert.deepEqual([readdirSync(pathOf('used')), existsSync(pathOf('never'))], [['file'], false]);
   });
 
-  it('has every acknowledged transaction, whole, from two of three nodes', async () => {
+  it('has every acknowledged transaction, complete, from two of three nodes', async () => {
     const { code, out, err } = await recover(directories[0], directories[2], pathOf('from-two'));
     assert.equal(code, 0, err);
     assert.match(out, /No acknowledged write is missing/);
