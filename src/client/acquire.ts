@@ -1,4 +1,6 @@
-/** Getting a lock or a permit: attempts until a deadline, all in the name of one owner, so that none counts twice. */
+/**
+ * Acquires a lock or a permit by retrying until a deadline. All attempts use the same owner, so that none counts twice.
+ */
 import type { Redis } from 'ioredis';
 import { isOutcomeUnknown, isRefusedForNow, KahunaError } from './errors.ts';
 import { giveBack, type Grant, RENEWAL_SHARE, startStopwatch, type Stopwatch } from './lease.ts';
@@ -65,7 +67,7 @@ export function nullIfBusy(error: unknown): null {
   throw error;
 }
 
-/** A reply does not tell when during a long wait the lease began. A renewal gives it a known start. */
+/** A reply does not say when during a long wait the lease began. A renewal gives it a known start. */
 async function takeFresh(claim: Claim, waitMs: number, signal: AbortSignal | undefined): Promise<Stopwatch | null> {
   const sinceTakeMs = startStopwatch();
   if (!(await claim.take(waitMs, signal))) return null;

@@ -31,7 +31,7 @@ export async function openConnection(
   connection.on('error', (error) => (reason ??= error));
   try {
     await answerOf(connection.connect(), { signal });
-    // ioredis goes on in database 0 if SELECT is refused.
+    // ioredis continues in database 0 if SELECT is refused.
     if (reason !== undefined) throw reason;
     return connection;
   } catch (error) {

@@ -2,7 +2,7 @@
 
 /**
  * - BUSY: the lock or permit was not free within `waitMs`.
- * - LOST: the lease has ended, or may end any moment.
+ * - LOST: the lease has expired, or may expire at any time.
  * - RELEASED: the holder gave the lease back.
  * - TIMEOUT: the server did not answer in time.
  * - UNCERTAIN: the transaction may or may not be committed.
@@ -29,7 +29,7 @@ export function isRefusedForNow(error: unknown): boolean {
   return ['CONFLICT', 'TRYAGAIN', 'CLUSTERDOWN', 'LOADING'].includes(replyCode(error) ?? '');
 }
 
-/** The command that failed so may have been applied. */
+/** The command that failed with this error may have been applied. */
 export function isOutcomeUnknown(error: unknown): boolean {
   const code = replyCode(error);
   return code === null || code === 'UNCERTAIN';

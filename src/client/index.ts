@@ -24,7 +24,7 @@ export type { TransactionOptions, TransactionWork } from './transaction.ts';
 export class Kahuna {
   readonly #redis: Redis;
 
-  /** The connection stays the caller's, who may go on using it, and closes it. */
+  /** The connection still belongs to the caller, who may keep using it and must close it. */
   constructor(redis: Redis) {
     if ((redis as Partial<Redis> | undefined)?.isCluster !== false) {
       throw new TypeError('Kahuna needs a `new Redis()` of ioredis, not a Cluster: any node serves any key');
@@ -47,7 +47,7 @@ export class Kahuna {
     return holding(await this.lock(name, options), work);
   }
 
-  /** Commits the work at most once, and begins again after a conflict. Rejects with UNCERTAIN if it cannot tell. */
+  /** Commits the work at most once, and retries after a conflict. Rejects with UNCERTAIN if it cannot tell. */
   transaction<T>(work: TransactionWork<T>, options: TransactionOptions = {}): Promise<T> {
     return runTransaction(this.#redis, work, options);
   }

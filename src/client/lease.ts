@@ -1,10 +1,10 @@
 /**
- * A lease that renews itself, and tells its holder before it can have ended.
+ * A lease that renews itself, and notifies its holder before it can have expired.
  *
- * The server counts a lease from the arrival of a command, and never ends it early. So a lease lasts at least `ttlMs`
- * from the moment at which the last confirmed command was first *sent*, however late the reply is and however often
- * ioredis has repeated the command. The holder trusts nine tenths of that time; the rest is for late timers and for
- * clocks that run at different rates. A lease that was given up is never trusted again.
+ * The server counts a lease from the arrival of a command, and never expires it early. So a lease lasts at least
+ * `ttlMs` from the time at which the last confirmed command was first *sent*, however late the reply is and however
+ * often ioredis has repeated the command. The holder trusts nine tenths of that time; the rest is for late timers and
+ * for clocks that run at different rates. A lease that was given up is never trusted again.
  */
 import { KahunaError } from './errors.ts';
 import { ANSWER_TIMEOUT_MS } from './limits.ts';
@@ -54,7 +54,7 @@ export class Lease {
   }
 
   /**
-   * Fires before the lease can have ended, with a KahunaError LOST or RELEASED. Reading this property checks the
+   * Fires before the lease can have expired, with a KahunaError LOST or RELEASED. Reading this property checks the
    * clock, so it is right even if a blocked event loop has held back the timers.
    */
   get signal(): AbortSignal {
@@ -62,7 +62,7 @@ export class Lease {
     return this.#controller.signal;
   }
 
-  /** Fires the signal, then gives the lease back. Never rejects: without an answer, the lease ends by itself. */
+  /** Fires the signal, then releases the lease. Never rejects: without an answer, the lease expires by itself. */
   release(): Promise<void> {
     this.#end(new KahunaError('RELEASED', `The ${this.#grant.title} was released`));
     this.#released ??= giveBack(this.#grant);
@@ -111,7 +111,9 @@ export class Lease {
   }
 }
 
-/** Tries once. A failure only delays the next owner until the lease ends, and must not hide the result of the work. */
+/**
+ * Tries once. A failure only delays the next owner until the lease expires, and must not hide the result of the work.
+ */
 export async function giveBack(grant: Grant): Promise<void> {
   await Promise.allSettled([answerOf(grant.release(), { timeoutMs: Math.min(grant.ttlMs, ANSWER_TIMEOUT_MS) })]);
 }

@@ -17,7 +17,7 @@ export interface Fence {
 }
 
 export interface LockOptions extends AcquireOptions {
-  /** The lock is kept in memory only, and is another one than the durable lock of its name. */
+  /** The lock is kept in memory only, and is distinct from the durable lock of the same name. */
   readonly isEphemeral?: boolean | undefined;
 }
 

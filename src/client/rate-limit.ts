@@ -1,10 +1,10 @@
 /**
  * A sliding window: no span of `windowMs` has more than `limit` granted units.
  *
- * Each granted unit is a field of the hash `units` that expires after the window, so the hash's length is the use.
- * Units are numbered in order, so the one that a refused call must wait for is found without a search. The hash `calls`
- * has the last number, and the id of each granted call for as long as its units count: a repeated call gets its first
- * answer. Timestamps in a sorted set would not do, because TIME is the wall clock, which can be set.
+ * Each granted unit is a field of the hash `units` that expires after the window, so the hash's length is the current
+ * usage. Units are numbered in order, so the one that a refused call must wait for is found without a search. The hash
+ * `calls` has the last number, and the id of each granted call for as long as its units count: a repeated call gets its
+ * first answer. Timestamps in a sorted set would not do, because TIME is the wall clock, which can be set.
  */
 import { randomUUID } from 'node:crypto';
 import type { Redis } from 'ioredis';
@@ -52,7 +52,7 @@ export class RateLimit {
     this.#redis = redis;
     this.#limit = mustBeInteger('limit', limit, { min: 1, max: LIMIT_MAX });
     this.#windowMs = mustBeInteger('windowMs', windowMs, { min: 1, max: WINDOW_MS_MAX });
-    // The tag puts both keys under one partition's clock. With one window to a key, units end in their order.
+    // The tag puts both keys under one partition's clock. With one window per key, units expire in order.
     const stem = `kahuna:rate:{${windowMs}:${mustBeText('name', name)}}`;
     this.#keys = [`${stem}:units`, `${stem}:calls`];
   }

@@ -1,5 +1,5 @@
 /**
- * A semaphore is a hash with a field for each holder. The field's expiry is the lease, so the partition's clock ends
+ * A semaphore is a hash with a field for each holder. The field's expiry is the lease, so the partition's clock expires
  * it. A repeated command finds its own field, and takes no second permit.
  */
 import { randomUUID } from 'node:crypto';

@@ -63,7 +63,7 @@ async function runAttempt<T>(
     tx = await openConnection(redis, { timeoutMs: timeoutMs + ANSWER_TIMEOUT_MS, signal });
     await tx.call('KAHUNA.TX', 'BEGIN', mode, isolation, 'TIMEOUT', timeoutMs, ...(isReadOnly ? ['READONLY'] : []));
     const result = await work(tx);
-    // The fence comes last: in a pessimistic transaction it holds up the renewals of its lock.
+    // The fence comes last: in a pessimistic transaction it blocks the renewals of its lock.
     if (fence !== undefined) await tx.call('KAHUNA.FENCE', fence.resource, fence.token);
     signal?.throwIfAborted();
     if (tx.status !== 'ready') throw new Error('The connection ended before the commit; nothing was applied');

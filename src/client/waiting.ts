@@ -11,7 +11,7 @@ interface WaitLimits {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Rejects with TIMEOUT or the signal's reason if the call takes longer. The call itself goes on. */
+/** Rejects with TIMEOUT or the signal's reason if the call takes longer. The call itself is not cancelled. */
 export async function answerOf<T>(
   call: Promise<T>,
   { timeoutMs = ANSWER_TIMEOUT_MS, signal }: WaitLimits = {},
@@ -39,7 +39,10 @@ export function onAbort(signal: AbortSignal | undefined, listener: (reason: unkn
   return () => signal?.removeEventListener('abort', tell);
 }
 
-/** Pauses after an attempt (counted from 1): longer each time, and at random, so that rivals do not meet again. */
+/**
+ * Pauses after an attempt (counted from 1): longer each time, and at random, so that competing clients do not collide
+ * again.
+ */
 export function backOff(attempt: number, { timeoutMs = Infinity, signal }: WaitLimits): Promise<void> {
   const pauseMs = Math.min(PAUSE_MS_MAX, PAUSE_MS_FIRST * 2 ** (attempt - 1)) * (0.5 + Math.random() / 2);
   return answerOf(sleep(Math.min(pauseMs, timeoutMs)), { signal });

@@ -248,7 +248,7 @@ const GROUP_CATEGORIES: Readonly<Record<CommandGroup, string | null>> = {
 
 /**
  * A data command's spec with everything that follows from it. The arguments that `run` reads start after the command's
- * name, and after the subcommand's for `A|B`. A row that contradicts itself throws when the module is loaded.
+ * name, and after the subcommand's for `A|B`. A spec that contradicts itself throws when the module is loaded.
  */
 export function defineCommand(
   definition: CommandDefinition & {

@@ -3,7 +3,7 @@
  * and is stored in the record of its key, or large and perhaps only partly in memory. Each type gives the names and
  * payloads their meaning (hashes/hash.ts is an example).
  *
- *   const hash = openElements(view, { space, key }, 'hash');     absent: empty, the first `put` creates the key
+ *   const hash = openElements(view, { namespace, key }, 'hash');     absent: empty, the first `put` creates the key
  *   hash.put('field', 'value');                                  true if the field is new
  *   hash.drop('field');                                          dropping the last element deletes the key
  *

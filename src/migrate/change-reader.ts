@@ -1,12 +1,12 @@
 /**
- * Reads the commands of an append-only file or a replication stream. The server's reader of requests would take damaged
- * bytes for inline commands, and does not tell positions.
+ * Reads the commands of an append-only file or a replication stream. The server's request parser would mistake damaged
+ * bytes for inline commands, and does not report positions.
  */
 import { malformed } from '../values/rdb/malformed.ts';
 import type { Input, Parsing } from './input.ts';
 
 export interface LoggedCommand {
-  /** In capitals. */
+  /** Upper case. */
   readonly name: string;
   readonly args: readonly Buffer[];
 }
@@ -20,7 +20,7 @@ export function* readChange(input: Input): Parsing<readonly LoggedCommand[]> {
   let isInTransaction = false;
   do {
     const line = yield* input.line();
-    // A note, as of `aof-timestamp-enabled`.
+    // An annotation, such as those of `aof-timestamp-enabled`.
     if (line.startsWith('#')) continue;
     const command = yield* readCommand(input, numberAfter('*', line));
     if (command.name === 'MULTI' || command.name === 'EXEC') isInTransaction = command.name === 'MULTI';

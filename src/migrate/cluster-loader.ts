@@ -1,4 +1,4 @@
-/** Loads the keys and changes of one primary of a Redis Cluster, beside those of the other primaries. */
+/** Loads the keys and changes of one primary of a Redis Cluster, alongside those of the other primaries. */
 import { messageOf } from '../base/errors.ts';
 import type { LoggedCommand } from './change-reader.ts';
 import type { Membership } from './cluster-map.ts';
@@ -45,8 +45,8 @@ export class ClusterLoader extends Loader {
   }
 
   /**
-   * Each primary has libraries of its own, and operators change them on all, so Kahuna gets each change several times. If
-   * the primaries end with different code, the comparison reports it.
+   * Each primary has libraries of its own, and operators change them on all, so Kahuna gets each change several times.
+   * If the primaries end with different code, the comparison reports it.
    */
   async #changeLibraries(args: readonly Buffer[]): Promise<void> {
     this.changeCount++;

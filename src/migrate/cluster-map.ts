@@ -1,9 +1,9 @@
 /**
  * The primaries of a Redis Cluster, and their slots.
  *
- * An import follows one stream for each primary, and the streams have no common order. That is correct only while no key
- * passes from one primary to another. So the slot map must stay as it was at the start, in the view of every primary: one
- * that is cut off does not know that it has been replaced, but the others do.
+ * An import follows one stream for each primary, and the streams have no common order. That is correct only while no
+ * key passes from one primary to another. So the slot map must stay as it was at the start, in the view of every
+ * primary: one that is cut off does not know that it has been replaced, but the others do.
  */
 import { isIP } from 'node:net';
 import { messageOf } from '../base/errors.ts';
@@ -13,7 +13,7 @@ import type { Connection } from './connection.ts';
 import type { SourceAddress } from './replica-link.ts';
 import { counted, printable } from './words.ts';
 
-/** A primary's place in its cluster. */
+/** A primary's role in its cluster. */
 export interface Membership {
   serves(key: Buffer): boolean;
   /** Throws unless the primary behind this connection still has the slot map with which the import began. */

@@ -1,9 +1,10 @@
 /**
  * Compares Kahuna with snapshots of the source: an RDB file, or a new snapshot from each running primary.
  *
- * Each key of a snapshot is read from Kahuna, and must have the same type, value and expiry. No key is in two snapshots,
- * so Kahuna has other keys exactly if a database is larger than the number of keys found in it. A Bloom filter then
- * gives their names. Memory holds that filter, one batch of values for each snapshot, and the first differences.
+ * Each key of a snapshot is read from Kahuna, and must have the same type, value and expiry. No key is in two
+ * snapshots, so Kahuna has other keys exactly if a database is larger than the number of keys found in it. A Bloom
+ * filter then gives their names. Memory holds that filter, one batch of values for each snapshot, and the first
+ * differences.
  */
 import { readLibraries } from '../values/rdb/functions.ts';
 import type { Connection, Request } from './connection.ts';
@@ -18,7 +19,7 @@ import { counted, printable } from './words.ts';
 export interface ComparisonOptions {
   /** An estimate. */
   readonly keyCount: number;
-  /** Expiries are suspended in Kahuna (expiries.ts), so that none of its keys can be gone. */
+  /** Expiries are suspended in Kahuna (expiries.ts), so that none of its keys can have expired. */
   readonly isSuspended: boolean;
   /** How much later than in the source a key may expire, besides the difference of the clocks. */
   readonly lagMs: number;
@@ -47,7 +48,7 @@ export class Comparison {
     this.#names = new KeyFilter(options.keyCount);
   }
 
-  /** The differences for people, one on each line after the first; null if there are none. */
+  /** The differences as human-readable text, one on each line after the first; null if there are none. */
   get differences(): string | null {
     if (this.#differenceCount === 0) return null;
     const unnamed = this.#differenceCount - this.#named.length;

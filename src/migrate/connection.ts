@@ -1,4 +1,7 @@
-/** A connection that never repeats a command by itself. ioredis would, after a lost connection, and INCR would count twice. */
+/**
+ * A connection that never repeats a command by itself. ioredis would, after a lost connection, and INCR would count
+ * twice.
+ */
 import { Redis, type RedisOptions } from 'ioredis';
 import { messageOf } from '../base/errors.ts';
 import { printable } from './words.ts';
@@ -12,11 +15,11 @@ const SCAN_COUNT = 1000;
 const PASSING_ERRORS = /^(TRYAGAIN|CLUSTERDOWN|LOADING|UNCERTAIN|BUSY) /;
 
 export class RequestFailed extends Error {
-  /** The connection was lost, or the server could not answer for now. The request may have been applied. */
+  /** The connection was lost, or the server is temporarily unable to answer. The request may have been applied. */
   readonly isPassing: boolean;
 
   constructor(what: string, error: unknown) {
-    // Without a cause: the errors of ioredis carry arguments, also passwords.
+    // Without a cause: the errors of ioredis carry arguments, including passwords.
     super(`${what}: ${printable(messageOf(error)).replace(/\.$/, '')}`);
     this.isPassing = !(error instanceof Error && error.name === 'ReplyError') || PASSING_ERRORS.test(error.message);
   }
@@ -38,7 +41,7 @@ export class Connection {
     return new Connection(this.#name, this.#options);
   }
 
-  /** Connects, or connects anew. Database 0 is selected. */
+  /** Connects, or reconnects. Database 0 is selected. */
   async open(): Promise<void> {
     this.close();
     const client = new Redis({
@@ -66,7 +69,7 @@ export class Connection {
     }
   }
 
-  /** The replies, with texts as buffers and integers as strings. Throws the first error, once all have come. */
+  /** The replies, with texts as buffers and integers as strings. Throws the first error, once all have arrived. */
   async pipeline<T>(requests: readonly Request[]): Promise<T[]> {
     if (this.#client === null) throw new RequestFailed(this.#name, 'not connected');
     const pipeline = this.#client.pipeline();

@@ -1,9 +1,10 @@
 /**
- * Nothing may expire at the target while changes are replayed: a later change, such as PERSIST or INCR, was made while the
- * key lived. Redis logs each expiry as a deletion, and its replicas wait for that.
+ * Nothing may expire at the target while changes are replayed: a later change, such as PERSIST or INCR, was made while
+ * the key lived. Redis logs each expiry as a deletion, and its replicas wait for that.
  *
- * So an import suspends expiries by adding 2^45 ms (1,115 years) to each, and subtracts that at its end. The times stay
- * with their keys through RENAME, COPY and SWAPDB, take no memory here, and outlive this process; a table of them would not.
+ * So an import suspends expiries by adding 2^45 ms (1,115 years) to each, and subtracts that when it finishes. The
+ * times stay with their keys through RENAME, COPY and SWAPDB, take no memory here, and outlive this process; a table of
+ * them would not.
  */
 import { atOnce } from '../base/in-steps.ts';
 import { checkFooter } from '../values/rdb/reader.ts';
@@ -54,7 +55,10 @@ export function suspendedTimeOf(atMs: number): number {
   return Number(shifted(BigInt(atMs)));
 }
 
-/** Gives keys and fields their real times; those that are over are deleted. May be repeated. Nobody else may write. */
+/**
+ * Restores the real expiry times of keys and fields; those that have expired are deleted. May be repeated. Nobody else
+ * may write.
+ */
 export async function resumeExpiries(target: Connection, suspended: Suspended, progress: Progress): Promise<void> {
   if (!suspended.hasKeys && !suspended.hasFields) return;
   await retryOn(target, async () => {
@@ -99,7 +103,7 @@ function corrections(
 
 function shifted(atMs: bigint): bigint {
   if (atMs < SHIFTED_MS_MAX) return SHIFT_MS + (atMs < MARGIN_MS ? MARGIN_MS : atMs);
-  // A real time that looks like a shifted one moves behind them, so that its key never expires early.
+  // A real time that looks like a shifted one is moved past the shifted range, so that its key never expires early.
   return isShifted(atMs) ? SHIFT_MS + SHIFTED_MS_MAX + MARGIN_MS : atMs;
 }
 

@@ -1,4 +1,7 @@
-/** Writes the keys of one moment as an RDB file (values/rdb/format.ts). The file gets its name only when it is whole, and has been read back. */
+/**
+ * Writes the keys at one point in time as an RDB file (values/rdb/format.ts). The file gets its name only when it is
+ * complete, and has been read back.
+ */
 import { randomUUID } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { open, rename, rm } from 'node:fs/promises';
@@ -25,10 +28,10 @@ export interface ExportOptions {
 type Write = (parts: readonly Uint8Array[]) => Promise<void>;
 
 const LEASE_MS = 300_000;
-/** So many values are in memory at a time. */
+/** This many values are in memory at a time. */
 const KEYS_PER_BATCH = 64;
 
-/** Returns a summary for people. */
+/** Returns a human-readable summary. */
 export async function exportFile(job: ImportJob, path: string, options: ExportOptions): Promise<string> {
   const present = statSync(path, { throwIfNoEntry: false });
   if (present?.isFile() === false) throw new Error(`${path} is not a regular file.`);
@@ -90,7 +93,7 @@ async function writePointInTime(
     'PX',
     LEASE_MS,
   );
-  // A hold that has ended shows as HISTORYGONE in the next read.
+  // A hold that has expired shows as HISTORYGONE in the next read.
   const renewal = setInterval(() => {
     kahuna.call('KAHUNA.HOLD', 'RENEW', id, 'PX', LEASE_MS).catch((error: unknown) => progress.say(messageOf(error)));
   }, LEASE_MS / 5);
@@ -121,11 +124,13 @@ async function writePointInTime(
     clearInterval(renewal);
     await kahuna
       .call('KAHUNA.HOLD', 'RELEASE', id)
-      .catch((error: unknown) => progress.say(`${messageOf(error)}. The hold ends with its lease.`));
+      .catch((error: unknown) =>
+        progress.say(`${messageOf(error)}. The hold will be released when its lease expires.`),
+      );
   }
 }
 
-/** The parts of each key's record. */
+/** The pieces of each key's record. */
 async function recordsOf(kahuna: Connection, keys: readonly Buffer[], version: number): Promise<Uint8Array[][]> {
   const [dumps, times] = await Promise.all([
     kahuna.pipeline<Buffer | null>(keys.map((key) => ['DUMP', key])),

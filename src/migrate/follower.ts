@@ -1,4 +1,6 @@
-/** Copies a running Redis and replays its changes. After a lost connection it goes on behind the last whole change. */
+/**
+ * Copies a running Redis and replays its changes. After a lost connection it continues after the last complete change.
+ */
 import { type LoggedCommand, readChange } from './change-reader.ts';
 import { InputEnded } from './input.ts';
 import type { ImportJob, Loader } from './loader.ts';
@@ -12,7 +14,7 @@ export interface ChangeSink {
 }
 
 export class Follower {
-  /** The sink has taken all changes before this place. */
+  /** The sink has taken all changes before this position. */
   applied: ReplicationPosition = { id: '', offset: 0 };
   /** The end of the last change that was given to the sink. Redis's PINGs advance `applied`, but not this. */
   changedOffset = 0;
@@ -94,8 +96,8 @@ export class Follower {
   }
 
   /**
-   * Until the link ends. That shows only during a wait, and before each wait all whole changes are applied. Returns null
-   * if the follower is closed at its limit.
+   * Replays until the link closes. That is noticed only during a wait, and all complete changes are applied before each
+   * wait. Returns null if the follower is closed at its limit.
    */
   async #replay(): Promise<InputEnded | null> {
     const { input } = this.#link;

@@ -41,7 +41,7 @@ interface Findings {
 /** Redis logs these, although they have no flag `write`. */
 const LOGGED_WITHOUT_FLAG: readonly string[] = ['FUNCTION', 'XGROUP', 'PFCOUNT'];
 
-/** Returns a summary for people. */
+/** Returns a human-readable summary. */
 export async function importFiles(job: ImportJob, path: string, options: FileOptions): Promise<string> {
   const files: SourceFile[] = [];
   try {
@@ -186,7 +186,7 @@ async function* snapshotRecordsOf(
   }
 }
 
-/** The returned function counts a record, and throws if the user has asked for the end. */
+/** The returned function counts a record, and throws if the user has asked to stop. */
 function meter(
   { progress, signal }: ImportJob,
   title: string,

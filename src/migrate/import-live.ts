@@ -3,7 +3,7 @@
  *
  *   copy -> follow until the user ends it -> compare -> resume expiries -> look for changes since the comparison
  *
- * It says "equal" only after the last step. Any other end is an error.
+ * It reports "equal" only after the last step. Any other outcome is an error.
  */
 import { setMaxListeners } from 'node:events';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -20,7 +20,7 @@ import { counted, printable } from './words.ts';
 
 interface LiveImport extends ImportJob {
   readonly shards: readonly Shard[];
-  /** Of the shards, before the copy. */
+  /** The states of the shards before the copy. */
   readonly states: readonly SourceState[];
   readonly suspension: Suspension;
   readonly quietMs: number;
@@ -33,12 +33,12 @@ const KEEPALIVE_INTERVAL_MS = 500;
 const CAUGHT_UP_AFTER_MS = 1000;
 const STILL_CHANGING = 'Redis was still changing: Kahuna lacks the later changes.';
 
-/** Ends when the user asks for it, or when Redis has not changed for `quietMs`. Returns a summary for people. */
+/** Finishes when the user asks for it, or when Redis has not changed for `quietMs`. Returns a summary for people. */
 export async function importLive(job: ImportJob, address: SourceAddress, quietMs: number): Promise<string> {
   const suspension = new Suspension();
   const shards = (await findSourceNodes(job, address)).map((node) => new Shard(job, node, suspension));
   const keepalive = setInterval(() => {
-    // Keeps idle connections from Kahuna's `timeout`. Their next use reports a failure.
+    // Keeps Kahuna's `timeout` from closing idle connections. Their next use reports a failure.
     void Promise.allSettled([job, ...shards].map(({ kahuna }) => kahuna.call('PING')));
   }, KEEPALIVE_INTERVAL_MS);
   try {
@@ -125,7 +125,7 @@ async function run(live: LiveImport): Promise<string | null> {
   }
 }
 
-/** Reports the distance until it is time to end. */
+/** Reports the replication lag until it is time to finish. */
 async function watch(live: LiveImport, ended: AbortSignal): Promise<void> {
   const { progress, signal, quietMs } = live;
   progress.say(
@@ -149,7 +149,7 @@ async function watch(live: LiveImport, ended: AbortSignal): Promise<void> {
   }
 }
 
-/** Catches up twice, and counts the changes between. Offsets would not tell, since Redis's PINGs advance them, too. */
+/** Catches up twice, and counts the changes between. Offsets would not do, since Redis's PINGs advance them, too. */
 async function isChanging(live: LiveImport, ended: AbortSignal): Promise<boolean> {
   await catchUp(live, ended);
   const changeCount = changeCountOf(live);
@@ -175,7 +175,7 @@ async function compare(live: LiveImport, ended: AbortSignal): Promise<string | n
     isSuspended: true,
     lagMs: states.some(({ sendsRelativeTimes }) => sendsRelativeTimes) ? performance.now() - live.startMs : 0,
   });
-  // One failure ends the others, and none outlives this call.
+  // One failure aborts the others, and none outlives this call.
   const failed = new AbortController();
   const stop = AbortSignal.any([ended, failed.signal]);
   setMaxListeners(0, stop);

@@ -1,6 +1,7 @@
 /**
- * The bytes of a file or a socket, for parsers that yield when they need more. Memory holds the item that is being parsed,
- * and grows with the bytes that arrive, never with a length that they announce. Returned bytes are never overwritten.
+ * The bytes of a file or a socket, for parsers that yield when they need more. Memory holds the item that is being
+ * parsed, and grows with the bytes that arrive, never with a length that they merely announce. Returned bytes are never
+ * overwritten.
  */
 import { malformed } from '../values/rdb/malformed.ts';
 
@@ -18,7 +19,10 @@ export class Input {
   readonly #nextChunk: () => Promise<Buffer | null>;
   readonly #size: number;
   #memory: Buffer = Buffer.alloc(0);
-  /** These four count from the start of the input: the first byte of the memory, of the item, not parsed, not received. */
+  /**
+   * These four are offsets from the start of the input: of the buffer, of the item, of the first byte not parsed, and
+   * of the first byte not received.
+   */
   #base = 0;
   #item = 0;
   #at = 0;

@@ -1,4 +1,6 @@
-/** A Bloom filter of key names: it tells for certain that a key was not added, in 2 bytes a key and at most 64 MB. */
+/**
+ * A Bloom filter of key names: it can show for certain that a key was not added, in 2 bytes per key and at most 64 MB.
+ */
 import { crc32 } from '../base/checksum.ts';
 
 const BYTES_PER_KEY = 2;

@@ -2,7 +2,8 @@
  * Writes keys and changes to the target in batches, one at a time, while the next is being read.
  *
  * No request is sent twice unless nothing can follow it on its key. That holds only for the keys of a lone RDB file: a
- * request on a lost connection may still be applied later, and would then undo the changes that were replayed meanwhile.
+ * request on a lost connection may still be applied later, and would then undo the changes that were replayed
+ * meanwhile.
  */
 import { messageOf } from '../base/errors.ts';
 import { whenSettled } from '../base/when-settled.ts';
@@ -19,7 +20,7 @@ import { counted } from './words.ts';
 export interface ImportJob {
   readonly kahuna: Connection;
   readonly progress: Progress;
-  /** The user has asked for the end. */
+  /** The user has asked to stop. */
   readonly signal: AbortSignal;
 }
 

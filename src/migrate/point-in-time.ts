@@ -1,4 +1,4 @@
-/** The moment of an export, and its keys. The caller has a hold, which keeps all moments since. */
+/** The point in time of an export, and its keys. The caller has a hold, which retains all history from then on. */
 import { messageOf } from '../base/errors.ts';
 import { slotOfKey } from '../base/slots.ts';
 import type { Connection } from './connection.ts';
@@ -10,8 +10,8 @@ export interface PointInTime {
 }
 
 /**
- * A scan walks the keys of all databases, so 15 empty ones would take most of an export's time. A database is left out if
- * it was empty before the moment, and the feed of changes shows that it stayed so.
+ * A scan walks the keys of all databases, so 15 empty ones would take most of an export's time. A database is left out
+ * if it was empty before the point in time, and the change feed shows that it stayed so.
  */
 export async function choosePointInTime(kahuna: Connection): Promise<PointInTime> {
   const [since] = await kahuna.call<[string]>('KAHUNA.WATCH', '$', 'PREFIX', '');

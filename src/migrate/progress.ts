@@ -1,4 +1,4 @@
-/** Tells people how far the work is: on a terminal in one line that changes, elsewhere in a line every few seconds. */
+/** Reports progress: on a terminal in one line that is updated, otherwise in a new line every few seconds. */
 import { counted } from './words.ts';
 
 const TERMINAL_INTERVAL_MS = 200;

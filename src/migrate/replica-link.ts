@@ -15,7 +15,7 @@ export interface SourceAddress {
   readonly tls?: { readonly servername?: string };
 }
 
-/** A place in the stream of changes: the id of the stream, and the bytes before the place. */
+/** A position in the replication stream: the id of the stream, and the offset in bytes. */
 export interface ReplicationPosition {
   readonly id: string;
   readonly offset: number;
@@ -25,7 +25,7 @@ export interface ReplicationPosition {
 const SILENCE_MS_MAX = 60_000;
 const HEARTBEAT_MS = 1000;
 
-/** `password` counts if the URL has none. The error does not repeat the URL, which may have one. */
+/** `password` is used if the URL has none. The error does not repeat the URL, which may have one. */
 export function parseSource(text: string, password = ''): SourceAddress {
   const url = URL.canParse(text) ? new URL(text) : null;
   if (
@@ -66,14 +66,14 @@ export class ReplicaLink {
     this.#chunks = this.#socket[Symbol.asyncIterator]();
   }
 
-  /** Asks for a snapshot. Returns the place at which it is taken. */
+  /** Asks for a snapshot. Returns the position at which it is taken. */
   async begin(): Promise<ReplicationPosition> {
     const [word, id = '', offset = ''] = await this.#synchronize('?', -1);
     if (word !== '+FULLRESYNC' || !/^\d+$/.test(offset)) throw new Error('Redis did not offer a snapshot');
     return { id, offset: Number(offset) };
   }
 
-  /** Asks for the changes from a place on. The stream has a new id after a failover. */
+  /** Asks for the changes from a position on. The stream has a new id after a failover. */
   async resume(position: ReplicationPosition): Promise<ReplicationPosition> {
     const [word, id = position.id] = await this.#synchronize(position.id, position.offset + 1);
     if (word === '+CONTINUE') return { id, offset: position.offset };
@@ -138,7 +138,7 @@ export class ReplicaLink {
     // Redis sends empty lines while it prepares the snapshot.
     while (line === '') line = await this.input.read(this.input.line());
     if (!line.startsWith('-')) return line;
-    // These pass, so they count as a lost connection.
+    // These errors are transient, so they count as a lost connection.
     if (/^-(LOADING|NOMASTERLINK|BUSY) /.test(line)) throw new InputEnded(printable(line.slice(1)));
     // The error for an unknown command repeats its arguments.
     throw new Error(

@@ -6,7 +6,7 @@ import { InputEnded } from './input.ts';
 const GRACE_MS = 30_000;
 const PAUSE_MS = 250;
 
-/** Repeats `work` while it fails for a reason that may pass. */
+/** Retries `work` while it fails for a reason that may be transient. */
 export async function retry<T>(work: (isRepeated: boolean) => Promise<T>, signal?: AbortSignal): Promise<T> {
   let deadlineMs: number | undefined;
   for (;;) {

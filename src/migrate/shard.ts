@@ -1,9 +1,9 @@
 /**
  * One running Redis of a live import: the only one, or a primary of a Redis Cluster.
  *
- * To compare, it asks Redis for a second snapshot, and lets the follower apply the stream exactly up to the offset of that
- * snapshot. Kahuna must then equal the snapshot, with no allowance for changes or expiries that are under way. This needs
- * no right beyond those of a replica, and runs no command on Redis's keys.
+ * To compare, it asks Redis for a second snapshot, and lets the follower apply the stream exactly up to the offset of
+ * that snapshot. Kahuna must then equal the snapshot, with no allowance for changes or expiries that are under way.
+ * This needs no right beyond those of a replica, and runs no command on Redis's keys.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { ClusterLoader, mustBeServed } from './cluster-loader.ts';
@@ -51,7 +51,7 @@ export class Shard {
 
   /** Redis's state, with an offset in the follower's stream. Throws if the slot map of its cluster has changed. */
   async look(ended: AbortSignal): Promise<SourceState> {
-    // Shows the loss of the connection while Redis is quiet.
+    // Detects the loss of the connection while Redis is quiet.
     await this.kahuna.call('PING');
     const deadlineMs = performance.now() + GRACE_MS;
     while (performance.now() < deadlineMs) {
@@ -75,7 +75,7 @@ export class Shard {
       const { id, offset } = await link.begin();
       // Redis lets a replica share a snapshot that it began earlier for another one.
       if (id !== follower.applied.id || offset < follower.changedOffset) {
-        throw new Error(`${this.#node.name} offered a snapshot of another moment`);
+        throw new Error(`${this.#node.name} offered a snapshot of another point in time`);
       }
       follower.limitTo(offset);
       await this.#reach(offset, ended);

@@ -1,6 +1,6 @@
 /**
- * Tells whether keys look like those of one node of a Redis Cluster. An RDB file does not say where it comes from, but
- * the keys of any other Redis are spread over all hash slots.
+ * Determines whether keys look like those of one node of a Redis Cluster. An RDB file does not say where it comes from,
+ * but the keys of any other Redis are spread over all hash slots.
  */
 import { SLOT_COUNT } from '../base/ids.ts';
 import { slotOfKey } from '../base/slots.ts';

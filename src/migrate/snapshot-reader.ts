@@ -31,7 +31,7 @@ const MODULE_FORMS: readonly number[] = [6, 7];
 /** The longest argument that RESTORE can get, less form and footer. */
 const VALUE_BYTES_MAX = 512 * 1024 ** 2 - 1 - FOOTER_BYTES;
 
-/** Ends behind the checksum, and throws there if it is wrong. */
+/** Ends after the checksum, and throws there if it is wrong. */
 export async function* readSnapshot(input: Input): AsyncGenerator<SnapshotRecord, void, void> {
   const header = await input.read(input.bytes(HEADER_BYTES));
   const version = Number(/^REDIS(\d{4})$/.exec(header.toString('latin1'))?.[1] ?? 0);

@@ -1,4 +1,7 @@
-/** Finds and reads the files of a Redis: an RDB file, an append-only file, or those that a manifest lists (aof.c, Redis 7). */
+/**
+ * Finds and reads the files of a Redis: an RDB file, an append-only file, or those that a manifest lists (aof.c, Redis
+ * 7).
+ */
 import { existsSync } from 'node:fs';
 import { type FileHandle, open, readdir, readFile, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
@@ -19,7 +22,7 @@ export interface SourceFile {
 
 export interface FileItem {
   readonly content: SnapshotRecord | { readonly kind: 'change'; readonly commands: readonly LoggedCommand[] };
-  /** The position behind it. */
+  /** The position after it. */
   readonly end: number;
 }
 

@@ -3,7 +3,7 @@ import { Connection } from './connection.ts';
 import type { SourceAddress, ReplicationPosition } from './replica-link.ts';
 import { printable } from './words.ts';
 
-/** Of one moment. */
+/** All fields describe the same instant. */
 export interface SourceState extends ReplicationPosition {
   /** The number of keys, by database. */
   readonly sizes: ReadonlyMap<number, number>;
@@ -30,7 +30,8 @@ export async function stateOf(redis: Connection): Promise<SourceState> {
     );
   }
   const [id, offset] = [field('master_replid'), field('master_repl_offset')];
-  if (id === undefined || offset === undefined) throw new Error('The INFO of the source tells nothing of replication');
+  if (id === undefined || offset === undefined)
+    throw new Error('The INFO of the source has no replication id or offset');
   const host = field('master_host');
   return {
     id,

@@ -16,7 +16,7 @@ import { asBuffer } from '../values/string.ts';
 
 /** Judges times of expiry, which are in ms since 1970. Null means never. */
 export interface ExpiryRule {
-  /** True if what expires at this time in the source may be gone from the target. */
+  /** True if what expires at this time in the source may have expired at the target. */
   isOver(atMs: number): boolean;
   matches(sourceMs: number | null, targetMs: number | null): boolean;
 }

@@ -1,20 +1,20 @@
 /**
- * Finds the end of a value in an RDB file, which does not store its length. Nothing is decoded or decompressed: the bytes
- * go to RESTORE as they are. values/rdb/format.ts and stream-form.ts describe the forms.
+ * Finds the end of a value in an RDB file, which does not store its length. Nothing is decoded or decompressed: the
+ * bytes go to RESTORE as they are. values/rdb/format.ts and stream-form.ts describe the forms.
  */
 import { COMPRESSED, FORMS, INT_32, INT_8, LENGTH_32, LENGTH_64 } from '../values/rdb/format.ts';
 import { malformed } from '../values/rdb/malformed.ts';
 import { ID_BYTES } from '../values/streams/stream-id.ts';
 import type { Input, Parsing } from './input.ts';
 
-/** A number stands for so many bytes; `each` for a count, and the parts that many times. */
+/** A number stands for that many bytes; `each` stands for a count, followed by that many repetitions of its parts. */
 type Part = 'length' | 'text' | 'scoreText' | number | { readonly each: Layout };
 type Layout = readonly Part[];
 
 const TIME = 8;
 const SCORE = 8;
 const ID: Layout = ['length', 'length'];
-/** From here on, the length of a score stands for an infinity or for no number. */
+/** From this value on, the length of a score stands for an infinity or NaN. */
 const SCORE_WITHOUT_TEXT = 253;
 
 const LAYOUTS_BY_NAME: Readonly<Record<string, Layout>> = {

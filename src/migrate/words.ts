@@ -1,7 +1,7 @@
-/** Parts of messages for people. */
+/** Fragments of human-readable messages. */
 const SHOWN_MAX = 200;
 
-/** Foreign text, cut, and without anything that a terminal would obey. */
+/** Untrusted text, truncated, and without anything that a terminal would interpret. */
 export function printable(text: Buffer | string): string {
   const characters = typeof text === 'string' ? text : text.toString('latin1', 0, SHOWN_MAX + 1);
   const shown = characters

@@ -1,6 +1,6 @@
 /**
- * Runs commands on a MemoryView like a leader, one after the other: row by name, arity, evaluation, undone if it fails.
- * Replies are shown as short text (RESP2's shapes):
+ * Runs commands on a MemoryView like a leader, one after the other: spec by name, arity, evaluation, undone if it
+ * fails. Replies are shown as short text (RESP2's shapes):
  *
  *   +OK   -ERR text   :1   "bulk \x00"   nil   nil* (null array)   [a, b]   parked until +500 (ms from now)
  */
@@ -78,13 +78,13 @@ export class Client {
   }
 }
 
-/** The row that a dispatcher finds for these words. */
+/** The spec that a dispatcher finds for these words. */
 function findSpec(argv: readonly Buffer[]): DataCommand {
   const name = (argv[0] ?? Buffer.alloc(0)).toString('latin1').toUpperCase();
   const subcommand =
     argv[1] === undefined ? undefined : dataCommandsByName.get(`${name}|${argv[1].toString('latin1').toUpperCase()}`);
   const spec = subcommand ?? dataCommandsByName.get(name);
-  assert.ok(spec !== undefined, `no row for ${name}`);
+  assert.ok(spec !== undefined, `no spec for ${name}`);
   return spec;
 }
 

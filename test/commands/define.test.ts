@@ -1,6 +1,6 @@
 /**
- * The properties derived from a row's grammar, and the rows that are refused. The derived properties of Redis's rows
- * were compared with COMMAND INFO.
+ * The properties derived from a spec's grammar, and the specs that are refused. The derived properties of Redis's
+ * commands were compared with COMMAND INFO.
  */
 import assert from 'node:assert/strict';
 import { type CommandDefinition, commandsByName, defineCommand, deriveSpec } from '../../src/commands/define.ts';
@@ -27,7 +27,7 @@ function facts(name: string): unknown {
   return [spec.arity, spec.keys.first, spec.keys.last, spec.keys.step];
 }
 
-describe('rows', () => {
+describe('command specs', () => {
   it('get arity and key positions from their grammar', () => {
     assert.deepEqual(facts('GET'), [2, 1, 1, 1]);
     assert.deepEqual(facts('SET'), [-3, 1, 1, 1]);

@@ -1,4 +1,4 @@
-/** The page docs/reference/commands.md, from the rows. */
+/** The page docs/reference/commands.md, from the specs. */
 import type { CommandSpec } from '../../src/commands/define.ts';
 import { syntaxOf } from '../../src/commands/syntax.ts';
 import {

@@ -1,5 +1,5 @@
 /**
- * The documentation page agrees with the rows: it is rendered anew and compared.
+ * The documentation page agrees with the specs: it is rendered anew and compared.
  */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -18,7 +18,7 @@ const NO_HOST: ScriptHost = { run: notHere, setTimeLimit: notHere, compile: notH
 const PAGE = new URL('../../docs/reference/commands.md', import.meta.url);
 
 describe('docs/reference/commands.md', () => {
-  it('is generated from the rows (REWRITE=1 writes it)', () => {
+  it('is generated from the specs (REWRITE=1 writes it)', () => {
     const own = sessionCommands.filter(({ group }) => group === 'kahuna');
     // They are shown, not run.
     const scripts = createScriptCommands({ host: NO_HOST, bodyOf: () => undefined, commandOf: () => undefined });

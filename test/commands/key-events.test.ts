@@ -1,6 +1,6 @@
 /**
- * What commands tell about keys, as Redis 7.2 does (fields that expire: Redis 8.8). compat/oracle/run.ts compares the
- * events of random commands with a real Redis; here are those of each family, and of what the oracle lacks.
+ * What commands report about keys, as Redis 7.2 does (fields that expire: Redis 8.8). compat/oracle/run.ts compares the
+ * events of random commands with a real Redis; here are those of each group of commands, and of what the oracle lacks.
  */
 import { strict as assert } from 'node:assert';
 import { Client } from './client.ts';

@@ -1,5 +1,5 @@
 /**
- * Rows that state the use of their keys agree with a real Redis 7.0 (COMMAND GETKEYSANDFLAGS, COMMAND INFO).
+ * Specs that state the use of their keys agree with a real Redis 7.0 (COMMAND GETKEYSANDFLAGS, COMMAND INFO).
  */
 import assert from 'node:assert/strict';
 
@@ -45,7 +45,7 @@ describe('how keys are used', () => {
     ]);
   });
 
-  it('is what a read or a write usually does where a row does not say', () => {
+  it('is what a read or a write usually does where a spec does not say', () => {
     assert.deepEqual(useOf('GET a'), ['RO', 'access']);
     assert.deepEqual(useOf('INCR a'), ['RW', 'access', 'update']);
   });

@@ -66,7 +66,7 @@ describe('lists and arrays', () => {
     });
   }
 
-  it('agree when one place takes very many insertions', () => {
+  it('agree when one position takes very many insertions', () => {
     const client = new Client();
     const twin = Array.from({ length: 140 }, (_, i) => `e${i}`);
     client.run('RPUSH', 'l', ...twin);

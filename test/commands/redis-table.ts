@@ -1,6 +1,6 @@
 /**
- * The table of all commands of Redis 7.2 in docs/reference/commands.md. Their names come from COMMAND of Redis 7.2.6 (redis-7.2.txt).
- * Whether Kahuna has one follows from its rows, and why it refuses one from the summary of its row.
+ * The table of all commands of Redis 7.2 in docs/reference/commands.md. Their names come from COMMAND of Redis 7.2.6
+ * (redis-7.2.txt). Whether Kahuna has one follows from its specs, and why it refuses one from the summary of its spec.
  */
 import { readFileSync } from 'node:fs';
 import type { CommandTable } from '../../src/server/command-table.ts';

@@ -88,7 +88,7 @@ describe('script commands', () => {
     assert.equal(run('EVAL', write, '0'), '+OK\r\n');
   });
 
-  it('have the rows that COMMAND and routing read', () => {
+  it('have the specs that COMMAND and routing read', () => {
     const specs = createScriptCommands({ host, bodyOf: () => undefined, commandOf: () => undefined });
     assert.deepEqual(
       specs.map(({ name, arity, keyUses, keyCount, flags }) => [

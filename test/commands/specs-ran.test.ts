@@ -7,7 +7,7 @@ import { ClientTarget } from './golden-suite.ts';
 
 const families = readdirSync(new URL('golden/', import.meta.url)).map((file) => file.replace('.txt', ''));
 
-describe('the rows of all families', () => {
+describe('the specs of all commands', () => {
   it('have a scenario file each, and a test that runs it', () => {
     const tests = readdirSync(new URL('.', import.meta.url));
     for (const family of families) assert.ok(tests.includes(`${family}.test.ts`), `golden/${family}.txt has no test`);

@@ -202,7 +202,7 @@ describe('importing and exporting files @slow', () => {
     assert.equal(await client.dbsize(), 7);
   });
 
-  it('exports one moment, whatever is written meanwhile, and releases its hold', async () => {
+  it('exports one point in time, whatever is written meanwhile, and releases its hold', async () => {
     const path = join(folder, 'moment.rdb');
     const members = Array.from({ length: 1000 }, (_, i) => `m${i}`);
     await client.mset('a', 1, 'b', 1);
@@ -220,7 +220,7 @@ describe('importing and exporting files @slow', () => {
     assert.equal(await client.scard('large'), 1000);
   });
 
-  it('exports databases that get their first key just before the moment', async () => {
+  it('exports databases that get their first key just before its point in time', async () => {
     await client.mset('a', 1, 'b', 1);
     const action: Trap['action'] = async () => {
       await client.move('a', 5);

@@ -1,4 +1,4 @@
-/** The parts that need no server. Redis 7.2 wrote redis-7.2.rdb: a key of each type, an expiry, and a library. */
+/** The components that need no server. Redis 7.2 wrote redis-7.2.rdb: a key of each type, an expiry, and a library. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { readChange } from '../../src/migrate/change-reader.ts';
@@ -25,7 +25,7 @@ async function recordsOf(input: Input): Promise<SnapshotRecord[]> {
   return records;
 }
 
-describe('the parts of import and export', () => {
+describe('the components of import and export', () => {
   it('finds the same records in a whole file and byte by byte', async () => {
     const records = await recordsOf(inputOf(FILE));
     assert.equal(records.filter(({ kind }) => kind === 'key').length, 8);

@@ -1,4 +1,4 @@
-/** The parts of the comparison that need no server. */
+/** The components of the comparison that need no server. */
 import assert from 'node:assert/strict';
 import { atOnce } from '../../src/base/in-steps.ts';
 import { slotOfKey } from '../../src/base/slots.ts';

@@ -1,4 +1,4 @@
-/** Objects in one run of bytes: golden bytes, every kind of value whole, cut, mutated, and nothing kept of the bytes read. */
+/** Values as blobs: golden bytes, every kind of value intact, cut, mutated, and nothing kept of the bytes read. */
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
@@ -62,7 +62,7 @@ function refusesOrAgrees(bytes: Uint8Array, what: string): void {
   }
 }
 
-describe('whole objects', () => {
+describe('value blobs', () => {
   it('have these bytes', () => {
     assert.equal(hex({ value: 'abc', expiresAtMs: 0 }), '05' + '0100616263' + '00');
     assert.equal(hex({ value: '', expiresAtMs: EXPIRY }), '0a' + '01017b68e5cf8b010000' + '00');

@@ -50,7 +50,7 @@ describe('the counted tree', () => {
         const random = new SeededRandom(seed);
         const tree = new CountedTree();
         const twin: Entry[] = [];
-        // It grows to three levels, then shrinks to nothing, at random places and at its ends.
+        // It grows to three levels, then shrinks to nothing, at random ranks and at its ends.
         for (let i = 0; i < 16_000; i++) {
           const entry: Entry = [(random.u32() % numbers) - 1, String(random.u32() % 9_000)];
           const place = placeIn(twin, entry);

@@ -14,7 +14,7 @@ describe('a dump of libraries', () => {
     assert.deepEqual(readLibraries(dump), [code]);
   });
 
-  it('of ours has the version of Redis 7.0, and comes back whole', () => {
+  it('of ours has the version of Redis 7.0, and comes back intact', () => {
     const codes = [code, `#!lua name=b\n${'\0\xff'.repeat(10_000)}`];
     const dump = dumpLibraries(codes);
     assert.equal(dump[dump.length - 10], 10);

@@ -53,7 +53,7 @@ export class List {
   readonly #limit: ListpackLimit;
   /** More is being pushed than Redis keeps in one listpack. */
   #isLong = false;
-  /** The state that was read or written last, and the shape in it: a push asks for the shape three times. */
+  /** The state that was read or written last, and its decoded `Shape`, which a push asks for three times. */
   #known: { readonly state: string; readonly shape: Shape } | null = null;
 
   constructor(elements: Elements) {
@@ -295,7 +295,7 @@ export class List {
     return LISTPACK_HEAD_BYTES + packedBytes > bytes * share || this.count > count * share;
   }
 
-  /** A list that has just become large has no shape yet. */
+  /** A list that has just become large has no `Shape` yet. */
   #keepMeasures(): void {
     if (!this.#elements.isSmall) this.#elements.setState(encodeShape(this.#measured()));
     else if (this.#isLong && this.#elements.state !== QUICKLIST) this.#elements.setState(QUICKLIST);

@@ -237,7 +237,7 @@ function startsOf(view: View, sources: readonly Source[]): readonly StreamId[] {
 
 /**
  * The last id of the stream when the request arrived. If only an earlier leader knew that id, entries count as newer if
- * the time in their id is since the arrival.
+ * the time in their id is not before the arrival.
  */
 function lastIdAtFirst(view: View, stream: Stream | undefined): StreamId {
   const lastId = stream?.lastId ?? ID_MIN;

@@ -119,7 +119,7 @@ export class CountedTree {
     }
   }
 
-  /** The rank is from 0 up to, not including, `size`. */
+  /** `rank`: 0 up to, not including, `size`. */
   numberAt(rank: number): number {
     const leaf = this.#leafOf(rank);
     return leaf.numbers[rank - this.#readFrom] as number;

@@ -310,7 +310,7 @@ export class LargeCollection implements CollectionHead {
     return this.isFullyLoaded && this.#fieldExpiries !== null ? this.#fieldExpiries.numberAt(0) : this.#ending.nextMs;
   }
 
-  /** When the next element in memory ends, or the last of all; 0 = never. */
+  /** When the next element in memory expires, or the last of all; 0 = never. */
   get nextDueMs(): number {
     if (this.#ending === null) return 0;
     if (this.#fieldExpiries !== null && this.#fieldExpiries.size > 0) return this.#fieldExpiries.numberAt(0);
