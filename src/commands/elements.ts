@@ -3,9 +3,9 @@
  * and is stored in the record of its key, or large and perhaps only partly in memory. Each type gives the names and
  * payloads their meaning (hashes/hash.ts is an example).
  *
- *   const hash = openElements(view, { namespace, key }, 'hash');     absent: empty, the first `put` creates the key
- *   hash.put('field', 'value');                                  true if the field is new
- *   hash.drop('field');                                          dropping the last element deletes the key
+ *   const hash = openElements(view, { namespace, key }, 'hash');  absent: empty, the first `put` creates the key
+ *   hash.put('field', 'value');                                   true if the field is new
+ *   hash.drop('field');                                           dropping the last element deletes the key
  *
  * Every change is logged, and undone if the evaluation fails, so a type needs no code for either.
  */

@@ -64,6 +64,6 @@ describe('backup targets', () => {
     await assert.rejects(openTarget('s3://bucket', {}, CREDENTIALS), /--s3-endpoint/);
     await assert.rejects(openTarget('s3://bucket', { s3Endpoint: s3.endpoint }, {}), /AWS_ACCESS_KEY_ID/);
     for (const name of ['', 's3://', 's3://bucket/../other', 'gs://bucket'])
-      await assert.rejects(open(name), /a place is/);
+      await assert.rejects(open(name), /a backup target is/);
   });
 });
