@@ -1,5 +1,5 @@
 /**
- * Everything that the server may use of the cluster. src/server imports no other file of this room.
+ * Everything that the server may use of the cluster. src/server imports no other file of this layer.
  */
 import type { GroupId, LogIndex, NodeId, Slot, Term, Timestamp } from '../base/ids.ts';
 import type { DataCommand } from '../commands/define.ts';
@@ -55,14 +55,17 @@ export interface Work {
   readonly partitions?: readonly PartitionDescription[] | null;
   /**
    * Monotonic ms; past it the answer is an error: TRYAGAIN/CLUSTERDOWN if nothing was applied, else UNCERTAIN. The
-   * session's mark puts it off while the work waits for its turn.
+   * session's mark extends it while the work is queued behind earlier requests.
    */
   deadlineMs: number;
-  /** Monotonic ms from which its place in queues counts, if that is earlier than its submission. */
+  /** Monotonic ms that determines its position in wait queues, if that is earlier than its submission. */
   readonly sinceMs?: number;
   /** It is answered as if the time that it may wait were over. */
   readonly isUnblocked?: true;
-  /** A node's own request to one partition: if a key lies elsewhere, that is the answer. */
+  /**
+   * A node's own request to one partition: if a key belongs to another partition, the answer is a wrong-partition
+   * error.
+   */
   readonly isPart?: true;
   /**
    * The session's mark. Work with the same mark is evaluated in order of submission, and the mark stores its last
@@ -147,7 +150,7 @@ export interface DiskStatus {
 }
 
 export interface EphemeralStatus {
-  /** Rises each time that the class begins anew, empty; 0 = it was never used. */
+  /** Rises each time that the class begins again, empty; 0 = it was never used. */
   readonly generation: number;
   /** Empty while the class does not run. */
   readonly voters: readonly NodeId[];
@@ -190,7 +193,7 @@ export interface HistoryReport {
 /** Shard channels are apart from the others, and have no patterns. */
 export type Subscribed = 'channels' | 'patterns' | 'shardChannels';
 
-/** The subscribers of one node. Names have one character a byte. */
+/** The subscribers of one node. Names have one character per byte. */
 export interface Subscribers {
   /** Hands the message to them. Returns how often: once for each subscription that matches. */
   deliver(publication: Publication): number;
@@ -212,8 +215,8 @@ export interface PubSub {
   attach(subscribers: Subscribers): void;
   publish(publication: Publication, publisher: Publisher): void;
   /**
-   * The subscribers of this node may hear the events that these bits name (commands/key-events.ts), whichever node makes the
-   * change. Resolves when all connected nodes know that.
+   * The subscribers of this node may hear the events that these bits name (commands/key-events.ts), whichever node
+   * makes the change. Resolves when all connected nodes know that.
    */
   wantEvents(bits: number): Promise<void>;
   names(of: Subscribed): Promise<ReadonlySet<string>>;
@@ -235,8 +238,8 @@ export interface ChangeListener {
    */
   began(partition: GroupId, from: Timestamp): void;
   /**
-   * Timestamp up to which the listener knows all changes of the partition. After a loss, the later ones are reported again
-   * behind `began`, if the leader still has them.
+   * Timestamp up to which the listener knows all changes of the partition. After a loss, the later ones are reported
+   * again behind `began`, if the leader still has them.
    */
   known?(partition: GroupId): Timestamp;
 }
@@ -245,8 +248,8 @@ export interface ChangeListener {
  * The committed changes of all partitions, in order for each partition. The callbacks run while a leader commits, or
  * while a message of another node is read: they must be quick, and neither throw nor attach nor detach.
  *
- * A read that was submitted after `began` is followed by a report of the next change of its key, or by `lost`, whichever
- * leader answers it. The report may come before the answer.
+ * A read that was submitted after `began` is followed by a report of the next change of its key, or by `lost`,
+ * whichever leader answers it. The report may come before the answer.
  */
 export interface KeyChanges {
   /** Returns the function that detaches the listener. While there is none, nothing is collected or sent. */
@@ -279,8 +282,8 @@ export interface ChangeFeed {
   /** Rejects with ReplyError: HISTORYGONE if the changes after a timestamp are not known any more. */
   read(request: FeedRequest): Promise<FeedPage>;
   /**
-   * The strings that the first of these changes have left, up to the end of a transaction: fewer than all if they are long.
-   * Null: the value is no string, or its past was deleted meanwhile. Rejects with ReplyError.
+   * The strings that the first of these changes have left, up to the end of a transaction: fewer than all if they are
+   * long. Null: the value is no string, or its past was deleted meanwhile. Rejects with ReplyError.
    */
   values(changes: readonly KeyChange[]): Promise<readonly (string | null)[]>;
 }
@@ -295,7 +298,10 @@ export interface Backups {
     cursor: string,
     deadlineMs: number,
   ): Promise<{ readonly next: string; readonly entries: Uint8Array }>;
-  /** The same for the changes (partition/records/backup/changes.ts) that were committed after one timestamp and up to another. */
+  /**
+   * The same for the changes (partition/records/backup/changes.ts) that were committed after one timestamp and up to
+   * another.
+   */
   changes(
     interval: { readonly after: Timestamp; readonly upTo: Timestamp },
     cursor: string,
@@ -365,7 +371,7 @@ export interface Cluster {
   /** The same, and everything can be read as of this timestamp or later for `keepMs`. */
   keptTimestamp(keepMs: number, deadlineMs: number): Promise<Timestamp>;
   /**
-   * Oldest timestamp as of which every key of all partitions can be read at the present leaders. Rejects with
+   * Oldest timestamp as of which every key of all partitions can be read at the current leaders. Rejects with
    * ReplyError.
    */
   historyFloor(deadlineMs: number): Promise<Timestamp>;
@@ -384,7 +390,7 @@ export interface Cluster {
   readonly feed: ChangeFeed;
 }
 
-/** A request that waits for its turn in its session. */
+/** A request that is queued behind earlier ones of its session. */
 export interface QueuedWork {
   readonly work: Work;
   /** Runs work across partitions; null for work in one partition, or if that is not known yet. */
@@ -400,7 +406,7 @@ export interface QueuedWork {
  * Keeps the order of a session's requests, and the position of its last acknowledged write. Everything that changes
  * either calls this class.
  *
- * Requests in one partition share a strand, so they are evaluated there in order of submission. A request across
+ * Requests in one partition share a session order, so they are evaluated there in order of submission. A request across
  * partitions begins when all earlier ones are done; later ones wait here meanwhile.
  */
 export class WriteMark {
@@ -474,7 +480,7 @@ export class WriteMark {
     this.enqueue({ work, run: null, count: Number.POSITIVE_INFINITY });
   }
 
-  /** Adds a request at its place in order. */
+  /** Adds a request at its sorted position. */
   enqueue(queued: QueuedWork): void {
     this.#waiting ??= [];
     const younger = this.#waiting.findIndex(({ count }) => count > queued.count);
@@ -560,10 +566,10 @@ export interface FunctionCatalog extends FunctionSource {
   readonly libraries: Libraries;
   /** False until this node, after its start, knows a state that was in force then. */
   readonly isCurrent: boolean;
-  /** Resolves when this node knows the present state. Rejects with ReplyError. */
+  /** Resolves when this node knows the current state. Rejects with ReplyError. */
   refresh(): Promise<void>;
   /**
-   * Applies the function to the present libraries, more than once if other nodes change them too. When it resolves, the
+   * Applies the function to the current libraries, more than once if other nodes change them too. When it resolves, the
    * libraries are durable, and all connected nodes go by them. Rejects with ReplyError.
    */
   change(change: (present: Libraries) => Libraries): Promise<void>;
@@ -573,7 +579,7 @@ export interface FunctionCatalog extends FunctionSource {
 export interface TextCatalog {
   /** Rises with each change; 0 = there was none. */
   readonly revision: number;
-  /** One character a byte. */
+  /** One character per byte. */
   readonly text: string;
   /** Called after each change, whichever node has made it. */
   onChange: () => void;

@@ -17,9 +17,9 @@
  *   arrive late.
  * - Before e. A replica that has not applied e has collected at most up to the time in its log minus the retention.
  *   Time in a log never falls, so that is at most e's time minus the retention, and the leader accepts f only if it is
- *   not earlier (partition/evaluate/hold-specs.ts). Without a retention, only earlier holds kept history. Then a replica
- *   has collected at most up to the timestamp that entries before e have released, which is part of the partition's
- *   state (`passed`).
+ *   not earlier (partition/evaluate/hold-specs.ts). Without a retention, only earlier holds kept history. Then a
+ *   replica has collected at most up to the timestamp that entries before e have released, which is part of the
+ *   partition's state (`passed`).
  * - If there was no history before, it begins on each replica with the first such entry that it applies, before any
  *   later change of that partition. Timestamps from the greatest of these entries on can be read completely. The hold
  *   begins there, and its user is told so. Later holds find that timestamp in the states of the partitions, each of
@@ -84,7 +84,8 @@ interface Changed {
 }
 
 // ---------------------------------------------------------------------------------------------------------------
-// Rows of the metadata group: they answer [id, moment, revision, floor, end of the lease, passed], all 0 if there is no such hold
+// Rows of the metadata group: they answer [id, moment, revision, floor, end of the lease, passed], all 0 if there is no
+// such hold
 
 /**
  * Arguments: holder, timestamp, lease in ms. The same holder and timestamp renew an existing hold. The id of a new one
@@ -240,7 +241,7 @@ function numberOf(args: Args): number {
 export interface HoldsHost {
   readonly clock: Clock;
   readonly log: Logger;
-  /** Partitions, without the metadata group. Another array means that one was split. */
+  /** Partitions, without the metadata group. A different array instance means that one was split. */
   readonly groups: readonly GroupId[];
   retentionMs(): number;
   /** Lets the leader of a group evaluate a command. */

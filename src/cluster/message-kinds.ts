@@ -65,7 +65,7 @@ export const MESSAGE_KINDS = {
   protocol: 58,
   /** The sender shuts down, and leads nothing any more (leaderships.ts). It has no content. */
   shuttingDown: 60,
-  /** The sizes and request rates of the partitions that the sender leads (loads.ts). */
+  /** The sizes and request rates of the partitions that the sender leads (load-metrics.ts). */
   loads: 61,
   /** The sender's port for clients that speak TLS (peers.ts). */
   tlsPort: 62,
@@ -74,7 +74,10 @@ export const MESSAGE_KINDS = {
   /** Asks what a voter of the ephemeral class remembers, and the answer (voter-probe.ts). */
   ephemeralQuery: 67,
   ephemeralAnswer: 68,
-  /** A group sleeps, some do not any more, and the sender's sign of life for all that do (quiescer.ts). */
+  /**
+   * A group has quiesced; some groups have woken; the sender's coalesced heartbeat for all quiesced groups
+   * (quiescer.ts).
+   */
   quiesced: 78,
   awake: 79,
   coalescedHeartbeat: 80,

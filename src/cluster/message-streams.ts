@@ -1,7 +1,8 @@
 /**
- * Lanes keep the order of messages between two nodes when one of them is long (transport/outgoing.ts). A lane contains
- * the requests of one strand and messages about them, or their answers, or the entries of one group, or its changes, or
- * all published messages. Heartbeats, votes and all other short messages have no lane, and overtake long ones.
+ * Ordered streams keep the order of messages between two nodes when one of them is long (transport/outgoing.ts). A
+ * stream carries the requests of one session order and messages about them, or their answers, or the entries of one
+ * group, or its changes, or all published messages. Heartbeats, votes and all other short messages belong to no stream,
+ * and overtake long ones.
  */
 import type { GroupId } from '../base/ids.ts';
 
@@ -11,7 +12,7 @@ export function requestStream(sessionOrder: number): number {
   return sessionOrder;
 }
 
-/** `strand`: as numbered by the node that has sent the request. */
+/** `sessionOrder`: as numbered by the node that has sent the request. */
 export function answerStream(sessionOrder: number): number {
   return TWO_32 + (sessionOrder % TWO_32);
 }

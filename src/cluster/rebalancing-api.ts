@@ -1,4 +1,4 @@
-/** The part of the cluster's interface (api.ts) that changes its shape. */
+/** The part of the cluster's interface (api.ts) that changes its topology. */
 import type { GroupId, Slot } from '../base/ids.ts';
 
 /** Each change resolves when it is decided, and goes on in the background. A refused one rejects with ReplyError. */
@@ -7,7 +7,7 @@ export interface RebalancingApi {
   remove(node: string): Promise<void>;
   /** Has a node give up its replicas and stay a member. */
   drain(node: string): Promise<void>;
-  /** Lets the next node that joins under this name take the place of a lost one. */
+  /** Lets the next node that joins under this name replace a lost one. */
   replace(node: string): Promise<void>;
   /** Takes `drain` or `replace` back. */
   activate(node: string): Promise<void>;

@@ -2,10 +2,10 @@
  * The route from this node to the leader of one partition: the leader, the requests that were sent to it and are not
  * answered, and those that wait until a leader is known.
  *
- * Requests keep the order of their submission: a request that must be sent again returns to its place among the waiting
- * ones (by its count), and none overtakes a waiting request. A leader refuses requests that name another term than its
- * own. While it hands leadership over, it keeps new requests until it knows whether it goes on (forwarder.ts). So if it
- * refuses a request, it cannot accept a later one.
+ * Requests keep the order of their submission: a request that must be sent again returns to its position among the
+ * waiting ones (by its count), and none overtakes a waiting request. A leader refuses requests that name another term
+ * than its own. While it hands leadership over, it keeps new requests until it knows whether it goes on (forwarder.ts).
+ * So if it refuses a request, it cannot accept a later one.
  */
 import type { GroupId, NodeId, Term } from '../base/ids.ts';
 import { NumberMap } from '../base/number-map.ts';
@@ -59,7 +59,7 @@ export class Route {
   term: Term = 0;
   /** Count of the last request before the partition was split or merged; 0 = it was not. */
   splitAfter = 0;
-  /** True if the held requests will be sent at the end of this turn. */
+  /** True if the held requests will be sent at the end of this tick. */
   isDrainDue = false;
   /** Requests that wait for a leader, in order of submission. */
   held: EntryJob[] = [];

@@ -1,8 +1,9 @@
 /**
- * The nodes of the cluster and the partitions with their slots: contiguous ranges, equal until partitions are split or merged.
+ * The nodes of the cluster and the partitions with their slots: contiguous ranges, equal until partitions are split or
+ * merged.
  *
- * A cluster starts with the members in its settings. They are numbered in the order of their names, and the replicas and
- * preferred leaders of the partitions are distributed round-robin. Every node computes the same list from the same
+ * A cluster starts with the members in its settings. They are numbered in the order of their names, and the replicas
+ * and preferred leaders of the partitions are distributed round-robin. Every node computes the same list from the same
  * settings. The cluster id is derived from them, so nodes with other settings do not connect. Later changes of the list
  * come from the metadata group (metadata/member-list.ts).
  */
@@ -19,8 +20,8 @@ export interface Member {
 }
 
 /**
- * drained: it gives up its replicas, and gets none. leaving: the same, and it is taken off the list then. replacing: the next node that
- * joins under its name takes its place.
+ * drained: it gives up its replicas, and gets none. leaving: the same, and it is taken off the list then. replacing:
+ * the next node that joins under its name takes its place.
  */
 export type NodeState = 'active' | 'drained' | 'leaving' | 'replacing';
 
@@ -31,7 +32,7 @@ export interface ListedNode extends Member {
   readonly zone?: string | undefined;
 }
 
-/** The members of a cluster and the places of its replicas. All nodes have the same list. */
+/** The members of a cluster and the placement of its replicas. All nodes have the same list. */
 export interface MemberList {
   readonly clusterId: string;
   /** The revision at which this node has read it from the metadata group; absent if it has not. */
@@ -49,9 +50,15 @@ export interface MemberList {
   readonly nextId: NodeId;
   /** In order of their numbers. */
   readonly nodes: readonly ListedNode[];
-  /** By partition, the nodes that shall have a replica; the preferred leader first. Empty if the number is that of no partition now. */
+  /**
+   * By partition, the nodes that should have a replica; the preferred leader first. Empty if the number is that of no
+   * partition now.
+   */
   readonly replicas: readonly (readonly NodeId[])[];
-  /** The partitions whose groups are not as `replicas` wants them yet, each with the other nodes that may still be members. */
+  /**
+   * The partitions whose groups are not as `replicas` wants them yet, each with the other nodes that may still be
+   * members.
+   */
   readonly moves?: Readonly<Record<GroupId, readonly NodeId[]>>;
   /** Partitions that an operator has placed: the balancer only repairs them. */
   readonly pinned?: readonly GroupId[];
@@ -208,7 +215,10 @@ export class LiveTopology implements Topology {
   #now: Topology;
   #groups: readonly GroupId[];
 
-  /** `founders`: as the settings name them now. Their addresses win over those in a list, so that an operator can change them. */
+  /**
+   * `initialMembers`: as the settings name them now. Their addresses win over those in a list, so that an operator can
+   * change them.
+   */
   constructor(list: MemberList, selfName: string, isFirst: boolean, initialMembers: readonly Member[] = []) {
     this.isFirst = isFirst;
     this.#initialMembers = initialMembers;
@@ -242,7 +252,10 @@ export class LiveTopology implements Topology {
     return this.#now.metadata;
   }
 
-  /** The numbers of the partitions, in order of their slots. Another array means that the partitions have changed. */
+  /**
+   * The numbers of the partitions, in order of their slots. A different array instance means that the partitions have
+   * changed.
+   */
   get groups(): readonly GroupId[] {
     return this.#groups;
   }
@@ -256,12 +269,14 @@ export class LiveTopology implements Topology {
     return voters.includes(this.self.id) ? voters : [];
   }
 
-  /** The slots with which a partition has begun, unless it comes from a split or a merge: then its own data tells them. */
+  /**
+   * The slots with which a partition has begun, unless it comes from a split or a merge: then its own data tells them.
+   */
   firstSpan(group: GroupId): SlotSpan | undefined {
     return this.#firstSpans[group - 1];
   }
 
-  /** The nodes that shall have a replica of a group. Each leader asks several times a second. */
+  /** The nodes that should have a replica of a group. Each leader asks several times a second. */
   replicasOf(group: GroupId): readonly NodeId[] {
     return (group === METADATA_GROUP ? this.metadata.replicas : this.#list.replicas[group - 1]) ?? [];
   }

@@ -1,12 +1,13 @@
 /**
- * The versions of a cluster, and what each brings: a data format, kinds of messages, and features. A build knows a range
- * of versions. A cluster has one version at a time, and uses nothing of a later one (members/cluster-version.ts).
+ * The versions of a cluster, and what each brings: a data format, kinds of messages, and features. A build knows a
+ * range of versions. A cluster has one version at a time, and uses nothing of a later one (members/cluster-version.ts).
  *
  * To add something that the last release would misread:
- * 1. Add a row, unless the last row is unreleased. A released row never changes.
+ * 1. Add an entry to `VERSIONS`, unless the last entry is unreleased. A released entry never changes.
  * 2. Ask `ClusterVersion.has` for the feature wherever the new data is written or the new message is sent. Sending a
  *    message before its version fails an assertion.
- * 3. A message never changes its layout: give the new layout a new kind, and add its example to test/cluster/wire.test.ts.
+ * 3. A message never changes its layout: give the new layout a new kind, and add its example to
+ *    test/cluster/wire.test.ts.
  */
 import { mustExist } from '../base/assert.ts';
 import { MESSAGE_KINDS } from './message-kinds.ts';

@@ -1,6 +1,7 @@
 /**
- * KAHUNA.WATCH: the changes of keys after a revision, each once and in order. A request names the revision up to which it
- * knows everything, so any node can answer it, at any time. Recent changes are in memory, earlier ones in the history.
+ * KAHUNA.WATCH: the changes of keys after a revision, each once and in order. A request names the revision up to which
+ * it knows everything, so any node can answer it, at any time. Recent changes are in memory, earlier ones in the
+ * history.
  *
  * The node listens to the changes of all partitions only while somebody asks.
  */
@@ -15,7 +16,7 @@ import { type Found, PastSearch, type PastSearchHost } from './past-search.ts';
 
 /** The node stops listening this long after the last request, in ms. */
 const IDLE_MS = 60_000;
-/** Least time for a search in the history, and for a first round after a loss, in ms. */
+/** Minimum time for a search in the history, and for a first round after a loss, in ms. */
 const SEARCH_MS = 1_000;
 /** Time between two rounds after a loss, in ms. */
 const AGAIN_MS = 50;
@@ -63,7 +64,7 @@ export class ClusterChangeFeed implements ChangeFeed {
       }
       const leftMs = untilMs - clock.monotonicMs();
       if (leftMs <= 0 && after !== null) return { upTo: after, changes: [] };
-      if (leftMs <= -SEARCH_MS) fail(tryAgain('the present moment is not known'));
+      if (leftMs <= -SEARCH_MS) fail(tryAgain('the current revision is not known'));
       if (!hasClosed || after === null) await this.#sleep(AGAIN_MS);
       else if (!(await log.changes(leftMs, (change) => concerns(request, change)))) return { upTo: after, changes: [] };
       this.#usedMs = clock.monotonicMs();

@@ -2,9 +2,9 @@
  * The last committed changes of all partitions in one order, that of their commit timestamps.
  *
  * Partitions report their changes apart from each other. A round closes a timestamp in all of them: nothing more can be
- * committed up to it. Then it waits until everything has arrived, and what lies up to the closed timestamp is put in order. So
- * the changes of a transaction over several partitions are together. Partitions without changes write a small entry for
- * this, but only while others have some.
+ * committed up to it. Then it waits until everything has arrived, and what lies up to the closed timestamp is put in
+ * order. So the changes of a transaction over several partitions are together. Partitions without changes write a small
+ * entry for this, but only while others have some.
  *
  * Bound: CHANGES_BYTES_MAX. The oldest changes are dropped; what comes before `floor` must be read from the history.
  */
@@ -16,7 +16,7 @@ import type { ChangeListener, KeyChange } from '../api.ts';
 
 /** Memory of the ordered changes, and of those that are not in order yet. */
 const CHANGES_BYTES_MAX = 32 * 1024 * 1024;
-/** Least time between the beginnings of two rounds, in ms: a round asks all partitions, and may write to each. */
+/** Minimum time between the beginnings of two rounds, in ms: a round asks all partitions, and may write to each. */
 const ROUND_GAP_MS = 50;
 /** The same as a multiple of the time that the last one took: where rounds are slow, they must leave time to others. */
 const ROUND_GAPS = 4;
@@ -27,11 +27,11 @@ const DROPPED_MAX = 10_000;
 export interface ChangeLogHost {
   readonly clock: Clock;
   readonly timers: Timers;
-  /** All partitions. Another array means that one was split. */
+  /** All partitions. A different array instance means that one was split. */
   readonly groups: readonly GroupId[];
   /**
-   * Closes the partition up to this timestamp, or as far as is possible now. Returns the timestamp up to which it is closed.
-   * Rejects with ReplyError.
+   * Closes the partition up to this timestamp, or as far as is possible now. Returns the timestamp up to which it is
+   * closed. Rejects with ReplyError.
    */
   close(group: GroupId, at: Timestamp): Promise<Timestamp>;
   /** See ChangeSubscriptions. */
@@ -158,8 +158,8 @@ export class ChangeLog implements ChangeListener {
   // Rounds
 
   /**
-   * A round that begins after this call: then everything is in order that was acknowledged before, as far as no transaction
-   * is being decided. False if changes were lost. Rejects with ReplyError if a partition does not answer.
+   * A round that begins after this call: then everything is in order that was acknowledged before, as far as no
+   * transaction is being decided. False if changes were lost. Rejects with ReplyError if a partition does not answer.
    */
   round(): Promise<boolean> {
     if (this.#running === null) {
@@ -256,8 +256,8 @@ export function positionAfter(ordered: readonly (KeyChange | null)[], timestamp:
 }
 
 /**
- * Sorted by timestamp, each change once: of several changes of a key within one transaction the last one counts, and each
- * partition reports a flush.
+ * Sorted by timestamp, each change once: of several changes of a key within one transaction the last one counts, and
+ * each partition reports a flush.
  */
 export function inOrder(changes: readonly KeyChange[]): readonly KeyChange[] {
   const sorted = changes.toSorted((a, b) => a.timestamp - b.timestamp);

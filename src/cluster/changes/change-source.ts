@@ -44,7 +44,7 @@ export interface ChangeSourceHost {
   replicaOf(group: GroupId): SourceReplica | undefined;
   /** A report for this node itself. */
   reported(report: Report): void;
-  /** Messages were written: they must leave at the end of the turn. */
+  /** Messages were written, and must be sent at the end of the tick. */
   wake(): void;
 }
 

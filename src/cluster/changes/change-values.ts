@@ -6,7 +6,7 @@ import type { KeyChange } from '../api.ts';
 
 /** Bytes after which no further values are read; those of one transaction stay together. */
 const VALUE_BYTES_MAX = 16 * 1024 * 1024;
-/** Versions that one request names: a partition must read them within the command time-out, even from a slow disk. */
+/** Versions that one request names: a partition must read them within the command timeout, even from a slow disk. */
 const NAMES_MAX = 64;
 
 export interface ChangeValuesHost {
@@ -15,7 +15,9 @@ export interface ChangeValuesHost {
   revisions(group: GroupId, wanted: Revisions): Promise<RevisionValues>;
 }
 
-/** The values of the first changes, up to the end of a transaction. Null: no string, or its past was deleted meanwhile. */
+/**
+ * The values of the first changes, up to the end of a transaction. Null: no string, or its past was deleted meanwhile.
+ */
 export async function valuesOf(
   host: ChangeValuesHost,
   changes: readonly KeyChange[],

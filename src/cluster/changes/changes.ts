@@ -1,7 +1,7 @@
 /**
  * This folder reports which keys the leaders of all partitions change, to the nodes where somebody listens.
- * `ClusterChanges` is its entrance: node/ creates it, the server uses it through cluster/api.ts, and members/ passes it
- * the messages of other nodes.
+ * `ClusterChanges` is its entry point: node/ creates it, the server uses it through cluster/api.ts, and members/ passes
+ * it the messages of other nodes.
  */
 import { ByteReader, type ByteWriter } from '../../base/bytes.ts';
 import type { GroupId, NodeId } from '../../base/ids.ts';

@@ -1,7 +1,7 @@
 /**
- * Searches the history of all partitions for changes that the log in memory (change-log.ts) has not. That reads all keys that
- * match, so one search collects many changes, and the next requests of the same watcher take theirs from it. Requests do
- * not wait for the end of a long search: it goes on without them, and whoever asks again joins it.
+ * Searches the history of all partitions for changes that the log in memory (change-log.ts) has not. That reads all
+ * keys that match, so one search collects many changes, and the next requests of the same watcher take theirs from it.
+ * Requests do not wait for the end of a long search: it goes on without them, and whoever asks again joins it.
  *
  * Bounds: CHANGES_MAX changes a search, the oldest; SEARCHES_MAX searches, of which one runs at a time.
  */
@@ -22,7 +22,7 @@ const TRANSACTION_CHANGES_MAX = 200_000;
 const SEARCHES_MAX = 8;
 
 export interface PastSearchHost {
-  /** Another array means that a partition was split. */
+  /** A different array instance means that a partition was split. */
   readonly groups: readonly GroupId[];
   /** The partitions that can have such keys. */
   groupsOf(filter: KeyFilter): readonly GroupId[];
@@ -84,7 +84,7 @@ export class PastSearch {
   }
 
   #begin(name: string, searched: Searched): Search {
-    // While this one waited for its turn, another may have found the same.
+    // While this search was queued, another may have found the same changes.
     const done = this.#last.then(() => this.found(searched, searched.after) ?? this.#search(searched));
     const search: Search = { name, after: searched.after, found: null, done };
     this.#last = done.then(

@@ -1,10 +1,11 @@
 /**
- * This folder runs the ephemeral class: keys and locks in a Raft group that keeps log and data in memory. `EphemeralClass`
- * is its entrance, for node/. It opens and drops this node's replica as the record of the generation says (generation.ts).
+ * This folder runs the ephemeral class: keys and locks in a Raft group that keeps log and data in memory.
+ * `EphemeralClass` is its entry point, for node/. It opens and drops this node's replica as the record of the
+ * generation says (generation.ts).
  *
- * The group is an ordinary replica, so requests, waits and repetitions take the same way as those of a partition. A node
- * that restarts comes back like one that has lost its disk (raft/amnesia.ts). A cluster that never uses the class has no
- * such group, and sends no message about it.
+ * The group is an ordinary replica, so requests, waits and repetitions take the same way as those of a partition. A
+ * node that restarts comes back like one that has lost its disk (raft/amnesia.ts). A cluster that never uses the class
+ * has no such group, and sends no message about it.
  */
 import type { NodeId } from '../../base/ids.ts';
 import type { EphemeralView } from '../../commands/view.ts';
@@ -21,9 +22,12 @@ import { decodeGeneration, firstTermOf, type Generation, holdersOf, isTermOf, TO
 import { GenerationChange, type GenerationChangeHost, wantedVoters } from './generation-change.ts';
 import { areSame, nextVoterStep } from './voter-steps.ts';
 
-/** Time between two looks while something is to be done, in ms. */
+/** Time between two checks while something is to be done, in ms. */
 const LOOK_MS = 50;
-/** While the class has no leader, a node that has started waits for its copy at most this long before it is ready, in ms. */
+/**
+ * While the class has no leader, a node that has started waits for its copy at most this long before it is ready, in
+ * ms.
+ */
 const RESTORING_MS_MAX = 60_000;
 
 /** This node's replica in one generation, with its stores. */
@@ -120,7 +124,7 @@ export class EphemeralClass implements EphemeralView {
     else this.#here.receiveSnapshot(from, channel);
   }
 
-  /** Does the work that is due. Returns the time until the next look that is needed, in ms, or Infinity. */
+  /** Does the work that is due. Returns the time until the next check that is needed, in ms, or Infinity. */
   look(): number {
     const host = this.#host;
     this.#place();
@@ -132,7 +136,7 @@ export class EphemeralClass implements EphemeralView {
     else if ((isEnded || host.leader() === 0) && (host.isAwaited() || this.needs(host.node)))
       this.#examining.run(() => this.#generationChange.examine());
     else return Number.POSITIVE_INFINITY;
-    // Without a request, nobody is in a hurry.
+    // Unless a request is waiting, this is not urgent.
     return host.isAwaited() || this.#isFirstCandidate ? LOOK_MS : Number.POSITIVE_INFINITY;
   }
 
@@ -203,7 +207,10 @@ export class EphemeralClass implements EphemeralView {
     return isNew && this.#here?.hasMemory === true && generation.founders[0]?.[0] === this.#host.node;
   }
 
-  /** The first election need not wait for a time-out. The other founders may open their replicas later than this one. */
+  /**
+   * The first election need not wait for a timeout. The other initial members may open their replicas later than this
+   * one.
+   */
   #maybeStand(replica: Replica): void {
     if (!this.#isFirstCandidate) return;
     replica.core.campaign();

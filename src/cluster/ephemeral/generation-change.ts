@@ -1,6 +1,6 @@
 /**
- * Ends a generation of the ephemeral class that has lost its memory, and begins the next one (generation.ts). Any node may
- * do both, and none keeps state between them.
+ * Ends a generation of the ephemeral class that has lost its memory, and begins the next one (generation.ts). Any node
+ * may do both, and none keeps state between them.
  */
 import type { NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
@@ -18,9 +18,9 @@ import {
   verdictOn,
 } from './generation.ts';
 
-/** A voter that is away, and is needed for a majority with memory, is awaited for this many election time-outs. */
+/** A voter that is away, and is needed for a majority with memory, is awaited for this many election timeouts. */
 const AWAITED_ELECTIONS = 5;
-/** Time between two questions meanwhile, in ms. */
+/** Time between two probes during that wait, in ms. */
 const ASK_AGAIN_MS = 200;
 
 export interface GenerationChangeHost {
@@ -63,8 +63,8 @@ export class GenerationChange {
   }
 
   /**
-   * The answers of one round come from different moments, between which one node may be restored and another restart. Two
-   * equal rounds show that the same processes lacked their memory at once.
+   * The answers of one round are given at different times, between which one node may be restored and another restart.
+   * Two equal rounds show that the same processes lacked their memory at once.
    */
   async #maybeEnd(generation: Generation, revision: number): Promise<void> {
     const { clock, text, log, electionTimeoutMs } = this.#host;

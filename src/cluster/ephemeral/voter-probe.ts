@@ -1,6 +1,6 @@
 /**
- * Asks the voters of the ephemeral class what they remember. The question carries the record of the generation, so a node
- * that answers goes by this record or a later one.
+ * Asks the voters of the ephemeral class what they remember. The probe carries the record of the generation, so a node
+ * that answers uses this record or a later one.
  *
  *   ephemeralQuery:   u32 number | u64 revision | record (after its length)
  *   ephemeralAnswer:  u32 number | u8 has memory | u8 has a leader
@@ -22,7 +22,7 @@ export interface VoterProbeHost {
   readonly electionTimeoutMs: number;
   /** Of this node, or of a connected one; 0 if it is unknown. */
   bootEpochOf(node: NodeId): number;
-  /** Messages were written: they must leave at the end of the turn. */
+  /** Messages were written, and must be sent at the end of the tick. */
   wake(): void;
 }
 

@@ -27,7 +27,7 @@ const SAY_AGAIN_MS = 60_000;
 export interface BootstrapReplica {
   readonly group: GroupId;
   readonly core: Pick<Replica['core'], 'isBlank' | 'isAmnesiac' | 'leader' | 'confState'>;
-  /** Marks the replica as founded. False if it has taken part in something meanwhile. */
+  /** Marks the replica as bootstrapped. Returns false if it has participated in Raft meanwhile. */
   found(): boolean;
 }
 
@@ -77,7 +77,7 @@ export class Bootstrap {
     if (bootstrappedCount > 0) this.#host.log.info('first start: all members are new', { groups: bootstrappedCount });
   }
 
-  /** True if the group is founded by that. */
+  /** Returns true if this completes the bootstrap of the group. */
   #noteBlank(replica: BootstrapReplica, from: NodeId): boolean {
     const blank = this.#blank.get(replica.group) ?? new Set<NodeId>();
     this.#blank.set(replica.group, blank);

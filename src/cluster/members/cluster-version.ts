@@ -10,12 +10,12 @@
  *
  * - The version never falls. A node takes the highest one that its list, its directory or another node has.
  * - A node uses a version only after it has stored it, and has marked its directory with the version's data format.
- * - On every connection the version goes before the first message that is written at it, and the receiver handles nothing
- *   further until it has stored the version, too (transport/channel.ts). So a directory is marked before new data
- *   reaches it, even if its node is behind in the metadata group or has lost its disk.
+ * - On every connection the version goes before the first message that is written at it, and the receiver handles
+ *   nothing further until it has stored the version, too (transport/channel.ts). So a directory is marked before new
+ *   data reaches it, even if its node is behind in the metadata group or has lost its disk.
  * - There is no link to a node whose build does not know the version.
  *
- * A node that goes back in the very moment of the decision is refused like any other outdated node.
+ * A node that is downgraded just as the decision is made is refused like any other outdated node.
  */
 import type { NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';

@@ -1,6 +1,7 @@
 /**
- * The first candidate of a group that a split or a merge begins often asks before the others have opened their replicas. Requests wait
- * for that election, so the last such question is kept, and answered as soon as the replica is open. To Raft this is a late message.
+ * The first candidate of a group that a split or a merge begins often sends its pre-vote request before the others have
+ * opened their replicas. Requests wait for that election, so the last such pre-vote request is kept, and answered as
+ * soon as the replica is open. To Raft this is a late message.
  */
 import type { GroupId } from '../../base/ids.ts';
 import type { Replica } from '../../partition/replica/replica.ts';

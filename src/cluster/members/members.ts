@@ -1,6 +1,7 @@
 /**
  * Follows and changes the list of members. The metadata group holds the list; each node also keeps a copy in the file
- * `members`, because it needs the addresses of the others, and the places of its replicas, before it can read anything.
+ * `members`, because it needs the addresses of the others, and the placement of its replicas, before it can read
+ * anything.
  */
 import { ByteReader } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
@@ -59,7 +60,7 @@ export interface MembersHost {
 
 export class Members {
   readonly #host: MembersHost;
-  /** The epoch that each node has got over the present link. */
+  /** The epoch that each node has got over the current link. */
   readonly #told = new Map<NodeId, number>();
   #writing: Promise<void> = Promise.resolve();
   #again: TimerHandle | null = null;
@@ -75,7 +76,7 @@ export class Members {
     };
   }
 
-  /** A start would find the present list. Replicas come and go only then, so that it explains what is on the disk. */
+  /** A start would find the current list. Replicas come and go only then, so that it explains what is on the disk. */
   get isStored(): boolean {
     return this.#stored === this.#host.topology.list;
   }
@@ -132,7 +133,7 @@ export class Members {
     this.tell(node);
   }
 
-  /** Sends the list, unless the node has got it over the present link. */
+  /** Sends the list, unless the node has got it over the current link. */
   tell(node: NodeId): void {
     const { text, transport } = this.#host;
     if (this.#told.get(node) === text.revision) return;
@@ -174,7 +175,10 @@ export class Members {
     });
   }
 
-  /** Changes the list, again if others change it meanwhile. `next` returns null if nothing is to change. Rejects with ReplyError. */
+  /**
+   * Changes the list, again if others change it meanwhile. `next` returns null if nothing is to change. Rejects with
+   * ReplyError.
+   */
   async change(next: (list: MemberList) => MemberList | null): Promise<void> {
     const { text, topology } = this.#host;
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {

@@ -1,5 +1,6 @@
 /**
- * Passes the messages of other nodes, and the beginning and end of links, to the parts of this node that handle them.
+ * Passes the messages of other nodes, and the beginning and end of links, to the components of this node that handle
+ * them.
  */
 import { ByteReader } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
@@ -30,7 +31,7 @@ import type { Quarantine } from './quarantine.ts';
 import type { ReplicaWait } from './replica-wait.ts';
 import type { Quiescer } from './quiescer.ts';
 
-/** The parts that handle them. */
+/** The components that handle them. */
 export interface Listeners {
   readonly engine: Engine;
   readonly earlyPreVote: EarlyPreVote;

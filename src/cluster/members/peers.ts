@@ -1,7 +1,7 @@
 /**
  * This folder handles the relations between nodes: messages, leaderships, clocks, and replicas that are new or damaged.
- * `Peers` writes the messages of this node and knows the other nodes' addresses and boots. node/ creates these parts;
- * snapshots/ uses `KeepAlive`.
+ * `Peers` writes the messages of this node and knows the other nodes' addresses and boots. node/ creates these
+ * components; snapshots/ uses `KeepAlive`.
  */
 import { ByteReader } from '../../base/bytes.ts';
 import type { GroupId, NodeId, Term } from '../../base/ids.ts';
@@ -57,7 +57,7 @@ export class Peers {
     this.wake();
   }
 
-  /** The address at which clients reach a node; unknown parts are empty. */
+  /** The address at which clients reach a node; unknown fields are empty. */
   addressOf(node: NodeId): ClientAddress {
     return this.#addresses.get(node) ?? UNKNOWN;
   }
@@ -104,7 +104,7 @@ export class Peers {
   /** u32 group | u64 term: this node leads it and serves. */
   sendServing(to: NodeId, replica: Replica): void {
     const { transport } = this.#host;
-    // The replica may have lost its leadership in this turn, and the present term may be another leader's.
+    // The replica may have lost its leadership in this tick, and the current term may be another leader's.
     if (replica.core.role !== 'leader') return;
     const writer = transport.begin(to, MESSAGE_KINDS.serving, false);
     if (writer === null) return;
@@ -147,7 +147,7 @@ export class Peers {
     this.wake();
   }
 
-  /** Sends the written messages at the end of this turn. */
+  /** Sends the written messages at the end of this tick. */
   wake(): void {
     if (this.#isFlushScheduled) return;
     this.#isFlushScheduled = true;

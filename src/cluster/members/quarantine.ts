@@ -2,7 +2,7 @@
  * Replicas with damaged data, from the discovery of the damage until the data was rebuilt from another replica.
  *
  * Problem: LevelDB hides damage. If the seal of a record does not fit, or the database has lost synced data, the data
- * of this replica is wrong, at this place and perhaps at others.
+ * of this replica is wrong, in this record and perhaps in others.
  *
  * Idea: only the data is suspect. The Raft log has its own checksums, and votes and acknowledgements concern only the
  * log. So the replica continues to vote and to store entries, and the group is no weaker. It stops everything that

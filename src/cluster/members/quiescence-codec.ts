@@ -1,9 +1,10 @@
 /**
- * The messages about groups that sleep (quiescer.ts). Readers throw KahunaError 'BYTES_MALFORMED'.
+ * The messages about quiesced groups (quiescer.ts). Readers throw KahunaError 'BYTES_MALFORMED'.
  *
- *   asleep:  u32 group | u64 term | u64 last index | u64 partition time | u64 monotonic clock
- *   awake:   u32 number, then each: u32 group
- *   pulse:   u64 wall clock | u64 monotonic clock | u32 number, then each: u32 group | u64 partition time
+ *   quiesced:           u32 group | u64 term | u64 last index | u64 partition time | u64 monotonic clock
+ *   awake:              u32 number, then each: u32 group
+ *   coalescedHeartbeat: u64 wall clock | u64 monotonic clock |
+ *                       u32 number, then each: u32 group | u64 partition time
  *
  * All times are the sender's, in whole ms.
  */

@@ -1,25 +1,28 @@
 /**
- * Lets idle groups sleep (like CockroachDB's quiescence and TiKV's hibernation).
+ * Quiesces idle groups (like CockroachDB's quiescence and TiKV's hibernation).
  *
  * Problem: ticks and heartbeats cost each group the same, whether it has work or not.
  *
- * Idea: a leader that has had no request for an election time-out, and whose members all hold the whole log, tells them that the
- * group is asleep. Its replicas get no ticks from then on. Instead, two nodes that share sleeping groups send each other one *pulse*
- * for all of them, as often as an idle group sends heartbeats. A replica is roused by a request, a message, any other work of
- * its core, the end of a link, or an election time-out without a pulse. Its core then counts the last pulse as a heartbeat
- * (raft/quiesce.ts), so a dead leader is replaced as soon as if the group had been awake.
+ * Idea: a leader that has had no request for an election timeout, and whose members all hold the whole log, tells them
+ * that the group is quiesced. Its replicas get no ticks from then on. Instead, two nodes that share quiesced groups
+ * send each other one *coalesced heartbeat* for all of them, as often as an idle group sends heartbeats. A replica is
+ * woken by a request, a message, any other work of its core, the loss of a link, or an election timeout without a
+ * coalesced heartbeat. Its core then counts the last coalesced heartbeat as an ordinary one (raft/quiesce.ts), so a
+ * dead leader is replaced as soon as if the group had been awake.
  *
  * Invariants:
- * - A replica that is roused, or refuses to sleep, tells the nodes that believe it asleep, and theirs are roused too. These messages
- *   are lost only with the link, whose end rouses all. So nobody goes on sleeping on a leader that has resigned or was restarted.
- * - Pulses only delay elections. They confirm no read and renew no lease: the lease of a sleeping leader runs out.
+ * - A replica that wakes, or refuses to quiesce, tells the nodes that believe it is quiesced, and their replicas wake
+ *   too. These messages are lost only with the link, and losing the link wakes all of them. So no follower stays
+ *   quiesced under a leader that has resigned or was restarted.
+ * - Coalesced heartbeats only delay elections. They confirm no read and renew no lease: the lease of a quiesced leader
+ *   runs out.
  * - A group with a member that does not answer stays awake.
  *
- * Heartbeats also carry clocks, so pulses do: the wall clock (partition/wall-time.ts), and the monotonic clock, by which a follower
- * continues the leader's partition time. Partition time may run a thousandth slower than that, so each pulse has the readings of
- * some groups, in turn.
+ * Like ordinary heartbeats, coalesced ones carry clocks: the wall clock (partition/wall-time.ts), and the monotonic
+ * clock, by which a follower continues the leader's partition time. Partition time may run a thousandth slower than
+ * that, so each coalesced heartbeat carries the partition time of some groups, round-robin.
  *
- * Rejected: the keep-alive of links as the sign of life. It is too rare for an election time-out, and has no clocks.
+ * Rejected: using the keep-alive of links as the heartbeat. It is too rare for an election timeout, and has no clocks.
  */
 import type { ByteWriter } from '../../base/bytes.ts';
 import type { GroupId, NodeId } from '../../base/ids.ts';
@@ -39,7 +42,7 @@ import {
   writeCoalescedHeartbeat,
 } from './quiescence-codec.ts';
 
-/** Readings of partition time in one pulse. With the default settings, 1,000 groups take 10 s. */
+/** Readings of partition time in one coalesced heartbeat. With the default settings, 1,000 groups take 10 s. */
 const TIMES_PER_COALESCED_HEARTBEAT = 32;
 
 export interface QuiescerHost {
@@ -48,25 +51,28 @@ export interface QuiescerHost {
   readonly transport: Pick<Transport, 'begin' | 'end' | 'flush' | 'isUp'>;
   readonly version: Pick<ClusterVersion, 'has'>;
   readonly electionTicks: number;
-  /** Ticks between two pulses. */
+  /** Raft ticks between two coalesced heartbeats. */
   readonly idleHeartbeatTicks: number;
 }
 
-/** Another node, for as long as the present link lasts. */
+/** Another node, for as long as the current link lasts. */
 class Partner {
   readonly node: NodeId;
-  /** Sleeping replicas that lead it; those whose time it has not got for longest come first. */
+  /** Quiesced leaders here that have a follower on that node; those whose time was sent least recently come first. */
   readonly led = new Set<Replica>();
-  /** Sleeping replicas that follow it, and by how much their partition time is ahead of its monotonic clock, in ms. */
+  /** Quiesced replicas that follow it, and by how much their partition time is ahead of its monotonic clock, in ms. */
   readonly following = new Map<Replica, number>();
   /** Groups of which it must still be told that they are awake here. */
   unquiesced: GroupId[] = [];
-  /** The tick before its last sign of life. */
+  /** The Raft tick before it was last heard from. */
   heardTick = 0;
   /** Its monotonic clock in that message, and this node's when the message arrived, in ms. */
   sentMs = 0;
   arrivedMs = 0;
-  /** By how much its wall clock was ahead of this node's at its last pulse, in ms; null if that is not known. */
+  /**
+   * By how much its wall clock was ahead of this node's at its last coalesced heartbeat, in ms; null if that is not
+   * known.
+   */
   wallAheadMs: number | null = null;
 
   constructor(node: NodeId) {
@@ -91,7 +97,7 @@ export class Quiescer {
   /** Called before the replicas that are awake get this tick. */
   tick(): void {
     const { engine, transport, electionTicks, idleHeartbeatTicks } = this.#host;
-    // The shortest time-out of a follower ends with this tick.
+    // The shortest timeout of a follower ends with this tick.
     for (const partner of this.#partners.values())
       if (this.#ticks - partner.heardTick >= electionTicks - 1) this.#unquiesceAll(partner);
     this.#ticks++;
@@ -115,7 +121,7 @@ export class Quiescer {
     const monotonicMs = Math.floor(platform.clock.monotonicMs());
     const quiesced = { group, term, index, timeMs: replica.time.now(), monotonicMs };
     for (const partner of partners) {
-      // It has just answered a heartbeat, and begins with pulses when it has this message.
+      // That node has just answered a heartbeat, and starts to send coalesced ones when it receives this message.
       if (!partner.sharesQuiescedGroups) {
         partner.heardTick = this.#ticks;
         partner.wallAheadMs = null;
@@ -196,7 +202,7 @@ export class Quiescer {
     }
   }
 
-  /** The next link may lead to another process, which knows nothing of what sleeps here. */
+  /** The next link may lead to another process, which knows nothing of the groups that are quiesced here. */
   linkDown(node: NodeId): void {
     const partner = this.#partners.get(node);
     if (partner === undefined) return;
@@ -225,7 +231,7 @@ export class Quiescer {
     engine.setTicking(replica, true);
   }
 
-  /** At the end of the turn, because a request may rouse a replica while another message is being written. */
+  /** Sends at the end of the tick, because a request may wake a replica while another message is being written. */
   #tellAwake(partner: Partner, group: GroupId): void {
     partner.unquiesced.push(group);
     if (this.#isFlushScheduled) return;
@@ -254,7 +260,7 @@ export class Quiescer {
     return partner;
   }
 
-  /** A congested link drops pulses, as it does heartbeats. */
+  /** A congested link drops coalesced heartbeats, as it does ordinary ones. */
   #send({ node }: Partner, kind: number, write: (writer: ByteWriter) => void): void {
     const { transport } = this.#host;
     const writer = transport.begin(node, kind, kind === MESSAGE_KINDS.coalescedHeartbeat);
@@ -268,7 +274,10 @@ function isIdleLeader(replica: Replica): boolean {
   return replica.isActive && replica.core.isIdle && !replica.isChangingMembers && !replica.core.hasReady();
 }
 
-/** Reads the time of the first replicas, and moves them to the end. Rouses those whose core has got work without a turn. */
+/**
+ * Reads the time of the first replicas, and moves them to the end. Wakes those whose core has new work for which no
+ * Ready was handled.
+ */
 function takeTimes(led: Set<Replica>): readonly GroupTime[] {
   const times: GroupTime[] = [];
   let left = Math.min(led.size, TIMES_PER_COALESCED_HEARTBEAT);

@@ -14,7 +14,7 @@ export class RaftWriter extends WireWriter {
     else this.#long.push({ at: this.length, bytes: chunk });
   }
 
-  /** Moves the written bytes to `target`, and begins anew. */
+  /** Moves the written bytes to `target`, and begins again. */
   moveTo(target: ByteWriter): void {
     const written = this.peek();
     let from = 0;

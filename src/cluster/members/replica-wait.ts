@@ -63,7 +63,7 @@ export class ReplicaWait {
     for (;;) {
       const remaining = deadlineMs - this.#host.clock.monotonicMs();
       const roundMs = Math.max(0, Math.min(remaining, QUERY_MS));
-      // A replica with the beginning of a merged group has all entries of its parts.
+      // A replica that has the first state of a merged group has all entries of the two source partitions.
       const asked = this.#host.successorOf(group);
       const at = asked === group ? index : MERGED_AT_INDEX;
       best = Math.max(best, await this.#ask(asked, at, { count: want.count, timeoutMs: roundMs }));

@@ -3,7 +3,7 @@
  * value takes time: its request travels to the leader, its entry to the disks of a majority, and its reply back. So
  * does a long script. While any of this progresses, no request of that partition reaches its deadline.
  *
- * Each node sees only a part of it: pieces that arrive over its links, and parts of the log that reach its disk. So a
+ * Each node sees only a part of it: pieces that arrive over its links, and chunks of the log that reach its disk. So a
  * follower tells the leader, and the leader tells all nodes, because any of them may have sent it a request.
  */
 import { ByteReader } from '../../base/bytes.ts';
@@ -16,7 +16,7 @@ import { MESSAGE_KINDS } from '../message-kinds.ts';
 import type { Router } from '../requests/router.ts';
 import type { Peers } from './peers.ts';
 
-/** Least time between two checks of the links, and between two messages about one group, in ms. */
+/** Minimum time between two checks of the links, and between two messages about one group, in ms. */
 const CHECK_GAP_MS = 100;
 const TELL_GAP_MS = 500;
 

@@ -2,7 +2,7 @@
  * The libraries of functions, which all nodes share (shared-text.ts).
  *
  * A call brings the revision of the libraries that its client's node knows (commands/functions.ts). A leader that lags
- * behind asks for the present ones before it evaluates the call.
+ * behind asks for the current ones before it evaluates the call.
  */
 import { whenSettled } from '../../base/when-settled.ts';
 import { decodeSender } from '../../commands/functions.ts';
@@ -68,8 +68,8 @@ export class ReplicatedFunctions implements FunctionCatalog {
   }
 
   /**
-   * Returns false if this node knows the libraries that the calls of the job were sent with; otherwise calls `then` after an
-   * attempt to learn them.
+   * Returns false if this node knows the libraries that the calls of the job were sent with; otherwise calls `then`
+   * after an attempt to learn them.
    */
   mustFetch({ call, transaction }: Pick<Job, 'call' | 'transaction'>, then: () => void): boolean {
     const calls = call === null ? (transaction?.calls ?? []) : [call];

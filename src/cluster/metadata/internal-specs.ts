@@ -58,8 +58,8 @@ export const timestampSpec: DataCommand = defineCommand({
 });
 
 /**
- * SCRIPT KILL or FUNCTION KILL at one partition, as its argument says. While a script runs there, nothing else is evaluated, and the tenure answers this
- * command itself.
+ * SCRIPT KILL or FUNCTION KILL at one partition, as its argument says. While a script runs there, nothing else is
+ * evaluated, and the leader state answers this command itself.
  */
 export const killSpec: DataCommand = defineCommand({
   name: KILL_NAME,
@@ -78,7 +78,7 @@ export const confirmSpec: DataCommand = defineCommand({
   name: '%CONFIRM',
   group: 'server',
   since: '0.2.0',
-  summary: 'Has a leader confirm its office; internal',
+  summary: 'Makes a leader confirm its leadership; internal',
   complexity: 'O(1)',
   flags: ['readonly', 'fast'],
   args: [],

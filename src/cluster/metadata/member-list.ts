@@ -1,8 +1,9 @@
 /**
- * How the list of members changes, and its text. The metadata group holds the present list (shared-text.ts); its revision
- * is the list's epoch. Without one, the members of the settings are in force.
+ * How the list of members changes, and its text. The metadata group holds the current list (shared-text.ts); its
+ * revision is the list's epoch. Without one, the members of the settings are in force.
  *
- * The list says where replicas shall be (placement.ts). The leader of each partition then moves them (rebalancing/replica-reconciler.ts).
+ * The list says where replicas should be (placement.ts). The leader of each partition then moves them
+ * (rebalancing/replica-reconciler.ts).
  */
 import { mustExist } from '../../base/assert.ts';
 import type { GroupId, NodeId } from '../../base/ids.ts';
@@ -22,7 +23,10 @@ export function withNode(list: MemberList, member: Member): MemberList {
   return { ...grown, replicas: withFairLeaders(grown, node.id) };
 }
 
-/** The list in which a new node has the replicas of a lost one. It has a new number, so no group takes it for the old voter. */
+/**
+ * The list in which a new node has the replicas of a lost one. It has a new number, so no group takes it for the old
+ * voter.
+ */
 export function withReplacement(list: MemberList, lost: NodeId, { name, host, port }: Member): MemberList {
   const id = list.nextId;
   const nodes = [...list.nodes.filter((node) => node.id !== lost), { id, name, host, port }];
@@ -30,7 +34,9 @@ export function withReplacement(list: MemberList, lost: NodeId, { name, host, po
   return withEnoughReplicas(withReplicas({ ...list, nodes, nextId: id + 1 }, replicas), () => true);
 }
 
-/** The list in which a node has another state. Others take the replicas that it gives up, where there are enough nodes. */
+/**
+ * The list in which a node has another state. Others take the replicas that it gives up, where there are enough nodes.
+ */
 export function withState(
   list: MemberList,
   { id, state }: { readonly id: NodeId; readonly state: NodeState },
@@ -54,7 +60,7 @@ export function withoutLeaving(list: MemberList): MemberList {
   return { ...list, nodes: list.nodes.filter(({ state }) => state !== 'leaving') };
 }
 
-/** The list in which the split that was wanted has happened. Both parts have the same replicas. */
+/** The list in which the requested split has happened. Both resulting partitions have the same replicas. */
 export function withSplit(list: MemberList): MemberList {
   const { splitting, ...rest } = list;
   if (splitting === undefined) return list;

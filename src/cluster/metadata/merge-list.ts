@@ -1,15 +1,15 @@
 /**
- * Merges in the list of members (rebalancing/merges.ts). Each attempt reserves the number of its new group, and no number is used again. A
- * number without replicas is that of a partition that was merged, or of an attempt.
+ * Merges in the list of members (rebalancing/merges.ts). Each attempt reserves the number of its new group, and no
+ * number is used again. A number without replicas is that of a partition that was merged, or of an attempt.
  *
- * The list keeps each number, split and merge: a node that was away tells by them what its replicas have become. So merges end at
- * NUMBERS_MAX. Splits go on, and without merges PARTITIONS_MAX bounds them.
+ * The list keeps each number, split and merge: a node that was away tells by them what its replicas have become. So
+ * merges end at NUMBERS_MAX. Splits go on, and without merges PARTITIONS_MAX bounds them.
  */
 import type { GroupId } from '../../base/ids.ts';
 import type { ListedMerge, MemberList } from '../topology.ts';
 import { isMoving, wantedOf, withReplicas } from './placement.ts';
 
-/** A list with so many numbers has about 400 KB, and each change writes it whole. */
+/** A list with this many numbers takes about 400 KB, and each change rewrites all of it. */
 export const NUMBERS_MAX = 10_000;
 
 /** False if no further attempt to merge may take a number. */
@@ -18,8 +18,8 @@ export function hasNumbersToMerge({ replicas }: MemberList): boolean {
 }
 
 /**
- * planned: the present attempt to merge is to begin this group. abandoned: an earlier attempt was to. merged: another group has its
- * slots. unlisted: the metadata group, or one that is newer than the list.
+ * planned: the current attempt to merge is to begin this group. abandoned: an earlier attempt was to. merged: another
+ * group has its slots. unlisted: the metadata group, or one that is newer than the list.
  */
 export type Standing = 'partition' | 'planned' | 'abandoned' | 'merged' | 'unlisted';
 
@@ -47,7 +47,7 @@ export function withMerging(list: MemberList, pair: Omit<ListedMerge, 'to'>, sta
   return withAttempt(withReplicas(list, list.replicas.with(moving - 1, wantedOf(list, staying))), pair, 1);
 }
 
-/** The list in which the present attempt is abandoned: for another one, if a number is left. */
+/** The list in which the current attempt is abandoned: for another one, if a number is left. */
 export function withNextAttempt(list: MemberList): MemberList {
   const { merging } = list;
   if (merging === undefined || !hasNumbersToMerge(list)) return withoutMerging(list);
@@ -64,7 +64,7 @@ export function withoutMerging(list: MemberList): MemberList {
   return { ...list, merging: undefined };
 }
 
-/** True if both partitions shall be on the same nodes. */
+/** True if both partitions should be on the same nodes. */
 export function areWantedTogether(list: MemberList, { left, right }: ListedMerge): boolean {
   const [some, others] = [wantedOf(list, left), wantedOf(list, right)];
   return some.length === others.length && some.every((node) => others.includes(node));

@@ -1,9 +1,9 @@
 /**
- * Decides which nodes shall have the replicas of a partition, as changes of the list of members.
+ * Decides which nodes should have the replicas of a partition, as changes of the list of members.
  *
- * Invariant: each member of a partition's Raft group is one of its *holders*: the list wants it there, or names it among the
- * `moves`. Only the partition's leader takes a node out of `moves` (rebalancing/replica-reconciler.ts), and only then does the node delete its
- * replica (node/replica-removal.ts).
+ * Invariant: each member of a partition's Raft group is one of its *holders*: the list wants it there, or names it
+ * among the `moves`. Only the partition's leader takes a node out of `moves` (rebalancing/replica-reconciler.ts), and
+ * only then does the node delete its replica (node/replica-removal.ts).
  */
 import type { GroupId, NodeId } from '../../base/ids.ts';
 import type { MemberList } from '../topology.ts';
@@ -17,7 +17,7 @@ export function partitionsOf(list: MemberList): readonly GroupId[] {
   return list.replicas.flatMap((ids, i) => (ids.length === 0 ? [] : [i + 1]));
 }
 
-/** The nodes that shall have a replica; the preferred leader first. */
+/** The nodes that should have a replica; the preferred leader first. */
 export function wantedOf(list: MemberList, partition: GroupId): readonly NodeId[] {
   return list.replicas[partition - 1] ?? [];
 }
@@ -36,7 +36,7 @@ export function isHandingOver({ moves = {} }: MemberList, node: NodeId): boolean
   return Object.values(moves).some((outgoing) => outgoing.includes(node));
 }
 
-/** Number of the replicas that a partition shall have, if there are enough nodes. */
+/** Number of the replicas that a partition should have, if there are enough nodes. */
 export function factorOf(list: MemberList, partition: GroupId): number {
   return list.factors?.[partition] ?? list.factor ?? list.replicationFactor;
 }
@@ -57,7 +57,7 @@ export function neighboursOf(list: MemberList, node: NodeId, nodes: readonly Nod
   return zone === undefined ? 0 : nodes.filter((other) => other !== node && zoneOf(other) === zone).length;
 }
 
-/** The list that wants the replicas on these nodes. Every change of their places goes through here. */
+/** The list that wants the replicas on these nodes. Every change of placement goes through here. */
 export function withReplicas(list: MemberList, replicas: MemberList['replicas']): MemberList {
   const moves = { ...list.moves };
   replicas.forEach((wanted, i) => {
@@ -101,8 +101,8 @@ export function withPinned(list: MemberList, partition: GroupId): MemberList {
 }
 
 /**
- * The list in which each partition has as many replicas as it shall, and none on a node that is drained or leaves. A node is the
- * better place if it is up, then if its zone has fewer replicas of the partition, then if it has fewer replicas.
+ * The list in which each partition has as many replicas as it should, and none on a node that is drained or leaves. A
+ * node is preferred if it is up, then if its zone has fewer replicas of the partition, then if it has fewer replicas.
  */
 export function withEnoughReplicas(list: MemberList, isUp: IsUp): MemberList {
   const active = activeNodes(list);
@@ -139,8 +139,8 @@ export function withEnoughReplicas(list: MemberList, isUp: IsUp): MemberList {
 }
 
 /**
- * A group that would have no majority that is up, in words; null if there is none. A move that `before` has begun does not count: if
- * its target is away, the old replicas go on.
+ * A group that would have no majority that is up, in words; null if there is none. A move that `before` has begun does
+ * not count: if its target is away, the old replicas go on.
  */
 export function missingMajority(before: MemberList, list: MemberList, isUp: IsUp): string | null {
   const staying = list.nodes.flatMap(({ id, state }) => (state === 'leaving' ? [] : [id]));

@@ -1,8 +1,10 @@
 /**
- * A text that all nodes share: the users of the cluster (server/access/), its functions (function-catalog.ts) and its members (member-list.ts). It lies in
- * the metadata group: durable on a majority when a change is acknowledged, and the same on every node once that has applied it.
+ * A text that all nodes share: the users of the cluster (server/access/), its functions (function-catalog.ts) and its
+ * members (member-list.ts). It lies in the metadata group: durable on a majority when a change is acknowledged, and the
+ * same on every node once that has applied it.
  *
- * Each change names the revision on which it is based, and the leader refuses it if there is a later one. So no change is lost when two clients change users at once.
+ * Each change names the revision on which it is based, and the leader refuses it if there is a later one. So no change
+ * is lost when two clients change users at once.
  *
  * A long value is not always in memory, so the text is stored in pieces that are read at once.
  */
@@ -17,11 +19,11 @@ import { isStringValue, toBytes } from '../../values/string.ts';
 import type { Value } from '../../values/value.ts';
 import type { TextCatalog } from '../api.ts';
 
-/** Scripts are in space 0. Holds (cluster/holds.ts) are in this one, too. */
+/** Scripts are in namespace 0. Holds (cluster/holds.ts) are in this one, too. */
 const NAMESPACE = 1;
 /** Bytes. */
 const PIECE = 64 * 1024;
-/** Pause before a node that has just started asks again for the present users, in ms. */
+/** Pause before a node that has just started asks again for the current users, in ms. */
 const RETRY_MS = 100;
 
 const internal = {
@@ -141,7 +143,10 @@ export class SharedText implements TextCatalog {
     return this.#text;
   }
 
-  /** False until this node, after its start, knows a state that was in force then: before that it would go by rights that were taken away. */
+  /**
+   * False until this node, after its start, knows a state that was in force then: before that it would go by rights
+   * that were taken away.
+   */
   get isCurrent(): boolean {
     return this.#isCurrent;
   }
@@ -152,7 +157,7 @@ export class SharedText implements TextCatalog {
     this.#catchUp();
   }
 
-  /** Resolves when this node knows the present state. Rejects with ReplyError. */
+  /** Resolves when this node knows the current state. Rejects with ReplyError. */
   async refresh(): Promise<void> {
     await this.#refresh();
     this.#isCurrent = true;

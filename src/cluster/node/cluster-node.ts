@@ -1,5 +1,5 @@
 /**
- * This folder builds a node's part of the cluster. `ClusterNode` is its entrance, used by node/compose.ts; the server
+ * This folder builds the cluster layer of a node. `ClusterNode` is its entry point, used by node/compose.ts; the server
  * reaches it through cluster/api.ts. It connects replicas, links and requests, and contains no algorithm of its own.
  */
 import { EPHEMERAL_GROUP, type GroupId, type NodeId, type Slot, type Timestamp } from '../../base/ids.ts';

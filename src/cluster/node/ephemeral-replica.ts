@@ -36,7 +36,7 @@ import { replicaSettings } from './replica-settings.ts';
 const CHECKPOINT_MS = 500;
 const ALL_SLOTS = { first: 0, last: SLOT_COUNT - 1 } as const;
 
-/** The parts of the node that the replica shares with those of partitions. */
+/** The components of the node that the replica shares with those of partitions. */
 export interface SharedComponents {
   readonly options: ClusterNodeOptions;
   readonly components: NodeComponents;

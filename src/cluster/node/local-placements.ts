@@ -1,7 +1,7 @@
 /**
  * The groups that have a replica on this node, as the list of members and the disk tell them. After a split the two may
- * differ for a while: the list learns of it when the entry was applied somewhere, and a node that was down applies it later.
- * A partition that was merged has a place for as long as its log is here.
+ * differ for a while: the list learns of it when the entry was applied somewhere, and a node that was down applies it
+ * later. A partition that was merged keeps its placement for as long as its log is here.
  */
 import { type GroupId, METADATA_GROUP, type NodeId } from '../../base/ids.ts';
 import { decodePartitionState } from '../../partition/records/partition-state.ts';

@@ -1,15 +1,17 @@
 /**
  * The beginning of a group that a merge makes (rebalancing/merges.ts), on each node that has both partitions.
  *
- * When both replicas here are frozen, the node *prepares*: it stores the first state of the new group with the answers of both,
- * makes a checkpoint, and then writes the new log. So that log proves that the records are here, durably, and that no entry will be
- * applied to them again. Frozen replicas take no snapshots, so the records stay as they are.
+ * When both replicas here are frozen, the node *prepares*: it stores the first state of the new group with the answers
+ * of both, makes a checkpoint, and then writes the new log. So that log proves that the records are here, durably, and
+ * that no entry will be applied to them again. Frozen replicas take no snapshots, so the records stay as they are.
  *
- * When the stored list says that the merge has happened, the node *absorbs*: it closes the two replicas, drops their logs without
- * their records, and opens the new one. A start does the same with what it finds. If the attempt was abandoned, the new log goes.
+ * When the stored list says that the merge has happened, the node *absorbs*: it closes the two replicas, drops their
+ * logs without their records, and opens the new one. A start does the same with what it finds. If the attempt was
+ * abandoned, the new log goes.
  *
- * A node without the new log deletes the two replicas with their records (replica-removal.ts), and gets a copy if it needs one. It may
- * have lost its disk, so it begins without a vote. It cannot prepare a second time, because it first reads the present list.
+ * A node without the new log deletes the two replicas with their records (replica-removal.ts), and gets a copy if it
+ * needs one. It may have lost its disk, so it begins without a vote. It cannot prepare a second time, because it first
+ * reads the current list.
  */
 import type { GroupId } from '../../base/ids.ts';
 import { carriedAnswersKey, carriedAnswersRecord } from '../../partition/records/carried-answers.ts';
@@ -42,7 +44,7 @@ export class MergeIn {
   readonly #events: MergeInEvents;
   /** New groups of which something is on the disk, and that are not open; each with its log once it is prepared. */
   readonly #begun = new Map<GroupId, RecoveredGroup | null>();
-  /** The attempt for which LevelDB was synced ahead, so that little is left to sync while requests wait. */
+  /** The attempt for which LevelDB was synced in advance, so that little is left to sync while requests wait. */
   #syncedFor: GroupId = 0;
   /** The last attempt for which answers were stored since the start. */
   #handed: (Pick<InheritedState, 'generations'> & { readonly group: GroupId }) | null = null;
@@ -81,7 +83,7 @@ export class MergeIn {
     return (this.#begun.get(group) ?? null) !== null;
   }
 
-  /** How far this node is with the present attempt. */
+  /** How far this node is with the current attempt. */
   stageOf(merge: ListedMerge): MergeStage {
     if (this.#isPrepared(merge.to)) return MERGE_STAGES.prepared;
     return this.#syncedFor === merge.to && this.#fitPair(merge) !== null ? MERGE_STAGES.fit : MERGE_STAGES.unfit;
@@ -178,7 +180,7 @@ export class MergeIn {
     await this.#drop([left, right]);
   }
 
-  /** Damage of a part is damage of the whole. Resolves when the marks on the disk say so. */
+  /** If a source partition is damaged, so is the merged group. Resolves when the marks on the disk record that. */
   #passDamage(group: GroupId, { to, reason }: { readonly to: GroupId; readonly reason: string | null }): Promise<void> {
     const { quarantine } = this.#components;
     if (reason !== null) quarantine.begin(to, reason);

@@ -1,6 +1,6 @@
 /**
- * Creates the parts of a node and connects them: each part is given exactly the functions and objects of others that it
- * needs.
+ * Creates the components of a node and connects them: each component is given exactly the functions and objects of
+ * others that it needs.
  */
 import { Alarm } from '../../base/alarm.ts';
 import { mustExist } from '../../base/assert.ts';
@@ -65,10 +65,10 @@ import { isFrozen } from './local-placements.ts';
 import { electionTicksOf, idleHeartbeatTicksOf } from './raft-ticks.ts';
 import { RebalancingComponents } from './rebalancing-components.ts';
 
-/** Least time between two runs of due work, in ms. */
+/** Minimum time between two runs of due work, in ms. */
 const WAKE_GAP_MS = 20;
 
-/** The functions of the whole node that its parts use. */
+/** The functions of the node that its components call. */
 export interface NodeCallbacks {
   submit(work: Work): void;
   /** Does the work that is due by now. */
@@ -165,7 +165,7 @@ export class NodeComponents {
       data,
       topology,
       transport: () => this.transport,
-      // The first list waits until all groups have begun: a node that starts with a list founds none.
+      // The first list waits until all groups have begun: a node that starts with a list bootstraps none.
       mayDecide: () =>
         this.#replicaOf(METADATA_GROUP)?.isServing === true &&
         (topology.list.epoch !== undefined || topology.groups.every((id) => this.router.route(id).leader !== 0)),
@@ -285,7 +285,7 @@ export class NodeComponents {
       },
       giveBack: (group, term) => {
         const replica = this.#replicaOf(group);
-        // The replica would notice the new leader by itself, but perhaps not in this turn.
+        // The replica would notice the new leader by itself, but perhaps not in this tick.
         if (replica === undefined || replica.term > term) return;
         replica.core.resign();
         replica.runDue();

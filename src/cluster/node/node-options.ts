@@ -1,5 +1,5 @@
 /**
- * The parts from which a node of the cluster is built: platform, stores, topology and settings.
+ * The inputs from which a node of the cluster is built: platform, stores, topology and settings.
  */
 import type { EncodingLimits } from '../../commands/encoding-limits.ts';
 import type { Logger } from '../../base/log.ts';

@@ -63,7 +63,7 @@ export class NodeReplicas implements ReplicaHost {
   /** Number of the groups that have a replica here. */
   #placementCount = 1;
   readonly #removal: ReplicaRemoval;
-  /** Groups that are opened when the present list is known; see `#mayHaveSpread`. */
+  /** Groups that are opened when the current list is known; see `#mayHaveSpread`. */
   readonly #postponed = new Set<GroupId>();
   #isClosed = false;
 
@@ -131,8 +131,9 @@ export class NodeReplicas implements ReplicaHost {
   }
 
   /**
-   * Among many groups that begin together and draw their time-outs, some split their votes several times in a row, and the
-   * node is not ready before the last one has a leader. So the preferred leader stands first. That also saves the transfer to it.
+   * Among many groups that begin together and draw their timeouts, some split their votes several times in a row, and
+   * the node is not ready before the last one has a leader. So the preferred leader stands first. That also saves the
+   * transfer to it.
    */
   #firstTimeoutOf({ id }: LocalPlacement): FirstTimeout {
     return this.#options.topology.replicasOf(id)[0] === this.node ? 'early' : 'late';
@@ -181,8 +182,8 @@ export class NodeReplicas implements ReplicaHost {
   }
 
   /**
-   * By the settings this node is the group's only voter, and would serve at once. But it may have lost its disk after others
-   * have got replicas.
+   * By the settings this node is the group's only voter, and would serve at once. But it may have lost its disk after
+   * others have got replicas.
    */
   #mayHaveSpread({ id, hasOthers }: LocalPlacement): boolean {
     const { isFirst, nodes } = this.#options.topology;
@@ -400,7 +401,9 @@ export class NodeReplicas implements ReplicaHost {
   }
 }
 
-/** Finds the slot of a key. Throws if the key is in another partition, which happens because a script may name any key. */
+/**
+ * Finds the slot of a key. Throws if the key is in another partition, which happens because a script may name any key.
+ */
 function slotWithin(slots: SlotSpan): (key: string) => Slot {
   return (key) => {
     const slot = slotOfKey(key);

@@ -49,8 +49,8 @@ export interface OpenGroupOptions {
   /** Voters at the first start of the group; empty if this node was none of them. */
   readonly voters: readonly NodeId[];
   /**
-   * True if this may be that start. Otherwise a replica without a log learns the members with its data: the first voters may be
-   * long gone.
+   * True if this may be that start. Otherwise a replica without a log learns the members with its data: the first
+   * voters may be long gone.
    */
   readonly mayBeFirst: boolean;
   /** Other nodes have replicas, from which this one can be rebuilt. */
@@ -63,7 +63,7 @@ export interface OpenGroupOptions {
   /** See RaftConfig.firstTimeout. */
   readonly firstTimeout?: FirstTimeout | undefined;
   /**
-   * True if reads may rely on a lease: a node then does not vote within an election time-out after a message of the
+   * True if reads may rely on a lease: a node then does not vote within an election timeout after a message of the
    * leader, nor right after its start.
    */
   readonly usesLeases: boolean;
@@ -118,7 +118,8 @@ function afterSplit(options: OpenGroupOptions, begun: RecoveredGroup): StoredGro
   const { index, term, state } = begun.checkpoint;
   const applied = { index, term, state: decodePartitionState(state) };
   const core = makeCore(options, { applied, ...entriesOf(begun, applied), stored: begun });
-  // Only a snapshot brings a checkpoint past that of the partition that was split, whose replay has now put back older records.
+  // Only a snapshot brings a checkpoint past that of the partition that was split, whose replay has now put back older
+  // records.
   const damage =
     index > SPLIT_OFF_AT.index && options.hasOthers ? 'a replay of its split has overwritten its snapshot' : null;
   return { applied, checkpoint: begun.checkpoint, core, earlier: [], damage };
@@ -179,8 +180,8 @@ function startOf(
 
 /**
  * Entries of the log, and the index before the first. The membership is known only as of the applied index. If earlier
- * entries change it, the log starts at the applied index instead, and followers that need more get a snapshot. `earlier`: the
- * data of those before.
+ * entries change it, the log starts at the applied index instead, and followers that need more get a snapshot.
+ * `earlier`: the data of those before.
  */
 function entriesOf(
   stored: RecoveredGroup,

@@ -1,6 +1,6 @@
 /** Raft's times in ticks, from the settings. A tick lasts one `heartbeat-interval`. */
 
-/** Number of heartbeats per election time-out in a group without activity, so that two may come late. */
+/** Number of heartbeats per election timeout in a group without activity, so that two may come late. */
 const IDLE_HEARTBEATS_PER_ELECTION = 3;
 
 export function electionTicksOf(times: { readonly electionTimeoutMs: number; readonly heartbeatMs: number }): number {

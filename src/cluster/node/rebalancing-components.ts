@@ -1,4 +1,4 @@
-/** Creates the parts of a node that change the shape of the cluster (rebalancing/). */
+/** Creates the components of a node that change the topology of the cluster (rebalancing/). */
 import type { GroupId, NodeId } from '../../base/ids.ts';
 import { ErrorReply, ReplyError } from '../../resp/reply.ts';
 import type { Engine } from '../../partition/replica/engine.ts';

@@ -1,9 +1,10 @@
 /**
  * Deletes the replicas that have moved to other nodes, or were merged without this node, one at a time.
  *
- * The list that a node knows may be old, and the group may count on the replica again. So the replica first stops answering, and
- * then the node reads the present list. If the node is no holder there (metadata/placement.ts), no leader has counted on it since.
- * If it gets the partition again, it begins like a node that has lost its disk (raft/amnesia.ts).
+ * The list that a node knows may be old, and the group may count on the replica again. So the replica first stops
+ * answering, and then the node reads the current list. If the node is no holder there (metadata/placement.ts), no
+ * leader has counted on it since. If it gets the partition again, it begins like a node that has lost its disk
+ * (raft/amnesia.ts).
  *
  * Log and data cannot be deleted in one step. The file `removal` names them meanwhile, and a start finishes the work.
  */
@@ -78,7 +79,7 @@ export class ReplicaRemoval {
     replica.isMuted = true;
     this.#removeIfSure(replica)
       .catch((error: unknown) => {
-        // Without the present list, the next look tries again.
+        // Without the current list, the next check tries again.
         if (error instanceof ReplyError) return;
         this.#options.platform.process.fatal('dataWrite', `group ${replica.group} could not be removed`, error);
       })
@@ -113,7 +114,7 @@ export class ReplicaRemoval {
 
   async #remove(replica: Replica): Promise<void> {
     const { engine } = this.#components;
-    // After a power cut no split must be applied again: it would begin this group anew, without its records.
+    // After a power cut no split must be applied again: it would begin this group again, without its records.
     await engine.checkpointAll();
     if (!this.#mayGo(replica)) return;
     const slots = { ...replica.slots };

@@ -3,7 +3,7 @@ import type { ReplicaOptions } from '../../partition/replica/replica-host.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
 import { electionTicksOf } from './raft-ticks.ts';
 
-/** Length of a lease as a share of the shortest election time-out, in thousandths; the rest allows for clock drift. */
+/** Length of a lease as a share of the shortest election timeout, in thousandths; the rest allows for clock drift. */
 const LEASE_PER_MILLE = 900;
 /** Answers to requests are kept longer than any deadline by this time, in ms. */
 const REQUEST_WINDOW_SLACK_MS = 5_000;

@@ -1,10 +1,10 @@
 /**
  * The beginning of a group that a split makes (partition/replica/splitting.ts).
  *
- * Each replica of the partition applies the entry that splits it, and so begins a replica of the new group, with the same
- * members. Its log begins with the state that the partition had then: all of them have the same one, without asking each
- * other. The records are there already. The log is written before the entry counts as applied, and the new replica is opened
- * after that. So after a crash the entry is applied again, and finds what is there already.
+ * Each replica of the partition applies the entry that splits it, and so begins a replica of the new group, with the
+ * same members. Its log begins with the state that the partition had then: all of them have the same one, without
+ * asking each other. The records are there already. The log is written before the entry counts as applied, and the new
+ * replica is opened after that. So after a crash the entry is applied again, and finds what is there already.
  *
  * A replica that has lost its memory may have begun the group, and voted in it, before: then it begins without a vote
  * (raft/amnesia.ts).
@@ -35,8 +35,8 @@ export class SplitOff {
   }
 
   /**
-   * Resolves with true when the new group is on the disk. With false if the replica has found its answers damaged, and has left
-   * service: then nothing was written, and both parts come as copies.
+   * Resolves with true when the new group is on the disk. Resolves with false if the replica has found its stored
+   * answers damaged and has stopped serving: then nothing was written, and both partitions are rebuilt from copies.
    */
   async begin(replica: Replica, { split: { group }, first, index }: SplitEntry): Promise<boolean> {
     const { raftLog, data, engine, begun } = this.#host;

@@ -1,15 +1,16 @@
 /**
  * Takes published messages to the subscribers of all nodes.
  *
- * The node of the publisher sends each message to every connected node, which hands it to its subscribers and answers how many there were.
- * Messages to a node share a lane, so they keep their order. A message is sent once and never repeated: nodes that are not connected miss it,
- * as in Redis.
+ * The node of the publisher sends each message to every connected node, which hands it to its subscribers and answers
+ * how many there were. Messages to a node share an ordered stream, so they keep their order. A message is sent once and
+ * never repeated: nodes that are not connected miss it, as in Redis.
  *
- * PUBLISH waits for the answers, but for none longer than ANSWER_MS. A node that was late is not waited for until it answers again, so a frozen
- * node delays each publisher once.
+ * PUBLISH waits for the answers, but for none longer than ANSWER_MS. A node that was late is not waited for until it
+ * answers again, so a frozen node delays each publisher once.
  *
- * Bound: a node that takes its messages too slowly. Beyond UNTAKEN_BYTES_MAX, PUBLISH is refused. Messages of transactions and scripts cannot be
- * refused after the commit; they may take up twice as much, then that node misses them.
+ * Bound: a node that takes its messages too slowly. Beyond UNTAKEN_BYTES_MAX, PUBLISH is refused. Messages of
+ * transactions and scripts cannot be refused after the commit; they may take up twice as much, then that node misses
+ * them.
  */
 import type { NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
@@ -37,7 +38,7 @@ import {
 export const ANSWER_MS = 2_000;
 /** Messages on their way to one node, in bytes. */
 export const UNTAKEN_BYTES_MAX = 64 * 1024 * 1024;
-/** Messages of transactions that leave in one turn, and turns that may be owed: beyond that, all leave at once. */
+/** Messages of transactions sent per tick, and the longest backlog in ticks: beyond that, all are sent at once. */
 export const SENT_PER_TICK = 5_000;
 const BACKLOG_TICKS_MAX = 1_000;
 /** Memory of a message besides its bytes. */
@@ -51,7 +52,7 @@ export interface MessageBusHost {
   /** The other nodes. */
   readonly nodes: readonly NodeId[];
   readonly eventDemand: EventDemand;
-  /** Messages were written: they must leave at the end of the turn. */
+  /** Messages were written, and must be sent at the end of the tick. */
   wake(): void;
 }
 
@@ -77,7 +78,7 @@ export class MessageBus {
   #peers: readonly Peer[] = [];
   #subscribers: Pick<Subscribers, 'deliver'> = { deliver: () => 0 };
   #lastNumber = 0;
-  /** Messages for later turns, in order. */
+  /** Messages for later ticks, in order. */
   #backlog: (readonly Announcement[])[] = [];
   #isGoingOn = false;
   #timer: TimerHandle | null = null;
@@ -134,8 +135,8 @@ export class MessageBus {
   }
 
   /**
-   * Publishes the messages of a committed transaction or script, and events. Very many leave over several turns of the event
-   * loop, and later ones behind them.
+   * Publishes the messages of a committed transaction or script, and events. A very large batch is spread over several
+   * ticks of the event loop, and later messages queue behind it.
    */
   publishAll(publications: readonly Announcement[]): void {
     if (this.#backlog.length === 0 && publications.length <= SENT_PER_TICK) {
@@ -159,7 +160,7 @@ export class MessageBus {
     });
   }
 
-  /** Publishes what waits for later turns. */
+  /** Publishes the backlog. */
   #catchUp(): void {
     const waiting = this.#backlog;
     this.#backlog = [];
@@ -188,8 +189,8 @@ export class MessageBus {
   }
 
   /**
-   * The setting of this node has these bits. Resolves when all connected nodes know that: from then on, their subscribers'
-   * events are told.
+   * The setting of this node has these bits. Resolves when all connected nodes know that: from then on, their
+   * subscribers' events are told.
    */
   wantEvents(bits: number): Promise<void> {
     const { eventDemand, node, platform } = this.#host;

@@ -4,7 +4,7 @@
  *   publication   u64 number (0 = nobody waits for the answer) | message as in records/publications.ts
  *   demand        u64 number | u32 bits of notify-keyspace-events
  *   taken         u64 number | u32 receivers | u32 bytes that were taken
- *   query         u64 number | u8 kind (place in KINDS) | u8 1 if names follow: their counts are asked for | names
+ *   query         u64 number | u8 kind (index in KINDS) | u8 1 if names follow: their counts are asked for | names
  *   answer        u64 number | names, or the counts in the order of the query, as varints
  *   names         varint number | each after its length
  *

@@ -1,6 +1,6 @@
 /**
- * This folder connects the publishers and subscribers of all nodes. `ClusterPubSub` is its entrance: node/ creates it,
- * the server uses it through cluster/api.ts, and members/ passes it the messages of other nodes. The server of each
+ * This folder connects the publishers and subscribers of all nodes. `ClusterPubSub` is its entry point: node/ creates
+ * it, the server uses it through cluster/api.ts, and members/ passes it the messages of other nodes. The server of each
  * node knows the subscriptions of its clients.
  */
 import { KahunaError } from '../../base/errors.ts';
@@ -78,7 +78,9 @@ export class ClusterPubSub implements PubSub {
   // -------------------------------------------------------------------------------------------------------------
   // Other nodes
 
-  /** False if messages of this kind are not for this class. The payload is valid during the call only, unless `isOwned`. */
+  /**
+   * False if messages of this kind are not for this class. The payload is valid during the call only, unless `isOwned`.
+   */
   received(from: NodeId, kind: number, payload: Buffer, isOwned: boolean): boolean {
     switch (kind) {
       case MESSAGE_KINDS.publication:

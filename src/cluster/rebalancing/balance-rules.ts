@@ -1,10 +1,10 @@
 /**
- * The rules of the balancer, as a pure function from the list of members and the measurements to the next step. The first rule
- * that finds a step wins: repair, zones, splits, merges, data, leaders.
+ * The rules of the balancer, as a pure function from the list of members and the measurements to the next step. The
+ * first rule that finds a step wins: repair, zones, splits, merges, data, leaders.
  *
- * Why it comes to rest: a replica or a leadership of weight w goes to another node only if that one carries over 1.5 w less. So
- * each step lowers the sum of the squares of what the nodes carry, and the measurements must change by more than w before the
- * step back is due. No rule makes worse what an earlier rule looks at.
+ * Why it comes to rest: a replica or a leadership of weight w goes to another node only if that one carries over 1.5 w
+ * less. So each step lowers the sum of the squares of what the nodes carry, and the measurements must change by more
+ * than w before the step back is due. No rule makes worse what an earlier rule looks at.
  */
 import type { GroupId, NodeId, Slot } from '../../base/ids.ts';
 import { PARTITIONS_MAX, withLeader } from '../metadata/member-list.ts';
@@ -23,10 +23,16 @@ import type { MemberList } from '../topology.ts';
 import type { Load } from './load-metrics.ts';
 
 const MB = 1024 * 1024;
-/** The weight of an empty replica in bytes, and of an idle leadership in requests a second: small ones are spread by their number. */
+/**
+ * The weight of an empty replica in bytes, and of an idle leadership in requests per second: small ones are spread by
+ * their number.
+ */
 const REPLICA_BYTES = 64 * MB;
 const LEADER_REQUESTS = 1_000;
-/** Two nodes are uneven if they differ by this multiple of the weight that would move, plus this share of what the fuller one has. */
+/**
+ * Two nodes are uneven if they differ by this multiple of the weight that would move, plus this share of what the
+ * fuller one has.
+ */
 const GAP_WEIGHTS = 1.5;
 const GAP_SHARE = 0.1;
 /** With more partitions for each node, another one does not spread requests better. */
@@ -56,7 +62,8 @@ export function nextRepair(situation: Situation): BalanceStep | null {
   for (const partition of partitionsOf(list)) {
     const wanted = wantedOf(list, partition);
     const from = wanted.find(isLost);
-    // Without a majority the group cannot change its members. One that moves may have its majority among the old replicas.
+    // Without a majority the group cannot change its members. One that moves may have its majority among the old
+    // replicas.
     if (from === undefined || (!isMoving(list, partition) && wanted.filter(isUp).length * 2 <= wanted.length)) continue;
     const to = bestPlacement(situation, { partition, from });
     if (to !== undefined)

@@ -1,6 +1,6 @@
 /**
- * The balancer. In each round every node reports its loads, and the leader of the metadata group takes the next steps of
- * balance-rules.ts: the repairs that are due, or else one improvement, and that only while nothing else changes.
+ * The balancer. In each round every node reports its loads, and the leader of the metadata group takes the next steps
+ * of balance-rules.ts: the repairs that are due, or else one improvement, and that only while nothing else changes.
  */
 import { type GroupId, METADATA_GROUP, type NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
@@ -71,7 +71,7 @@ export class Balancer {
     const nowMs = clock.monotonicMs();
     const away = topology.others.filter((node) => !isUp(node));
     this.#awaySinceMs = new Map(away.map((node) => [node, this.#awaySinceMs.get(node) ?? nowMs]));
-    // The first list waits until all groups have begun: a node that starts with a list founds none.
+    // The first list waits until all groups have begun: a node that starts with a list bootstraps none.
     const hasBegun = (): boolean =>
       topology.list.epoch !== undefined || topology.groups.every((id) => leaderOf(id) !== 0);
     if (topology.self.zone !== settings.zone() && areAllUpgraded() && hasBegun()) {
@@ -115,11 +115,14 @@ export class Balancer {
       this.#steppedMs.set(step.partition, clock.monotonicMs());
       next = withStep(next, step);
     }
-    // The steps were chosen for this list. If another one comes first, the next round decides anew.
+    // The steps were chosen for this list. If another one comes first, the next round decides again.
     if (next !== list) await members.change((present) => (present === list ? next : null));
   }
 
-  /** The steps that follow from each other. A split or a merge is the last one, because its result must be measured first. */
+  /**
+   * The steps that follow from each other. A split or a merge is the last one, because its result must be measured
+   * first.
+   */
   #steps(rule: (situation: Situation) => BalanceStep | null, countMax: number): readonly BalanceStep[] {
     const steps: BalanceStep[] = [];
     for (let { list } = this.#host.topology; steps.length < countMax; ) {

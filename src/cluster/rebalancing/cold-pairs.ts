@@ -1,8 +1,9 @@
 /**
  * Finds neighbouring partitions that the balancer may merge.
  *
- * Why merges and splits do not alternate: two partitions are cold only while they have, together, at most half of what makes the
- * balancer split one. And they must be so in COLD_ROUNDS rounds in a row, which a split, a merge or a burst of requests begins anew.
+ * Why merges and splits do not alternate: two partitions are cold only while they have, together, at most half of what
+ * makes the balancer split one. And they must be so in COLD_ROUNDS rounds in a row, which a split, a merge or a burst
+ * of requests begins again.
  */
 import type { GroupId } from '../../base/ids.ts';
 import { hasNumbersToMerge } from '../metadata/merge-list.ts';
@@ -11,7 +12,7 @@ import type { LiveTopology, TopologyPartition } from '../topology.ts';
 import type { LoadMetrics } from './load-metrics.ts';
 
 export const COLD_ROUNDS = 30;
-/** Requests a second of two cold partitions together. */
+/** Requests per second of two cold partitions together. */
 const COLD_REQUESTS = 100;
 
 export interface ColdPairsHost {
@@ -61,7 +62,7 @@ export class ColdPairs {
     this.#pairs = pairs;
   }
 
-  /** A merge of this partition was asked for. If it is refused or given up, other steps get their turn. */
+  /** A merge of this partition was asked for. If it is refused or given up, other steps get a chance to run. */
   beginAgain(partition: GroupId): void {
     for (const [name, { ids }] of this.#pairs) if (ids.includes(partition)) this.#pairs.delete(name);
   }

@@ -1,7 +1,8 @@
 /**
- * What a leader does about disks that are below their reserve (partition/replica/replica-disk.ts has the rules for writes).
+ * What a leader does about disks that are below their reserve (partition/replica/replica-disk.ts has the rules for
+ * writes).
  *
- * If its own disk is, and a majority has space, it hands leadership to one of those nodes.
+ * If its own disk is below the reserve and a majority has free space, it hands leadership to one of those nodes.
  *
  * A follower that has stopped taking entries misses the deletions too, so its disk would stay full even after FLUSHALL.
  * The entries that it lacks cannot help, because they add data before they delete it. So the leader sends it a snapshot

@@ -1,8 +1,8 @@
 /**
- * Measures the partitions that this node leads, and tells all other nodes. So each node can explain the balancer's plan, and a new
- * leader of the metadata group can go on with it at once.
+ * Measures the partitions that this node leads, and tells all other nodes. So each node can explain the balancer's
+ * plan, and a new leader of the metadata group can go on with it at once.
  *
- *   loads:  u32 number, then each: u32 partition | u16 last slot | u64 bytes | u32 requests a second
+ *   loads:  u32 number, then each: u32 partition | u16 last slot | u64 bytes | u32 requests per second
  *                                  | u16 slot that halves the bytes | u16 slot that halves the requests
  */
 import { ByteReader } from '../../base/bytes.ts';
@@ -19,7 +19,9 @@ import type { LiveTopology, TopologyPartition } from '../topology.ts';
 
 /** Share that a new measurement has in a rate: a short burst moves nothing. */
 const NEW_SHARE = 0.25;
-/** A split is of use only if each part gets this share. A single hot key, or one hash tag, cannot be divided. */
+/**
+ * A split is useful only if each side gets at least this share. A single hot key, or one hash tag, cannot be divided.
+ */
 const PART_SHARE_MIN = 0.2;
 
 export interface Load extends PartitionLoad {
@@ -36,7 +38,7 @@ export interface LoadsHost {
   readonly data: Pick<DataStore, 'sizeOf'>;
   readonly transport: Pick<Transport, 'begin' | 'end' | 'flush'>;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
-  /** Bytes, and requests a second, above which a partition is to be split; 0 = never. */
+  /** Bytes, and requests per second, above which a partition is to be split; 0 = never. */
   readonly splitBytes: () => number;
   readonly splitRequests: () => number;
 }
@@ -125,7 +127,7 @@ function exceeds(amount: number, limit: number): boolean {
   return limit > 0 && amount > limit;
 }
 
-/** The slot before which a split divides an amount best; 0 if one part would get too little. */
+/** The slot before which a split divides an amount best; 0 if one side would get too little. */
 async function middleOf(slots: SlotSpan, amountIn: (span: SlotSpan) => Promise<number>): Promise<Slot> {
   const total = await amountIn(slots);
   let best = { at: 0, smaller: total * PART_SHARE_MIN };

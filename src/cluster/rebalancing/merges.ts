@@ -1,21 +1,24 @@
 /**
- * Merges two neighbouring partitions into a new group. The list of members names the merge (merge-request.ts), and wants both on
- * the same nodes (replica-reconciler.ts). Then:
+ * Merges two neighbouring partitions into a new group. The list of members names the merge (merge-request.ts), and
+ * wants both on the same nodes (replica-reconciler.ts). Then:
  *
- * 1. One node takes both leaderships. When each replica is fit, it freezes both partitions (partition/replica/freezing.ts).
+ * 1. One node takes both leaderships. When each replica is fit, it freezes both partitions
+ *    (partition/replica/freezing.ts).
  * 2. Each node prepares the new group on its disk (node/merge-in.ts), and says so.
  * 3. When all have, that node writes into the list that the merge has happened. This is the decision.
- * 4. Each node that reads it replaces the two replicas by the new one. Requests to them are sent again, to the new group.
+ * 4. Each node that reads it replaces the two replicas by the new one. Requests to them are sent again, to the new
+ *    group.
  *
- * If the decision does not come soon, any of the nodes abandons the attempt in the list, and the frozen partitions serve again. Both
- * are changes by compare-and-swap, so only one of them happens.
+ * If the decision does not come soon, any of the nodes abandons the attempt in the list, and the frozen partitions
+ * serve again. Both are changes by compare-and-swap, so only one of them happens.
  *
- * Time. Leases are stored in the time of their partition, and the two clocks differ a little. The new group goes on with the one that
- * is behind, so no lease ends early. The decision waits until that clock has reached the last time of the other, so none goes back.
+ * Time. Leases are stored in the time of their partition, and the two clocks differ a little. The new group goes on
+ * with the one that is behind, so no lease ends early. The decision waits until that clock has reached the last time of
+ * the other, so none goes back.
  *
- * Rejected: one partition takes the slots of the other by an entry in its own log. Each replica that applies the entry, also again
- * after a power cut, would need the other's records as of one index, and snapshots would reach into the slots of other replicas. Here
- * no group ever gains slots.
+ * Rejected: one partition takes the slots of the other by an entry in its own log. Each replica that applies the entry,
+ * also again after a power cut, would need the other's records as of one index, and snapshots would reach into the
+ * slots of other replicas. Here no group ever gains slots.
  */
 import { type GroupId, METADATA_GROUP, type NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
@@ -31,7 +34,7 @@ import { SingleBackgroundTask } from './single-background-task.ts';
 import { electFirstLeader } from './first-election.ts';
 import { MERGE_STAGES, type MergeStage, type MergeStages } from './merge-stages.ts';
 
-/** Time between two looks while a merge is under way, in ms. */
+/** Time between two checks while a merge is under way, in ms. */
 const LOOK_MS = 50;
 /** An attempt is abandoned when a partition has been frozen for this time, in ms. */
 const FROZEN_MAX_MS = 2_000;
@@ -51,7 +54,7 @@ export interface MergesHost extends FreezingHost {
   readonly leaderOf: (group: GroupId) => NodeId;
   /** How far this node is. */
   readonly stageOf: (merge: ListedMerge) => MergeStage;
-  /** Messages were written: they must leave at the end of the turn. */
+  /** Messages were written, and must be sent at the end of the tick. */
   readonly wake: () => void;
 }
 
@@ -72,7 +75,7 @@ export class Merges {
     this.#host = host;
   }
 
-  /** Does what is to be done by this node. Returns the time until the next look that is needed, in ms. */
+  /** Does what is to be done by this node. Returns the time until the next check that is needed, in ms. */
   look(): number {
     const { topology, stages, stageOf, leaderOf } = this.#host;
     const { list, self } = topology;

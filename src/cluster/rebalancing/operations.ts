@@ -1,7 +1,8 @@
 /**
- * This folder changes the shape of a cluster: its members, its partitions, and the places of their replicas. Operators (here)
- * and the balancer (balancer.ts) only change the list of members. The leaders of the partitions then make it true (replica-reconciler.ts,
- * splits.ts, merges.ts), so no operation depends on the node that began it, and the opposite operation takes it back at any time.
+ * This folder changes the topology of a cluster: its members, its partitions, and the placement of their replicas.
+ * Operators (here) and the balancer (balancer.ts) only change the list of members. The leaders of the partitions then
+ * make it true (replica-reconciler.ts, splits.ts, merges.ts), so no operation depends on the node that began it, and
+ * the opposite operation takes it back at any time.
  */
 import type { GroupId, NodeId, Slot } from '../../base/ids.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
@@ -30,7 +31,7 @@ import type { Balancer } from './balancer.ts';
 import type { LoadMetrics } from './load-metrics.ts';
 import type { Splits } from './splits.ts';
 
-/** Time between two looks whether a node leads, in ms. */
+/** Time between two checks whether a node leads, in ms. */
 const LOOK_MS = 10;
 
 export interface OperationsHost {
@@ -129,7 +130,7 @@ export class Operations implements RebalancingApi {
     return this.#host.merge([partition, other]);
   }
 
-  /** The present leader hands over when it reads the list (members/leaderships.ts). */
+  /** The current leader hands over when it reads the list (members/leaderships.ts). */
   async transfer(partition: GroupId, name: string, deadlineMs: number): Promise<void> {
     const { clock, timers, leaderOf } = this.#host;
     let chosen: NodeId = 0;
@@ -171,7 +172,7 @@ export class Operations implements RebalancingApi {
     return this.#change((list) => ({ ...list, pinned: [] }));
   }
 
-  /** Changes the places of replicas, unless a group could not go on afterwards. */
+  /** Changes the placement of replicas, unless a group could not go on afterwards. */
   #place(change: (list: MemberList) => MemberList | null): Promise<void> {
     const { isUp, leaderOf } = this.#host;
     return this.#change((list) => {

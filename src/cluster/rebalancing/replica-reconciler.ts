@@ -1,15 +1,17 @@
 /**
- * Brings the members of each group to where the list wants them (metadata/member-list.ts). The leader of a group compares
- * both and makes one change at a time, so a crash between two changes needs no repair: the next leader goes on.
+ * Brings the members of each group to where the list wants them (metadata/member-list.ts). The leader of a group
+ * compares both and makes one change at a time, so a crash between two changes needs no repair: the next leader goes
+ * on.
  *
- * A node that is to have a replica becomes a learner first. It gets the data, and a vote only when it has caught up, so the
- * group never waits for it. A node that leaves gives up its leadership first, and its vote in the change in which the last
- * node that takes its place gets one.
+ * A node that is to have a replica becomes a learner first. It gets the data, and a vote only when it has caught up, so
+ * the group never waits for it. A node that leaves gives up its leadership first, and its vote in the change in which
+ * the last node that takes its place gets one.
  *
- * When a group is as the list wants it, its leader says so in the list. Then the nodes that have left it delete their replicas,
- * so no leader may bring them back by an older list:
- * - A leader reads the present list once in its term, before it changes anything.
- * - Before it calls the group settled, it confirms that it still leads. Each later leader then reads this list or a later one.
+ * When a group is as the list wants it, its leader says so in the list. Then the nodes that have left it delete their
+ * replicas, so no leader may bring them back by an older list:
+ * - A leader reads the current list once in its term, before it changes anything.
+ * - Before it calls the group settled, it confirms that it still leads. Each later leader then reads this list or a
+ *   later one.
  */
 import { type GroupId, METADATA_GROUP, type NodeId, type Term } from '../../base/ids.ts';
 import type { Clock } from '../../base/platform.ts';
@@ -26,7 +28,7 @@ import { SingleBackgroundTask } from './single-background-task.ts';
 
 /** A learner that lacks at most this many entries has caught up: it gets the rest while the change is committed. */
 const LAG_MAX = 100;
-/** Time between two looks while a group is not as it shall be, in ms. */
+/** Time between two checks while a group is not as it should be, in ms. */
 const LOOK_MS = 50;
 /** Time between two attempts to hand over the leadership of a group, in ms: during one, no node serves. */
 export const TRANSFER_AGAIN_MS = 3_000;
@@ -43,7 +45,7 @@ export interface GroupNow {
   readonly awaited?: readonly NodeId[];
 }
 
-/** The leader's next step: a change of the members, or a transfer of its office. */
+/** The leader's next step: a change of the members, or a transfer of leadership. */
 export type Step = { readonly change: ConfChange } | { readonly successor: NodeId };
 
 /** The next step towards `wanted`; null if none is possible or needed now. */
@@ -55,7 +57,7 @@ export function nextStep(now: GroupNow, wanted: readonly NodeId[]): Step | null 
   if (unwanted !== undefined) return changing([{ kind: 'remove', node: unwanted }]);
   const missing = wanted.find((id) => !voters.includes(id) && !learners.includes(id));
   if (missing !== undefined) return changing([{ kind: 'addLearner', node: missing }]);
-  // A node that was connected anew stays in `probe` for as long as the group has no new entry.
+  // A node that was connected again stays in `probe` for as long as the group has no new entry.
   const hasCaughtUp = ({ state, match }: Follower): boolean =>
     state !== 'snapshot' && commitIndex - match <= (state === 'replicate' ? LAG_MAX : 0);
   const sound = followers.filter(({ id, isThere, hasMemory }) => wanted.includes(id) && isThere && hasMemory);
@@ -125,7 +127,9 @@ export class ReplicaReconciler {
     this.#host = host;
   }
 
-  /** Returns the time until the next look that is needed, in ms; Infinity if all groups led here are as they shall be. */
+  /**
+   * Returns the time until the next check that is needed, in ms; Infinity if all groups led here are as they should be.
+   */
   look(): number {
     const led = [...this.#host.replicas.values()].filter(({ isServing }) => isServing);
     const unsettled = led.filter((replica) => this.#settledOf(replica)?.isComplete !== true);
@@ -187,7 +191,8 @@ export class ReplicaReconciler {
     const { topology, clock, isUp, termOf } = this.#host;
     const { core, group, node } = replica;
     if (replica.isChangingMembers) return;
-    // A replica that leaves may not have begun the group that was split off, and that one may need it for its first election.
+    // A replica that leaves may not have begun the group that was split off, and that one may need it for its first
+    // election.
     if (topology.list.splits?.some(({ from, to }) => from === group && termOf(to) === 0) === true) return;
     const wanted = topology.replicasOf(group);
     const { confState: conf, commitIndex } = core;

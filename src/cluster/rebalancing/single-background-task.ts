@@ -1,10 +1,16 @@
-/** Work in the background that asks other nodes, and that its owner begins again at each look for as long as it is needed. */
+/**
+ * Work in the background that asks other nodes, and that its owner begins again at each check for as long as it is
+ * needed.
+ */
 import { ReplyError } from '../../resp/reply.ts';
 
 export class SingleBackgroundTask {
   #isRunning = false;
 
-  /** Does nothing while earlier work runs. A ReplyError ends the work: a leader is missing, and the next look tries again. */
+  /**
+   * Does nothing while earlier work runs. A ReplyError ends the work: a leader is missing, and the next check tries
+   * again.
+   */
   run(work: () => Promise<void>): void {
     if (this.#isRunning) return;
     this.#isRunning = true;

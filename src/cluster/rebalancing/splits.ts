@@ -1,7 +1,8 @@
 /**
- * Splits partitions. The list of members names the next split (metadata/member-list.ts). The leader of the partition carries it
- * out (partition/replica/splitting.ts), and so does the next one if it fails. Once an entry has split the partition, the list
- * says so, too. Neither part serves before that: whoever knows its new leader also knows which keys it has.
+ * Splits partitions. The list of members names the next split (metadata/member-list.ts). The leader of the partition
+ * carries it out (partition/replica/splitting.ts), and so does the next one if it fails. Once an entry has split the
+ * partition, the list says so, too. Neither side serves before that, so a node that knows a side's new leader also
+ * knows which keys it has.
  */
 import type { GroupId, Slot } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
@@ -28,8 +29,8 @@ export interface SplitsHost {
   readonly members: Pick<Members, 'change'>;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   /**
-   * Every node is connected, and can read a partition that was split. A replica that is away during the split may have to be
-   * restored before it votes in the new group.
+   * Every node is connected, and can read a partition that was split. A replica that is away during the split may have
+   * to be restored before it votes in the new group.
    */
   readonly areAllReady: () => boolean;
 }

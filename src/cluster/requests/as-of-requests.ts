@@ -23,7 +23,7 @@ export class AsOfRequests {
         work.complete(reply);
       },
       (error: unknown) => {
-        this.#log.error('reading a moment broke', { error });
+        this.#log.error('an as-of read failed', { error });
         work.complete(tryAgain('an internal error; the log of the node tells the cause'));
       },
     );

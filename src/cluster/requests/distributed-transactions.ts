@@ -157,7 +157,8 @@ export class DistributedTransactions implements Participants {
     const { work, run } = next;
     const finish = (reply: Reply): void => {
       const nowMs = this.clock.monotonicMs();
-      // A pipeline may take longer than one request. But once a request has run out of time, those behind it get no more.
+      // A pipeline may take longer than one request. But once a request has run out of time, those behind it get no
+      // more.
       mark.endAcross(nowMs < work.deadlineMs ? nowMs + this.commandTimeoutMs : 0);
       work.complete(reply);
       this.mayBegin(mark);
@@ -291,7 +292,7 @@ export class DistributedTransactions implements Participants {
     return this.#host.readEach(command, parts, deadlineMs, take);
   }
 
-  /** Sends one part as a request of its own. */
+  /** Sends the read of one partition as a request of its own. */
   readAlone(command: DataCommand, part: PartitionStep, deadlineMs: number, complete: (reply: Reply) => void): void {
     this.#submitStep(command, part, { deadlineMs, mark: this.newMark() }, complete);
   }

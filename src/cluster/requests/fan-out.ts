@@ -2,7 +2,8 @@
  * Commands without keys that concern every partition: sends them to all partitions and joins the answers.
  *
  * With one partition they are ordinary requests and exact. With several, each partition answers as of its own time, as
- * docs/reference/commands.md says. Changes of whole databases are distributed transactions, and so is EXEC with any of these commands.
+ * docs/reference/commands.md says. Changes of whole databases are distributed transactions, and so is EXEC with any of
+ * these commands.
  */
 import type { GroupId, Slot } from '../../base/ids.ts';
 import type { Random } from '../../base/platform.ts';
@@ -50,7 +51,7 @@ export function changesDatabases({ call }: Pick<Work, 'call'>): boolean {
 }
 
 export interface FanOutHost {
-  /** Another array means that partitions were split or merged. */
+  /** A different array instance means that partitions were split or merged. */
   readonly groups: readonly GroupId[];
   /** One route per partition, in order of their slots. */
   readonly routes: readonly Route[];
@@ -119,7 +120,8 @@ export function fanOut(work: Work, host: FanOutHost): boolean {
         replies[i] = decodedReply(reply);
         left--;
         if (left > 0) return;
-        // The answer of a partition may lack the keys that it has given up, and two that were merged may give the same one.
+        // The answer of a partition may lack the keys that it has given up, and two that were merged may give the same
+        // one.
         if (present !== host.groups && (groups?.some((group) => !host.groups.includes(group)) ?? true))
           fanOut(work, host);
         else work.complete(replies.find((one) => one instanceof ErrorReply) ?? join(replies, host.random));

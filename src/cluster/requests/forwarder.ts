@@ -2,9 +2,9 @@
  * Evaluates requests that other nodes send to partitions led here, as if they had entered here, and sends the answers
  * back.
  *
- * Requests of one strand keep their order. A request that waits for its script holds back later ones. While leadership
- * is handed over, requests wait here: if they were sent back and the other node did not take over, later requests that
- * are already on their way would overtake them.
+ * Requests of one session order are evaluated in sequence. A request that waits for its script holds back later ones.
+ * While leadership is handed over, requests wait here: if they were sent back and the other node did not take over,
+ * later requests that are already on their way would overtake them.
  */
 import type { GroupId, LogIndex, NodeId, Term } from '../../base/ids.ts';
 import { NumberMap } from '../../base/number-map.ts';
@@ -27,7 +27,7 @@ import {
 
 const NO_BYTES = new Uint8Array(0);
 const NOTHING: readonly Uint8Array[] = [];
-/** Separates the strands of other nodes from each other and from those of this node. */
+/** Separates the session orders of other nodes from each other and from those of this node. */
 const SESSION_ORDERS_PER_NODE = 2 ** 32;
 
 class RemoteJob extends Job {
@@ -48,7 +48,7 @@ export interface ForwarderHost {
   replicaOf(group: GroupId): Replica | undefined;
   commandOf(name: string): DataCommand | undefined;
   nowMs(): number;
-  /** Answers were written: they must leave at the end of the turn. */
+  /** Answers were written, and must be sent at the end of the tick. */
   wake(): void;
   /** Fetches a script that this node lacks; false if it has the script. */
   mustFetchScript(job: Job, then: () => void): boolean;
@@ -58,7 +58,7 @@ export class Forwarder implements JobOwner {
   readonly #host: ForwarderHost;
   /** Unanswered requests, by entry node and count. */
   readonly #jobs = new Map<NodeId, NumberMap<RemoteJob>>();
-  /** Requests behind one whose script is being fetched, by strand. */
+  /** Requests behind one whose script is being fetched, by session order. */
   readonly #behind = new Map<number, RemoteJob[]>();
   /** Requests for partitions whose leadership is being handed over. */
   readonly #waiting = new Map<GroupId, RemoteJob[]>();
@@ -156,8 +156,8 @@ export class Forwarder implements JobOwner {
   }
 
   /**
-   * CLIENT UNBLOCK at the entry node. The answer to the request itself leaves before this one, unless it is repeated
-   * elsewhere.
+   * CLIENT UNBLOCK at the entry node. The answer to the blocked request is sent before this one, unless the request is
+   * repeated at another leader.
    */
   unblock(from: NodeId, { counter, how }: DecodedUnblock): void {
     const job = this.#jobs.get(from)?.get(counter);

@@ -30,7 +30,7 @@ import { decodedReply, UNREADABLE } from './decoded-reply.ts';
 export interface GroupCallsHost {
   readonly clock: Clock;
   readonly commandTimeoutMs: number;
-  /** All partitions. Another array means that they were split or merged. */
+  /** All partitions. A different array instance means that they were split or merged. */
   readonly groups: readonly GroupId[];
   isEphemeralServed(): boolean;
   submitTo(group: GroupId, work: Work): void;
@@ -38,7 +38,7 @@ export interface GroupCallsHost {
 
 export interface CallOptions {
   readonly database?: number;
-  /** Monotonic ms; absent: the command time-out from now. */
+  /** Monotonic ms; absent: the command timeout from now. */
   readonly deadlineMs?: number;
   readonly mark?: WriteMark;
   /** The partitions to ask; absent: all. */
@@ -77,7 +77,7 @@ export class GroupCalls {
     const groups = options.groups ?? all;
     const replies = await Promise.all(groups.map((group) => this.call(group, command, args, options)));
     for (const reply of replies) if (reply instanceof ErrorReply) throw new ReplyError(reply);
-    // The part that was split off must answer, too.
+    // The partition that was split off must answer, too.
     return options.groups === undefined && all !== this.#host.groups ? this.#each(command, args, options) : replies;
   }
 
@@ -128,7 +128,7 @@ export class GroupCalls {
     const reply = await this.call(group, command, [payload]);
     if (reply instanceof ErrorReply) throw new ReplyError(reply);
     try {
-      // From another node, bytes come as a text with one character a byte.
+      // From another node, bytes come as a text with one character per byte.
       return decode(typeof reply === 'string' ? Buffer.from(reply, 'latin1') : mustBeBytes(reply));
     } catch (error) {
       if (error instanceof KahunaError) throw new ReplyError(UNREADABLE);

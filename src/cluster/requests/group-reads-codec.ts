@@ -3,10 +3,11 @@
  *
  *   reads:   u64 counter | u32 remaining ms | u8 length, command name |
  *            varint number of groups that the sender leads, each: u32 group | u64 term |
- *            varint number of parts, each: u32 group | u64 term | u8 (1 = the sender supports the leader) | varint length, payload
+ *            varint number of sub-reads, each: u32 group | u64 term | u8 (1 = the sender supports the leader) |
+ *            varint length, payload
  *   answers: u64 counter | u8 (1 = the sender supports all of those leaderships) |
- *            for each part, at its position: u8 outcome (0 = bytes, 1 = another reply, encoded, 2 = repeat elsewhere) |
- *            except with 2: varint length, bytes
+ *            for each sub-read, at its position: u8 outcome (0 = bytes, 1 = another reply, encoded,
+ *            2 = repeat at the next leader) | except with 2: varint length, bytes
  *
  * Little-endian. Hot path (bench: compat/bench, MGET over several partitions).
  */
@@ -21,7 +22,7 @@ const REMAINING_MS_MAX = 0xffff_ffff;
 const OUTCOMES = { bytes: 0, reply: 1, repeat: 2 } as const;
 
 /** Stands for a reply: this node does not lead the partition. */
-export const REPEAT = Symbol('repeat elsewhere');
+export const REPEAT = Symbol('repeat at the next leader');
 
 export interface LedGroup {
   readonly group: GroupId;
@@ -98,7 +99,7 @@ export interface ReadAnswers {
   readonly counter: number;
   /** True if the sender has supported all those leaderships after it was asked. */
   readonly isSupported: boolean;
-  /** The reply to each part, at its position. */
+  /** The reply to each sub-read, at its position. */
   readonly replies: readonly (Reply | typeof REPEAT)[];
 }
 
@@ -134,7 +135,7 @@ function readOutcome(reader: ByteReader): Reply | typeof REPEAT {
   if (outcome === OUTCOMES.bytes) return reader.lengthPrefixed();
   if (outcome !== OUTCOMES.reply) throw malformed(`there is no outcome ${outcome}`);
   const [reply, ...others] = decodeReplies(reader.lengthPrefixed());
-  if (reply === undefined || others.length > 0) throw malformed('a part is answered with one reply');
+  if (reply === undefined || others.length > 0) throw malformed('a sub-read is answered with one reply');
   return reply;
 }
 

@@ -1,23 +1,23 @@
 /**
- * Sends a read-only step of a transaction to several partitions at once (txn/two-phase-client.ts): each node that leads some of
- * them gets one message, and answers once, when all of its parts are done. Sent as single requests, they would cost a
- * job, a route and a reply each on both sides.
+ * Sends a read-only step of a transaction to several partitions at once (txn/two-phase-client.ts): each node that leads
+ * some of them gets one message with a *sub-read* per partition, and answers once, when all are done. Sent as single
+ * requests, they would cost a job, a route and a reply each on both sides.
  *
- * Hot path (bench: compat/bench, MGET over several partitions). Usually a part is answered when it arrives, without a
- * job.
+ * Hot path (bench: compat/bench, MGET over several partitions). Usually a sub-read is answered when it arrives, without
+ * a job.
  *
- * Parts that this node leads itself wait for the answer of another node, if one is asked anyway that forms a majority
- * with this one. That node confirms that it has not voted for another leader, which saves a round of confirmation
- * (raft/read-index.ts).
+ * Sub-reads that this node leads itself wait for the answer of another node, if one is asked anyway that forms a
+ * majority with this one. That node confirms that it has not voted for another leader, which saves a round of
+ * confirmation (raft/read-index.ts).
  *
- * Parts that cannot be answered this way, because no leader is known, the leader has changed or its link is lost, go
- * through the router as single requests, which are repeated at the next leader until their deadline. A read-only step
- * may be executed twice, and in any order, because each has a strand of its own. So a message counts as a whole: its
- * answer is used, or each of its parts is sent alone.
+ * Sub-reads that cannot be answered this way, because no leader is known, the leader has changed or its link is lost,
+ * go through the router as single requests, which are repeated at the next leader until their deadline. A read-only
+ * step may be executed twice, and in any order, because each has a session order of its own. So a message counts as a
+ * whole: its answer is used, or each of its sub-reads is sent alone.
  *
- * Bounds: parts that wait here end with their deadline. Parts that are evaluated for other nodes wait in the bounded
- * queues of tenures, and end with the link to the asking node. Finished parts wait for the others of their message,
- * with at most REPLY_BYTES_MAX.
+ * Bounds: sub-reads that wait here end with their deadline. Sub-reads that are evaluated for other nodes wait in the
+ * bounded queues of the leader states, and end with the link to the asking node. Finished sub-reads wait for the others
+ * of their message, with at most REPLY_BYTES_MAX.
  */
 import { KahunaError } from '../../base/errors.ts';
 import type { GroupId, LogIndex, NodeId, Term } from '../../base/ids.ts';
@@ -42,11 +42,11 @@ import {
 } from './group-reads-codec.ts';
 
 const STEP_NAME = Buffer.from('%');
-/** Strands of requests are positive; these are different from all of them (job.ts). */
+/** Session orders of requests are positive; these are different from all of them (job.ts). */
 const SESSION_ORDERS_PER_NODE = 2 ** 32;
 /**
  * Maximum size of replies to other nodes that wait for the rest of their message, in bytes, plus one reply. Beyond it,
- * parts are answered alone.
+ * sub-reads are answered alone.
  */
 const REPLY_BYTES_MAX = 64 * 1024 * 1024;
 
@@ -64,11 +64,11 @@ export interface GroupReadsHost {
   commandOf(name: string): DataCommand | undefined;
   /** True if this node's replica of the group supports the leader of a term (raft/read-index.ts). */
   supports(group: GroupId, term: Term): boolean;
-  /** Sends a part as a request of its own. */
+  /** Sends a sub-read as a request of its own. */
   submitAlone(command: DataCommand, part: PartitionStep, deadlineMs: number, complete: (reply: Reply) => void): void;
-  /** Messages were written: they must leave at the end of the turn. */
+  /** Messages were written, and must be sent at the end of the tick. */
   wake(): void;
-  /** Asks for `runDue` at this monotonic moment (ms), or soon after. */
+  /** Asks for `runDue` at this monotonic time (ms), or soon after. */
   wakeAt(atMs: number): void;
 }
 
@@ -82,17 +82,17 @@ interface Asked {
   readonly done: () => void;
 }
 
-/** The parts of a read that were sent to another node in one message. */
+/** The sub-reads of a read that were sent to another node in one message. */
 interface Sent {
   readonly counter: number;
   readonly asked: Asked;
   readonly to: NodeId;
   readonly positions: readonly number[];
-  /** Parts that this node leads, and evaluates when it learns whether the other node supports it. */
+  /** Sub-reads that this node leads, and evaluates when it learns whether the other node supports it. */
   readonly own: readonly number[];
 }
 
-/** Parts that are being evaluated here: for this node (`asked`), or those of one message of another node. */
+/** Sub-reads that are being evaluated here: for this node (`asked`), or those of one message of another node. */
 class Bundle {
   readonly asked: Asked | null;
   readonly from: NodeId;
@@ -103,9 +103,9 @@ class Bundle {
   isSupported = false;
   /** For another node: its position among all messages. */
   arrival = 0;
-  /** Parts that were not answered at once. */
+  /** Sub-reads that were not answered at once. */
   readonly jobs: ReadJob[] = [];
-  /** For another node: answers of finished parts, which wait for the others. */
+  /** For another node: answers of finished sub-reads, which wait for the others. */
   readonly replies: (Reply | typeof REPEAT)[] = [];
   left: number;
 
@@ -122,7 +122,7 @@ class Bundle {
 interface BundlePart {
   readonly call: JobCall;
   readonly group: GroupId;
-  /** Position of the part in the message; for this node, among all parts. */
+  /** Position of the sub-read in the message; for this node, among all sub-reads. */
   readonly position: number;
 }
 
@@ -256,13 +256,13 @@ export class GroupReads implements JobOwner {
   }
 
   /**
-   * The answer of another node. Throws a coded error if it is malformed: the link is then closed, and no part of the
+   * The answer of another node. Throws a coded error if it is malformed: the link is then closed, and nothing of the
    * answer is used.
    */
   answered(from: NodeId, payload: Buffer): void {
     const { counter, isSupported, replies } = readReadAnswers(payload);
     const sent = this.#sent.get(counter);
-    // The answer is too late: the parts were sent elsewhere, or have reached their deadline.
+    // The answer is too late: the sub-reads were sent again, or have reached their deadline.
     if (sent === undefined || sent.to !== from) return;
     const { asked, positions, own } = sent;
     if (replies.length !== positions.length) {
@@ -282,7 +282,7 @@ export class GroupReads implements JobOwner {
   }
 
   /**
-   * There is a new leader, and the previous one may never answer. It then does not answer the other parts of the
+   * There is a new leader, and the previous one may never answer. It then does not answer the other sub-reads of the
    * message either, so all of them are sent alone.
    */
   leaderChanged(group: GroupId): void {
@@ -299,7 +299,7 @@ export class GroupReads implements JobOwner {
     }
   }
 
-  /** Sends the unanswered parts alone. */
+  /** Sends the unanswered sub-reads alone. */
   #recall(isLost: (sent: Sent) => boolean): void {
     for (const sent of this.#sent.values()) {
       if (!isLost(sent) || !this.#sent.delete(sent.counter)) continue;
@@ -337,7 +337,7 @@ export class GroupReads implements JobOwner {
     const { counter, remainingMs, name, led, parts } = readReads(payload);
     const command = this.#host.commandOf(name);
     if (command === undefined) {
-      // A newer node asks. It will send each part alone, and the forwarder refuses that by name.
+      // A newer node asks. It will send each sub-read alone, and the forwarder refuses that by name.
       this.#answer(from, { counter, isSupported: false, replies: parts.map(() => REPEAT) });
       return;
     }
@@ -394,7 +394,7 @@ export class GroupReads implements JobOwner {
       this.#outcome(bundle.asked, position, reply);
       return;
     }
-    // After a broken link, the asking node has sent the parts elsewhere, or counts from the beginning.
+    // After a broken link, the asking node has sent the sub-reads again, or has restarted its counter.
     if (!this.#bundles.has(bundle.arrival)) return;
     const isTooMuch = reply instanceof Uint8Array && this.#replyBytes > REPLY_BYTES_MAX;
     bundle.replies[position] = isTooMuch ? REPEAT : reply;

@@ -1,13 +1,14 @@
 /**
  * Requests between an entry node and a partition's leader.
  *
- *   request: u32 group | u64 term | u64 counter | u32 strand | u8 flags (1 = may have been applied before,
- *            2 = transaction, 4 = waits no more, 8 = touches no key, 16 = has waited, 32 = the sender supports the leader) | u8 protocol |
- *            u32 remaining ms (2^32 - 1 = no limit) | with 16: u32 ms that it has waited elsewhere | calls | watched keys
+ *   request: u32 group | u64 term | u64 counter | u32 session order | u8 flags (1 = may have been applied before,
+ *            2 = transaction, 4 = waits no more, 8 = touches no key, 16 = has waited,
+ *            32 = the sender supports the leader) | u8 protocol | u32 remaining ms (2^32 - 1 = no limit) |
+ *            with 16: u32 ms that it has waited at earlier leaders | calls | watched keys
  *     calls: u32 number, each: u8 database | u8 length, command name | u32 number of arguments, each: u32 length, bytes
  *     watched keys (transactions only): u32 number, each: u8 database | u64 version | u32 length, key
- *   answer:  u64 counter | u8 outcome (0 = reply, 1 = repeat elsewhere) | u32 group | u64 term | u64 log index |
- *            encoded reply to the end
+ *   answer:  u64 counter | u8 outcome (0 = reply, 1 = repeat at the next leader) | u32 group | u64 term |
+ *            u64 log index | encoded reply to the end
  *
  * Little-endian. Hot path for commands that enter through a node that does not lead (bench: compat/bench, SET through a
  * follower): arguments are copied once on each side.

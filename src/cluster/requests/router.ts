@@ -1,6 +1,6 @@
 /**
  * This folder takes requests from the entry node to the leaders of partitions, and the answers back. `Router` is its
- * entrance, for node/ only. It sends the requests of this node's clients to the leaders, here or on other nodes, and
+ * entry point, for node/ only. It sends the requests of this node's clients to the leaders, here or on other nodes, and
  * repeats them at the next leader until they are answered or their deadline has passed.
  *
  * Hot path (bench: compat/bench, GET and SET): one job per request, no promise and no closure; with one partition not
@@ -47,7 +47,7 @@ export interface RouterHost {
   cancelHere(group: GroupId, job: Job): void;
   /** Sends a request; false if there is no connection to the node. */
   sendRequest(to: NodeId, route: Route, job: EntryJob): boolean;
-  /** Must arrive after the request itself, so it uses the request's strand. */
+  /** Must arrive after the request itself, so it uses the request's session order. */
   sendCancel(to: NodeId, counter: number, sessionOrder: number): void;
   /** Another node leads in a later term: this node's replica returns all its jobs by `retry`, within this call. */
   giveBack(group: GroupId, term: Term): void;
@@ -73,7 +73,7 @@ export interface RouterHost {
   sessionIsIdle(mark: WriteMark): void;
   /** There is a new leader, and unanswered requests are sent to it. */
   leaderChanged(group: GroupId): void;
-  /** Asks for `runDue` at this monotonic moment (ms), or soon after. */
+  /** Asks for `runDue` at this monotonic time (ms), or soon after. */
   wakeAt(atMs: number): void;
 }
 
@@ -129,8 +129,8 @@ export class Router implements JobOwner {
   }
 
   /**
-   * These partitions were split or merged. Their unanswered requests go to the partition that has their keys now: it knows the
-   * answers to those that were applied before.
+   * These partitions were split or merged. Their unanswered requests go to the partition that has their keys now: it
+   * knows the answers to those that were applied before.
    */
   partitionsRepartitioned(groups: readonly GroupId[]): void {
     if (this.#onlyRoute !== null) this.#aloneUpTo = this.#counter;
@@ -153,7 +153,10 @@ export class Router implements JobOwner {
     for (const group of merged) this.#host.leaderChanged(group);
   }
 
-  /** The part of a split partition that has the keys of a request. One that has keys in both parts may have been applied here. */
+  /**
+   * The side of a split partition that has the keys of a request. A request with keys on both sides may have been
+   * applied here.
+   */
   #placeOf({ work, route, counter }: EntryJob): Route {
     if (counter > route.splitAfter) return route;
     const group = this.#groupOf(work);
@@ -271,7 +274,8 @@ export class Router implements JobOwner {
   }
 
   #hold(job: EntryJob, sinceMs: number): void {
-    // A client that waits in several partitions must stand in the queues of the merged one once, with all its keys there.
+    // A client that waits in several partitions must stand in the queues of the merged one once, with all its keys
+    // there.
     if (isWaitingPart(job) && !this.#routes.has(job.route.group)) {
       this.#finish(job, WRONG_PARTITION, 0);
       return;

@@ -1,5 +1,5 @@
 /**
- * A replica's part in the scrub (scrub.ts): it hashes a range of its own data as of the index that the leader names,
+ * A replica's role in the scrub (scrub.ts): it hashes a range of its own data as of the index that the leader names,
  * and sends the result. The leader's own replica does the same.
  *
  * A replica hashes one range at a time: a later request cancels an earlier one, which then gets no answer. Hashing that
@@ -9,7 +9,7 @@
  * Records whose seal does not fit are not compared: the replica knows that it is damaged, and is rebuilt as if a client
  * had read the record. A replica without others only reports the damage, because ending its node would help nobody.
  *
- * A verdict is accepted only from the leader of the present term, for the comparison that this replica answered last,
+ * A verdict is accepted only from the leader of the current term, for the comparison that this replica answered last,
  * and if its data was not replaced since.
  */
 import { compareBytes } from '../../base/bytes.ts';

@@ -21,8 +21,9 @@ import type { ScrubHash } from './scrub-codec.ts';
  */
 const FIRST_ROUND_AFTER_MS = 60_000;
 /**
- * Beyond this number of partitions that a node leads, each first round begins ROUND_GAP_MS after the one before. Hundreds of
- * small rounds in a row would double the work of an idle node for a minute, each day (compat/bench/idle.ts).
+ * Beyond this number of partitions that a node leads, each first round begins ROUND_GAP_MS after the one before.
+ * Hundreds of small rounds in a row would double the work of an idle node for a minute, each day
+ * (compat/bench/idle.ts).
  */
 const ROUNDS_TOGETHER_MAX = 32;
 const ROUND_GAP_MS = 3_000;
@@ -50,7 +51,7 @@ export interface ScrubRoundsHost {
 
 /** A range in which replicas differ. */
 export interface Suspicion {
-  /** Replicas that the next comparison may condemn. */
+  /** Replicas that the next comparison may declare damaged. */
   readonly nodes: readonly NodeId[];
   readonly end: Uint8Array;
 }
@@ -76,9 +77,9 @@ export interface ScrubRound {
   incomplete: number;
   /** Ranges in which replicas differed. */
   mismatches: number;
-  /** Unsuccessful comparisons of the present range. */
+  /** Unsuccessful comparisons of the current range. */
   tries: number;
-  /** Set while the replicas differ in the present range. */
+  /** Set while the replicas differ in the current range. */
   suspicion: Suspicion | null;
 }
 
@@ -104,7 +105,7 @@ export class ScrubRounds {
     this.#random = host.platform.random.fork('scrub');
   }
 
-  /** The round whose next range must be compared now, in turn, or the time until there is one. */
+  /** The round whose next range must be compared now (partitions go round-robin), or the time until there is one. */
   next(): { readonly round: ScrubRound } | { readonly inMs: number } {
     this.#follow();
     const now = this.#nowMs;
@@ -153,7 +154,7 @@ export class ScrubRounds {
     });
   }
 
-  /** The present range is finished. */
+  /** The current range is finished. */
   advance(round: ScrubRound, { count, end }: ScrubHash): void {
     const { replica } = round;
     round.suspicion = null;
@@ -169,7 +170,7 @@ export class ScrubRounds {
     if (isPartOver && hasBeenAround) this.#end(round);
   }
 
-  /** False if the present range was compared often enough without success. */
+  /** False if the current range was compared often enough without success. */
   mayTryAgain(round: ScrubRound): boolean {
     if (round.tries + 1 >= TRIES_MAX) return false;
     round.tries++;
@@ -177,18 +178,18 @@ export class ScrubRounds {
     return true;
   }
 
-  /** Compares the present range again after a pause. */
+  /** Compares the current range again after a pause. */
   pause(round: ScrubRound): void {
     round.dueMs = this.#nowMs + TRY_AGAIN_MS;
   }
 
-  /** Some replica had no result for the present range. */
+  /** Some replica had no result for the current range. */
   lacks(round: ScrubRound): void {
     round.incomplete++;
     this.report.incompleteRanges++;
   }
 
-  /** Replicas differ in the present range. */
+  /** Replicas differ in the current range. */
   differs(round: ScrubRound, suspicion: Suspicion): void {
     this.report.mismatches++;
     round.mismatches++;
@@ -209,8 +210,8 @@ export class ScrubRounds {
     const ms = Math.round(this.#nowMs - (startedMs ?? this.#nowMs));
     const { group } = replica;
     log.info('compared the replicas of a partition', { group, ranges, records, incomplete, mismatches, ms });
-    // A condemned replica may not have received the verdict, and a replica that was away may decide an open case, so
-    // the next round begins soon.
+    // A replica that was declared damaged may not have received the verdict, and a replica that was away may decide an
+    // open case, so the next round begins soon.
     this.#begin(replica, mismatches > 0 ? ROUND_AFTER_DIFFERENCE_MS : Number.POSITIVE_INFINITY);
   }
 

@@ -15,20 +15,20 @@
  * - A *comparison* is one range at one index: about COMPARED_BYTES of records. Replicas with the same records end it at
  *   the same key.
  * - A *round* is every range of a partition once (scrub-rounds.ts). After a pause the next one begins.
- * - Replicas that differ are compared again, at a later index if there is one: a single comparison condemns none. A
- *   replica that differs from a strict majority of the voters both times (scrub-verdict.ts) gets a verdict, and is
- *   rebuilt from its leader (quarantine.ts); the leader itself hands over first. Without a majority nothing shows which
- *   replica is right: the log says where they differ and what to do. The next round begins soon, because a replica that
- *   was away may decide the case.
+ * - Replicas that differ are compared again, at a later index if there is one: a single comparison never causes a
+ *   rebuild. A replica that differs from a strict majority of the voters both times (scrub-verdict.ts) gets a verdict,
+ *   and is rebuilt from its leader (quarantine.ts); the leader itself hands over first. Without a majority nothing
+ *   shows which replica is right: the log says where they differ and what to do. The next round begins soon, because a
+ *   replica that was away may decide the case.
  * - A replica without a result (it lags, has just started, or is being rebuilt) is asked once or twice more, and then
  *   left out of this range until the next round.
  *
- * Invariants: one comparison never condemns half of the voters or more; only a difference that was found twice
- * condemns; a leading node runs one comparison at a time, and a replica takes part in one; a comparison without answers
- * ends by time.
+ * Invariants: one comparison never causes half of the voters or more to be rebuilt; only a difference that was found
+ * twice causes a rebuild; a leading node runs one comparison at a time, and a replica takes part in one; a comparison
+ * without answers times out.
  *
  * The rate limits what a node reads *as a leader*, so each replica of a group reads as much again for it. A record
- * costs more than its bytes (RECORD_COST_BYTES), so that the processor time for small records is limited as well.
+ * costs more than its bytes (RECORD_COST_BYTES), so that the CPU time for small records is limited as well.
  *
  * Rejected: comparing whole partitions (one long snapshot each, and no hint where they differ); Merkle trees that are
  * updated with each write (they make every write slower, to find faster what hardly ever happens); comparing as of a
@@ -73,7 +73,7 @@ const RECORD_COST_BYTES = 512;
 const COMPARISON_COST_BYTES = 16 * 1024;
 /** Longest time that the leader waits for answers, in ms: longer than any replica hashes. */
 const ANSWER_MAX_MS = HASHING_MAX_MS + 2_000;
-/** Least time between two comparisons, at any rate, in ms. */
+/** Minimum time between two comparisons, at any rate, in ms. */
 const PAUSE_MS = 1;
 /** Longest time until the next check for work, in ms: settings may have changed. */
 const IDLE_MS = 1_000;
@@ -82,7 +82,7 @@ export interface ScrubHost extends ScrubRoundsHost {
   readonly node: NodeId;
   readonly platform: { readonly clock: Clock; readonly timers: Timers; readonly random: Random };
   readonly transport: Pick<Transport, 'begin' | 'end' | 'isUp'>;
-  /** Messages were written in this turn. */
+  /** Messages were written in this tick. */
   readonly wake: () => void;
 }
 
@@ -314,7 +314,7 @@ export class Scrub {
     });
   }
 
-  /** Condemns replicas that differ from the majority of the voters. */
+  /** Tells replicas that differ from the majority of the voters to rebuild themselves. */
   #condemn(nodes: readonly NodeId[], { round, wanted }: Comparison): void {
     const { log, node: self, transport } = this.#host;
     const { group, index } = wanted;

@@ -1,16 +1,18 @@
 /**
  * The entries that a leader writes while a follower gets a snapshot.
  *
- * Problem: the follower needs them afterwards, but the log in memory is bounded. If they were dropped, it would need another snapshot,
- * again and again while clients write.
+ * Problem: the follower needs them afterwards, but the log in memory is bounded. If they were dropped, it would need
+ * another snapshot, again and again while clients write.
  *
- * Idea: when the log is longer than it shall be, the leader copies these entries to files, and the log may drop them. After the
- * installation it sends them as ordinary appends. They are committed, so they are true in any term. Raft's core sends nothing to a
- * follower that it takes to be receiving a snapshot, and goes on by itself when the follower has reached its log. The backlog ends only
- * when the follower is near the end of that log, because the log's beginning moves on.
+ * Idea: when the log is longer than it should be, the leader copies these entries to files, and the log may drop them.
+ * After the installation it sends them as ordinary appends. They are committed, so they are true in any term. Raft's
+ * core sends nothing to a follower that it takes to be receiving a snapshot, and goes on by itself when the follower
+ * has reached its log. The backlog ends only when the follower is near the end of that log, because the log's beginning
+ * moves on.
  *
- * Bound: LOG_MEMORIES times `log-memory-size`, plus twice the snapshot. So one snapshot of any size is enough while clients write less
- * than it sends, and its installation is no slower. Beyond the bound the follower gets another snapshot.
+ * Bound: LOG_MEMORIES times `log-memory-size`, plus twice the snapshot. So one snapshot of any size is enough while
+ * clients write less than it sends, and its installation is no slower. Beyond the bound the follower gets another
+ * snapshot.
  *
  * Rejected: slowing the writers. They would have to fit into the log's memory for the whole copy, which takes minutes.
  *
@@ -36,9 +38,9 @@ import { Throttle } from './throttle.ts';
 const LOG_MEMORIES = 16;
 /** The same for the ephemeral class, whose files are in memory. */
 const LOG_MEMORIES_IN_MEMORY = 2;
-/** Time between two looks for entries to keep, in ms. The log holds each entry for some seconds. */
+/** Time between two checks for entries to keep, in ms. The log holds each entry for some seconds. */
 const KEEP_LOOK_MS = 100;
-/** Time between two looks whether the follower has acknowledged more, in ms. */
+/** Time between two checks whether the follower has acknowledged more, in ms. */
 const SEND_LOOK_MS = 10;
 const UNACKNOWLEDGED_FILES_MAX = 4;
 /** Times without progress after which the entries are sent again, and after which the backlog ends, in ms. */
@@ -170,7 +172,8 @@ export class Backlog {
   async #send(): Promise<void> {
     const { platform, replica, transport, stage, log } = this.#host;
     const { clock, timers } = platform;
-    // The follower holds young entries in memory. This is more than a leader takes from its clients, and bounds that memory.
+    // The follower holds young entries in memory. This is more than a leader takes from its clients, and bounds that
+    // memory.
     const throttle = new Throttle(
       platform,
       () => ((replica.keepBytes + 2 * LOG_BYTES_MAX) * 1_000) / replica.requestWindowMs,

@@ -38,7 +38,7 @@ const REBUILD_POLL_MS = 50;
 /** Longest time that a staged snapshot waits for the decision of Raft's core, in ms. */
 const DECISION_MS = 1_000;
 
-/** Space that an installation takes for each staged byte: compactions keep some records twice for a while. */
+/** Disk space that an installation takes for each staged byte: compactions keep some records twice for a while. */
 const INSTALLED_PER_STAGED = 1.25;
 
 export interface SnapshotInstallerOptions {
@@ -127,8 +127,8 @@ export class SnapshotInstaller {
   }
 
   /**
-   * Throws, and deletes what is staged, if the disk cannot take a further part and then the installation of all parts. An
-   * installation cannot be given up, so one that does not fit would end the node again at each start.
+   * Throws, and deletes what is staged, if the disk cannot take another chunk and then the installation of all chunks.
+   * An installation cannot be aborted, so one that does not fit would crash the node again at each start.
    */
   async mustHaveSpace(
     group: GroupId,
@@ -177,7 +177,7 @@ export class SnapshotInstaller {
     return new Promise<boolean>((resolve) => {
       this.#offered.set(group, resolve);
       replica.step(message);
-      // The core decides in the turn that follows; if it has not taken the snapshot by then, it never will.
+      // The core decides when the next Ready is handled; if it has not taken the snapshot by then, it never will.
       this.#options.platform.timers.after(DECISION_MS, () => {
         if (this.#offered.get(group) !== resolve || this.#installing.has(group)) return;
         this.#offered.delete(group);
@@ -308,7 +308,9 @@ export class SnapshotInstaller {
     return { index, term, state };
   }
 
-  /** The groups that have no staged files, so that `resume` has nothing to do for them. Asks the disk about all at once. */
+  /**
+   * The groups that have no staged files, so that `resume` has nothing to do for them. Asks the disk about all at once.
+   */
   async withoutFiles(groups: readonly GroupId[]): Promise<readonly GroupId[]> {
     const areEmpty = await Promise.all(groups.map((group) => this.#stage(group).isEmpty()));
     return groups.filter((_, i) => areEmpty[i] === true);

@@ -4,9 +4,9 @@
  * Problem: a snapshot that is staged completely will be installed, now or at the next start, whatever happens to its
  * sender. So it must be installable, and no two streams may write to one stage.
  *
- * Idea: everything is checked before it is staged (the header with all its parts, each record with its seal and range),
- * and an error only ends the connection. A reception claims its group before its first disk operation, and releases it
- * after its last one, which may be after the end of its connection.
+ * Idea: everything is checked before it is staged (the header with all its fields, each record with its seal and
+ * range), and an error only ends the connection. A reception claims its group before its first disk operation, and
+ * releases it after its last one, which may be after the end of its connection.
  */
 import { KahunaError } from '../../base/errors.ts';
 import type { GroupId, NodeId, Slot } from '../../base/ids.ts';
@@ -174,7 +174,7 @@ class IncomingSnapshot {
   readonly header: CheckedHeader;
   readonly #stage: SnapshotStage;
   readonly #range: RecordRange;
-  /** Size of the staged parts. */
+  /** Size of the staged chunks. */
   bytes = 0;
   #chunkCount = 0;
   #recordCount = 0;

@@ -140,13 +140,13 @@ export class SnapshotSender {
   }
 
   /**
-   * Resolves with the receiver's answer: whether the snapshot was installed. A copy for damaged data has no backlog, because its
-   * receiver goes on storing entries.
+   * Resolves with the receiver's answer: whether the snapshot was installed. A copy for damaged data has no backlog,
+   * because its receiver goes on storing entries.
    */
   async #deliver(replica: Replica, message: Message, backlog: Backlog | null): Promise<boolean> {
     const purpose = backlog === null ? SNAPSHOT_PURPOSES.rebuild : SNAPSHOT_PURPOSES.catchUp;
     if (replica.isQuarantined) throw new Error('the data of this replica is damaged');
-    // Taken in the same turn as the header: the records must be those of the index that the header names.
+    // Taken in the same tick as the header: the records must be those of the index that the header names.
     const { data } = this.#options;
     const iterator = data.iterate(partitionRange(replica.slots), { withVersions: true });
     try {

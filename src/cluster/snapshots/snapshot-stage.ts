@@ -4,7 +4,7 @@
  * Problem: installing replaces a partition's data, and a crash or a broken connection half-way would leave neither the
  * old state nor the new one.
  *
- * Idea: the stream is first written to files; the data stays as it is. When all parts are there, one more file is
+ * Idea: the stream is first written to files; the data stays as it is. When all chunks are there, one more file is
  * written atomically to mark the snapshot as complete. From then on the installation depends only on this node's disk:
  * it is repeated from the files until it has succeeded, also after a crash. An incomplete snapshot is deleted at the
  * next start.

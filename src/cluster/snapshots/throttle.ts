@@ -1,4 +1,4 @@
-/** Limits the bytes a second that several streams send together. */
+/** Limits the bytes per second that several streams send together. */
 import type { Platform } from '../../base/platform.ts';
 
 /** After a pause, the bytes of this time may leave at once, in ms. */
