@@ -61,7 +61,7 @@ function connect(a: Place, aNode: number, b: Place, bNode: number): void {
   a.bootstrap.received(bNode, fromB.payload);
 }
 
-describe('founding', () => {
+describe('bootstrap', () => {
   it('needs the word of every other voter', () => {
     const places = [1, 2, 3].map((node) => new Place(node));
     const [a, b, c] = places;
@@ -85,7 +85,7 @@ describe('founding', () => {
     assert.ok(a.replica.isFounded);
   });
 
-  it('a replica that comes back with nothing among others that know something is not founded, and says so once', () => {
+  it('a replica that returns empty while others have state is not bootstrapped, and logs that once', () => {
     const [a, b, c] = [new Place(1), new Place(2), new Place(3)];
     for (const other of [b, c]) {
       other.replica.core.isBlank = false;

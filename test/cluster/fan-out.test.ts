@@ -170,7 +170,7 @@ describe('fan-out', () => {
     assert.equal(groupOf(['SCAN', 'no cursor']), 1);
   });
 
-  it('has flushes done at one moment, and so a transaction with a command about all keys', () => {
+  it('runs flushes atomically, and also a transaction with a command about all keys', () => {
     for (const name of ['FLUSHALL', 'FLUSHDB']) {
       const { asked, replies } = bench([name]);
       assert.deepEqual([asked, replies], [[], ['flushed']]);

@@ -1,6 +1,6 @@
 /**
- * Requests on their way to a leader elsewhere: a router on node 1, a forwarder before a leader's tenure on node 2, and real
- * links between them in a network in memory.
+ * Requests on their way to a remote leader: a router on node 1, a forwarder in front of a leader state on node 2, and
+ * real links between them in a network in memory.
  */
 import { strict as assert } from 'node:assert';
 import { ByteReader } from '../../src/base/bytes.ts';
@@ -178,7 +178,7 @@ class Bench {
 const HOLD = ['KAHUNA.LOCK', 'ACQUIRE', 'r', 'holder', 'PX', '60000'];
 const WAIT = ['KAHUNA.LOCK', 'ACQUIRE', 'r', 'waiter', 'PX', '60000', 'WAIT', '50000'];
 
-describe('a request to a leader elsewhere', () => {
+describe('a request to a remote leader', () => {
   it('is answered over the link', async () => {
     const bench = await Bench.create();
     bench.submit('set', ['SET', 'k', 'v']);

@@ -65,7 +65,7 @@ describe('a call of a partition', () => {
   });
 });
 
-describe('a question to all partitions', () => {
+describe('a request to all partitions', () => {
   it('is answered with the latest of what they say', async () => {
     const calls = callsTo((group) => (group === 2 ? encoded(30) : group));
     assert.deepEqual([await calls.latestTimestamp(1), await calls.historyFloor(1)], [30, 30]);

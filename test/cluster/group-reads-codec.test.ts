@@ -149,7 +149,7 @@ describe('answers to reads between nodes', () => {
     );
   });
 
-  it('come out as they went in; cut, they are refused by name, or have fewer parts', () => {
+  it('come out as they went in; cut, they are refused by name, or have fewer sub-reads', () => {
     fc.assert(
       fc.property(answers, (given) => {
         const encoded = encodeAnswers(given);
@@ -176,7 +176,7 @@ describe('answers to reads between nodes', () => {
     );
   });
 
-  it('are refused if they have an unknown support or outcome, or not one reply to a part', () => {
+  it('are refused if they have an unknown support or outcome, or not one reply to a sub-read', () => {
     assert.throws(() => readReadAnswers(Buffer.from(hex('0100000000000000 02'), 'hex')), { code: 'REQUEST_MALFORMED' });
     const counter = '0100000000000000 00';
     for (const outcome of ['03', '01 00', '01 08 3a310d0a 3a310d0a']) {

@@ -232,7 +232,7 @@ describe('reads of several partitions', () => {
     assert.deepEqual([bench.messages, bench.alone], [['reads', 'answers'], []]);
   });
 
-  it('are answered by a node when all of its parts are done', async () => {
+  it('are answered by a node when all of its sub-reads are done', async () => {
     const bench = await Bench.create();
     const asked = bench.read(2, 3);
     await bench.settle(2);
@@ -286,7 +286,7 @@ describe('reads of several partitions', () => {
     await bench.settle(2);
     await bench.settle(1);
     assert.deepEqual([waiting.answers, other.answers], [[], ['2: ', '1: ']]);
-    // A session of node 1, whose strand has the same number, waits for the key as well.
+    // A session of node 1, whose session order has the same number, waits for the key as well.
     bench.leader(2).submit('session', ['GET', 'k'], { sessionOrder: 2 ** 32 + bench.counter + 1 });
     const third = bench.readKey('absent', 2);
     await bench.settle(2);
@@ -506,7 +506,7 @@ describe('a message that asks for reads', () => {
     return Buffer.from(writer.finish());
   }
 
-  it('gets its parts back, each to be asked for alone, if it names a command that is unknown', async () => {
+  it('gets its sub-reads back, each to be asked for alone, if it names a command that is unknown', async () => {
     const bench = await Bench.create();
     const asked = bench.read(2, 3);
     bench.isOld = true;

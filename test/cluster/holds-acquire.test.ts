@@ -9,12 +9,12 @@ import { type Reply, ReplyError } from '../../src/resp/reply.ts';
 import { VirtualTime } from '../doubles/virtual-time.ts';
 
 /**
- * The metadata group answers with `row` (id, moment, revision, floor, end of the lease, passed), partition 1 with the
- * moment from which on it keeps all versions.
+ * The metadata group answers with `answer` (id, timestamp, revision, floor, end of the lease, passed), partition 1 with
+ * the timestamp from which on it keeps all versions.
  */
 class Cluster {
   readonly asked: string[] = [];
-  spec: readonly number[] = [];
+  answer: readonly number[] = [];
   keptFrom = 0;
   latest = 0;
   retentionMs = 1_000;
@@ -28,7 +28,7 @@ class Cluster {
     call: (group, { name }, args): Promise<Reply> => {
       this.asked.push(`${group} ${name} ${args.map(String).join(' ')}`);
       if (group !== 0) this.told();
-      return Promise.resolve(group === 0 ? this.spec : this.keptFrom);
+      return Promise.resolve(group === 0 ? this.answer : this.keptFrom);
     },
     latest: () => {
       this.asked.push('latest');
@@ -46,10 +46,10 @@ class Cluster {
 const refusal = (text: RegExp) => (error: unknown) => error instanceof ReplyError && text.test(error.reply.text);
 
 describe('acquiring a hold', () => {
-  it('of the present holds a moment at which every partition kept everything already', async () => {
+  it('of the present holds a timestamp at which every partition kept everything already', async () => {
     const cluster = new Cluster();
     cluster.latest = 70;
-    cluster.spec = [55, 70, 55, 70];
+    cluster.answer = [55, 70, 55, 70];
     cluster.keptFrom = 70;
     cluster.told = () => {
       cluster.latest = 80;
@@ -62,14 +62,14 @@ describe('acquiring a hold', () => {
   it('of the present begins where history does', async () => {
     const cluster = new Cluster();
     cluster.latest = 70;
-    cluster.spec = [55, 70, 55, 70];
+    cluster.answer = [55, 70, 55, 70];
     cluster.keptFrom = 90;
     assert.deepEqual(await cluster.holds.acquire('me', { at: 0, leaseMs: 1_000 }, 9), { id: 55, at: 90 });
   });
 
   it('of the past is given up if some partition keeps only what is later', async () => {
     const cluster = new Cluster();
-    cluster.spec = [55, 40, 55, 40, 900];
+    cluster.answer = [55, 40, 55, 40, 900];
     cluster.keptFrom = 41;
     await assert.rejects(cluster.holds.acquire('me', { at: 40, leaseMs: 1_000 }, 9), refusal(/HISTORYGONE 40 /));
     assert.equal(cluster.asked.at(-1), '0 %HOLD-RELEASE 55 900', 'unless somebody has acquired it too since');
@@ -77,9 +77,9 @@ describe('acquiring a hold', () => {
 
   it('of the past is given up if only holds keep history, and it began later in the metadata group', async () => {
     const cluster = new Cluster();
-    // An earlier hold began at that moment: the partition, whose time was behind, answers that it keeps all requested
-    // versions.
-    cluster.spec = [55, 40, 55, 40, 900, 41];
+    // An earlier hold began at that timestamp: the partition, whose time was behind, answers that it keeps all
+    // requested versions.
+    cluster.answer = [55, 40, 55, 40, 900, 41];
     cluster.keptFrom = 40;
     assert.deepEqual(await cluster.holds.acquire('me', { at: 40, leaseMs: 1_000 }, 9), { id: 55, at: 40 });
     cluster.retentionMs = 0;
@@ -89,7 +89,7 @@ describe('acquiring a hold', () => {
   it('does not take away a hold that was there before', async () => {
     const cluster = new Cluster();
     // The id of a hold is the revision of the list that first contained it.
-    cluster.spec = [31, 40, 55, 40];
+    cluster.answer = [31, 40, 55, 40];
     cluster.keptFrom = 41;
     await assert.rejects(cluster.holds.acquire('me', { at: 40, leaseMs: 1_000 }, 9), refusal(/HISTORYGONE/));
     assert.ok(!cluster.asked.some((one) => one.includes('RELEASE')));

@@ -48,7 +48,7 @@ describe('keep-alive', () => {
     assert.equal(channel.isClosed, false);
     keepAlive.isDeaf = false;
     await time.pass(SILENCE_MAX_MS);
-    assert.equal(channel.isClosed, false, 'silence counts from the moment at which it is listened to again');
+    assert.equal(channel.isClosed, false, 'silence counts from the time at which reading resumes');
     await time.pass(KEEP_ALIVE_MS);
     assert.equal(channel.isClosed, true);
   });

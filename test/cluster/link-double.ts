@@ -1,5 +1,5 @@
 /**
- * Links between small parts of nodes, without a network: a message is delivered when the test says so.
+ * Links between individual components of nodes, without a network: a message is delivered when the test says so.
  */
 import { ByteWriter } from '../../src/base/bytes.ts';
 import type { Transport } from '../../src/transport/transport.ts';

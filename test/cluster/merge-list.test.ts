@@ -35,7 +35,7 @@ describe('the numbers in the list of members', () => {
   });
 
   it('take at most 400 KB if a partition is split and merged until they end', async () => {
-    // Partition 2 is split, and the two parts become partition 4. That one is split, and so on.
+    // Partition 2 is split, and the two halves become partition 4. That one is split, and so on.
     const parents = Array.from({ length: (NUMBERS_MAX - 2) / 2 }, (_, i) => 2 + 2 * i);
     const list = {
       ...TWO,

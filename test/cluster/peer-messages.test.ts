@@ -69,7 +69,7 @@ describe('a node that serves', () => {
     const replica = { group: GROUP, term: 7, isServing: true, core: { role: 'leader' } };
     peers.sendServing(2, replica as unknown as Replica);
     assert.equal(link.taken().length, 1);
-    // The replica notices the end of its tenure at the end of the turn.
+    // The replica notices the end of its leadership at the end of the tick.
     Object.assign(replica, { term: 8, core: { role: 'follower' } });
     peers.sendServing(2, replica as unknown as Replica);
     assert.deepEqual(link.taken(), []);

@@ -1,5 +1,6 @@
 /**
- * Messages between publishers and subscribers of different nodes. Links are doubles: a message arrives when the test delivers it.
+ * Messages between publishers and subscribers of different nodes. Links are doubles: a message arrives when the test
+ * delivers it.
  */
 import { strict as assert } from 'node:assert';
 import { mustExist } from '../../src/base/assert.ts';
@@ -259,7 +260,7 @@ describe('events of keys', () => {
     );
   });
 
-  it('leave over several turns if they are very many, and later messages behind them', async () => {
+  it('are sent over several ticks if they are very many, and later messages behind them', async () => {
     const world = new World();
     await want(world, 1, 'Kg');
     const { pubsub, listeners } = world.node(1);
@@ -288,7 +289,7 @@ describe('events of keys', () => {
     );
   });
 
-  it('are wanted from the moment at which all connected nodes know it', async () => {
+  it('are wanted as soon as all connected nodes know it', async () => {
     const world = new World();
     let isKnown = false;
     const known = world

@@ -35,7 +35,7 @@ function inShort(taken: Step | null): string {
   return taken.change.changes.map(({ kind, node }) => `${SIGNS[kind]}${node}`).join(' ');
 }
 
-describe('seats', () => {
+describe('replica reconciler', () => {
   it('make a new node a learner, and a voter when it has caught up', () => {
     assert.equal(step({ voters: [1] }, [], [1, 2, 3]), '+2');
     const learning = { voters: [1], learners: [2] };
@@ -68,7 +68,7 @@ describe('seats', () => {
     assert.equal(step({ voters: [1, 2, 3] }, [follower(2), follower(3, away)], [1, 2]), '-3');
   });
 
-  it('are given up by a leader after its office', () => {
+  it('makes a leader hand over leadership before it gives up its replica', () => {
     assert.equal(step({ voters: [1, 2, 3] }, [follower(2, { match: 990 }), follower(3)], [2, 3]), '>3');
     assert.equal(step({ voters: [1], learners: [2] }, [follower(2)], [2]), '^2');
   });

@@ -103,7 +103,7 @@ class World {
     return work;
   }
 
-  /** The tenure on this node is over. */
+  /** This node has lost its leadership. */
   giveBack(): void {
     this.isServingHere = false;
     for (const job of this.here.splice(0)) this.router.retry(job);
@@ -194,7 +194,8 @@ describe('router', () => {
     world.router.leaderServes(GROUP, SELF, 1);
     for (let i = 0; i < 2; i++) world.submit('INCR');
     assert.deepEqual([world.here.length, world.taken()], [2, []]);
-    // In one turn: news of the next leader arrives, a client continues, and then this node's tenure would have ended.
+    // In one tick: news of the next leader arrives, a client continues, and then this node's leadership would have
+    // ended.
     world.router.leaderServes(GROUP, 2, 2);
     world.submit('INCR');
     world.giveBack();
@@ -267,7 +268,7 @@ describe('router', () => {
     );
   });
 
-  it('tells the first leader, too, how long a client has waited elsewhere', () => {
+  it('tells the first leader, too, how long a client has already waited', () => {
     const world = new World();
     world.router.leaderServes(GROUP, 2, 1);
     world.pass(1_000);
@@ -305,7 +306,7 @@ describe('router', () => {
     assert.deepEqual(world.replies, ['INCR: :1\r\n']);
   });
 
-  it('notes the place of the last write in the mark of the session', () => {
+  it('notes the position of the last write in the mark of the session', () => {
     const world = new World();
     world.router.leaderServes(GROUP, 2, 1);
     world.submit('INCR');

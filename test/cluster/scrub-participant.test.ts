@@ -1,5 +1,5 @@
 /**
- * A replica's part in the scrub, on a real store, with a leader that the test plays: the replica's answers, the
+ * A replica's role in the scrub, on a real store, with a leader that the test plays: the replica's answers, the
  * requests that it does not answer, and the verdicts that it accepts.
  */
 import { strict as assert } from 'node:assert';

@@ -127,7 +127,7 @@ describe('rounds of the scrub', () => {
     assert.equal(bench.rounds.report.rounds, 40);
   });
 
-  it('partitions have their turns one after the other, and each pauses after its own round', async () => {
+  it('partitions are compared round-robin, and each pauses after its own round', async () => {
     const bench = new Bench(1, [0, 0], [1, 1], [2, 2]);
     bench.waitMs();
     await bench.time.pass(MINUTE);

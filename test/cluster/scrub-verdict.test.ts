@@ -43,7 +43,7 @@ describe('the verdict of a scrub', () => {
     assert.deepEqual(compareReplicas(agreed, joint), { kind: 'minority', nodes: [3] });
   });
 
-  it('never condemns a majority of the voters, and only those that said otherwise', () => {
+  it('never blames a majority of the voters, and blames only replicas that disagree', () => {
     const opinion = fc.option(fc.constantFrom('a', 'b', 'c'), { nil: undefined });
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 7 }), fc.array(opinion, { minLength: 9, maxLength: 9 }), (count, all) => {

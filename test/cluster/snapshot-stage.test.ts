@@ -1,6 +1,6 @@
 /**
- * The stage of a snapshot over a disk in memory. Power or process end before every single operation: afterwards the
- * disk holds the whole snapshot or none, never a part.
+ * The stage of a snapshot over a disk in memory. A power cut or a process crash is injected before every single
+ * operation: afterwards the disk holds the whole snapshot or none, never a part.
  */
 import { strict as assert } from 'node:assert';
 import { ByteWriter } from '../../src/base/bytes.ts';
@@ -94,7 +94,7 @@ describe('snapshot stage', () => {
         scheduler.clear();
         if (how === 'power') disk.crash();
         else disk.kill();
-        // `open` throws if a part is missing.
+        // `open` throws if a chunk is missing.
         const found = await scheduler.until(isWhole(new SnapshotStage(disk, '/data', 4)));
         if (!isDone) continue;
         assert.equal(found, false);
@@ -112,7 +112,7 @@ describe('snapshot stage', () => {
     assert.equal(await scheduler.until(isWhole(new SnapshotStage(disk, '/data', 4))), true);
   });
 
-  it('names the missing part if a file was deleted', async () => {
+  it('names the missing chunk if a file was deleted', async () => {
     const scheduler = new StepScheduler();
     const disk = new MemoryDisk({ random: new SeededRandom(1), schedule: scheduler.schedule });
     await scheduler.until(write(new SnapshotStage(disk, '/data', 4)));

@@ -1,6 +1,6 @@
 /**
  * Receives snapshots over real channels in a network in memory, with a disk that completes one operation at a time. The
- * connection may break at any moment, and may carry any bytes. The Raft core is a double that records the offered
+ * connection may break at any time, and may carry any bytes. The Raft core is a double that records the offered
  * snapshots.
  */
 import { strict as assert } from 'node:assert';
@@ -299,7 +299,7 @@ function valueOf(sealed: Uint8Array): string {
 }
 
 describe('installing a snapshot', () => {
-  /** A staged snapshot of two parts that the core has just accepted. */
+  /** A staged snapshot of two chunks that the core has just accepted. */
   async function taken(): Promise<Bench> {
     const bench = await new Bench().start();
     const sender = await bench.connect();
@@ -339,7 +339,7 @@ describe('installing a snapshot', () => {
     }
   });
 
-  it('does not begin another part once the node closes', async () => {
+  it('does not begin another chunk once the node closes', async () => {
     const bench = await taken();
     await bench.settle();
     const closing = bench.installer.close();
@@ -398,7 +398,7 @@ describe('sending a snapshot', () => {
       wake: () => undefined,
     } as unknown as Replica;
     const message = draftMessage(MESSAGE_TYPES.snapshot, 2, 1, 7);
-    // The sending fails, but in a later turn.
+    // The sending fails, but in a later tick.
     bench.snapshotSender.sendCopy(replica, 1);
     bench.snapshotSender.send(replica, message);
     assert.deepEqual(reports, ['1 false']);
@@ -495,7 +495,7 @@ describe('receiving a snapshot', () => {
     assert.equal(sender.result, false);
   });
 
-  it('stages it whole, offers it to the core, and takes the next one after the decision', async () => {
+  it('stages it completely, offers it to the core, and takes the next one after the decision', async () => {
     const bench = await new Bench().start();
     for (const round of [1, 2]) {
       const sender = await bench.connect();
@@ -587,7 +587,7 @@ describe('receiving a snapshot', () => {
     assert.deepEqual(await bench.staged(), []);
   });
 
-  it('lets nothing become whole that could not be installed', async () => {
+  it('marks nothing as complete that could not be installed', async () => {
     const damaged = record('x');
     const flipped = Uint8Array.from(damaged.sealed, (byte, i) => (i === 12 ? byte ^ 1 : byte));
     const streams: readonly (readonly [what: string, send: (sender: Sender) => void])[] = [
@@ -601,7 +601,7 @@ describe('receiving a snapshot', () => {
       ['no records', (sender) => sender.send(MESSAGE_KINDS.snapshotRecords, Buffer.from([1, 0]))],
       ['a second header', (sender) => sender.header()],
       ['fewer records than announced', (sender) => sender.end(3, 1)],
-      ['fewer parts than announced', (sender) => sender.end(1, 2)],
+      ['fewer chunks than announced', (sender) => sender.end(1, 2)],
       ['something else', (sender) => sender.send(MESSAGE_KINDS.raft, Buffer.from('x'))],
     ];
     for (const [what, send] of streams) {

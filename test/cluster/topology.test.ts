@@ -1,5 +1,5 @@
 /**
- * The shape of a cluster: it is the same on every node, contains every slot, and spreads replicas and leaders.
+ * The topology of a cluster: it is the same on every node, contains every slot, and spreads replicas and leaders.
  */
 import { strict as assert } from 'node:assert';
 import fc from 'fast-check';

@@ -43,7 +43,7 @@ function keyOf(group: GroupId, prefix: string): string {
   for (let i = 0; ; i++) if (groupOf(`${prefix}${i}`) === group) return `${prefix}${i}`;
 }
 
-/** A strand that the router does not use here. */
+/** A session order that the router does not use here. */
 const STRANGER = 1_000;
 
 class World {
@@ -255,7 +255,7 @@ describe('work of a session across partitions', () => {
     assert.equal(world.replies.length, names.length);
   });
 
-  it('has its whole time when its turn comes, unless an earlier request ran out of time', async () => {
+  it('gets its full timeout when it starts, unless an earlier request ran out of time', async () => {
     const world = await World.create();
     const { command, ...call } = callOf(['MGET', A, B]);
     for (const seconds of [3, 3, 3, 6, 1]) {

@@ -1,7 +1,7 @@
 /**
  * The bytes of messages between nodes. Nodes of two builds run in one cluster during an upgrade, so a message never
- * changes its layout. `wire.txt` has an example of each kind, under a name that begins with the kind; REWRITE=1 adds what
- * is missing. Each version in src/cluster/versions.ts holds a digest of the examples of its messages.
+ * changes its layout. `wire.txt` has an example of each kind, under a name that begins with the kind; REWRITE=1 adds
+ * what is missing. Each version in src/cluster/versions.ts holds a digest of the examples of its messages.
  */
 import { strict as assert } from 'node:assert';
 import { createHash } from 'node:crypto';
@@ -205,7 +205,7 @@ function linkExamples(): void {
   });
 }
 
-/** Messages that parts of a node write themselves. */
+/** Messages that components of a node write themselves. */
 function partExamples(): void {
   const link = new LinkDouble();
   const time = new VirtualTime();
@@ -263,7 +263,7 @@ function partExamples(): void {
   sentBy(link);
 }
 
-/** Messages that parts of a node write in the course of other work. */
+/** Messages that components of a node write in the course of other work. */
 async function sideExamples(): Promise<void> {
   const link = new LinkDouble();
   const time = new VirtualTime();
