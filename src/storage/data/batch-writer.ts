@@ -3,9 +3,9 @@
  *
  * A failed write has an unknown outcome, so it ends the process.
  *
- * If several batches are under way, the store may finish them in another order than they were started. That is harmless
- * for records, because each belongs to one group, which has one batch at a time. It would harm the record about the
- * history: an older version must not overwrite a newer one, and a batch that relies on the record (changes without
+ * If several batches are in progress, the store may finish them out of order. That is harmless
+ * for records, because each belongs to one group, which has one batch at a time. It would harm the history metadata
+ * record: an older version must not overwrite a newer one, and a batch that relies on the record (changes without
  * copies, deletions of versions) must not become visible before it or survive it in a power cut. So batches with this
  * record are written one at a time, and until the record is durable every batch carries it.
  */
@@ -17,12 +17,12 @@ import type { StoreBatch } from './key-value-store.ts';
 export class BatchWriter {
   readonly #history: History;
   readonly #process: ProcessControl;
-  /** Batches under way, by the parity of the generation in which they began; see `settled`. */
+  /** Batches in progress, by the parity of the generation in which they began; see `settled`. */
   readonly #underWay: [number, number] = [0, 0];
   #generation: 0 | 1 = 0;
   #onGenerationEnd: (() => void) | null = null;
   #settling: Promise<void> = Promise.resolve();
-  /** A batch with the record about the history is under way; the batches in `#waiting` start after it. */
+  /** A batch with the history metadata is in progress; the batches in `#waiting` start after it. */
   #isCarrying = false;
   #waiting: (() => void)[] = [];
 
@@ -43,7 +43,7 @@ export class BatchWriter {
     });
   }
 
-  /** As `writeAsync`, but always with the record about the history. */
+  /** As `writeAsync`, but always with the history metadata. */
   writeWithHistory(batch: StoreBatch): Promise<void> {
     return new Promise((resolve) => {
       const generation = this.#begin();
@@ -58,8 +58,8 @@ export class BatchWriter {
   }
 
   /**
-   * An operation on the store failed: ends the process. After a restart the node meets the same damage again, so the
-   * message for damage does not advise one.
+   * An operation on the store failed: ends the process. A restart would meet the same damage again, so the message for
+   * damage does not advise restarting.
    */
   fail(what: string, cause: unknown): never {
     const said = cause instanceof Error ? cause.message : String(cause);
@@ -108,7 +108,7 @@ export class BatchWriter {
     this.#onGenerationEnd = null;
   }
 
-  /** Assigns later batches to the other generation; resolves when those of the present one are done. */
+  /** Assigns later batches to the other generation; resolves when those of the current one are done. */
   #nextGeneration(): Promise<void> {
     const ending = this.#generation;
     this.#generation = ending === 0 ? 1 : 0;

@@ -3,15 +3,16 @@
  *
  * LevelDB writes each batch to a write-ahead file (NNNNNN.log), hands it to the kernel at once, and fsyncs only on
  * request. A request with `sync: true` is not enough: it covers only the newest write-ahead file, and LevelDB closes
- * the previous one without an fsync (google/leveldb#193). A power cut may then take an earlier batch while a later,
- * synced one stays. So Kahuna opens and fsyncs every existing write-ahead file itself, and then the directory.
+ * the previous one without an fsync (google/leveldb#193). A power cut may then lose an earlier batch while a later,
+ * synced one survives. So Kahuna opens and fsyncs every existing write-ahead file itself, and then the directory.
  *
  * Why that covers every batch that was complete before: LevelDB removes a write-ahead file only after it has fsynced
  * the table made from it and the manifest that names the table. So a batch is either in a file that still exists, which
- * is fsynced here, or already durable in a table. A file that vanishes between the listing and the fsync is no error.
+ * is fsynced here, or already durable in a table. A file that vanishes between the listing and the fsync is not an
+ * error.
  *
  * On macOS LevelDB's own fsync leaves tables in the drive's cache. The syncs here flush that whole cache
- * (node/platform-disk.ts), and the one of the directory comes last, so it covers the tables too.
+ * (node/platform-disk.ts), and the sync of the directory comes last, so it covers the tables too.
  */
 import type { Disk } from '../../base/platform.ts';
 

@@ -1,5 +1,5 @@
 /**
- * Deletes versions that no reader can see any more.
+ * MVCC garbage collection: deletes versions that no reader can see any more.
  *
  * A reader at or above the floor can see a version unless its successor is itself at or below the floor. The collector
  * works through these sources in order, each limited by the caller's number of steps:
@@ -8,7 +8,8 @@
  * 2. The queue: a change that replaces a version adds that version to the queue; it is deleted once the floor has
  *    passed the change. The queue is bounded. Versions that do not fit, and those forgotten in a restart, are left to
  *    the sweeps.
- * 3. Trims (trims.ts): keys that have more versions than the limit, and keys with a write that discarded their past.
+ * 3. Trims (trims.ts): keys that have more versions than the limit, and keys with a write that discarded their earlier
+ *    versions.
  * 4. Sweeps over single collections and long strings whose versions did not fit into the queue (range-sweeps.ts).
  * 5. The sweep over the whole store (sweep.ts), which runs only while the lists in memory may be incomplete.
  *
@@ -79,7 +80,7 @@ interface Tombstone {
 /** Stored keys of the versions of a record that are older than some timestamp. */
 interface OlderVersions {
   readonly keys: readonly Uint8Array[];
-  /** False: there may be more than one read returns. */
+  /** False: there may be more versions than a single read returns. */
   readonly isAll: boolean;
 }
 
@@ -96,7 +97,7 @@ export class Garbage implements SupersededVersions {
   /** Garbage with timestamps between these bounds may be missing from the lists in memory; 0 and 0: none is missing. */
   #forgottenFrom: Timestamp = 0;
   #forgottenUpTo: Timestamp = 0;
-  /** The sweep under way, and the upper bound of the missing garbage that it looks for. */
+  /** The sweep in progress, and the upper bound of the missing garbage that it looks for. */
   #sweep: Sweep | null = null;
   /** The steps left in the last call of `collect`. */
   #budget: StepBudget = { left: 0 };
@@ -204,7 +205,7 @@ export class Garbage implements SupersededVersions {
   }
 
   /**
-   * Ends the call of `collect` that is under way after its present step, as if it had used up its steps. Called when
+   * Ends the call of `collect` that is in progress after its current step, as if it had used up its steps. Called when
    * another operation waits for it.
    */
   prioritize(): void {
@@ -303,7 +304,7 @@ export class Garbage implements SupersededVersions {
     }
   }
 
-  /** The first versions of the queue, as far as the floor has passed them. They stay in the queue. */
+  /** The versions at the head of the queue that the floor has passed. They stay in the queue. */
   #dueSuperseded(floor: Timestamp, budget: StepBudget): readonly Superseded[] {
     const chunk: Superseded[] = [];
     for (let steps = 0; chunk.length < CHUNK_COUNT_MAX && steps < budget.left; ) {

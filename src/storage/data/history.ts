@@ -1,30 +1,30 @@
 /**
- * The history of records: when older versions are written, and which moments can be read.
+ * The MVCC history of records: when older versions are written, and which timestamps can be read.
  *
- * The newest version of a record is stored under its record key. A reader of an earlier moment needs the previous
+ * The newest version of a record is stored under its record key. A reader of an earlier timestamp needs the previous
  * versions. Keeping them costs a second put per change, so history can be switched on and off while the node runs:
  *
- * - `off`: only the newest version is written. Only moments at or after the last commit can be read. The disk has no
+ * - `off`: only the newest version is written. Only timestamps at or after the last commit can be read. The disk has no
  *   older versions, except tombstones with nothing older under them (harmless).
  * - `on`: each change also writes its own copy under its timestamp; a deletion writes a tombstone. So every version is
- *   written by the log entry that made it, and replaying the log restores it. That is why the *new* version is copied
- *   and not the replaced one, which may be lost completely after a power cut. The price is that the newest version is
- *   stored twice.
+ *   written by the log entry that created it, and replaying the log restores it. That is why the *new* version is
+ *   copied and not the replaced one, which may be lost completely after a power cut. The price is that the newest
+ *   version is stored twice.
  * - `draining`: history was switched off, but versions still exist. As `off`, but a deletion still writes its
  *   tombstone: otherwise an older version would reappear if history is switched on again. The collector ends this mode
  *   when a pass, begun after everything was made durable, finds nothing but tombstones.
  *
  * `since` is at least as great as every commit timestamp that was applied before history was switched on: records up to
  * it may have no copy. A change that replaces such a record first copies it from its record key, in the same batch, and
- * later changes repeat the copy until it is durable (replaced-copies.ts). So at any moment, after any power cut, the
+ * later changes repeat the copy until it is durable (replaced-copies.ts). So at all times, after any power cut, the
  * record is either still under its key or among the versions. Changes of elements (pages) do not say exactly which
  * version they replace, so for them the store is always read.
  *
- * `floor` is the oldest moment that can be read. It never falls, every batch that deletes a version carries it, and
- * reads below it are refused.
+ * `floor` is the oldest timestamp that can be read. It never decreases, every batch that deletes a version carries it,
+ * and reads below it are refused.
  *
- * The history of a single record may begin later: because a write discarded its past (`startsHistory`), or because it
- * has more versions than the limit (trims.ts). versions.ts describes how that is stored.
+ * The history of a single record may begin later: because a write discarded its earlier versions (`startsHistory`), or
+ * because it has more versions than the limit (trims.ts). versions.ts describes how that is stored.
  *
  * Rejected: copying the replaced version (see above); writing copies of all records when history is switched on (it
  * reads and writes the whole store).
@@ -58,7 +58,7 @@ export class History {
   #timestampMax: Timestamp;
   #policy: HistoryPolicy = { retentionMs: 0, heldFloor: 0 };
   /**
-   * `#revision` counts changes of the stored record about the history, `#savedRevision` is the latest one in a
+   * `#revision` counts changes of the stored history metadata, `#savedRevision` is the latest one in a
    * completed batch, and `#durableRevision` the latest one that survives a power cut. Until they are equal, every batch
    * carries the record, because a batch that relies on it might survive an earlier batch that contains it.
    */
@@ -92,7 +92,7 @@ export class History {
     return this.#timestampMax;
   }
 
-  /** Oldest moment that can be read. */
+  /** Oldest timestamp that can be read. */
   get floor(): Timestamp {
     return this.#mode === 'on' ? this.#floor : Math.max(this.#floor, this.#timestampMax);
   }
@@ -104,7 +104,7 @@ export class History {
       : this.#policy.versionsMax;
   }
 
-  /** Oldest moment that is held, from which on no version may be deleted; Infinity if none is held. */
+  /** Oldest held timestamp; versions visible at or after it must not be deleted. Infinity if none is held. */
   get heldFloor(): Timestamp {
     return this.#policy.heldFloor === 0 ? Number.POSITIVE_INFINITY : this.#policy.heldFloor;
   }
@@ -129,7 +129,7 @@ export class History {
     this.#revision++;
   }
 
-  /** Moments below `floor` cannot be read from now on; the next batch stores that. */
+  /** Timestamps below `floor` cannot be read from now on; the next batch stores that. */
   raiseFloor(floor: Timestamp): void {
     if (floor <= this.#floor) return;
     this.#floor = floor;
@@ -154,7 +154,7 @@ export class History {
     if (timestamp > this.#timestampMax) this.#timestampMax = timestamp;
   }
 
-  /** Adds to `batch` the older versions that the changes of one call of `apply` leave for readers of the past. */
+  /** Adds to `batch` the older versions that the changes of one call of `apply` leave for historical reads. */
   addVersions(batch: StoreBatch, changes: readonly RecordChange[]): void {
     if (this.#mode === 'off') return;
     for (const change of changes) {
@@ -196,12 +196,12 @@ export class History {
     this.#durableRevision = this.#syncingRevision;
   }
 
-  /** True while a power cut could still undo a change of the record about the history. */
+  /** True while a power cut could still undo a change of the history metadata. */
   get isUnsaved(): boolean {
     return this.#revision !== this.#durableRevision;
   }
 
-  /** Adds the record about the history; returns the revision to pass to `saved`. Only `BatchWriter` calls this. */
+  /** Adds the history metadata; returns the revision to pass to `saved`. Only `BatchWriter` calls this. */
   addTo(batch: StoreBatch): number {
     batch.put(HISTORY_KEY, encodeHistory({ mode: this.#mode, since: this.#since, floor: this.#floor }));
     return this.#revision;
@@ -225,8 +225,8 @@ export class History {
   }
 
   /**
-   * Handles a version that a flush left under the key, if there is one. (The sweep handles an earlier change in the
-   * same batch.)
+   * Handles a version that FLUSHDB or FLUSHALL left under the key, if there is one. (The sweep handles an earlier
+   * change in the same batch.)
    */
   #replaceUnknown(batch: StoreBatch, change: RecordChange): void {
     const sealed = this.#store.getSync(change.key);

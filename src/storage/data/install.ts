@@ -26,7 +26,7 @@ export interface InstallHost {
   write(batch: StoreBatch): Promise<void>;
   /** True if older versions are kept, and each newest version needs a copy among them. */
   readonly keepsVersions: boolean;
-  /** Makes the records durable and then the group valid. */
+  /** Makes the records durable, and then marks the group as valid. */
   finish(applied: AppliedState, timestampMax: Timestamp): Promise<void>;
   /** Empties the ranges: the install ends without a result. */
   abandon(): Promise<void>;

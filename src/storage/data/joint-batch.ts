@@ -1,11 +1,11 @@
 /**
- * Joins the changes that several groups apply in the same turn of the event loop into one write to the store. On the
+ * Merges the changes that several groups apply in the same tick of the event loop into one write to the store. On the
  * hot path: one call per applied batch of a group.
  */
 import type { BatchWriter } from './batch-writer.ts';
 import type { KeyValueStore, StoreBatch } from './key-value-store.ts';
 
-/** Bytes of records after which the batch is written before the end of the turn. */
+/** Bytes of records after which the batch is written before the end of the tick. */
 const JOINT_BYTES_MAX = 4 * 1024 * 1024;
 
 export class JointBatch {
@@ -20,7 +20,7 @@ export class JointBatch {
     this.#writer = writer;
   }
 
-  /** The batch that is written at the end of this turn. Add changes within this turn, then call `added`. */
+  /** The batch that is written at the end of this tick. Add changes within this tick, then call `added`. */
   get batch(): StoreBatch {
     if (this.#batch !== null) return this.#batch;
     void Promise.resolve().then(() => {

@@ -5,7 +5,7 @@
  * Guarantees of LevelDB, and of its double: a batch is atomic, in memory and on disk. A batch that is started after the
  * completion of another takes effect after it. Written data survives the end of the process, but not a crash of the
  * machine (see checkpoint.ts). A snapshot or iterator shows all batches that were complete when it was created, perhaps
- * some that were under way, and none that was started later.
+ * some that were in progress, and none that was started later.
  */
 export interface KeyValueStore {
   /** The value, in bytes that belong to the caller; undefined if absent. Throws StoredDamage if it cannot be read. */
@@ -21,7 +21,10 @@ export interface KeyValueStore {
   clear(range: StoreRange): Promise<void>;
   /** Rewrites the files under a range, to free the space of deleted keys. */
   compactRange(range: StoreRange): Promise<void>;
-  /** Bytes that a range takes in the files, without reading it. The latest writes may be missing, and deleted keys may count. */
+  /**
+   * Bytes that a range takes in the files, without reading it. The latest writes may be missing, and deleted keys may
+   * count.
+   */
   approximateSize(range: StoreRange): Promise<number>;
   /** Call this only after all writes have completed. Closes open iterators and snapshots. */
   close(): Promise<void>;
@@ -64,9 +67,9 @@ export interface StoreIteratorOptions extends SnapshotIteratorOptions {
 
 export interface StoreIterator {
   /**
-   * Up to `countMax` further entries, in key order unless the options reverse it. Fewer only at the end, or if their total size exceeds
-   * READ_BYTES_MAX. One call at a time. If the range cannot be read, rejects with KahunaError 'DATA_DAMAGED', or with
-   * StoredDamage if the range lies within one slot.
+   * Up to `countMax` further entries, in key order unless the options reverse it. Fewer only at the end, or if their
+   * total size exceeds READ_BYTES_MAX. One call at a time. If the range cannot be read, rejects with KahunaError
+   * 'DATA_DAMAGED', or with StoredDamage if the range lies within one slot.
    */
   nextv(countMax: number): Promise<readonly StoreEntry[]>;
   close(): Promise<void>;

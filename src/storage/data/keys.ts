@@ -6,7 +6,7 @@
  * asynchronous hop), and its older versions must be stored next to it.
  *
  *     slot       u16, big-endian, 0 to 16383, or METADATA_SLOT
- *     space      u8: database 0 to 15, the names of locks, of sequences …
+ *     namespace  u8: database 0 to 15, the names of locks, of sequences …
  *     user key   escaped: 0x00 becomes 0x00 0xFF; ended by 0x00 0x01
  *     kind       u8, see RECORD_KINDS
  *     sub-key    by kind: a page number is u32, big-endian; an element's name is escaped and ended like the user key
@@ -15,18 +15,18 @@
  *
  * The escape keeps the order of raw bytes ("a" < "a\0" < "ab": 0x01 < 0xFF, and every other byte is above 0x00) and
  * delimits itself. So no record key is a prefix of another, as long as each kind's sub-key has a fixed length or
- * delimits itself too. A new kind must keep this property. The rest of the room relies on three consequences: the end
+ * delimits itself too. A new kind must keep this property. The rest of the layer relies on three consequences: the end
  * of the record key can be found in any stored key, which distinguishes newest and older versions; the versions of a
- * record sort directly after its newest one, youngest first; a half-open range of record keys contains the versions of
+ * record sort directly after its newest one, newest first; a half-open range of record keys contains the versions of
  * exactly its own records.
  *
- * One special version, HISTORY_START, sorts before all others. It holds the moment from which on the record's history
- * is complete, if that is later than the store's own floor (versions.ts).
+ * One special version, HISTORY_START, sorts before all others. It holds the timestamp from which the record's
+ * history is complete, if that is later than the store's own floor (versions.ts).
  *
- * Collections lie apart: each element of a large one is a record in ELEMENT_NAMESPACE, behind all keys of its slot, under
- * the collection's id in place of a user key. So a walk over keys meets no elements, and a collection that is created
- * anew never meets remaining elements of its predecessor. The element without a name comes first and holds the key of
- * the collection.
+ * Collections are stored separately: each element of a large one is a record in ELEMENT_NAMESPACE, after all keys of
+ * its slot, under the collection's id in place of a user key. So a walk over keys meets no elements, and a collection
+ * that is recreated never sees leftover elements of its predecessor. The element without a name comes first and holds
+ * the key of the collection.
  *
  * Keys that begin with a byte of 0x80 or more belong to the node itself (metadata.ts).
  *
@@ -40,7 +40,7 @@ import { writeLatin1 } from '../../base/latin1.ts';
 import { StoredDamage } from './damage.ts';
 import type { RecordRange } from './types.ts';
 
-/** The kinds of records. On disk: append-only; a new row also needs its length in SUB_KEY_BYTES. */
+/** The kinds of records. On disk: append-only; a new kind also needs its length in SUB_KEY_BYTES. */
 export const RECORD_KINDS = {
   /** The key's main record: type, expiry, revision, and the value if it is small. */
   key: 0,
@@ -54,10 +54,10 @@ export type RecordKind = keyof typeof RECORD_KINDS;
 /** Bytes of the sub-key, by kind number; null = it delimits itself. */
 const SUB_KEY_BYTES: readonly (number | null)[] = [0, 4, null];
 
-/** The space of the elements of collections; no key can be in it. On disk. */
+/** The namespace of the elements of collections; no key can be in it. On disk. */
 export const ELEMENT_NAMESPACE = 0x20;
 
-/** Takes the place of the slot in the records of the metadata group, which has no slot. */
+/** Stands in for the slot in the records of the metadata group, which has no slot. */
 export const METADATA_SLOT = SLOT_COUNT;
 
 const KINDS: readonly RecordKind[] = ['key', 'page', 'element'];
@@ -77,7 +77,7 @@ export interface DecodedKey {
   readonly kind: RecordKind;
   /** Page number; 0 for the other kinds. */
   readonly page: number;
-  /** Name of an element, one character a byte; empty for the other kinds. */
+  /** Name of an element, one character per byte; empty for the other kinds. */
   readonly element: string;
   /** Commit timestamp of an older version; undefined for the newest. */
   readonly version: Timestamp | undefined;
@@ -95,7 +95,7 @@ export function recordKeyBytes(key: string): number {
   return HEADER_BYTES + key.length + (key.indexOf('\0') === -1 ? 0 : countZeros(key)) + 3;
 }
 
-/** As `encodeRecordKey`, into memory that has room. Returns where the record key ends. */
+/** As `encodeRecordKey`, into a buffer that is large enough. Returns where the record key ends. */
 export function writeRecordKey(
   target: Buffer,
   start: number,
@@ -125,7 +125,7 @@ export function elementKeyBytes(id: string, name: string): number {
   return HEADER_BYTES + id.length + 3 + name.length + (name.indexOf('\0') === -1 ? 0 : countZeros(name)) + 2;
 }
 
-/** As `encodeElementKey`, into memory that has room. Returns where the record key ends. */
+/** As `encodeElementKey`, into a buffer that is large enough. Returns where the record key ends. */
 export function writeElementKey(
   target: Buffer,
   start: number,
@@ -140,7 +140,7 @@ export function writeElementKey(
   return writeEscaped(target, at + 1, { text: storedName, zeros });
 }
 
-/** Writes a text that delimits itself; returns where it ends. `zeros`: 0 if it holds none. */
+/** Writes a self-delimiting string; returns where it ends. `zeros`: 0 if it holds none. */
 function writeEscaped(
   target: Buffer,
   offset: number,
@@ -215,7 +215,7 @@ export function slotOfRecord(recordKey: Uint8Array): Slot {
   return ((recordKey[0] ?? 0) << 8) | (recordKey[1] ?? 0);
 }
 
-/** The name in the record key of an element; as `decodeRecordKey` tells it, without the rest. */
+/** The name in the record key of an element; as `decodeRecordKey` returns it, without decoding the rest. */
 export function elementNameOf(recordKey: Uint8Array): string {
   return unescape(recordKey, userKeyEnd(recordKey) + 3, recordKey.length - 2);
 }
@@ -287,7 +287,7 @@ export function slotRange(first: Slot, last: Slot): RecordRange {
   return { start: slotBytes(first), end: slotBytes(last + 1) };
 }
 
-/** All keys in one space of one slot. */
+/** All keys in one namespace of one slot. */
 export function namespaceRange(slot: Slot, namespace: number): RecordRange {
   return prefixRange(Buffer.from([slot >>> 8, slot, namespace]));
 }
@@ -303,7 +303,7 @@ export function allRecords(): RecordRange {
   return slotRange(0, METADATA_SLOT);
 }
 
-/** All records of a collection's elements, and the one that tells whose it is. */
+/** All records of a collection's elements, and the record that holds the collection's key. */
 export function elementRange(slot: Slot, id: string): RecordRange {
   return keyRange(slot, ELEMENT_NAMESPACE, id);
 }

@@ -7,7 +7,7 @@
  *     0x80 0x03                    history
  *     0x81 group (u64, big-endian) applied state of a group
  *     0x82 group (u64, big-endian) ranges of a group that are being replaced or removed
- *     0x83 group (u64, big-endian) index of a long entry of which only a part is in the store
+ *     0x83 group (u64, big-endian) index of a long entry of which only some chunks are in the store
  *
  * Each value begins with a CRC-32 (u32) over its key and the rest, so that damage is noticed at start. Integers are
  * varints unless said otherwise; byte strings carry a varint length before them.

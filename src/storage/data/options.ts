@@ -28,14 +28,14 @@ export interface DataStoreOptions {
   /** True if the check of the write-ahead files found that a part at their ends was lost. Default: false. */
   readonly isTailTorn?: boolean;
   /**
-   * By group, the index up to which the data is durable according to the log. Groups that are not beyond it are not
-   * suspect. Default: nothing.
+   * By group, the index up to which the data is durable according to the log. A group that has applied nothing beyond
+   * it is not suspect. Default: nothing.
    */
   readonly checkpoints?: ReadonlyMap<GroupId, { readonly index: LogIndex }>;
   /** Default: no history. Null: the stored policy, until `setHistory` is called. */
   readonly history?: HistoryPolicy | null;
   readonly garbageLimits?: GarbageLimits;
-  /** Lets long work pause between turns of the event loop. Default: it does not pause. */
+  /** Lets long work pause between ticks of the event loop. Default: it does not pause. */
   readonly eventLoop?: { readonly clock: Clock; readonly timers: Timers };
   /** Size of the batches in which long entries are written. Default: 1 MiB. */
   readonly chunkBytes?: number;

@@ -12,7 +12,7 @@ import type { KeyValueStore } from './key-value-store.ts';
 import { recordKeyLength } from './keys.ts';
 import type { RawRecord } from './types.ts';
 
-/** The damage of the first newest record that a point read gets wrong; null if there is none. */
+/** The error for the first record (newest version) that a point read gets wrong; null if there is none. */
 export async function findMisread(
   store: KeyValueStore,
   records: readonly RawRecord[],

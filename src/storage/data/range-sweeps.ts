@@ -2,7 +2,8 @@
  * Sweeps over single collections and long strings whose garbage did not fit into the collector's lists (garbage.ts).
  *
  * Problem: deleting a large collection supersedes more versions at once than those lists hold. A sweep over the whole
- * store finds them, but it reads one chunk after the other and most of them in vain, so it falls behind steady writes.
+ * store finds them, but it reads one chunk after the other and most of them hold no garbage, so it falls behind steady
+ * writes.
  *
  * Idea: the records of a collection share a short prefix. Remember only that, and sweep several ranges at once.
  */
@@ -71,7 +72,7 @@ export class RangeSweeps {
         return { prefix, span, findings };
       });
       const swept = await allWhenSettled(chunks).catch((error: unknown) => {
-        // The batch is lost. The sweep over the whole store knows how to pass damage.
+        // The batch is lost. The sweep over the whole store can skip damaged slots.
         for (const { from, upTo } of this.#running.values()) owner.forget(from, upTo);
         this.#running.clear();
         throw error;

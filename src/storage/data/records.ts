@@ -8,12 +8,12 @@
  *     crc32      u32   over the record key, then everything that follows here
  *     timestamp  u56   commit timestamp
  *     flags      u8    0: a value; TOMBSTONE: the record was deleted at this timestamp (only as an older version);
- *                      STARTS_HISTORY: a value; readers of the past cannot see earlier versions
+ *                      STARTS_HISTORY: a value; historical reads cannot see earlier versions
  *     payload    …
  *
  * All numbers are little-endian: timestamp and flags are one u64 whose top byte, which no timestamp uses, holds the
- * flags. A record that was moved to another key, cut, or changed in any bit fails the check. An old value of the same
- * key passes it; only the comparison of replicas finds that (scrub.ts).
+ * flags. A record that was moved to another key, truncated, or changed in any bit fails the check. An old value of the
+ * same key passes it; only the comparison of replicas finds that (scrub.ts).
  *
  * The leader writes sealed records directly into the log entry, and followers apply slices of that entry. So each
  * record is encoded only once in the cluster.
@@ -42,7 +42,7 @@ export function sealRecord(key: Uint8Array, timestamp: Timestamp, payload: Uint8
   return sealed;
 }
 
-/** Marks a sealed record whose checksum is not computed yet: readers of the past cannot see earlier versions. */
+/** Marks a sealed record whose checksum is not computed yet: historical reads cannot see earlier versions. */
 export function markHistoryStart(sealed: Uint8Array, sealAt: number): void {
   sealed[sealAt + FLAGS_AT] = STARTS_HISTORY;
 }

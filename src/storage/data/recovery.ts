@@ -62,7 +62,9 @@ export async function recoverStore(options: DataStoreOptions): Promise<Recovered
 
 const NO_HISTORY: StoredHistory = { mode: 'off', since: 0, floor: 0 };
 
-/** The format with which a store is marked; null if it is new, or if the mark is damaged, which `recoverStore` reports. */
+/**
+ * The format with which a store is marked; null if it is new, or if the mark is damaged, which `recoverStore` reports.
+ */
 export function storedFormat(store: KeyValueStore): number | null {
   try {
     const value = store.getSync(IDENTITY_KEY);
@@ -93,7 +95,7 @@ async function checkIdentity(options: DataStoreOptions): Promise<boolean> {
     );
   }
   if (found.format < formats.current) {
-    // The formats differ only by additions, which versions that know format 1 alone must not meet.
+    // The formats differ only by additions, which builds that only know format 1 must not read.
     await writeIdentity(options, formats.current);
     options.log.info('the data directory has a new format, which earlier versions refuse', {
       from: found.format,
@@ -199,7 +201,10 @@ function durableIndex(options: DataStoreOptions, group: GroupId, stored: StoredG
   return Math.max(options.checkpoints?.get(group)?.index ?? 0, stored.installedIndex);
 }
 
-/** One batch for all: if the new boot id is stored, the suspect groups are too, and the notes of parts are not needed. */
+/**
+ * One batch for all: if the new boot id is stored, the suspect groups are too, and the notes of partly applied long
+ * entries are not needed.
+ */
 async function noteBoot(options: DataStoreOptions, groups: ReadonlyMap<GroupId, StoredGroup>): Promise<void> {
   const batch = options.store.batch();
   // This comes first: wal-holes.ts recognises the batch by it.

@@ -27,7 +27,7 @@ interface Copy {
 export class ReplacedCopies {
   /** By record key, one character per byte. */
   #volatile = new Map<string, Copy>();
-  /** Copies that the sync under way covers. */
+  /** Copies that the sync in progress covers. */
   #syncing = new Map<string, Copy>();
   #volatileBytes = 0;
 

@@ -10,7 +10,8 @@
  * Two lanes of MurmurHash3 (x86, 32 bits, Appleby) with different seeds and multipliers, mixed at the end.
  *
  * The scan also checks every seal, those of older versions included, and the scrub checks that point reads agree with
- * the scan (point-reads.ts). The length of a scan may be limited in bytes. The limit counts only newest records, so replicas with equal records stop at the same key.
+ * the scan (point-reads.ts). The length of a scan may be limited in bytes. The limit counts only newest records, so
+ * replicas with equal records stop at the same key.
  */
 import type { KahunaError } from '../../base/errors.ts';
 import { isDataDamage } from './damage.ts';
@@ -65,7 +66,7 @@ class RangeHash {
     this.#bytesMax = bytesMax;
   }
 
-  /** False for the first newest record beyond the limit, which is not included. */
+  /** False for the first record (newest version) beyond the limit, which is not included. */
   take(record: RawRecord): boolean {
     const { key, sealed } = record;
     const size = key.length + sealed.length;

@@ -1,19 +1,19 @@
 /**
  * The order in which the records of a batch go to LevelDB. Hot path (bench: compat/bench, SET on random keys): LevelDB
- * spends most of a write on finding the place of each record in its table in memory, and that takes a third less time
- * if the record before it lies nearby. A record that is changed again in the same batch need not be written at all; that
- * saves a fourteenth of the processor time of a busy counter.
+ * spends most of a write on finding the position of each record in its memtable, and that takes a third less time
+ * if the record before it lies nearby. A record that is changed again in the same batch need not be written at all;
+ * that saves a fourteenth of the CPU time of a busy counter.
  */
 import { equalBytes } from '../../base/bytes.ts';
 import type { RecordChange } from './types.ts';
 
-/** Below this number of changes an order gains nothing. */
+/** Sorting fewer changes than this gains nothing. */
 const CHANGES_MIN = 32;
 const TWO_32 = 0x1_0000_0000;
 
 /**
- * The changes by slot. Those of one slot, and so of one record, keep their order; of several changes of a record in a row
- * only the last is left.
+ * Sorts the changes by slot. Changes of one slot, and so of one record, keep their order. Of consecutive changes of one
+ * record, only the last is kept.
  */
 export function inSlotOrder(changes: readonly RecordChange[]): readonly RecordChange[] {
   if (changes.length < CHANGES_MIN) return changes;

@@ -105,7 +105,7 @@ interface GroupState {
   timestampMax: Timestamp;
   suspectUpTo: LogIndex;
   installedIndex: LogIndex;
-  /** A batch, an install or a removal is under way; no other may begin. */
+  /** A batch, an install or a removal is in progress; no other may begin. */
   isBusy: boolean;
 }
 
@@ -123,7 +123,7 @@ class KeyValueDataStore implements DataStore {
   readonly #groupWriter = new ByteWriter(1024);
   /** Marked groups (install.ts), including those whose install was ended by a crash or an abort. */
   readonly #marks: Map<GroupId, StoredReplacement>;
-  /** Installs and removals under way. */
+  /** Installs and removals in progress. */
   #replacementCount = 0;
   #collecting: Promise<unknown> | null = null;
   #pendingPolicy: HistoryPolicy | null = null;
@@ -191,7 +191,7 @@ class KeyValueDataStore implements DataStore {
   applyLong(group: GroupId, changes: LongChanges, applied: () => AppliedState, done: () => void): void {
     const { eventLoop, chunkBytes = CHUNK_BYTES } = this.#options;
     const { pieces, timestampMax, index } = changes;
-    // Versions need coordination with syncs and with the collector, which could run between the turns.
+    // Versions need coordination with syncs and with the collector, which could run between the ticks.
     if (eventLoop === undefined || this.#history.mode !== 'off') {
       const all: RecordChange[] = [];
       for (let piece = pieces.next(); piece.done !== true; piece = pieces.next())
@@ -265,7 +265,7 @@ class KeyValueDataStore implements DataStore {
 
   sync(): Promise<void> {
     this.#assertOpen();
-    // A sync under way may already have listed the files, so later callers wait for the next one and share it.
+    // A sync in progress may already have listed the files, so later callers wait for the next one and share it.
     this.#nextSync ??= this.#lastSync.then(() => {
       this.#nextSync = null;
       this.#lastSync = this.#syncNow();
@@ -553,7 +553,7 @@ class KeyValueDataStore implements DataStore {
     this.setHistory(policy);
   }
 
-  /** Resolves when no call of `collect` is under way. Ignores its failure, which its caller handles. */
+  /** Resolves when no call of `collect` is in progress. Ignores its failure, which its caller handles. */
   async #collectingEnded(): Promise<void> {
     await whenSettled(this.#collecting);
   }

@@ -4,21 +4,21 @@
  * short (a trim). It reads keys without values, in chunks, each with a new iterator: a snapshot held during a slow scan
  * would keep LevelDB from freeing any space.
  *
- * Between two chunks the store changes, but only before the scan's position: only a younger version supersedes another
+ * Between two chunks the store changes, but only before the scan's position: only a newer version supersedes another
  * one, and it sorts before it. So conclusions about a record stay true when the scan continues.
  *
  * For a version committed at t, its neighbours decide whether it is needed:
- * - There is a younger version, committed at t': this one was superseded at t'.
- * - It is the first version, and the record has no newest version: it is a tombstone, and lone once all versions under
- *   it are deleted.
- * - It is the first version, and the record has a newest version: it is the copy of that, and stays. The exception is a
- *   version from an earlier period of history (t <= since) whose record was later written without a copy. Only in this
- *   case is the value read.
+ * - There is a newer version, committed at t': this one was superseded at t'.
+ * - It is the first version, and the record has no newest version: it is a tombstone, and becomes a lone tombstone once
+ *   all versions under it are deleted.
+ * - It is the first version, and the record has a newest version: it is the copy of the newest version, and is kept.
+ *   The exception is a version from an earlier period of history (t <= since) whose record was later written without a
+ *   copy. Only in this case is the value read.
  *
  * A version that was superseded at or before the floor is garbage. If the key has a mark that its history begins later
- * (versions.ts), versions superseded at or before that moment are garbage too. Every batch that deletes versions
+ * (versions.ts), versions superseded at or before that timestamp are garbage too. Every batch that deletes versions
  * because of a mark contains the mark. If a key has more versions than the limit, its history begins with the oldest
- * version within the limit, or with the oldest held moment if that is earlier. The elements of a key sort after its
+ * version within the limit, or with the oldest held timestamp if that is earlier. The elements of a key sort after its
  * main record, so the scan knows all this when it reaches them.
  *
  * Damage belongs to one replica, but the scan covers all of them. If a read over many slots fails, it is repeated slot
@@ -69,10 +69,10 @@ export interface SweepFindings {
   readonly deletedCount: number;
   /** Tombstones at or below the floor that are lone, or will be soon. The receiver may keep their keys. */
   readonly tombstones: readonly { readonly key: Uint8Array; readonly timestamp: Timestamp }[];
-  /** Keys that got a mark in this chunk, with the moment in it. The receiver may keep them. */
+  /** Keys that got a mark in this chunk, with the timestamp in it. The receiver may keep them. */
   readonly marked: readonly KeyStart[];
   readonly isEnd: boolean;
-  /** Smallest moment at which a version that this scan kept becomes garbage. */
+  /** Smallest timestamp at which a version that this scan kept becomes garbage. */
   readonly nextGarbageAt: Timestamp;
   /** At the end: all deletions were durable when the scan began, and it found nothing but lone tombstones. */
   readonly isConclusive: boolean;
@@ -83,7 +83,7 @@ export interface SweepOptions {
   readonly range?: RecordRange;
   /** Every earlier deletion is durable. */
   readonly beganClean: boolean;
-  /** The history of the one key in the range begins there, even if its mark is not written yet. */
+  /** The history of the one key in the range begins at this timestamp, even if its mark is not written yet. */
   readonly start?: Timestamp;
 }
 
@@ -93,21 +93,21 @@ export class Sweep {
   readonly #end: Uint8Array;
   /** Every key before this has been scanned. */
   #start: Uint8Array;
-  /** A read failed somewhere ahead: chunks end with their slot until the damage is found. */
+  /** A read failed further on: each chunk stops at the end of its slot until the damage is found. */
   #isSlotwise = false;
   /** The record whose versions are being scanned; empty before the first. */
   #recordKey: Buffer = Buffer.alloc(0);
   #hasNewest = false;
-  /** Timestamp of the previous, younger version; undefined at the first version of a record. */
+  /** Timestamp of the previous, newer version; undefined at the first version of a record. */
   #newer: Timestamp | undefined;
   /** Number of versions superseded after the floor, if the record is a key's main record. */
   #olderCount = 0;
-  /** The main record of the present key, and the beginning of its history; 0 if not later than the store's. */
+  /** The main record of the current key, and the beginning of its history; 0 if not later than the store's. */
   #keyRecord: Buffer = Buffer.alloc(0);
   #keyStart: Timestamp = 0;
   /**
-   * The beginning of the key's history that the limit of versions would give, if no moment is held; 0 if the limit is
-   * not exceeded.
+   * The beginning of the key's history that the limit of versions would give, if no timestamp is held; 0 if the limit
+   * is not exceeded.
    */
   #countedStart: Timestamp = 0;
   readonly #startAtLeast: Timestamp;
@@ -252,7 +252,7 @@ export class Sweep {
     );
   }
 
-  /** Reads the mark of a key. True if its moment is not later than the store's own floor. */
+  /** Reads the mark of a key. True if its timestamp is not later than the store's own floor. */
   #isMarkGarbage(history: History): boolean {
     if (history.mode === 'draining') {
       this.#hasVersions = true;
@@ -273,7 +273,7 @@ export class Sweep {
     if (this.#recordKey.equals(this.#keyRecord) && ++this.#olderCount > history.versionsMax) {
       this.#countedStart = Math.max(this.#countedStart, supersededAt);
     }
-    // Held moments may change between two chunks; a mark stays valid.
+    // Held timestamps may change between two chunks; a mark stays valid.
     const start = Math.max(this.#keyStart, Math.min(this.#countedStart, history.heldFloor));
     if (supersededAt <= start) {
       this.#keyStart = start;
@@ -294,7 +294,7 @@ export class Sweep {
     if (present === 0) this.#marked.push({ key: copyBytes(this.#keyRecord), start });
   }
 
-  /** The moment at which the newest version superseded this first older one; undefined if this one is its copy. */
+  /** The timestamp at which the newest version superseded this first older one; undefined if this one is its copy. */
   #newestAbove(history: History, timestamp: Timestamp): Timestamp | undefined {
     if (timestamp > history.since) return undefined;
     const newest = this.#store.getSync(this.#recordKey);

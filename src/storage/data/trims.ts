@@ -1,14 +1,15 @@
 /**
  * Trims the history of single keys to less than the store's floor allows: because a key has more versions than the
- * limit (`versionsMax`), or because a write discarded its past. A mark then holds the moment from which on the key's
- * history is complete (versions.ts), and versions superseded before that are deleted: those of the key and of its
- * elements.
+ * limit (`versionsMax`), or because a write discarded its earlier versions. A mark then holds the timestamp from which
+ * the key's history is complete (versions.ts), and versions superseded before that are deleted: those of the key and of
+ * its elements.
  *
  * Finding the keys. Each change that supersedes a version is counted for its key. When there are half as many changes
  * as the limit of versions, and at least CHANGES_MIN, the versions of the key are counted on disk. So a key exceeds the
  * limit by at most half, or by a few versions, and counting costs about three steps per change. The table of counts is
- * bounded. When it is full it is emptied, and the sweep counts instead, as soon as no more changes come, or as many
- * changes have come as the sweep takes steps. The sweep also handles keys whose counts were lost in a restart.
+ * bounded. When it is full it is emptied, and the sweep does the counting instead. That sweep starts once changes stop,
+ * or once the number of changes reaches the number of steps that a sweep takes. The sweep also handles keys whose
+ * counts were lost in a restart.
  *
  * Held versions are not deleted: the mark of a key with too many versions never passes the held floor.
  *
@@ -60,7 +61,7 @@ export class Trims {
   readonly #changes = new Map<string, number>();
   /** Keys that wait to be trimmed, in order of arrival, each once. */
   readonly #queue = new Map<string, Trim>();
-  /** The trim under way. */
+  /** The trim in progress. */
   #sweep: Sweep | null = null;
   /** Marks to be deleted once the floor has passed them. */
   #marks: KeyStart[] = [];
@@ -146,7 +147,8 @@ export class Trims {
     await this.#dropMarks(history, budget, write);
     while (budget.left > 0) {
       const batch = this.#store.batch();
-      // Only keys that wait already: so no key is twice in a batch, and a mark is never followed by an older one.
+      // Takes only keys that are already queued, so no key is in a batch twice, and a mark is never followed by an
+      // older one.
       let left = this.#sweep === null ? Math.min(KEYS_PER_BATCH, this.#queue.size) : 1;
       if (left === 0) return;
       let deletedCount = 0;

@@ -27,7 +27,7 @@ export interface RecordChange {
 
 /** Many changes, delivered a few at a time. */
 export interface LongChanges {
-  /** Of the entry that they belong to. */
+  /** Index of the entry that they belong to. */
   readonly index: LogIndex;
   readonly pieces: Iterator<readonly RecordChange[], void, undefined>;
   /** The greatest commit timestamp among them, or a greater one. */
@@ -61,8 +61,8 @@ export interface HistoryPolicy {
    */
   readonly retentionMs: number;
   /**
-   * Oldest moment that a hold or a reader has registered, 0 for none. Versions visible from that moment on are not
-   * deleted.
+   * Oldest timestamp that a hold or a reader has registered, 0 for none. Versions visible from that timestamp on are
+   * not deleted.
    */
   readonly heldFloor: Timestamp;
   /** Limit of older versions per key, not counting the newest and those that are held; 0 or absent: no limit. */
@@ -105,7 +105,7 @@ export interface DataStore {
    * The batch is not synced.
    *
    * One batch per group at a time; `done` is called later, never within the call. The bytes are copied before the call
-   * returns. Timestamps of the changes of one record must not fall; those of different records may be in any order.
+   * returns. Timestamps of the changes of one record must not decrease; those of different records may be in any order.
    *
    * A failure ends the process (FatalReason `dataWrite`), with one exception: where history is kept, the call throws
    * KahunaError 'DATA_DAMAGED' if a replaced record cannot be read. Then nothing was applied.
@@ -114,15 +114,15 @@ export interface DataStore {
 
   /**
    * As `apply`, for one entry with so many changes that they would block the thread for too long. They are read over
-   * several turns of the event loop and written in several batches, in order. `applied` is called when all have been read.
-   * Until `done` is called, other readers may see a part of the changes; if the process ends before, the entry is
+   * several ticks of the event loop and written in several batches, in order. `applied` is called when all have been
+   * read. Until `done` is called, other readers may see a part of the changes; if the process ends before, the entry is
    * replayed. The bytes of the changes must not change before `done`.
    */
   applyLong(group: GroupId, changes: LongChanges, applied: () => AppliedState, done: () => void): void;
 
   /**
-   * Iterates over the records of a range in key order, or from the last to the first. It shows all calls of `apply` whose
-   * `done` has been called, perhaps those that are under way, and no later one.
+   * Iterates over the records of a range in key order, or from the last to the first. It shows all calls of `apply`
+   * whose `done` has been called, perhaps those that are in progress, and no later one.
    */
   iterate(range: RecordRange, options?: IterateOptions & { readonly isReverse?: boolean }): RecordIterator;
   /** The same view, for several reads that must agree with each other. It costs more than `iterate`. */
@@ -131,7 +131,9 @@ export interface DataStore {
   /** Makes everything applied so far durable, even if LevelDB has started new files meanwhile. */
   sync(): Promise<void>;
 
-  /** Marks the store durably with a data format, unless it has this one or a later one. Earlier builds refuse it then. */
+  /**
+   * Marks the store durably with a data format, unless it has this one or a later one. Earlier builds refuse it then.
+   */
   markFormat(format: number): Promise<void>;
 
   /**
@@ -152,7 +154,8 @@ export interface DataStore {
   hashRange(snapshot: DataSnapshot, range: RecordRange): Promise<{ readonly hash: string; readonly count: number }>;
   /**
    * As `hashRange`, for as much of the range as the limits allow. Reports damaged records next to the hash, and
-   * records for which a point read disagrees with the scan. Rejects with KahunaError 'DATA_DAMAGED' if the range cannot be read.
+   * records for which a point read disagrees with the scan. Rejects with KahunaError 'DATA_DAMAGED' if the range cannot
+   * be read.
    */
   scrubRange(snapshot: DataSnapshot, range: RecordRange, limits: ScrubLimits): Promise<ScrubbedRange>;
   /**
@@ -162,28 +165,31 @@ export interface DataStore {
   isExact(group: GroupId): boolean;
 
   /**
-   * Newest version of a record with a timestamp ≤ `at`. Rejects with HistoryGone if the moment is not kept, for this
+   * Newest version of a record with a timestamp ≤ `at`. Rejects with HistoryGone if the timestamp is not kept, for this
    * record or for all.
    */
   getAt(snapshot: DataSnapshot, key: Uint8Array, at: Timestamp): Promise<OpenedRecord | undefined>;
   /**
-   * Versions of a record committed at or before `upTo`, youngest first, deletions included. The last one is the version
-   * that was valid at the oldest moment that is kept. At most `countMax`. Rejects with 'DATA_DAMAGED'.
+   * Versions of a record committed at or before `upTo`, newest first, deletions included. The last one is the version
+   * that was valid at the oldest timestamp that is kept. At most `countMax`. Rejects with 'DATA_DAMAGED'.
    */
   versionsOf(
     snapshot: DataSnapshot,
     key: Uint8Array,
     wanted: { readonly upTo: Timestamp; readonly countMax: number },
   ): Promise<readonly PastRecord[]>;
-  /** Oldest timestamp at which history is complete; while history is off, the newest applied one. Never falls. */
+  /** Oldest timestamp at which history is complete; while history is off, the newest applied one. Never decreases. */
   readonly historyFloor: Timestamp;
   /** True while older versions are kept. */
   readonly keepsHistory: boolean;
   /** True while older versions are kept, or some remain from an earlier time: `collect` has work to do. */
   readonly hasHistory: boolean;
-  /** True if that ends for a key when it has more of them than allowed. Elements and pages under an id are not counted. */
+  /**
+   * True if a key's oldest versions are deleted once it has more than the limit. Elements and pages under an id are not
+   * counted.
+   */
   readonly trimsVersions: boolean;
-  /** Switches the keeping of older versions on or off, at once or when a running `collect` has ended. */
+  /** Switches history on or off, at once or when a running `collect` has ended. */
   setHistory(policy: HistoryPolicy): void;
   /** Resolves when the last policy is in effect for all changes that are applied from then on. */
   historySettled(): Promise<void>;
@@ -198,7 +204,7 @@ export interface DataStore {
 }
 
 export interface ScrubLimits {
-  /** Size of newest records after which the scan ends, with a whole record. */
+  /** The scan ends at the first record boundary after this many bytes of newest versions. */
   readonly bytesMax: number;
   /** Called between two reads of the store: true cancels the scan. Its result is meaningless then. */
   readonly isStopped: () => boolean;

@@ -1,6 +1,6 @@
 /**
  * Walks over the records of a range, and over as many versions of each as the caller asks for. One iterator serves many
- * small records; a long run of versions or records that are not wanted is passed by a new one.
+ * small records; a long run of versions or records that are not wanted is skipped by opening a new one.
  */
 import type { Timestamp } from '../../base/ids.ts';
 import { afterRecord, encodeVersionKey, isHistoryStart, recordKeyLength, versionOf } from './keys.ts';
@@ -8,7 +8,7 @@ import { isTombstone, SEAL_BYTES } from './records.ts';
 import type { DataSnapshot, PastRecord, RawRecord, RecordIterator, RecordRange } from './types.ts';
 import { checkRawRecord, HistoryGone, openHistoryStart, type Walked } from './versions.ts';
 
-/** A new iterator reads few records, because it may soon be given up, and then twice as many each time. */
+/** A new iterator reads few records, because it may soon be discarded, and then twice as many each time. */
 const FIRST_RECORDS_PER_READ = 16;
 const RECORDS_PER_READ_MAX = 512;
 const BYTES_PER_READ = 128 * 1024;
@@ -21,11 +21,11 @@ export class VersionScan {
   #start: Uint8Array;
   #iterator: RecordIterator | null = null;
   #recordsPerRead = FIRST_RECORDS_PER_READ;
-  /** Read and not yet passed, the next one last. */
+  /** Records that were read and not yet consumed, in reverse order. */
   #ready: RawRecord[] = [];
-  /** The present record; null before the first. */
+  /** The current record; null before the first. */
   #recordKey: Buffer | null = null;
-  /** The moment in the mark of the present record; 0 if none was met. */
+  /** The timestamp in the mark of the current record; 0 if none was met. */
   #historyStart: Timestamp = 0;
 
   /** Adds what it reads to `walked`. All calls reject with 'DATA_DAMAGED'; await each before the next. */
@@ -36,7 +36,7 @@ export class VersionScan {
     this.#walked = walked;
   }
 
-  /** Goes on to the next record that has any version, and returns its record key; null at the end. */
+  /** Advances to the next record that has any version, and returns its record key; null at the end. */
   async nextRecord(): Promise<Uint8Array | null> {
     if (this.#recordKey !== null) {
       while (this.#isOfRecord(this.#ready.at(-1))) this.#ready.pop();
@@ -50,8 +50,9 @@ export class VersionScan {
   }
 
   /**
-   * The version of the present record at a moment; null if none is that old. The moments asked of one record must not
-   * rise, or lie below the floor of the snapshot. Rejects with HistoryGone if the record's own history begins later.
+   * The version of the current record at a timestamp; null if none is that old. The timestamps requested for one record
+   * must not increase, and must not be below the floor of the snapshot. Rejects with HistoryGone if the record's own
+   * history begins later.
    */
   async versionAt(at: Timestamp): Promise<PastRecord | null> {
     for (const recordKey = this.#recordKey; recordKey !== null; ) {
@@ -70,7 +71,7 @@ export class VersionScan {
     return null;
   }
 
-  /** Passes everything before a stored key, which lies behind what was returned. */
+  /** Skips everything before a stored key, which must sort after all keys returned so far. */
   skipTo(key: Uint8Array): void {
     for (let raw = this.#ready.at(-1); raw !== undefined; raw = this.#ready.at(-1)) {
       if (Buffer.compare(raw.key, key) >= 0) return;

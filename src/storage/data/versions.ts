@@ -1,14 +1,14 @@
 /**
- * Reads the past of a record: its state at a moment, or its versions one by one.
+ * Reads the history of a record: its state at a timestamp, or its versions one by one.
  *
- * Most records have not changed since the moment, so the newest version is read first, by a point get. If it is too
- * new, the wanted version is the first stored key at or after the record key with the inverted moment, as long as it
+ * Most records have not changed since the timestamp, so the newest version is read first, by a point get. If it is too
+ * new, the wanted version is the first stored key at or after the record key with the inverted timestamp, as long as it
  * still belongs to the record. A tombstone there means that the record did not exist.
  *
- * The history of a single record may begin later than that of the store: a write discarded its past, or it has more
- * versions than the limit. Then a mark beside its versions holds the moment from which on its history is complete. The
- * mark has a key of its own and is not part of a version, because replaying the log writes the original versions again.
- * A batch that deletes versions because of a mark contains the mark too.
+ * The history of a single record may begin later than that of the store: a write discarded its earlier versions, or it
+ * has more versions than the limit. Then a mark beside its versions holds the timestamp from which its history is
+ * complete. The mark has a key of its own and is not part of a version, because replaying the log writes the original
+ * versions again. A batch that deletes versions because of a mark contains the mark too.
  */
 import { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
@@ -31,13 +31,13 @@ const VERSIONS_PER_READ = 64;
 const SCAN_RECORDS_PER_READ = 256;
 const SCAN_BYTES_PER_READ = 1024 * 1024;
 
-/** A snapshot of a store, and the oldest moment at which its history is complete. */
+/** A snapshot of a store, and the oldest timestamp at which its history is complete. */
 export interface PastView {
   readonly snapshot: StoreSnapshot;
   readonly floor: Timestamp;
 }
 
-/** Rejects with 'HISTORY_GONE' if the moment is not kept, and with 'DATA_DAMAGED'. */
+/** Rejects with 'HISTORY_GONE' if the timestamp is not kept, and with 'DATA_DAMAGED'. */
 export async function readVersion(
   view: PastView,
   wanted: { readonly key: Uint8Array; readonly at: Timestamp },
@@ -64,8 +64,8 @@ export async function readVersion(
 }
 
 /**
- * The versions of a record that readers of the past may see, youngest first: those committed at or before `upTo`, down
- * to the one that was the newest at the oldest moment that is kept. Deletions are included. At most `countMax`.
+ * The versions of a record that historical reads may see, newest first: those committed at or before `upTo`, down
+ * to the one that was the newest at the oldest timestamp that is kept. Deletions are included. At most `countMax`.
  */
 export async function readVersions(
   view: PastView,
@@ -109,7 +109,7 @@ export interface Walked {
   bytes: number;
 }
 
-/** All records of a range as they were at one moment, in the order of their keys. */
+/** All records of a range as they were at one timestamp, in the order of their keys. */
 export class PastScan {
   readonly #walked: Walked;
   readonly #iterator: RecordIterator;
@@ -117,7 +117,7 @@ export class PastScan {
   #ready: RawRecord[] = [];
   /** The record whose versions are being scanned; empty before the first. */
   #recordKey: Buffer = Buffer.alloc(0);
-  /** The state of the record at the moment is known. */
+  /** The state of the record at the timestamp is known. */
   #isSettled = true;
 
   /** `at` must not be below the floor of the snapshot. */
@@ -128,9 +128,9 @@ export class PastScan {
   }
 
   /**
-   * The next record that existed at the moment, or null at the end. Without a record: `isEnough` said so, and the scan
-   * continues after the record with this key. Rejects with 'HISTORY_GONE' at a record whose history begins after the
-   * moment.
+   * The next record that existed at the timestamp, or null at the end. A result without a record means that `isEnough`
+   * stopped the call, and the scan continues after the record with this key. Rejects with 'HISTORY_GONE' at a record
+   * whose history begins after the timestamp.
    */
   async next(
     isEnough: () => boolean = () => false,
@@ -190,7 +190,7 @@ export class PastScan {
   }
 }
 
-/** The moment in a record's mark, from which on its history is complete; 0 without a mark. Throws 'DATA_DAMAGED'. */
+/** The timestamp in a record's mark, from which its history is complete; 0 without a mark. Throws 'DATA_DAMAGED'. */
 export function historyStart(store: KeyValueStore, key: Uint8Array): Timestamp {
   const sealed = store.getSync(encodeHistoryStartKey(key));
   return sealed === undefined ? 0 : openHistoryStart(key, sealed);
@@ -201,7 +201,7 @@ async function historyStartIn(snapshot: StoreSnapshot, key: Uint8Array): Promise
   return sealed === undefined ? 0 : openHistoryStart(key, sealed);
 }
 
-/** Adds a mark; its moment must not be earlier than that of the present mark. */
+/** Adds a mark; its timestamp must not be earlier than that of the current mark. */
 export function putHistoryStart(batch: StoreBatch, key: Uint8Array, start: Timestamp): void {
   const stored = encodeHistoryStartKey(key);
   const writer = new ByteWriter(8);
@@ -209,7 +209,7 @@ export function putHistoryStart(batch: StoreBatch, key: Uint8Array, start: Times
   batch.put(stored, sealRecord(key, versionOf(stored, key.length), writer.finish()));
 }
 
-/** The moment in a mark from which on the history of its record is complete. Throws KahunaError 'DATA_DAMAGED'. */
+/** The timestamp in a mark, from which the history of its record is complete. Throws KahunaError 'DATA_DAMAGED'. */
 export function openHistoryStart(key: Uint8Array, sealed: Uint8Array): Timestamp {
   const { payload } = openRecord(key, sealed);
   const reader = new ByteReader(payload);
@@ -223,7 +223,7 @@ function checkVersion(stored: Uint8Array, recordLength: number, sealed: Uint8Arr
   openVersion(stored.subarray(0, recordLength), sealed);
   if (sealedTimestamp(sealed) === versionOf(stored, recordLength)) return;
   const shown = Buffer.from(stored.subarray(0, 64)).toString('hex');
-  throw new StoredDamage(stored, `the stored version ${shown} is damaged: it holds that of another moment`);
+  throw new StoredDamage(stored, `the stored version ${shown} is damaged: it holds the version of another timestamp`);
 }
 
 /**
@@ -237,14 +237,14 @@ export function checkRawRecord(record: RawRecord, recordLength: number): Timesta
   return isHistoryStart(timestamp) ? 0 : timestamp;
 }
 
-/** The moment is not kept any more, for one record or for all. */
+/** The timestamp is not kept any more, for one record or for all. */
 export class HistoryGone extends KahunaError<'HISTORY_GONE'> {
   readonly at: Timestamp;
-  /** The oldest moment that is kept. */
+  /** The oldest timestamp that is kept. */
   readonly oldest: Timestamp;
 
   constructor(at: Timestamp, oldest: Timestamp) {
-    super('HISTORY_GONE', `moment ${at} lies before the oldest that is kept, ${oldest}`);
+    super('HISTORY_GONE', `timestamp ${at} is before the oldest that is kept, ${oldest}`);
     this.at = at;
     this.oldest = oldest;
   }

@@ -1,5 +1,6 @@
 /**
- * Distinguishes parts of LevelDB's write-ahead files that were never written, although later ones were, from damage.
+ * Tells holes from damage in LevelDB's write-ahead files. A hole is a range that was never written, although later
+ * ranges were.
  *
  * Problem. The kernel writes cached pages in any order, and a file may have grown before all its pages are written. So
  * a power cut can leave zeros in the middle of data that was not synced. LevelDB continues after them, and the Raft log
@@ -101,7 +102,7 @@ function* appliedFrom(bytes: Uint8Array, from: number): Generator<readonly [Grou
       const key = reader.lengthPrefixed();
       if (!isPut) continue;
       const value = reader.lengthPrefixed();
-      // The boot's note is the first operation of its batch.
+      // The boot id record is the first operation of its batch.
       if (equalBytes(key, BOOT_KEY)) break;
       if (key[0] !== GROUP_RANGE.start[0]) continue;
       const { index } = decodeGroup(key, value);

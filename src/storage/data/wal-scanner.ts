@@ -1,7 +1,7 @@
 /**
  * Checks LevelDB's write-ahead files before LevelDB opens them.
  *
- * LevelDB skips unreadable data there without a message, and rewrites the files when it opens them: a flipped bit in
+ * LevelDB skips unreadable data there silently, and rewrites the files when it opens them: a flipped bit in
  * the middle silently removes records that were durable, and leaves no trace. So Kahuna checks the files first, and
  * distinguishes the effects of a crash from damage:
  *

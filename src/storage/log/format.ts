@@ -20,8 +20,8 @@
  *     56   8  node id
  *     64   2  length of the cluster id in bytes, then the cluster id in UTF-8, then zeros
  *
- * Magic, checksum and version keep their place and meaning in every later version, so that an old program can say "this
- * is newer than I am" instead of "this is damaged".
+ * Magic, checksum and version keep their position and meaning in every later version, so that an old program can say
+ * "this is newer than I am" instead of "this is damaged".
  *
  * Flush:
  *

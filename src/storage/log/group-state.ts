@@ -13,11 +13,11 @@ const NO_BYTES = new Uint8Array(0);
 export type Refusal = string | null;
 
 export class GroupState {
-  /** The term never falls. A vote in a term never changes; FORGOTTEN does not count as a vote. */
+  /** The term never decreases. A vote in a term never changes; FORGOTTEN does not count as a vote. */
   hardState: LogHardState = { term: 0, vote: 0, commit: 0 };
   /** compacted ≤ checkpoint ≤ last. A new group has no checkpoint, and all three are 0. */
   checkpoint: LogCheckpoint = { index: 0, term: 0, state: NO_BYTES };
-  /** The last compacted entry; never falls except by a reset. */
+  /** The last compacted entry; never decreases except by a reset. */
   compacted: { readonly index: LogIndex; readonly term: Term } = { index: 0, term: 0 };
   /** The last entry; `compacted.index` if there are none. */
   lastIndex: LogIndex = 0;

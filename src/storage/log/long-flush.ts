@@ -1,8 +1,8 @@
 /**
- * Writes a flush with long entries in parts. Each part is copied into the same reused buffer, so no second copy of the
- * flush is needed, and other work can run between two parts.
+ * Writes a flush with long entries in chunks. Each chunk is copied into the same reused buffer, so no second copy of
+ * the flush is needed, and other work can run between two chunks.
  *
- * The first part is written last. Until then, recovery sees an unfinished flush, any sectors of which may have reached
+ * The first chunk is written last. Until then, recovery sees an unfinished flush, any sectors of which may have reached
  * the disk (scan.ts).
  */
 import type { WritableFile } from '../../base/platform.ts';
@@ -22,7 +22,7 @@ export class LongFlushWriter {
   readonly #chunkBytes: number;
   #chunk = Buffer.alloc(0);
   #words = new Uint32Array(0);
-  /** Number of parts written so far. */
+  /** Number of chunks written so far. */
   writtenChunks = 0;
 
   /** `chunkBytes`: a multiple of the sector size. */
@@ -34,7 +34,7 @@ export class LongFlushWriter {
   write(what: LongFlush, done: (error: Error | null, hash: Uint8Array) => void): void {
     const { staging, flush, segment, file, position } = what;
     if (this.#chunk.length === 0) {
-      // A segment header is written with the first part.
+      // A segment header is written with the first chunk.
       this.#chunk = Buffer.allocUnsafeSlow(SECTOR_BYTES + this.#chunkBytes);
       this.#words = new Uint32Array(this.#chunk.buffer, this.#chunk.byteOffset, this.#chunk.length / 4);
     }

@@ -4,7 +4,7 @@
  * All repairs are durable before anything is appended:
  * - The remains of a torn flush are zeroed, because recovery recognises an unfinished flush by the zeros beneath it.
  * - The last flush is written and synced again. After a crash of the process alone, it may be only in the page cache;
- *   and after a failed sync, the kernel may consider its pages clean although the disk never took them.
+ *   and after a failed sync, the kernel may consider its pages clean although they never reached the disk.
  * - Prepared segments that no flush has announced are removed, because their zeros may not be synced.
  */
 import { AssertionFailure, assert } from '../../base/assert.ts';
@@ -24,7 +24,10 @@ const SEGMENT_BYTES_MIN = 8 * SECTOR_BYTES;
 /** Copying and checksumming this many bytes takes about 2 ms. */
 const CHUNK_BYTES_DEFAULT = 4 * 1024 * 1024;
 const ZERO_CHUNK_BYTES = 1024 * 1024;
-/** The first segment of a log is shorter than the others, so that the first start need not wait for the space of a whole one. */
+/**
+ * The first segment of a log is shorter than the others, so that the first start need not wait for the space of a whole
+ * one.
+ */
 const FIRST_SEGMENT_BYTES_MAX = 4 * 1024 * 1024;
 
 export interface OpenRaftLogOptions {
@@ -40,7 +43,7 @@ export interface OpenRaftLogOptions {
   readonly segmentBytes?: number;
   /** Returns the size for a segment that is allocated now: `segmentBytes`, or less if space is short. */
   readonly nextSegmentBytes?: () => number;
-  /** Long entries are written in parts of this size, a multiple of 512. */
+  /** Long entries are written in chunks of this size, a multiple of 512. */
   readonly chunkBytes?: number;
 }
 

@@ -8,7 +8,7 @@
  * - Segments are numbered without a gap: the oldest are removed first, one by one, each durably.
  * - The segment after a full one exists durably before the flush that marks the end of the full one: if it is missing,
  *   that is damage.
- * - A segment without a complete flush was prepared ahead. It contains only zeros, or a torn flush.
+ * - A segment without a complete flush was preallocated. It contains only zeros, or a torn flush.
  */
 import { copyBytes, equalBytes } from '../../base/bytes.ts';
 import type { GroupId } from '../../base/ids.ts';
@@ -271,7 +271,7 @@ async function readSegment(files: LogFiles, segment: number): Promise<SegmentIma
   return segmentImage(segment, await readWhole(files, segmentName(segment)));
 }
 
-/** A file that cannot be read permanently (bad sectors, missing) is damage; other errors are passed on. */
+/** A file that is permanently unreadable (bad sectors, missing) is damage; other errors are passed on. */
 async function readWhole(files: LogFiles, name: string): Promise<Uint8Array> {
   try {
     return await files.disk.readFile(`${files.directory}/${name}`);

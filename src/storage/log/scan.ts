@@ -5,7 +5,7 @@
  * acknowledged data may be lost, and starting without it could break Raft's promises (a forgotten vote, a lost entry).
  * The two cases must be distinguished.
  *
- * The idea: only one flush is ever under way, it overwrites zeros, and a disk writes a sector whole or not at all. So
+ * The idea: only one flush is ever in progress, it overwrites zeros, and a disk writes a sector whole or not at all. So
  * there is nothing after an unfinished flush, and each of its sectors either has its final content or is still zero:
  *
  * - The first sector is intact: it contains number and length and, through the table, the sum of each other sector. A
@@ -57,7 +57,7 @@ export interface ScannedFlush {
 }
 
 export interface ChainEnd {
-  /** Offset of the first sector that does not belong to a whole flush. */
+  /** Offset of the first sector that does not belong to a complete flush. */
   readonly position: number;
   /** The last flush contains the flag that the next one begins a new segment. */
   readonly segmentIsFull: boolean;
@@ -77,7 +77,7 @@ export function segmentImage(segment: number, content: Uint8Array): SegmentImage
 
 export class ChainScanner {
   readonly #salt: Uint8Array;
-  /** Number of the next flush; rises by one with each whole flush. */
+  /** Number of the next flush; rises by one with each complete flush. */
   nextFlush: number;
   /** Hash of the previous flush. */
   hash: Uint8Array;
@@ -89,7 +89,7 @@ export class ChainScanner {
   }
 
   /**
-   * Calls `visit` for the whole flushes from `position` on, up to the end of the chain in this segment. Throws
+   * Calls `visit` for the complete flushes from `position` on, up to the end of the chain in this segment. Throws
    * LOG_DAMAGED.
    */
   scan(image: SegmentImage, position: number, visit: (flush: ScannedFlush) => void): ChainEnd {

@@ -15,7 +15,7 @@ import { SECTOR_BYTES } from './format.ts';
 
 const SECTOR_WORDS = SECTOR_BYTES / 4;
 
-/** The seed binds a sum to its place: the sum of a sector is valid only for this sector and flush. */
+/** The seed binds a sum to its position: the sum of a sector is valid only for this sector and flush. */
 export function sectorSeed(flush: number, sector: number): number {
   return (Math.imul(sector, 0x9e37_79b1) ^ flush) >>> 0;
 }

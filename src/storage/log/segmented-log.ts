@@ -32,11 +32,11 @@ export interface SegmentedLogOptions {
   readonly segmentBytes: number;
   /** See SegmentFilesOptions. */
   readonly nextSegmentBytes?: () => number;
-  /** Entries of this size or more are written in parts of this size, a multiple of the sector size. */
+  /** Entries of this size or more are written in chunks of this size, a multiple of the sector size. */
   readonly chunkBytes: number;
 }
 
-/** The place at which a log continues, after creation or recovery. */
+/** The position at which a log continues, after creation or recovery. */
 export interface LogPosition {
   readonly files: SegmentFilesState;
   readonly salt: Uint8Array;
@@ -247,7 +247,8 @@ export class SegmentedLog implements RaftLog {
     this.#hasStaged = false;
     this.#done = done;
     if (this.#mustWaitForSegment()) {
-      // Records that were staged until then are written too, but count as staged until their owner asks for a flush.
+      // Records that were staged in the meantime are written too, but count as staged until their owner asks for a
+      // flush.
       this.#segments.prepare(() => this.#write(false));
       return;
     }

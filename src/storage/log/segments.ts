@@ -1,5 +1,5 @@
 /**
- * The segment files of an open log: the current one, the one prepared ahead, and those that can be removed.
+ * The segment files of an open log: the current one, the one preallocated, and those that can be removed.
  *
  * A new segment is filled with zeros and synced, and so is its directory, before the flush that announces it. So a
  * flush waits for the allocation of space only if the preparation is late. Segments are removed oldest first, one by
@@ -128,7 +128,7 @@ export class SegmentFiles {
     this.#own(this.#removeFreed(), (error) => this.#warn('a file of the log could not be removed', this.oldest, error));
   }
 
-  /** Resolves when no work is under way and no file is open. No flush may be under way. */
+  /** Resolves when no work is in progress and no file is open. No flush may be in progress. */
   async close(): Promise<void> {
     while (this.#background.size > 0) await Promise.all(this.#background);
     const open = [this.#current, this.#next];

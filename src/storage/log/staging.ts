@@ -1,9 +1,9 @@
 /**
  * Hot path: the buffer in which a flush is composed (compat/powercut/flush-cost.ts measures it).
  *
- * Records are written behind free space for the headers. `seal` then adds padding, table and headers, so the flush is
- * one contiguous piece, and the bytes of an entry are copied only once. The first sector is reserved for a segment
- * header, for a flush that begins a segment.
+ * Records are written after space that is reserved for the headers. `seal` then adds padding, table and headers, so the
+ * flush is one contiguous piece, and the bytes of an entry are copied only once. The first sector is reserved for a
+ * segment header, for a flush that begins a segment.
  *
  *     0    512  segment header, written only with the first flush of a segment
  *     512  64   flush header
@@ -11,7 +11,7 @@
  *
  * The log has two buffers: one is filled while the other is being written. Their memory is reused, up to a limit.
  *
- * Long entries are not copied: their space in the buffer stays unused, and they are written in parts (long-flush.ts).
+ * Long entries are not copied: their space in the buffer stays unused, and they are written in chunks (long-flush.ts).
  */
 import { assert } from '../../base/assert.ts';
 import { putU32, putU64 } from '../../base/bytes.ts';

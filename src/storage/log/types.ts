@@ -44,7 +44,7 @@ export interface LogIdentity {
 }
 
 /**
- * Callers stage the changes of a turn, then call `flush` once. Changes of a group take effect in the order of staging.
+ * Callers stage the changes of a tick, then call `flush` once. Changes of a group take effect in the order of staging.
  * A failed write ends the process (FatalReason `logWrite`): `done` is never called with an error.
  */
 export interface RaftLog {
@@ -66,11 +66,11 @@ export interface RaftLog {
   readonly hasStaged: boolean;
   /** Size of a flush that would start now. It must stay below FLUSH_PAYLOAD_BYTES_MAX. */
   readonly stagedBytes: number;
-  /** True while a flush is under way; `flush` must not be called then. */
+  /** True while a flush is in progress; `flush` must not be called then. */
   readonly isFlushing: boolean;
-  /** Parts of long flushes that are durable; it rises while one is being written. */
+  /** Chunks of long flushes that are durable; it rises while one is being written. */
   readonly writtenChunks: number;
-  /** Makes everything staged durable, then calls back once. `mayBlock`: as WritableFile takes it. */
+  /** Makes everything staged durable, then calls back once. `mayBlock`: see WritableFile. */
   flush(done: () => void, mayBlock?: boolean): void;
   /** Bytes on disk that hold live or not yet freed records. */
   readonly sizeBytes: number;

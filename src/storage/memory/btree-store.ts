@@ -1,9 +1,9 @@
 /**
- * This folder has the stores of the ephemeral class, which write nothing to disk: the ordered store here, a log that keeps
- * nothing, and files in memory.
+ * This folder has the stores of the ephemeral class, which write nothing to disk: the ordered store here, a log that
+ * keeps nothing, and files in memory.
  *
- * Keys and values are strings with one character a byte: they sort as bytes do, and take less memory and time than buffers.
- * A snapshot is a clone of the tree, which shares its nodes until they change.
+ * Keys and values are strings with one character per byte: they sort as bytes do, and take less memory and time than
+ * buffers. A snapshot is a clone of the tree, which shares its nodes until they change.
  */
 // The package's main class is a default export of CommonJS, which loaders import in different ways.
 import { BTreeEx } from 'sorted-btree/extended/index.js';
@@ -33,7 +33,7 @@ export class BTreeStore implements KeyValueStore {
     this.#timers = timers;
   }
 
-  /** Memory of the present entries; that of open snapshots does not count. */
+  /** Memory of the current entries; that of open snapshots does not count. */
   get usedBytes(): number {
     return this.#usedBytes;
   }
@@ -78,7 +78,7 @@ export class BTreeStore implements KeyValueStore {
     const pairs = isReverse ? tree.entriesReversed(high, undefined, true) : tree.entries(low);
     return {
       nextv: async (countMax) => {
-        // Without a pause, a reader of a long range would keep the event loop to itself.
+        // Without a pause, a reader of a long range would block the event loop.
         await new Promise<void>((resolve) => this.#timers.endOfTick(resolve));
         const entries: StoreEntry[] = [];
         for (let bytes = 0; entries.length < countMax && bytes <= READ_BYTES_MAX; ) {

@@ -20,7 +20,7 @@ export class MemoryFiles implements Omit<Disk, 'openForWriting' | 'lock' | 'spac
   }
 
   async readFile(path: string): Promise<Buffer> {
-    // Without a pause, a reader of many files would keep the event loop to itself.
+    // Without a pause, a reader of many files would block the event loop.
     await new Promise<void>((resolve) => this.#timers.endOfTick(resolve));
     return mustExist(this.#files.get(path), `${path} was written`);
   }

@@ -1,15 +1,16 @@
 /**
  * Gives the space of deleted records back to the file system.
  *
- * Problem. LevelDB removes a deleted record only when a compaction meets it together with its tombstone, and it compacts
- * only when a level has grown. Tombstones are small, so after a mass deletion the data stays on disk indefinitely.
+ * Problem. LevelDB removes a deleted record only when a compaction meets it together with its tombstone, and it
+ * compacts only when a level has grown. Tombstones are small, so after a mass deletion the data stays on disk
+ * indefinitely.
  *
  * Idea. The key space is divided into regions of 64 slots, each with an estimate of its deleted bytes
  * (reclaiming-store.ts). A region is compacted when these are a large share of its size. So the work is proportional to
  * what was deleted, and a few deletions in a large store cause none. The estimates are lost with the process; after a
  * start, a sample of each region shows whether its files are much larger than its live records.
  *
- * One compaction runs at a time, over a bounded range, and is followed by a rest unless the disk is tight.
+ * One compaction runs at a time, over a bounded range, and is followed by a pause unless the disk is tight.
  */
 import { messageOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
@@ -25,9 +26,9 @@ const REGIONS: readonly StoreRange[] = Array.from({ length: METADATA_SLOT / REGI
   slotRange(region * REGION_SLOTS, Math.min(METADATA_SLOT, (region + 1) * REGION_SLOTS - 1)),
 );
 /**
- * `roundMs`: time between two rounds. `share`: deleted share of a region from which it is compacted. `bytesMin`: deleted
- * bytes that are worth a round, since each compaction also rewrites the newest files. `rest`: pause after a compaction,
- * as a multiple of its duration.
+ * `roundMs`: time between two rounds. `share`: deleted share of a region from which it is compacted. `bytesMin`:
+ * deleted bytes that are worth a round, since each compaction also rewrites the newest files. `rest`: pause after a
+ * compaction, as a multiple of its duration.
  */
 const PACES = {
   ample: { roundMs: 10_000, share: 1 / 4, bytesMin: 4 * MB, rest: 3 },
@@ -36,10 +37,10 @@ const PACES = {
 } as const;
 /** Size of the range of one compaction, which a shutdown has to wait for. */
 const STEP_BYTES_MAX = 64 * MB;
-/** A range is halved by so many leading bytes of its keys. */
+/** Number of leading key bytes that are used to find the middle of a range. */
 const HALVED_KEY_BYTES = 48;
 const SAMPLE_RECORDS = 256;
-/** Sizes in files are exact only to some blocks. */
+/** Sizes in files are accurate only to within a few blocks. */
 const SIZE_ERROR_BYTES = 8 * KB;
 /**
  * LevelDB keeps the input of a compaction while an iterator uses it, and looks at it again only after the next
@@ -78,7 +79,9 @@ export class Compactor {
     if (region < REGIONS.length) this.#note(region, bytes);
   }
 
-  /** Deletes a range. On a tight disk its space is free afterwards, because the caller may be about to fill it again. */
+  /**
+   * Deletes a range. On a tight disk its space is free afterwards, because the caller may be about to fill it again.
+   */
   async clear(range: StoreRange): Promise<void> {
     const { store, space } = this.#options;
     const sizes = await Promise.all(REGIONS.map((region) => this.#sizeOf(intersection(region, range))));
@@ -203,7 +206,7 @@ export class Compactor {
     return true;
   }
 
-  /** A beginning of the range that is small enough for one compaction, as far as its keys allow to divide it. */
+  /** A prefix of the range that is small enough for one compaction, as far as its keys allow dividing it. */
   async #firstStep(range: StoreRange): Promise<StoreRange> {
     const { start } = range;
     if ((await this.#sizeOf(range)) <= STEP_BYTES_MAX) return range;

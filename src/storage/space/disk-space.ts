@@ -6,7 +6,7 @@
  *
  * Idea. The node stops growing while there is still space for all that. As the free space falls, the disk is
  *
- *   tight      below twice the reserve: the log is cut and deleted data is compacted without delay;
+ *   tight      below twice the reserve: the log is truncated and deleted data is compacted without delay;
  *   low        below the reserve: no data is added, unless a majority of other replicas has space;
  *   critical   below three quarters of it: a follower that its group can do without takes no more entries;
  *   exhausted  nearly at zero, with the ballast (ballast.ts) gone: nothing is written that can be refused.
@@ -38,14 +38,16 @@ export interface DiskSpaceOptions {
   /** Must exist. It need not be locked yet, because taking the lock needs space. */
   readonly directory: string;
   readonly log: Logger;
-  /** As the settings ask for them. */
+  /** The file sizes that the settings request. */
   readonly sizes: FileSizes;
   /** Read again at each use; 0 = it follows from the size of the disk. */
   readonly reserveBytes: () => number;
 }
 
 const FRESH_MS = 10;
-/** Time between two measurements that no write asks for, in ms: a compaction or another program may fill the disk. */
+/**
+ * Time between two measurements when no write triggers one, in ms: a compaction or another program may fill the disk.
+ */
 const WATCH_MS = { ok: 500, low: 25, critical: 25 } as const;
 /** Shares of the reserve. */
 const TIGHT = 2;
@@ -53,7 +55,7 @@ const CRITICAL = 0.75;
 const SPENT_UNMEASURED = 1 / 64;
 /**
  * A level ends only with a margin of free space, and not before `ms`, so that it does not flap. On a small disk the
- * margin is a larger share of the reserve, because a single compaction takes so much.
+ * margin is a larger share of the reserve, because a single compaction takes that much.
  */
 const HYSTERESIS = { share: 0.125, smallShare: 0.5, smallBytes: 16 * 1024 * 1024, ms: 1_000 } as const;
 /**
@@ -68,12 +70,15 @@ const COPIES_AT_ONCE = 2;
 const COPIES_MAX = 3;
 /** The share of the free space that a new segment of the log may take. */
 const SEGMENT_SHARE_OF_FREE = 1 / 8;
-/** A disk with so many reserves free does not fill up at once, so its ballast can wait until the start is well over. */
+/**
+ * A disk with this many times the reserve free does not fill up at once, so its ballast can wait until well after
+ * startup.
+ */
 const AMPLE = 8;
 const BALLAST_DELAY_MS = 60_000;
 
 export class DiskSpace implements DiskReport {
-  /** As the size of the disk allows them. */
+  /** The file sizes, reduced to what the size of the disk allows. */
   readonly sizes: FileSizes;
   /** False if the file system reports no size. */
   readonly isKnown: boolean;
@@ -189,8 +194,8 @@ export class DiskSpace implements DiskReport {
   }
 
   /**
-   * True if a compaction that keeps at most so many bytes can be completed, perhaps with the space of the ballast. One
-   * that fails would make LevelDB refuse all further writes.
+   * True if a compaction that keeps at most this many bytes can be completed, perhaps with the space of the ballast.
+   * One that fails would make LevelDB refuse all further writes.
    */
   mayCompact(liveBytes: number): boolean {
     this.beforeWrite();
@@ -260,7 +265,9 @@ export class DiskSpace implements DiskReport {
   }
 }
 
-/** True if the error, or one of its causes, says that the disk or a quota is full. LevelDB's errors have only a text. */
+/**
+ * True if the error, or one of its causes, says that the disk or a quota is full. LevelDB's errors have only a text.
+ */
 export function isOutOfSpace(error: unknown): boolean {
   if (!(error instanceof Error)) return false;
   return (

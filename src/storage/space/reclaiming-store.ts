@@ -1,9 +1,9 @@
 /**
- * A store that frees the space of what is deleted in it, and makes room before it writes. (Hot path: one more call for
- * each record.) Every deletion passes here, whether it comes from a command, an expiry, the sweep after a flush, the
- * collector of old versions, or the removal of a replica.
+ * A store that reclaims the disk space of deleted records, and ensures headroom before it writes. (Hot path: one more
+ * call for each record.) Every deletion passes here, whether it comes from a command, an expiry, the sweep after a
+ * flush, the collector of old versions, or the removal of a replica.
  *
- * A deletion does not tell the size of its record, so a sample of the records is read before they go.
+ * A deletion does not carry the size of its record, so a sample of the records is read before they are deleted.
  */
 import { isDataDamage } from '../data/damage.ts';
 import type {
@@ -16,7 +16,7 @@ import type {
 } from '../data/key-value-store.ts';
 import { Compactor, type CompactorOptions } from './compactor.ts';
 
-/** So many deletions of a batch are measured, and then one in SAMPLE_GAP: a prime, since records come in patterns. */
+/** This many deletions of a batch are measured, and then one in SAMPLE_GAP: a prime, since records come in patterns. */
 const SAMPLED_FIRST = 4;
 const SAMPLE_GAP = 127;
 
