@@ -5,17 +5,18 @@
  * and the entries that it acknowledged. If it voted now, it could vote twice in a term, and elect a leader that lacks
  * entries committed with its help. By itself it cannot tell this situation from a first start.
  *
- * Idea. A node that starts with an empty disk is *amnesiac*: it gives no vote, does not stand for election, and its
+ * Idea. A node that starts with an empty disk is *amnesiac*: it gives no vote, does not campaign, and its
  * acknowledgements do not count, neither for commits nor for reads nor for CheckQuorum. On the disk this state is a
- * vote for FORGOTTEN, which every hard state keeps, so that a restart does not pass for a recovery. It ends in one of
+ * vote for FORGOTTEN, which every hard state keeps, so that a restart is not mistaken for a recovery. It ends in one of
  * two ways:
  *
  * - `found`: the driver knows that this is the first start. Every other voter has said, over a connection made after
- *   this start, that its own disk is empty too (`isBlank`). The last paragraph but one shows why that is enough.
- * - `reinstate`: each response of an amnesiac carries a number of this start (in `commit`). A leader that sees a new
- *   number discards its knowledge of that member, and notes X, the next entry of its own log. When X is committed
- *   without counting the amnesiac, and the amnesiac holds X durably, the leader tells it so. The amnesiac then notes
- *   that it voted for this leader in this term, and is a voter again once that note is durable.
+ *   this start, that its own disk is empty too (`isBlank`). "Why `found` is safe" below shows why that is enough.
+ * - `reinstate`: each response of an amnesiac carries a random start number, which identifies this start of the node
+ *   (in `commit`). A leader that sees a new number discards its knowledge of that member, and notes X, the next entry
+ *   of its own log. When X is committed without counting the amnesiac, and the amnesiac holds X durably, the leader
+ *   tells it so. The amnesiac then notes that it voted for this leader in this term, and is a voter again once that
+ *   note is durable.
  *
  * Why `reinstate` is safe. Let C be the amnesiac, L the leader that reinstates it in term T, Q the majority without C
  * that holds X. X was proposed after C's start.
@@ -28,8 +29,8 @@
  * 2. C does not elect two leaders in a term. In terms up to T it votes no more. If the old C voted for K in a term t >
  *    T, then K cannot win t, by the same argument: some q of Q would have to vote for it. So the second vote of C in t
  *    does no harm.
- * 3. Groups that were split off in an entry before X were begun here without a vote (cluster/node/split-off.ts): C waits until
- *    it has applied X.
+ * 3. Groups that were split off in an entry before X were created on this node without a vote
+ *    (cluster/node/split-off.ts): C waits until it has applied X.
  * 4. A leader that has not heard of C's loss may count acknowledgements of the old C. The old C did hold those entries,
  *    and no candidate gets C's vote before C holds X, which lies after them.
  *
@@ -50,8 +51,8 @@ import { MESSAGE_TYPES } from './types.ts';
 import type { Message } from './types.ts';
 
 /**
- * The driver reports that every voter is as new as this one. Returns false and changes nothing if this node has taken
- * part in anything since.
+ * Bootstrap: the driver reports that every other voter is blank too. Returns false and changes nothing if this node has
+ * taken part in anything since.
  */
 export function found(s: RaftState): boolean {
   if (s.vote !== FORGOTTEN || !s.isBlank) return false;

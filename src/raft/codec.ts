@@ -1,6 +1,6 @@
 /**
- * The bytes of a message between the members of a group. Hot path: one message a follower a turn (benchmark:
- * test/raft/throughput.bench.ts); the header is fixed, so encoding is a row of stores.
+ * The bytes of a message between the members of a group. Hot path: one message per follower and event-loop tick
+ * (benchmark: test/raft/throughput.bench.ts); the header is fixed, so encoding is a series of stores.
  *
  *     u8  version 1
  *     u8  type (MESSAGE_TYPES)
@@ -13,7 +13,7 @@
  *     if flagged: u64 index | u64 term | configuration (conf-codec.ts)
  *
  * The decoder trusts nothing: lengths, ranges, the order of terms and the content of configuration entries are checked,
- * and any mistake throws RaftCodecError, so that a broken peer costs its link and not this node.
+ * and any mistake throws RaftCodecError, so that a broken peer loses its link and cannot crash this node.
  */
 import type { LogIndex, Term } from '../base/ids.ts';
 import { decodeConfChange, readConfState, readNode, writeConfState } from './conf-codec.ts';

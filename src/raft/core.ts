@@ -1,7 +1,8 @@
 /**
- * Raft as a value machine: messages, ticks and proposals in; records to persist, messages to send and entries to apply
- * out, in a Ready (Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm", 2014; Ongaro's thesis
- * of the same year; the shape is that of etcd's raft). It does no I/O, keeps no time, and every method is synchronous.
+ * Raft as a pure state machine: messages, ticks and proposals in; records to persist, messages to send and entries to
+ * apply out, in a Ready (Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm", 2014; Ongaro's
+ * thesis of the same year; the interface is that of etcd's raft). It does no I/O, keeps no time, and every method is
+ * synchronous.
  *
  * Hot path: propose → ready → step(appendResponse) → ready (benchmark: npm run raft:bench). A proposal costs one entry;
  * messages and acknowledgements are built once per Ready, for all proposals and messages before it.
@@ -85,7 +86,7 @@ export class RaftCore extends RaftView {
   // -------------------------------------------------------------------------------------------------------------
   // Input
 
-  /** One unit of time has passed. */
+  /** Advances logical time by one Raft tick. */
   tick(): void {
     const s = this.state;
     s.ticks++;
@@ -149,9 +150,9 @@ export class RaftCore extends RaftView {
 
   /**
    * Appends an entry with `data`, which belongs to the core from now on. Returns its index, or 0 if it is refused: this
-   * node does not lead, is transferring leadership, or has more than `uncommittedBytesMax` under way. The pair (index,
-   * term) identifies the proposal: if an entry of another term is committed at that index, the proposal is lost for
-   * good.
+   * node does not lead, is transferring leadership, or has more than `uncommittedBytesMax` uncommitted. The pair
+   * (index, term) identifies the proposal: if an entry of another term is committed at that index, the proposal is lost
+   * for good.
    */
   propose(data: Uint8Array): LogIndex {
     const s = this.state;
@@ -197,7 +198,7 @@ export class RaftCore extends RaftView {
 
   /**
    * Follower: asks the leader for a read index. The answer comes as for `readIndex`; the context is dropped if the
-   * leader changes or stays silent for two election times. False if no leader is known or too many are waiting.
+   * leader changes or stays silent for two election timeouts. False if no leader is known or too many are waiting.
    */
   forwardReadIndex(context: number): boolean {
     const s = this.state;
@@ -219,7 +220,7 @@ export class RaftCore extends RaftView {
 
   /**
    * Starts an election now, with a prevote. Does nothing on a leader, on a non-voter, while a snapshot is installed,
-   * and while a leader is heard (within electionTicks): in that case, use its transferLeadership.
+   * and while it hears from a leader (within electionTicks): in that case, use its transferLeadership.
    */
   campaign(): void {
     campaign(this.state);
@@ -227,7 +228,7 @@ export class RaftCore extends RaftView {
 
   /**
    * Reports the first start of the group: every other voter has said, since this core was created, that it is blank
-   * too. The core votes from the next flush on. False if it has a memory, or has taken part in anything meanwhile
+   * too. The core votes from the next flush on. False if it has stored state, or has taken part in anything meanwhile
    * (amnesia.ts).
    */
   found(): boolean {
@@ -243,30 +244,34 @@ export class RaftCore extends RaftView {
   }
 
   /**
-   * While a node is barred it stands for election only if no other has won for several time-outs. A leader that is barred
-   * continues until it transfers leadership or resigns.
+   * Bars this node from leading, or lifts the bar. A barred node campaigns only if no other has won for several
+   * timeouts. A leader that is barred continues until it transfers leadership or resigns.
    */
   bar(isBarred: boolean): void {
     this.state.isBarred = isBarred;
   }
 
   /**
-   * While a follower is full its leader sends it no further entries; entries that arrive nevertheless are accepted. The
-   * driver must free space without receiving more: the group may need this node to commit anything.
+   * Reports whether this node's disk is full. While a follower is full, its leader sends it no further entries; entries
+   * that arrive nevertheless are accepted. The driver must free space without receiving more: the group may need this
+   * node to commit anything.
    */
   full(isFull: boolean): void {
     this.state.isFull = isFull;
   }
 
   /**
-   * Leader: begins a new term, in which this node will probably lead again. The log must hold nothing that is uncommitted and
+   * Leader: begins a new term, in which this node will probably lead again. The log must hold no uncommitted entry that
    * matters, and no read may rely on a lease any more.
    */
   standAgain(): void {
     standAgain(this.state);
   }
 
-  /** Leader: sends the commit index at once, behind the entries, so that it also counts at members that have not acknowledged them. */
+  /**
+   * Leader: sends the commit index at once, after the entries, so that it also counts at members that have not
+   * acknowledged them.
+   */
   tellCommitNow(): void {
     const s = this.state;
     if (s.role !== 'leader') return;
@@ -282,26 +287,29 @@ export class RaftCore extends RaftView {
 
   /**
    * Follower: the leader is believed dead (its connection broke). This node grants prevotes and votes from now on, and
-   * starts its own campaign within half an election time. If the leader lives, this node follows it again at its next
-   * message. Not to be used where leaders serve reads under a lease.
+   * starts its own campaign within half an election timeout. If the leader lives, this node follows it again at its
+   * next message. Not to be used where leaders serve reads under a lease.
    */
   forgetLeader(): void {
     forgetLeader(this.state);
   }
 
-  /** Leader: true if the driver may give no more ticks from now on; it must call `rouse` before the next one (quiesce.ts). */
+  /**
+   * Leader: true if the driver may stop sending Raft ticks (quiesce the group); it must call `unquiesce` before the
+   * next one (quiesce.ts).
+   */
   quiesceAsLeader(): boolean {
     return !this.hasReady() && quiesceAsLeader(this.state);
   }
 
-  /** The same for a follower whose leader has said that it sleeps. */
+  /** The same for a follower whose leader has said that it is quiesced. */
   mayQuiesceAsFollower(leader: QuiescentLeader): boolean {
     return mayQuiesceAsFollower(this.state, leader);
   }
 
   /**
-   * Ends a sleep, before the next tick or message. `silentTicksOf`: the ticks since the last sign of life from a node. For a
-   * leader, its word that it sleeps is one.
+   * Wakes a quiesced group, before the next tick or message. `silentTicksOf`: the ticks since the last heartbeat from a
+   * node. A leader's notice that it quiesces counts as a heartbeat.
    */
   unquiesce(silentTicksOf: (node: NodeId) => number): void {
     unquiesce(this.state, silentTicksOf);
@@ -431,7 +439,10 @@ export class RaftCore extends RaftView {
     return this.reported;
   }
 
-  /** All that the Readys up to `readyNumber` staged is durable, and the driver has sent their messagesAfterPersist. */
+  /**
+   * Reports that everything staged by the Readys up to `readyNumber` is durable, and the driver has sent their
+   * messagesAfterPersist.
+   */
   persisted(readyNumber: number): void {
     const s = this.state;
     s.log.unstable.persisted(readyNumber);

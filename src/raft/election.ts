@@ -6,7 +6,7 @@
  * - A vote is sent only when term and vote are durable.
  * - A request for votes is sent only when the candidate's own vote and the log that the request describes are durable.
  *   Otherwise a grant to an earlier start of this node could elect it with a shorter log.
- * - Only voters stand for election and are counted, but every node answers a request, because a learner may have been
+ * - Only voters campaign and are counted, but every node answers a request, because a learner may have been
  *   promoted by an entry that it has not received.
  */
 import type { NodeId } from '../base/ids.ts';
@@ -18,12 +18,12 @@ import type { RaftState } from './state.ts';
 import { MESSAGE_TYPES } from './types.ts';
 import type { Message, MessageType } from './types.ts';
 
-/** Ticks between two requests of an early voter at its start. */
+/** Ticks between two prevote requests of a voter whose first timeout is `early` (RaftConfig.firstTimeout). */
 const PRIORITY_TICKS = 2;
-/** A barred node stands after this many time-outs without a leader: its log may be the only one that can win. */
+/** A barred node campaigns after this many timeouts without a leader: its log may be the only one that can win. */
 const BARRED_TIMEOUTS = 4;
 
-/** Starts an election with a request for prevotes, if this node may stand and hears no leader. */
+/** Starts an election with a request for prevotes, if this node may campaign and hears no leader. */
 export function campaign(s: RaftState): void {
   if (s.role === 'leader' || !s.isPromotable || s.holdsStill) return;
   askForPreVotes(s);
@@ -35,7 +35,10 @@ function askForPreVotes(s: RaftState): void {
   decide(s);
 }
 
-/** The leader gives up its office, and asks for the votes of the next term at once. Nobody waits for its silence. */
+/**
+ * The leader steps down, and asks for the votes of the next term at once. No member has to wait for an election
+ * timeout.
+ */
 export function standAgain(s: RaftState): void {
   if (s.role !== 'leader') return;
   becomeFollower(s, s.term, 0);
@@ -61,7 +64,7 @@ function requestVotes(s: RaftState, type: MessageType, voteContext: number): voi
   }
 }
 
-/** More is durable than before: a candidate counts its vote for itself from here on. */
+/** Called when a flush has completed: a candidate counts its own vote once that is durable. */
 export function countOwnVote(s: RaftState): void {
   if (s.role !== 'candidate' || s.votes.has(s.id) || !s.isTermDurable) return;
   s.votes.set(s.id, true);
@@ -98,7 +101,10 @@ export function admitTerm(s: RaftState, m: Message): boolean {
   return true;
 }
 
-/** No vote while a leader is heard, unless that leader itself asks for the election. */
+/**
+ * Leader stickiness: a node gives no vote while it hears from a leader, unless that leader itself asks for the
+ * election.
+ */
 function holdsStill(s: RaftState, m: Message): boolean {
   return m.context !== VOTE_FOR_TRANSFER && m.term > s.term && s.holdsStill;
 }
@@ -133,7 +139,7 @@ export function handleVote(s: RaftState, m: Message): void {
       response.term = m.term;
       s.send(response);
     } else if (s.term > 0) {
-      // A node without a term has nothing to say in a refusal.
+      // A node without a term sends no refusal, because it has no term to report.
       s.sendDurable(response, 0);
     }
     return;
@@ -170,7 +176,10 @@ export function tickElection(s: RaftState): void {
   else if (s.isBarred && s.electionElapsed >= BARRED_TIMEOUTS * s.electionTimeout && s.isEligible) askForPreVotes(s);
 }
 
-/** The other voters may not be connected or founded yet, so one request is not enough. A prevote disturbs no leader. */
+/**
+ * The other voters may not be connected or bootstrapped yet, so one request is not enough. A prevote disturbs no
+ * leader.
+ */
 function hasPriority(s: RaftState): boolean {
   const { priority } = s;
   if (priority === null) return false;

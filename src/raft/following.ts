@@ -1,6 +1,6 @@
 /**
- * A follower's handling of the leader's messages: append, heartbeat, snapshot. Hot path: `handleAppend` runs once a
- * batch. The acknowledgements of a turn are joined into one, which is sent when the entries are durable.
+ * A follower's handling of the leader's messages: append, heartbeat, snapshot. Hot path: `handleAppend` runs once per
+ * batch. The acknowledgements of one Ready are coalesced into one, which is sent when the entries are durable.
  */
 import { FORGOTTEN, type LogIndex } from '../base/ids.ts';
 import { becomeFollower, setLeader } from './roles.ts';
@@ -112,15 +112,16 @@ export function snapshotInstalled(s: RaftState, index: LogIndex): void {
 }
 
 /**
- * The number of this start if the node is amnesiac: its responses carry it and are not counted. Else 0. Responses leave when
- * the disk has the present vote, so the end of the amnesia is durable by then. A leader that heard of it later than of the
- * amnesia, without having ended it, would ignore this node from then on.
+ * The start number if the node is amnesiac, otherwise 0. Responses that carry it are not counted. Responses are sent
+ * only once the current vote is on disk, so the end of the amnesia is durable by then. This matters because a leader
+ * that first sees the amnesia and then its end, without having reinstated the node itself, would ignore the node from
+ * then on.
  */
 function amnesiaOf(s: RaftState): number {
   return s.vote === FORGOTTEN ? s.amnesia : 0;
 }
 
-/** Sends the joined answers of a turn. */
+/** Sends the coalesced responses for one Ready. */
 export function respond(s: RaftState): void {
   if (s.leader === 0 || s.role === 'leader') {
     s.ackIndex = NO_ACK;

@@ -5,7 +5,7 @@
  *     compacted …  baseIndex | firstIndex … applied … handed … commit … lastIndex
  *                              \___ durable ends somewhere in here, at or after handed (see unstable.ts)
  *
- * Invariants: indexes are contiguous, terms never fall; base ≤ applied ≤ handed ≤ commit ≤ last; handed ≤ durable;
+ * Invariants: indexes are contiguous, terms never decrease; base ≤ applied ≤ handed ≤ commit ≤ last; handed ≤ durable;
  * nothing at or below commit is ever truncated.
  */
 import type { LogIndex, Term } from '../base/ids.ts';
@@ -32,7 +32,7 @@ export class CoreLog {
   baseTerm: Term;
   lastIndex: LogIndex;
   lastTerm: Term;
-  /** Highest index known to be committed; never falls. */
+  /** Highest index known to be committed; never decreases. */
   commit: LogIndex;
   /** Highest index that Ready.committed has carried. */
   handed: LogIndex;
@@ -132,7 +132,7 @@ export class CoreLog {
   }
 
   /**
-   * Largest index ≤ `index` whose term is ≤ `term`: the last place where two logs can agree. Below the base: `index`
+   * Largest index ≤ `index` whose term is ≤ `term`: the last index at which two logs can agree. Below the base: `index`
    * itself.
    */
   lastIndexWithin(index: LogIndex, term: Term): LogIndex {

@@ -1,7 +1,7 @@
 /**
- * Builds and prints messages. Hot path: one message per follower and turn (benchmark: npm run raft:bench). Every
- * message is built here, field by field in one order, so that all of them share one hidden class and `step` stays
- * monomorphic; hence the mutable draft and the four positional parameters.
+ * Builds and prints messages. Hot path: one message per follower and event-loop tick (benchmark: npm run raft:bench).
+ * Every message is built here, field by field in one order, so that all of them share one hidden class and `step` stays
+ * monomorphic; hence the mutable message under construction and the four positional parameters.
  */
 import type { NodeId, Term } from '../base/ids.ts';
 import { ENTRY_TYPES, MESSAGE_TYPES } from './types.ts';

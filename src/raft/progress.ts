@@ -5,8 +5,8 @@
  *     replicate  appends are pipelined: `next` runs ahead of `match`, within the limits on what is in flight
  *     snapshot   nothing is sent: the driver streams a snapshot, because the entries needed are compacted away
  *
- * Invariants: match < next; match never falls (a member never loses entries that it acknowledged in this term), unless
- * the member has lost its disk (amnesia.ts).
+ * Invariants: match < next; match never decreases (a member never loses entries that it acknowledged in this term),
+ * unless the member has lost its disk (amnesia.ts).
  */
 import type { LogIndex, NodeId } from '../base/ids.ts';
 import { violated } from './violation.ts';
@@ -23,13 +23,13 @@ export interface FollowerProgress {
    * First entry that the member lacks, as far as is known; while it receives a snapshot, the first entry after that.
    */
   readonly wantedFrom: LogIndex;
-  /** The member has answered within the last one to three election times, or is receiving a snapshot. */
+  /** The member has answered within the last one to three election timeouts, or is receiving a snapshot. */
   readonly isThere: boolean;
-  /** Answered since the last quorum check: within one to two election times. */
+  /** Answered since the last quorum check: within one to two election timeouts. */
   readonly isRecentlyActive: boolean;
-  /** The member has said that it has no room for more entries. */
+  /** The member has said that it has no disk space for more entries. */
   readonly isFull: boolean;
-  /** False while the member, having started without a memory, would not count as a voter (amnesia.ts). */
+  /** False while the member, having started with an empty disk, would not count as a voter (amnesia.ts). */
   readonly hasMemory: boolean;
 }
 
@@ -101,21 +101,21 @@ export class Progress implements FollowerProgress {
   isRecentlyActive = true;
   /** `isRecentlyActive` before the last quorum check, which resets it. */
   wasActive = true;
-  /** The member has said that it has no room for more entries. */
+  /** The member has said that it has no disk space for more entries. */
   isFull = false;
   /** Highest commit index sent to the member that its log reaches. */
   sentCommit: LogIndex = 0;
   /** Highest read-index round that the member has echoed. */
   ackedRound = 0;
-  /** Not 0: the member has lost its memory, and this is the number of its start; it is not counted (amnesia.ts). */
+  /** Not 0: the member has lost its memory, and this is its start number; it is not counted (amnesia.ts). */
   amnesia = 0;
   /** The entry that the member must hold, and that must be committed without it, before it is counted again. */
   reinstateAt: LogIndex = 0;
   /**
-   * Numbers of earlier starts: late responses that carry them are ignored. One for each loss of the disk in this term.
+   * Earlier start numbers: late responses that carry them are ignored. One for each loss of the disk in this term.
    */
   readonly amnesiasEnded = new Set<number>();
-  /** The member was told that it may vote again; its next response without the number of its start counts. */
+  /** The member was told that it may vote again; its next response without the start number counts. */
   isReinstated = false;
   /** At a heartbeat tick, the appends in flight had made no progress: the next heartbeat response triggers a retry. */
   isSuspect = false;
@@ -173,7 +173,7 @@ export class Progress implements FollowerProgress {
 
   becomeProbe(): void {
     this.next = this.match + 1;
-    // After a snapshot, the next entry is the one behind it. If the snapshot did not arrive, the probe is rejected and
+    // After a snapshot, the next entry is the one after it. If the snapshot did not arrive, the probe is rejected and
     // this method runs again.
     if (this.state === 'snapshot' && this.pendingSnapshot > this.match) this.next = this.pendingSnapshot + 1;
     this.enter('probe');

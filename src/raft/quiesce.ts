@@ -1,18 +1,18 @@
 /**
- * Groups that sleep: they get no ticks, so the leader sends no heartbeats and followers wait for none.
+ * Quiesced groups get no Raft ticks, so the leader sends no heartbeats and followers wait for none.
  *
- * The core does not know that it sleeps. The driver asks whether it may stop ticking, and watches the other nodes itself,
- * for all groups at once. When it goes on, it says for how long each node has been silent, and the core's timers are set as if
- * each sign of life had been a heartbeat or its answer.
+ * The core does not know that it is quiesced. The driver asks whether it may stop ticking, and watches the other nodes
+ * itself, for all groups at once. When it wakes the group, it reports for how long each node has been silent, and the
+ * core's timers are set as if each coalesced heartbeat had been a Raft heartbeat or its response.
  *
- * No rule of safety depends on those signs: they commit nothing, confirm no read and renew no lease. A lease needs only that a
- * follower counts no more ticks than have passed since the leader's last message (README.md).
+ * No safety rule depends on coalesced heartbeats: they commit nothing, confirm no read and renew no lease. A lease
+ * needs only that a follower counts no more ticks than have passed since the leader's last message (README.md).
  */
 import type { LogIndex, NodeId, Term } from '../base/ids.ts';
 import { isJoint } from './membership.ts';
 import type { RaftState } from './state.ts';
 
-/** The leader's notice that its group falls asleep. */
+/** The leader's notice that its group quiesces. */
 export interface QuiescentLeader {
   readonly leader: NodeId;
   readonly term: Term;
@@ -21,8 +21,8 @@ export interface QuiescentLeader {
 }
 
 /**
- * Leader: true if every member holds the whole log and has answered the last heartbeat, so that no message is under way. The
- * members count as active for as long as the group sleeps.
+ * Leader: true if every member holds the whole log and has answered the last heartbeat, so that no message is in
+ * flight. The members count as active for as long as the group is quiesced.
  */
 export function quiesceAsLeader(s: RaftState): boolean {
   const { log, reads, tracker } = s;
@@ -35,14 +35,14 @@ export function quiesceAsLeader(s: RaftState): boolean {
   return haveAnswered;
 }
 
-/** Follower: true if it agrees with the leader in everything, and waits for nothing that ticks would end. */
+/** Follower: true if it agrees with the leader in everything, and has no timeout pending that needs ticks. */
 export function mayQuiesceAsFollower(s: RaftState, { leader, term, index }: QuiescentLeader): boolean {
   if (s.role !== 'follower' || s.leader !== leader || s.term !== term) return false;
   if (s.log.lastIndex !== index || s.log.commit !== index || s.incoming !== null || s.isAmnesiac) return false;
   return s.ticks >= s.voteDelayTicks && (s.forwarded?.isEmpty ?? true);
 }
 
-/** Ticks go on. A leader is halfway between two checks of its quorum, and sends heartbeats at once. */
+/** Ticks resume. A leader is set halfway between two quorum checks, and sends heartbeats at once. */
 export function unquiesce(s: RaftState, silentTicksOf: (node: NodeId) => number): void {
   if (s.role === 'leader') {
     s.electionElapsed = Math.floor(s.config.electionTicks / 2);

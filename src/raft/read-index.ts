@@ -4,9 +4,9 @@
  * A leader may serve a read once (a) it has learned, after the request, that it was still the leader, and (b) the state
  * holds everything committed before the request.
  *
- * For (a), all reads of a turn share one numbered heartbeat round. Members echo the highest round that they saw; a
- * round is confirmed when a majority has echoed it or a later one. A round is never reused: a read that is asked again
- * joins a new one.
+ * For (a), all reads of one event-loop tick share one numbered heartbeat round. Members echo the highest round that
+ * they saw; a round is confirmed when a majority has echoed it or a later one. A round is never reused: a read that is
+ * retried joins a new one.
  *
  * For (b), the read's index is the commit index at the request, but at least the first entry of the leader's own term:
  * only when that one is committed does the leader know everything that earlier leaders committed. Until then reads are
@@ -17,7 +17,7 @@
  * the vote of one of the two by then, and neither had given it. So the leader that evaluates the read knows everything
  * that was committed before the read was sent, even if it has a successor meanwhile: entries that the successor commits
  * are later than the read's call, so the read may be ordered before them. A leader's own read needs no round either if
- * a voter has confirmed its support, in answer to a question that was sent after the read's call.
+ * a voter has confirmed its support, in answer to a request that was sent after the read's call.
  *
  * The driver must ensure two things: its core still leads when it evaluates the read, and a read is not answered this
  * way while an earlier one of the same client waits for a round.
@@ -41,7 +41,7 @@ interface Round {
 }
 
 export class ReadQueue {
-  /** The round that the latest heartbeats carry. Rounds start above 1 and never fall while a leader is in office. */
+  /** The round that the latest heartbeats carry. Rounds start above 1 and never decrease while a node is leader. */
   round = 1;
   /** Latest round known to be confirmed. */
   confirmed = 0;
@@ -80,7 +80,7 @@ export class ReadQueue {
     if (confirmed > this.confirmed) this.confirmed = confirmed;
     let rounds = 0;
     for (const round of this.waiting) {
-      // The last read of a round has the highest index, because the commit index never falls.
+      // The last read of a round has the highest index, because the commit index never decreases.
       if (round.number > confirmed || (round.reads[round.reads.length - 1]?.index ?? 0) > commit) break;
       rounds++;
     }
@@ -103,7 +103,7 @@ export class ReadQueue {
 /** Not frozen: see NO_ENTRIES. */
 const NO_READS: readonly PendingRead[] = [];
 
-/** A forwarded read is dropped after this many election times. */
+/** A forwarded read is dropped after this many election timeouts. */
 const FORWARD_ELECTIONS_MAX = 2;
 /** Limit of forwarded reads that wait for an answer; further ones are refused. */
 const FORWARDED_READS_MAX = 65_536;
@@ -132,7 +132,7 @@ export class ForwardedReads {
   }
 
   /**
-   * Registers a read and returns the number for its message. The numbers start at a random place, so that an answer to
+   * Registers a read and returns the number for its message. The numbers start at a random value, so that an answer to
    * an earlier start of this node is not mistaken for one to this start.
    */
   add(context: number, randomU32: () => number): number {

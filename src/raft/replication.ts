@@ -31,7 +31,8 @@ const PROBE_BYTES_MAX = 64 * 1024;
 /** Sends everything that is due. Called once per Ready. */
 export function pump(s: RaftState): void {
   if (s.role !== 'leader') return;
-  // A round for reads alone asks the member that has answered the last one. If it stays silent, the next heartbeats ask all.
+  // A round that is needed only for reads goes to one member that answered the previous round. If that member does not
+  // respond, the next heartbeats go to all members.
   const witness = s.isHeartbeatDue || !s.reads.hasOpen ? undefined : s.tracker.witnessOf(s.reads.round);
   const isRoundStarting = s.reads.startRound(s.isHeartbeatDue);
   if (isRoundStarting) {
@@ -66,7 +67,9 @@ function pumpPeer(s: RaftState, peer: Progress, isAsked: boolean): void {
   else if (isNoticeOwed(s, peer)) sendHeartbeat(s, peer, 0);
 }
 
-/** The member could apply more entries than it knows to be committed, and must get a message just for that. */
+/**
+ * True if the member holds committed entries that it does not know to be committed, and needs a separate commit notice.
+ */
 function isNoticeOwed(s: RaftState, peer: Progress): boolean {
   return !s.holdsCommitNotices && Math.min(peer.match, s.log.commit) > peer.sentCommit;
 }
@@ -110,7 +113,7 @@ function sendHeartbeat(s: RaftState, peer: Progress, round: number): void {
 /** Asks the driver to stream the applied state; nothing else is sent to this member until that has ended. */
 function sendSnapshot(s: RaftState, peer: Progress): void {
   const index = s.log.applied;
-  // The follower is away, or there is nothing to send yet: its next heartbeat response triggers another attempt.
+  // The follower is unreachable, or there is nothing to send yet: its next heartbeat response triggers another attempt.
   if (!peer.isRecentlyActive || index === 0) {
     peer.isProbeSent = true;
     return;
@@ -133,7 +136,7 @@ export function handleAppendResponse(s: RaftState, m: Message): void {
   const isNews = peer.acknowledged(m.index);
   if (peer.state === 'probe' && (isNews || m.index === peer.match)) peer.becomeReplicate();
   else if (peer.state === 'snapshot' && s.log.hasTerm(peer.match)) peer.becomeReplicate();
-  // Usually nothing is due, and then the answer of a member should not cause another turn.
+  // Usually nothing is due, and then the answer of a member should not cause another Ready.
   if (isOwed(s, peer)) s.isPumpDue = true;
   if (!isNews) return;
   advanceCommit(s);
@@ -257,7 +260,7 @@ export function tickLeader(s: RaftState): void {
 /**
  * A settled group needs fewer heartbeats, and none while it is written to: a member that holds the last entry has heard
  * from the leader since that entry was appended, and the leader has heard from the member. Both still hear from each
- * other several times in an election time.
+ * other several times in an election timeout.
  */
 function isQuiet(s: RaftState): boolean {
   const { heartbeatTicks, idleHeartbeatTicks = heartbeatTicks } = s.config;

@@ -34,21 +34,21 @@ export class RaftState {
   readonly log: CoreLog;
   readonly membership: Membership;
 
-  /** Never falls. Only becomeFollower and becomeCandidate change the term; they change the vote with it. */
+  /** Never decreases. Only becomeFollower and becomeCandidate change the term; they change the vote with it. */
   term: Term;
   vote: NodeId;
   role: Role = 'follower';
   /** Leader of `term` as far as known; 0 = none. */
   leader: NodeId = 0;
 
-  /** Number of this start if it began without a memory; else 0 (amnesia.ts). */
+  /** Start number if it began with an empty disk; else 0 (amnesia.ts). */
   readonly amnesia: number;
   /**
    * The driver cannot lead, because its state machine is damaged. Votes and acknowledgements concern the log only, and
    * continue.
    */
   isBarred = false;
-  /** The driver has no room for more entries; each answer to a heartbeat tells the leader so. */
+  /** The driver has no disk space for more entries; each answer to a heartbeat tells the leader so. */
   isFull = false;
 
   /** Ticks since the start. */
@@ -62,7 +62,10 @@ export class RaftState {
   electionElapsed = 0;
   /** Chosen at random for each wait, in [electionTicks, 2 × electionTicks), or less after forgetLeader. */
   electionTimeout = 0;
-  /** An early voter stands again and again in this term until this tick, unless it hears of a leader (RaftConfig.firstTimeout). */
+  /**
+   * An `early` voter campaigns repeatedly in this term until this tick, unless it hears of a leader
+   * (RaftConfig.firstTimeout).
+   */
   priority: { readonly term: Term; readonly untilTick: number } | null = null;
   heartbeatElapsed = 0;
   /** Leader: ticks since it appended an entry. A member that holds that entry has heard from this leader since. */
@@ -78,7 +81,7 @@ export class RaftState {
   termStartIndex: LogIndex = 0;
   /** Bytes of uncommitted entries of this leader's term. */
   uncommittedBytes = 0;
-  /** The member that is to become leader; 0 = no transfer under way. */
+  /** The member that is to become leader; 0 = no transfer in progress. */
   transferTarget: NodeId = 0;
   transferElapsed = 0;
   /** A timeoutNow was sent in this term: its receiver may start an election at any time, despite leader stickiness. */
@@ -91,7 +94,7 @@ export class RaftState {
   isNoticeDue = false;
 
   // Follower only.
-  /** Null until the first read is forwarded, so that ticks have nothing to look at. */
+  /** Null until the first read is forwarded, so that ticks have nothing to check. */
   forwarded: ForwardedReads | null = null;
   /** A snapshot that the driver must install; meanwhile the log does not change. */
   incoming: SnapshotMetadata | null = null;
@@ -101,8 +104,8 @@ export class RaftState {
   /** Highest heartbeat round of this term to echo with the next Ready; 0 = none. */
   ackRound = 0;
 
-  // The content of the next Ready. Null instead of no messages: V8 allocates arrays that live from one heartbeat to the next
-  // among its old objects, where they keep their messages alive until a full collection (compat/bench/idle.ts).
+  // The content of the next Ready. Null instead of no messages: V8 allocates arrays that live from one heartbeat to the
+  // next among its old objects, where they keep their messages alive until a full collection (compat/bench/idle.ts).
   messages: Message[] | null = null;
   messagesAfterPersist: Message[] | null = null;
   readStates: ReadState[] = [];
@@ -172,7 +175,7 @@ export class RaftState {
     return this.config.holdsCommitNotices === true && !this.isNoticeDue;
   }
 
-  /** Leader: every member holds the whole log and has its memory, all of it is committed, and nothing is under way. */
+  /** Leader: every member holds the whole log and is not amnesiac, all of it is committed, and nothing is in flight. */
   get isSettled(): boolean {
     const { log, reads } = this;
     if (this.role !== 'leader' || log.commit < log.lastIndex || this.transferTarget !== 0 || !reads.isEmpty)
@@ -244,8 +247,8 @@ export class RaftState {
   }
 
   /**
-   * The leader loses its office or starts a new one: reports its own unconfirmed reads as dropped. Reads of followers
-   * time out there.
+   * The leader loses its leadership or starts a new term: reports its own unconfirmed reads as dropped. Reads of
+   * followers time out there.
    */
   dropReads(): void {
     for (const read of this.reads.reset()) if (read.from === 0) this.readsDropped.push(read.context);

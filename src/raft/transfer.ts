@@ -1,6 +1,6 @@
 /**
  * Leadership transfer (thesis §3.10): the leader stops proposals, waits until the target has the whole log, and then
- * tells it to start an election at once. If the target has not taken over within an election time, the leader
+ * tells it to start an election at once. If the target has not taken over within an election timeout, the leader
  * continues.
  */
 import type { NodeId } from '../base/ids.ts';

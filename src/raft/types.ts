@@ -65,7 +65,7 @@ export interface ReadState {
  * 2. When all that this and every earlier Ready staged is durable, send `messagesAfterPersist` and call
  *    `persisted(number)`.
  *
- * `committed` may be applied at once. Several Readys may be under way; `persisted` counts for all earlier ones too, and
+ * `committed` may be applied at once. Several Readys may be in flight; `persisted` counts for all earlier ones too, and
  * a Ready with nothing to sync is persisted as soon as the ones before it are. The driver may take its time to install
  * a `snapshot`; it does so after everything from earlier Readys, and then calls `snapshotInstalled`.
  */
@@ -83,7 +83,9 @@ export interface Ready {
   /** Entries that are committed and durable on this node, in order; each is returned once. */
   readonly committed: readonly Entry[];
   readonly readStates: readonly ReadState[];
-  /** Contexts of reads that will never be confirmed, because leadership was lost: repeat them, here or elsewhere. */
+  /**
+   * Contexts of reads that will never be confirmed, because leadership was lost: repeat them, on this or another node.
+   */
   readonly readsDropped: readonly number[];
   readonly softState: SoftState;
   /** True if anything of this Ready must reach the disk before `persisted`. */
@@ -124,12 +126,12 @@ export interface Message {
   /** append: index of the entry before `entries`; responses: acknowledged or rejected index; votes: last index. */
   readonly index: LogIndex;
   /**
-   * appendResponse, heartbeatResponse: 0, or the number of this start of a sender that has lost its memory
+   * appendResponse, heartbeatResponse: 0, or the start number of a sender that has lost its memory
    * (amnesia.ts).
    */
   readonly commit: LogIndex;
   readonly entries: readonly Entry[];
-  /** heartbeatResponse: the sender has no room for more entries now. Other responses: the request is refused. */
+  /** heartbeatResponse: the sender has no disk space for more entries now. Other responses: the request is refused. */
   readonly reject: boolean;
   /** Rejections: the index that the follower suggests to try next (thesis §5.3, fast back-up). */
   readonly rejectHint: LogIndex;
@@ -157,12 +159,12 @@ export interface ConfChange {
 
 export interface RaftConfig {
   readonly id: NodeId;
-  /** Ticks without a leader before an election; the real time-out is drawn from [n, 2n). At least 2. */
+  /** Ticks without a leader before an election; the real timeout is drawn from [n, 2n). At least 2. */
   readonly electionTicks: number;
   /** Ticks between heartbeats; less than electionTicks. */
   readonly heartbeatTicks: number;
   /**
-   * Ticks between heartbeats while every member holds the whole log, all of it is committed, and nothing is under way.
+   * Ticks between heartbeats while every member holds the whole log, all of it is committed, and nothing is in flight.
    * heartbeatTicks ≤ this < electionTicks; heartbeatTicks if absent. With a third of electionTicks, two heartbeats may
    * be late without an election.
    */
@@ -190,15 +192,15 @@ export interface RaftConfig {
    */
   readonly voteDelayTicks?: number;
   /**
-   * True: the core never appends the end of a joint change by itself. The driver calls `leaveJoint` when `mustLeaveJoint`
-   * is true, because it decides which entry comes next.
+   * True: the core never appends the end of a joint change by itself. The driver calls `leaveJoint` when
+   * `mustLeaveJoint` is true, because it decides which entry comes next.
    */
   readonly isJointLeftByDriver?: boolean;
   /**
-   * The first time-out after the start, and after `found`. early: the voter asks for prevotes every other tick, for one election
-   * time or until it hears of a leader, but not within `voteDelayTicks`. late: one from the upper half of the
-   * range. If one voter of a group is early and the others are late, the first election has one candidate. Absent: drawn
-   * like all later time-outs.
+   * The first timeout after the start, and after `found`. early: the voter asks for prevotes every other tick, for one
+   * election timeout or until it hears of a leader, but not within `voteDelayTicks`. late: one from the upper half of
+   * the range. If one voter of a group is early and the others are late, the first election has one candidate. Absent:
+   * drawn like all later timeouts.
    */
   readonly firstTimeout?: FirstTimeout | undefined;
 }

@@ -3,12 +3,12 @@
  *
  * The driver may have several Readys in flight. Each one that carries entries or hard state leaves a record here, and
  * `persisted(number)` turns the records up to that number into durable state. The danger is the ABA case: an entry is
- * handed to the driver, overwritten by another leader, and written again, while the first flush is still under way.
+ * handed to the driver, overwritten by another leader, and written again, while the first flush is still in flight.
  * Completion of that flush must not count for the second version. So a truncation also shortens every record in flight:
  * a record claims only entries that are still in the log, and the newer version has a record of its own. This is exact
  * and needs no comparison of terms.
  *
- * Invariants: durable ≤ staged ≤ last index of the log; records are ordered by number; terms in them never fall.
+ * Invariants: durable ≤ staged ≤ last index of the log; records are ordered by number; terms in them never decrease.
  */
 import type { LogIndex, NodeId, Term } from '../base/ids.ts';
 import type { HardState } from './types.ts';

@@ -112,7 +112,7 @@ export class RaftView {
     return this.state.tracker.isQuorumWith(other);
   }
 
-  /** This node started without a memory, and its votes and acknowledgements do not count yet (amnesia.ts). */
+  /** This node started with an empty disk, and its votes and acknowledgements do not count yet (amnesia.ts). */
   get isAmnesiac(): boolean {
     return this.state.isAmnesiac;
   }
@@ -158,7 +158,7 @@ export class RaftView {
     return this.hasCommittedOwnTerm && !this.state.isLeaseBroken;
   }
 
-  /** Leader: every member holds the whole log and knows that it is committed, and nothing is under way. */
+  /** Leader: every member holds the whole log and knows that it is committed, and nothing is in flight. */
   get isIdle(): boolean {
     const { isSettled, log, tracker } = this.state;
     return isSettled && tracker.peers.every((peer) => peer.sentCommit === log.lastIndex);

@@ -1,14 +1,15 @@
 /**
- * Bytes in and out for the codecs of this room: big-endian, fixed widths, no Buffer. Numbers above 32 bits are written
- * as two halves; readers refuse a number that is not an exact JavaScript integer, so nothing is rounded silently.
+ * Byte reader and writer for the codecs of this layer: big-endian, fixed widths, no Buffer. Numbers above 32 bits are
+ * written as two halves; readers refuse a number that is not an exact JavaScript integer, so nothing is rounded
+ * silently.
  */
 import { KahunaError } from '../base/errors.ts';
 import { violated } from './violation.ts';
 
-/** `truncated`: the bytes end too early. `malformed`: they cannot have been written by an encoder of this room. */
+/** `truncated`: the bytes end too early. `malformed`: they cannot have been written by an encoder of this layer. */
 export type RaftCodecErrorCode = 'RAFT_BYTES_TRUNCATED' | 'RAFT_BYTES_MALFORMED';
 
-/** The only error that the decoders of this room throw. */
+/** The only error that the decoders of this layer throw. */
 export class RaftCodecError extends KahunaError<RaftCodecErrorCode> {}
 
 export function malformed(what: string): never {
@@ -145,7 +146,7 @@ export class WireReader {
 
   /**
    * Copies all remaining bytes, so that the results of `take` outlive the bytes passed to the constructor. One
-   * allocation for all: memory outside the heap costs more to get than to fill.
+   * allocation for all: memory outside the heap costs more to allocate than to fill.
    */
   ownRest(): void {
     if (this.isOwned) return;
