@@ -1,5 +1,5 @@
 /**
- * Byte arrays: comparing, building and reading them. All are plain `Uint8Array`, so that rooms without Node's API may
+ * Byte arrays: comparing, building and reading them. All are plain `Uint8Array`, so that layers without Node's API may
  * use them.
  *
  * Integers are little-endian. Those wider than 32 bits are exact JavaScript integers (at most 2^53 - 1): a writer
@@ -152,7 +152,7 @@ export class ByteWriter {
     return start;
   }
 
-  /** The memory in which `reserve` has made room; valid until the next write or reset. */
+  /** The memory that `reserve` has allocated; valid until the next write or reset. */
   get memory(): Uint8Array {
     return this.#bytes;
   }

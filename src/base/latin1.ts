@@ -10,7 +10,7 @@ const { latin1Write } = Buffer.prototype as unknown as {
   readonly latin1Write: (this: Uint8Array, text: string, offset: number, size: number) => number;
 };
 
-/** There must be room. Returns where the text ends. */
+/** The target must be large enough. Returns where the text ends. */
 export function writeLatin1(target: Uint8Array, at: number, text: string): number {
   const { length } = text;
   if (length < SHORT_TEXT) for (let i = 0; i < length; i++) target[at + i] = text.charCodeAt(i);

@@ -53,7 +53,7 @@ export class NumberMap<T> {
     const mask = this.#keys.length - 1;
     for (let at = (gap + 1) & mask; this.#keys[at] !== NOTHING; at = (at + 1) & mask) {
       const other = this.#keys[at] as number;
-      // The entry may move to the gap unless its own place comes after the gap.
+      // The entry may move to the gap unless its home bucket comes after the gap.
       if (((at - other) & mask) < ((at - gap) & mask)) continue;
       this.#keys[gap] = other;
       this.#values[gap] = this.#values[at];
@@ -72,7 +72,7 @@ export class NumberMap<T> {
     return keys.map((key) => this.get(key) as T);
   }
 
-  /** The place of the key, or the free place for it. */
+  /** The bucket that holds the key, or the free bucket for it. */
   #find(key: number): number {
     const mask = this.#keys.length - 1;
     let at = key & mask;

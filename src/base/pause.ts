@@ -1,5 +1,5 @@
 /**
- * Long work runs in slices. Between them the event loop turns, so that heartbeats are sent, answers are read, and other
+ * Long work runs in slices. Between them the event loop runs, so that heartbeats are sent, answers are read, and other
  * partitions are served.
  */
 import type { Clock } from './platform.ts';
@@ -7,7 +7,7 @@ import type { Clock } from './platform.ts';
 /** Length of a slice in ms: roughly the longest delay that a piece of long work causes for others. */
 const PAUSE_AFTER_MS = 10;
 
-/** True if work whose slice began at the monotonic time `sinceMs` should continue in a later turn. */
+/** True if work whose slice began at the monotonic time `sinceMs` should continue in a later tick. */
 export function isPauseDue(clock: Clock, sinceMs: number, sliceMs = PAUSE_AFTER_MS): boolean {
   return clock.isPauseDue === undefined ? clock.monotonicMs() - sinceMs >= sliceMs : clock.isPauseDue();
 }

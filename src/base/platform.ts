@@ -9,8 +9,8 @@ export interface Clock {
   /** Milliseconds since 1970 according to the machine; may jump in both directions. */
   wallMs(): number;
   /**
-   * True if long work should pause now and continue in a later turn of the event loop. Absent: `monotonicMs` decides
-   * (pause.ts). In a simulation no time passes within a turn, so it decides by itself.
+   * True if long work should pause now and continue in a later tick of the event loop. Absent: `monotonicMs` decides
+   * (pause.ts). In a simulation no time passes within a tick, so it decides by itself.
    */
   readonly isPauseDue?: () => boolean;
 }
@@ -23,7 +23,7 @@ export interface TimerHandle {
 export interface Timers {
   /** Calls `callback` once, not before `delayMs` have passed. */
   after(delayMs: number, callback: () => void): TimerHandle;
-  /** Calls `callback` once everything that is ready in this turn of the event loop has been handled. */
+  /** Calls `callback` once everything that is ready in this tick of the event loop has been handled. */
   endOfTick(callback: () => void): void;
 }
 
@@ -68,7 +68,9 @@ export type FatalReason = keyof typeof FATAL_EXIT_CODES;
 export interface Connection {
   readonly remoteAddress: string;
   readonly localAddress: string;
-  /** Present if the connection is encrypted. `commonName` is that of the peer's verified certificate; null without one. */
+  /**
+   * Present if the connection is encrypted. `commonName` is that of the peer's verified certificate; null without one.
+   */
   readonly tls?: { readonly commonName: string | null };
   /** Bytes passed to `write` that the operating system has not accepted yet. */
   readonly bufferedBytes: number;
@@ -84,7 +86,7 @@ export interface Connection {
   end(): void;
   /** Closes at once. */
   destroy(): void;
-  /** Sets the handlers; call it once, in the turn in which the connection was received. */
+  /** Sets the handlers; call it once, in the tick in which the connection was received. */
   attach(handler: ConnectionHandler): void;
 }
 
@@ -153,8 +155,8 @@ export interface Disk {
   syncFile(path: string): Promise<void>;
   syncDirectory(path: string): Promise<void>;
   /**
-   * The size of the directory's file system, and the part of it that this process may still use; null if the system does
-   * not tell. This and the next two calls block, because they decide about a write that is about to begin.
+   * The size of the directory's file system, and the part of it that this process may still use; null if the system
+   * does not report it. This and the next two calls block, because they decide about a write that is about to begin.
    */
   space(directory: string): { readonly totalBytes: number; readonly freeBytes: number } | null;
   /** 0 if the file is absent. */

@@ -5,7 +5,7 @@
  */
 import type { Clock } from './platform.ts';
 
-/** A shorter sleep between two checks is not noticed, ms. */
+/** A shorter suspension between two checks is not noticed, ms. */
 const SUSPEND_MIN_MS = 250;
 
 export class SuspendWatch {
@@ -18,7 +18,7 @@ export class SuspendWatch {
     this.#aheadMs = clock.wallMs() - clock.monotonicMs();
   }
 
-  /** True if the machine may have slept since the last check. */
+  /** True if the machine may have been suspended since the last check. */
   hasSlept(): boolean {
     const aheadMs = this.#clock.wallMs() - this.#clock.monotonicMs();
     const sleptMs = aheadMs - this.#aheadMs;

@@ -3,7 +3,7 @@ export function u32Text(value: number): string {
   return String.fromCharCode(value >>> 24, (value >>> 16) & 0xff, (value >>> 8) & 0xff, value & 0xff);
 }
 
-/** The number whose text begins at a place. */
+/** The number whose text begins at the given offset. */
 export function u32At(text: string, at: number): number {
   return (
     ((text.charCodeAt(at) << 24) |

@@ -128,7 +128,7 @@ function encodeRequest(words: readonly string[]): Buffer {
 
 /** An error that covers several addresses (localhost) has no message of its own. */
 function reasonOf(error: Error): string {
-  // OpenSSL's own message is mostly the place in its source.
+  // OpenSSL's own message is mostly a location in its source code.
   if ('library' in error && 'reason' in error) return `TLS: ${String(error.reason)}`;
   if (error.message !== '') return error.message;
   return 'code' in error ? String(error.code) : error.name;

@@ -1,5 +1,5 @@
 /**
- * Builds a node from its settings and a platform. This is the only place that connects the rooms, for production and
+ * Builds a node from its settings and a platform. This is the only place that connects the layers, for production and
  * for the simulator alike.
  */
 import { mustExist } from '../base/assert.ts';
@@ -222,7 +222,7 @@ async function buildNode(options: NodeOptions): Promise<RunningNode> {
     server,
     warmUp: () => {
       const spec = cluster.dataCommands.find(({ name }) => name === WARM_UP);
-      warmUp(cluster, mustExist(spec, 'every node knows how to rehearse'), platform);
+      warmUp(cluster, mustExist(spec, 'every node has the warm-up command'), platform);
     },
     close: async (handOverMs) => {
       await Promise.all([cluster.leaderships.handOver(handOverMs), server.finish(handOverMs)]);
@@ -348,7 +348,7 @@ async function openStores(
     eventLoop: platform,
     directory: dataDirectory,
     log,
-    // The engine sets the history, because it knows which moments are held (partition/replica/history-keeper.ts).
+    // The engine sets the history, because it knows which timestamps are held (partition/replica/history-keeper.ts).
     history: null,
     checkpoints,
   });

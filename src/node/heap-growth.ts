@@ -1,12 +1,14 @@
 /**
  * Controls how far V8's heap may grow between two collections of the old generation. V8 only has a factor for that. A
- * factor that keeps the heap of a full node small causes several markings per second on a new one, on the processor
- * cores that serve clients. A factor that suits a new node wastes hundreds of MB on a full one. So the factor is
- * adapted to the size: growth by about STEP_BYTES, or by a fifth of the heap if that is more.
+ * factor that keeps the heap of a full node small causes several markings per second on a new one, on the CPU cores
+ * that serve clients. A factor that suits a new node wastes hundreds of MB on a full one. So the factor is adapted to
+ * the size: growth by about STEP_BYTES, or by a fifth of the heap if that is more.
  */
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 
-/** Under a load of short writes a node marks its heap once in 100,000 of them, which takes a twentieth of their time. */
+/**
+ * Under a load of short writes a node marks its heap once in 100,000 of them, which takes a twentieth of their time.
+ */
 const STEP_BYTES = 64 * 1024 * 1024;
 const PERCENT_MIN = 20;
 const PERCENT_MAX = 200;

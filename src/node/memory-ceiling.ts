@@ -1,10 +1,10 @@
 /**
- * Keeps resident values within the memory that the process really has, whatever `maxmemory` says. Beyond V8's heap limit
- * the process would abort, and beyond the memory of its machine or container the kernel would kill it.
+ * Keeps resident values within the memory that the process really has, whatever `maxmemory` says. Beyond V8's heap
+ * limit the process would abort, and beyond the memory of its machine or container the kernel would kill it.
  *
  * The ceiling starts from these two limits. The size of values is only an estimate, and other things use the heap too.
- * So the heap is measured after each full collection: if too much has survived, the ceiling falls below what values take
- * now, and it rises again when there is room.
+ * So the heap is measured after each full collection: if too much has survived, the ceiling falls below what values
+ * take now, and it rises again when there is headroom.
  */
 import { getHeapStatistics } from 'node:v8';
 import { resourceLimits } from 'node:worker_threads';
@@ -22,7 +22,10 @@ const MACHINE_SHARE = 0.8;
 const OUTSIDE_HEAP_BYTES = 128 * MB;
 const BESIDE_VALUES_BYTES = 64 * MB;
 const CEILING_BYTES_MIN = 4 * MB;
-/** Shares of the room: a correction aims at the first, and the ceiling rises only while the heap is below the second. */
+/**
+ * Shares of the available heap: a correction aims at the first, and the ceiling rises only while the heap is below the
+ * second.
+ */
 const AIM_SHARE = 0.9;
 const RISE_SHARE = 0.8;
 

@@ -151,7 +151,9 @@ const CAUTION = 50;
 const threadLoad = new ThreadLoad();
 /** Monotonic ms from which writes may hold the thread. */
 let mayHoldFromMs = 0;
-/** One write a turn may hold the thread: work that goes on as soon as a write is done must not keep clients from being heard. */
+/**
+ * Only one write per tick may block the thread: work that continues as soon as a write is done must not starve clients.
+ */
 let hasHeld = false;
 
 function mayHoldThread(bytes: number): boolean {

@@ -1,4 +1,4 @@
-/** After its start, a node rehearses how lock libraries lock and unlock (commands/warm-up-spec.ts). */
+/** After its start, a node warms up by locking and unlocking the way lock libraries do (commands/warm-up-spec.ts). */
 import type { Platform } from '../base/platform.ts';
 import { tagOfSlot } from '../base/slots.ts';
 import { type Cluster, WriteMark } from '../cluster/api.ts';
@@ -6,12 +6,12 @@ import type { DataCommand } from '../commands/define.ts';
 
 const RELEASE = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) else return 0 end";
 const OWNER = '0123456789abcdef';
-/** A rehearsal that takes longer is given up. */
+/** A warm-up that takes longer is abandoned. */
 const TIMEOUT_MS = 1_000;
 
 /**
- * Rehearses one request after the other, so that a client that comes meanwhile waits for one of them only. Does nothing
- * if this node leads no partition, because a leader of another version might not know the row.
+ * Sends the warm-up requests one after the other, so that a client that comes meanwhile waits for one of them only.
+ * Does nothing if this node leads no partition, because a leader of another version might not know the command.
  */
 export function warmUp(cluster: Cluster, spec: DataCommand, { clock, timers }: Platform): void {
   const own = cluster.partitions().find(({ leader }) => leader === cluster.self.id);

@@ -174,7 +174,7 @@ export function tableGuards(lua: Lua, budget: Budget): Readonly<Record<string, G
 }
 
 /**
- * The `os` library as in Redis since 7.4; the TCL suite uses it. Returns processor time in seconds, from an arbitrary
+ * The `os` library as in Redis since 7.4; the TCL suite uses it. Returns CPU time in seconds, from an arbitrary
  * origin.
  */
 export function osLibrary(lua: Lua, budget: Budget): LibraryEntries {

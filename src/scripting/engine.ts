@@ -3,8 +3,8 @@
  *
  * Scripts run in a thread of their own, and may pause (threads.ts).
  *
- * Scripts and functions have engines of their own, as in Redis: a function gets its keys and arguments as parameters, and
- * its library keeps what it has defined outside of its functions for as long as the engine lives.
+ * Scripts and functions have engines of their own, as in Redis: a function gets its keys and arguments as parameters,
+ * and its library keeps what it has defined outside of its functions for as long as the engine lives.
  *
  * The main stack holds four values for the life of the engine, so that a run need not push them by name: 1 the error
  * handler, 2 the hidden globals, 3 'KEYS', 4 'ARGV'. Between runs there is nothing above them.
@@ -82,12 +82,12 @@ export class LuaEngine {
    * is broken.
    */
   #isInLua = false;
-  /** Room for a lua_Debug and for the text "Sl". */
+  /** Memory for a lua_Debug and for the text "Sl". */
   readonly #activation: number;
   readonly #wanted: number;
   /** True if the script's thread is in its state from before the run. */
   #hasReturned = true;
-  /** Place at which the error of this run was raised, as `source:line`; null without an error. */
+  /** Location at which the error of this run was raised, as `source:line`; null without an error. */
   #errorLocation: string | null = null;
 
   constructor(module: LuaModule, options: EngineOptions, kind: EngineKind) {
@@ -181,7 +181,10 @@ export class LuaEngine {
     }
   }
 
-  /** As luaEngineCreate in function_lua.c: what the library does outside of its functions has few globals and little time. */
+  /**
+   * As luaEngineCreate in function_lua.c: what the library does outside of its functions has few globals and little
+   * time.
+   */
   #load(code: string, log: ScriptLog): Library | ErrorReply {
     const program = this.#libraries.compile(code);
     if (program instanceof ErrorReply) return program;
@@ -305,7 +308,7 @@ export class LuaEngine {
   }
 
   /**
-   * Lua calls this where an error is raised outside of any pcall. Stores the place, and returns the error unchanged.
+   * Lua calls this where an error is raised outside of any pcall. Stores the location, and returns the error unchanged.
    */
   #handleError(L: LuaState): number {
     if (this.#budget.isAborted) return 1;
@@ -321,8 +324,8 @@ export class LuaEngine {
   }
 
   /**
-   * Place of the function at this level of the stack, as `source:line`; for a C function, that of its caller. Null if
-   * it is unknown.
+   * Location of the function at this level of the stack, as `source:line`; for a C function, that of its caller. Null
+   * if it is unknown.
    */
   #locationIn(L: LuaState, level: number): string | null {
     const textAt = (offset: number): string =>

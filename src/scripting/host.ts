@@ -39,7 +39,7 @@ export interface ScriptHostOptions {
    */
   readonly unpausedMsMax?: number;
   /**
-   * Instructions between two places at which a script may pause. Simulations use a small number, because their scripts
+   * Instructions between two points at which a script may pause. Simulations use a small number, because their scripts
    * are short.
    */
   readonly instructionsPerCheck?: number;
@@ -64,7 +64,10 @@ export interface ScriptHost {
   setTimeLimit(timeLimitMs: number): void;
   /** Returns null if the script compiles, and keeps it; otherwise the error reply of EVAL and SCRIPT LOAD. */
   compile(sha: string, body: Uint8Array): ErrorReply | null;
-  /** Finds out which functions a library has: runs what it does outside of them. Otherwise the error reply of FUNCTION LOAD. */
+  /**
+   * Finds out which functions a library has: runs what it does outside of them. Otherwise the error reply of FUNCTION
+   * LOAD.
+   */
   loadLibrary(code: string, log: ScriptLog): Library | ErrorReply;
 }
 

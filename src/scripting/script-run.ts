@@ -38,7 +38,7 @@ export interface ScriptRun {
   readonly log: ScriptLog;
   /** Seed of math.random; called when the script first uses it. */
   readonly randomSeed: () => number;
-  /** Called at intervals; true makes the script pause. Null if it must run to its end in one turn. */
+  /** Called at intervals; true makes the script pause. Null if it must run to its end in one tick. */
   readonly isPauseDue: (() => boolean) | null;
   /** Called at intervals; true ends the run (SCRIPT KILL). */
   readonly isKilled: (() => boolean) | null;

@@ -2,7 +2,7 @@
  * The Lua threads in which a script runs. They can be left between two instructions and resumed later, so that a long
  * script does not block the node's only thread.
  *
- * Problem: a hook can leave a Lua 5.1 thread only if no C function is on the stack between the hook and the place where
+ * Problem: a hook can leave a Lua 5.1 thread only if no C function is on the stack between the hook and the point where
  * the thread was resumed. Two such functions, pcall and xpcall, are common, and may contain the whole script.
  *
  * Idea: pcall and xpcall leave their thread, and `run`, which resumes threads, makes the protected call in a new
@@ -73,8 +73,8 @@ export class ScriptThreads {
   }
 
   /**
-   * Runs the function on the stack of `main`, with the parameters above it, or continues after a pause. Returns a STATUS;
-   * `yielded` means that the script has paused.
+   * Runs the function on the stack of `main`, with the parameters above it, or continues after a pause. Returns a
+   * STATUS; `yielded` means that the script has paused.
    */
   run(parameters = 0): number {
     let parameterCount = parameters;

@@ -3,10 +3,10 @@
  * incoming ones.
  *
  * On a link, long messages are sent in pieces, and short ones may overtake them (outgoing.ts). Where order matters,
- * both get the same *lane*. A connection for a snapshot keeps all messages in order.
+ * both get the same *stream*. A connection for a snapshot keeps all messages in order.
  *
  * Hot path (bench: compat/bench, SET on three nodes): a message is written once into the channel's buffer; the flush
- * copies the turn's messages into one chunk for the connection.
+ * copies the tick's messages into one chunk for the connection.
  */
 import { AssertionFailure } from '../base/assert.ts';
 import { ByteReader, type ByteWriter, putU32 } from '../base/bytes.ts';
@@ -146,7 +146,7 @@ export class Channel {
     return this.#isClosed;
   }
 
-  /** A long message of this lane has not been sent completely. */
+  /** A long message of this stream has not been sent completely. */
   isBusy(stream: number): boolean {
     return this.#outgoing?.isBusy(stream) === true;
   }
@@ -157,8 +157,8 @@ export class Channel {
   }
 
   /**
-   * Starts a message: write its payload into the returned writer, then call `end`. Messages of one lane arrive in
-   * order; a long message with lane 0 may be overtaken by any other.
+   * Starts a message: write its payload into the returned writer, then call `end`. Messages of one stream arrive in
+   * order; a long message with stream 0 may be overtaken by any other.
    */
   begin(kind: number, stream = 0): ByteWriter {
     const { version } = this.#options;

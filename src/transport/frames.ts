@@ -1,5 +1,5 @@
 /**
- * Frames between two nodes, each with the messages of one turn.
+ * Frames between two nodes, each with the messages of one tick.
  *
  *   u32 bytes after this field and the next | u32 crc32 of them | messages
  *   message: u8 kind | u32 bytes | payload

@@ -6,11 +6,14 @@ export const MESSAGE_BYTES_MAX = 1152 * 1024 * 1024;
  * Largest frame of a connection for a snapshot, in bytes. Messages are not split there, so the largest one must fit.
  */
 export const FRAME_BYTES_MAX = MESSAGE_BYTES_MAX + 64 * 1024;
-/** Longest message of a link that is sent whole, in bytes. */
+/** Longest message of a link that is sent in one piece, in bytes. */
 export const WHOLE_BYTES_MAX = 64 * 1024;
-/** Longest piece of longer ones, in bytes: about 1 ms on a fast network. (Half of it costs a leader 10 % more time for a long value.) */
+/**
+ * Longest piece of longer ones, in bytes: about 1 ms on a fast network. (Half of it costs a leader 10 % more time for a
+ * long value.)
+ */
 export const PIECE_BYTES = 128 * 1024;
-/** A frame of this size is sent before the turn ends, in bytes. */
+/** A frame of this size is sent before the tick ends, in bytes. */
 export const FRAME_BYTES_FULL = 256 * 1024;
 /** Largest frame of a link, in bytes: one that was nearly full, and one more message. */
 export const LINK_FRAME_BYTES_MAX = FRAME_BYTES_FULL + PIECE_BYTES;
@@ -48,7 +51,7 @@ export const RECONNECT_MAX_MS = 500;
 export const SILENCE_MAX_MS = 4_000;
 /** Interval at which an idle link sends a keep-alive message, in ms. */
 export const KEEP_ALIVE_MS = 1_000;
-/** Memory that a peer's outgoing buffer keeps between turns, in bytes. */
+/** Memory that a peer's outgoing buffer keeps between ticks, in bytes. */
 export const SCRATCH_BYTES_KEPT = 1024 * 1024;
 /** Interval at which a lasting problem between two nodes is logged again, in ms. */
 export const REFUSAL_REPEAT_MS = 10 * 60_000;

@@ -1,5 +1,5 @@
 /**
- * The buffer in which the messages of one turn are written. Long byte arrays that never change are not copied into it:
+ * The buffer in which the messages of one tick are written. Long byte arrays that never change are not copied into it:
  * the message refers to them, and is taken out as a list of slices.
  */
 import { ByteWriter } from '../base/bytes.ts';
@@ -12,7 +12,7 @@ interface Reference {
 }
 
 export class LinkWriter extends ByteWriter {
-  /** False where messages are sent whole: then everything is copied. */
+  /** False where messages are sent in one piece: then everything is copied. */
   mayRefer = false;
   /** References of the message that is being written, in order. */
   #references: Reference[] = [];

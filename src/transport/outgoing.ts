@@ -1,10 +1,11 @@
 /**
  * The queue of long messages on one link, and their flow control.
  *
- * Messages take turns, piece by piece. Messages of one *lane* keep their order, and a short one that must follow a long
- * one waits here; all others may overtake. The number of bytes that are sent but not confirmed is limited by a window.
- * So a slow receiver costs no memory here, and a heartbeat never waits for more than one window. The window depends on
- * the time until a piece is confirmed: it grows while that is short, and shrinks when pieces queue up on the way.
+ * Messages are interleaved, piece by piece. Messages of one *stream* keep their order, and a short one that must follow
+ * a long one waits here; all others may overtake. The number of bytes that are sent but not confirmed is limited by a
+ * window. So a slow receiver costs no memory here, and a heartbeat never waits for more than one window. The window
+ * depends on the time until a piece is confirmed: it grows while that is short, and shrinks when pieces queue up on the
+ * way.
  */
 import type { Clock } from '../base/platform.ts';
 import {
@@ -34,7 +35,7 @@ interface OrderedStream {
 
 export class Outgoing {
   readonly #clock: Clock;
-  /** Lanes with something to send, in the order of their turns. */
+  /** Streams with something to send, in round-robin order. */
   readonly #streams: OrderedStream[] = [];
   readonly #byId = new Map<number, OrderedStream>();
   #number = 0;
@@ -59,7 +60,7 @@ export class Outgoing {
     return this.#streams.length === 0;
   }
 
-  /** A message of this lane is not sent completely: later ones of the lane must wait. */
+  /** A message of this stream is not sent completely: later ones of the stream must wait. */
   isBusy(stream: number): boolean {
     return this.#byId.has(stream);
   }
@@ -107,7 +108,7 @@ export class Outgoing {
     return stream.message;
   }
 
-  /** Moves the lane to the end of the queue, or removes it if it is empty. */
+  /** Moves the stream to the end of the queue, or removes it if it is empty. */
   #rest(stream: OrderedStream, message: OutgoingMessage): void {
     if (message.isSent) {
       stream.message = null;

@@ -25,9 +25,9 @@ export interface Piece {
   readonly head: Buffer;
   /** A view: long slices are not copied. Null if all bytes are in the head. */
   readonly chunk: Uint8Array | null;
-  /** Checksum of the part. */
+  /** Checksum of the chunk. */
   readonly chunkSum: number;
-  /** Follows the part, if it ends the message. */
+  /** Follows the chunk, if it ends the message. */
   readonly tail: Buffer | null;
   /** Number of bytes of the message in this piece. */
   readonly count: number;

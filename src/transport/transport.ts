@@ -172,7 +172,7 @@ export class Transport {
     return this.#links.get(node)?.lastProgressMs ?? Number.NEGATIVE_INFINITY;
   }
 
-  /** A long message of this lane is being sent to the node. */
+  /** A long message of this stream is being sent to the node. */
   isBusy(to: NodeId, stream: number): boolean {
     return this.#links.get(to)?.channel?.isBusy(stream) === true;
   }
@@ -184,8 +184,8 @@ export class Transport {
 
   /**
    * Starts a message to a node; null if there is no link, or if the link is congested and the message may be lost.
-   * Write the payload, then call `end`. Messages of one lane arrive in order; a long one of lane 0 may be overtaken by
-   * any other.
+   * Write the payload, then call `end`. Messages of one stream arrive in order; a long one of stream 0 may be overtaken
+   * by any other.
    */
   begin(to: NodeId, kind: number, mayBeLost: boolean, stream = 0): ByteWriter | null {
     const channel = this.#links.get(to)?.channel ?? null;
@@ -198,7 +198,7 @@ export class Transport {
     this.#links.get(to)?.channel?.end();
   }
 
-  /** Sends the messages of this turn, one frame per peer. */
+  /** Sends the messages of this tick, one frame per peer. */
   flush(): void {
     for (const link of this.#links.values()) {
       if (link.channel?.hasMessages !== true) continue;
