@@ -198,13 +198,13 @@ export const ALONE_GOALS: Readonly<Record<1 | 3, LimitGoal>> = {
   3: { what: '3 nodes, one client, SET p50', unit: 'syncs', floor: 3, aim: 1.6 },
 };
 export const MANY_KEYS_GOAL: LimitGoal = {
-  what: '1 node SET, processor time at 1,000,000 keys / 10,000 keys',
+  what: '1 node SET, CPU time at 1,000,000 keys / 10,000 keys',
   unit: '×',
   floor: 1.5,
   aim: 1.2,
 };
 export const COLLECTION_SIZE_GOAL: LimitGoal = {
-  what: 'collections, processor time at 1,000,000 elements / 100, slowest command',
+  what: 'collections, CPU time at 1,000,000 elements / 100, slowest command',
   unit: '×',
   floor: 1.5,
   aim: 1.2,

@@ -1,15 +1,15 @@
 /**
- * Measures the cost of keeping the past, and whether the deletion of old versions keeps up. A real LevelDB takes
+ * Measures the cost of keeping history, and whether the deletion of old versions keeps up. A real LevelDB takes
  * overwrites of random keys as a partition would apply them, and deletes old versions as the engine does: at most
  * COLLECT_STEPS_MAX records a pass, one pass each LOOK_GAP_MS. The time between writes is counted, not waited for, so a
- * minute of writes takes only as long as the machine needs for the work. Processor time is that of the whole process,
+ * minute of writes takes only as long as the machine needs for the work. CPU time is that of the whole process,
  * LevelDB's threads included.
  *
  *     npx tsx compat/bench/history.ts [--seconds 60] [--rate 10000] [--keys 100000]
  *
- * Columns: the time for which versions are kept; processor time for one second of such writes: without keeping the
- * past, with it, and for deleting old versions; passes that were used up to the end; versions that exist at the end,
- * against those that must exist; bytes on disk.
+ * Columns: the time for which versions are kept; CPU time for one second of such writes: without keeping history, with
+ * it, and for deleting old versions; passes that were used up to the end; versions that exist at the end, against those
+ * that must exist; bytes on disk.
  */
 import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,7 +1,7 @@
 /**
- * `npx tsx compat/bench/idle.ts`: what many partitions cost three nodes that have no clients, and how long these nodes take to
- * start. Processor time comes from /proc, so other work on the machine changes it much less than the time on the clock.
- * docs/reference/benchmarks.md has the figures.
+ * `npx tsx compat/bench/idle.ts`: what many partitions cost three nodes that have no clients, and how long these nodes
+ * take to start. CPU time comes from /proc, so other work on the machine changes it much less than the time on the
+ * clock. docs/reference/benchmarks.md has the figures.
  */
 import { readFileSync } from 'node:fs';
 import { type KahunaCluster, type KahunaNode, startKahuna } from '../harness/kahuna.ts';
@@ -15,7 +15,7 @@ const options = readOptions(
   'npx tsx compat/bench/idle.ts',
   {
     partitions: { default: 1_000, doc: 'number of partitions' },
-    settle: { default: 30, doc: 'seconds before the measurement, in which V8 compiles and leaders find their places' },
+    settle: { default: 30, doc: 'seconds before the measurement, in which V8 compiles and leaderships settle' },
     seconds: { default: 60, doc: 'length of the measurement; the scrub begins a minute after the start' },
   },
   process.argv.slice(2),
@@ -29,7 +29,7 @@ function isReady({ logFile, boots }: KahunaNode): boolean {
 async function startRow(name: string, { nodes }: KahunaCluster, beganMs: number): Promise<string[]> {
   await waitFor({ what: 'all nodes ready', timeoutMs: READY_TIMEOUT_MS, everyMs: 50 }, () => nodes.every(isReady));
   const took = seconds(performance.now() - beganMs);
-  return [`${name}: ${took}; processor time`, ...nodes.map((node) => seconds(node.process.cpuMicros() / 1_000))];
+  return [`${name}: ${took}; CPU time`, ...nodes.map((node) => seconds(node.process.cpuMicros() / 1_000))];
 }
 
 async function idleRows({ processes }: KahunaCluster): Promise<string[][]> {

@@ -1,4 +1,4 @@
-/** What large strings cost on three nodes: processor time, memory, and the waits of other clients. */
+/** What large strings cost on three nodes: CPU time, memory, and the waits of other clients. */
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { setTimeout } from 'node:timers/promises';
@@ -47,7 +47,7 @@ async function processorTime(binary: string, cluster: KahunaCluster): Promise<re
     const before = process.cpuMicros();
     await send(binary, endpoint, load);
     figures.push({
-      goal: atMost(`${test.toUpperCase()} of 30 MB, processor time for each MB`, test === 'set' ? 3 : 1, 'ms'),
+      goal: atMost(`${test.toUpperCase()} of 30 MB, CPU time for each MB`, test === 'set' ? 3 : 1, 'ms'),
       value: (process.cpuMicros() - before) / 1000 / (load.megabytes * load.requests),
       note: 'all threads of the leader',
     });

@@ -33,7 +33,7 @@ export interface Rate {
   readonly p50Ms: number;
   readonly p99Ms: number;
   readonly requests: number;
-  /** Processor time that all servers together took for one request; 0 if they are unknown. */
+  /** CPU time that all servers together took for one request; 0 if they are unknown. */
   readonly cpuMicros: number;
   /** EVALSHA only: the share of calls that found their key and deleted it. */
   readonly hitShare: number | null;
@@ -65,7 +65,7 @@ export class LoadGenerator {
     this.#seconds = seconds;
   }
 
-  /** One measurement of about the chosen length. `servers`: the processes whose processor time counts. */
+  /** One measurement of about the chosen length. `servers`: the processes whose CPU time counts. */
   async measure(endpoint: Endpoint, load: Load, servers: readonly ServerProcess[] = []): Promise<Rate> {
     const id = `${endpoint.port} ${JSON.stringify(load)}`;
     const inFlight = load.clients * load.pipeline;
@@ -133,7 +133,9 @@ function cpuMicrosOf(servers: readonly ServerProcess[]): number {
   return servers.reduce((sum, server) => sum + server.cpuMicros(), 0);
 }
 
-/** Kahuna deletes flushed keys and stores new ones in the background. That work must not fall into another load's time. */
+/**
+ * Kahuna deletes flushed keys and stores new ones in the background. That work must not fall into another load's time.
+ */
 async function untilQuiet(servers: readonly ServerProcess[]): Promise<void> {
   for (let waitedMs = 0; waitedMs < QUIET_WAIT_MS_MAX && servers.length > 0; waitedMs += QUIET_MS) {
     const before = cpuMicrosOf(servers);

@@ -1,8 +1,9 @@
 /**
- * `npx tsx compat/bench/pauses.ts`: for how long splits and merges stop the service of their slots, on three real nodes. One partition is
- * split and merged in turn. Each node has one client for each half of the slots, which writes, waits for the reply, and rests a moment.
- * The pause of a change is the longest wait of any of them, from the command until the preferred nodes lead again. So it includes the
- * transfers of leadership that belong to the change. docs/reference/benchmarks.md has the figures.
+ * `npx tsx compat/bench/pauses.ts`: for how long splits and merges stop the service of their slots, on three real
+ * nodes. One partition is split and merged in turn. Each node has one client for each half of the slots, which writes,
+ * waits for the reply, and pauses briefly. The pause of a change is the longest wait of any of them, from the command
+ * until the preferred nodes lead again. So it includes the transfers of leadership that belong to the change.
+ * docs/reference/benchmarks.md has the figures.
  */
 import { tagOfSlot } from '../../src/base/slots.ts';
 import { RespClient } from '../harness/client.ts';
@@ -14,7 +15,7 @@ import { pause, waitFor } from '../harness/wait.ts';
 
 const KEYS = [1, 16_000].map((slot) => `{${tagOfSlot(slot)}}n`);
 const CHANGE_TIMEOUT_MS = 30_000;
-/** After an election that was not planned, a leadership may stay elsewhere for 30 s. */
+/** After an election that was not planned, a leadership may stay on another node for 30 s. */
 const PREFERRED_WITHIN_MS = 3_000;
 /** Before the first change: leaderships go only to nodes that have been connected for three seconds. */
 const WARM_UP_MS = 4_000;
@@ -77,7 +78,10 @@ class Writers {
   }
 }
 
-/** The numbers of the partitions, if there are so many, and each is steady and has a leader: the preferred one, if that is asked for. */
+/**
+ * The numbers of the partitions, if there are so many, and each is steady and has a leader: the preferred one, if that
+ * is asked for.
+ */
 async function settled(operator: RespClient, count: number, isPreferred: boolean): Promise<readonly string[] | null> {
   const partitions = itemsOf(await operator.must('KAHUNA.CLUSTER', 'PARTITIONS')).map((partition) => {
     const items = itemsOf(partition);

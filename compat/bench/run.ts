@@ -349,7 +349,7 @@ function rateTable(rates: Rates): string {
       ? ''
       : `${Math.round(found[0].hitShare * 100)} % deleted their key`,
   ]);
-  return table(['measurement', 'median/s', 'rounds', 'p50 ms', 'p99 ms', 'µs of processor', ''], rows);
+  return table(['measurement', 'median/s', 'rounds', 'p50 ms', 'p99 ms', 'µs of CPU', ''], rows);
 }
 
 function writeJson(

@@ -1,6 +1,6 @@
 /**
  * `npx tsx compat/bench/scaling.ts`: what a cluster sends between its nodes, by nodes and partitions, in simulated
- * clusters of whole nodes (test/simulation). Times are virtual, so the figures are the same on every machine.
+ * clusters of complete nodes (test/simulation). Times are virtual, so the figures are the same on every machine.
  * docs/reference/benchmarks.md has them.
  */
 import type { Profile } from '../../test/simulation/profile.ts';

@@ -160,7 +160,7 @@ export async function measureAlone(nodes: 1 | 3, generator: LoadGenerator): Prom
   }
 }
 
-/** Processor time of a SET among `keys` random keys, as a multiple of that among 10,000. */
+/** CPU time of a SET among `keys` random keys, as a multiple of that among 10,000. */
 export async function measureManyKeys(keys: number, generator: LoadGenerator): Promise<number> {
   const cluster = await startKahuna({ nodes: 1 });
   try {
@@ -183,7 +183,7 @@ export async function measureManyKeys(keys: number, generator: LoadGenerator): P
   }
 }
 
-/** Processor time of each command on a collection of `size` elements, as a multiple of that on one of 100. */
+/** CPU time of each command on a collection of `size` elements, as a multiple of that on one of 100. */
 export async function measureLargeCollections(
   size: number,
   generator: LoadGenerator,

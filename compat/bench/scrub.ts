@@ -1,9 +1,9 @@
 /**
  * Measures the cost of comparing replicas: the rate at which one core of this machine reads, checks and hashes records
- * in a real LevelDB, by size. The processor time is that of the whole process, LevelDB's threads included.
+ * in a real LevelDB, by size. The CPU time is that of the whole process, LevelDB's threads included.
  *
  * Two constants follow from the rows: RECORD_COST_BYTES of src/cluster/scrub/scrub.ts (with this charge for a record,
- * small records cost no more processor time per charged byte than large ones), and the default of `scrub-rate`. The
+ * small records cost no more CPU time per charged byte than large ones), and the default of `scrub-rate`. The
  * last column is the share of a core that a node spends on scrubbing with three replicas and evenly spread leaders.
  *
  *     npx tsx compat/bench/scrub.ts [--mib 64]

@@ -216,7 +216,7 @@ class IoredisWire implements Wire {
       autoResendUnfulfilledCommands: false,
       maxRetriesPerRequest: 0,
       retryStrategy: () => null,
-      // The workloads read replies in the shapes of RESP2.
+      // The workloads read replies in the RESP2 format.
       protocol: 2,
     });
     redis.on('error', () => undefined); // each request has an outcome of its own

@@ -1,6 +1,6 @@
 /**
- * `npm run chaos`: real nodes behind proxies that break their links, processes that are killed, stopped, wiped and moved in
- * time, and clients on real sockets whose histories are checked by the same checkers as in the simulator.
+ * `npm run chaos`: real nodes behind proxies that break their links, processes that are killed, stopped, wiped and
+ * moved in time, and clients on real sockets whose histories are checked by the same checkers as in the simulator.
  *
  * The seed repeats the choices of a run, not its timing: real processes are not deterministic.
  */
@@ -87,7 +87,7 @@ function list(): void {
 }
 
 /**
- * The scenarios in order, beginning at a place that depends on the seed, so that short runs reach all of them in time.
+ * The scenarios in order, beginning at an index that depends on the seed, so that short runs reach all of them in time.
  */
 function chosen(options: Options, seed: number): readonly Scenario[] {
   const first = options.minutes === 0 ? 0 : seed % SCENARIOS.length;

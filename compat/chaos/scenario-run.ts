@@ -90,7 +90,7 @@ const THINK_MS = 60;
 const WHOLE_PAUSE_MS = 6_000;
 /** Acknowledged operations a second that a run needs at least, faults included. */
 const OK_PER_SECOND_MIN = 40;
-/** Room for several faults in a row: after each start, a node keeps entries whose requests may be repeated. */
+/** Enough space for several faults in a row: after each start, a node keeps entries whose requests may be repeated. */
 const SMALL_DISK_SIZE = '128m';
 const SMALL_DISK_NODE = 'n3';
 
@@ -179,7 +179,7 @@ function drawArgs({ nodes, args = [] }: Scenario, random: SeededRandom): readonl
     // With little memory for the log, a node that was away for a moment needs a snapshot.
     ...random.pick([[], ['--log-memory-size', '1mb']]),
     ...random.pick([[], ['--checkpoint-interval', '1s']]),
-    // Held moments are kept with every value of these.
+    // Held timestamps are kept with every value of these.
     ...random.pick([
       [],
       ['--version-retention', '10m'],
@@ -213,7 +213,7 @@ async function runOn(cluster: KahunaCluster, setup: Prepared): Promise<RunResult
   const crossings = new Crossings(cluster, timeline);
   const stalls = new StallWatch(timeline);
   const following = Promise.all([logs.follow(), crossings.follow(), stalls.follow()]);
-  // These lock all partitions: clients of more than one would leave others few turns. Large values do not fit on a small
+  // These lock all partitions: clients of more than one would starve the others. Large values do not fit on a small
   // disk.
   const locking = ['swap', 'flush', 'census'];
   const draw = random.fork('workloads');

@@ -1,6 +1,6 @@
 /**
  * The events of a scenario with their times: operations second by second, faults, leaders. The clock is the monotonic
- * one of the test's process; moments are milliseconds since the scenario began.
+ * one of the test's process; times are milliseconds since the scenario began.
  */
 import type { OutcomeKind } from '../../test/simulation/checkers/history.ts';
 

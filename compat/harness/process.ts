@@ -143,7 +143,7 @@ export class ServerProcess {
     return { resident: kilobytes('VmRSS') * 1024, own: kilobytes('RssAnon') * 1024, peak: kilobytes('VmHWM') * 1024 };
   }
 
-  /** Processor time that it has taken since its start, in microseconds. */
+  /** CPU time that it has taken since its start, in microseconds. */
   cpuMicros(): number {
     const stat = readFileSync(`/proc/${this.pid}/stat`, 'utf8');
     const [, , , , , , , , , , , user = 0, system = 0] = stat
@@ -181,7 +181,7 @@ export function removeFolder(folder: string): void {
   rmSync(folder, { recursive: true, force: true });
 }
 
-/** Keeps logs and data for the analysis; their places are printed at the end. */
+/** Keeps logs and data for the analysis; their paths are printed at the end. */
 export function keepEvidence(): void {
   keepFolders = true;
 }

@@ -24,7 +24,10 @@ const CLOCK_TOLERANCE_MS = 6_000;
 const FAR_FUTURE = 9_000_000_000_000;
 const timedDigests = new Set([...TIMED_SCRIPTS].map(sha1));
 
-/** The first row that applies decides. `name` is the command in upper case, with its subcommand if it is a container. */
+/**
+ * The first allowance that applies decides. `name` is the command in upper case, with its subcommand if it is a
+ * container.
+ */
 const ALLOWANCES: readonly Allowance[] = [
   {
     why: 'Time goes on between the two servers; -1 and -2 are exact.',
@@ -351,8 +354,8 @@ function withoutSanitizing(reply: RespValue): RespValue {
 }
 
 /**
- * Rows of COMMAND INFO without the fields that are not compared: 0 to 6 and 8 remain, with flags and categories in any
- * order.
+ * Entries of COMMAND INFO without the fields that are not compared: 0 to 6 and 8 remain, with flags and categories in
+ * any order.
  */
 function commandRows(reply: RespValue): RespValue {
   if (reply.type !== 'array') return reply;

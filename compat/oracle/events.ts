@@ -1,11 +1,11 @@
 /**
  * Hears the keyspace events of a server, so that a stream's events can be compared besides its replies.
  *
- * A node publishes the events of its own clients in their order. Those of clients at several nodes may overtake each other,
- * so they are compared in order only if there is one node.
+ * A node publishes the events of its own clients in their order. Those of clients at several nodes may overtake each
+ * other, so they are compared in order only if there is one node.
  *
- * Redis tells `expired` when it happens upon the key, by a command or by its random search. So that event has a certain place
- * only among the events of its own key.
+ * Redis emits `expired` when it finds the key, by a command or by its random search. So that event has a defined
+ * position only among the events of its own key.
  */
 import { RespClient } from '../harness/client.ts';
 import type { Deployment } from '../harness/deployment.ts';

@@ -30,7 +30,7 @@ export interface SideOptions {
   readonly firstNode: number;
   /** A connection to every node for every client. */
   readonly rotates: boolean;
-  /** True if a script that counts keys would halt all partitions, and their expiry. */
+  /** True if a script that counts keys would take the global lock, which also pauses expiry in all partitions. */
   readonly hasSeveralPartitions: boolean;
 }
 

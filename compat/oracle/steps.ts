@@ -31,8 +31,8 @@ export interface Stream {
 }
 
 /**
- * A placeholder for a TTL in a generated command; `numbered` replaces it by a number that depends on its place in the
- * stream.
+ * A placeholder for a TTL in a generated command; `numbered` replaces it by a number that depends on its position in
+ * the stream.
  */
 export function ttlMark(unit: 's' | 'ms', size: number): string {
   return `\u0001ttl-${unit}-${size}`;

@@ -1,5 +1,5 @@
 /**
- * Measures the cost of a flush, on the double (processor time of the log alone) and on the real disk: npx tsx
+ * Measures the cost of a flush, on the double (CPU time of the log alone) and on the real disk: npx tsx
  * compat/powercut/flush-cost.ts
  *
  * Each line is a flush of one entry of that size, medians over repeats; also the restart time for a log of 64 MiB.
@@ -124,7 +124,7 @@ for (const [bytes, groups] of [
 for (const bytes of [200, 4096, 65_536]) {
   const { latencyMs, p99Ms, cpuUs } = await realLatency(bytes);
   console.log(
-    `real disk, ${bytes} bytes: ${latencyMs.toFixed(3)} ms median, ${p99Ms.toFixed(3)} ms p99, ${cpuUs.toFixed(0)} µs processor (all threads)`,
+    `real disk, ${bytes} bytes: ${latencyMs.toFixed(3)} ms median, ${p99Ms.toFixed(3)} ms p99, ${cpuUs.toFixed(0)} µs CPU (all threads)`,
   );
 }
 console.log(

@@ -67,7 +67,7 @@ export class GrowingCluster {
     await waitFor({ what: `${name} ends`, timeoutMs: TIMEOUT_MS }, () => node?.process.end?.code === REMOVED_CODE);
   }
 
-  /** Resolves with the places of the replicas, once nothing changes any more. */
+  /** Resolves with the placement of the replicas, once nothing changes any more. */
   async untilAtRest(): Promise<string> {
     await waitFor({ what: 'the cluster comes to rest', timeoutMs: TIMEOUT_MS }, async () => {
       const state = mapOf(await this.command('BALANCE PLAN')).get('state');

@@ -23,7 +23,7 @@ class Bench {
 }
 
 describe('alarm', () => {
-  it('rings at the earliest moment that was asked for, once', async () => {
+  it('rings at the earliest time that was asked for, once', async () => {
     const { time, alarm, rings } = new Bench();
     for (const atMs of [500, 300, 400]) alarm.at(atMs);
     await time.pass(1_000);
@@ -38,7 +38,7 @@ describe('alarm', () => {
     assert.equal(time.size, 0);
   });
 
-  it('rings soon for what has passed, and never from within the question', async () => {
+  it('rings soon for what has passed, and never from within the call that sets it', async () => {
     const { time, alarm, rings } = new Bench();
     await time.pass(100);
     alarm.at(50);
@@ -55,7 +55,7 @@ describe('alarm', () => {
     assert.deepEqual(bench.rings, [0, 20, 40, 60, 80]);
   });
 
-  it('is not held up by a later moment that was asked for within the gap', async () => {
+  it('is not held up by a later time that was asked for within the gap', async () => {
     const bench = new Bench();
     bench.alarm.at(0);
     await bench.time.pass(5);

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { NumberMap } from '../../src/base/number-map.ts';
 
 describe('a map of what is under way', () => {
-  it('does what a Map does, also where numbers share a place', () => {
+  it('does what a Map does, also where numbers share a bucket', () => {
     const key = fc.oneof(
       fc.nat(40),
       fc.nat(40).map((n) => n * 16),
@@ -29,7 +29,7 @@ describe('a map of what is under way', () => {
     );
   });
 
-  it('gives back the room of many when all are gone, and goes on', () => {
+  it('shrinks when all entries are deleted, and keeps working', () => {
     const map = new NumberMap<number>();
     for (let i = 0; i < 10_000; i++) map.set(i * 7, i);
     for (let i = 0; i < 10_000; i++) assert.equal(map.get(i * 7), i);

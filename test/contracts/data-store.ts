@@ -106,7 +106,7 @@ export function describeDataStore(name: string, createHarness: () => DataStoreHa
       snapshot.release();
     });
 
-    it('reads any moment since history was switched on', async () => {
+    it('reads any timestamp since history was switched on', async () => {
       await apply(data, 1, [put('old', 'before', 5), put('gone', 'before', 6)], 1);
       data.setHistory(HISTORY);
       assert.equal(data.historyFloor, 6);

@@ -45,7 +45,7 @@ export interface MemoryKeyspace {
   version(database: number, key: string): number;
 }
 
-/** A data row of the double: it runs on the map. */
+/** A data command of the double: it runs on the map. */
 export type MemoryCommand = DataCommand & {
   readonly onMap: (keys: MemoryKeyspace, argv: readonly string[], database: number) => Reply;
   /** The work stays parked until `unpark`. */
@@ -165,7 +165,7 @@ export class MemoryCluster implements Cluster {
     return found;
   }
 
-  /** Its shape never changes; test/node tests that with whole nodes. */
+  /** Its topology never changes; test/node tests that with complete nodes. */
   readonly rebalancing = {
     ...Object.fromEntries(
       'remove drain replace activate move replicate split merge transfer pauseBalancer unpin'

@@ -27,7 +27,7 @@ import type { SeededRandom } from './seeded-random.ts';
 export interface MemoryNetworkOptions {
   readonly timers: Timers;
   readonly random: SeededRandom;
-  /** One way, drawn for each delivery; default 0 (delivered in a later turn of the same moment). */
+  /** One way, drawn for each delivery; default 0 (delivered in a later tick at the same virtual time). */
   readonly latencyMs?: (from: string, to: string) => number;
   /** Bytes in flight in one direction; default 64 KiB. */
   readonly windowBytes?: number;

@@ -47,7 +47,9 @@ export interface MemoryDeviceOptions {
   readonly schedule: (callback: () => void) => void;
   /** A write-ahead file is replaced when it holds more than this. Default: 64 KiB. */
   readonly rotationBytes?: number;
-  /** False: a replaced file becomes a table only when the file after it is full. Default: true, also earlier by chance. */
+  /**
+   * False: a replaced file becomes a table only when the file after it is full. Default: true, also earlier by chance.
+   */
   readonly isTableEarly?: boolean;
 }
 
@@ -113,7 +115,7 @@ export class MemoryDevice {
     this.#addFile();
   }
 
-  /** Opens the device like a process. Like LevelDB, it turns existing files into tables. */
+  /** Opens the device like a process. Like LevelDB, it ticks existing files into tables. */
   open(): KeyValueStore {
     assert.equal(this.#store, null, 'the device is open already');
     if (this.isFull || !this.hasSpaceFor(1)) {
@@ -202,7 +204,7 @@ export class MemoryDevice {
     return this.#unreadable.size > 0 && this.#unreadable.has(name);
   }
 
-  /** The n-th write from now reaches its file, and completes, only after this many turns of the scheduler. */
+  /** The n-th write from now reaches its file, and completes, only after this many ticks of the scheduler. */
   delayWrite(n: number, turns: number): void {
     this.#delayWriteIn = n;
     this.#delayTurns = turns;

@@ -2,7 +2,7 @@
  * The contract of View in its simplest form: maps, copies of maps as savepoints, and all keys always in memory.
  *
  * It is stricter than any real view in cases where an error of command code could stay unnoticed: an object that was
- * returned turns to garbage as soon as its key changes; changes are counted, so that a write by a read-only row is
+ * returned turns to garbage as soon as its key changes; changes are counted, so that a write by a read-only command is
  * found; and a value that is not in canonical form is refused.
  */
 import { DEFAULT_ENCODING_LIMITS } from '../../src/commands/encoding-limits.ts';
@@ -130,7 +130,7 @@ class Log implements PastView {
     if (at < this.floor) fail(historyGone(at, this.floor));
   }
 
-  /** Of several changes at one moment, only the last one counts. */
+  /** Of several changes at one timestamp, only the last one counts. */
   #of(namespace: Namespace, key: string): PastKey[] {
     const all = this.entries.filter((entry) => entry.namespace === namespace && entry.key === key);
     return all.filter(({ version }, i) => all[i + 1]?.version !== version);
@@ -437,7 +437,7 @@ export class MemoryView implements View {
 
   #namespace(namespace: Namespace): Map<string, StoredKey> {
     const keys = this.#namespaces[namespace];
-    assert(keys !== undefined, `there is no space ${namespace}`);
+    assert(keys !== undefined, `there is no namespace ${namespace}`);
     return keys;
   }
 }

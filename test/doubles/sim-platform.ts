@@ -1,11 +1,11 @@
 /**
- * One simulated machine: the parts that outlive its processes (disk, ordered store, clocks), and the platform that a
- * process on it gets. The real node runs on it unchanged.
+ * One simulated machine: the components that outlive its processes (disk, ordered store, clocks), and the platform that
+ * a process on it gets. The real node runs on it unchanged.
  *
  * Every event for a process goes through `enter` of its boot. Events of a dead boot are dropped; those of a paused one
  * wait until it continues (its timers then fire late, all at once, as after SIGSTOP); an exception ends the process and
  * is reported. When a process dies, its access to disk, store and network ends in the same way, so that code which
- * still runs in that turn changes nothing.
+ * still runs in that tick changes nothing.
  *
  * Each machine has clocks of its own: the monotonic one runs a little fast or slow and starts at any value; the wall
  * clock is off by a constant, and may step.
@@ -46,7 +46,7 @@ export interface SimMachineOptions {
   readonly diskBytes?: number | undefined;
   readonly diskMs: () => number;
   readonly storeMs: () => number;
-  /** From the first call of `endOfTick` in a turn to the end of that turn. */
+  /** From the first call of `endOfTick` in a tick to the end of that tick. */
   readonly turnMs: () => number;
   /** Monotonic ms a simulated ms; 1 = exact. */
   readonly clockRate: number;
@@ -152,7 +152,10 @@ export class SimMachine {
     if (this.options.diskBytes !== undefined) limitSpace(this, this.options.diskBytes);
   }
 
-  /** Calls back when this process's n-th operation of disk or store from now (0: the next) would complete, instead of that; null: never. */
+  /**
+   * Calls back when this process's n-th operation of disk or store from now (0: the next) would complete, instead of
+   * that; null: never.
+   */
   atOperation(n: number, reached: (() => void) | null): void {
     this.#operationsLeft = n;
     this.#onReached = reached;
@@ -261,7 +264,7 @@ export class SimMachine {
 }
 
 /**
- * The chance that long work pauses at each possible place. No time passes within a turn, so a pause would never be due.
+ * The chance that long work pauses at each possible point. No time passes within a tick, so a pause would never be due.
  */
 const PAUSE_CHANCE = 0.3;
 

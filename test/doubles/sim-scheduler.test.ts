@@ -5,7 +5,7 @@ import { strict as assert } from 'node:assert';
 import { SimScheduler } from './sim-scheduler.ts';
 
 describe('the scheduler of simulations', () => {
-  it('runs events by their time, and those of one moment in their order', async () => {
+  it('runs events by their time, and those of one instant in their order', async () => {
     const scheduler = new SimScheduler();
     const seen: string[] = [];
     scheduler.after(700, () => seen.push('last'));

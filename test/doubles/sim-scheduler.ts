@@ -41,7 +41,7 @@ export class SimScheduler implements Timers {
   readonly #heap: Event[] = [];
   #far: Event[] = [];
   #farFromMs = NEAR_MS;
-  /** Events that ran at the present moment. */
+  /** Events that ran at the present instant. */
   #momentCount = 0;
   /** Events that ran. */
   count = 0;

@@ -1,6 +1,6 @@
 /**
- * Time that passes only when a test says so. Callbacks run in the order of their times, and of their registration within
- * one time; everything that is due at one moment, and what it registers for the end of the turn, is one "turn".
+ * Time that passes only when a test says so. Callbacks run in the order of their times, and of their registration
+ * within one time; everything that is due at one instant, and what it registers for the end of the tick, is one "tick".
  */
 import type { Clock, TimerHandle, Timers } from '../../src/base/platform.ts';
 import { drainPromises } from './stepping.ts';
@@ -64,10 +64,10 @@ export class VirtualTime implements Clock, Timers {
     return this.#waiting.filter((timer) => !timer.isCancelled).length;
   }
 
-  /** Runs everything that is due now, turn after turn; time does not pass. */
+  /** Runs everything that is due now, tick after tick; time does not pass. */
   async settle(): Promise<void> {
     for (let turns = 0; ; turns++) {
-      if (turns > 1_000_000) throw new Error('the turns do not end');
+      if (turns > 1_000_000) throw new Error('the ticks do not end');
       await drainPromises();
       if (!this.#runDue() && this.#endOfTick.length === 0) return;
       const callbacks = this.#endOfTick;
@@ -76,7 +76,7 @@ export class VirtualTime implements Clock, Timers {
     }
   }
 
-  /** Lets `ms` pass, settling at each moment at which something is due. */
+  /** Lets `ms` pass, settling at each instant at which something is due. */
   async pass(ms: number): Promise<void> {
     const untilMs = this.#nowMs + ms;
     await this.settle();
@@ -90,7 +90,7 @@ export class VirtualTime implements Clock, Timers {
     await this.settle();
   }
 
-  /** Passes time, from one due moment to the next, until the condition holds; throws past the bound. */
+  /** Passes time, from one due instant to the next, until the condition holds; throws past the bound. */
   async until(condition: () => boolean, withinMs = 60_000): Promise<void> {
     const untilMs = this.#nowMs + withinMs;
     await this.settle();

@@ -47,7 +47,7 @@ export interface SmallClusterOptions {
   readonly builds?: Readonly<Record<string, KnownVersions>>;
 }
 
-/** The parts of a machine that outlive the process of a node. */
+/** The components of a machine that outlive the process of a node. */
 export class Machine {
   readonly name: string;
   readonly disk: MemoryDisk;

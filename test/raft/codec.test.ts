@@ -38,7 +38,7 @@ const CODECS = [
 ];
 
 describe('raft codec', () => {
-  it('a message comes back the same, from any place in a larger buffer', () => {
+  it('a message comes back the same, from any offset in a larger buffer', () => {
     fc.assert(
       fc.property(message, fc.nat(20), (m, offset) => {
         const bytes = encoded(m);

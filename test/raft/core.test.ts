@@ -79,7 +79,7 @@ describe('the first time-out', () => {
     assert.deepEqual(drawn('late'), new Set([15, 16, 17, 18, 19]));
   });
 
-  it('begins anew when the group is founded', () => {
+  it('begins anew when the group is bootstrapped', () => {
     const core = blank('early', 7, FORGOTTEN);
     for (let i = 0; i < 5 * ELECTION_TICKS; i++) core.tick();
     core.found();

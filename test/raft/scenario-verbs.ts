@@ -1,5 +1,5 @@
 /**
- * The verbs of the text scenarios: one row each, `arguments` as they are written. The returned text is the output.
+ * The verbs of the text scenarios: one spec each, `arguments` as they are written. The returned text is the output.
  *
  * Arguments are words; `name=value` gives an option. Lists of nodes are written 1,2,3.
  */
@@ -118,7 +118,7 @@ export const VERBS: Readonly<Record<string, Verb>> = {
     run: (group, words) => group.node(number(words, 0)).core.forgetLeader(),
   },
   sleep: {
-    arguments: 'id [leader=1 term=1 index=1]: whether a leader may sleep, or a follower whose leader says this',
+    arguments: 'id [leader=1 term=1 index=1]: whether a leader may quiesce, or a follower whose leader says this',
     run: (group, words) => {
       const { core } = group.node(number(words, 0));
       const told = {
@@ -130,7 +130,7 @@ export const VERBS: Readonly<Record<string, Verb>> = {
     },
   },
   unquiesce: {
-    arguments: 'id node:ticks …: ends a sleep, in which these nodes have been silent for so long',
+    arguments: 'id node:ticks …: wakes a quiesced group, in which these nodes have been silent for so long',
     run: (group, words) => {
       const silences = words.plain.slice(1).map((word) => word.split(':').map(Number));
       group.node(number(words, 0)).core.unquiesce((node) => silences.find(([id]) => id === node)?.[1] ?? 0);

@@ -1,5 +1,5 @@
 /**
- * Whole groups under faults, one run a seed; see simulation/world.ts. RAFT_SEEDS sets the number of runs,
+ * Complete groups under faults, one run a seed; see simulation/world.ts. RAFT_SEEDS sets the number of runs,
  * RAFT_FIRST_SEED the first seed. A failure prints the command that replays it.
  */
 import assert from 'node:assert/strict';

@@ -1,8 +1,8 @@
 /**
  * Measures the cost of the core:  npm run raft:bench
  *
- * Three nodes without a disk or a network. Each turn proposes a batch, encodes and decodes its messages, and commits
- * and applies the batch on all nodes. The output is the processor time of all three cores and codecs together.
+ * Three nodes without a disk or a network. Each round proposes a batch, encodes and decodes its messages, and commits
+ * and applies the batch on all nodes. The output is the CPU time of all three cores and codecs together.
  */
 import { readOptions } from '../../compat/harness/options.ts';
 import { decodeMessage, encodeMessage } from '../../src/raft/codec.ts';
@@ -68,7 +68,7 @@ function measure(name: string, turn: (leader: RaftCore) => void): void {
     }
     const { user, system } = process.cpuUsage(started);
     const us = (user + system) / TURNS;
-    if (pass === 1) console.log(`${name}: ${us.toFixed(2)} µs a turn`);
+    if (pass === 1) console.log(`${name}: ${us.toFixed(2)} µs a round`);
   }
 }
 

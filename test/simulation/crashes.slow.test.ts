@@ -4,8 +4,8 @@
  * locks and records disappear by themselves within seconds, and clients of other nodes see only latency.
  *
  * Three nodes lead one partition each. The test watches the steps of the coordinator (Transactions.step). The fault
- * strikes when a step is about to be sent, is on its way, or has been answered. STRIKES=all: each moment with each kind
- * of strike.
+ * strikes when a step is about to be sent, is on its way, or has been answered. STRIKES=all: each strike point with
+ * each kind of strike.
  */
 import { strict as assert } from 'node:assert';
 import { slotOfKey } from '../../src/base/slots.ts';
@@ -70,7 +70,7 @@ const KEYS = [1, 2, 3].map((group) => {
 const [FIRST = '', SECOND = '', THIRD = ''] = KEYS;
 
 /**
- * The moment of the strike: at the last step of this name, before it is sent, `afterMs` later, or when its answer has
+ * The point of the strike: at the last step of this name, before it is sent, `afterMs` later, or when its answer has
  * arrived.
  */
 interface Moment {
@@ -218,7 +218,7 @@ class Theatre {
     return asked.map(({ outcome }) => outcome as Outcome);
   }
 
-  /** Strikes at the given moment. */
+  /** Strikes at the given point. */
   arm({ row, at }: Moment, others: number, strike: () => void): void {
     const { scheduler } = this.world;
     let left = row === '%TXPREPARE' || row === '%TXRESOLVE' ? others : 1;

@@ -82,7 +82,7 @@ function withClocks(profile: Profile): Profile {
   };
 }
 
-/** Half of all strikes change the shape of a cluster that has more nodes than a partition has replicas. */
+/** Half of all strikes change the topology of a cluster that has more nodes than a partition has replicas. */
 function withShapes(profile: Profile, draw: Draw): Profile {
   const others = profile.faults.filter((name) => name !== 'stepClock');
   const changes = ['move', 'move', 'move', 'split', 'split', 'drain', 'replicate', 'balance', 'leave', 'chooseLeader'];
@@ -139,7 +139,7 @@ function drawMixed(seed: number, draw: Draw): Profile {
   const faults = drawFaults(draw, nodeCount >= 3 && replicationFactor >= 3).filter(
     (name) => (name !== 'strayRecord' || scrubIntervalMs > 0) && (name !== 'leave' || nodeCount >= 3),
   );
-  // Without faults, other workloads require prompt answers, and a census halts all partitions.
+  // Without faults, other workloads require prompt answers, and a census takes the global lock.
   const workloads = WORKLOADS.filter((name) => name !== 'census' || faults.length > 0).filter((name) =>
     draw.chance(`workload ${name}`, WORKLOAD_CHANCE),
   );

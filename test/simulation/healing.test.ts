@@ -246,7 +246,7 @@ describe('healing', function () {
     await cluster.expectEverything();
   });
 
-  it('a held moment survives a power failure, although the log is replayed from an earlier index', async () => {
+  it('a held timestamp survives a power failure, although the log is replayed from an earlier index', async () => {
     const cluster = await Cluster.start({ retentionMs: 0, retentionCount: 0, checkpointIntervalMs: 600_000 });
     const { world, follower } = cluster;
     const hold = async (holder: string): Promise<readonly unknown[]> => {

@@ -1,5 +1,5 @@
 /**
- * The work of a cluster without requests, counted in events of the simulation: timers, turns, network chunks, and
+ * The work of a cluster without requests, counted in events of the simulation: timers, ticks, network chunks, and
  * operations of disk and store.
  */
 import { strict as assert } from 'node:assert';
@@ -10,7 +10,7 @@ const NODES = 3;
 const SECONDS = 60;
 /** Timers per second and node: a tick of Raft, and the checks of links, clients and cluster maintenance. */
 const OWN_TIMERS = 10 + 2 + 1 + 2;
-/** Pulses per second, whatever the number of groups. Each takes a network chunk and a turn. */
+/** Coalesced heartbeats per second, whatever the number of groups. Each takes a network chunk and a tick. */
 const PULSES = (10 / 3) * NODES * (NODES - 1);
 const EVENTS_PER_PULSE = 2;
 /** Events at the start and the end, and rare ones. */

@@ -29,7 +29,7 @@ export class Links {
     this.#noteGap();
   }
 
-  /** The last moment at which two nodes had no connection. */
+  /** The last time at which two nodes had no connection. */
   get lastApartMs(): number {
     this.#noteGap();
     return this.#lastApartMs;

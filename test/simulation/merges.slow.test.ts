@@ -1,4 +1,6 @@
-/** Whole clusters that merge and split partitions under faults: no seed breaks a rule, and together they merge some. */
+/**
+ * Complete clusters that merge and split partitions under faults: no seed breaks a rule, and together they merge some.
+ */
 import { strict as assert } from 'node:assert';
 import { describeFailure } from './failure.ts';
 import { MERGED } from './faults/merges.ts';

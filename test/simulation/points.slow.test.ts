@@ -35,7 +35,7 @@ interface Group {
   readonly change: Partial<Profile>;
 }
 
-/** The conditions that points need; the first matching row applies. */
+/** The conditions that points need; the first matching entry applies. */
 const GROUPS: readonly Group[] = [
   {
     name: 'of damage, and of the comparison of replicas',

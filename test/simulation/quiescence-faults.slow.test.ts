@@ -1,4 +1,7 @@
-/** Whole clusters whose groups fall asleep between the faults: no seed breaks a rule, and many faults meet sleeping groups. */
+/**
+ * Complete clusters whose groups quiesce between the faults: no seed breaks a rule, and many faults meet quiesced
+ * groups.
+ */
 import { strict as assert } from 'node:assert';
 import { describeFailure } from './failure.ts';
 import type { FaultName } from './faults/index.ts';

@@ -1,4 +1,6 @@
-/** Each way in which a group falls asleep or is roused (cluster/members/quiescer.ts), with whole nodes on simulated machines. */
+/**
+ * Each way in which a group quiesces or wakes (cluster/members/quiescer.ts), with complete nodes on simulated machines.
+ */
 import { strict as assert } from 'node:assert';
 import { mustExist } from '../../src/base/assert.ts';
 import { slotOfKey, tagOfSlot } from '../../src/base/slots.ts';
@@ -98,7 +100,7 @@ class Scene {
   }
 }
 
-describe('groups that sleep', function () {
+describe('quiesced groups', function () {
   this.timeout(60_000);
 
   for (const readConsistency of ['quorum', 'lease'] as const) {
@@ -212,7 +214,7 @@ describe('groups that sleep', function () {
     await scene.until('one leads', () => scene.world.leaderOf(GROUP) !== undefined, 3 * ELECTION_MS);
   });
 
-  it('wake with the next pulse if the core was changed behind their back', async () => {
+  it('wake with the next coalesced heartbeat if the core was changed behind their back', async () => {
     const scene = await Scene.asleep();
     scene.roles.replica.core.resign();
     await scene.until('it wakes', () => scene.awakeGroups.includes(GROUP), PULSE_MS + SOON_MS);
@@ -246,7 +248,7 @@ describe('groups that sleep', function () {
     for (const { appliedIndex } of scene.membersOn(others)) assert.equal(appliedIndex, replica.lastIndex);
   });
 
-  it('are transferred, split, merged and moved, and sleep again', async () => {
+  it('are transferred, split, merged and moved, and quiesce again', async () => {
     const scene = await Scene.asleep({ nodeCount: 4 });
     const { world } = scene;
     const [n1] = world.machines as [SimMachine];
@@ -294,7 +296,7 @@ describe('groups that sleep', function () {
     }
   });
 
-  it('know after one pulse that the time of their leader has stood still @slow', async () => {
+  it('know after one coalesced heartbeat that the time of their leader has stood still @slow', async () => {
     const scene = await Scene.asleep({ partitions: 300 });
     const { machine, replica, others } = scene.roles;
     machine.suspend();

@@ -1,4 +1,4 @@
-/** Runs in which all clients pause together for so long that groups fall asleep, and a rule for groups that sleep. */
+/** Runs in which all clients pause together for so long that groups quiesce, and a rule for quiesced groups. */
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import type { Replica } from '../../src/partition/replica/replica.ts';
 import type { Profile } from './profile.ts';
@@ -38,7 +38,9 @@ export function hasSleepingPartition(world: World): boolean {
   return world.groups.slice(1).some((group) => world.leaderOf(group)?.replica.quiescence.isQuiesced === true);
 }
 
-/** The rule: a follower does not go on sleeping when its leader does not. Only messages that are under way may delay it. */
+/**
+ * The rule: a follower does not stay quiesced when its leader is awake. Only messages that are under way may delay it.
+ */
 export function watchSleepers(world: World): void {
   const { electionTimeoutMs, latencyMs, lateChance, faults, idlePhaseMs = 0 } = world.profile;
   if (idlePhaseMs === 0) return;

@@ -68,7 +68,7 @@ function bounds(clients: number): readonly (readonly [kind: Kind, most: number])
     [Channel, LINKS],
     [KeepAlive, 0],
     [SnapshotReception, 0],
-    // A tenure may keep the last job that it checked, with its session.
+    // A leader state may keep the last job that it checked, with its session.
     [Session, clients + GROUPS],
     // Each session has one for its next request.
     [WriteMark, clients + GROUPS],

@@ -87,7 +87,7 @@ export async function runSeed(seed: number, options: RunOptions = {}): Promise<R
     });
     options.onEnd?.(world);
   } finally {
-    // A process that ended last has rejected promises, of which Node.js tells at the end of its turn.
+    // A process that ended last has rejected promises, which Node.js reports at the end of its tick.
     await yieldTick();
     unwatch();
     process.off('unhandledRejection', onRejection);
@@ -110,8 +110,8 @@ export async function runSeed(seed: number, options: RunOptions = {}): Promise<R
 }
 
 /**
- * One Lua engine for all nodes of a run. The next run needs a new one: where a script pauses depends on how many instructions the engine has
- * done.
+ * One Lua engine for all nodes of a run. The next run needs a new one: where a script pauses depends on how many
+ * instructions the engine has done.
  */
 export function newScriptHost(): Promise<ScriptHost> {
   const clock = { monotonicMs: () => 0, wallMs: () => 0 };
@@ -215,8 +215,8 @@ class Run {
   }
 
   /**
-   * Moves and splits wait for copies. With a slow store and a short log, clients may write faster than a replica installs them. Then
-   * the clients stop, and the change gets as long as a lost disk.
+   * Moves and splits wait for copies. With a slow store and a short log, clients may write faster than a replica
+   * installs them. Then the clients stop, and the change gets as long as a lost disk.
    */
   async #repartitioned(): Promise<boolean> {
     const world = this.#world;
@@ -379,7 +379,7 @@ class Run {
     const hashes = new Map<string, string>();
     const indices = new Set<number>();
     const replicas = this.#replicasOf(group);
-    // Read all at the same moment, because leaders write the time into their logs at intervals.
+    // Read all at the same instant, because leaders write the time into their logs at intervals.
     for (const { machine, running, replica } of replicas) {
       machine.boot?.enter(() => {
         const { data } = running.cluster;

@@ -1,4 +1,4 @@
-/** Two short runs of whole clusters under faults, so that `npm test` notices what breaks nearly every seed. */
+/** Two short runs of complete clusters under faults, so that `npm test` notices what breaks nearly every seed. */
 import { strict as assert } from 'node:assert';
 import { describeFailure } from './failure.ts';
 import { runSeed } from './run.ts';

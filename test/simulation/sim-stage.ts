@@ -26,7 +26,7 @@ export function createSimStage(world: World, home: string | null = null): Stage 
     // The node that does not belong to the core loses its power; one that joins cannot be reached before.
     hasFaults: profile.faults.length > 0 || profile.isCoreFirst || world.isGrowing,
     nodeCount: machines.length,
-    // A replica that moves is in two places for a while.
+    // A replica that moves is on two nodes for a while.
     replicaCount: movesReplicas(profile) ? machines.length : Math.min(profile.replicationFactor, machines.length),
     history: profile,
     random: world.random,

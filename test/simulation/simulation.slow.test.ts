@@ -1,5 +1,6 @@
 /**
- * Whole clusters under faults: no seed breaks a rule, and together the runs contain enough events to prove something.
+ * Complete clusters under faults: no seed breaks a rule, and together the runs contain enough events to prove
+ * something.
  */
 import { strict as assert } from 'node:assert';
 import { missingEvidence } from './evidence.ts';

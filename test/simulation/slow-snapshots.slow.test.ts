@@ -1,4 +1,7 @@
-/** Whole clusters whose snapshots take longer than the log keeps entries: no seed breaks a rule, and leaders send entries from files. */
+/**
+ * Complete clusters whose snapshots take longer than the log keeps entries: no seed breaks a rule, and leaders send
+ * entries from files.
+ */
 import { strict as assert } from 'node:assert';
 import { describeFailure } from './failure.ts';
 import { BACKLOG_SENT } from './faults/snapshots.ts';

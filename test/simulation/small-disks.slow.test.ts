@@ -1,4 +1,4 @@
-/** Whole clusters whose disks fill up: no node ends, no seed breaks a rule, and all replicas catch up. */
+/** Complete clusters whose disks fill up: no node ends, no seed breaks a rule, and all replicas catch up. */
 import { strict as assert } from 'node:assert';
 import { describeFailure } from './failure.ts';
 import { DISK_LOW, withSmallDisks } from './faults/space.ts';

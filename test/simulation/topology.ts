@@ -1,4 +1,4 @@
-/** The settings of a cluster that changes its shape, and how it must be when it has come to rest. */
+/** The settings of a cluster that changes its topology, and how it must be when it has come to rest. */
 import type { SettingValues } from '../../src/config/settings.ts';
 import { partitionRange } from '../../src/partition/records/ranges.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
@@ -24,7 +24,8 @@ export function withMerges(profile: Profile): Profile {
   // Clock steps and restarts cannot be combined (draw-profile.ts).
   const breaking = profile.faults.includes('stepClock') ? [] : ['breakMerge'];
   const own = ['merge', 'merge', 'merge', 'split', ...breaking];
-  // Merges wait while a node is away, so few other faults stay. A stray record that all replicas have got would hold up a split for good.
+  // Merges wait while a node is away, so few other faults stay. A stray record that all replicas have got would hold up
+  // a split for good.
   const others = profile.faults.filter((name) => random.chance(4 / profile.faults.length) && name !== 'strayRecord');
   return {
     ...profile,

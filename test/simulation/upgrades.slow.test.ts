@@ -1,4 +1,7 @@
-/** Whole clusters whose nodes change their builds under faults: no seed breaks a rule, and together they meet each case. */
+/**
+ * Complete clusters whose nodes change their builds under faults: no seed breaks a rule, and together they meet each
+ * case.
+ */
 import { strict as assert } from 'node:assert';
 import { describeFailure } from './failure.ts';
 import type { Profile } from './profile.ts';

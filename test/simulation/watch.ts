@@ -1,5 +1,5 @@
 /**
- * Watches the running seeds from a thread of its own: if one turn never ends, code in the main thread cannot report it.
+ * Watches the running seeds from a thread of its own: if one tick never ends, code in the main thread cannot report it.
  * The same holds if a seed uses up the memory. The thread reports the seed, then ends the process with SIGKILL.
  */
 import { Worker } from 'node:worker_threads';

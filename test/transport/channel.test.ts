@@ -69,7 +69,7 @@ describe('channel', () => {
     assert.deepEqual(told, ['closed for what came']);
   });
 
-  it('sends the messages of a turn as one frame, but not more than a frame should hold', () => {
+  it('sends the messages of a tick as one frame, but not more than a frame should hold', () => {
     const frames: number[] = [];
     const connection: Pick<Connection, 'attach' | 'write'> = {
       attach: () => undefined,
@@ -91,7 +91,7 @@ describe('channel', () => {
     send(FRAME_BYTES_FULL / 2);
     assert.deepEqual(frames, []);
     send(FRAME_BYTES_FULL / 2);
-    assert.equal(frames.length, 1, 'it did not wait for the end of the turn');
+    assert.equal(frames.length, 1, 'it did not wait for the end of the tick');
     send(10);
     channel.flush();
     assert.equal(frames.length, 2);

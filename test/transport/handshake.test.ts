@@ -259,7 +259,7 @@ describe('handshake', () => {
     }
   });
 
-  it('ends on anything out of turn, too long, or malformed, with a coded error and a closed connection', async () => {
+  it('ends on anything out of order, too long, or malformed, with a coded error and a closed connection', async () => {
     const said: readonly (readonly [number, Uint8Array])[] = [
       [LINK_KINDS.welcome, new Uint8Array(0)],
       [LINK_KINDS.proof, new Uint8Array(32)],

@@ -147,7 +147,7 @@ describe('long messages of a link', () => {
     return numbers;
   }
 
-  it('take turns, and keep their order within a lane', () => {
+  it('are interleaved, and keep their order within a stream', () => {
     const outgoing = new Outgoing(new VirtualTime());
     const two = slicesOf(2 * PIECE_BYTES);
     outgoing.add(7, KIND, two);

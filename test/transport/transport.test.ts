@@ -157,7 +157,7 @@ describe('transport', () => {
     );
   });
 
-  it('puts the link of a peer that starts again in the place of the old one, once nothing is heard of that', async () => {
+  it('replaces the old link of a restarted peer with the new one, once the old one is silent', async () => {
     const [world, a, b] = await pair();
     // The peer loses its power: the old connection stays open here.
     world.network.resetHost('h1', true);
@@ -197,7 +197,7 @@ describe('transport', () => {
     assert.ok(world.time.monotonicMs() > SILENCE_MAX_MS * 2);
   });
 
-  it('lets short messages overtake a long one, but not those of its lane', async () => {
+  it('lets short messages overtake a long one, but not those of its stream', async () => {
     const [world, a, b] = await pair(new World(4_096));
     const long = 'x'.repeat(400_000);
     assert.ok(a.send(2, long, 5) && a.send(2, 'behind', 5) && a.send(2, 'other lane', 6) && a.send(2, 'none'));

@@ -1,5 +1,5 @@
 /**
- * The type of a fault: a row with a plan. `index.ts` lists the faults; a new fault is a row in the file of its kind.
+ * The type of a fault: a spec with a plan. `index.ts` lists the faults; a new fault is a spec in the file of its kind.
  */
 import type { FaultNetwork } from '../../harness/fault-network.ts';
 import type { KahunaCluster, KahunaNode } from '../../harness/kahuna.ts';

@@ -1,25 +1,25 @@
 /**
  * The rules for reads of the past. The workload moves amounts between accounts, each in another partition, and reads
- * them at moments. Reads of the same moment return the same values, at any time and in any way; the sum is always the
- * same; the writes of a transaction are visible at the moment of its commit, and the values that it read at the moment
- * before.
+ * them at timestamps. Reads of the same timestamp return the same values, at any time and in any way; the sum is always
+ * the same; the writes of a transaction are visible at the timestamp of its commit, and the values that it read at the
+ * timestamp just before.
  */
 import type { BankRead } from '../../../test/simulation/checkers/bank.ts';
 import { type Span, when } from '../../../test/simulation/checkers/history.ts';
 
-/** A moment of the past that the workload reads again. */
+/** A past timestamp that the workload reads again. */
 export interface Moment {
   readonly at: number;
   /**
-   * The time at which the moment was the present: writes acknowledged before it are included, requests sent after it
+   * The time at which the timestamp was the present: writes acknowledged before it are included, requests sent after it
    * are not. Null: unknown.
    */
   readonly present: Span | null;
-  /** By key: the value that it must have at the moment. */
+  /** By key: the value that it must have at the timestamp. */
   readonly known: ReadonlyMap<string, number>;
 }
 
-/** The values of all keys at a moment, read later. */
+/** The values of all keys at a timestamp, read later. */
 export interface PastRead extends Span {
   readonly moment: Moment;
   /** The way of reading. */
@@ -38,20 +38,20 @@ export function checkPast(reads: readonly PastRead[]): readonly string[] {
     if (first === undefined) firsts.set(read.moment.at, read);
     else if (told(first.values) !== told(read.values)) {
       broken.push(
-        `moment ${read.moment.at} was ${told(first.values)} (${first.by}, ${when(first)}), and then ${told(read.values)} (${read.by}, ${when(read)})`,
+        `timestamp ${read.moment.at} was ${told(first.values)} (${first.by}, ${when(first)}), and then ${told(read.values)} (${read.by}, ${when(read)})`,
       );
     }
     for (const [key, value] of read.moment.known) {
       if (read.values.get(key) === value) continue;
       broken.push(
-        `${key} was ${read.values.get(key) ?? 'not read'} at moment ${read.moment.at} (${read.by}, ${when(read)}); who committed then knows of ${value}`,
+        `${key} was ${read.values.get(key) ?? 'not read'} at timestamp ${read.moment.at} (${read.by}, ${when(read)}); who committed then knows of ${value}`,
       );
     }
   }
   return broken.slice(0, TOLD_MAX);
 }
 
-/** The reads in the form that the checker of sums takes, each at the time when its moment was the present. */
+/** The reads in the form that the checker of sums takes, each at the time when its timestamp was the present. */
 export function bankReads(
   reads: readonly PastRead[],
   keys: { readonly accounts: readonly string[]; readonly counters: readonly string[] },

@@ -1,7 +1,7 @@
 /**
  * Clients that move amounts between accounts during all faults. Each account lies in another eighth of the slots, so
  * with eight partitions each lies in another partition. The clients add up the accounts in every possible way: MGET,
- * EXEC, KAHUNA.TX, moments of the past, and moments that are held. Beside each account lies a counter of the moves out
+ * EXEC, KAHUNA.TX, past timestamps, and timestamps that are held. Beside each account lies a counter of the moves out
  * of it, so every total also shows the number of moves that it includes.
  */
 import { tagOfSlot } from '../../../src/base/slots.ts';
@@ -16,11 +16,11 @@ const TAGS = Array.from({ length: 8 }, (_, eighth) => tagOfSlot((SLOT_COUNT / 8)
 const ACCOUNTS = TAGS.map((tag) => `{${tag}}spread:account`);
 const COUNTERS = TAGS.map((tag) => `{${tag}}spread:moves`);
 const KEYS = [...ACCOUNTS, ...COUNTERS];
-/** Longer than a scenario: a client that holds a moment and renews it now and then never loses it. */
+/** Longer than a scenario: a client that holds a timestamp and renews it now and then never loses it. */
 const LEASE_MS = 120_000;
 /** A historian pauses for this many times as long as others: each of its reads asks every partition. */
 const HISTORIAN_PAUSES = 3;
-/** The number of moments that are read again. */
+/** The number of timestamps that are read again. */
 const MOMENTS_MAX = 8;
 const NOTHING_KNOWN: ReadonlyMap<string, number> = new Map();
 
@@ -146,7 +146,8 @@ export class SpreadBankWorkload implements Workload {
   }
 
   /**
-   * Reads a moment in one of the ways. Returns true if the read was refused because the moment is not kept any more.
+   * Reads a timestamp in one of the ways. Returns true if the read was refused because the timestamp is not kept any
+   * more.
    */
   async #look(actor: Actor, moment: Moment, way: Way): Promise<boolean> {
     const { at } = moment;
@@ -162,7 +163,7 @@ export class SpreadBankWorkload implements Workload {
     const replies = outcomes.map((outcome) => (outcome.kind === 'ok' ? outcome.reply : null));
     const error = replies.find((reply) => reply instanceof ErrorReply);
     if (error instanceof ErrorReply) {
-      this.#tell(`moment ${at} was answered with ${error.text} (${by})`);
+      this.#tell(`timestamp ${at} was answered with ${error.text} (${by})`);
       return false;
     }
     const values = mapOf(KEYS, valuesIn(by, replies));
@@ -171,7 +172,7 @@ export class SpreadBankWorkload implements Workload {
     return false;
   }
 
-  /** Holds moments, renews the holds, and reads the moments again and again. */
+  /** Holds timestamps, renews the holds, and reads the timestamps again and again. */
   async #remember(actor: Actor): Promise<void> {
     let held: Held | null = null;
     while (await thinkLong(actor)) {
@@ -214,7 +215,7 @@ export class SpreadBankWorkload implements Workload {
   async #lookAtHeld(actor: Actor, held: Held): Promise<void> {
     const isGone = await this.#look(actor, held.moment, 'a hold');
     if (isGone && this.#isSurelyHeld(held))
-      this.#tell(`moment ${held.moment.at} is gone though hold ${held.id} is not`);
+      this.#tell(`timestamp ${held.moment.at} is gone though hold ${held.id} is not`);
   }
 
   #isSurelyHeld({ sinceMs }: Held): boolean {

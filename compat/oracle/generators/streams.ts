@@ -109,7 +109,7 @@ function single(commands: readonly CommandGenerator[]): fc.Arbitrary<Step> {
   return fc.record({ kind: fc.constant('command' as const), client, args: command(commands) });
 }
 
-/** Usually a command as its row generates it; sometimes with an argument too many, too few, or of another command. */
+/** Usually a command as its spec generates it; sometimes with an argument too many, too few, or of another command. */
 function command(commands: readonly CommandGenerator[]): Words {
   if (commands.length === 0) return fc.constant(['PING']);
   const whole = weighted(commands.map((row) => [row.weight, words(nameLike(row.name), row.args)] as const));
@@ -134,7 +134,7 @@ function nameLike(name: string): fc.Arbitrary<string> {
   ]);
 }
 
-/** Keeps the name, since other commands have rows of their own. */
+/** Keeps the name, since other commands have specs of their own. */
 function damageArgs(args: readonly string[], damage: string, place: number, word: string): readonly string[] {
   const [name = 'PING', ...rest] = args;
   const at = rest.length === 0 ? 0 : place % rest.length;

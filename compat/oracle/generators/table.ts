@@ -1,5 +1,5 @@
 /**
- * The generator's table, one row a command: its arguments, and its frequency.
+ * The generator's table, one spec per command: its arguments, and its frequency.
  */
 import type { Words } from './arguments.ts';
 

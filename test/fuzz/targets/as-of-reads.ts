@@ -1,6 +1,6 @@
 /**
- * Moments of the past: their messages and the record of holds as bytes, and a leader that receives requests for any
- * moment.
+ * Point-in-time reads: their messages and the record of holds as bytes, and a leader that receives requests for any
+ * timestamp.
  */
 import assert from 'node:assert/strict';
 import { decodeHolds, encodeHolds } from '../../../src/cluster/holds.ts';
@@ -30,7 +30,7 @@ const object = { value: 'value', expiresAtMs: 0, version: 5 };
 const codecs: readonly FuzzTarget[] = [
   codecTarget({
     name: 'moment-keys',
-    about: 'a node asks what keys were at a moment',
+    about: 'a node asks what keys were at a timestamp',
     seeds: () => [encodeKeysAt({ at: 7, keys }), encodeKeysAt({ at: 0, keys: [] })],
     again: (input) => encodeKeysAt(decodeKeysAt(input)),
   }),
@@ -45,7 +45,7 @@ const codecs: readonly FuzzTarget[] = [
   }),
   codecTarget({
     name: 'moment-page',
-    about: 'a node asks which keys there were at a moment',
+    about: 'a node asks which keys there were at a timestamp',
     seeds: () => [encodePageAt(page), encodePageAt({ ...page, type: 1, cursor: 2n ** 63n })],
     again: (input) => encodePageAt(decodePageAt(input)),
   }),
@@ -65,11 +65,11 @@ const codecs: readonly FuzzTarget[] = [
 
 // ---------------------------------------------------------------------------------------------------------------
 
-/** Inputs: u8 row | payload. */
+/** Inputs: u8 spec index | payload. */
 const leader: FuzzTarget = {
   name: 'moment-reads',
   cost: 40,
-  about: 'any question about any moment is answered, nothing throws, and the leader goes on',
+  about: 'any request for any timestamp is answered, nothing throws, and the leader goes on',
   seeds: () => [
     Buffer.concat([Buffer.of(0), encodeKeysAt({ at: 6_963_200_000_000_000, keys })]),
     Buffer.concat([Buffer.of(1), encodePageAt({ ...page, at: 6_963_200_000_000_000 })]),

@@ -343,7 +343,7 @@ export const peerTargets = [
   }),
   codecTarget({
     name: 'quiesced',
-    about: 'a leader says that its group sleeps',
+    about: 'a leader says that its group is quiesced',
     seeds: () => [
       written((writer) => writeQuiesced(writer, { group: 2, term: 3, index: 9, timeMs: 15, monotonicMs: 7 })),
     ],
@@ -351,13 +351,13 @@ export const peerTargets = [
   }),
   codecTarget({
     name: 'awake',
-    about: 'groups that sleep no more',
+    about: 'groups that are no longer quiesced',
     seeds: () => [written((writer) => writeAwake(writer, [2, 5]))],
     again: (input) => written((writer) => writeAwake(writer, readAwake(input))),
   }),
   codecTarget({
     name: 'coalescedHeartbeat',
-    about: 'the sign of life of a node, for its sleeping groups',
+    about: 'the coalesced heartbeat of a node, for its quiesced groups',
     seeds: () => [
       written((writer) =>
         writeCoalescedHeartbeat(writer, { wallMs: 16, monotonicMs: 8, times: [{ group: 2, timeMs: 15 }] }),

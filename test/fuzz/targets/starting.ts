@@ -75,7 +75,7 @@ function assertSettled(values: SettingValues): void {
 const configFile: FuzzTarget = {
   name: 'config-file',
   cost: 10,
-  about: 'configuration files: refused with the place, or values that are written and read again alike',
+  about: 'configuration files: refused with the location, or values that are written and read again alike',
   seeds: () => [
     Buffer.from('# a comment\nport 7000\nmaxmemory 100mb\nnode-id "a b"\nbind 127.0.0.1 -::1\n'),
     Buffer.from('initial-cluster n1=h1:1,n2=h2:2\nnode-id n1\ninclude main.conf\n'),

@@ -157,7 +157,7 @@ const messages: readonly FuzzTarget[] = [
   }),
   codecTarget({
     name: 'transaction-intent',
-    about: 'what a part is prepared with, and its record',
+    about: 'what a participant is prepared with, and its record',
     seeds: () => [encodeIntent(intent), encodeIntent(blind)],
     again: (input) => encodeIntent(decodeIntent(input)),
   }),
@@ -169,7 +169,7 @@ const messages: readonly FuzzTarget[] = [
   }),
   codecTarget({
     name: 'transaction-resolve',
-    about: 'what became of a transaction; also the question for it',
+    about: 'what became of a transaction; also the request for it',
     seeds: () => [encodeResolve(id, 77), encodeResolve(id, 0)],
     again: (input) => {
       const { id: of, timestamp } = decodeResolve(input);
@@ -196,19 +196,19 @@ const messages: readonly FuzzTarget[] = [
   }),
   codecTarget({
     name: 'transaction-fetch',
-    about: 'a coordinator reads keys of a halted partition',
+    about: 'a coordinator reads keys of a globally locked partition',
     seeds: () => [encodeFetch(fetching)],
     again: (input) => encodeFetch(decodeFetch(input)),
   }),
   codecTarget({
     name: 'transaction-list',
-    about: 'a coordinator lists keys of a halted partition',
+    about: 'a coordinator lists keys of a globally locked partition',
     seeds: () => [encodeList(listing), encodeList({ ...listing, type: 1 })],
     again: (input) => encodeList(decodeList(input)),
   }),
   codecTarget({
     name: 'transaction-halted',
-    about: 'what a halted partition answers',
+    about: 'what a globally locked partition answers',
     seeds: () => [
       encodeGlobalLock(null),
       encodeGlobalLock({
@@ -229,7 +229,7 @@ interface Step {
   readonly payload: Buffer;
 }
 
-/** Steps of an input: u8 row | u16 length | payload, until the input ends. */
+/** Steps of an input: u8 spec index | u16 length | payload, until the input ends. */
 function stepsOf(input: Buffer): readonly Step[] {
   const steps: Step[] = [];
   for (let at = 0; at + 3 <= input.length; ) {

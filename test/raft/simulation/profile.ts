@@ -38,7 +38,7 @@ export interface Profile {
   readonly readGap: number;
   /** Leases are in use: after a restart, voters wait before they vote, and every node remembers its leader. */
   readonly isLeased: boolean;
-  /** All start with empty disks and must found the group. Default: they are founded. */
+  /** All start with empty disks and must bootstrap the group. Default: they are already bootstrapped. */
   readonly isNew?: boolean;
 }
 

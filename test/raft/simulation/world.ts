@@ -96,7 +96,7 @@ export class World {
     for (; this.now < time; this.now++) {
       const bucket = this.buckets[this.now];
       if (bucket === undefined) continue;
-      // Tasks may add tasks for this very moment.
+      // Tasks may add tasks for the current instant.
       for (let i = 0; i < bucket.length; i++) {
         this.events++;
         bucket[i]?.();

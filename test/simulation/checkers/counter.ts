@@ -2,7 +2,7 @@
  * Checks counters: every acknowledged increment is applied exactly once, every refused one never, and the values that
  * clients see agree with real time.
  *
- * The value that INCR returns is its place in the order of all increments. So:
+ * The value that INCR returns is its position in the order of all increments. So:
  * - no value is returned twice, and none is greater than the final value;
  * - acknowledged ≤ final ≤ acknowledged + unknown;
  * - if one operation ended before another began, a later INCR returns more, and a later GET at least as much.

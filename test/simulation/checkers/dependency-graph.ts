@@ -12,9 +12,9 @@
  * With `time` edges in a cycle it is the same anomaly in real time: the history may be serializable, but is not
  * strictly serializable.
  *
- * Time edges are not added for every pair, which would be quadratic. They go through a chain of moments: each end
- * points to its moment, each moment to the next, and the last moment before a start to that start. Reports omit these
- * nodes.
+ * Time edges are not added for every pair, which would be quadratic. They go through a chain of time points: each end
+ * points to its time point, each time point to the next, and the last time point before a start to that start. Reports
+ * omit these nodes.
  *
  * Strongly connected components are found by Tarjan's algorithm (1972) without recursion, so a history without
  * anomalies takes linear time in its edges. A shortest cycle is searched only in a component that proves an anomaly.
@@ -50,7 +50,7 @@ const SINGLES_MAX = 500;
 
 export class DependencyGraph {
   readonly #edges: Edge[][] = [];
-  /** Nodes from this number on are moments and other stand-ins. */
+  /** Nodes from this number on are time points and other stand-ins. */
   readonly #transactionCount: number;
 
   constructor(transactionCount: number) {

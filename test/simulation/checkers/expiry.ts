@@ -41,7 +41,7 @@ export function checkExpiry({ key, terms, isFailed, reads }: ExpiringKey): reado
   const present = reads.filter((read) => read.isPresent);
   if (isFailed) return present.length === 0 ? [] : [`key ${key}: its SET was refused, and yet it was read`];
   const broken: string[] = [];
-  // The first moment at which a client knew that the key had been set.
+  // The first time at which a client knew that the key had been set.
   const knownMs = Math.min(terms[0].endMs, ...present.map((read) => read.endMs));
   for (const gone of reads) {
     if (gone.isPresent || gone.startMs <= knownMs) continue;

@@ -6,9 +6,9 @@
  *
  * | outcome | meaning |
  * |---|---|
- * | ok | the reply is the command's result; it took effect at one moment between start and end |
+ * | ok | the reply is the command's result; it took effect atomically between start and end |
  * | failed | the server, or a missing connection, guarantees that nothing of it was or will be applied |
- * | unknown | it may have taken effect at any moment after its start, may do so later, or never |
+ * | unknown | it may have taken effect at any time after its start, may do so later, or never |
  *
  * Checkers are pure functions of histories. They return the broken rules as text, or nothing.
  */
@@ -25,7 +25,7 @@ export interface Span {
 
 export type OutcomeKind = 'ok' | 'failed' | 'unknown';
 
-/** The last moment at which the operation may have taken effect. */
+/** The last time at which the operation may have taken effect. */
 export function latestMs({ outcome, endMs }: { readonly outcome: OutcomeKind; readonly endMs: number }): number {
   return outcome === 'ok' ? endMs : Number.POSITIVE_INFINITY;
 }

@@ -2,7 +2,7 @@
  * Checks locks with leases: no two clients certainly hold a lock at the same time, tokens rise with every grant, and
  * the client that has waited longest is served first.
  *
- * A client certainly holds a lock from the moment at which it was told of the grant until it began to release the lock,
+ * A client certainly holds a lock from the time at which it learned of the grant until it began to release the lock,
  * or until the lease had passed since the request was *sent*, whichever comes first. A leader's clock measures the
  * lease, so it is shortened here by the possible difference between clocks.
  */

@@ -28,7 +28,7 @@ function check(record: Partial<PastRecord>): string {
 const WRITES = [write(1, 10, { a: 'v1' }), write(3, 20, { a: 'v2', b: 'w2' }), write(5, 30, { a: null })];
 
 describe('the checker of the past', () => {
-  it('accepts at each moment the values written by then', () => {
+  it('accepts at each timestamp the values written by then', () => {
     const looks = [
       look(9, 9, seen('a', null), seen('b', null)),
       look(9, 10, seen('a', 'v1', 10), seen('b', null)),
@@ -60,7 +60,7 @@ describe('the checker of the past', () => {
     assert.match(check({ writes, looks: [look(9, 40, seen('a', 'v1'))] }), /had failed/);
   });
 
-  it('allows an unacknowledged write to be visible or not, but not at a moment that was named before it', () => {
+  it('allows an unacknowledged write to be visible or not, but not at a timestamp that was named before it', () => {
     const writes = [...WRITES, write(8, null, { a: 'v4' }, 'unknown')];
     assert.equal(check({ writes, looks: [look(9, 40, seen('a', 'v4'))] }), '');
     assert.equal(check({ writes, looks: [look(9, 40, seen('a', null))] }), '');
@@ -76,7 +76,7 @@ describe('the checker of the past', () => {
     assert.match(check({ writes, looks: [found, look(9, 15, seen('a', 'v1', 11))] }), /was 11 .* is 10/);
   });
 
-  it('finds a moment that looks otherwise later', () => {
+  it('finds a timestamp that reads differently later', () => {
     const writes = [write(1, null, { a: 'v1' }, 'unknown')];
     const looks = [look(3, 40, seen('a', null)), look(5, 40, seen('a', 'v1'))];
     assert.match(check({ writes, looks }), /at 40 was nothing .* then v1/);
@@ -87,7 +87,7 @@ describe('the checker of the past', () => {
     );
   });
 
-  it('finds told moments on the wrong side of a write', () => {
+  it('finds reported timestamps on the wrong side of a write', () => {
     assert.equal(check({ writes: WRITES, moments: [{ ...span(2.5, 2.6), at: 15 }] }), '');
     assert.match(check({ writes: WRITES, moments: [{ ...span(4.5, 4.6), at: 15 }] }), /15 was told .* after 20/);
     assert.match(
@@ -118,7 +118,7 @@ describe('the checker of the past', () => {
     assert.match(check({ writes: WRITES, histories: of([10, 'v1'], [20, 'v2'], [30, null]) }), /follows/);
   });
 
-  it('finds a refused moment that should be kept, and nothing else', () => {
+  it('finds a refused timestamp that should be kept, and nothing else', () => {
     const kept = [{ at: 20, fromMs: 5, untilMs: 9, reason: 'a hold' }];
     assert.match(check({ refused: [{ ...span(6), at: 20 }], kept }), /20 was gone .* a hold/);
     assert.match(check({ refused: [{ ...span(6), at: 25 }], kept }), /25 was gone/);

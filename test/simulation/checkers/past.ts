@@ -1,12 +1,12 @@
 /**
- * Checks the past of some keys, as clients saw it at moments that they named. The commit time of an acknowledged write
- * is known from its answer, or from a later look at its value. So the state at each moment is known, except for writes
- * that no client has heard of.
+ * Checks the past of some keys, as clients saw it at timestamps that they named. The commit time of an acknowledged
+ * write is known from its answer, or from a later look at its value. So the state at each timestamp is known, except
+ * for writes that no client has heard of.
  *
- * Rules: a look at a moment shows the last write of each key at or before it, whatever happens later; the same moment
- * always looks the same; a write that was acknowledged before the server named a moment lies at or before it, and a
- * write that began afterwards lies after it; the commit timestamps of a key follow real time; the past is not refused
- * while it is held, or younger than the retention.
+ * Rules: a look at a timestamp shows the last write of each key at or before it, whatever happens later; the same
+ * timestamp always looks the same; a write that was acknowledged before the server named a timestamp lies at or before
+ * it, and a write that began afterwards lies after it; the commit timestamps of a key follow real time; the past is not
+ * refused while it is held, or younger than the retention.
  */
 import { afterWhatEnded, type OutcomeKind, type Span, when } from './history.ts';
 
@@ -28,7 +28,7 @@ export interface Seen {
 }
 
 export interface PastLook extends Span {
-  /** The moment; null is the present, of which only the revisions are checked here. */
+  /** The timestamp; null is the present, of which only the revisions are checked here. */
   readonly at: number | null;
   readonly seen: readonly Seen[];
 }
@@ -49,7 +49,7 @@ export interface RefusedLook extends Span {
   readonly at: number;
 }
 
-/** Moments from `at` on can be read between these two times. */
+/** Timestamps from `at` on can be read between these two times. */
 export interface KeptMoment {
   readonly at: number;
   readonly fromMs: number;
@@ -180,7 +180,7 @@ class PastChecker {
     this.#tell(`${key} at ${look.at} showed ${shown} (${when(look)}), there was ${right}`);
   }
 
-  /** True if the write began after the server had named a moment not before that of the look. */
+  /** True if the write began after the server had named a timestamp not before that of the look. */
   #isLater(write: PastWrite, look: PastLook): boolean {
     return this.#record.moments.some(({ at, endMs }) => at >= (look.at ?? 0) && endMs < write.startMs);
   }
@@ -213,7 +213,7 @@ class PastChecker {
     }
   }
 
-  /** Checks that the same moment always looks the same. */
+  /** Checks that the same timestamp always looks the same. */
   #checkRepetition(): void {
     const before = new Map<string, { readonly value: string | null | undefined; readonly look: PastLook }>();
     for (const look of this.#record.looks) {

@@ -3,8 +3,8 @@
  * failed configurations (2017). A configuration is the set of operations that have taken effect, and the resulting
  * value.
  *
- * An operation takes effect at one moment between its start and its end. One with an unknown outcome may do so at any
- * moment after its start. With many of these the plain search takes too long. So:
+ * An operation takes effect atomically between its start and its end. One with an unknown outcome may do so at any time
+ * after its start. With many of these the plain search takes too long. So:
  * - If the value of an unknown write is unique and was seen, the write took effect before that: it is treated like
  *   other operations, with that time as its end.
  * - The other unknown operations are kept apart, as an option at each step, so that they do not stay under way for
@@ -44,7 +44,7 @@ export interface RegisterOperation extends Span {
 
 export interface RegisterVerdict {
   readonly verdict: 'linearizable' | 'not linearizable' | 'undecided';
-  /** The place of the failure, with the history around it. */
+  /** The location of the failure, with the history around it. */
   readonly text: string;
 }
 

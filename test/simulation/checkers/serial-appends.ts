@@ -2,7 +2,7 @@
 import type { SeededRandom } from '../../doubles/seeded-random.ts';
 import type { AppendStep, AppendTransaction } from './append.ts';
 
-/** Transactions overlap like those of `clients` clients; each takes effect at one moment between start and end. */
+/** Transactions overlap like those of `clients` clients; each takes effect atomically between start and end. */
 export function serialAppends(
   random: SeededRandom,
   size: { readonly count: number; readonly keys: number; readonly clients: number },

@@ -301,7 +301,7 @@ export const DISK_FAULTS = [
           onEnd: () => {
             strike.did();
             world.mark('damage refused');
-            // If its data was deleted to make room for the snapshot, the node has nothing to start with.
+            // If its data was deleted to free space for the snapshot, the node has nothing to start with.
             world.expectEnd(machine, { reasons: ['dataDamaged'], isDamage: true, onEnd: () => world.rebuild(machine) });
             strike.startLater(machine);
           },

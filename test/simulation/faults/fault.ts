@@ -1,5 +1,5 @@
 /**
- * A fault is a table row with a name and an action. A strike is one occurrence of it, at a moment of the run's plan,
+ * A fault is a spec with a name and an action. A strike is one occurrence of it, at a time given by the run's plan,
  * with a random stream of its own. So strikes can be removed from a plan without changing the others, as shrinking
  * requires.
  *

@@ -1,4 +1,4 @@
-/** All faults. Seeds choose from this table; a new row adds a fault. */
+/** All faults. Seeds choose from this table; a new spec adds a fault. */
 import { DISK_FAULTS } from './disks.ts';
 import type { Fault } from './fault.ts';
 import { MERGE_FAULTS } from './merges.ts';

@@ -1,6 +1,6 @@
 /**
  * Strikes at named points of the code (points.ts): the node that reaches a point is killed, is paused, loses its
- * leaderships or links, or has to wait for its disk; or that happens to another node. So moments that last only
+ * leaderships or links, or has to wait for its disk; or that happens to another node. So windows that last only
  * microseconds, which random strikes rarely hit, are hit often.
  */
 import type { SimMachine } from '../../doubles/sim-platform.ts';

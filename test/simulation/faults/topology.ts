@@ -1,4 +1,4 @@
-/** Operators and the balancer change the shape of the cluster. Commands go to any node, and many are refused. */
+/** Operators and the balancer change the topology of the cluster. Commands go to any node, and many are refused. */
 import type { ClusterNode } from '../../../src/cluster/node/cluster-node.ts';
 import { ReplyError } from '../../../src/resp/reply.ts';
 import { DISK_FAULTS } from './disks.ts';
@@ -97,7 +97,7 @@ export const SHAPE_FAULTS = [
     },
   },
   {
-    // With this fault the balancer is on, and in a hurry (topology.ts).
+    // With this fault the balancer is on, and runs at short intervals (topology.ts).
     name: 'balance',
     strike: (strike) => {
       command(strike, ({ rebalancing }) => rebalancing.unpin(), countsAfter(strike, 'log: the balancer takes a step'));

@@ -1,4 +1,4 @@
-/** Bugs in how idle groups sleep. */
+/** Bugs in how idle groups quiesce. */
 import { Quiescer } from '../../../src/cluster/members/quiescer.ts';
 import { aimed, counting, type PlantedBug } from './bug.ts';
 import { method } from './patch.ts';
@@ -9,7 +9,7 @@ export const SLEEP_BUGS: readonly PlantedBug[] = [
     plant: () =>
       method(Quiescer.prototype, 'tick', (tick) => {
         return function (this: Quiescer) {
-          // A pulse without clocks and groups.
+          // A coalesced heartbeat without clocks and groups.
           for (const node of [1, 2, 3]) this.coalescedHeartbeatTold(node, new Uint8Array(20));
           tick.call(this);
         };

@@ -141,7 +141,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     plant: () =>
       method(KeyLocks.prototype, 'prepare', (prepare) => {
         return function (this: KeyLocks, participant, intent, nowMs) {
-          // Parts that earlier leaders prepared have no lease here.
+          // Participants that earlier leaders prepared have no lease here.
           if (participant.untilMs === 0) this.close(participant);
           else prepare.call(this, participant, intent, nowMs);
         };

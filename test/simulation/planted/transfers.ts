@@ -1,4 +1,4 @@
-/** Bugs in how a leader hands its office over. */
+/** Bugs in how a leader transfers its leadership. */
 import { Leadership } from '../../../src/partition/leader/leadership.ts';
 import { Replica } from '../../../src/partition/replica/replica.ts';
 import { aimed, counting, type PlantedBug } from './bug.ts';

@@ -165,7 +165,7 @@ export class AppendWorkload implements Workload {
 }
 
 /**
- * The same with snapshot isolation: transactions see one moment each and may miss each other's writes, but never
+ * The same with snapshot isolation: transactions see one snapshot each and may miss each other's writes, but never
  * overwrite each other.
  */
 export class SnapshotWorkload extends AppendWorkload {

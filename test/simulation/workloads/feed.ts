@@ -1,6 +1,6 @@
 /**
- * Clients that change keys of several partitions, and watchers that follow all changes at any nodes (KAHUNA.WATCH). Some
- * watchers begin late, so that they read the history first. A hold keeps all of it.
+ * Clients that change keys of several partitions, and watchers that follow all changes at any nodes (KAHUNA.WATCH).
+ * Some watchers begin late, so that they read the history first. A hold keeps all of it.
  */
 import { ErrorReply } from '../../../src/resp/reply.ts';
 import { checkFeed, type FeedChange, type FeedPage, type FeedWrite, type Watcher } from '../checkers/feed.ts';
@@ -43,7 +43,7 @@ export class FeedWorkload implements Workload {
     return [...watchers, ...writers];
   }
 
-  /** The moment from which everything is kept; null if the run ends before. */
+  /** The timestamp from which everything is kept; null if the run ends before. */
   async #hold(): Promise<number | null> {
     const actor = new Actor(this.#stage, 'feed-holder');
     while (!this.#stage.isStopping) {

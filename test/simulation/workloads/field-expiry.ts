@@ -1,6 +1,6 @@
 /**
- * Clients that set fields with a time to live in a small and in a large hash, and hashes of which all fields expire. They
- * sometimes change the time, and check when the fields expire, and the hashes with them.
+ * Clients that set fields with a time to live in a small and in a large hash, and hashes of which all fields expire.
+ * They sometimes change the time, and check when the fields expire, and the hashes with them.
  */
 import type { Reply } from '../../../src/resp/reply.ts';
 import { checkExpiry, type ExpiringKey, type KeyRead, type Term } from '../checkers/expiry.ts';
@@ -118,7 +118,7 @@ export class FieldExpiryWorkload implements Workload {
     reads.push(request[0] === 'HPTTL' ? { ...read, leftMs: leftMs === -1 ? Number.POSITIVE_INFINITY : leftMs } : read);
   }
 
-  /** At one moment a hash has as many fields as it counts. */
+  /** At any instant, a hash has as many fields as it counts. */
   async #count(actor: Actor): Promise<void> {
     const hash = actor.random.pick([SMALL, LARGE]);
     const { outcome } = await actor.exec([

@@ -1,6 +1,6 @@
 /**
  * Clients that move members between large sets, which lie in any partitions or together in one, and others that combine
- * the sets, or store one in its own place. However the members go, at each moment every one is in exactly one of the
+ * the sets, or store a set onto itself. However the members move, each is always in exactly one of the
  * sets. In some runs they are so long that sets are sent between partitions in pages.
  */
 import type { Reply } from '../../../src/resp/reply.ts';

@@ -1,7 +1,7 @@
 /**
  * Clients that set two keys in any partitions to one value at once, and read them at once: each pair is one register,
  * and no client may see a partial state. There are many pairs, so most are read long after they were written, while
- * another pair in the same read may be written at that moment.
+ * another pair in the same read may be written at that time.
  */
 import type { RegisterAction, RegisterOperation } from '../checkers/register.ts';
 import { type Actor, actors, type Operation, type Workload } from '../workload.ts';

@@ -1,7 +1,7 @@
 /**
- * Clients that change some keys, alone and several at once, and read their state at named moments: the present, held
- * moments (KAHUNA.HOLD), commit timestamps, and the moments right before those. Older versions are deleted over time,
- * by age and by number; held ones stay, and look the same.
+ * Clients that change some keys, alone and several at once, and read their state at named timestamps: the present, held
+ * timestamps (KAHUNA.HOLD), commit timestamps, and the timestamps right before those. Older versions are deleted over
+ * time, by age and by number; held ones stay, and look the same.
  */
 import { ErrorReply, type Reply } from '../../../src/resp/reply.ts';
 import {
@@ -24,7 +24,7 @@ const PUTS_MAX = 3;
 const DELETE_CHANCE = 0.2;
 /** Number of commit timestamps that clients may still read. */
 const RECENT_MAX = 40;
-/** Number of moments named by the server that clients may still read. */
+/** Number of timestamps named by the server that clients may still read. */
 const TOLD_MAX = 30;
 const LEASES_MS = [1_000, 2_500, 6_000];
 const HISTORY_COUNT = 1_000;
@@ -37,7 +37,7 @@ interface Hold {
   readonly at: number;
   readonly leaseMs: number;
   /**
-   * Everything is kept from the hold's moment on. If the hold was taken for a past moment, versions may have been
+   * Everything is kept from the hold's timestamp on. If the hold was taken for a past timestamp, versions may have been
    * deleted before because of their number.
    */
   readonly isWhole: boolean;
@@ -141,7 +141,7 @@ export class PastWorkload implements Workload {
   }
 
   // -------------------------------------------------------------------------------------------------------------
-  // Moments
+  // Timestamps
 
   async #tellTime(actor: Actor): Promise<void> {
     const { outcome, ...span } = await actor.call('KAHUNA.TIME');
@@ -150,7 +150,7 @@ export class PastWorkload implements Workload {
     if (typeof outcome.reply !== 'number') this.#tell(`KAHUNA.TIME answered ${JSON.stringify(plain(outcome.reply))}`);
     else {
       this.#moments.push({ ...span, at: outcome.reply });
-      // A read at this moment must include decisions that have not reached all partitions yet.
+      // A read at this timestamp must include decisions that have not reached all partitions yet.
       if (actor.random.chance(0.5)) await this.#lookAt(actor, outcome.reply);
     }
   }
@@ -169,7 +169,7 @@ export class PastWorkload implements Workload {
     return this.#holds.filter(({ untilMs }) => untilMs > nowMs);
   }
 
-  /** Holds the present, or another moment, which may be held already. */
+  /** Holds the present, or another timestamp, which may be held already. */
   async #hold(actor: Actor): Promise<void> {
     const wanted = actor.random.chance(0.6) ? 0 : (this.#drawMoment(actor) ?? 0);
     const leaseMs = actor.random.pick(LEASES_MS);
@@ -242,8 +242,8 @@ export class PastWorkload implements Workload {
   }
 
   /**
-   * Held moments, moments named by the server, and commit timestamps with the moments before them; never a future
-   * moment.
+   * Held timestamps, timestamps named by the server, and commit timestamps with the timestamps before them; never a
+   * future timestamp.
    */
   #drawMoment(actor: Actor): number | null {
     const { nowMs, random } = actor;
@@ -251,7 +251,7 @@ export class PastWorkload implements Workload {
     const kind = random.below(4);
     if (kind === 0 && held.length > 0) return random.pick(held).at;
     if (kind === 1 && this.#recent.length > 0) {
-      // The moment of a change that was acknowledged just now: transactions with an earlier timestamp may still be
+      // The timestamp of a change that was acknowledged just now: transactions with an earlier timestamp may still be
       // prepared.
       const recent = random.chance(0.5) ? this.#recent.slice(-1) : this.#recent;
       return random.pick(recent) - random.below(2);
@@ -264,7 +264,7 @@ export class PastWorkload implements Workload {
     return this.#moments.length === 0 ? null : random.pick(this.#moments.slice(-TOLD_MAX)).at;
   }
 
-  /** Sends one request over a connection that reads the moment. */
+  /** Sends one request over a connection that reads the timestamp. */
   async #asOf(actor: Actor, at: number, request: Request): Promise<Operation> {
     actor.maybeReconnect();
     const { nowMs: startMs, clientName: client } = actor;

@@ -136,7 +136,9 @@ export class QueueWorkload implements Workload {
     await this.#waitOnceMore(actor);
   }
 
-  /** No turn and no waiting client is left from before, which would take one of the elements or keep it from others. */
+  /**
+   * No grant and no waiting client is left from before, which would take one of the elements or keep it from others.
+   */
   async #waitOnceMore(actor: Actor): Promise<void> {
     const waiting = Array.from({ length: LAST_COUNT }, (_, i) =>
       unrefused(new Actor(this.#stage, `queue-last${i}`), 'BLPOP', ...QUEUES, LAST_WAIT_SECONDS),

@@ -1,6 +1,6 @@
 /**
- * Clients that list keys while others change them: SCAN finds every key that stays, and KEYS and DBSIZE are correct at
- * one moment. Keys with the prefix `stable:` are created first and never changed.
+ * Clients that list keys while others change them: SCAN finds every key that stays, and KEYS and DBSIZE are atomic.
+ * Keys with the prefix `stable:` are created first and never changed.
  */
 import { Actor, type Workload } from '../workload.ts';
 import { plain, type Stage } from './stage.ts';

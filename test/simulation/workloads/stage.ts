@@ -53,8 +53,8 @@ export interface Load {
   /** Fraction of reads, unless a workload decides itself. */
   readonly readChance: number;
   /**
-   * A client's pause before a command that locks all partitions (SWAPDB, FLUSHDB), ms; absent = none. Slow machines need
-   * one, or other clients would wait for such commands most of the time.
+   * A client's pause before a command that locks all partitions (SWAPDB, FLUSHDB), ms; absent = none. Slow machines
+   * need one, or other clients would wait for such commands most of the time.
    */
   readonly wholePauseMs?: number;
 }
@@ -94,7 +94,7 @@ export interface Stage {
    */
   readonly holdersOf?: (text: string) => number;
   /**
-   * The last moment at which two nodes had no connection, according to the nodes. Undefined if the stage does not know.
+   * The last time at which two nodes had no connection, according to the nodes. Undefined if the stage does not know.
    */
   readonly lastApartMs?: number;
   /**

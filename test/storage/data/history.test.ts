@@ -15,7 +15,7 @@ const ON = { retentionMs: 1, heldFloor: 0 };
 const OFF = { retentionMs: 0, heldFloor: 0 };
 
 describe('data store: history', () => {
-  it('every moment at or above the floor reads as it was, whatever is collected @slow', () =>
+  it('every timestamp at or above the floor reads as it was, whatever is collected @slow', () =>
     withSeeds(1, 40, async (seed) => {
       const model = new Model(seed, 2);
       model.policy = ON;
@@ -67,7 +67,8 @@ describe('data store: history', () => {
         await collectSome(model);
         if (model.random.chance(0.4)) await model.crash(model.random.pick(['process', 'machine', 'machine-rotation']));
         await model.applyEverything();
-        // This test allows the switch or the crash to lose moments; every moment that is not refused must be correct.
+        // This test allows the switch or the crash to lose timestamps; every timestamp that is not refused must be
+        // correct.
         model.wantedFloor = Math.max(model.wantedFloor, model.data.historyFloor);
         await model.checkHistory();
         await model.checkNewest();
@@ -133,7 +134,7 @@ describe('data store: history', () => {
       model.startChance = 0.05;
       await model.open();
       for (let round = 0; round < 8; round++) {
-        // This test allows the switch to lose moments, but not those that are held from then on.
+        // This test allows the switch to lose timestamps, but not those that are held from then on.
         const holds = model.random.chance(0.5);
         const heldFloor = holds ? Math.max(model.clock, 1) : 0;
         model.policy = { retentionMs: model.random.below(2), heldFloor, versionsMax: model.random.below(4) };
@@ -362,7 +363,7 @@ describe('data store: history', () => {
     const policy = { retentionMs: 1_000, versionsMax: 1 };
     data.setHistory({ ...policy, heldFloor: 600 });
     for (let i = 1; i <= 800; i++) await apply(data, 1, [put('a', `${i}`, i, i - 1)], i);
-    // Walks over the versions above the held moment, and finds that there are too many.
+    // Walks over the versions above the held timestamp, and finds that there are too many.
     await data.collect(0, 100);
     data.setHistory({ ...policy, heldFloor: 300 });
     for (let calls = 0; calls < 20; calls++) await data.collect(0, 100);
@@ -372,7 +373,7 @@ describe('data store: history', () => {
     snapshot.release();
   });
 
-  it('a record that was replaced just before a power cut can still be read at the moments before', async () => {
+  it('a record that was replaced just before a power cut can still be read at the timestamps before', async () => {
     const node = new Node(1, { isTableEarly: false });
     const checkpoints = new Map([[1, { index: 2 }]]);
     let data = await node.open();
@@ -519,7 +520,7 @@ describe('data store: history', () => {
     snapshot.release();
   });
 
-  it('refuses moments below the floor, even those that could be read', async () => {
+  it('refuses timestamps below the floor, even those that could be read', async () => {
     const node = new Node(1);
     const data = await node.open({ history: ON });
     await apply(data, 1, [put('a', '1', 10)], 1);
@@ -530,7 +531,7 @@ describe('data store: history', () => {
     snapshot.release();
   });
 
-  it('a snapshot goes on reading moments that were collected after it was taken', async () => {
+  it('a snapshot goes on reading timestamps that were collected after it was taken', async () => {
     const node = new Node(1);
     const data = await node.open({ history: ON });
     await apply(data, 1, [put('a', '1', 10)], 1);
@@ -571,7 +572,7 @@ describe('data store: history', () => {
     assert.equal(node.device.openIteratorCount, 0);
   });
 
-  it('finds a version that was damaged or put under another moment', async () => {
+  it('finds a version that was damaged or put under another timestamp', async () => {
     const node = new Node(1);
     const data = await node.open({ history: ON });
     await apply(data, 1, [put('a', '1', 10)], 1);

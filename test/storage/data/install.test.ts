@@ -108,7 +108,7 @@ describe('data store: installs', () => {
       assert.deepEqual([...seen].sort(), [0, 5, 9]);
     });
 
-    it(`a crash (${kind}) at any step of a removal leaves the group whole or gone`, async () => {
+    it(`a crash (${kind}) at any step of a removal leaves the group intact or gone`, async () => {
       const seen = new Set<boolean>();
       for (let steps = 0; ; steps++) {
         const remove = (data: DataStore): Promise<void> => data.removeGroup(1, [OLD_RANGE]);
@@ -145,7 +145,7 @@ describe('data store: installs', () => {
     assert.equal(data.recovered.get(1)?.index, 3);
   });
 
-  it('an interrupted install of a group whose log is whole may be replayed instead, from the first entry on', async () => {
+  it('an interrupted install of a group whose log is complete may be replayed instead, from the first entry on', async () => {
     const node = new Node(1);
     let data = await node.open();
     await (await data.beginInstall(1, [OLD_RANGE], { historyFloor: 0 })).write([raw(1, 'half', 'x')]);

@@ -1,9 +1,9 @@
-/** Groups that apply in one turn share a write to the store. */
+/** Groups that apply in one tick share a write to the store. */
 import { strict as assert } from 'node:assert';
 import { apply, key, Node, put, text } from './support.ts';
 
 describe('data store: batches of several groups', () => {
-  it('changes applied in one turn are one write, and every group gets its callback', async () => {
+  it('changes applied in one tick are one write, and every group gets its callback', async () => {
     const node = new Node(1);
     const data = await node.open();
     const before = node.device.writeCount;
@@ -29,7 +29,7 @@ describe('data store: batches of several groups', () => {
     );
   });
 
-  it('does not wait for the end of the turn when much has come together', async () => {
+  it('does not wait for the end of the tick when much has come together', async () => {
     const node = new Node(3);
     const data = await node.open();
     const before = node.device.writeCount;
@@ -41,7 +41,7 @@ describe('data store: batches of several groups', () => {
     await data.close();
   });
 
-  it('a sync covers changes applied before it in the same turn', async () => {
+  it('a sync covers changes applied before it in the same tick', async () => {
     const node = new Node(4);
     const data = await node.open();
     const done = apply(data, 1, [put('a', '1', 11)], 1);
@@ -51,7 +51,7 @@ describe('data store: batches of several groups', () => {
     assert.equal(text((await node.open()).get(key('a'))), '1');
   });
 
-  it('changes applied before history was switched on have no copies, even in the same turn', async () => {
+  it('changes applied before history was switched on have no copies, even in the same tick', async () => {
     const data = await new Node(5).open({ history: { retentionMs: 0, heldFloor: 0 } });
     await apply(data, 1, [put('a', '1', 11)], 1);
     const done = apply(data, 1, [put('a', '2', 12, 11)], 2);

@@ -99,7 +99,7 @@ describe('data store: keys', () => {
     );
   });
 
-  it('sort as slot, space and raw user key do, and pages behind the key record by number', () => {
+  it('sort as slot, namespace and raw user key do, and pages behind the key record by number', () => {
     fc.assert(
       fc.property(address, address, page, page, (a, b, p, q) => {
         const [x, y] = [encodeRecordKey(...a), encodeRecordKey(...b)];

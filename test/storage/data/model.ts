@@ -1,6 +1,6 @@
 /**
  * The model of the data store: a list of all changes ever made. It drives one or two groups of a node through commits,
- * applies in random order of completion, syncs, collections and crashes, and knows every record at every moment.
+ * applies in random order of completion, syncs, collections and crashes, and knows every record at every timestamp.
  */
 import { strict as assert } from 'node:assert';
 import type { Timestamp } from '../../../src/base/ids.ts';
@@ -39,7 +39,9 @@ class Group {
   durableIndex = 0;
   isApplying = false;
   lastTimestamp = 0;
-  /** A key record whose next commit is decided, at a moment that has passed; no other commit changes it meanwhile. */
+  /**
+   * A key record whose next commit is decided, at a timestamp that has passed; no other commit changes it meanwhile.
+   */
   late: { readonly key: Uint8Array; readonly timestamp: Timestamp } | null = null;
 
   constructor(id: number) {
@@ -57,7 +59,7 @@ class Group {
     );
   }
 
-  /** Moments after `at` at which the record changed, considering the first `index` entries. */
+  /** Timestamps after `at` at which the record changed, considering the first `index` entries. */
   changesAfter(record: Uint8Array, at: Timestamp, index: number): number {
     const moments = new Set<Timestamp>();
     for (const { changes } of this.entries.slice(0, index)) {
@@ -89,7 +91,7 @@ export class Model {
   data!: DataStore;
   clock: Timestamp = 0;
   policy: HistoryPolicy = { retentionMs: 0, heldFloor: 0 };
-  /** Number of moments that were compared with the store: evidence that a run did its work. */
+  /** Number of timestamps that were compared with the store: evidence that a run did its work. */
   comparedCount = 0;
   /** Share of the changes of keys that delete their earlier history. */
   startChance = 0;
@@ -99,12 +101,13 @@ export class Model {
   /** True if `scramble` continues while a sync is under way. */
   syncsAside = false;
   /**
-   * Share of the commits that are decided elsewhere: they enter the log behind others that were committed after them.
+   * Share of the commits that are decided by another partition: they enter the log behind others that were committed
+   * after them.
    */
   lateChance = 0;
-  /** Number of moments that were refused because the record's history begins later. */
+  /** Number of timestamps that were refused because the record's history begins later. */
   forgottenCount = 0;
-  /** The oldest moment that the store must still be able to read. */
+  /** The oldest timestamp that the store must still be able to read. */
   wantedFloor: Timestamp = 0;
   readonly #pauses: SeededRandom;
 
@@ -283,7 +286,9 @@ export class Model {
     snapshot.release();
   }
 
-  /** Every moment that the store does not refuse must read as in the log. Call it only when everything is applied. */
+  /**
+   * Every timestamp that the store does not refuse must read as in the log. Call it only when everything is applied.
+   */
   async checkHistory(): Promise<void> {
     const snapshot = this.data.snapshot();
     const floor = snapshot.historyFloor;
@@ -306,7 +311,9 @@ export class Model {
     snapshot.release();
   }
 
-  /** A walk over the group at a moment must find the records of that moment, or a key whose history begins later. */
+  /**
+   * A walk over the group at a timestamp must find the records of that timestamp, or a key whose history begins later.
+   */
   async #checkScan(group: Group, at: Timestamp): Promise<void> {
     const snapshot = this.data.snapshot();
     const scan = new PastScan(snapshot, slotRange(group.id, group.id), at);
@@ -362,7 +369,7 @@ export class Model {
     assert.ok(isWhole, `the version of ${oldest?.[0] ?? 0} is missing, floor ${floor}`);
   }
 
-  /** True if the key's history begins after the moment; there must be a reason for it. */
+  /** True if the key's history begins after the timestamp; there must be a reason for it. */
   async #hasForgotten(group: Group, record: Uint8Array, at: Timestamp): Promise<boolean> {
     const key = group.keyRecordOf(record);
     const snapshot = this.data.snapshot();

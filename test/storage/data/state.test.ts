@@ -24,7 +24,7 @@ describe('data store: crashes', () => {
       }
     }));
 
-  it('after a crash between two parts of a long entry, it is replayed @slow', async () => {
+  it('after a crash between two chunks of a long entry, it is replayed @slow', async () => {
     let cutCount = 0;
     await withSeeds(600, 60, async (seed) => {
       const model = new Model(seed, 2);

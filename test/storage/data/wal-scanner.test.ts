@@ -151,7 +151,7 @@ describe('the directory of the data store before it is opened', () => {
 
   beforeEach(() => files.clear());
 
-  it('is whole when the files are clean and follow each other, by number', async () => {
+  it('is intact when the files are clean and follow each other, by number', async () => {
     files.set('000009.log', writeAhead([batch(1, 2), batch(3, 1)]));
     files.set('000010.log', writeAhead([]));
     files.set('000100.log', writeAhead([batch(4, 1)]));
@@ -201,7 +201,10 @@ describe('CRC-32C', () => {
   });
 });
 
-/** A write-ahead file as LevelDB leaves it behind: small batches, batches of several blocks, every distance to a block's end. */
+/**
+ * A write-ahead file as LevelDB leaves it behind: small batches, batches of several blocks, every distance to a block's
+ * end.
+ */
 async function fileOfLevelDb(): Promise<Buffer> {
   const directory = await mkdtemp(join(tmpdir(), 'kahuna-wal-'));
   try {

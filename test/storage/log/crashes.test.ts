@@ -1,6 +1,6 @@
 /**
- * Random histories with power failures and kills at any step, against the naive model: every start finds the state of the last
- * acknowledged flush or of the one that was under way, for all groups together, never a mix. Replay one:
+ * Random histories with power failures and kills at any step, against the naive model: every start finds the state of
+ * the last acknowledged flush or of the one that was under way, for all groups together, never a mix. Replay one:
  * SEED=n npx mocha -g "log: crashes"
  */
 import assert from 'node:assert/strict';
@@ -33,7 +33,7 @@ class History {
   readonly #disk: MemoryDisk;
   readonly #evidence: Evidence;
   readonly #segmentBytes: number;
-  /** Entries of this size and above are written in parts. */
+  /** Entries of this size and above are written in chunks. */
   readonly #partBytes: number;
   readonly #sizes: ChangeSizes;
   /** States that a start may find: that of the last acknowledged flush first, then every later one. */
@@ -139,7 +139,7 @@ class History {
 }
 
 describe('log: crashes', () => {
-  it('a start finds the last acknowledged flush or the one under way, whole @slow', async () => {
+  it('a start finds the last acknowledged flush or the one under way, intact @slow', async () => {
     const evidence: Evidence = {
       crashes: 0,
       openCrashes: 0,

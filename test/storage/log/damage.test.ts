@@ -1,6 +1,7 @@
 /**
- * A small log over two segments is damaged in every way at every place, then opened. The result may be: refused, or the
- * full state, or (only where whole sectors of the very last flush vanish) the state before that flush. Never anything else.
+ * A small log over two segments is damaged in every way at every offset, then opened. The result may be: refused, or
+ * the full state, or (only where whole sectors of the very last flush vanish) the state before that flush. Never
+ * anything else.
  */
 import assert from 'node:assert/strict';
 import { MemoryDisk } from '../../doubles/memory-disk.ts';

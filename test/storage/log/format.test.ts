@@ -1,6 +1,6 @@
 /**
- * The bytes on disk, pinned: a fixed history must give the files of golden.txt, and those files must open. A change there
- * is a change of format. Rewrite after reading the difference: REWRITE=1 npx mocha -g "log: format"
+ * The bytes on disk, pinned: a fixed history must give the files of golden.txt, and those files must open. A change
+ * there is a change of format. Rewrite after reading the difference: REWRITE=1 npx mocha -g "log: format"
  */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -120,7 +120,7 @@ describe('log: format', () => {
     assert.equal(readSegmentHeader(sector).kind, 'damaged');
   });
 
-  it('a sector sum changes with every bit, and with the place', () => {
+  it('a sector sum changes with every bit, and with the position', () => {
     const words = new Uint32Array(256);
     const random = new SeededRandom(3);
     for (let i = 0; i < words.length; i++) words[i] = random.u32();

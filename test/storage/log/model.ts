@@ -1,6 +1,6 @@
 /**
  * The model of the log: plain maps, everything copied, one text for the whole state. A random history of changes goes
- * to both; the log must recover the text of a moment that the rules allow.
+ * to both; the log must recover the text of a point in time that the rules allow.
  */
 import { crc32 } from '../../../src/base/checksum.ts';
 import type { GroupId } from '../../../src/base/ids.ts';
