@@ -40,22 +40,38 @@ export const DEFAULT_OPTIONS: CliOptions = {
 
 export const CLI_HELP = `kahuna-cli [options] [command [argument…]]
 
-  -h host      host (127.0.0.1)           -p port   port (6379)
-  -a password  password (or KAHUNA_CLI_PASSWORD in the environment)
-  --user name  user (default)             -n db     database (0)
-  -u url       redis://user:password@host:port/db, or rediss://… for TLS
-  -2, -3       protocol (3)               -r count  send the command so often (-1: until Ctrl-C)
-  -i seconds   pause between them         -x        last argument from standard input
-  --raw, --no-raw   output for programs, for people
-  --json       one line of JSON a reply   --help, --version
-  --tls        encrypt the connection     --cacert file   authorities to trust
-  --cert file, --key file   certificate and key of this client
-  --sni name   name of the server         --insecure      accept any certificate
+  -h host         server host (default: 127.0.0.1)
+  -p port         server port (default: 6379)
+  -a password     password (or set KAHUNA_CLI_PASSWORD in the environment)
+  --user name     user name (default: default)
+  -n db           database (default: 0)
+  -u url          redis://user:password@host:port/db, or rediss://… for TLS
+  -2, -3          use RESP2 or RESP3 (default: RESP3)
+  -r count        run the command this many times (-1: until Ctrl-C)
+  -i seconds      wait this long between repetitions
+  -x              read the last argument from standard input
+  --raw           print raw replies (the default in a pipe)
+  --no-raw        print formatted replies (the default on a terminal)
+  --json          print each reply as one line of JSON
+  --tls           encrypt the connection
+  --cacert file   certificate authorities to trust
+  --cert file     client certificate
+  --key file      private key of the client certificate
+  --sni name      server name for TLS
+  --insecure      do not verify the server's certificate
+  --help          show this text
+  --version       show the version
 
-Without a command, commands are read from standard input, one a line, quoted as in redis-cli.
-Besides the server's commands:  help [command | @group]     exit     and the sub-commands below
-Exit code: 0; 1 if a command was answered with an error, or status or doctor finds a fault; 2 without a connection;
-3 if the password is refused; 4 if a sub-command's answer is no (lock taken, key absent); 64 for wrong options.
+Without a command, kahuna-cli reads commands from standard input, one per line, quoted as in redis-cli.
+Besides the server's commands, it accepts help [command | @group], exit, and the sub-commands below.
+
+Exit codes:
+  0    success
+  1    a command returned an error, or status or doctor found a fault
+  2    the connection failed or was lost
+  3    the password was refused
+  4    a sub-command's answer is no (the lock is taken, the key is absent)
+  64   invalid options
 `;
 
 export type CliRequest = { readonly kind: 'run'; readonly options: CliOptions } | { readonly kind: 'help' | 'version' };

@@ -10,10 +10,13 @@ import { type ClusterArguments, readClusterArguments } from './cluster-options.t
 
 const USAGE = `Usage: kahuna-cluster [--ports 7001,7002,7003] [--dir data/cluster] [--name value]…
 
-Starts one node per port on this machine (its port for the others is 100 above), keeps what they print in
-<dir>/<node>.log, and stops them on Ctrl-C. Their data stays in <dir>; starting again goes on with it. All other flags
-go to every node: kahuna-server --help lists them. SIGHUP stops the nodes if the output goes to a terminal; otherwise
-they reopen their logs and reload their certificates.
+Starts one node per port on this machine, and stops all of them on Ctrl-C. Each node listens for the other nodes on its
+client port plus 100, and logs to <dir>/<node>.log. The data stays in <dir>, and the next start reuses it.
+
+All other flags are passed to every node; kahuna-server --help lists them.
+
+SIGHUP stops the nodes if the output goes to a terminal. Otherwise it makes them reopen their logs and reload their
+certificates.
 `;
 
 const READY_TIMEOUT_MS = 30_000;

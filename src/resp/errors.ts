@@ -407,7 +407,7 @@ export const BUSY_FUNCTION = error(
 );
 export const FUNCTION_KEY_COUNT = error('ERR Bad number of keys provided');
 export const SCRIPT_LEFT = error(
-  'TRYAGAIN the node gave up the lead of its partition while the script ran longer than lua-time-limit; nothing was applied',
+  'TRYAGAIN the node gave up the leadership of its partition while the script ran longer than lua-time-limit; nothing was applied',
 );
 export const SCRIPT_KILLED = error('ERR Script killed by user with SCRIPT KILL...');
 
@@ -492,9 +492,9 @@ export const allKeysTooLong = (ms: number): ErrorReply =>
 /** For a transaction across partitions. */
 export const clockAhead = (aheadMs: number): ErrorReply =>
   error(
-    `MISCONF the clocks of two partitions are ${aheadMs} ms apart; nothing was applied. Set the clocks of the nodes right`,
+    `MISCONF the clocks of two partitions are ${aheadMs} ms apart; nothing was applied. Synchronize the clocks of the nodes`,
   );
-export const SCRIPTS_FULL = error('OOM the cluster holds as many scripts as it may; SCRIPT FLUSH forgets them');
+export const SCRIPTS_FULL = error('OOM the cluster has reached its limit of stored scripts; SCRIPT FLUSH removes them');
 /** For an invalid message of another node about a transaction. */
 export const stepMalformed = (what: string): ErrorReply => error(`ERR a step of a transaction cannot be read: ${what}`);
 /** A leader's answer to a request that needs a key of another partition; never sent to clients. */
@@ -518,7 +518,7 @@ export const changesTooLarge = (bytesMax: number): ErrorReply =>
 export const answerTooLarge = (bytesMax: number): ErrorReply =>
   error(`ERR the answer would take more than ${bytesMax} bytes, ask for less at once; nothing was applied`);
 /** A command failed because of a bug. Its changes were undone, and the cause is in the node's log. */
-export const INTERNAL_ERROR = error('ERR internal error; nothing was applied. The log of the node tells the cause');
+export const INTERNAL_ERROR = error('ERR internal error; nothing was applied. See the log of the node for the cause');
 export const FENCED = error('FENCED A newer fencing token was granted; nothing was applied');
 export const NOT_HOLDER = error('FENCED The ephemeral lock is not held with this token; nothing was applied');
 export const CROSS_CLASS = error('CROSSCLASS A request cannot use both durable and ephemeral data');
@@ -564,7 +564,7 @@ export const NOT_IN_TRANSACTION = error(
   'ERR MULTI, EXEC, DISCARD, WATCH and UNWATCH have no meaning inside KAHUNA.TX; its commands are atomic already',
 );
 export const NOT_BEGUN = error(
-  'ERR Not done, because the MULTI or KAHUNA.TX BEGIN that was sent before it was refused',
+  'ERR Not executed, because the MULTI or KAHUNA.TX BEGIN that was sent before it was refused',
 );
 export const conflict = (reason: string): ErrorReply => error(`CONFLICT ${reason}`);
 
@@ -574,42 +574,42 @@ export const conflict = (reason: string): ErrorReply => error(`CONFLICT ${reason
 /** `oldest` is the oldest moment that can be read. */
 export const historyGone = (timestamp: number, oldest: number): ErrorReply =>
   error(
-    `HISTORYGONE ${timestamp} lies before the oldest moment that is kept, ${oldest}; keep more with version-retention on all ` +
+    `HISTORYGONE ${timestamp} is before the oldest retained timestamp, ${oldest}; keep more with version-retention on all ` +
       'nodes, or take a KAHUNA.HOLD beforehand',
   );
 export const databaseSwapped = (database: number, at: number): ErrorReply =>
-  error(`HISTORYGONE database ${database} was exchanged with another one at ${at}; read it anew, and go on from there`);
+  error(`HISTORYGONE database ${database} was swapped with another one at ${at}; read it again, and resume from there`);
 export const tooManyChangesAt = (at: number): ErrorReply =>
-  error(`HISTORYGONE the transaction at ${at} has changed too many keys; read them anew, and go on from there`);
-export const NO_HISTORY = error('ERR no past is kept: set version-retention on all nodes');
+  error(`HISTORYGONE the transaction at ${at} has changed too many keys; read them again, and resume from there`);
+export const NO_HISTORY = error('ERR no history is kept: set version-retention on all nodes');
 export const futureTimestamp = (aheadMs: number): ErrorReply =>
-  error(`ERR the moment lies ${aheadMs} ms ahead of the cluster's time; KAHUNA.TIME tells the latest that can be read`);
+  error(`ERR the timestamp is ${aheadMs} ms ahead of the cluster's time; KAHUNA.TIME returns the latest readable one`);
 export const TIMESTAMP_NOT_OVER = error(
-  'ERR ASOF asks for a moment that is not before the changes of this transaction',
+  'ERR ASOF asks for a timestamp that is not before the changes of this transaction',
 );
 export const BAD_TIMESTAMP = error(
-  'ERR a timestamp or revision must be an integer of at least 1, as KAHUNA.TIME answers',
+  'ERR a timestamp or revision must be an integer of at least 1, as KAHUNA.TIME returns',
 );
 export const BAD_REVISION = error('ERR IFREV needs a revision, or 0 for a key that must be absent');
 export const badHistoryCount = (most: number): ErrorReply => error(`ERR COUNT must be 1 to ${most}`);
 export const historyTooLong = (bytesMax: number): ErrorReply =>
   error(`ERR the values of these revisions take more than ${bytesMax} bytes; ask for fewer with COUNT`);
 export const collectionTooLargeThen = (bytesMax: number): ErrorReply =>
-  error(`ERR a collection of more than ${bytesMax} bytes cannot be read at a moment of the past`);
+  error(`ERR a collection of more than ${bytesMax} bytes cannot be read at a past timestamp`);
 export const TOO_MANY_HOLDS = error(
-  'OOM the cluster has as many holds as it may; release some, or let their leases end',
+  'OOM the cluster has reached its limit of holds; release some, or let their leases expire',
 );
 export const HOLD_LAPSED = error('TRYAGAIN the lease was over before the hold was in effect; nothing is held');
 export const badHolder = (bytesMax: number): ErrorReply => error(`ERR a holder must have 1 to ${bytesMax} bytes`);
 export const badLease = (leastMs: number, mostMs: number): ErrorReply =>
   error(`ERR a lease must be ${leastMs} to ${mostMs} milliseconds`);
-export const BAD_HOLD_ID = error('ERR the id of a hold is an integer, as KAHUNA.HOLD ACQUIRE answers it');
+export const BAD_HOLD_ID = error('ERR the id of a hold is an integer, as KAHUNA.HOLD ACQUIRE returns it');
 export const NO_BACKUP_TARGETS = error(
-  'ERR this node has no place for backups: start it with the setting backup-place NAME DIRECTORY, or NAME s3://BUCKET/PREFIX',
+  'ERR this node has no backup targets: start it with the setting backup-place NAME DIRECTORY, or NAME s3://BUCKET/PREFIX',
 );
 export const NO_BACKUP_RUNNER = error('ERR this node cannot store backups; use kahuna-cli backup');
 export const unknownBackupTarget = (names: readonly string[]): ErrorReply =>
-  error(`ERR no such place; the setting backup-place of this node names: ${names.join(', ')}`);
+  error(`ERR no such backup target; the setting backup-place of this node names: ${names.join(', ')}`);
 export const BAD_BACKUP_ID = error('ERR this is not the id of a backup, as KAHUNA.BACKUP LIST shows it');
 export const BAD_BACKUP_RATE = error('ERR RATE must be a size of at most 1024gb, such as 32mb; 0 = no limit');
 export const backupRunning = (action: string, location: string): ErrorReply =>
@@ -618,13 +618,13 @@ export const backupRunning = (action: string, location: string): ErrorReply =>
 export const backupFailed = (reason: string): ErrorReply =>
   error(`ERR the backup command has failed: ${Buffer.from(reason.replace(/[\r\n]/g, ' ')).toString('latin1')}`);
 export const AS_OF_READ_ONLY = error(
-  'ERR this connection reads a moment of the past and changes nothing; KAHUNA.ASOF OFF returns to the present',
+  'ERR this connection reads at a past timestamp and cannot write; KAHUNA.ASOF OFF returns to the present',
 );
 export const AS_OF_NAMED = error(
-  'ERR KAHUNA.GET with REVISION or ASOF, KAHUNA.HISTORY and KAHUNA.SCAN with ASOF name moments of their own; KAHUNA.ASOF OFF first',
+  'ERR KAHUNA.GET with REVISION or ASOF, KAHUNA.HISTORY and KAHUNA.SCAN with ASOF choose their own timestamps; KAHUNA.ASOF OFF first',
 );
 export const AS_OF_BUSY = error('ERR KAHUNA.ASOF inside MULTI or KAHUNA.TX, or with watched keys; end that first');
-export const AS_OF_CHOSEN = error('ERR this connection reads a moment of the past; KAHUNA.ASOF OFF first');
+export const AS_OF_CHOSEN = error('ERR this connection reads at a past timestamp; KAHUNA.ASOF OFF first');
 export const PAST_ACROSS_PARTITIONS = error(
   'ERR KAHUNA.GET with REVISION or ASOF, KAHUNA.HISTORY and KAHUNA.SCAN cannot be part of a KAHUNA.TX, nor of a transaction or ' +
     'script over several partitions',

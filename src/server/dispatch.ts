@@ -135,7 +135,7 @@ export class Dispatcher {
   /** True if the read needed no work of its own, because the cluster could answer it here and now. */
   #readsAtOnce(session: Session, entry: CommandEntry, argv: readonly Buffer[]): boolean {
     const { protocol, isNoTouch, mark } = session;
-    const command = mustExist(entry.data, 'a data command has a row');
+    const command = mustExist(entry.data, 'a data command has a spec');
     const database = databaseOfCall(command, argv, session.database);
     const reply = this.#context.cluster.answerAtOnce({ command, argv, database, protocol, isNoTouch, mark });
     if (reply === undefined) return false;

@@ -102,7 +102,7 @@ for (const partitions of [1, 8]) {
       await run('KAHUNA.ASOF', moment);
       assert.equal(await contentOf('a'), same(fields(300)));
       assert.deepEqual([await run('HGET', 'a', 'f1'), await run('HLEN', 'a')], ['1', 300]);
-      assert.match(String(await run('HSET', 'a', 'f1', 'y')), /^ERR this connection reads a moment of the past/);
+      assert.match(String(await run('HSET', 'a', 'f1', 'y')), /^ERR this connection reads at a past timestamp/);
       await world.finished(node.close(0));
       node = await world.start('n1');
       await world.ready(node);

@@ -117,11 +117,14 @@ describe('the past, for clients', () => {
     const [, revision] = ((await reader.call('KAHUNA.GET', 'key:3')) as readonly Reply[]).slice(2);
     assert.ok(typeof revision === 'number' && revision <= at);
 
-    assert.match(errorOf(await reader.call('SET', 'key:1', 'x')), /^ERR this connection reads a moment/);
+    assert.match(errorOf(await reader.call('SET', 'key:1', 'x')), /^ERR this connection reads at a past timestamp/);
     assert.match(errorOf(await reader.call('WATCH', 'key:1')), /^ERR this connection reads/);
     assert.match(errorOf(await reader.call('KAHUNA.TX', 'BEGIN')), /^ERR this connection reads/);
-    assert.match(errorOf(await reader.call('EVAL', "return redis.call('SET', 'key:1', 'x')", '0')), /reads a moment/);
-    assert.match(errorOf(await reader.call('KAHUNA.HISTORY', 'key:1')), /name moments of their own/);
+    assert.match(
+      errorOf(await reader.call('EVAL', "return redis.call('SET', 'key:1', 'x')", '0')),
+      /reads at a past timestamp/,
+    );
+    assert.match(errorOf(await reader.call('KAHUNA.HISTORY', 'key:1')), /choose their own timestamps/);
     await reader.call('MULTI');
     assert.match(errorOf(await reader.call('DEL', 'key:1')), /^ERR this connection reads/);
     assert.match(errorOf(await reader.call('EXEC')), /^EXECABORT/);
@@ -147,7 +150,7 @@ describe('the past, for clients', () => {
     const at = await moment(client);
     assert.match(
       errorOf(await client.call('KAHUNA.ASOF', String(at + 40_960_000))),
-      /^ERR the moment lies \d+ ms ahead/,
+      /^ERR the timestamp is \d+ ms ahead/,
     );
     for (const bad of ['x', '0', '-1', '1.5']) {
       assert.match(errorOf(await client.call('KAHUNA.ASOF', bad)), /^ERR a timestamp or revision must be/);
@@ -231,7 +234,7 @@ describe('the past, for clients', () => {
       ['KAHUNA.GET', 'k', 'ASOF', ahead],
       ['KAHUNA.SCAN', '0', 'PREFIX', 'k', 'ASOF', ahead],
     ]) {
-      assert.match(errorOf(await client.call(...look)), /^ERR the moment lies \d+ ms ahead/);
+      assert.match(errorOf(await client.call(...look)), /^ERR the timestamp is \d+ ms ahead/);
     }
     await client.call('KAHUNA.TX', 'BEGIN', 'SNAPSHOT');
     assert.equal(await client.call('GET', 'lock'), 'me');
@@ -420,7 +423,7 @@ describe('the past, for clients', () => {
     const first = await acquire(client, 'first', 0, 3_600_000);
     for (let i = 1; i < 1_000; i++) await acquire(client, `holder ${i}`, first.at, 3_600_000);
     const more = ['KAHUNA.HOLD', 'ACQUIRE', 'one more', String(first.at), 'PX', '5000'] as const;
-    assert.match(errorOf(await client.call(...more)), /^OOM the cluster has as many holds/);
+    assert.match(errorOf(await client.call(...more)), /^OOM the cluster has reached its limit of holds/);
     assert.equal((await acquire(client, 'first', first.at, 3_600_000)).id, first.id, 'it is there already');
     assert.equal(await client.call('KAHUNA.HOLD', 'RENEW', String(first.id), 'PX', '5000'), 1);
     assert.equal(await client.call('KAHUNA.HOLD', 'RELEASE', String(first.id)), 1);

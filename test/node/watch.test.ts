@@ -143,12 +143,12 @@ describe('a change feed', () => {
       [/^ERR COUNT must be 1 to 10000/, '$', 'PREFIX', '', 'COUNT', '0'],
       [/^ERR timeout is negative/, '$', 'PREFIX', '', 'BLOCK', '-1'],
       [/^HISTORYGONE/, '1', 'PREFIX', ''],
-      [/^ERR the moment lies .* ahead/, '9000000000000000', 'PREFIX', ''],
+      [/^ERR the timestamp is .* ahead/, '9000000000000000', 'PREFIX', ''],
     ];
     for (const [expected, ...words] of refusals)
       assert.match(await errorOf(client, 'KAHUNA.WATCH', ...words), expected);
     const alone = new SmallCluster();
     await alone.ready(await alone.start('n1'));
-    assert.match(await errorOf(await alone.client('n1'), 'KAHUNA.WATCH', '$', 'PREFIX', ''), /^ERR no past is kept/);
+    assert.match(await errorOf(await alone.client('n1'), 'KAHUNA.WATCH', '$', 'PREFIX', ''), /^ERR no history is kept/);
   });
 });

@@ -265,7 +265,7 @@ describe('reads of the past', () => {
   it('too far ahead of the time are refused', async () => {
     const leader = await TestLeader.create();
     const moment = timestampFromMs(leader.time.now() + 61_000);
-    assert.match(await ask(leader, 'KAHUNA.GET', 'k', 'ASOF', String(moment)), /^-ERR the moment lies 61000 ms ahead/);
+    assert.match(await ask(leader, 'KAHUNA.GET', 'k', 'ASOF', String(moment)), /^-ERR the timestamp is 61000 ms ahead/);
     assert.equal(leader.entries.length, 0);
   });
 
@@ -281,7 +281,7 @@ describe('reads of the past', () => {
       ['GET', 'k'],
     ]);
     const answer = await settle(leader, 'exec');
-    assert.match(answer, /\+OK .*one .*-ERR ASOF asks for a moment that is not before the changes.* \$3 two$/);
+    assert.match(answer, /\+OK .*one .*-ERR ASOF asks for a timestamp that is not before the changes.* \$3 two$/);
   });
 
   it('below what is kept are refused by name, but for keys that have not changed since', async () => {
@@ -291,7 +291,7 @@ describe('reads of the past', () => {
     const moment = lastTimestamp(leader);
     await ask(leader, 'SET', 'k', 'two');
     assert.match(await ask(leader, 'KAHUNA.GET', 'still', 'ASOF', String(moment)), /one/);
-    assert.match(await ask(leader, 'KAHUNA.GET', 'k', 'ASOF', String(moment)), /^-HISTORYGONE \d+ lies before/);
+    assert.match(await ask(leader, 'KAHUNA.GET', 'k', 'ASOF', String(moment)), /^-HISTORYGONE \d+ is before/);
     assert.match(await ask(leader, 'KAHUNA.GET', 'k', 'REVISION', String(moment)), /^-HISTORYGONE/);
     assert.match(await ask(leader, 'KAHUNA.SCAN', '0', 'PREFIX', '', 'ASOF', String(moment)), /^-HISTORYGONE/);
     assert.match(await ask(leader, 'KAHUNA.GET', 'k', 'REVISION', String(lastTimestamp(leader))), /two/);

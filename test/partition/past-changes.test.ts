@@ -132,7 +132,7 @@ describe('past changes', () => {
     await leader.ask('SWAPDB', '0', '1');
     const since = { after: next, upTo: next + 1, database: 0, filter: ALL, start: Buffer.alloc(0) };
     const answer = await leader.ask('%CHANGES', encodeChangesSince(since).toString('latin1'));
-    assert.match(answer, /HISTORYGONE database 0 was exchanged/);
+    assert.match(answer, /HISTORYGONE database 0 was swapped/);
   });
 
   it('are searched for without waiting for transactions, which do not wait for the search either', async () => {

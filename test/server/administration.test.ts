@@ -254,7 +254,7 @@ describe('the rest of the server group', () => {
     const client = await world.connect();
     for (const request of [['LASTSAVE'], ['SAVE'], ['BGSAVE'], ['BGSAVE', 'schedule']]) {
       const answer = await client.error(...request);
-      assert.match(answer, new RegExp(`^ERR ${String(request[0])} is refused: .* copy its data directory$`));
+      assert.match(answer, new RegExp(`^ERR ${String(request[0])} is refused: .* KAHUNA.BACKUP CREATE$`));
     }
     assert.match(await client.error('BGREWRITEAOF'), /^ERR BGREWRITEAOF is refused: /);
     for (const verb of ['RELOAD', 'LOADAOF']) assert.match(await client.error('DEBUG', verb), /^ERR DEBUG RELOAD/);

@@ -118,7 +118,7 @@ describe('COMMAND', () => {
       [
         'ping',
         [
-          ['summary', 'Answers PONG, or with the text.'],
+          ['summary', 'Returns PONG, or the given text.'],
           ['since', '1.0.0'],
           ['group', 'connection'],
           ['complexity', 'O(1)'],
@@ -138,7 +138,7 @@ describe('COMMAND', () => {
       [
         'client|id',
         [
-          ['summary', 'Tells the number of this connection.'],
+          ['summary', 'Returns the id of this connection.'],
           ['since', '5.0.0'],
           ['group', 'connection'],
           ['complexity', 'O(1)'],

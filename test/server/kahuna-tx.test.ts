@@ -5,14 +5,14 @@
 import { strict as assert } from 'node:assert';
 import { createWorld } from './harness.ts';
 
-const NOT_BEGUN = '-ERR Not done, because the MULTI or KAHUNA.TX BEGIN that was sent before it was refused\r\n';
+const NOT_BEGUN = '-ERR Not executed, because the MULTI or KAHUNA.TX BEGIN that was sent before it was refused\r\n';
 
 describe('KAHUNA.TX on a shared connection', () => {
   it('takes nothing of a MULTI that was sent in one piece into the open transaction', async () => {
     const world = await createWorld();
     const client = await world.connect();
     await client.send('KAHUNA.TX BEGIN');
-    const refusal = /^-ERR MULTI, EXEC.*\r\n-ERR Not done.*\r\n-EXECABORT.*\r\n$/;
+    const refusal = /^-ERR MULTI, EXEC.*\r\n-ERR Not executed.*\r\n-EXECABORT.*\r\n$/;
     assert.match(await client.send('MULTI', 'SET a 1', 'EXEC'), refusal);
     assert.equal(world.cluster.submitted, 0);
     assert.equal(await client.send('SET b 1', 'KAHUNA.TX COMMIT'), '+OK\r\n:4096\r\n');
@@ -47,7 +47,7 @@ describe('KAHUNA.TX on a shared connection', () => {
     const starting = await createWorld({ isReady: false });
     const early = await starting.connect();
     const answer = await early.send('KAHUNA.TX BEGIN', 'PUBLISH c m', 'KAHUNA.TX COMMIT');
-    assert.match(answer, /^-LOADING [^\n]*\n-ERR Not done, because [^\n]*\n-LOADING /);
+    assert.match(answer, /^-LOADING [^\n]*\n-ERR Not executed, because [^\n]*\n-LOADING /);
     assert.equal(subscriber.take(), '');
   });
 

@@ -23,31 +23,35 @@ export function addBackupCommands(program: Command, session: () => Session): Com
     .description('make, list, verify and delete backups, and archive the changes between them');
 
   const create = withTarget(backup.command('create'))
-    .description('store one moment of the whole cluster')
-    .option('--incremental', 'store only what differs from the newest backup in the place')
+    .description('store a consistent snapshot of the whole cluster')
+    .option('--incremental', 'store only what differs from the newest backup in the target')
     .addOption(rateOption())
-    .option('--at <time>', 'a moment that the cluster still keeps: a timestamp, or as 2030-01-31T12:00:00Z', readSpan);
+    .option(
+      '--at <time>',
+      'a timestamp that the cluster still retains, or a time such as 2030-01-31T12:00:00Z',
+      readSpan,
+    );
   create.action(async (target: string, flags: CreateFlags) => {
     await (await actions()).create(invocation(create, target), session(), flags);
   });
 
   const archive = withTarget(backup.command('archive'))
-    .description('keep storing all changes, so that any moment can be restored; begins with a backup')
+    .description('store all changes continuously, for point-in-time recovery; begins with a backup')
     .addOption(durationOption('--interval <duration>', 'pause between two segments', { min: 100, default: 10_000 }))
     .addOption(
-      durationOption('--lease <duration>', 'how long the cluster keeps changes for a program that is down', {
+      durationOption('--lease <duration>', 'how long the cluster keeps changes while this program is down', {
         min: 10_000,
         default: 3_600_000,
       }),
     )
     .addOption(rateOption())
-    .option('--once', 'store the changes up to now, and end');
+    .option('--once', 'store the changes up to now, and exit');
   archive.action(async (target: string, flags: ArchiveFlags) => {
     await (await actions()).archive(invocation(archive, target), session(), flags);
   });
 
   const list = withTarget(backup.command('list')).description(
-    'show the backups in a place, and the moments that it covers',
+    'show the backups in a target, and the time ranges that it can restore',
   );
   list.action(async (target: string) => {
     await (await actions()).list(invocation(list, target));
@@ -69,7 +73,7 @@ export function addBackupCommands(program: Command, session: () => Session): Com
 
   const prune = withTarget(backup.command('prune'))
     .description('delete old segments of the archive')
-    .requiredOption('--before <time>', 'the moments from this one on stay covered', readSpan);
+    .requiredOption('--before <time>', 'every point in time from this one on stays restorable', readSpan);
   prune.action(async (target: string, { before }: { readonly before: Span }) => {
     await (await actions()).prune(invocation(prune, target), before);
   });
@@ -77,7 +81,11 @@ export function addBackupCommands(program: Command, session: () => Session): Com
   const restore = withTarget(program.command('restore'))
     .description('make the data directory of the first node of a new cluster from a backup and the archive')
     .argument('<directory>', 'absent or empty')
-    .option('--at <time>', 'a timestamp, or as 2030-01-31T12:00:00Z; default: the newest moment in the place', readSpan)
+    .option(
+      '--at <time>',
+      'a timestamp, or a time such as 2030-01-31T12:00:00Z; default: the newest one in the target',
+      readSpan,
+    )
     .option('--backup <id>', 'this backup; with --at, the one to begin with');
   addNewNodeOptions(restore).option(
     '--advance <count>',
@@ -102,14 +110,14 @@ export function addNewNodeOptions(command: Command): Command {
 
 function withTarget(command: Command): Command {
   return command
-    .argument('<place>', 'a directory, or s3://BUCKET/PREFIX')
+    .argument('<target>', 'a directory, or s3://BUCKET/PREFIX')
     .option('--s3-endpoint <url>', 'default: AWS_ENDPOINT_URL')
     .option('--s3-region <name>', 'default: AWS_REGION, or us-east-1')
     .option('--json', 'print JSON');
 }
 
 function rateOption(): Option {
-  return new Option('--rate <size>', 'bytes to read in a second; 0 = no limit')
+  return new Option('--rate <size>', 'bytes to read per second; 0 = no limit')
     .argParser(reader(RATE))
     .default(DEFAULT_RATE, '32mb');
 }

@@ -8,7 +8,7 @@ import type { ToolContext } from './context.ts';
 export const PAGE_COUNT = 500;
 
 export function limitOption(byDefault = 1_000): Option {
-  return new Option('--limit <count>', 'show at most so many').argParser(readCount).default(byDefault);
+  return new Option('--limit <count>', 'show at most this many').argParser(readCount).default(byDefault);
 }
 
 /** Sorted names, with one character per byte. Warns if there are more than `limit`. */

@@ -41,7 +41,7 @@ export function addLockCommands(program: Command, context: ToolContext): void {
     context.showFields(unlessDeclined(await call(flags, 'INFO', resource), 'the lock is free'));
   });
   addLeased('acquire <resource...>', 'take all of the locks or none, and print their fencing tokens')
-    .option('--wait <duration>', 'queue for at most so long', readDuration)
+    .option('--wait <duration>', 'wait in the queue for at most this long', readDuration)
     .action(async (resources: string[], flags: Lease) => {
       const { owner, ttl, wait } = flags;
       const verb = resources.length === 1 ? ['ACQUIRE'] : ['MACQUIRE', resources.length];
@@ -51,7 +51,7 @@ export function addLockCommands(program: Command, context: ToolContext): void {
   addLeased('extend <resource>', 'renew a lease').action(async (resource: string, flags: Lease) => {
     context.show(unlessDeclined(await call(flags, 'EXTEND', resource, flags.owner, 'PX', flags.ttl), NOT_HELD));
   });
-  addOwned('release <resource>', 'give a lock up').action(async (resource: string, flags: Omit<Lease, 'ttl'>) => {
+  addOwned('release <resource>', 'release a lock').action(async (resource: string, flags: Omit<Lease, 'ttl'>) => {
     context.show(unlessDeclined(await call(flags, 'RELEASE', resource, flags.owner), NOT_HELD));
   });
   addTool(group, 'token <resource>', 'print the highest token ever granted').action(
@@ -69,7 +69,10 @@ function classWords(ephemeral: true | undefined): readonly string[] {
 export function addSequenceCommands(program: Command, context: ToolContext): void {
   const group = program.command('sequences').description('list, create and draw from sequences');
   const addDraw = (usage: string, description: string): Command =>
-    addTool(group, usage, description).option('--idempotency <id>', 'the same id gets the same answer');
+    addTool(group, usage, description).option(
+      '--idempotency <id>',
+      'idempotency id: a retry with the same id gets the same values',
+    );
   addList(group, context, { family: SEQ, detail: 'GET', columns: ['current', 'increment', 'max', 'updated-at'] });
   addTool(group, 'get <name>', 'show a sequence').action(async (name: string) => {
     context.showFields(

@@ -29,14 +29,14 @@ export function addMigrateCommands(program: Command, server: () => RedisOptions)
         'copy redis[s]://[user@]host[:port], or the whole cluster of that node, and follow it until Ctrl-C; password in KAHUNACLI_SOURCE_AUTH',
       ).conflicts(['merge', 'allowTruncated']),
     )
-    .option('--until-quiet <seconds>', 'with --from: finish when Redis has not changed for so long', parseSeconds)
+    .option('--until-quiet <seconds>', 'with --from: finish when Redis has not changed for this long', parseSeconds)
     .option('--resume-expiries', 'keep what an unfinished import has written: give its keys their real expiries')
     .action(async (path: string | undefined, options: ImportOptions, command: Command) => {
       await run(command, server(), await chooseImport(path, options));
     });
   program
     .command('export')
-    .description('write the keys of one moment, and the functions, to an RDB file that Redis loads')
+    .description('write a snapshot of the keys, and the functions, to an RDB file that Redis loads')
     .argument('<file>', 'the file to write')
     .addOption(
       new Option('--redis <version>', 'the oldest Redis that is to load it')

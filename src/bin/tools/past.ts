@@ -18,13 +18,13 @@ interface SetFlags {
 }
 
 export function atOption(): Option {
-  return new Option('--at <moment>', 'a timestamp, or a time such as 2026-01-31T12:00:00Z (default: now)').argParser(
+  return new Option('--at <timestamp>', 'a timestamp, or a time such as 2026-01-31T12:00:00Z (default: now)').argParser(
     readTimestamp,
   );
 }
 
 export function addVersionCommands(program: Command, context: ToolContext): void {
-  const group = program.command('versions').description('read and write keys by revision, and read their past');
+  const group = program.command('versions').description('read and write keys by revision, and read their history');
   addTool(group, 'get <key>', 'show a value with its revision')
     .addOption(atOption().conflicts('revision'))
     .option('--revision <revision>', 'this version', readInteger)
@@ -34,11 +34,11 @@ export function addVersionCommands(program: Command, context: ToolContext): void
     });
   addTool(group, 'set <key> <value>', 'set a value, and print its revision')
     .option('--nx', 'only if the key is absent')
-    .option('--xx', 'only if the key is there')
+    .option('--xx', 'only if the key exists')
     .option('--if-value <value>', 'only if the key has this value')
     .option('--if-revision <revision>', 'only if the key has this revision', readInteger)
     .option('--ttl <duration>', 'let the key expire', readDuration)
-    .option('--no-history', 'delete the past of the key')
+    .option('--no-history', 'delete the history of the key')
     .action(async (key: string, value: string, { nx, xx, ifValue, ifRevision, ttl, history }: SetFlags) => {
       const words = given({ NX: nx, XX: xx, IFEQ: ifValue, IFREV: ifRevision, PX: ttl });
       const reply = await context.call('KAHUNA.SET', key, value, ...words, ...(history ? [] : ['NOHISTORY']));
@@ -58,20 +58,20 @@ export function addVersionCommands(program: Command, context: ToolContext): void
       const keys = await listNames(context, limit, (cursor) => context.call('KAHUNA.SCAN', cursor, ...filter));
       context.show(keys, () => keys.map((key) => `${cell(key)}\n`).join(''));
     });
-  addTool(program, 'timestamp', "print the cluster's present timestamp").action(async () => {
+  addTool(program, 'timestamp', "print the cluster's current timestamp").action(async () => {
     context.show(await context.call('KAHUNA.TIME'));
   });
 }
 
 export function addHoldCommands(program: Command, context: ToolContext): void {
-  const group = program.command('holds').description('keep moments of the past readable');
+  const group = program.command('holds').description('keep past timestamps readable');
   const addLeased = (usage: string, description: string): Command =>
     addTool(group, usage, description).requiredOption('--ttl <duration>', 'the lease, such as 1h', readDuration);
   addTool(group, 'list', 'list the holds (default)').action(async () => {
     const holds = rowsOf(await context.call(HOLD, 'LIST'));
     context.showRows(holds.map(withTime), ['id', 'holder', 'timestamp', 'time', 'ttl']);
   });
-  addLeased('acquire <holder>', 'hold a moment')
+  addLeased('acquire <holder>', 'acquire a hold on a timestamp')
     .addOption(atOption())
     .action(async (holder: string, { at = '0', ttl }: { at?: string; ttl: number }) => {
       context.showFields(await context.call(HOLD, 'ACQUIRE', holder, at, 'PX', ttl));
@@ -79,10 +79,10 @@ export function addHoldCommands(program: Command, context: ToolContext): void {
   addLeased('renew <id>', 'renew a lease').action(async (id: string, { ttl }: { ttl: number }) => {
     context.show(unlessDeclined(await context.call(HOLD, 'RENEW', id, 'PX', ttl), 'there is no such hold'));
   });
-  addTool(group, 'release <id>', 'end a hold').action(async (id: string) => {
+  addTool(group, 'release <id>', 'release a hold').action(async (id: string) => {
     context.show(unlessDeclined(await context.call(HOLD, 'RELEASE', id), 'there is no such hold'));
   });
-  addTool(group, 'floor', 'print the oldest timestamp that can be read of all keys').action(async () => {
+  addTool(group, 'floor', 'print the oldest timestamp at which all keys can be read').action(async () => {
     context.show(await context.call(HOLD, 'FLOOR'));
   });
 }

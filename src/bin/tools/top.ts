@@ -25,9 +25,9 @@ type TopFlags = SurveyFlags & { readonly interval: number; readonly count?: numb
 export function addTopCommand(program: Command, context: ToolContext): void {
   addSurveyTool(program, 'top', 'show the load of nodes and commands, live, until Ctrl-C')
     .addOption(
-      new Option('--interval <duration>', 'time between pictures').argParser(readDuration).default(1_000, '1s'),
+      new Option('--interval <duration>', 'time between refreshes').argParser(readDuration).default(1_000, '1s'),
     )
-    .option('--count <count>', 'end after so many pictures', readCount)
+    .option('--count <count>', 'exit after this many refreshes', readCount)
     .action((flags: TopFlags) => context.untilInterrupted(() => showLoad(context, flags)));
 }
 

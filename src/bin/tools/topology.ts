@@ -17,8 +17,8 @@ interface Waiting {
 export function addTopologyCommands(program: Command, context: ToolContext): void {
   addNodeCommands(program.command('nodes').description('list, drain, remove and replace nodes'), context);
   addPartitionCommands(program.command('partitions').description('list, split, merge and move partitions'), context);
-  addBalancerCommands(program.command('balancer').description('show and steer the balancer'), context);
-  addTool(program, 'explain <command...>', 'tell where a command would run, without running it')
+  addBalancerCommands(program.command('balancer').description('show and control the balancer'), context);
+  addTool(program, 'explain <command...>', 'show where a command would run, without running it')
     .passThroughOptions()
     .action(async (words: string[]) => context.showFields(await context.call('KAHUNA.EXPLAIN', ...words)));
 }
@@ -51,7 +51,7 @@ function addNodeCommands(group: Command, context: ToolContext): void {
   addTool(group, 'replace <node>', 'let a new machine join under the name of a lost node').action(
     async (node: string) => context.show(await context.call(CLUSTER, 'REPLACE', node)),
   );
-  addTool(group, 'activate <node>', 'take drain or replace back').action(async (node: string) =>
+  addTool(group, 'activate <node>', 'cancel a drain or replace').action(async (node: string) =>
     context.show(await context.call(CLUSTER, 'ACTIVATE', node)),
   );
 }
@@ -61,7 +61,7 @@ function addPartitionCommands(group: Command, context: ToolContext): void {
     const columns = ['id', 'first-slot', 'last-slot', 'state', 'leader', 'replicas', 'pinned'];
     context.showRows(rowsOf(await context.call(CLUSTER, 'PARTITIONS')), [...columns, 'bytes', 'requests-per-second']);
   });
-  addChange(group, 'split', 'make two partitions of one')
+  addChange(group, 'split', 'split a partition in two')
     .argument('<partition>', 'its id', readInteger)
     .option('--at <slot>', 'first slot of the new partition (default: the middle)', readInteger)
     .action(async (id: string, { at, wait }: Waiting & { at?: string }) => {
@@ -69,7 +69,7 @@ function addPartitionCommands(group: Command, context: ToolContext): void {
       const isDone = ({ partitions }: Topology): boolean => partitions.length > countBefore;
       await change(context, ['SPLIT', id, ...(at === undefined ? [] : [at])], { wait, isDone });
     });
-  addChange(group, 'merge', 'make one new partition of two neighbours')
+  addChange(group, 'merge', 'merge two adjacent partitions into a new one')
     .argument('<partition>', 'its id; the new one gets its nodes', readInteger)
     .argument('<other>', 'the id of its neighbour', readInteger)
     .action((id: string, other: string, { wait }: Waiting) => {
@@ -112,8 +112,8 @@ function addBalancerCommands(group: Command, context: ToolContext): void {
   });
   const actions = {
     pause: 'stop it, repairs included',
-    resume: 'let it go on',
-    unpin: 'give it back the partitions that move and transfer have pinned',
+    resume: 'resume the balancer',
+    unpin: 'unpin the partitions that move and transfer have pinned',
   };
   for (const [name, description] of Object.entries(actions)) {
     addTool(group, name, description).action(async () => context.show(await context.call(CLUSTER, 'BALANCE', name)));
@@ -123,7 +123,7 @@ function addBalancerCommands(group: Command, context: ToolContext): void {
 function addChange(group: Command, usage: string, description: string): Command {
   return addTool(group, usage, description).option(
     '--wait <duration>',
-    'wait at most so long until it is complete',
+    'wait at most this long for the change to complete',
     readDuration,
   );
 }

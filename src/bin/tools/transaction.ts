@@ -21,11 +21,11 @@ interface TransactionFlags {
 }
 
 export function addTransactionCommand(program: Command, context: ToolContext): void {
-  addTool(program, 'transaction', 'run commands as one transaction; an error takes all of them back')
+  addTool(program, 'transaction', 'run commands as one transaction; an error rolls all of them back')
     .argument('<command...>', "each in quotes: 'KAHUNA.FENCE invoices 7' 'INCR paid'")
     .option('--pessimistic', 'lock keys when they are used')
     .option('--snapshot', 'snapshot isolation instead of serializable')
-    .option('--timeout <duration>', 'the longest life of the transaction', readDuration)
+    .option('--timeout <duration>', 'maximum duration of the transaction', readDuration)
     .addOption(atOption())
     .action(async (lines: string[], { pessimistic, snapshot, timeout, at }: TransactionFlags) => {
       const commands = lines.map(readCommand);

@@ -20,10 +20,10 @@ interface WatchFlags {
 export function addWatchCommand(program: Command, context: ToolContext): void {
   addTool(program, 'watch', 'print changes of keys as they happen; needs version-retention or a hold')
     .addOption(new Option('--key <key>', 'follow this key').conflicts('prefix'))
-    .option('--prefix <prefix>', "follow the keys that begin so; '' for all")
-    .option('--since <moment>', 'begin after this revision or time (default: now)', readTimestamp)
+    .option('--prefix <prefix>', "follow the keys with this prefix; '' for all")
+    .option('--since <timestamp>', 'begin after this revision or time (default: now)', readTimestamp)
     .option('--values', 'print the values of strings too')
-    .option('--count <count>', 'end after so many changes, and those of the same revision', readCount)
+    .option('--count <count>', 'exit after this many changes, plus the rest of the last revision', readCount)
     .action((flags: WatchFlags) => context.untilInterrupted(() => follow(context, flags)));
 }
 

@@ -152,7 +152,7 @@ const dryRun = sessionCommand({
   name: 'ACL|DRYRUN',
   group: 'server',
   since: '7.0.0',
-  summary: 'Tells whether a user may run a command, without running it.',
+  summary: 'Checks whether a user may run a command, without running it.',
   complexity: 'O(1).',
   flags: ['admin', 'noscript', 'loading', 'stale'],
   arity: -4,

@@ -33,7 +33,7 @@ const SPEC = {
 const create = sessionCommand({
   ...SPEC,
   name: 'KAHUNA.BACKUP|CREATE',
-  summary: 'Backs up the whole cluster to a location named in backup-place, and replies when it is done.',
+  summary: 'Backs up the whole cluster to a target named in backup-place, and replies when it is done.',
   complexity: 'O(N) where N is the size of all data',
   arity: -3,
   args: [text('place'), optional(token('INCREMENTAL')), optional(after('RATE', text('bytes-per-second')))],
@@ -56,7 +56,7 @@ const create = sessionCommand({
 const list = sessionCommand({
   ...SPEC,
   name: 'KAHUNA.BACKUP|LIST',
-  summary: 'Lists the backups and archives in a backup location.',
+  summary: 'Lists the backups and archives in a backup target.',
   complexity: 'O(N) where N is the number of backups and segments',
   arity: 3,
   args: [text('place')],

@@ -88,7 +88,7 @@ const memoryMallocStats = sessionCommand({
   name: 'MEMORY|MALLOC-STATS',
   group: 'server',
   since: '4.0.0',
-  summary: 'Answers with what the JavaScript engine tells of its heap.',
+  summary: 'Returns the heap statistics of the JavaScript engine.',
   complexity: 'Depends on how much memory is allocated, could be slow',
   flags: [],
   arity: 2,

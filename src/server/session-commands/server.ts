@@ -14,7 +14,7 @@ const time = sessionCommand({
   name: 'TIME',
   group: 'server',
   since: '2.6.0',
-  summary: 'Tells the time of the server.',
+  summary: 'Returns the time of the server.',
   complexity: 'O(1)',
   flags: ['loading', 'stale', 'fast'],
   arity: 1,
@@ -29,21 +29,21 @@ const time = sessionCommand({
 /** Refused, so that a backup script fails at once, and not on the day when the copy is needed. */
 const refusedSave = (command: string): ErrorReply =>
   genericError(
-    `${command} is refused: no snapshot file is ever written. What was acknowledged is on disk already; for a copy, ` +
-      'run kahuna-cli backup, or stop the node and copy its data directory',
+    `${command} is refused: no snapshot file is ever written. Acknowledged writes are already on disk; for a backup, ` +
+      'run kahuna-cli backup or KAHUNA.BACKUP CREATE',
   );
 const NO_LAST_SAVE = refusedSave('LASTSAVE');
 const NO_SAVE = refusedSave('SAVE');
 const NO_BACKGROUND_SAVE = refusedSave('BGSAVE');
 const NO_REWRITE = genericError(
-  'BGREWRITEAOF is refused: there is no append-only file to rewrite; the log is cut by itself, and nothing is to be done',
+  'BGREWRITEAOF is refused: there is no append-only file to rewrite; the Raft log is compacted automatically',
 );
 
 const lastSave = sessionCommand({
   name: 'LASTSAVE',
   group: 'server',
   since: '1.0.0',
-  summary: 'Refused: there are no saved copies.',
+  summary: 'Refused: no RDB file is written. See KAHUNA.BACKUP STATUS and LIST.',
   complexity: 'O(1)',
   flags: ['loading', 'stale', 'fast'],
   arity: 1,
@@ -56,7 +56,7 @@ const save = sessionCommand({
   name: 'SAVE',
   group: 'server',
   since: '1.0.0',
-  summary: 'Refused: copy the data directory of a stopped node instead.',
+  summary: 'Refused: acknowledged writes are already on disk. Use KAHUNA.BACKUP CREATE for a backup.',
   complexity: 'O(N) where N is the total number of keys in all databases',
   flags: ['admin', 'noscript', 'no_multi'],
   arity: 1,
@@ -68,7 +68,7 @@ const backgroundSave = sessionCommand({
   name: 'BGSAVE',
   group: 'server',
   since: '1.0.0',
-  summary: 'Refused: copy the data directory of a stopped node instead.',
+  summary: 'Refused: acknowledged writes are already on disk. Use KAHUNA.BACKUP CREATE for a backup.',
   complexity: 'O(1)',
   flags: ['admin', 'noscript'],
   arity: -1,
@@ -97,7 +97,7 @@ const role = sessionCommand({
   name: 'ROLE',
   group: 'server',
   since: '2.8.12',
-  summary: 'Tells whether this node leads, in the words of Redis.',
+  summary: 'Returns the role of this node, in the format of Redis.',
   complexity: 'O(1)',
   flags: ['noscript', 'loading', 'stale', 'fast'],
   arity: 1,
@@ -107,7 +107,7 @@ const role = sessionCommand({
 });
 
 const NO_REPLICAOF = genericError(
-  'replication is built in: start nodes with initial-cluster instead of making this one a replica',
+  'replication is built in: start nodes with initial-cluster or join instead of making this one a replica',
 );
 const NO_SYNC = genericError('replicas of Redis cannot follow this server; its nodes replicate among themselves');
 
@@ -115,7 +115,7 @@ const replicaOf = sessionCommand({
   name: 'REPLICAOF',
   group: 'server',
   since: '5.0.0',
-  summary: 'Refused: the members are listed at the first start.',
+  summary: 'Refused: replication is built in. Start a new node with the setting join instead.',
   complexity: 'O(1)',
   flags: ['admin', 'noscript', 'stale'],
   arity: 3,
@@ -127,7 +127,7 @@ const slaveOf = sessionCommand({
   name: 'SLAVEOF',
   group: 'server',
   since: '1.0.0',
-  summary: 'Refused: the members are listed at the first start.',
+  summary: 'Refused: replication is built in. Start a new node with the setting join instead.',
   complexity: 'O(1)',
   flags: ['admin', 'noscript', 'stale'],
   arity: 3,
@@ -144,7 +144,7 @@ const psync = sessionCommand({
   name: 'PSYNC',
   group: 'server',
   since: '2.8.0',
-  summary: "Refused: replication is Kahuna's own.",
+  summary: 'Refused: nodes replicate with Raft, so Redis replicas cannot follow them.',
   complexity: 'O(1)',
   flags: ['admin', 'noscript', 'no_multi'],
   arity: -3,
@@ -156,7 +156,7 @@ const sync = sessionCommand({
   name: 'SYNC',
   group: 'server',
   since: '1.0.0',
-  summary: "Refused: replication is Kahuna's own.",
+  summary: 'Refused: nodes replicate with Raft, so Redis replicas cannot follow them.',
   complexity: 'O(1)',
   flags: ['admin', 'noscript', 'no_multi'],
   arity: 1,
@@ -274,7 +274,7 @@ const moduleList = sessionCommand({
   name: 'MODULE|LIST',
   group: 'server',
   since: '4.0.0',
-  summary: 'Answers with an empty list: there are no modules.',
+  summary: 'Returns an empty list: there are no modules.',
   complexity: 'O(N) where N is the number of loaded modules.',
   flags: ['admin', 'noscript'],
   arity: 2,
