@@ -1,4 +1,6 @@
-/** ACL LOG: refused commands and failed log-ins of this node's clients, newest first, in memory (acl.c addACLLogEntry). */
+/**
+ * ACL LOG: refused commands and failed log-ins of this node's clients, newest first, in memory (acl.c addACLLogEntry).
+ */
 import { DoubleReply, MapReply, type Reply } from '../resp/reply.ts';
 import { ACL_LOG_ENTRIES_MAX, ACL_LOG_MERGE_MS, ACL_LOG_OBJECT_BYTES_MAX } from './limits.ts';
 
@@ -32,7 +34,7 @@ export class AclLog {
     this.#lengthMax = lengthMax;
   }
 
-  /** The same within a minute is one entry with a count. */
+  /** Equal refusals within a minute share one entry with a count. */
   record(refusal: Refusal): void {
     const { wallMs } = refusal;
     const same = this.#entries.find(

@@ -1,6 +1,6 @@
 /** Addresses of connections: host:port, an IPv6 host in brackets or not, ?:0 if nothing is known. */
 
-/** Without port and brackets; an IPv4 address that came over an IPv6 socket as such. */
+/** Without port and brackets; an IPv4-mapped IPv6 address is returned as IPv4. */
 export function hostOf(address: string): string {
   const host = address.replace(/:\d+$/, '').replace(/^\[(.*)\]$/, '$1');
   return host.replace(/^::ffff:(?=\d+\.\d+\.\d+\.\d+$)/i, '');

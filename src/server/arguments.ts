@@ -1,4 +1,4 @@
-/** Reading the arguments of session commands. Texts are latin1: one character a byte. */
+/** Reading the arguments of session commands. Texts are latin1: one character per byte. */
 import {
   DB_OUT_OF_RANGE,
   INVALID_TIMEOUT,

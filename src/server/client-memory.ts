@@ -1,12 +1,12 @@
 /**
  * One memory budget for all clients together: input, arguments of pending commands, queued transactions, replies.
  *
- * Beyond a quarter of it the node is *pressed*: each client may have only a few pending commands and a few unread
- * replies before its further requests wait. This hardly slows a client that reads its replies; one that does not read
- * gets no more. Beyond the whole budget the server closes the clients that hold most, as Redis 7 does with
- * `maxmemory-clients`.
+ * Above a quarter of the budget the node is under memory pressure (*pressed*): each client may have only a few pending
+ * commands and a few unread replies before its further requests wait. This hardly slows a client that reads its
+ * replies; one that does not read gets no more. Above the full budget the server closes the clients that hold most, as
+ * Redis 7 does with `maxmemory-clients`.
  *
- * Sessions report their figures once a turn, not once a command.
+ * Sessions report their figures once per tick, not once per command.
  */
 import type { Logger } from '../base/log.ts';
 import type { Timers } from '../base/platform.ts';
@@ -52,7 +52,10 @@ export class ClientMemory {
     return this.windowShift !== 0;
   }
 
-  /** Adds the changes since a client's last report. `expected`: bytes of pending replies, estimated from the client's earlier ones. */
+  /**
+   * Adds the changes since a client's last report. `expected`: bytes of pending replies, estimated from the client's
+   * earlier ones.
+   */
   change(held: number, expected: number): void {
     this.#heldBytes += held;
     this.#expectedBytes += expected;
@@ -65,7 +68,7 @@ export class ClientMemory {
     if (this.#heldBytes > clientBytesMax) this.checkLimit();
   }
 
-  /** Closes clients at the end of the turn if all together hold too much. */
+  /** Closes clients at the end of the tick if all together hold too much. */
   checkLimit(): void {
     if (this.#isEvictionDue || this.#heldBytes <= this.#options.limit.clientBytesMax) return;
     this.#isEvictionDue = true;

@@ -15,7 +15,7 @@ export class Clients {
   /** Sessions whose connection still exists, those that are closing too. */
   readonly #open = new Set<Session>();
   #onAllGone: (() => void) | null = null;
-  /** Rises by one a connection, never reused (CLIENT ID). */
+  /** Incremented for each connection, never reused (CLIENT ID). */
   #lastId = 0;
 
   constructor(monitors: Monitors) {
@@ -31,7 +31,7 @@ export class Clients {
     return this.#sessions.size;
   }
 
-  /** With those that are closing: each has a descriptor. */
+  /** Includes connections that are closing, because each holds a file descriptor. */
   get openCount(): number {
     return this.#open.size;
   }
@@ -78,14 +78,14 @@ export class Clients {
     return count;
   }
 
-  /** Sessions that stopped at a pause go on. */
+  /** Resumes the sessions that CLIENT PAUSE has stopped. */
   endPause(): void {
     for (const session of this.#sessions.values()) session.unstall(STALL.paused);
   }
 
   /**
-   * Users or their passwords have changed. Clients stay logged in, as in Redis, and have the new rights at once. Those of a
-   * deleted user are closed. If `default` needs no password, nobody has to log in.
+   * Users or their passwords have changed. Clients stay logged in, as in Redis, and have the new rights at once. Those
+   * of a deleted user are closed. If `default` needs no password, nobody has to log in.
    */
   usersChanged(users: Users): void {
     for (const session of [...this.#sessions.values()]) {
@@ -105,7 +105,7 @@ export class Clients {
     }
   }
 
-  /** Closes clients that were idle for longer than `timeout`, and those that do not take their replies. */
+  /** Closes clients that were idle for longer than `timeout`, and those that do not read their replies. */
   sweep(nowMs: number): void {
     const context = mustExist(this.#context, 'clients are swept before the server is built');
     const idleMsMax = context.live.idleTimeoutMs;
@@ -123,7 +123,7 @@ export class Clients {
     context.clientMemory.checkLimit();
   }
 
-  /** Ends all connections: each client may take the replies that are ready, for at most LINGER_MS. */
+  /** Ends all connections: each client may read the replies that are ready, for at most LINGER_MS. */
   closeAll(): Promise<void> {
     const { timers } = mustExist(this.#context, 'clients are closed before the server is built').platform;
     for (const session of [...this.#sessions.values()]) session.shut();

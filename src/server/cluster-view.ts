@@ -1,19 +1,22 @@
 /**
- * The cluster as Redis Cluster's commands describe one: every slot has a master, every node is a master or the replica of one.
+ * The cluster as Redis Cluster's commands describe one: every slot has a master, every node is a master or the replica
+ * of one.
  *
- * In Kahuna a node may lead some partitions and follow in others, which Redis does not know. It is shown as the master of the
- * slots that it leads, and nowhere as a replica: clients keep one role for each node. A node that leads nothing is shown as a
- * replica of the leader of its first partition. Clients need no more: any node serves any key, the maps only save them a hop.
+ * In Kahuna a node may lead some partitions and follow in others, which Redis does not know. It is shown as the master
+ * of the slots that it leads, and nowhere as a replica: clients keep one role for each node. A node that leads nothing
+ * is shown as a replica of the leader of its first partition. Clients need no more: any node serves any key, the maps
+ * only save them a hop.
  *
- * With `cluster-clients` clients also count by the map, and are rarely told to read it again (redirect.ts). Then the master of slots is the node
- * that is intended to lead them, even while another one does: the map changes only when nodes come and go, or partitions move.
+ * With `cluster-clients` clients also use the map to add up the keys of all masters, and are rarely made to reload it
+ * (redirect.ts). Then the master of slots is the node that is intended to lead them, even while another one does: the
+ * map changes only when nodes come and go, or partitions move.
  */
 import type { NodeId, Slot } from '../base/ids.ts';
 import type { Cluster, NodeDescription, PartitionDescription } from '../cluster/api.ts';
 import { hostOf, isLoopback } from './addresses.ts';
 import type { SessionState } from './session/session-state.ts';
 
-/** Slots in a row that have one master. */
+/** Consecutive slots that have one master. */
 export interface SlotRange {
   readonly firstSlot: Slot;
   /** Inclusive. */
@@ -97,7 +100,7 @@ export class ClusterView {
     return ranges;
   }
 
-  /** One line of CLUSTER NODES (cluster.c clusterGenNodeDescription), without its end. */
+  /** One line of CLUSTER NODES (cluster.c clusterGenNodeDescription), without the line end. */
   nodeLine(node: NodeDescription): string {
     const master = this.masterOf(node);
     const isMaster = master === node;
@@ -120,27 +123,36 @@ export class ClusterView {
     ].join(' ');
   }
 
-  /** Redis marks a node as failed when most nodes miss it; one that misses most nodes may be cut off itself. */
+  /**
+   * Redis marks a node as failed when a majority cannot reach it; a node that cannot reach a majority may be the one
+   * that is cut off.
+   */
   #failureOf(node: NodeDescription): string {
     if (isPresent(node)) return '';
     return this.nodes.filter(isPresent).length > this.nodes.length / 2 ? ',fail' : ',fail?';
   }
 
-  /** The partition has a leader, or enough replicas to elect one. Otherwise its slots are a gap, which `redis-cli --cluster check` finds. */
+  /**
+   * The partition has a leader, or enough replicas to elect one. Otherwise its slots are a gap, which `redis-cli
+   * --cluster check` finds.
+   */
   #isServedSoon({ leader, replicas }: PartitionDescription): boolean {
     const present = this.nodes.filter((node) => isPresent(node) && replicas.includes(node.id));
     return leader !== 0 || present.length > replicas.length / 2;
   }
 }
 
-/** True if clients can connect to the node. Port 0: it has none for this kind of client, or has not told it yet. */
+/**
+ * True if clients can connect to the node. Port 0: it has none for this kind of client, or has not announced it yet.
+ */
 export function isPresent(node: NodeDescription): boolean {
   return node.isSelf || (node.isConnected && node.clientPort !== 0);
 }
 
 /**
- * The host at which the client reaches the node. Without an announced address, this node's is the one to which the client has connected, and another
- * node's is the one that nodes use. A loopback address means this machine: a client elsewhere reaches it at this node's address.
+ * The host at which the client reaches the node. Without an announced address, this node's is the one to which the
+ * client has connected, and another node's is the one that nodes use. A loopback address means this machine: a client
+ * on another machine reaches it at this node's address.
  */
 function hostFor(node: NodeDescription, here: string): string {
   if (node.isAnnounced || here === '?') return node.clientHost;
@@ -174,7 +186,9 @@ export function clusterHealth(cluster: Cluster): ClusterHealth {
   return { slotsServed, slotsUnserved, leaders: leaders.size, epoch };
 }
 
-/** The endpoint at which clients reach a node, by `cluster-preferred-endpoint-type` (cluster.c getPreferredEndpoint). */
+/**
+ * The endpoint at which clients reach a node, by `cluster-preferred-endpoint-type` (cluster.c getPreferredEndpoint).
+ */
 export function endpointOf({ context }: SessionState, node: NodeDescription): string | null {
   const preferred = context.settings.values['cluster-preferred-endpoint-type'];
   if (preferred === 'ip') return node.clientHost;

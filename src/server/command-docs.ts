@@ -1,4 +1,7 @@
-/** The replies of COMMAND INFO and COMMAND DOCS for one row (server.c addReplyCommandInfo, addReplyCommandDocs). */
+/**
+ * The replies of COMMAND INFO and COMMAND DOCS for one command spec (server.c addReplyCommandInfo,
+ * addReplyCommandDocs).
+ */
 import type { ArgSpec, CommandSpec, HiddenKeys } from '../commands/define.ts';
 import type { KeyUse } from '../commands/key-uses.ts';
 import { MapReply, SetReply, Status } from '../resp/reply.ts';
@@ -57,8 +60,8 @@ export function commandInfo(entry: CommandEntry, isPart: boolean): Reply {
 }
 
 /**
- * The key specifications: positions of the keys and their use. There is none for keys that only the whole request
- * shows; clients then ask COMMAND GETKEYS.
+ * The key specifications: positions of the keys and their use. There is none for keys that can be found only by parsing
+ * the whole request; clients then ask COMMAND GETKEYS.
  */
 function keySpecs(spec: CommandSpec): readonly Reply[] {
   const [firstUse, othersUse = null] = spec.keyUses;

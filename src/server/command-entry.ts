@@ -1,11 +1,11 @@
 /**
- * One command of the table: its row, its statistics, and the properties that the dispatcher tests, as bits.
+ * One command of the table: its spec, its statistics, and the properties that the dispatcher tests, as bits.
  */
 import type { CommandFlag, CommandSpec, DataCommand } from '../commands/define.ts';
 import { isAudited } from './audit/audited-commands.ts';
 import { CommandStats } from './observe/stats.ts';
 
-/** The properties of a row that the hot path tests. */
+/** The properties of a spec that the hot path tests. */
 export const ENTRY = {
   write: 1,
   noAuth: 2,
@@ -38,7 +38,10 @@ export interface OwnCommand extends CommandSpec {
   readonly secretsOf?: (argv: readonly Buffer[]) => readonly number[];
   /** The user and password that a request names; null if none. */
   readonly credentialsOf?: (argv: readonly Buffer[]) => readonly [user: Buffer, password: Buffer] | null;
-  /** Runs at once inside MULTI instead of being queued: EXEC, DISCARD, MULTI, WATCH, QUIT, RESET (server.c processCommand). */
+  /**
+   * Runs at once inside MULTI instead of being queued: EXEC, DISCARD, MULTI, WATCH, QUIT, RESET (server.c
+   * processCommand).
+   */
   readonly isImmediateInMulti?: boolean;
   /** Runs only when all earlier requests of the session are answered, since its reply depends on them (WAIT). */
   readonly isAfterEarlier?: boolean;
@@ -61,7 +64,7 @@ export class CommandEntry {
   readonly data: DataCommand | null;
   /** Set if this node runs it. Both are null in a pure container. */
   readonly session: OwnCommand | null;
-  /** For scripts: the row that runs them with the rights of a user (access/script-callers.ts). */
+  /** For scripts: the spec that runs them with the rights of a user (access/script-callers.ts). */
   readonly forUsers: DataCommand | null;
   readonly bits: number;
   readonly arity: number;

@@ -1,10 +1,10 @@
 /**
- * All commands of the node, data and session, by name. (Hot path: `find` runs once a command. Requests with
+ * All commands of the node, data and session, by name. (Hot path: `find` runs once per command. Requests with
  * the same name share its buffer, so it usually costs one comparison; else one latin1 slice and one map lookup, as any
  * spelling that was seen before is a key of the map.)
  *
- * Rows come from both sides and may meet in one container: MEMORY USAGE is evaluated at a partition, MEMORY DOCTOR here.
- * A row named 'MEMORY|USAGE' therefore joins the container 'MEMORY' wherever it was declared.
+ * Specs of data commands and of session commands may meet in one container: MEMORY USAGE is evaluated at a partition,
+ * MEMORY DOCTOR here. A spec named 'MEMORY|USAGE' therefore joins the container 'MEMORY' wherever it was declared.
  */
 import { assert } from '../base/assert.ts';
 import type { CommandSpec, DataCommand } from '../commands/define.ts';
@@ -100,7 +100,7 @@ export class CommandTable {
     }
     const known = this.#byName.get(spec.name);
     if (known !== undefined) {
-      // The container exists from the other side: only what it lacks is added.
+      // The container was already declared by the other kind of command: only its missing subcommands are added.
       assert(known.subcommands !== null && spec.subcommands.length > 0, `the command ${spec.name} is declared twice`);
       for (const subcommand of spec.subcommands) this.#addSubcommand(known, subcommand, subRunner(subcommand, runner));
       return;

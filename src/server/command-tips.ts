@@ -1,6 +1,6 @@
 /**
- * Tips of COMMAND INFO, as in Redis 7.2: how an answer varies, to which nodes clients of Redis Cluster send a command, and how they join
- * the answers.
+ * Tips of COMMAND INFO, as in Redis 7.2: how an answer varies, to which nodes clients of Redis Cluster send a command,
+ * and how they merge the replies.
  */
 
 const TIPS: readonly (readonly [tips: string, commands: string])[] = [
@@ -47,10 +47,16 @@ const BY_COMMAND: ReadonlyMap<string, readonly string[]> = new Map(
   TIPS.flatMap(([tips, commands]) => commands.split(' ').map((name) => [name, tips.split(' ')] as const)),
 );
 
-/** Commands that cover the keys of all nodes, whichever node runs them, except for clients of Redis Cluster (own-slots.ts). */
+/**
+ * Commands that cover the keys of all nodes, whichever node runs them, except for clients of Redis Cluster
+ * (own-slots.ts).
+ */
 const OF_ALL_KEYS: ReadonlySet<string> = new Set(['dbsize', 'keys', 'randomkey', 'scan']);
 
-/** `isPart`: each master covers its own keys only. Otherwise a client that added up several answers would count keys more than once. */
+/**
+ * `isPart`: each master covers its own keys only. Otherwise a client that added up several answers would count keys
+ * more than once.
+ */
 export function tipsOf(fullName: string, isPart: boolean): readonly string[] {
   const tips = BY_COMMAND.get(fullName) ?? [];
   return isPart || !OF_ALL_KEYS.has(fullName) ? tips : tips.filter((tip) => !tip.includes('_policy:'));

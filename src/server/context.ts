@@ -1,4 +1,4 @@
-/** The parts of the server that lie below sessions and serve all of them. */
+/** The components of the server that lie below sessions and serve all of them. */
 import type { Logger } from '../base/log.ts';
 import type { Platform } from '../base/platform.ts';
 import type { Cluster } from '../cluster/api.ts';
@@ -29,9 +29,9 @@ import type { TickQueue } from './session/tick-queue.ts';
 import type { Tls } from './tls.ts';
 import type { Tracking } from './tracking/tracking.ts';
 
-/** The Redis version whose behaviour and words the server follows, as INFO says. */
+/** The Redis version whose behaviour and texts the server follows, as INFO reports. */
 export const REDIS_VERSION = '7.2.5';
-/** The version that HELLO says: clients with a cache (redis-py, Jedis) refuse to use it with an earlier one. */
+/** The version that HELLO reports: clients with a cache (redis-py, Jedis) refuse to use it with an earlier one. */
 export const GREETING_VERSION = '7.4.0';
 
 export interface ShutdownRequest {
@@ -39,10 +39,15 @@ export interface ShutdownRequest {
   readonly isImmediate: boolean;
 }
 
-/** Compiles a script: null if it can, else the error that EVAL and SCRIPT LOAD answer. Throws ReplyError past a limit. */
+/**
+ * Compiles a script: null if it can, else the error that EVAL and SCRIPT LOAD answer. Throws ReplyError past a limit.
+ */
 export type CompileScript = (sha: string, body: Buffer) => ErrorReply | null;
 
-/** Finds out which functions a library has; otherwise the error that FUNCTION LOAD answers. Throws ReplyError past a limit. */
+/**
+ * Finds out which functions a library has; otherwise the error that FUNCTION LOAD answers. Throws ReplyError past a
+ * limit.
+ */
 export type LoadLibrary = (code: string) => Library | ErrorReply;
 
 export type ClientPorts = Pick<SettingValues, 'bind' | 'port' | 'tls-port'>;
@@ -54,7 +59,7 @@ export interface ServerContext {
   /** The settings that are read for each command or byte. */
   readonly live: LiveSettings;
   readonly cluster: Cluster;
-  /** The internal row that WATCH reads versions with. */
+  /** The internal command that WATCH reads versions with. */
   readonly watchVersions: DataCommand | null;
   readonly clientMemory: ClientMemory;
   readonly tickQueue: TickQueue;

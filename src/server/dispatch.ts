@@ -1,10 +1,11 @@
 /**
- * Takes each request to the cluster or to the session command that answers it. (Hot path: `dispatch`, `record`. A data command of a plain client costs one
- * table lookup, the arity check, one comparison of gates and one Work object. Bench: test/server/dispatch-cost.)
+ * Routes each request to the cluster or to the session command that answers it. (Hot path: `dispatch`, `record`. A data
+ * command of a plain client costs one table lookup, the arity check, one comparison of gates and one Work object.
+ * Bench: test/server/dispatch-cost.)
  *
  * The order of the checks is that of Redis (server.c processCommand), because clients see which error comes first:
- * unknown, arity, authentication, no_multi, rights, loading, then queueing inside MULTI, then CLIENT PAUSE. Each reason to
- * leave the straight path is a bit, of the session or of the server, so that the straight path tests one number.
+ * unknown, arity, authentication, no_multi, rights, loading, then queueing inside MULTI, then CLIENT PAUSE. Each reason
+ * to leave the fast path is a bit, of the session or of the server, so that the fast path tests one number.
  */
 import { assert, mustExist } from '../base/assert.ts';
 import { databaseOfCall } from '../commands/ephemeral.ts';
@@ -45,7 +46,7 @@ import { GATE, type SessionState } from './session/session-state.ts';
 import { STALL } from './session/session.ts';
 import type { Session } from './session/session.ts';
 
-/** Reasons of the server to leave the straight path; disjoint from GATE. */
+/** Server-wide reasons to leave the fast path; disjoint from GATE. */
 const SERVER_GATE = { loading: 256, paused: 512, monitored: 1024 } as const;
 
 /** Runs a command of this node, as session-command.ts describes. */
@@ -83,13 +84,16 @@ export class Dispatcher {
     if (pause.mode !== 'none') this.#gate |= SERVER_GATE.paused;
   }
 
-  /** True until the cluster has been ready once. After that, the cluster answers requests for a partition without a leader. */
+  /**
+   * True until the cluster has been ready once. After that, the cluster answers requests for a partition without a
+   * leader.
+   */
   get isLoading(): boolean {
     this.maybeEndLoading();
     return (this.#gate & SERVER_GATE.loading) !== 0;
   }
 
-  /** The housekeeping calls this too: a node's first request may come long after its start, and meet an election. */
+  /** The housekeeping calls this too: a node's first request may come long after its start, during an election. */
   maybeEndLoading(): void {
     if ((this.#gate & SERVER_GATE.loading) !== 0 && this.#context.cluster.isReady) this.#gate &= ~SERVER_GATE.loading;
   }
@@ -132,7 +136,7 @@ export class Dispatcher {
     }
   }
 
-  /** True if the read needed no work of its own, because the cluster could answer it here and now. */
+  /** True if the read needed no work of its own, because the cluster could answer it synchronously on this node. */
   #readsAtOnce(session: Session, entry: CommandEntry, argv: readonly Buffer[]): boolean {
     const { protocol, isNoTouch, mark } = session;
     const command = mustExist(entry.data, 'a data command has a spec');
@@ -165,7 +169,7 @@ export class Dispatcher {
     });
   }
 
-  /** Runs a session command inside EXEC, in its place. */
+  /** Runs a session command inside EXEC, at its position. */
   async runInExec(session: Session, entry: CommandEntry, argv: readonly Buffer[]): Promise<Reply> {
     let reply: SessionReply;
     try {
@@ -181,8 +185,9 @@ export class Dispatcher {
   }
 
   /**
-   * Shows a command once its reply has a place in the queue, so that a client of MONITOR gets the reply before the line. A data command is shown
-   * before it goes to its leader, so that a script comes before its calls; a session command after it ran, as in Redis (SELECT shows the new database).
+   * Shows a command once its reply has a slot in the queue, so that a client of MONITOR gets the reply before the line.
+   * A data command is shown before it goes to its leader, so that a script comes before its calls; a session command
+   * after it ran, as in Redis (SELECT shows the new database).
    */
   feedMonitors(session: Session, entry: CommandEntry, argv: readonly Buffer[], database = session.database): void {
     const { monitors, platform } = this.#context;
@@ -267,13 +272,13 @@ export class Dispatcher {
       return false;
     }
     if (isInMulti && session.transaction?.isPublishing === true && entry.fullName === 'exec') {
-      // As PUBLISH alone, it comes after the session's earlier changes.
+      // Like a PUBLISH outside MULTI, it runs after the session's earlier changes.
       if (session.isTooEarly(ENTRY.publishing)) {
         session.park(argv, STALL.earlier);
         return false;
       }
     }
-    // The commands behind it are queued before it takes effect.
+    // The commands after it are queued before it takes effect.
     if (
       isInMulti &&
       entry.fullName === 'select' &&
@@ -387,7 +392,7 @@ export class Dispatcher {
     return this.#run(entry.session, session, argv);
   }
 
-  /** Keeps the reply's place and the session's order while a session command is on its way. */
+  /** Reserves the reply's slot and preserves the session order while a session command is in progress. */
   #await(session: Session, entry: CommandEntry, argv: readonly Buffer[], outcome: Promise<Reply>): void {
     const startedMs = this.#context.platform.clock.monotonicMs();
     const slot = new ReplySlot(session);
@@ -494,7 +499,7 @@ function refusalOf(session: Session, entry: CommandEntry, gate: number): ErrorRe
 
 const TOO_MANY_ARGUMENTS = genericError(`too many arguments for this command (at most ${SESSION_ARGUMENTS_MAX})`);
 
-/** The reply as an error, also if a leader elsewhere has already encoded it; null if it is none. */
+/** The reply as an error, even if a remote leader has already encoded it; null if it is none. */
 function errorOf(reply: Reply): ErrorReply | null {
   if (reply instanceof ErrorReply) return reply;
   if (!(reply instanceof EncodedReply) || reply.bytes[0] !== MINUS) return null;

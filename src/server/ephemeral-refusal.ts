@@ -7,8 +7,8 @@ import type { CommandEntry } from './command-entry.ts';
 import type { Session } from './session/session.ts';
 
 /**
- * The error for a session in KAHUNA.TX or with CLIENT TRACKING that uses the ephemeral class. Its group takes no part in
- * distributed transactions, and reports no changes by which a client could keep its cache right.
+ * The error for a session in KAHUNA.TX or with CLIENT TRACKING that uses the ephemeral class. Its group takes no part
+ * in distributed transactions, and reports no changes by which a client could keep its cache valid.
  */
 export function ephemeralRefusal(session: Session, entry: CommandEntry, argv: readonly Buffer[]): ErrorReply | null {
   const { data } = entry;

@@ -1,6 +1,6 @@
 /**
- * Fixed bounds on the resources of one client, and of all clients together. Where Redis has a setting (`maxclients`, `timeout`,
- * `client-output-buffer-limit` …), Kahuna has it too; these bounds apply besides.
+ * Fixed bounds on the resources of one client, and of all clients together. Where Redis has a setting (`maxclients`,
+ * `timeout`, `client-output-buffer-limit` …), Kahuna has it too; these bounds apply besides.
  */
 
 /**
@@ -13,8 +13,9 @@ export const PENDING_COMMANDS_MAX = 4096;
 export const PENDING_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
- * The window of pending commands whose replies may be long or late (reply-window.ts): its first size, the bytes of replies that it may expect, the
- * size up to which a reply counts as short, and the time up to which it counts as quick, in ms: much less than command-timeout.
+ * The window of pending commands whose replies may be long or late (reply-window.ts): its first size, the bytes of
+ * replies that it may expect, the size up to which a reply counts as short, and the time up to which it counts as
+ * quick, in ms: much less than command-timeout.
  */
 export const WINDOW_COMMANDS_FIRST = 16;
 export const WINDOW_REPLY_BYTES = 16 * 1024 * 1024;
@@ -22,34 +23,34 @@ export const SHORT_REPLY_BYTES = 16 * 1024;
 export const QUICK_REPLY_MS = 250;
 
 /**
- * Replies that a client has not taken, in bytes, past which its further commands wait. A client that writes a whole
+ * Replies that a client has not read, in bytes, past which its further commands wait. A client that writes a whole
  * pipeline before it reads (redis-py does) stays below it or is served from HELD_BYTES_MAX.
  */
 export const OUTPUT_STALL_BYTES = 64 * 1024 * 1024;
 
 /**
- * Memory of all clients together where `maxmemory-clients` says "no limit"; beyond it the server closes the clients that hold most. It
- * leaves room for the longest value. Bytes.
+ * Memory of all clients together where `maxmemory-clients` says "no limit"; beyond it the server closes the clients
+ * that hold most. It leaves room for the longest value. Bytes.
  */
 export const CLIENTS_BYTES_DEFAULT = 1024 * 1024 * 1024;
 
 /**
- * From this share of that memory on, each client may have fewer unread replies and fewer pending commands (client-memory.ts). The bytes are more
- * than a socket buffers before it reports that it has drained.
+ * From this share of that memory on, each client may have fewer unread replies and fewer pending commands
+ * (client-memory.ts). The byte limit is above what a socket buffers before it signals back-pressure.
  */
 export const PRESSED_SHARE = 0.25;
 export const PRESSED_OUTPUT_STALL_BYTES = 64 * 1024;
 export const PRESSED_WINDOW_SHIFT = 4;
 
 /**
- * Memory besides the bytes that clients send and get, measured: of a connection, of a command that is queued or under way, and of each of its
- * arguments.
+ * Memory besides the bytes that clients send and get, measured: of a connection, of a command that is queued or under
+ * way, and of each of its arguments.
  */
 export const CLIENT_BYTES = 8 * 1024;
 export const COMMAND_BYTES = 256;
 export const ARGUMENT_BYTES = 96;
 
-/** Lines that a client of MONITOR has not taken, past which it is closed: its output cannot wait. Bytes. */
+/** Unread output of a MONITOR client, past which it is closed: its output cannot wait. Bytes. */
 export const MONITOR_OUTPUT_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
@@ -59,19 +60,21 @@ export const MONITOR_OUTPUT_BYTES_MAX = 64 * 1024 * 1024;
 export const HELD_BYTES_MAX = 16 * 1024 * 1024;
 
 /**
- * Replies after which a session's next requests wait for the next turn: nine bytes ask for the 40 KB of COMMAND, thirty for a value of
- * megabytes, and a piece of input holds thousands of them. Bytes; an answer of this node itself counts for ANSWER_BYTES_MIN at least, which
- * stands for its time.
+ * Reply bytes after which a session's next requests wait for the next tick. A request of nine bytes yields the 40 KB of
+ * COMMAND, one of thirty a value of megabytes, and one chunk of input holds thousands of requests. A reply that this
+ * node computes itself counts as at least ANSWER_BYTES_MIN, to account for its CPU time.
  */
 export const TICK_ANSWER_BYTES = 1024 * 1024;
 export const ANSWER_BYTES_MIN = 100;
 
-/** Past this size, collected replies are written before the end of the turn, so that large ones do not pile up. Bytes. */
+/**
+ * Past this size, collected replies are written before the end of the tick, so that large ones do not pile up. Bytes.
+ */
 export const EARLY_FLUSH_BYTES = 1024 * 1024;
 
 /**
- * Untaken replies that close a connection where `client-output-buffer-limit` says "no limit". Redis has no ceiling
- * there; a node that must not run out of memory has.
+ * Unread reply bytes at which a connection is closed if `client-output-buffer-limit` says "no limit". Redis has no
+ * ceiling there; Kahuna has one, because a node must not run out of memory.
  */
 export const OUTPUT_CEILING_BYTES = 1024 * 1024 * 1024;
 
@@ -97,20 +100,28 @@ export const WATCHED_KEYS_MAX = 100_000;
 export const SUBSCRIPTIONS_MAX = 100_000;
 export const SUBSCRIPTION_BYTES = 256;
 
-/** Patterns on one node that begin alike, up to the first wildcard: each message of such a channel is compared with all of them. */
+/**
+ * Patterns on one node with the same prefix up to the first wildcard: each message of such a channel is compared with
+ * all of them.
+ */
 export const PATTERNS_ALIKE_MAX = 10_000;
 
 /**
- * Keys that CLIENT TRACKING remembers where `tracking-table-max-keys` says "no limit" (a Map holds 16 million), their memory in bytes, and how
- * many of them are evicted in one turn.
+ * Keys that CLIENT TRACKING remembers where `tracking-table-max-keys` says "no limit" (a Map holds 16 million), their
+ * memory in bytes, and how many of them are evicted in one tick.
  */
 export const TRACKED_KEYS_MAX = 10_000_000;
 export const TRACKED_BYTES_MAX = 256 * 1024 * 1024;
 export const TRACKING_EVICTIONS_PER_TICK = 10_000;
-/** Up to so many remembered keys, clients hear which of them may have changed unnoticed; otherwise that all have. */
+/**
+ * Up to this many tracked keys, missed changes invalidate keys one by one; above it, all keys are invalidated at once.
+ */
 export const TRACKED_KEYS_LISTED_MAX = 10_000;
 
-/** Prefixes of one connection for CLIENT TRACKING BCAST, and their length: each changed key is looked up once for each length. */
+/**
+ * Prefixes of one connection for CLIENT TRACKING BCAST, and their length: each changed key is looked up once for each
+ * length.
+ */
 export const TRACKED_PREFIXES_MAX = 1_000;
 export const TRACKED_PREFIX_BYTES_MAX = 1_024;
 
@@ -118,12 +129,15 @@ export const TRACKED_PREFIX_BYTES_MAX = 1_024;
 export const SPELLINGS_MAX = 4096;
 
 /**
- * Arguments of one command that this node runs itself (CLIENT, COMMAND, SCRIPT EXISTS …): it handles them all in one go, while all clients
- * wait. WATCH has a bound of its own.
+ * Arguments of one command that this node runs itself (CLIENT, COMMAND, SCRIPT EXISTS …): it handles them all in one
+ * step, while all clients wait. WATCH has a bound of its own.
  */
 export const SESSION_ARGUMENTS_MAX = 16 * 1024;
 
-/** Parameters of one CONFIG GET, each of which is compared with each setting, and their bytes. More than there are settings. */
+/**
+ * Parameters of one CONFIG GET, each of which is compared with each setting, and their bytes. More than there are
+ * settings.
+ */
 export const CONFIG_PARAMETERS_MAX = 1024;
 export const CONFIG_PARAMETER_BYTES_MAX = 64 * 1024;
 
@@ -134,7 +148,7 @@ export const CLIENT_TEXT_BYTES_MAX = 1024;
 export const SLOWLOG_ARGUMENTS_MAX = 32;
 export const SLOWLOG_ARGUMENT_BYTES_MAX = 128;
 
-/** Bytes of a command that MONITOR shows: escaping them holds the node for less than a millisecond. */
+/** Bytes of a command that MONITOR shows: escaping them blocks the node for less than a millisecond. */
 export const MONITOR_LINE_BYTES_MAX = 16 * 1024;
 
 /**
@@ -162,20 +176,29 @@ export const LATENCY_SAMPLES_MAX = 160;
 export const SCRIPT_DIGESTS_MAX = 256;
 export const SCRIPT_DIGEST_BODY_BYTES_MAX = 8 * 1024;
 
-/** DEBUG SLEEP holds one session, never the node; still not for ever. Milliseconds. */
+/** DEBUG SLEEP blocks one session, never the node, and at most this long. Milliseconds. */
 export const DEBUG_SLEEP_MS_MAX = 60_000;
 
-/** Time between two checks of idle clients and soft limits, and between two samples of operations per second. Milliseconds. */
+/**
+ * Time between two checks of idle clients and soft limits, and between two samples of operations per second.
+ * Milliseconds.
+ */
 export const HOUSEKEEPING_INTERVAL_MS = 1000;
 
-/** A connection that is being closed may take this long to take its last replies. Milliseconds. */
+/** A connection that is being closed may take this long to read its last replies. Milliseconds. */
 export const LINGER_MS = 5000;
 
-/** A refused client may read the reason for this time (ms), and this many clients at once; the server cuts off the others. */
+/**
+ * A refused client may read the reason for this time (ms), and this many clients at once; the server cuts off the
+ * others.
+ */
 export const REFUSED_LINGER_MS = 1000;
 export const REFUSED_MAX = 32;
 
-/** Time after which an interactive transaction is rolled back: the default, and the longest that BEGIN accepts. Milliseconds. */
+/**
+ * Time after which an interactive transaction is rolled back: the default, and the longest that BEGIN accepts.
+ * Milliseconds.
+ */
 export const TRANSACTION_TIMEOUT_DEFAULT_MS = 10_000;
 export const TRANSACTION_TIMEOUT_MAX_MS = 300_000;
 

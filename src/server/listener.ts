@@ -12,7 +12,7 @@ import type { ClientPorts } from './context.ts';
 import { REFUSED_LINGER_MS, REFUSED_MAX } from './limits.ts';
 import type { ServerComponents } from './server-components.ts';
 
-/** Handshakes that a full node still makes, to tell their clients that it is full. */
+/** Handshakes that a full node still makes, so that it can send their clients the error. */
 const HANDSHAKES_MIN = 16;
 
 interface PortKind {
@@ -58,8 +58,8 @@ export class ClientListener {
   }
 
   /**
-   * Accepts clients on these addresses and no others; connections that are open stay. Rejects with KahunaError 'LISTEN', and leaves everything as it
-   * was, if one that is not optional cannot be bound.
+   * Accepts clients on these addresses and no others; connections that are open stay. Rejects with KahunaError
+   * 'LISTEN', and leaves everything as it was, if one that is not optional cannot be bound.
    */
   async move(wanted: ClientPorts): Promise<void> {
     if (this.#isMoving) throw new KahunaError('LISTEN', 'the addresses are being changed already');
@@ -86,7 +86,7 @@ export class ClientListener {
     const isForCluster = forCluster === 'all';
     const wanted: Bound[] = [];
     try {
-      // 0 is any port, and the present one is as good as another.
+      // 0 is any port, so the current one is kept.
       if (hasPlainPort(ports)) await this.#bind({ bind, port: port || this.port, isTls: false, isForCluster }, wanted);
       if (isTls) await this.#bind({ bind, port: tlsPort, isTls, isForCluster }, wanted);
       if (typeof forCluster === 'number')
@@ -100,7 +100,7 @@ export class ClientListener {
     for (const bound of before) if (!wanted.includes(bound)) void bound.listener.close();
   }
 
-  /** Adds the listeners to `all`, those that are there already among them. */
+  /** Adds the listeners to `all`, including those that are already bound. */
   async #bind(
     { bind, port: wantedPort, isTls, isForCluster }: Pick<ClientPorts, 'bind' | 'port'> & PortKind,
     all: Bound[],
@@ -177,7 +177,10 @@ export class ClientListener {
     return settings.values['protected-mode'] && users.default.isForAll;
   }
 
-  /** A refused client that does not close its end keeps a file descriptor of this node, so their number and time are bounded. */
+  /**
+   * A refused client that does not close its end keeps a file descriptor of this node, so their number and time are
+   * bounded.
+   */
   #refuse(connection: Connection, reason: ErrorReply): void {
     this.#server.stats.connectionsRejected++;
     const timer = this.#server.platform.timers.after(REFUSED_LINGER_MS, () => {

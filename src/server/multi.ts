@@ -132,25 +132,29 @@ function isScript(entry: CommandEntry): boolean {
   return (entry.bits & ANY_SCRIPT) !== 0;
 }
 
-/** An EXEC with session commands or unknown scripts: it fetches or loads the scripts first, and runs the session commands last. */
+/**
+ * An EXEC with session commands or unknown scripts: it fetches or loads the scripts first, and runs the session
+ * commands last.
+ */
 async function execInSteps(
   { session, server }: { readonly session: Session; readonly server: ServerComponents },
   queued: readonly QueuedCommand[],
   watched: TransactionCalls['watched'],
 ): Promise<Reply> {
   const { dispatcher } = server;
-  // With HELLO among the commands, each reply takes the protocol in force at its place. RESP3 keeps the types that both protocols need.
+  // With HELLO among the commands, each reply takes the protocol in force at its position. RESP3 keeps the types that
+  // both protocols need.
   const isMixed = queued.some(({ entry }) => entry.fullName === 'hello');
   for (const { entry, argv, refusal = null } of queued) {
     if (refusal !== null) continue;
     // A later EVALSHA of the same transaction may call the script that is loaded here.
     if (entry.fullName === 'script|load') await loadScript(server, argv[2] ?? Buffer.alloc(0));
     if (!isScript(entry) || isScriptKnown(server, entry, argv)) continue;
-    // A refused or unknown script is an error in its place, which its leader answers. If the catalogue fails, EXEC
+    // A refused or unknown script is an error at its position, which its leader returns. If the catalogue fails, EXEC
     // fails.
     if (scriptRefusal(server, entry, argv) === null) await ensureScript(server, entry, argv);
   }
-  // After this, the reply of EXEC has its place in the queue.
+  // After this, the reply of EXEC has its slot in the queue.
   await Promise.resolve();
   showQueued(session, queued, server);
   const transaction = { calls: callsOf(session, queued), watched };
@@ -190,8 +194,9 @@ async function execInSteps(
 }
 
 /**
- * Session commands inside one EXEC. Nine bytes ask for the 40 KB of COMMAND, and a transaction may hold a million of them: other clients get
- * their turn in between, and beyond a bound they are refused, each for itself, since the rest of the transaction has been applied.
+ * Session commands inside one EXEC. A request of nine bytes yields the 40 KB of COMMAND, and a transaction may hold a
+ * million of them. So other clients are served in between, and beyond a limit the commands are refused one by one,
+ * since the rest of the transaction has been applied.
  */
 class SessionAnswers {
   readonly #session: Session;
@@ -227,7 +232,7 @@ export function unwatch(session: Session): Reply {
   return OK;
 }
 
-/** Reads the versions at the leaders of the keys: one piece of work for each partition. */
+/** Reads the versions at the leaders of the keys: one `Work` for each partition. */
 export async function watch(session: Session, argv: readonly Buffer[]): Promise<Reply> {
   if (session.transaction !== null) return fail(WATCH_INSIDE_MULTI);
   const { database } = session;

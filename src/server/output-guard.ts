@@ -1,7 +1,9 @@
 /**
  * Checks whether a client reads its replies: `client-output-buffer-limit` of Redis, hard and soft.
  */
-/** 0 = no limit of that kind. The soft one holds if `softBytes` are exceeded for `softSeconds` without a break. */
+/**
+ * 0 = no limit of that kind. The soft limit is broken if `softBytes` are exceeded for `softSeconds` without a break.
+ */
 export interface OutputLimit {
   readonly hardBytes: number;
   readonly softBytes: number;
@@ -12,7 +14,7 @@ export class OutputGuard {
   /** Monotonic ms since which the soft limit is exceeded; -1 = it is not. */
   #softSinceMs = -1;
 
-  /** The name of the limit that is broken, or null. `ceilingBytes` holds where there is no hard limit. */
+  /** The name of the limit that is broken, or null. `ceilingBytes` applies where there is no hard limit. */
   judge(
     bytes: number,
     limit: OutputLimit,

@@ -1,8 +1,9 @@
 /**
- * Clients of Redis Cluster ask every master for its keys and join the answers. For clients that the setting `cluster-clients` counts as such,
- * DBSIZE, KEYS, SCAN, RANDOMKEY and the keyspace in INFO cover only the slots that the map shows for this node. All other clients see all keys on
- * any node. The requests of a client do not show its kind: cluster clients read the map through one connection and scan through others. A plain
- * client that was taken for one of Redis Cluster would silently miss keys.
+ * Clients of Redis Cluster ask every master for its keys and join the answers. For clients that the setting
+ * `cluster-clients` counts as such, DBSIZE, KEYS, SCAN, RANDOMKEY and the keyspace in INFO cover only the slots that
+ * the map shows for this node. All other clients see all keys on any node. The requests of a client do not reveal its
+ * kind: cluster clients read the map through one connection and scan through others. A plain client that was mistaken
+ * for a cluster client would silently miss keys.
  */
 import type { PartitionDescription } from '../cluster/api.ts';
 import { ClusterView } from './cluster-view.ts';
@@ -18,8 +19,8 @@ export function partitionsFor(session: SessionState): readonly PartitionDescript
 const SCAN = 'scan';
 
 /**
- * As `partitionsFor`, for a command. A scan keeps the partitions with which it began: if one moves to another master meanwhile, a client that scans
- * the first masters neither misses it nor reads it twice.
+ * As `partitionsFor`, for a command. A scan keeps the partitions with which it began: if one moves to another master
+ * meanwhile, a client that scans the first masters neither misses it nor reads it twice.
  */
 export function partitionsForCommand(
   session: SessionState,

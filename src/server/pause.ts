@@ -1,4 +1,4 @@
-/** CLIENT PAUSE: until a moment, no client's command runs ('all'), or none that may write ('write'). */
+/** CLIENT PAUSE: until a deadline, no client's command runs ('all'), or none that may write ('write'). */
 import type { Clock, TimerHandle, Timers } from '../base/platform.ts';
 
 export class Pause {

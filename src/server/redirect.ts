@@ -1,6 +1,6 @@
 /**
- * Clients of Redis Cluster read the map again only after MOVED or a lost connection. So a node that is drained, or leaves, sends them
- * on while it still runs. All other nodes serve every key.
+ * Clients of Redis Cluster read the map again only after MOVED or a lost connection. So a node that is drained, or
+ * leaves, redirects them while it still runs. All other nodes serve every key.
  */
 import { slotOfKey } from '../base/slots.ts';
 import { firstKeyOf } from '../commands/key-indices.ts';

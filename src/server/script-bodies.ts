@@ -1,6 +1,6 @@
 /**
  * EVAL and EVALSHA are evaluated at a leader that may never have seen the script; so the entry node makes sure that the
- * cluster-wide catalogue has the body before the command travels. For FCALL it makes sure that it knows the present
+ * cluster-wide catalogue has the body before the command travels. For FCALL it makes sure that it knows the current
  * functions itself. (Hot path: `isScriptKnown` runs for each of them.)
  */
 import { scriptKeyCount } from '../commands/scripts.ts';
@@ -10,7 +10,10 @@ import { ANY_SCRIPT, ENTRY } from './command-entry.ts';
 import type { CommandEntry } from './command-entry.ts';
 import type { ServerContext } from './context.ts';
 
-/** True if this node's copy of the catalogue has the script. Also true for a malformed command: its leader answers the error. */
+/**
+ * True if this node's copy of the catalogue has the script. Also true for a malformed command: its leader returns the
+ * error.
+ */
 export function isScriptKnown(
   { cluster, scriptDigests }: Pick<ServerContext, 'cluster' | 'scriptDigests'>,
   entry: CommandEntry,
@@ -27,7 +30,10 @@ export function isScriptKnown(
   return cluster.scripts.get(scriptDigests.of(script)) !== undefined;
 }
 
-/** True if the command writes, or its script might: a script without the flag `no-writes`, or one that this node does not know. */
+/**
+ * True if the command writes, or its script might: a script without the flag `no-writes`, or one that this node does
+ * not know.
+ */
 export function mayWrite(
   { cluster }: Pick<ServerContext, 'cluster'>,
   entry: CommandEntry,
@@ -45,7 +51,7 @@ export function mayWrite(
 
 /**
  * The error of a command that is refused before its script runs: a bad numkeys, which counts before an unknown digest,
- * or a body that is no program. Such a body leaves no trace in the catalogue. Null if there is nothing to object to.
+ * or a body that does not compile. Such a body leaves no trace in the catalogue. Null if there is nothing to object to.
  */
 export function scriptRefusal(
   { compileScript, scriptDigests }: Pick<ServerContext, 'compileScript' | 'scriptDigests'>,
@@ -87,7 +93,7 @@ export async function ensureScript(
   return true;
 }
 
-/** Puts a script into the catalogue, if it is a program. Rejects with ReplyError. */
+/** Puts a script into the catalogue, if it compiles. Rejects with ReplyError. */
 export async function loadScript(
   { cluster, compileScript, scriptDigests }: Pick<ServerContext, 'cluster' | 'compileScript' | 'scriptDigests'>,
   body: Buffer,

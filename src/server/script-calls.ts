@@ -1,6 +1,6 @@
 /**
- * Counts the commands that scripts call, under the same names as those of clients, and shows them to MONITOR. A run that is evaluated again
- * from its start counts once. Hot path: `ended` runs once a call of a script.
+ * Counts the commands that scripts call, under the same names as those of clients, and shows them to MONITOR. A run
+ * that is evaluated again from its start counts once. Hot path: `ended` runs once per command that a script calls.
  */
 import { mustExist } from '../base/assert.ts';
 import type { Clock } from '../base/platform.ts';
@@ -18,7 +18,10 @@ interface Target {
 
 export class ScriptCalls implements ScriptCallCounter {
   readonly #clock: Clock;
-  /** Calls of the present run, by full upper-case name of the command. The counters are used again, since a new histogram is dear. */
+  /**
+   * Calls of the present run, by full upper-case name of the command. The counters are reused, since a new histogram is
+   * expensive.
+   */
   readonly #counters = new Map<string, CommandStats>();
   /** The commands that the present run has called. */
   readonly #called: string[] = [];

@@ -3,7 +3,7 @@ import { SCRIPT_DIGESTS_MAX, SCRIPT_DIGEST_BODY_BYTES_MAX } from './limits.ts';
 
 /** Digests of the bodies that clients repeat, so that a repeated EVAL hashes nothing. */
 export class ScriptDigests {
-  /** Forgotten as a whole when it holds SCRIPT_DIGESTS_MAX. */
+  /** Cleared when it holds SCRIPT_DIGESTS_MAX. */
   #byBody = new Map<string, string>();
 
   /** 40 lower-case hex digits. */

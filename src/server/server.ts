@@ -73,14 +73,20 @@ export interface ServerOptions {
   readonly facts?: ProcessFacts;
   /** Path of the configuration file, for CONFIG REWRITE; absent or empty without one. */
   readonly configPath?: string;
-  /** SHUTDOWN was called; the owner of the process ends it. */
+  /** SHUTDOWN was called; the owner of the process must exit. */
   readonly onShutdown: (request: ShutdownRequest) => void;
 }
 
 export interface Server {
-  /** Binds the addresses of clients and of the admin service. Rejects with KahunaError 'LISTEN', or 'USERS' for a wrong `aclfile`. */
+  /**
+   * Binds the addresses of clients and of the admin service. Rejects with KahunaError 'LISTEN', or 'USERS' for a wrong
+   * `aclfile`.
+   */
   start(): Promise<void>;
-  /** Accepts no further clients, and lets each go when it has what it has asked for, within this time. `close` follows. */
+  /**
+   * Accepts no further clients, and closes each connection once its requests are answered, within this time. `close`
+   * follows.
+   */
   finish(timeoutMs: number): Promise<void>;
   /**
    * Accepts no further clients, lets each client read the replies that are ready, and closes. Resolves when nothing of
@@ -110,7 +116,7 @@ export function createServer(options: ServerOptions): Server {
     },
     start: async () => {
       await context.usersFile.start();
-      // Health is asked for before clients are served.
+      // Health checks must work before clients are served.
       await admin.start();
       try {
         await listener.start();
@@ -121,7 +127,7 @@ export function createServer(options: ServerOptions): Server {
       housekeeping.start();
     },
     finish: async (timeoutMs) => {
-      // Connections that the operating system has accepted already reach the listener in this turn.
+      // Connections that the operating system has accepted already reach the listener in this tick.
       platform.timers.endOfTick(() => void listener.close());
       await Promise.all([context.backupJobs.close(), new ClientDrain(context).letAllGo(timeoutMs)]);
     },

@@ -1,6 +1,6 @@
 /**
  * WAIT and WAITAOF at the entry node: they end when enough replicas have the session's last write on disk, when the
- * time is over, at CLIENT UNBLOCK, or when the client leaves. Each question to the cluster lasts a second at most, so
+ * time is over, at CLIENT UNBLOCK, or when the client leaves. Each request to the cluster lasts at most a second, so
  * that the cluster forgets clients that have left.
  */
 import { UNBLOCKED } from '../resp/errors.ts';
@@ -19,7 +19,10 @@ export class WaitCommand {
     this.#session = session;
   }
 
-  /** Resolves with the number of replicas; `timeoutMs` 0 waits without end. Rejects with ReplyError if it was ended with an error. */
+  /**
+   * Resolves with the number of replicas; `timeoutMs` 0 waits indefinitely. Rejects with ReplyError if it was ended
+   * with an error.
+   */
   async run(count: number, timeoutMs: number): Promise<number> {
     const session = this.#session;
     session.replicaWait = this;
@@ -52,7 +55,7 @@ export class WaitCommand {
       reached = Math.max(reached, await this.#ask(count, roundMs));
       const nowMs = clock.monotonicMs();
       if (reached >= count || nowMs >= deadlineMs || this.#isOver || this.#session.isClosed) return reached;
-      // An answer long before its time means that the cluster is closing and waits no more.
+      // An answer long before the timeout means that the cluster is closing and waits no more.
       if (nowMs - startedMs < roundMs / 2) return reached;
     }
   }

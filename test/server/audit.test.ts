@@ -65,7 +65,7 @@ describe('the audit log', () => {
     ]);
   });
 
-  it('has no secret, not even one in the wrong place', async () => {
+  it('has no secret, not even a misplaced one', async () => {
     const requests = [
       'AUTH sesame default',
       'ACL SETUSER u >sesame <sesame #sesame sesame "(+get >sesame)"',

@@ -43,7 +43,7 @@ describe('the memory of all clients', () => {
     assert.equal(first?.take().length, 500 * (MB / 4 + '$262144\r\n\r\n'.length));
   });
 
-  it('delays no client that reads, even if each reply takes a whole turn and exceeds the unread limit', async () => {
+  it('delays no client that reads, even if each reply takes a whole tick and exceeds the unread limit', async () => {
     const world = await createWorld({ settings: [['maxmemory-clients', '4mb']] });
     const reader = await world.connect();
     await reader.call('SET', 'long', 'x'.repeat(MB));

@@ -1,5 +1,5 @@
 /**
- * Measures the cost of a command between the socket and the cluster, as processor time (so that a busy machine changes
+ * Measures the cost of a command between the socket and the cluster, as CPU time (so that a busy machine changes
  * little). The bound is an alarm: a promise, a closure or a map per command shows up as a multiple. Measured: 0.7 to
  * 1.2 µs.
  */
@@ -35,7 +35,7 @@ class LateCluster extends MemoryCluster {
 
 describe('the cost of a pipelined command', () => {
   for (const request of [['PING'], ['GET', 'key:000000012345'], ['SET', 'key:000000012345', VALUE]]) {
-    it(`${request[0] ?? ''} stays below ${USEC_MAX} µs of processor time`, async () => {
+    it(`${request[0] ?? ''} stays below ${USEC_MAX} µs of CPU time`, async () => {
       let due: (() => void)[] = [];
       const timers: Timers = {
         after: () => ({ cancel: () => undefined }),

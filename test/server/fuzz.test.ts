@@ -147,7 +147,7 @@ function randomBytes(random: SeededRandom): string {
   return random.chance(0.5) ? bytes : bytes.slice(0, at) + String.fromCharCode(random.below(256)) + bytes.slice(at + 1);
 }
 
-describe('every row', () => {
+describe('every spec', () => {
   it('answers a call without arguments: with an error if it needs some, never with silence', async () => {
     const world = await createWorld();
     const client = await world.connect();

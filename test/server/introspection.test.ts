@@ -39,7 +39,7 @@ describe('COMMAND', () => {
     assert.ok(
       Array.isArray(names) && names.includes('get') && names.includes('client|list') && names.length > all.length,
     );
-    assert.ok(!names.some((name) => String(name).startsWith('%')), 'internal rows are hidden');
+    assert.ok(!names.some((name) => String(name).startsWith('%')), 'internal specs are hidden');
   });
 
   it('INFO describes a command as Redis does', async () => {

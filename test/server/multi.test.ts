@@ -58,7 +58,7 @@ for (const isRemote of [false, true]) {
       assert.equal(await client.error('EXEC'), 'ERR EXEC without MULTI');
     });
 
-    it('answers errors of commands in their places', async () => {
+    it('answers errors of commands at their positions', async () => {
       const client = await (await createWorld()).connect();
       await client.pipeline([['MULTI'], ['SET', 'a', 'x'], ['INCR', 'a'], ['GET', 'a']]);
       assert.deepEqual(plain(await client.call('EXEC')), ['OK', 'ERR value is not an integer or out of range', 'x']);
@@ -92,7 +92,7 @@ for (const isRemote of [false, true]) {
       assert.equal(plain(await client.call('GET', 'a')), '3');
     });
 
-    it('answers each command in the protocol of its place when HELLO stands among them', async () => {
+    it('answers each command in the protocol of its position when HELLO stands among them', async () => {
       const client = await (await createWorld()).connect();
       const greeting = (received: string): string =>
         received.replace(/([%*])\d+\r\n\$6\r\nserver.*modules\r\n\*0\r\n/s, '$1…');
@@ -119,7 +119,7 @@ for (const isRemote of [false, true]) {
       assert.equal(plain(await client.call('GET', 'a')), 'other');
     });
 
-    it('runs session commands in their places, and makes later commands wait for them', async () => {
+    it('runs session commands at their positions, and makes later commands wait for them', async () => {
       const world = await createWorld();
       const client = await world.connect();
       world.cluster.isHolding = true;

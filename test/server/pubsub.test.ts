@@ -88,7 +88,7 @@ describe('subscribers', () => {
   it('begin and end subscriptions inside MULTI', async () => {
     const { subscriber } = await pair();
     await subscriber.send('MULTI', 'SUBSCRIBE a b', 'PUBLISH a x', 'PING', 'GET k');
-    // Two confirmations stand in the place of one reply.
+    // Two confirmations replace one reply.
     assert.equal(
       short(await subscriber.send('EXEC')),
       '*4 *3 subscribe a :1 *3 subscribe b :2 :1 *2 pong  $-1 *3 message a x',
@@ -198,7 +198,7 @@ describe('subscribers', () => {
       `ERR too many patterns begin alike (at most ${PATTERNS_ALIKE_MAX} on a node)`,
     );
     assert.equal(await publisher.call('PUBSUB', 'NUMPAT'), PATTERNS_ALIKE_MAX);
-    // Known patterns and other beginnings have room.
+    // Known patterns and other prefixes are still accepted.
     assert.ok(!((await publisher.call('PSUBSCRIBE', '*7', 'other:*')) instanceof ErrorReply));
     const names = Array.from({ length: 10_000 }, (_, i) => `c${i}`);
     const many = await (await createWorld()).connect();

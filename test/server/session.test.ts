@@ -62,7 +62,7 @@ describe('a session', () => {
     assert.match(await client.send('INFO commandstats'), /cmdstat_get:calls=3,/);
   });
 
-  it('sends the replies of one turn in one piece', async () => {
+  it('sends the replies of one tick in one write', async () => {
     const world = await createWorld();
     const client = await world.connect();
     let pieces = 0;
@@ -77,7 +77,7 @@ describe('a session', () => {
   });
 
   for (const isInExec of [false, true]) {
-    it(`gives others their turn between large answers of its own${isInExec ? ' inside EXEC' : ''}`, async () => {
+    it(`yields to other clients between its large replies${isInExec ? ' inside EXEC' : ''}`, async () => {
       const world = await createWorld();
       const client = await world.connect();
       const { stats } = world.server.context;
@@ -93,7 +93,7 @@ describe('a session', () => {
       stats.commandsProcessed = 0;
       world.time.endOfTick(look);
       const received = await client.send(...(isInExec ? ['EXEC'] : requests));
-      assert.ok(most > 0 && most < 50, `${most} commands in one turn, of ${received.length} bytes`);
+      assert.ok(most > 0 && most < 50, `${most} commands in one tick, of ${received.length} bytes`);
     });
   }
 

@@ -1,6 +1,6 @@
 /**
- * CLIENT TRACKING at one node. The bytes are those of redis-server 7.2.6 for the same requests, unless the test says why not.
- * `compat/oracle` compares more of them.
+ * CLIENT TRACKING at one node. The bytes are those of redis-server 7.2.6 for the same requests, unless the test says
+ * why not. `compat/oracle` compares more of them.
  */
 import assert from 'node:assert/strict';
 import { TRACKED_PREFIXES_MAX } from '../../src/server/limits.ts';
@@ -153,7 +153,7 @@ describe('CLIENT TRACKING', () => {
     assert.equal(await change(), outdated('c'));
   });
 
-  it('BCAST tells of all keys with a prefix, those of a turn together', async () => {
+  it('BCAST reports all keys with a prefix, batched per tick', async () => {
     const { world, client, other } = await reader({ track: 'BCAST PREFIX b PREFIX a' });
     await client.send('GET x');
     await other.send('SET x 1', 'SET b2 1', 'SET a 1', 'SET b1 1');

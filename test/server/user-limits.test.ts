@@ -83,7 +83,7 @@ describe('limits per user', () => {
     assert.equal(replyCount(client.take()), 87);
   });
 
-  it('lets connections take turns, and gives a new one no new tokens', async () => {
+  it('serves connections round-robin, and gives a new one no new tokens', async () => {
     await start('app 0 0 10');
     await (await as('app')).send(...repeated(9, 'PING'), 'QUIT');
     const clients = [await as('app'), await as('app')];

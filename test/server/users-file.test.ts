@@ -13,7 +13,7 @@ describe('a file of users', () => {
   const list = (world: World): readonly string[] =>
     world.server.context.users.all().map(({ name, rules }) => `${name} ${rules.isOn ? 'on' : 'off'}`);
 
-  it('founds the users of the cluster, which are in force before any client is served', async () => {
+  it('seeds the users of the cluster, which are in force before any client is served', async () => {
     const world = await open('user a on >secret ~* +@all\nuser default off\n');
     const client = await world.connect();
     assert.match(await client.error('GET', 'k'), /^NOAUTH /);
@@ -41,7 +41,7 @@ describe('a file of users', () => {
     await assert.rejects(missing, refusal(/^Error loading ACLs, opening file '\/etc\/other\.acl': No such file/));
   });
 
-  it('is loaded whole or not at all; each problem has its line', async () => {
+  it('is loaded completely or not at all; each problem has its line', async () => {
     const world = await open('');
     const client = await world.connect();
     const wrong: Record<string, string> = {

@@ -1,4 +1,4 @@
-/** Whole nodes in virtual time, watched through the admin port of n1. */
+/** Complete nodes in virtual time, watched through the admin port of n1. */
 import assert from 'node:assert/strict';
 import type { SettingValues } from '../../src/config/settings.ts';
 import type { RunningNode } from '../../src/node/compose.ts';

@@ -1,5 +1,5 @@
 /**
- * The connections of one limited user on this node share memory, and a bucket of tokens for commands.
+ * The connections of one limited user on this node share memory, and a token bucket for commands.
  *
  * A command without a token waits instead of failing: clients need no new error, and no pipeline gets a hole. Waiting
  * connections get their tokens in turn, so that a long pipeline cannot starve the others.
@@ -12,7 +12,7 @@ import type { ServerStats } from '../observe/stats.ts';
 export interface LimitedClient {
   readonly id: number;
   kill(): void;
-  /** The command that `takeToken` has held back may ask again. */
+  /** The command that `takeToken` has held back may try again. */
   tokenArrived(): void;
 }
 
@@ -30,12 +30,12 @@ export class Allowance {
   readonly #clients = new Map<LimitedClient, number>();
   #heldBytes = 0;
   #isEvictionDue = false;
-  /** At most those of one second. */
+  /** At most one second's worth. */
   #tokens: number;
   #refilledMs: number;
   /** In the order of their arrival. */
   readonly #waiting = new Set<LimitedClient>();
-  /** They have waited, and a token is set aside for each. */
+  /** Connections that have waited; a token is reserved for each. */
   readonly #served = new Set<LimitedClient>();
   /** Runs while a connection waits. */
   #timer: TimerHandle | null = null;

@@ -1,4 +1,7 @@
-/** The allowance of each user that `user-limits` concerns. It outlives connections, so that a new one brings no new tokens. */
+/**
+ * The allowance of each user that `user-limits` applies to. It outlives connections, so that a new one brings no new
+ * tokens.
+ */
 import type { Settings } from '../../config/live.ts';
 import { OTHER_USERS } from '../../config/user-limits.ts';
 import { Allowance, type AllowanceHost } from './allowance.ts';

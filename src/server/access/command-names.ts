@@ -3,7 +3,7 @@ import { ACL_CATEGORIES } from '../acl-categories.ts';
 import type { CommandTable } from '../command-table.ts';
 import type { CommandNames } from './rules.ts';
 
-/** Commands of Redis 7.2 that Kahuna lacks: rules written for Redis name them, and allow nothing with them. */
+/** Commands of Redis 7.2 that Kahuna lacks: rules written for Redis may name them, without effect. */
 const OTHER_COMMANDS: ReadonlySet<string> = new Set(
   (
     'fcall fcall_ro function function|delete function|dump function|flush function|help function|kill function|list function|load ' +

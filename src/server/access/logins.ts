@@ -1,16 +1,16 @@
-/** How a connection becomes a user, and what is recorded if it may not. */
+/** Logs a connection in as a user, and records refused logins. */
 import { MAX_USER_CLIENTS_REACHED } from '../../resp/errors.ts';
 import { describeClient } from '../client-line.ts';
 import { CLIENT_TEXT_BYTES_MAX } from '../limits.ts';
 import type { Session } from '../session/session.ts';
 import type { User } from './users.ts';
 
-/** False if the user has all the connections that `user-limits` allows, and this is none of them. */
+/** False if the user already has all the connections that `user-limits` allows, and this is not one of them. */
 export function hasHeadroom(session: Session, user: User): boolean {
   return session.context.allowances.of(user)?.hasHeadroomFor(session) ?? true;
 }
 
-/** False, with the session unchanged, if the user has no room for it. */
+/** False, with the session unchanged, if the user has reached its connection limit. */
 export function logIn(session: Session, user: User): boolean {
   if (!hasHeadroom(session, user)) {
     session.context.audit?.loginRefused(session, user, 'connections');
@@ -21,7 +21,10 @@ export function logIn(session: Session, user: User): boolean {
   return true;
 }
 
-/** A new connection is the user of its certificate, else `default` if that needs no password. Without room it is closed. */
+/**
+ * A new connection is the user of its certificate, else `default` if that needs no password. It is closed if that user
+ * has reached its connection limit.
+ */
 export function logInAtStart(session: Session): void {
   const user = userOfCertificate(session) ?? (session.isAuthenticated ? session.user : null);
   if (user === null || logIn(session, user)) return;

@@ -1,4 +1,4 @@
-/** Redis's words for what a user may not do, and the entries of ACL LOG about it. */
+/** Redis's error texts for denied requests, and their entries in ACL LOG. */
 import { parseInt64 } from '../../values/integer.ts';
 import type { ErrorReply } from '../../resp/reply.ts';
 import { SORT_BY_DENIED, SORT_GET_DENIED } from '../../resp/errors.ts';

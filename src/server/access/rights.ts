@@ -1,7 +1,7 @@
 /**
  * The rights of a user. Only this file decides whether a command is allowed, for every path that it can take (checks as
- * ACLSelectorCheckCmd in acl.c of Redis 7.2). Cost: one set lookup a selector and the user's patterns for each key. A
- * user who may do everything has no rights object at all, so that its commands are not checked.
+ * ACLSelectorCheckCmd in acl.c of Redis 7.2). Cost: one set lookup per selector, and the user's patterns for each key.
+ * A user who may do everything has no rights object at all, so that its commands are not checked.
  */
 import { keyIndices, keyUse } from '../../commands/key-indices.ts';
 import type { KeyFlag, KeyUse } from '../../commands/key-uses.ts';
@@ -36,8 +36,8 @@ export class Rights {
   }
 
   /**
-   * Null if the request is allowed. Of several selectors, the one that came nearest says what is missing: a channel counts
-   * more than a key, a key more than a command, and a later one more than an earlier one.
+   * Null if the request is allowed. Of several selectors, the one that came closest to allowing it says what is
+   * missing: a channel counts more than a key, a key more than a command, and a later one more than an earlier one.
    */
   denial(entry: CommandEntry, argv: readonly Buffer[]): Denial | null {
     const named = namedIn(entry, argv);
@@ -97,7 +97,7 @@ function usesOf(use: KeyUse): number {
   return uses;
 }
 
-/** Positions of the channels, from the first to the last; UNSUBSCRIBE and its kin are free. */
+/** Positions of the channels, from the first to the last; the UNSUBSCRIBE commands need no right. */
 const CHANNELS: Readonly<Record<string, { readonly isOne: boolean; readonly isPattern: boolean }>> = {
   publish: { isOne: true, isPattern: false },
   spublish: { isOne: true, isPattern: false },
@@ -136,7 +136,7 @@ function prefixesIn({ fullName }: CommandEntry, argv: readonly Buffer[]): Named[
 interface KeyMatcher {
   readonly uses: number;
   readonly matches: (key: string) => boolean;
-  /** The pattern ends with a star: what follows a match matches too. */
+  /** The pattern ends with a star: every extension of a matching name matches too. */
   readonly isOpen: boolean;
 }
 

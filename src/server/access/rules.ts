@@ -1,13 +1,13 @@
 /**
- * The rules of one user in the words of ACL SETUSER, as Redis 7.2 reads and shows them (acl.c). Here they are text that
- * is checked; rights.ts makes rights of them. Texts have one character a byte.
+ * The rules of one user in the syntax of ACL SETUSER, as Redis 7.2 reads and shows them (acl.c). This file validates
+ * them as text; rights.ts compiles them into rights. Texts have one character per byte.
  *
  * A user has passwords and selectors. Each selector has key patterns, channel patterns and an ordered list of commands
  * that are allowed or not; a request must be allowed by one selector as a whole. The first selector is the user's own,
  * the others stand in parentheses.
  *
- * A later rule about a command or category takes the place of an earlier one about the same, so that the list stays
- * short. This changes nothing, since the last rule counts.
+ * A later rule about a command or category replaces an earlier one about the same command or category, so that the list
+ * stays short. This changes nothing, since the last rule counts.
  */
 import { createHash } from 'node:crypto';
 import { splitQuotedWords } from '../../base/quoted-words.ts';
@@ -34,7 +34,7 @@ export interface Selector {
 
 export interface UserRules {
   readonly isOn: boolean;
-  /** Any password is right. */
+  /** Any password is accepted. */
   readonly isOpen: boolean;
   /** RESTORE checks what this user sends. Kahuna always checks; the word is kept and shown. */
   readonly isSanitized: boolean;
@@ -63,7 +63,7 @@ const RULES_MAX = 1_000;
 
 /** Why a rule is refused, in Redis's words. */
 export class RuleError extends Error {
-  /** Without the words before it: see `changedRules`. */
+  /** The bare reason, without the prefix of the message: see `changedRules`. */
   constructor(reason: string) {
     super(reason);
     this.name = 'RuleError';
@@ -95,7 +95,7 @@ export function passwordDigest(password: Uint8Array): string {
 
 /**
  * The rules after these words, each an argument of ACL SETUSER. Throws RuleError with the whole message, which names
- * the word; nothing of the words counts then.
+ * the word; none of the words takes effect then.
  */
 export function changedRules(rules: UserRules, words: readonly string[], context: RuleContext): UserRules {
   let changed = rules;
@@ -112,7 +112,7 @@ export function changedRules(rules: UserRules, words: readonly string[], context
 
 /**
  * The rules of a new user from one line of a file (acl.c ACLLoadFromFile). The problems name no word that may hold a
- * password; after the first one of a line, only unknown commands are told besides.
+ * password; after the first one of a line, only unknown commands are also reported.
  */
 export function rulesOfWords(
   words: readonly string[],
@@ -294,7 +294,7 @@ function commandIn(word: string, names: CommandNames): string {
   if (!names.has(container)) throw new RuleError(UNKNOWN_NAME);
   if (container.includes('|')) throw new RuleError('Allowing first-arg of a subcommand is not supported');
   if (bar === name.length - 1) throw new RuleError(SYNTAX);
-  // Without subcommands, the word behind the bar is a first argument: `+select|0`.
+  // Without subcommands, the word after the bar is a first argument: `+select|0`.
   if (names.hasSubcommands(container) && !names.has(name)) throw new RuleError(UNKNOWN_NAME);
   return name;
 }
@@ -308,7 +308,7 @@ function withCommand(commands: readonly string[], sign: '+' | '-', name: string)
 // ---------------------------------------------------------------------------------------------------------------
 // Canonical form
 
-/** The rules as ACL LIST shows them; `changedRules` makes the same rules of them. */
+/** The rules as ACL LIST shows them; `changedRules` parses them back into the same rules. */
 export function describeRules({ isOn, isOpen, isSanitized, passwords, selectors }: UserRules): string {
   const [own, ...others] = selectors;
   return [

@@ -1,7 +1,7 @@
 /**
  * A script runs at the leader of its keys, maybe on another node, with the rights of the user who sent it. These rights
- * travel with the script, so that no node goes by users which it has not heard of yet. Users who may do everything send
- * none.
+ * travel with the script, so that no node depends on user changes that have not reached it yet. Users who may do
+ * everything send none.
  */
 import type { Clock } from '../../base/platform.ts';
 import type { ScriptCaller } from '../../commands/script-caller.ts';
@@ -15,7 +15,7 @@ import { missingRight, noteDenial, patternRefusal } from './refusals.ts';
 import { decodeUser, encodeUser } from './stored-users.ts';
 import { User } from './users.ts';
 
-/** Callers that are remembered. */
+/** Maximum number of cached callers. */
 const CALLERS_MAX = 1_000;
 
 /** Without passwords. */
@@ -69,7 +69,7 @@ class Caller implements ScriptCaller {
   refusal(name: string, argv: readonly Buffer[]): ErrorReply | null {
     const user = this.#user;
     const entry = this.#server.table.findByFullName(name);
-    // A command that only scripts know, and refuses them.
+    // A command that only the script engine knows, and that scripts may not call.
     if (entry === undefined) return SCRIPT_NOT_ALLOWED;
     const denial = user.rights?.denial(entry, argv) ?? null;
     if (denial === null) return patternRefusal(user, entry, argv);

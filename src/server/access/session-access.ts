@@ -43,8 +43,8 @@ function note(session: Session, { user, entry, argv }: Request, denial: Denial, 
 }
 
 /**
- * The commands of a transaction when EXEC runs it, each with its user and, if that may not run it any more, its error. A
- * log-in among them counts for those behind it.
+ * The commands of a transaction when EXEC runs it, each with its user and, if that may not run it any more, its error.
+ * A login among them applies to the commands after it.
  */
 export function checkedQueue(session: Session, queued: readonly QueuedCommand[]): readonly QueuedCommand[] {
   let { user } = session;
@@ -78,8 +78,8 @@ function userAfter(session: Session, entry: CommandEntry, argv: readonly Buffer[
 }
 
 /**
- * The call as a leader runs it: a script of a user with limited rights comes with these, and a function with the revision of
- * the libraries.
+ * The call as a leader runs it: a script of a user with limited rights comes with these, and a function with the
+ * revision of the libraries.
  */
 export function callOf({ context }: Pick<Session, 'context'>, { user, entry, argv }: Request, selected: number): Call {
   const command = mustExist(entry.data, 'a leader runs data commands');
@@ -92,7 +92,9 @@ export function callOf({ context }: Pick<Session, 'context'>, { user, entry, arg
   return { command: forUsers, argv: [sender, ...argv.slice(1)], database };
 }
 
-/** The user of the session has changed: what it waits for, or has begun, may be something that it may not do any more. */
+/**
+ * The user of the session has changed: what it waits for, or has begun, may be something that it may not do any more.
+ */
 export function recheck(session: Session): void {
   const { user, blockedWork, context } = session;
   if (user.rights === null) return;
@@ -119,7 +121,7 @@ function maySubscribe({ user: { rights }, subscriptions }: Session): boolean {
   return areAllowed(channels, false) && areAllowed(shardChannels, false) && areAllowed(patterns, true);
 }
 
-/** If the wait of the command is ended from outside, it answers with this error. */
+/** If the command's wait is interrupted, it replies with this error. */
 function endWait(work: ClusterSlot, error: ErrorReply): void {
   const complete = work.complete.bind(work);
   work.complete = (reply: Reply) => {

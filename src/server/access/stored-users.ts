@@ -5,7 +5,7 @@
  *   the array               on, nopass, sanitize-payload (1 or 0 each), digests of passwords or null, selectors
  *   a selector              all keys, [pattern, uses][], all channels, patterns, all commands, commands
  *
- * Null in place of the digests: the password is that of the setting `requirepass`. Names of users have no spaces.
+ * Null instead of the digests: the password is that of the setting `requirepass`. Names of users have no spaces.
  */
 import type { Selector, UserRules } from './rules.ts';
 

@@ -1,8 +1,9 @@
 /**
  * The setting `aclfile`: users in a file of Redis's form, a line `user name rule …` for each (acl.c ACLLoadFromFile).
  *
- * The users belong to the cluster, so the file is no copy that each start reads. It founds the users of a cluster that has
- * had none yet, and after that ACL LOAD and ACL SAVE take it to the cluster's users and back.
+ * The users belong to the cluster, so the file is not read at every start. It seeds the users of a cluster that has
+ * never had any. After that, ACL LOAD replaces the cluster's users with those of the file, and ACL SAVE writes them to
+ * it.
  */
 import { KahunaError } from '../../base/errors.ts';
 import type { Disk, TimerHandle, Timers } from '../../base/platform.ts';
@@ -36,7 +37,7 @@ export class UsersFile {
     return this.#options.path() !== '';
   }
 
-  /** ACL LOAD: these users take the place of all. Rejects with ReplyError, with nothing changed. */
+  /** ACL LOAD: the users in the file replace all others. Rejects with ReplyError, with nothing changed. */
   async load(): Promise<void> {
     await this.#options.users.replaceAll(await this.#read());
   }

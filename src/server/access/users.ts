@@ -29,7 +29,7 @@ const ATTEMPTS_MAX = 100;
 
 /** One state of a user; a change makes another object. */
 export class User implements StoredUser {
-  /** One character a byte. */
+  /** One character per byte. */
   readonly name: string;
   readonly rules: UserRules;
   readonly isFromSetting: boolean;
@@ -70,7 +70,7 @@ export interface UsersOptions {
 export class Users {
   readonly #options: UsersOptions;
   readonly context: RuleContext;
-  /** Of a file, in force until the cluster has users. */
+  /** The users from `aclfile`, in force until the cluster has users. */
   #first: ReadonlyMap<string, UserRules> = new Map();
   /** In the order of their names. */
   #users: ReadonlyMap<string, User> = new Map();
@@ -112,7 +112,7 @@ export class Users {
     this.onChange();
   }
 
-  /** Null if nobody may log in with this name and password; how long that takes does not tell why. */
+  /** Null if nobody may log in with this name and password; the time taken does not reveal why. */
   authenticate(name: string, password: Uint8Array): User | null {
     const user = this.#users.get(name);
     const { isOn, isOpen, passwords } = user?.rules ?? NOBODY;
@@ -133,13 +133,15 @@ export class Users {
     });
   }
 
-  /** Gives `default` the password of `requirepass` on all nodes, whatever the setting is there. Rejects with ReplyError. */
+  /**
+   * Gives `default` the password of `requirepass` on all nodes, whatever the setting is there. Rejects with ReplyError.
+   */
   usePasswordSetting(): Promise<void> {
     const password = Buffer.from(this.#options.password(), 'utf8').toString('latin1');
     return this.set(DEFAULT_USER, ['resetpass', password === '' ? 'nopass' : `>${password}`]);
   }
 
-  /** ACL LOAD. The user `default` stays as it is at first if it is not among them. Rejects with ReplyError. */
+  /** ACL LOAD. The user `default` gets its initial rules if it is not among them. Rejects with ReplyError. */
   async replaceAll(rules: ReadonlyMap<string, UserRules>): Promise<void> {
     await this.#change((users) => {
       users.clear();
@@ -181,8 +183,8 @@ export class Users {
   }
 
   /**
-   * If another client has changed users meanwhile, makes the change again on top of that one. So the answer is that of the
-   * latest users, even if this node did not have them.
+   * If another client has changed users meanwhile, makes the change again on top of that one. So the reply reflects the
+   * latest users, even if this node did not have them yet.
    */
   async #change(change: (users: Map<string, User>) => void): Promise<void> {
     const { catalog } = this.#options;

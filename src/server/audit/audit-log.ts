@@ -21,7 +21,7 @@ interface Request {
   readonly user?: { readonly name: string };
 }
 
-/** Refusals need no rights, so they could fill the disk. Beyond so many in a window they are only counted. */
+/** Refusals need no rights, so they could fill the disk. Beyond this many in a window they are only counted. */
 const REFUSALS_MAX = 100;
 const WINDOW_MS = 10_000;
 
@@ -36,7 +36,7 @@ export class AuditLog {
     this.#timers = timers;
   }
 
-  /** Call it before the command runs, since the command may end the node. */
+  /** Call it before the command runs, since the command may shut the node down. */
   command(actor: Actor, request: Request): void {
     if (isRecorded(request.entry)) this.#write({ event: 'command', ...describe(actor, request) });
   }
@@ -47,13 +47,13 @@ export class AuditLog {
       this.#write({ event: 'failed', ...origin(actor), command: entry.fullName, error: text.split(' ', 1)[0] });
   }
 
-  /** Without arguments, so that those without rights write short records only. */
+  /** Without arguments, so that unauthorized clients can cause only short records. */
   denied(actor: Actor, { entry, user = actor.user }: Request): void {
     if (isRecorded(entry))
       this.#refusal({ event: 'denied', ...origin(actor), user: textOf(user.name), command: entry.fullName });
   }
 
-  /** `user` is undefined if there is none of the given name, which may be a password in the wrong place. */
+  /** `user` is undefined if there is none of the given name, which may be a misplaced password. */
   loginRefused(
     actor: Actor,
     user: Actor['user'] | undefined,
@@ -79,7 +79,7 @@ export class AuditLog {
 
 const isRecorded = ({ bits }: CommandEntry): boolean => (bits & ENTRY.audited) !== 0;
 const origin = ({ id, connection }: Actor): LogFields => ({ client: id, address: connection.remoteAddress });
-/** Names of users have one character a byte. */
+/** Names of users have one character per byte. */
 const textOf = (name: string): string => Buffer.from(name, 'latin1').toString('utf8');
 
 function describe(actor: Actor, { entry, argv, user = actor.user }: Request): LogFields {

@@ -4,7 +4,7 @@ import { findSetting, specOf } from '../../config/live.ts';
 
 /** Without Redis's flag `admin`, but they concern all clients. */
 const SWEEPING = /^(FLUSHALL|FLUSHDB|SWAPDB|SCRIPT\|(FLUSH|KILL)|FUNCTION\|(LOAD|DELETE|FLUSH|RESTORE|KILL))$/;
-/** With the flag, but monitoring tools send them every few seconds. */
+/** Flagged `admin`, but monitoring tools send them every few seconds. */
 const POLLED =
   /^(CONFIG\|GET|CLIENT\|LIST|SLOWLOG\|(GET|LEN)|LATENCY\|(LATEST|HISTORY|HISTOGRAM)|KAHUNA\.BACKUP\|STATUS)$/;
 /** The rules of ACL SETUSER that are certainly no password, not even one whose `>` was forgotten. */
@@ -19,7 +19,7 @@ export function isAudited({ name, flags }: CommandSpec): boolean {
   return SWEEPING.test(name) || (flags.includes('admin') && !POLLED.test(name));
 }
 
-/** The arguments behind the command's name, shortened and without secrets. */
+/** The arguments after the command's name, shortened and without secrets. */
 export function shownArguments(
   fullName: string,
   argv: readonly Buffer[],

@@ -34,7 +34,7 @@ export class ClusterReader {
     }
   }
 
-  /** Releases what a stopped backup still holds. If that fails, the lease ends by itself. */
+  /** Releases what a stopped backup still holds. If that fails, the lease expires by itself. */
   async close(): Promise<void> {
     this.#isClosed = true;
     // One of them may be acquiring a hold.

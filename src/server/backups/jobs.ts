@@ -1,6 +1,6 @@
 /**
- * The work of KAHUNA.BACKUP CREATE, VERIFY, DELETE and LIST on this node. A job belongs to the node, not to the connection that
- * began it: a client library that gives up waiting must not end the nightly backup.
+ * The work of KAHUNA.BACKUP CREATE, VERIFY, DELETE and LIST on this node. A job belongs to the node, not to the
+ * connection that began it: a client library that gives up waiting must not end the nightly backup.
  */
 import { messageOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
@@ -26,7 +26,7 @@ export interface JobReport {
   /** Its name in `backup-place`. */
   readonly target: string;
   readonly startedWallMs: number;
-  /** So far, if it runs. */
+  /** The time so far, if it is still running. */
   readonly tookMs: number;
   /** From the cluster, before compression. */
   readonly readBytes: number;
@@ -42,7 +42,7 @@ interface BackupJob {
   stopReason: string | null;
 }
 
-/** LIST has a lane of its own, so that it works during a long backup. */
+/** LIST has a queue of its own, so that it works during a long backup. */
 type Queue = 'work' | 'list';
 
 export class BackupJobs {
@@ -52,7 +52,7 @@ export class BackupJobs {
   wasLastCreateGood: boolean | null = null;
   /** Of CREATE and VERIFY. Those that were stopped count too. */
   failureCount = 0;
-  /** By place: when the last good CREATE began. The backup has all that was acknowledged before. */
+  /** By backup target: when the last successful CREATE began. That backup has every write acknowledged before then. */
   readonly createdWallMs = new Map<string, number>();
   readonly #options: BackupJobsOptions;
   readonly #jobs = new Map<Queue, BackupJob>();

@@ -17,7 +17,7 @@ export type AskCluster = (argv: readonly string[]) => Promise<ClusterAnswer>;
 export interface RunningTask {
   /** Resolves with the output of `kahuna-cli backup … --json`. Rejects with an Error for people, without secrets. */
   readonly result: Promise<unknown>;
-  /** Ends the task wherever it is, like a killed kahuna-cli. `result` settles soon after. */
+  /** Aborts the task at any point, like a killed kahuna-cli. `result` settles soon after. */
   stop(): void;
 }
 

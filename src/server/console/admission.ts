@@ -1,6 +1,7 @@
 /**
- * Decides who may use the console. There are no cookies, and no scheme of authentication that browsers remember, so a foreign
- * page has no login to borrow. The check of the host keeps it from trying passwords through DNS rebinding.
+ * Decides who may use the console. There are no cookies, and no authentication scheme that browsers remember, so a
+ * cross-site page cannot reuse a login. The check of the Host header keeps such a page from trying passwords through
+ * DNS rebinding.
  */
 import { listenAddresses } from '../../config/settings.ts';
 import { ErrorReply } from '../../resp/reply.ts';

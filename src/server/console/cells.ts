@@ -1,4 +1,4 @@
-/** Takes replies apart, and turns their parts into text for people. */
+/** Takes replies apart, and formats their elements for display. */
 import { isUtf8 } from 'node:buffer';
 import { ErrorReply, MapReply, type Reply, Status, VerbatimReply } from '../../resp/reply.ts';
 
@@ -10,7 +10,7 @@ const NOT_PLAIN_ASCII = /[^ -~]|\\/g;
 
 type Part = Reply | undefined;
 
-/** One character a byte; empty for a reply that is neither text nor number. */
+/** One character per byte; empty for a reply that is neither text nor number. */
 export function textOf(reply: Part): string {
   if (typeof reply === 'string' || typeof reply === 'number' || typeof reply === 'bigint') return String(reply);
   if (reply instanceof Uint8Array) return Buffer.from(reply).toString('latin1');

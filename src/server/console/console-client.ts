@@ -1,5 +1,5 @@
 /**
- * The console's way to the data: an ordinary session over a connection in memory, for one HTTP request. So passwords,
+ * The console reads data through an ordinary session over an in-memory connection, for one HTTP request. So passwords,
  * rights, ACL LOG, MONITOR and limits apply as they do to any client.
  */
 import type { Connection } from '../../base/platform.ts';
@@ -12,7 +12,7 @@ import { missingRight } from '../access/refusals.ts';
 import type { ServerComponents } from '../server-components.ts';
 import type { Session } from '../session/session.ts';
 
-/** Of all replies for one request. Only names of enormous length reach it. */
+/** Limit on the total size of the replies for one request. Only names of enormous length reach it. */
 const REPLY_BYTES_MAX = 16 * 1024 * 1024;
 const TOO_LARGE = genericError('the names are too long for the console; use a narrower pattern');
 const CLOSED = genericError('the node has closed the session');
@@ -42,7 +42,7 @@ export class ConsoleClient {
     this.#session = server.clients.open({
       remoteAddress: peer.remoteAddress,
       localAddress: peer.localAddress,
-      // The addresses of nodes are those for its kind of client.
+      // Determines which addresses of nodes the console shows: those for plain or for TLS clients.
       ...(hasPlainPort(server.settings.values) ? {} : { tls: { commonName: null } }),
       bufferedBytes: 0,
       write: (chunk) => this.#receive(chunk),
@@ -57,7 +57,7 @@ export class ConsoleClient {
     signal.addEventListener('abort', close);
   }
 
-  /** False for a user with `nopass`, for whom any password is right. */
+  /** False for a user with `nopass`, for whom any password is accepted. */
   get hasPassword(): boolean {
     return !this.#session.user.rules.isOpen;
   }

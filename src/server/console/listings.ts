@@ -17,7 +17,7 @@ interface Listing {
   /** Takes the arguments of SCAN. */
   readonly scan: Words;
   readonly questions: (name: string) => readonly Words[];
-  /** The cells behind the name, from the replies to the questions; null if the name is gone by now. */
+  /** The cells after the name, built from the replies to the queries about it; null if the name is gone by now. */
   readonly cells: (replies: readonly Reply[]) => readonly string[] | null;
 }
 

@@ -25,11 +25,13 @@ export interface Counters {
 export interface ConsoleView {
   readonly tables: readonly Table[];
   readonly counters?: Counters;
-  /** Where a listing goes on; absent at its end. */
+  /** The cursor at which a listing continues; absent at its end. */
   readonly cursor?: string;
 }
 
-/** A view gets no other part of the server, so all that it shows has passed the check of the user's rights. */
+/**
+ * A view gets no other component of the server, so everything that it shows has passed the check of the user's rights.
+ */
 export interface ViewSources {
   readonly client: ConsoleClient;
   readonly query: URLSearchParams;

@@ -1,8 +1,8 @@
 /**
- * The admin service: GET /metrics (Prometheus text), /healthz (the process turns), /readyz (it can serve clients),
+ * The admin service: GET /metrics (Prometheus text), /healthz (the event loop runs), /readyz (it can serve clients),
  * and the console (console/routes.ts).
  *
- * A small HTTP/1.1 responder over the platform's connections, so that it runs in the simulator too: one request a
+ * A small HTTP/1.1 responder over the platform's connections, so that it runs in the simulator too: one request per
  * connection, no body, no keep-alive, a head of at most HTTP_HEAD_BYTES_MAX that must arrive within HTTP_HEAD_MS_MAX.
  */
 import { KahunaError } from '../../base/errors.ts';
@@ -76,7 +76,9 @@ class AdminConnection implements ConnectionHandler {
   readonly #server: ServerComponents;
   readonly #connection: Connection;
   readonly #onGone: () => void;
-  /** Limits the time until the request has arrived, then until it is answered, then until the client has closed its end. */
+  /**
+   * Limits the time until the request has arrived, then until it is answered, then until the client has closed its end.
+   */
   #timer: TimerHandle;
   #head = '';
   #isReceived = false;
@@ -109,7 +111,7 @@ class AdminConnection implements ConnectionHandler {
   }
 
   onDrain(): void {
-    // Answers are small; the connection is ended already.
+    // Responses are small, and the connection has already been ended.
   }
 
   onClose(): void {

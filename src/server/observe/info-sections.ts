@@ -83,8 +83,8 @@ function clients({ clients: open, tracking }: ServerComponents): InfoFields {
 }
 
 /**
- * `maxmemory` is the bound in force, also where the setting says 0. Fragmentation is none: V8 moves objects together, and what its heap keeps
- * free (allocator_*) comes and goes with each collection.
+ * `maxmemory` is the bound in force, also where the setting says 0. No fragmentation is reported: V8 compacts its heap,
+ * and what its heap keeps free (allocator_*) comes and goes with each collection.
  */
 function memory(context: ServerContext): InfoFields {
   const report = memoryReport(context);
@@ -147,7 +147,10 @@ function memory(context: ServerContext): InfoFields {
   ];
 }
 
-/** Every acknowledged write is in the synced log of a majority: nothing is ever unsaved. No copy is ever made either: as in Redis, the start counts. */
+/**
+ * Every acknowledged write is in the synced log of a majority: nothing is ever unsaved. No RDB file is ever written
+ * either, so, as in Redis, the time of the last save is that of the start.
+ */
 function persistence(context: ServerComponents): InfoFields {
   const { backupJobs } = context;
   const { disk } = context.cluster;
@@ -266,7 +269,7 @@ function stats({ cluster, stats: counters, subscribers, tracking }: ServerContex
   ];
 }
 
-/** Every node takes writes; its peers are no replicas in Redis's sense, and are shown in the section `kahuna`. */
+/** Every node takes writes; its peers are not replicas in Redis's sense, and are shown in the section `kahuna`. */
 function replication({ facts }: ServerContext): InfoFields {
   return [
     ['role', 'master'],

@@ -1,6 +1,6 @@
 /**
  * The latency monitor (latency.c of Redis): spikes of named events that took at least `latency-monitor-threshold` ms.
- * One sample a second and event; the worse of two in one second is kept.
+ * There is one sample per second and event; the worse of two in one second is kept.
  */
 import { LATENCY_SAMPLES_MAX } from '../limits.ts';
 

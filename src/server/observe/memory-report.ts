@@ -88,7 +88,7 @@ export function percentage(part: number, whole: number): number {
   return whole === 0 ? 0 : (part / whole) * 100;
 }
 
-/** 1 if the whole is unknown. */
+/** 1 if the total is unknown. */
 export function ratio(part: number, whole: number): number {
   return whole === 0 ? 1 : part / whole;
 }

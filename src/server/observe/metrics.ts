@@ -1,4 +1,7 @@
-/** GET /metrics: the node's counters in Prometheus's text format (version 0.0.4). A new metric is a new row. */
+/**
+ * GET /metrics: the node's counters in Prometheus's text format (version 0.0.4). A new metric is a new entry in the
+ * table.
+ */
 import { msOfTimestamp } from '../../base/hlc.ts';
 import type { Placement } from '../../cluster/rebalancing-api.ts';
 import { clusterHealth } from '../cluster-view.ts';

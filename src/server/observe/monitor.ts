@@ -36,8 +36,8 @@ export class Monitors {
 }
 
 /**
- * `1339518083.107412 [0 127.0.0.1:60866] "keys" "*"` (replication.c replicationFeedMonitors). `source`: the database, and the address of the
- * client, or `lua`.
+ * `1339518083.107412 [0 127.0.0.1:60866] "keys" "*"` (replication.c replicationFeedMonitors). `source`: the database,
+ * and the address of the client, or `lua`.
  */
 export function monitorLine(
   { source, wallMs }: { readonly source: string; readonly wallMs: number },
@@ -56,7 +56,7 @@ export function monitorLine(
       break;
     }
     line += secrets.includes(i) ? ' "(redacted)"' : ` ${quoted(argument, headroom)}`;
-    // The blank and the quotes count, so that a million empty arguments end, too.
+    // The blank and the quotes count, so that a million empty arguments also reach the limit.
     headroom -= argument.length + 3;
   }
   return line;

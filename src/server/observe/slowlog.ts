@@ -31,12 +31,15 @@ export class SlowLog {
     return this.#entries.length;
   }
 
-  /** False once SLOWLOG_RECORDS_PER_SECOND_MAX were kept in this second: a node that is slow as a whole stays no slower. */
+  /**
+   * False once SLOWLOG_RECORDS_PER_SECOND_MAX were kept in this second: logging must not slow down a node on which
+   * every command is slow.
+   */
   takes(wallSeconds: number): boolean {
     return wallSeconds !== this.#second || this.#keptInSecond < SLOWLOG_RECORDS_PER_SECOND_MAX;
   }
 
-  /** Keeps a cut copy of the arguments. `secrets` are indices of arguments that must not be kept. */
+  /** Keeps a truncated copy of the arguments. `secrets` are indices of arguments that must not be kept. */
   record(command: SlowCommand, lengthMax: number, secrets: readonly number[]): void {
     if (lengthMax <= 0) {
       this.#entries = [];

@@ -1,5 +1,5 @@
 /**
- * Counters of the server (hot path: `recordCall` runs once a command; plain fields and one typed array, no allocation
+ * Counters of the server (hot path: `recordCall` runs once per command; plain fields and one typed array, no allocation
  * after the first call of a command).
  *
  * Times are microseconds between dispatch and answer, so for a write they contain its replication; Redis counts only
@@ -12,8 +12,8 @@ import { ERROR_PREFIXES_MAX } from '../limits.ts';
 export const HISTOGRAM_BUCKETS = 31;
 
 /**
- * The prefix under which an error is counted: its first word, or ERR if that word is long (networking.c afterErrorReply). Errors of
- * scripts may hold line breaks.
+ * The prefix under which an error is counted: its first word, or ERR if that word is long (networking.c
+ * afterErrorReply). Errors of scripts may hold line breaks.
  */
 const PREFIX = /^([^ \r\n]{0,30})[ \r\n]/;
 
@@ -161,7 +161,7 @@ export class ServerStats {
   }
 }
 
-/** JavaScript keeps the whole of a text for as long as a part of it is in use; a copy stands alone. */
+/** A substring keeps its entire parent string in memory; a copy does not. */
 function copyOf(text: string): string {
   return Buffer.from(text, 'latin1').toString('latin1');
 }

@@ -1,6 +1,6 @@
 /**
- * The patterns of PSUBSCRIBE on this node. A message is compared only with the patterns whose text before the first wildcard begins its channel:
- * they are found by that text, of which the first START_MAX characters count.
+ * The patterns of PSUBSCRIBE on this node. A message is compared only with the patterns whose text before the first
+ * wildcard is a prefix of its channel. Patterns are indexed by the first START_MAX characters of that text.
  */
 import { compileGlob } from '../../resp/glob.ts';
 

@@ -1,4 +1,4 @@
-/** The subscribers of this node, by what they have subscribed to. (Hot path: `deliver` runs once a message.) */
+/** The subscribers of this node, by what they have subscribed to. (Hot path: `deliver` runs once per message.) */
 import type { Subscribed, Subscribers } from '../../cluster/api.ts';
 import type { Publication } from '../../commands/publication.ts';
 import { encodeReply } from '../../resp/encode.ts';
@@ -71,7 +71,7 @@ export class SubscriberRegistry implements Subscribers {
     if (receivers?.size === 0) this.#named(of).delete(name);
   }
 
-  /** The client is gone, or in its first state again. */
+  /** The client is gone, or was reset. */
   leave(client: Receiver): void {
     const { subscriptions } = client;
     if (subscriptions === null) return;

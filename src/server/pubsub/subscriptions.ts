@@ -1,4 +1,4 @@
-/** The channels and patterns that one client has subscribed to. Names have one character a byte. */
+/** The channels and patterns that one client has subscribed to. Names have one character per byte. */
 import type { Subscribed } from '../../cluster/api.ts';
 import { SUBSCRIPTION_BYTES } from '../limits.ts';
 
@@ -27,7 +27,7 @@ export class Subscriptions implements Readonly<Record<Subscribed, ReadonlySet<st
     return this.channels.size + this.patterns.size + this.shardChannels.size;
   }
 
-  /** The number in the answers to SUBSCRIBE and its kin: shard channels count by themselves. */
+  /** The number in the replies to the SUBSCRIBE commands: shard channels are counted separately. */
   countWith(of: Subscribed): number {
     return of === 'shardChannels' ? this.shardChannels.size : this.channels.size + this.patterns.size;
   }

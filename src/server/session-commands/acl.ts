@@ -78,7 +78,7 @@ function selectorFields(selector: Selector): [string, Reply][] {
   ];
 }
 
-/** Names and patterns have one character a byte. */
+/** Names and patterns have one character per byte. */
 const latin1 = (text: string): Buffer => Buffer.from(text, 'latin1');
 
 const categories = sessionCommand({

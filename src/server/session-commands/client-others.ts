@@ -35,7 +35,7 @@ function mustClientType(argv: readonly Buffer[], index: number): ClientType {
   return CLIENT_TYPES.get(textAt(argv, index).toLowerCase()) ?? fail(unknownClientType(textAt(argv, index)));
 }
 
-/** Connections of nodes are no client connections of this server. */
+/** Connections between nodes are not client connections of this server. */
 const typeOf = (session: Session): ClientType => (session.subscriptions === null ? 'normal' : 'pubsub');
 
 const list = sessionCommand({

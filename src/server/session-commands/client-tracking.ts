@@ -1,4 +1,6 @@
-/** CLIENT TRACKING and its companions: how a connection learns that what it has cached is outdated (server/tracking/). */
+/**
+ * CLIENT TRACKING and its companions: how a connection learns that what it has cached is outdated (server/tracking/).
+ */
 import { after, integer, many, oneOf, optional, text, token } from '../../commands/grammar.ts';
 import {
   CACHING_NO_WITHOUT_OPTOUT,
@@ -57,7 +59,7 @@ const trackingSpec = sessionCommand({
   },
 });
 
-/** The answer comes when every change is noticed from then on. */
+/** Replies once every later change is certain to be reported. */
 function start(session: Session, { prefixes, ...options }: Request, tracking: Tracking): Reply | Promise<Reply> {
   const begin = (): Reply => {
     if (!session.isClosed) tracking.start(session, options, prefixes);

@@ -1,4 +1,4 @@
-/** CLUSTER, in the words of Redis Cluster (cluster-view.ts says how our partitions are shown in them). */
+/** CLUSTER, in the terms of Redis Cluster (cluster-view.ts explains how partitions map to them). */
 import { createHash } from 'node:crypto';
 import { slotOfKey } from '../../base/slots.ts';
 import type { NodeDescription } from '../../cluster/api.ts';
@@ -263,8 +263,8 @@ const saveConfig = sessionCommand({
 const help = helpCommand('CLUSTER', { group: 'cluster', since: '5.0.0' });
 
 /**
- * Refuses the command on a single node without cluster mode, as Redis does. Several nodes accept it in any mode, since clients that read the
- * cluster's map send it.
+ * Refuses the command on a single node without cluster mode, as Redis does. Several nodes accept it in any mode, since
+ * clients that read the cluster's map send it.
  */
 function mustBeCluster(session: Session): void {
   if (!isClusterMode(session) && session.context.cluster.nodes().length === 1) fail(CLUSTER_DISABLED);

@@ -101,7 +101,7 @@ const set = sessionCommand({
     const ends: Promise<unknown>[] = [];
     // As in Redis, it also replaces a password that ACL SETUSER has given.
     if (!users.default.isFromSetting && isNamed('requirepass')) ends.push(users.usePasswordSetting());
-    // After the reply, the client hears of every change.
+    // After the reply, every change produces its event.
     if (isNamed('notify-keyspace-events')) {
       ends.push(cluster.pubsub.wantEvents(eventBitsOf(settings.values['notify-keyspace-events'])));
     }
@@ -140,7 +140,9 @@ async function move(context: ServerContext, { wanted, moved, changes }: Move): P
   return OK;
 }
 
-/** Throws SettingError for changes that would leave something unencrypted against the operator's belief. */
+/**
+ * Throws SettingError for changes that would leave something unencrypted which the operator expects to be encrypted.
+ */
 function checkEncryption(present: SettingValues, { wanted, changes }: Omit<Move, 'moved'>): void {
   if (hasTlsBetweenNodes(wanted) !== hasTlsBetweenNodes(present)) {
     const [name = ''] = changes.find(([given]) => /^tls-(cluster|replication)$/i.test(given)) ?? [];
@@ -157,7 +159,9 @@ function apply(context: ServerContext, changes: Move['changes']): void {
   context.settings.set(changes);
 }
 
-/** Calls `use` if the changes concern TLS. The reason for a failure speaks of the server's files, so only the log gets it. */
+/**
+ * Calls `use` if the changes concern TLS. The reason for a failure names the server's files, so only the log gets it.
+ */
 function withTls({ tls, log }: ServerContext, changes: Move['changes'], use: (tls: Tls) => void): void {
   const [name] = changes.find(([given]) => /^tls-/i.test(given)) ?? [];
   if (name === undefined) return;
@@ -175,7 +179,7 @@ function refusal(error: SettingError): ErrorReply {
   return configSetFailed(error.setting ?? '', error.reason);
 }
 
-/** Values of settings whose names speak of secrets are not logged, whether they exist or not. */
+/** Values of settings whose names suggest a secret are not logged, whether they exist or not. */
 function isSecretValue(argv: readonly Buffer[], index: number): boolean {
   return index >= 3 && index % 2 === 1 && /pass|secret|auth/i.test(textAt(argv, index - 1));
 }

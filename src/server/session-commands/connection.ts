@@ -1,4 +1,4 @@
-/** Commands about the connection itself: greeting, authentication, database, end. */
+/** Commands about the connection itself: handshake, authentication, database, closing. */
 import { after, block, integer, optional, text } from '../../commands/grammar.ts';
 import {
   AUTH_WITHOUT_PASSWORD,
@@ -169,7 +169,7 @@ function greeting(session: Session): Reply {
   ]);
 }
 
-/** Printable ASCII without spaces, as validateClientName; an empty name takes the name away. */
+/** Printable ASCII without spaces, as validateClientName; an empty name removes the name. */
 export function mustClientName(name: Buffer): string {
   const characters = textAt([name], 0);
   if (name.length > CLIENT_TEXT_BYTES_MAX || !/^[!-~]*$/.test(characters)) return fail(CLIENT_NAME_INVALID);

@@ -120,7 +120,10 @@ const KEY_POPULARITY = Buffer.from('|1\r\n$14\r\nkey-popularity\r\n*2\r\n$7\r\nk
 
 const inARow = (encoded: readonly Buffer[]): EncodedReply => new EncodedReply(Buffer.concat(encoded));
 
-/** As debug.c of Redis: a value of each type, for tests of clients. A push and an attribute are no reply of their own. */
+/**
+ * As debug.c of Redis: a value of each type, for tests of clients. A push and an attribute are not replies by
+ * themselves.
+ */
 function protocolExample(session: Session, type: string): Reply {
   switch (type.toLowerCase()) {
     case 'string':

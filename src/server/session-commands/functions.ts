@@ -168,7 +168,7 @@ async function restoredLibraries({ platform, loadLibrary }: ServerContext, paylo
   const libraries: Library[] = [];
   let restored = Libraries.none;
   for (const code of codes) {
-    // Each library may take as much time as FUNCTION LOAD: others get their turn in between.
+    // Each library may take as much time as FUNCTION LOAD: other clients are served in between.
     if (libraries.length > 0) await new Promise<void>((resolve) => platform.timers.endOfTick(resolve));
     const library = loadLibrary(code);
     if (library instanceof ErrorReply) return fail(library);

@@ -94,7 +94,7 @@ const info = sessionCommand({
       : infoOf(argv.slice(2), table, { isPart: speaksOfPart(script), finish: (reply) => reply }),
 });
 
-/** Each master speaks of the keys in its slots alone: also if there is only one. */
+/** True if each master reports only the keys in its own slots, even if there is only one master. */
 const speaksOfPart = ({ context, isClusterClient }: Asker): boolean =>
   isClusterClient || context.cluster.partitions().length === 1;
 

@@ -1,4 +1,4 @@
-/** KAHUNA.ASOF: later commands of the connection read one moment of the past (txn/as-of-reads.ts). */
+/** KAHUNA.ASOF: later commands of the connection read a snapshot at a past timestamp (txn/as-of-reads.ts). */
 import { timestampFromMs } from '../../base/hlc.ts';
 import { integer, oneOf, token } from '../../commands/grammar.ts';
 import { BAD_TIMESTAMP, fail, futureTimestamp, AS_OF_BUSY } from '../../resp/errors.ts';
@@ -25,7 +25,7 @@ const asof = sessionCommand({
   },
 });
 
-/** Refuses a moment that is not over in any partition: writes may still be committed at it. */
+/** Refuses a timestamp that no partition has passed yet: writes may still be committed at it. */
 async function choose(session: Session, word: Buffer): Promise<Reply> {
   const at = parseInt64(word);
   if (typeof at !== 'number' || at < 1) return fail(BAD_TIMESTAMP);

@@ -1,6 +1,7 @@
 /**
  * The sub-commands of KAHUNA.BACKUP with which the node itself stores backups. A client only chooses among the names in
- * `backup-place`, which CONFIG SET cannot change. So none can make a node write to another path, or connect to another host.
+ * `backup-place`, which CONFIG SET cannot change. So no client can make a node write to another path, or connect to
+ * another host.
  */
 import { mustExist } from '../../base/assert.ts';
 import { after, optional, text, token } from '../../commands/grammar.ts';
@@ -124,7 +125,7 @@ async function runAt(
   return replyOf(await backupJobs.run(target, taskAt(location)));
 }
 
-/** A user who may only read has `+kahuna.backup` to make backups. That must not let him destroy them. */
+/** A user who may only read has `+kahuna.backup` to make backups. That must not let that user delete them. */
 function mustWriteAllKeys(session: Session, argv: readonly Buffer[], { table }: ServerComponents): void {
   const entry = mustExist(table.findByFullName('kahuna.backup|delete'), 'a command that runs is in the table');
   if (session.user.rights?.canWriteAllKeys(entry, argv) === false)
@@ -140,7 +141,10 @@ function rateOf(word: string): number {
   }
 }
 
-/** The catalog compares an id with those that it has listed. This check keeps long or binary text out of errors and logs. */
+/**
+ * The catalog compares an id with those that it has listed. This check keeps long or binary text out of errors and
+ * logs.
+ */
 function idOf(argv: readonly Buffer[]): string {
   const id = textAt(argv, 3);
   return /^\w[\w.-]{0,63}$/.test(id) ? id : fail(BAD_BACKUP_ID);

@@ -1,4 +1,7 @@
-/** KAHUNA.BACKUP: hands out one moment of the whole cluster, and what has changed since. kahuna-backup-targets.ts has the sub-commands that store it. */
+/**
+ * KAHUNA.BACKUP: serves a snapshot of the whole cluster, and what has changed since. kahuna-backup-targets.ts has the
+ * sub-commands that store it.
+ */
 import { mustExist } from '../../base/assert.ts';
 import type { Timestamp } from '../../base/ids.ts';
 import { integer, text } from '../../commands/grammar.ts';

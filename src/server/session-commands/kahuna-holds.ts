@@ -1,4 +1,4 @@
-/** KAHUNA.HOLD: keeps a moment readable for as long as the client renews a lease. */
+/** KAHUNA.HOLD: keeps a timestamp readable for as long as the client renews a lease. */
 import { timestampFromMs } from '../../base/hlc.ts';
 import { after, integer, text } from '../../commands/grammar.ts';
 import {

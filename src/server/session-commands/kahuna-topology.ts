@@ -1,4 +1,4 @@
-/** The subcommands of KAHUNA.CLUSTER that change the shape of the cluster. */
+/** The subcommands of KAHUNA.CLUSTER that change the topology of the cluster. */
 import { after, integer, oneOf, optional, text, token } from '../../commands/grammar.ts';
 import { SYNTAX_ERROR } from '../../resp/errors.ts';
 import { MapReply, OK, type Reply } from '../../resp/reply.ts';

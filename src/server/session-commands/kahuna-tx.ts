@@ -1,4 +1,4 @@
-/** KAHUNA.TX: transactions that a client conducts command by command (txn/interactive.ts). */
+/** KAHUNA.TX: interactive transactions, which a client runs command by command (txn/interactive.ts). */
 import { timestampFromMs } from '../../base/hlc.ts';
 import type { OpenTransaction } from '../../cluster/api.ts';
 import { after, integer, oneOf, optional, token } from '../../commands/grammar.ts';
@@ -130,7 +130,7 @@ function open(session: Session, options: Options): Reply {
   return transaction.name;
 }
 
-/** The present moment, or that of ASOF, which must be over. */
+/** Opens the transaction at the current timestamp, or at that of ASOF, which must be in the past. */
 async function openAtTimestamp(session: Session, options: Options): Promise<Reply> {
   const { cluster } = session.context;
   const deadlineMs = session.nowMs + session.commandTimeoutMs;

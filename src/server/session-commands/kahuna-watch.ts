@@ -1,6 +1,6 @@
 /**
- * KAHUNA.WATCH: the changes of keys after a revision (cluster/changes/change-feed.ts). It works like a blocking read of a
- * stream: each reply names the revision from which the next request goes on, at whichever node.
+ * KAHUNA.WATCH: the changes of keys after a revision (cluster/changes/change-feed.ts). It works like a blocking read of
+ * a stream: each reply names the revision from which the next request resumes, on any node.
  */
 import type { FeedPage, FeedRequest, KeyChange } from '../../cluster/api.ts';
 import { isToken } from '../../commands/args.ts';
@@ -25,7 +25,10 @@ import type { Session } from '../session/session.ts';
 const NO_BYTES = Buffer.alloc(0);
 const COUNT_DEFAULT = 100;
 const COUNT_MAX = 10_000;
-/** Longest question to the cluster, in ms: after it, the command looks whether its client is still there. */
+/**
+ * Maximum duration of one request to the cluster, in ms: after it, the command checks whether its client is still
+ * there.
+ */
 const ROUND_MS = 1_000;
 
 const watch = sessionCommand({
@@ -67,7 +70,7 @@ const watch = sessionCommand({
 
 interface Wanted {
   readonly request: Omit<FeedRequest, 'waitMs'>;
-  /** Infinity: without end. */
+  /** Infinity: no timeout. */
   readonly blockMs: number;
   readonly withValues: boolean;
 }

@@ -74,7 +74,7 @@ const latencyGraph = sessionCommand({
 
 const GRAPH_COLUMNS = 60;
 
-/** The samples as lines of bars: the numbers of LATENCY HISTORY, for eyes. */
+/** The samples as lines of bars: the numbers of LATENCY HISTORY, as a chart. */
 function latencyBars(event: LatencyEvent): string {
   const lowest = Math.min(...event.samples.map((sample) => sample.latencyMs));
   let lines = `${event.name} - high ${event.maxMs} ms, low ${lowest} ms (all time high ${event.maxMs} ms)\n`;

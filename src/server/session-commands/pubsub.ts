@@ -18,7 +18,9 @@ import { helpCommand } from './help.ts';
 
 type Spec = Pick<CommandDefinition, 'name' | 'since' | 'summary' | 'complexity' | 'args'>;
 
-/** Redis Cluster sends the commands of a shard channel to the node of its slot, so its name stands where a key would. */
+/**
+ * Redis Cluster sends the commands of a shard channel to the node of its slot, so its name stands where a key would.
+ */
 const SHARD_CHANNELS = { keys: { first: 1, last: -1, step: 1 }, keyUses: [NO_KEY] } as const;
 
 // ---------------------------------------------------------------------------------------------------------------
@@ -159,7 +161,10 @@ const spublish = publishing(true, {
 // ---------------------------------------------------------------------------------------------------------------
 // PUBSUB
 
-/** A client of Redis Cluster asks each node and adds up the answers; others, and no scripts, get those of all nodes. */
+/**
+ * A client of Redis Cluster asks each node and adds up the replies. Other clients get the totals of all nodes; scripts
+ * get only those of this node.
+ */
 function reporting(
   spec: Spec,
   report: (

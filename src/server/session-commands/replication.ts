@@ -65,7 +65,7 @@ function mustTimeout(session: Session, argv: readonly Buffer[], index: number): 
 }
 
 function waitFor(session: Session, count: number, timeoutMs: number): Promise<number> {
-  // Inside EXEC nothing may wait: the count of now (replication.c, CLIENT_DENY_BLOCKING).
+  // Inside EXEC nothing may wait: returns the current count (replication.c, CLIENT_DENY_BLOCKING).
   return new WaitCommand(session).run(session.isInExec ? 0 : count, timeoutMs);
 }
 

@@ -1,4 +1,4 @@
-/** SCRIPT: the cluster-wide catalogue of scripts. (EVAL and its kin are data commands.) */
+/** SCRIPT: the cluster-wide catalogue of scripts. (EVAL and its variants are data commands.) */
 import { mostTelling } from '../../cluster/requests/group-calls.ts';
 import { many, oneOf, optional, text, token } from '../../commands/grammar.ts';
 import type { ScriptKind } from '../../commands/view.ts';

@@ -1,4 +1,4 @@
-/** The node as a Redis server: time, saving (everything acknowledged is durable already), roles, end. */
+/** The node as a Redis server: time, saving (everything acknowledged is durable already), roles, shutdown. */
 import { block, integer, many, oneOf, optional, text, token, after } from '../../commands/grammar.ts';
 import { SYNTAX_ERROR, fail, genericError } from '../../resp/errors.ts';
 import { type ErrorReply, OK, VerbatimReply } from '../../resp/reply.ts';
@@ -259,7 +259,8 @@ const lolwut = sessionCommand({
   args: [optional(after('VERSION', integer('version')))],
   run: (session, argv) => {
     if (argv.length > 2 && upperAt(argv, 1) === 'VERSION') {
-      // Numbers behind the version shape Redis's drawings; ours has one shape, and checks them all the same.
+      // In Redis, the numbers after the version are parameters of the drawing. Ours is fixed, but they are validated
+      // all the same.
       const shape = argv.slice(3, 3 + (LOLWUT_NUMBERS[mustIntegerAt(argv, 2)] ?? 0));
       shape.forEach((_, i) => mustIntegerAt(argv, 3 + i));
     }

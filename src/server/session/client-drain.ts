@@ -1,11 +1,11 @@
 /**
- * How a node that shuts down parts from its clients. Each connection ends when nothing is under way on it, so that the client's
- * library can connect to another node, and send again what was not answered: none of that has been done here.
+ * Drains the clients of a node that shuts down. Each connection is closed once it is idle, so that the client's
+ * library can connect to another node, and resend the unanswered requests, none of which has been executed here.
  *
- * - A client that pauses between its requests is let go in a pause.
- * - One that does not is let go behind the next reply.
- * - A command that waits for a key ends without a reply.
- * - A transaction is brought to its end first: it lives on its connection.
+ * - A client that pauses between its requests is disconnected during a pause.
+ * - A client that never pauses is disconnected after its next reply.
+ * - A command that blocks on a key is cancelled without a reply.
+ * - An open transaction may finish first, because it is bound to its connection.
  */
 import type { Clock, Timers } from '../../base/platform.ts';
 import type { Cluster } from '../../cluster/api.ts';
@@ -15,15 +15,18 @@ import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import type { ClusterSlot } from './pending.ts';
 import type { Session } from './session.ts';
 
-/** Time between two looks at all clients, in ms. */
+/** Time between two checks of all clients, in ms. */
 const LOOK_MS = 10;
-/** A client that has asked for nothing for this long is in a pause. A program that has just connected is not. */
+/** A client that has sent no request for this long is in a pause. A program that has just connected is not. */
 const PAUSE_MS = 250;
-/** Time in which to wait for a pause, in ms; then the end of a reply is enough. */
+/** Grace period in which to wait for a pause, in ms; after it, a connection is closed after its next reply. */
 const GRACE_MS = 500;
-/** From then on any moment is right, in ms. */
+/** After this time, in ms, the drain no longer waits for a pause or for the next reply. */
 const HASTY_MS = 1_000;
-/** If partitions have no leader for this long, the whole cluster is shutting down, and requests are not answered any more. */
+/**
+ * If partitions have no leader for this long, the whole cluster is shutting down, and requests are not answered any
+ * more.
+ */
 const LEADERLESS_MS = 2_000;
 
 export interface ClientDrainHost {
@@ -36,7 +39,7 @@ export class ClientDrain {
   readonly #host: ClientDrainHost;
   /** Commands that are to end without a reply. */
   readonly #unanswered = new WeakSet<ClusterSlot>();
-  /** Clients that go behind the reply that they wait for. */
+  /** Clients that are disconnected after the reply that they are waiting for. */
   readonly #goingNext = new WeakSet<Session>();
   /** Monotonic ms at which a client was last seen to wait for a reply. */
   readonly #waitedMs = new WeakMap<Session, number>();
@@ -45,7 +48,7 @@ export class ClientDrain {
     this.#host = host;
   }
 
-  /** Resolves when all clients are let go, or when the time is over. */
+  /** Resolves when all clients are disconnected, or when the time is over. */
   async letAllGo(timeoutMs: number): Promise<void> {
     const { platform, cluster, clients } = this.#host;
     const startMs = platform.clock.monotonicMs();

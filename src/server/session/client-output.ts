@@ -1,6 +1,6 @@
 /**
- * The output of one client: it collects the replies of a turn, writes them at its end, and checks the limits on unread output. (Hot path:
- * `buffer` runs once a reply.)
+ * The output of one client: it collects the replies of a tick, writes them at its end, and checks the limits on unread
+ * output. (Hot path: `buffer` runs once per reply.)
  */
 import type { Connection } from '../../base/platform.ts';
 import type { ReplyBuffer } from '../../resp/encode.ts';
@@ -20,7 +20,7 @@ export class ClientOutput {
   readonly #context: ServerContext;
   readonly #connection: Connection;
   readonly #guard = new OutputGuard();
-  /** Borrowed from the first reply of a turn to its end. */
+  /** Borrowed from the first reply of a tick to its end. */
   #buffer: ReplyBuffer | null = null;
   /** Most bytes that one flush of the last seconds has sent. */
   #peakBytes = 0;
@@ -36,14 +36,17 @@ export class ClientOutput {
     return this.#connection.bufferedBytes + (this.#buffer?.byteLength ?? 0);
   }
 
-  /** The fields of CLIENT LIST: capacity and peak of the reply buffer, bytes in it, and bytes that were sent and not taken. */
+  /**
+   * The fields of CLIENT LIST: capacity and peak of the reply buffer, bytes in it, and bytes that were sent and not
+   * read.
+   */
   get sizes(): { readonly rbs: number; readonly rbp: number; readonly obl: number; readonly sent: number } {
     const buffer = this.#buffer;
     const sent = this.#connection.bufferedBytes;
     return { rbs: buffer?.capacity ?? 0, rbp: this.#peakBytes, obl: buffer?.byteLength ?? 0, sent };
   }
 
-  /** Starts the peak anew after REPLY_PEAK_MS. */
+  /** Resets the peak after REPLY_PEAK_MS. */
   forgetPeak(nowMs: number): void {
     if (nowMs - this.#peakSinceMs < REPLY_PEAK_MS) return;
     this.#peakSinceMs = nowMs;

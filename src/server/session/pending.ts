@@ -1,6 +1,6 @@
 /**
- * The slots of a session's unanswered requests: one for each reply, queued in request order. (Hot path: one
- * object a command. A slot is at once the queue's link, the `Work` and its `Call`, so that a data command costs a single
+ * The slots of a session's unanswered requests: one for each reply, queued in request order. (Hot path: one object per
+ * command. A slot is at once the queue's link, the `Work` and its `Call`, so that a data command costs a single
  * allocation between the parser and the cluster. Bench: test/server/dispatch-cost.)
  *
  * A slot is filled once, in any order; replies leave from the head only.
@@ -51,7 +51,7 @@ export class ReplySlot {
   }
 }
 
-/** No reply: it marks a place between replies. */
+/** Not a reply: it marks a position between replies. */
 export class Mark extends ReplySlot {
   /** The replies before it have been written. Must not write or settle anything itself. */
   readonly reached: () => void;
@@ -183,7 +183,7 @@ export class TransactionWork extends ClusterSlot {
     if (Array.isArray(reply)) this.#counter.recordAllInExec(this.#entries, reply);
     else if (reply instanceof EncodedReply && reply.bytes[0] === ARRAY)
       this.#counter.recordAllInExec(this.#entries, []);
-    // A watched key moved: Redis answers a null array.
+    // A watched key has changed: Redis replies with a null array.
     this.session.completed(this, isNull(reply) ? NULL_ARRAY : reply);
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Replies to come, in request order. They are ready in any order, and leave from the head only. Hot path: a link a command (bench:
- * test/server/dispatch-cost).
+ * Pending replies, in request order. They become ready in any order, and leave from the head only. Hot path: one link
+ * per command (bench: test/server/dispatch-cost).
  */
 import { mustExist } from '../../base/assert.ts';
 import type { ReplyBuffer } from '../../resp/encode.ts';

@@ -1,10 +1,11 @@
 /**
- * The window bounds a client's pending commands whose replies may be long. The size of a reply is unknown until it arrives, and a request
- * of thirty bytes may ask for a megabyte. So the window starts small; short replies widen it within some rounds, and long replies narrow it until
- * the expected replies fit into WINDOW_REPLY_BYTES. Writes other than scripts have short replies and need no window.
+ * The window bounds a client's pending commands whose replies may be long. The size of a reply is unknown until it
+ * arrives, and a request of thirty bytes may ask for a megabyte. So the window starts small; short replies widen it
+ * within some rounds, and long replies narrow it until the expected replies fit into WINDOW_REPLY_BYTES. Writes other
+ * than scripts have short replies and need no window.
  *
- * Each pending command also waits for those before it, while its deadline comes closer. So slow replies narrow the window as well: else the last
- * scripts of a long pipeline would be refused although every one is quick.
+ * Each pending command also waits for those before it, while its deadline comes closer. So slow replies narrow the
+ * window as well: otherwise the last scripts of a long pipeline would be refused although every one is quick.
  */
 import {
   PENDING_COMMANDS_MAX,
@@ -19,7 +20,7 @@ const PROVEN_COMMANDS = 1024;
 
 export class ReplyWindow {
   #commandsMax = WINDOW_COMMANDS_FIRST;
-  /** So many are answered in good time. */
+  /** This many commands can be answered in good time. */
   #quickMax = WINDOW_COMMANDS_FIRST;
 
   get commandsMax(): number {

@@ -1,6 +1,6 @@
 /**
- * Commands that need a connection or the cluster rather than a partition's keys: their row type, and the builder that
- * derives the other properties from a row.
+ * Commands that need a connection or the cluster rather than a partition's keys: the type of their definitions, and the
+ * builder that derives a full spec from a definition.
  */
 import { assert } from '../../base/assert.ts';
 import { deriveSpec } from '../../commands/define.ts';
@@ -44,7 +44,7 @@ export function runOf(command: OwnCommand): SessionRun {
   return command.run;
 }
 
-/** The fields that a row states; the rest of CommandSpec follows from them. */
+/** The fields that a definition states; the rest of CommandSpec follows from them. */
 export type SessionCommandSpec = CommandDefinition &
   Pick<
     SessionCommand,
@@ -65,7 +65,7 @@ export function sessionCommand(spec: SessionCommandSpec): SessionCommand {
   };
 }
 
-/** The functions of a row whose command answers sessions and scripts alike. */
+/** The functions of a definition whose command answers sessions and scripts alike. */
 export function forScriptsToo(
   run: (asker: Asker, argv: readonly Buffer[], server: ServerComponents) => Reply,
 ): Pick<SessionCommandSpec, 'run' | 'runInScript'> {

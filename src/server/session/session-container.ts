@@ -1,4 +1,4 @@
-/** Rows that hold subcommands which the client's node runs. */
+/** Specs that hold subcommands which the client's node runs. */
 import { deriveSpec } from '../../commands/define.ts';
 import type { CommandDefinition, CommandSpec } from '../../commands/define.ts';
 
@@ -6,7 +6,7 @@ export type ContainerSpec = Omit<CommandDefinition, 'args' | 'flags' | 'complexi
   readonly flags?: CommandDefinition['flags'];
 };
 
-/** A row that only holds subcommands: a request that names none of them is answered before the row would run. */
+/** A spec that only holds subcommands: a request that names none of them is answered before the container would run. */
 export function sessionContainer(definition: ContainerSpec, subcommands: readonly CommandSpec[]): CommandSpec {
   const spec = deriveSpec({
     arity: -2,

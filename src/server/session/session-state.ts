@@ -1,6 +1,6 @@
 /**
- * The state of a client that its commands read and change. The dispatcher tests the bits of GATE once a command, to learn whether it may take
- * the straight path.
+ * The state of a client that its commands read and change. The dispatcher tests the bits of GATE once per command, to
+ * learn whether it may take the fast path.
  */
 import type { Timestamp } from '../../base/ids.ts';
 import type { Connection } from '../../base/platform.ts';
@@ -13,7 +13,7 @@ import type { Subscriptions } from '../pubsub/subscriptions.ts';
 import type { ClientTracking } from '../tracking/client-tracking.ts';
 import type { QueuedTransaction } from './queued-transaction.ts';
 
-/** Reasons of a session to leave the dispatcher's straight path; the bits are disjoint from SERVER_GATE. */
+/** Per-session reasons to leave the dispatcher's fast path; the bits are disjoint from SERVER_GATE. */
 export const GATE = {
   unauthenticated: 1,
   multi: 2,
@@ -25,7 +25,7 @@ export const GATE = {
   restricted: 4096,
   subscribed: 128,
   tracking: 8192,
-  /** Its user has a limit on commands a second. */
+  /** Its user has a limit on commands per second. */
   rated: 16384,
 } as const;
 
@@ -44,7 +44,7 @@ export abstract class SessionState implements Asker {
   protocol: Protocol = 2;
   database = 0;
   name = '';
-  /** AUTH or HELLO, at least once. */
+  /** AUTH or HELLO has failed at least once. */
   hasFailedAuthentication = false;
   libraryName = '';
   libraryVersion = '';
@@ -70,12 +70,12 @@ export abstract class SessionState implements Asker {
   publishing = 0;
   isNoEvict = false;
   isNoTouch = false;
-  /** The moment that its commands read (KAHUNA.ASOF); 0 = the present. */
+  /** The timestamp at which its commands read (KAHUNA.ASOF); 0 = the present. */
   asOf: Timestamp = 0;
   isReadOnly = false;
-  /** The client counts as one of Redis Cluster (own-slots.ts). */
+  /** The client is treated as a Redis Cluster client (own-slots.ts). */
   isClusterClient = false;
-  /** The partitions that its last SCAN began with, if it is one. */
+  /** The partitions that its last SCAN began with, if it is a cluster client. */
   scanned: readonly PartitionDescription[] | null = null;
   /** EXEC is running its session commands: they must not wait. */
   isInExec = false;
@@ -135,7 +135,7 @@ export abstract class SessionState implements Asker {
     if (mode === 'on') this.isSilent = false;
   }
 
-  /** Decides whether the command being dispatched gets a reply; called once a command. */
+  /** Decides whether the command being dispatched gets a reply; called once per command. */
   beginReply(): void {
     if ((this.gate & GATE.reply) === 0) return;
     if (this.replyMode === 'skipping') {

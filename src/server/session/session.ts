@@ -1,17 +1,18 @@
 /**
  * One client: bytes in, requests to the dispatcher, replies out in request order. (Hot path: everything here down to
- * `completed` runs once a command and allocates nothing. Bench: test/server/dispatch-cost.)
+ * `completed` runs once per command and allocates nothing. Bench: test/server/dispatch-cost.)
  *
- * Replies. A reply that is ready while nothing is pending goes straight into the output (client-output.ts). Otherwise it waits in its slot
- * until every earlier one is done (reply-queue.ts). Output leaves once per turn of the event loop (tick-queue.ts).
+ * Replies. A reply that is ready while nothing is pending goes straight into the output (client-output.ts). Otherwise
+ * it waits in its slot until every earlier one is done (reply-queue.ts). Output leaves once per tick of the event loop
+ * (tick-queue.ts).
  *
  * Waiting. A session stops dispatching for one or more reasons at once, the bits of STALL; the reader then keeps what
- * it has, and the socket is read ahead up to HELD_BYTES_MAX, so that the end of a waiting client is noticed and a
- * client that writes its whole pipeline before it reads is served. When the last bit is cleared the session goes on at
- * the end of the turn, never from within a completion: the cluster is not re-entered while it completes work.
+ * it has, and the socket is read ahead up to HELD_BYTES_MAX, so that the disconnect of a waiting client is noticed and
+ * a client that writes its whole pipeline before it reads is served. When the last bit is cleared the session resumes
+ * at the end of the tick, never from within a completion: the cluster is not re-entered while it completes work.
  *
  * Ending. `isClosed` is the end: nothing is sent or dispatched any more, pending work was cancelled, and completions
- * fall into the void. `#isEnding` comes before it: no more requests, but the replies owed still leave.
+ * are ignored. `#isEnding` comes before it: no more requests, but the replies owed still leave.
  */
 import { assert } from '../../base/assert.ts';
 import type { Connection, ConnectionHandler, TimerHandle } from '../../base/platform.ts';
@@ -54,7 +55,7 @@ export const STALL = {
   paused: 8,
   /** A command whose reply depends on all earlier ones: WAIT. */
   earlier: 16,
-  /** Other sessions get their turn first. */
+  /** The session yields to other sessions until the next tick. */
   tick: 32,
   /** Its user has sent more commands than `user-limits` allows. */
   rate: 64,
@@ -78,7 +79,7 @@ export interface SessionServer extends ServerContext {
 export class Session extends SessionState implements ConnectionHandler {
   readonly id: number;
   readonly connectedAtMs: number;
-  /** Monotonic ms when the bytes being handled arrived, or the session went on. */
+  /** Monotonic ms when the bytes being handled arrived, or the session resumed. */
   nowMs: number;
   /** Monotonic ms of the last bytes received. */
   lastActiveMs: number;
@@ -101,11 +102,11 @@ export class Session extends SessionState implements ConnectionHandler {
   #toldBytes = 0;
   #toldExpectedBytes = 0;
   #stall = 0;
-  /** Replies since the last end of a turn; those of this node itself count for more (`#countAnswer`). */
+  /** Replies since the end of the last tick; those of this node itself count for more (`#countAnswer`). */
   #tickBytes = 0;
-  /** To be called once more behind the reply to the blocking read. */
+  /** To be called once more after the reply to the blocking read. */
   readonly #behindBlocked: (() => void)[] = [];
-  /** The class of its last data command. */
+  /** The storage class of its last data command. */
   #wasEphemeral = false;
   #isFeeding = false;
   #isReadPaused = false;
@@ -115,7 +116,7 @@ export class Session extends SessionState implements ConnectionHandler {
   #isEnding = false;
   #isClosed = false;
   readonly #sideWorks = new Set<Work>();
-  /** Ends a connection whose client does not take the last replies. */
+  /** Ends a connection whose client does not read the last replies. */
   #linger: TimerHandle | null = null;
 
   constructor(server: SessionServer, connection: Connection, id: number) {
@@ -188,7 +189,7 @@ export class Session extends SessionState implements ConnectionHandler {
     };
   }
 
-  /** Output that the client has not taken. */
+  /** Output that the client has not read. */
   get outputBytes(): number {
     return this.#output.bytes + this.#replies.waitingBytes;
   }
@@ -207,7 +208,9 @@ export class Session extends SessionState implements ConnectionHandler {
     return (bits & ENTRY.afterEarlier) !== 0 || this.#pendingCount > this.publishing;
   }
 
-  /** False if a command for this database must wait: earlier ones are of the other class, and it could overtake them. */
+  /**
+   * False if a command for this database must wait: earlier ones are of the other class, and it could overtake them.
+   */
   tryEnterClass(database: number): boolean {
     const isEphemeral = database === EPHEMERAL_DATABASE;
     if (isEphemeral !== this.#wasEphemeral && !this.#replies.isEmpty) return false;
@@ -313,12 +316,12 @@ export class Session extends SessionState implements ConnectionHandler {
     this.context.tickQueue.mark(this);
   }
 
-  /** Reserves the place of a reply that comes later, by `settle` or from the cluster. */
+  /** Reserves the slot of a reply that comes later, by `settle` or from the cluster. */
   append(slot: ReplySlot): void {
     this.#replies.append(slot);
   }
 
-  /** Reserves the place of a data command's reply and counts the command against the bounds. */
+  /** Reserves the slot of a data command's reply and counts the command against the bounds. */
   appendWork(slot: ClusterSlot): void {
     this.append(slot);
     this.#pendingBytes += slot.bytes;
@@ -327,7 +330,7 @@ export class Session extends SessionState implements ConnectionHandler {
     if (slot.isBarrier) this.#stall |= STALL.barrier;
   }
 
-  /** Fills a slot of this session and sends what is in order. Exactly once a slot. */
+  /** Fills a slot of this session and sends what is in order. Called exactly once per slot. */
   settle(slot: ReplySlot, reply: Reply): void {
     assert(!slot.isDone, 'a reply slot was filled twice');
     slot.isDone = true;
@@ -393,11 +396,11 @@ export class Session extends SessionState implements ConnectionHandler {
   unstall(reason: number): void {
     if ((this.#stall & reason) === 0) return;
     this.#stall &= ~reason;
-    // Other sessions had their turn when this one ends, so this session must be called again at the end of the turn.
+    // Other sessions will have been served by the end of this tick, so this session must be called again then.
     if ((this.#stall & ~STALL.tick) === 0 && !this.#isFeeding && !this.#isClosed) this.context.tickQueue.mark(this);
   }
 
-  /** Keeps the request until the session goes on; then it is dispatched first. */
+  /** Keeps the request until the session resumes; then it is dispatched first. */
   park(argv: readonly Buffer[], reason: number): void {
     assert(this.#parked === null, 'a session parks one request at a time');
     this.#parked = argv;
@@ -405,8 +408,8 @@ export class Session extends SessionState implements ConnectionHandler {
   }
 
   /**
-   * Sends a message or a line of MONITOR, after the replies to the client's earlier requests. A command that waits by
-   * intention (a blocking one) does not delay it.
+   * Sends a message or a line of MONITOR, after the replies to the client's earlier requests. A blocking command does
+   * not delay it.
    */
   push(message: Reply): void {
     if (this.#isClosed || this.#isEnding) return;
@@ -423,7 +426,9 @@ export class Session extends SessionState implements ConnectionHandler {
     this.context.tickQueue.mark(this);
   }
 
-  /** Puts something that is ready behind the replies to earlier requests, but before that to one that waits by intention. */
+  /**
+   * Puts something that is ready behind the replies to earlier requests, but before the reply to a blocking command.
+   */
   #insert(slot: ReplySlot, reply: Reply): void {
     if (this.blockedWork === null) this.append(slot);
     else this.#replies.insertBeforeLast(slot);
@@ -431,8 +436,8 @@ export class Session extends SessionState implements ConnectionHandler {
   }
 
   /**
-   * Calls `reached` when the replies to the client's earlier requests have been written; never if it leaves before. If a read waits by intention
-   * (XREAD), calls it once before and once behind its reply.
+   * Calls `reached` when the replies to the client's earlier requests have been written; never if it leaves before. If
+   * a read blocks (XREAD), calls it once before and once after its reply.
    */
   afterReplies(reached: () => void): void {
     if (this.#isClosed || this.#isEnding) return;
@@ -512,7 +517,7 @@ export class Session extends SessionState implements ConnectionHandler {
     this.kill();
   }
 
-  /** Called by the housekeeping; closes clients that take their replies too slowly. */
+  /** Called by the housekeeping; closes clients that read their replies too slowly. */
   checkOutput(nowMs: number): void {
     this.#output.forgetPeak(nowMs);
     const bytes = this.outputBytes;
@@ -584,7 +589,7 @@ export class Session extends SessionState implements ConnectionHandler {
     this.tellMemory();
   }
 
-  /** Cheap enough for each piece of input and each end of a turn, not for each command. */
+  /** Cheap enough for each chunk of input and each tick, not for each command. */
   tellMemory(): void {
     const held = this.#isClosed ? 0 : this.heldBytes;
     const expected = this.#isClosed ? 0 : this.#window.expectedBytes(this.#pendingCount);
@@ -628,7 +633,7 @@ export class Session extends SessionState implements ConnectionHandler {
     this.endAfterReplies();
   }
 
-  /** Back-pressure towards the client: the socket rests while more than HELD_BYTES_MAX wait unparsed. */
+  /** Back-pressure towards the client: the socket is paused while more than HELD_BYTES_MAX wait unparsed. */
   #adjustReading(): void {
     const isWaiting = this.#stall !== 0;
     const held = this.#reader.bufferedBytes;
@@ -670,7 +675,7 @@ export class Session extends SessionState implements ConnectionHandler {
     if (left > OUTPUT_UNAUTHENTICATED_BYTES) this.checkOutput(this.context.platform.clock.monotonicMs());
   }
 
-  /** After the last request; a command that would wait for the client's sake ends now, and one that CLIENT PAUSE holds back does not run. */
+  /** After the last request; a command that would block ends now, and one that CLIENT PAUSE holds back does not run. */
   #endWithPeer(): void {
     if (this.isBlocked || this.isMonitor) this.kill();
     else if ((this.#stall & STALL.paused) !== 0) this.endAfterReplies();

@@ -1,6 +1,7 @@
 /**
- * Calls sessions once at the end of a turn of the event loop, instead of once a command: they send their replies, and go
- * on reading after a wait. One callback a turn for all sessions together. (Hot path: `mark` runs once a reply.)
+ * Calls sessions once at the end of a tick of the event loop, instead of once per command: they send their replies, and
+ * resume reading after a wait. There is one callback per tick for all sessions together. (Hot path: `mark` runs once
+ * per reply.)
  */
 import type { Timers } from '../../base/platform.ts';
 import { ReplyBuffer } from '../../resp/encode.ts';
@@ -8,11 +9,11 @@ import { ReplyBuffer } from '../../resp/encode.ts';
 export interface TickMember {
   /** Owned by the TickQueue. */
   isMarked: boolean;
-  /** True asks for another call in the next turn. */
+  /** True asks for another call in the next tick. */
   endOfTick(): boolean;
 }
 
-/** Reply buffers that lie ready; more are built when more sessions answer in one turn. */
+/** Pooled reply buffers; more are allocated when more sessions reply in one tick. */
 const SPARE_BUFFERS_MAX = 64;
 
 export class TickQueue {
@@ -29,7 +30,7 @@ export class TickQueue {
     };
   }
 
-  /** `endOfTick` of the member will be called once, at the end of this turn. */
+  /** `endOfTick` of the member will be called once, at the end of this tick. */
   mark(member: TickMember): void {
     if (member.isMarked) return;
     member.isMarked = true;
@@ -39,7 +40,7 @@ export class TickQueue {
     this.#timers.endOfTick(this.#run);
   }
 
-  /** Sessions hold a buffer only between their first reply of a turn and its end, so idle ones cost none. */
+  /** Sessions hold a buffer only between their first reply of a tick and its end, so idle ones cost none. */
   borrowBuffer(): ReplyBuffer {
     return this.#spareBuffers.pop() ?? new ReplyBuffer();
   }

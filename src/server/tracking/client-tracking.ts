@@ -16,7 +16,7 @@ export interface TrackingOptions {
 
 export class ClientTracking {
   options: TrackingOptions;
-  /** Of BCAST. */
+  /** The prefixes of BCAST. */
   readonly prefixes = new Set<string>();
   #prefixBytes = 0;
   /** CLIENT CACHING was called for the present command or transaction. */
@@ -58,8 +58,8 @@ export class ClientTracking {
   }
 
   /**
-   * A command begins. CLIENT CACHING holds for the next command or transaction; other subcommands of CLIENT in between do not
-   * count (networking.c resetClient).
+   * A command begins. CLIENT CACHING holds for the next command or transaction; other subcommands of CLIENT in between
+   * do not count (networking.c resetClient).
    */
   begin(entry: CommandEntry | null, isInMulti: boolean): void {
     if (!this.#keepsCaching && !isInMulti) this.isCaching = false;
@@ -79,8 +79,8 @@ export interface TrackingClient {
   /** The commands that are not answered and whose keys are tracked. */
   unansweredReads(): Iterable<{ readonly entry: CommandEntry; readonly argv: readonly Buffer[] }>;
   /**
-   * Calls `reached` when the replies to its earlier requests have been written; never if the client leaves before. Behind a read that waits for
-   * its data, it is called again.
+   * Calls `reached` when the replies to its earlier requests have been written; never if the client leaves before.
+   * After a blocking read, it is called again.
    */
   afterReplies(reached: () => void): void;
 }

@@ -1,12 +1,13 @@
 /**
- * The prefixes of CLIENT TRACKING BCAST on this node. A changed key is looked up once for each length that a prefix has.
+ * The prefixes of CLIENT TRACKING BCAST on this node. A changed key is looked up once for each length that a prefix
+ * has.
  */
 import type { TrackingClient } from './client-tracking.ts';
 
 interface Prefix {
   readonly text: string;
   readonly clients: Set<TrackingClient>;
-  /** Keys that have changed in this turn, each with its `KeyChange.by`. */
+  /** Keys that have changed in this tick, each with its `KeyChange.by`. */
   readonly changed: Map<string, number>;
 }
 

@@ -1,7 +1,7 @@
 /**
- * The clients that have read each key, for CLIENT TRACKING. (Hot path: `add` runs once a key that a tracking client
- * reads, `take` once a key that any client changes.) Names are without their database, as in Redis: clients are told
- * only names.
+ * The clients that have read each key, for CLIENT TRACKING. (Hot path: `add` runs for each key that a tracking client
+ * reads, `take` for each key that any client changes.) Keys are stored without their database, as in Redis:
+ * invalidations contain only key names.
  *
  * A client that is gone stays until its keys change or are evicted. Client ids are never used again.
  */

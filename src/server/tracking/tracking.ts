@@ -1,15 +1,16 @@
 /**
- * CLIENT TRACKING: tells clients when keys that they have read change. (Hot path: `read` runs once a read of a tracking client, `changed` once
- * a log entry while there is such a client. Without one, nothing here runs.)
+ * CLIENT TRACKING: notifies clients when keys that they have read change. (Hot path: `read` runs once per read of a
+ * tracking client, `changed` once per log entry while there is such a client. Without one, nothing here runs.)
  *
- * The node remembers a key before the read leaves for its leader, and the leaders of all partitions report every change. So a report may come
- * before the reply that it outdates: each message takes its place behind the replies to the requests that the client has sent.
+ * The node remembers a key before the read leaves for its leader, and the leaders of all partitions report every
+ * change. So a report may come before the reply that it invalidates. Therefore each message is queued after the replies
+ * to the requests that the client has sent.
  *
- * While the reports of a partition are incomplete, nothing that is read there is remembered, and the client is told at once that it is
- * outdated. When reports may have been missed, what was remembered before is outdated. The clients of BCAST may cache what nobody has seen them
- * read, so they are told again and again while reports are incomplete.
+ * While the reports of a partition are incomplete, nothing that is read there is remembered, and the key is invalidated
+ * at once. When reports may have been missed, the keys that were remembered before are invalidated. BCAST clients may
+ * cache keys that the node has not seen them read, so they get repeated invalidations while reports are incomplete.
  *
- * Messages leave at the end of the turn, because a leader calls `changed` in the middle of a commit.
+ * Messages leave at the end of the tick, because a leader calls `changed` in the middle of a commit.
  */
 import type { GroupId, NodeId, Timestamp } from '../../base/ids.ts';
 import type { Timers } from '../../base/platform.ts';
@@ -60,13 +61,13 @@ export class Tracking implements ChangeListener, TickMember {
   readonly #prefixes = new Prefixes();
   readonly #node: NodeId;
   #detach: (() => void) | null = null;
-  /** No client was tracking at the last tick. */
+  /** No client was tracking at the last call of `tick`. */
   #isIdle = false;
-  /** End the waits for complete reports. */
+  /** Callbacks that end the waits for complete reports. */
   readonly #awaiting = new Set<() => void>();
-  /** Messages that take their place at the end of this turn. */
+  /** Messages that are queued at the end of this tick. */
   readonly #outdated = new Map<TrackingClient, Outdated>();
-  /** Messages whose place was reached. */
+  /** Messages whose earlier replies have all been written. */
   #due: (readonly [TrackingClient, Outdated])[] = [];
   /** The last flush, or swap of databases, which all partitions report with one timestamp. */
   #partitionWideChangeAt: Timestamp = 0;
@@ -162,8 +163,9 @@ export class Tracking implements ChangeListener, TickMember {
   // Reads
 
   /**
-   * The client sends a command. Must be called before the command leaves for its leader, and in the turn in which its reply gets a place in the queue.
-   * `isPresent`: it reads what is committed now, and not the past or what a transaction may never commit.
+   * The client sends a command. Must be called before the command leaves for its leader, and in the tick in which its
+   * reply gets a slot in the queue. `isPresent`: it reads what is committed now, and not the past or what a transaction
+   * may never commit.
    */
   command(client: TrackingClient, { entry, argv }: QueuedCommand, isPresent: boolean): void {
     if ((entry.bits & ENTRY.tracked) === 0 || client.tracking?.isReading !== true) return;
@@ -202,7 +204,8 @@ export class Tracking implements ChangeListener, TickMember {
 
   /** Everything that the client has cached is outdated. */
   outdateAll(client: TrackingClient): void {
-    // After that message, node-redis keeps the values that it is waiting for, whatever it hears about their keys. So it hears of these before.
+    // After that message, node-redis keeps the values that it is waiting for, and ignores later invalidations of their
+    // keys. So those keys are invalidated first.
     for (const { entry, argv } of client.unansweredReads()) {
       for (const key of keysOf(entry, argv)) this.#outdate(client, new Invalidation([key]));
     }
@@ -246,7 +249,7 @@ export class Tracking implements ChangeListener, TickMember {
     if (this.#awaiting.size > 0 && this.#isComplete) for (const end of [...this.#awaiting]) end();
   }
 
-  /** Clients hear of few keys one by one, and need not forget those of other partitions. */
+  /** If few keys are tracked, they are invalidated one by one, so that clients keep those of other partitions. */
   #missed(partition: GroupId): void {
     this.#outdateBroadcasts();
     if (!this.#partitions.delete(partition)) return;
@@ -283,7 +286,7 @@ export class Tracking implements ChangeListener, TickMember {
     }
   }
 
-  /** The client has made the change itself, and does not want to be told. */
+  /** The client has made the change itself, and does not want to be notified. */
   #isOwn(client: TrackingClient, by: number): boolean {
     return by !== 0 && client.tracking?.options.isNoLoop === true && client.mark.authorAt(this.#node) === by;
   }
@@ -337,7 +340,7 @@ export class Tracking implements ChangeListener, TickMember {
   #evict(): boolean {
     if (!this.#isFull) return false;
     const keysMax = this.#keysMax;
-    // A few more than needed, because the first key is found slowly behind many that are gone.
+    // A few more than needed, because finding the first key of a Map is slow after many deletions.
     const wanted = keysMax - Math.floor(keysMax / SLACK);
     let count = 0;
     const wantedBytes = TRACKED_BYTES_MAX - TRACKED_BYTES_MAX / SLACK;
