@@ -45,7 +45,7 @@ export class CommandDocs {
     const nameOf = (count: number): string => words.slice(0, count).join(' ').toUpperCase();
     const nameCount = words.length > 1 && this.#commands.has(nameOf(2)) ? 2 : 1;
     const all = itemsOf(this.#commands.get(nameOf(nameCount))?.get('arguments')).map(usageOfArgument);
-    // Only the words before the first choice or repetition have fixed places.
+    // Only the words before the first choice or repetition have fixed positions.
     const text = all.join(' ');
     const fixed = /^[^[<]*/.exec(text)?.[0] ?? '';
     const missing = fixed

@@ -1,4 +1,4 @@
-/** Shows the missing arguments of a command in faint letters behind the cursor. */
+/** Shows the missing arguments of a command in dim letters after the cursor. */
 import { clearLine, type Interface, moveCursor } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
 

@@ -2,7 +2,7 @@
 import type { TlsFlags } from './cli-tls.ts';
 
 const DATABASE_MAX = 15;
-/** Also used for -1, which means without end. */
+/** Also used for -1, which means indefinitely. */
 const REPEAT_MAX = 1e9;
 
 export interface CliOptions {

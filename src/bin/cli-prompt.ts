@@ -45,7 +45,7 @@ class Conversation {
   #isClosed = false;
   /** Ctrl-C ended the last command, and its connection. */
   #isInterrupted = false;
-  /** Asked for once for each line, so that a server that refuses is not asked at each key. */
+  /** Requested once per line, so that a server that refuses is not asked at every keystroke. */
   #docs: Promise<CommandDocs> | null = null;
 
   constructor(options: CliOptions, terminal: Terminal) {
@@ -152,7 +152,7 @@ class Conversation {
 
   #interrupted(): void {
     if (process.listenerCount('SIGINT') > this.#signalListenerCount) {
-      // A sub-command waits for the signal to finish in order, and a terminal in raw mode sends none.
+      // A sub-command waits for the signal to finish cleanly, and a terminal in raw mode sends none.
       process.emit('SIGINT', 'SIGINT');
     } else if (this.#isBusy) {
       if (!this.#runner.isConnected) process.exit(INTERRUPTED_EXIT_CODE);

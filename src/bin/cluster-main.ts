@@ -99,7 +99,7 @@ async function run({ ports, directory, flags }: ClusterArguments): Promise<void>
   // On a terminal, SIGHUP means that it was closed, and nobody could stop the nodes any more.
   const isOnTerminal = process.stdout.isTTY;
   process.on('SIGHUP', () => (isOnTerminal ? void stop(0) : cluster.reload()));
-  // Output fails when the terminal or the reader has gone; the nodes must still be stopped in order.
+  // Output fails when the terminal or the reader has gone; the nodes must still be stopped cleanly.
   for (const output of [process.stdout, process.stderr]) output.on('error', () => undefined);
   process.on('exit', () => cluster.killAll());
 

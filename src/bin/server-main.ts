@@ -45,7 +45,7 @@ function readRequest(): StartRequest {
   );
 }
 
-/** A KahunaError of `prepare` ends the process as a wrong configuration. */
+/** A KahunaError of `prepare` exits the process with the code for an invalid configuration. */
 function orRefuse<T>(prepare: () => T): T {
   try {
     return prepare();
@@ -76,7 +76,8 @@ async function serve(request: StartRequest & { readonly kind: 'start' }): Promis
     if (isClosing) return;
     isClosing = true;
     logger.info('shutting down');
-    // A start may wait for others without end. It has served nobody, and is safe against a crash at any point.
+    // Startup may wait for other nodes indefinitely. Until it completes, the node has served nobody, and is safe
+    // against a crash at any point.
     const closed = node === null ? Promise.resolve() : node.close(handOverMs);
     closed.then(
       () => {

@@ -1,12 +1,12 @@
 /**
  * Runs the server in a worker thread, because only there can a program choose the limit of its heap.
  *
- * Short values live on V8's heap. The main thread's heap is limited to at most 4 GB when Node.js starts, and no flag that
- * is set later changes that. A child process with other flags would not be the process that the user started and
+ * Short values live on V8's heap. The main thread's heap is limited to at most 4 GB when Node.js starts, and no flag
+ * that is set later changes that. A child process with other flags would not be the process that the user started and
  * signals. `process.execve` is missing in Node.js 20. The thread is used whatever `maxmemory` says, because CONFIG SET
  * may raise it. The limit reserves no memory; node/memory-ceiling.ts keeps values within what the machine has.
  *
- * The main thread only passes on signals, which threads do not receive, and ends with the thread's exit code.
+ * The main thread only passes on signals, which threads do not receive, and exits with the thread's exit code.
  */
 import { parentPort, Worker } from 'node:worker_threads';
 import { FATAL_EXIT_CODES } from '../base/platform.ts';

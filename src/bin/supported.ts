@@ -25,7 +25,7 @@ export function objectionTo(system: string, nodeVersion: string): string | null 
   return `Node.js ${nodeVersion} is not supported: use Node.js 20 (from 20.19), 22 or 24`;
 }
 
-/** Ends the process with one line unless Kahuna runs here, or the user accepts the risk. */
+/** Exits with a one-line message unless Kahuna runs here, or the user accepts the risk. */
 export function mustBeSupported(program: string): void {
   const objection = objectionTo(process.platform, process.versions.node);
   if (objection === null || process.env['KAHUNA_ALLOW_UNSUPPORTED'] === 'yes') return;

@@ -106,7 +106,7 @@ describe('sub-commands of kahuna-cli on a cluster', () => {
     await run(`holds release ${id}`, 4);
   });
 
-  it('a transaction is applied whole or not at all', async () => {
+  it('a transaction is applied completely or not at all', async () => {
     assert.deepEqual(await soon('no conflict', () => json("transaction 'SET t 1' 'INCR t' --pessimistic")), ['OK', 2]);
     assert.equal(await run("transaction 'INCR t' 'LPUSH t x'", 1), '');
     assert.equal(await run('GET t'), '2');
@@ -131,7 +131,7 @@ describe('sub-commands of kahuna-cli on a cluster', () => {
     if (process.platform === 'linux') assert.doesNotMatch(report, /skipped/);
   });
 
-  it('changes of the shape are complete when --wait returns', async () => {
+  it('topology changes are complete when --wait returns', async () => {
     await run('partitions replication 2 --wait 1m');
     await run('nodes drain n3 --wait 1m');
     assert.deepEqual(await column('nodes', 'state'), ['active', 'active', 'drained']);

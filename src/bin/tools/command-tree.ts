@@ -9,7 +9,7 @@ export function flagsOf(command: Command): string[] {
   return [...command.options.flatMap(({ long }) => long ?? []), '--help'];
 }
 
-/** The innermost command that the words name, and the words behind its name. */
+/** The innermost command that the words name, and the words after its name. */
 export function locate(command: Command, words: readonly string[]): { command: Command; rest: readonly string[] } {
   const child = childOf(command, words[0] ?? '');
   return child === undefined ? { command, rest: words } : locate(child, words.slice(1));

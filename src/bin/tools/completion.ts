@@ -55,10 +55,10 @@ export function completeLine(program: Command, line: string): string[] {
   return command === null ? [] : completeWords(program, [...command, last]);
 }
 
-/** The words behind the program's own options; null while those are incomplete. */
+/** The words after the program's own options; null while those are incomplete. */
 function commandOf(words: readonly string[]): readonly string[] | null {
   try {
-    // The shell has not expanded its variables yet; any value will do in their place.
+    // The shell has not expanded its variables yet; any value can stand in for them.
     const request = readCliOptions(
       words.map((word, i) => (words[i - 1] === '-u' ? 'rediss://' : word.replace(/^\$.*/, '0'))),
       {},

@@ -33,7 +33,7 @@ export interface NodeFacts {
   readonly clockAheadMs: { readonly min: number; readonly max: number };
   readonly needsNoPassword: boolean;
   readonly balancer: string;
-  /** Null if the node does not tell. `isLow`: it is below its reserve. */
+  /** Null if the node does not report it. `isLow`: it is below its reserve. */
   readonly disk: {
     readonly freeBytes: number;
     readonly totalBytes: number;
@@ -176,7 +176,7 @@ function* clocks({ answers }: Cluster): Remarks {
   const [slowest] = [...answers].sort(([, a], [, b]) => a.clockAheadMs.max - b.clockAheadMs.max);
   if (slowest === undefined) return;
   for (const [name, { clockAheadMs, fields }] of answers) {
-    // Only the part that slow answers cannot explain.
+    // Counts only the difference that slow replies cannot explain.
     const apartMs = Math.round(clockAheadMs.min - slowest[1].clockAheadMs.max);
     if (apartMs > CLOCKS_APART_MAX_MS) {
       yield ['warning', `${name} is at least ${apartMs} ms ahead of ${slowest[0]}`, 'Let NTP set all clocks.'];

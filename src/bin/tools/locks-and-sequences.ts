@@ -11,7 +11,7 @@ import type { Row } from './tables.ts';
 const LOCK = 'KAHUNA.LOCK';
 const SEQ = 'KAHUNA.SEQ';
 const NOT_HELD = 'this owner does not hold the lock';
-/** Commands at the end of a longer pipeline wait so long that they fill the log of slow commands. */
+/** Commands at the end of a longer pipeline wait so long that they fill the slow log. */
 const PIPELINE_COUNT = 16;
 
 interface LockFlags {

@@ -1,4 +1,4 @@
-/** `backup on-node`: the backups that a node stores itself, in the places of its setting `backup-place`. */
+/** `backup on-node`: the backups that a node stores itself, in the targets of its setting `backup-place`. */
 import type { Command } from 'commander';
 import { fieldsOf } from '../cli-docs.ts';
 import { addTool, given } from './arguments.ts';

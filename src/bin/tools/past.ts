@@ -1,4 +1,4 @@
-/** `versions`, `timestamp` and `holds`: revisions of keys, and moments of the past. */
+/** `versions`, `timestamp` and `holds`: revisions of keys, and past timestamps. */
 import { type Command, Option } from 'commander';
 import { msOfTimestamp } from '../../base/hlc.ts';
 import { addTool, given, readDuration, readInteger, readTimestamp } from './arguments.ts';

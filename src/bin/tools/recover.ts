@@ -10,9 +10,9 @@ import { ADVANCE, addNewNodeOptions, reader } from './backup.ts';
 import type { ToolContext } from './context.ts';
 import { cell, table } from './tables.ts';
 
-/** At 100,000 values a second, a sequence needs nearly three hours for so many. */
+/** At 100,000 values a second, a sequence needs nearly three hours for this many. */
 const DEFAULT_ADVANCE = 1e9;
-/** Items of each list that people get. */
+/** Items of each list in the human-readable report. */
 const SHOWN_MAX = 10;
 /** The fields of a report that hold names of keys, with one character per byte. */
 const KEY_FIELDS: ReadonlySet<string> = new Set(['key', 'keys', 'first']);

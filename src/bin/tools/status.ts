@@ -36,7 +36,7 @@ function asTables({ nodes, partitions }: Topology): string {
       cell(partition.get('term')),
       cell(partition.get('replicas')),
     ]),
-    // Scripts read this table, so it has its head only once.
+    // Scripts read this table, so its header is printed only once.
     Number.POSITIVE_INFINITY,
   );
   return `${nodeTable}\n${partitionTable}`;

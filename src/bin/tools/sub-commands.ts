@@ -1,4 +1,7 @@
-/** Tells the sub-commands of kahuna-cli from the server's commands, runs them, and turns their ends into exit codes. */
+/**
+ * Distinguishes the sub-commands of kahuna-cli from the server's commands, runs them, and maps their outcomes to exit
+ * codes.
+ */
 import { type Command, CommanderError } from 'commander';
 import { KahunaError, messageOf } from '../../base/errors.ts';
 import { LoginRefused, latin1, utf8 } from '../cli-connection.ts';
@@ -8,8 +11,8 @@ import { ToolContext, type ToolHost } from './context.ts';
 import { createProgram } from './program.ts';
 
 /**
- * Names that Redis has too, with the number of arguments that its command needs. The server gets the line if so many
- * stand before the first option of the sub-command.
+ * Names that Redis has too, with the number of arguments that its command needs. The server gets the line if that many
+ * come before the first option of the sub-command.
  */
 const SHARED_NAMES: ReadonlyMap<string, number> = new Map([
   ['slowlog', 1],
@@ -101,7 +104,7 @@ export class SubCommands {
 
   #configure(command: Command): void {
     const { output } = this.#host;
-    // No -h: who writes it means the host, and must not get exit code 0.
+    // No -h for help: a user who types it means the host, and must not get exit code 0.
     command
       .helpOption('--help', 'show this text')
       .helpCommand(false)

@@ -1,4 +1,4 @@
-/** Asks all nodes of a cluster the same question, each on a connection of its own and with a time limit. */
+/** Sends the same query to all nodes of a cluster, each on a connection of its own and with a time limit. */
 import type { Command } from 'commander';
 import { messageOf } from '../../base/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
@@ -70,7 +70,7 @@ export async function survey<Answer>(
     if (member.get('connected') !== 1) throw new Error('it is not connected to the cluster');
     const address = member.get('self') === 1 ? options : { ...options, ...addressOf(member) };
     return visit(address, async (node) => {
-      // Behind a tunnel or a load balancer, an address may lead elsewhere.
+      // Behind a tunnel or a load balancer, an address may lead to another server.
       const isMeant = (await readInfo(node, 'kahuna')).get('node_hex_id') === member.get('hex-id');
       if (!isMeant) throw new Error(`another server answers at ${address.host}:${address.port}`);
       return ask(node);

@@ -1,4 +1,4 @@
-/** Shows replies as tables for people. Whatever bytes a cell holds, it is one line that cannot steer the terminal. */
+/** Shows replies as tables for people. Whatever bytes a cell holds, it is one line that cannot control the terminal. */
 import Table from 'cli-table3';
 import { MapReply, type Reply } from '../../resp/reply.ts';
 import { latin1, utf8 } from '../cli-connection.ts';
@@ -8,7 +8,7 @@ import { formatForPeople, formatRaw } from '../cli-format.ts';
 /** Texts in it have one character per byte, as in replies. */
 export type Row = ReadonlyMap<string, Reply>;
 
-/** The library's time grows with the square of the rows, so a long table begins anew after so many. */
+/** The library's time grows with the square of the rows, so a long table is restarted after this many. */
 const PAGE_ROWS = 200;
 const CELL_LENGTH_MAX = 200;
 const BORDERS = ['top', 'bottom']

@@ -1,4 +1,4 @@
-/** `nodes`, `partitions`, `balancer` and `explain`: the shape of the cluster, and its changes. */
+/** `nodes`, `partitions`, `balancer` and `explain`: the topology of the cluster, and its changes. */
 import type { Command } from 'commander';
 import { fieldsOf, itemsOf } from '../cli-docs.ts';
 import { Failure } from '../cli-outcome.ts';
@@ -128,7 +128,7 @@ function addChange(group: Command, usage: string, description: string): Command 
   );
 }
 
-/** `isDone` looks for the change itself: a node that has not heard of it yet also calls all partitions steady. */
+/** `isDone` looks for the change itself: a node that has not heard of it yet also reports all partitions as steady. */
 async function change(
   context: ToolContext,
   words: readonly Word[],

@@ -34,7 +34,7 @@ async function follow(context: ToolContext, { key, prefix, since = '$', values, 
   let left = count ?? Number.POSITIVE_INFINITY;
   try {
     while (left > 0) {
-      // The first answer comes at once, so that there is a position to go on from.
+      // The first answer comes at once, so that there is a position to resume from.
       const pace = given({ COUNT: Math.min(left, 100), BLOCK: position === '$' ? undefined : BLOCK_MS });
       const [next = position, changes] = itemsOf(await context.call('KAHUNA.WATCH', position, ...filter, ...pace));
       for (const [revision = null, name = null, type = null, value = null] of itemsOf(changes).map(itemsOf)) {
