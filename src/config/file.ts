@@ -1,6 +1,6 @@
 /**
  * Configuration files in the style of redis.conf: one setting a line, `#` begins a comment line, words may be quoted as
- * in inline requests, `include path` reads another file in its place. This file reads them, and rewrites them for
+ * in inline requests, `include path` inserts another file at that point. This file reads them, and rewrites them for
  * CONFIG REWRITE.
  */
 import { quoteWord, splitQuotedWords } from '../base/quoted-words.ts';

@@ -33,7 +33,7 @@ export class SettingError extends KahunaError<SettingErrorCode> {
 /** Shown in place of a secret. */
 export const SECRET_STARS = '********';
 
-/** A row of any type. Its own kind reads and writes its values, so the value type does not matter here. */
+/** A spec of any type. Its own kind reads and writes its values, so the value type does not matter here. */
 type AnySpec = SettingSpec<unknown>;
 
 export const SETTING_NAMES: readonly SettingName[] = Object.keys(SETTINGS).filter(isSettingName);
@@ -47,7 +47,7 @@ function isSettingName(name: string): name is SettingName {
 }
 
 export function specOf(name: SettingName): AnySpec {
-  // Each row pairs a kind with values of its own type; the table's type keeps them together (see SettingValues).
+  // Each spec pairs a kind with values of its own type; the table's type keeps them together (see SettingValues).
   return SETTINGS[name];
 }
 

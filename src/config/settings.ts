@@ -1,6 +1,6 @@
 /**
  * All settings. The command line, the environment, the configuration file, CONFIG GET/SET/REWRITE, `--help` and
- * docs/reference/settings.md are derived from these rows. A new setting is a new row.
+ * docs/reference/settings.md are derived from these specs. A new setting is a new spec.
  *
  * Settings that exist in Redis keep their name, unit and meaning. Times of Kahuna's own settings are in milliseconds.
  */

@@ -1,4 +1,4 @@
-/** The type of a setting's row, and functions that build one. */
+/** The type of a setting's spec, and functions that build one. */
 import type { ValueKind } from './kinds.ts';
 
 export type SettingGroup =

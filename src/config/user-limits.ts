@@ -11,7 +11,7 @@ export interface UserLimit {
 /** Stands for each user that is not named, except `default`. */
 export const OTHER_USERS = '*';
 
-/** Below this, a few idle connections would be too much. */
+/** Below this, a few idle connections would exceed the limit. */
 const BYTES_MIN = 128 * 1024;
 const line = text({ max: 65_536 });
 const count = integer({ min: 0, max: 2 ** 31 - 1 });

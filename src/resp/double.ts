@@ -20,7 +20,9 @@ export function formatDouble(value: number): string {
   return value < 0 ? `-${layOut(-value, 17)}` : layOut(value, 18);
 }
 
-/** As C's `%.17g`: 17 digits, without zeros at the end. ZSCAN tells scores like this (util.c ld2string, Redis 7.2). */
+/**
+ * As C's `%.17g`: 17 digits, without zeros at the end. ZSCAN formats scores like this (util.c ld2string, Redis 7.2).
+ */
 export function formatDigits(value: number): string {
   if (value === 0 || !Number.isFinite(value)) return formatDouble(value);
   const [mantissa = '', exponentText = ''] = Math.abs(value).toExponential(16).split('e');

@@ -1,7 +1,7 @@
 /**
  * Hot path: encodes every reply, as RESP2 or RESP3.
  *
- * The replies of one turn are written one after the other into a scratch buffer, which grows by doubling and is reused.
+ * The replies of one tick are written one after the other into a scratch buffer, which grows by doubling and is reused.
  * `take` copies the written bytes out. A bulk string of BY_REFERENCE_BYTES_MIN or more is not copied: the bytes before
  * it are closed as one chunk, and the string's own bytes become the next one.
  *
@@ -205,7 +205,10 @@ export class ReplyBuffer {
     }
   }
 
-  /** Writes short strings from `start` on, behind a line. Returns the place of the first item that is none. */
+  /**
+   * Writes short strings from `start` on, after a line end. Returns the index of the first item that is not a short
+   * string.
+   */
   private joined(items: readonly Reply[], start: number): number {
     let at = start;
     while (at < items.length) {
@@ -219,7 +222,7 @@ export class ReplyBuffer {
       }
       if (text === '') return at;
       this.reserve(text.length);
-      // Over the end of the line before, which the text repeats.
+      // Overwrites the previous line end, which the text repeats.
       this.length = writeLatin1(this.scratch, this.length - 2, text);
       this.reserve(2);
       this.lineEnd();

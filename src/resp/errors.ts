@@ -1,7 +1,7 @@
 /**
  * All error texts for clients, each defined once. The words are those of Redis 7.2 (checked against src/server.c,
- * src/networking.c, src/config.c and the family files, and against a running redis-server 7.0.15). Clients compare the
- * first word, and some the whole text, so the texts change only when Redis's do.
+ * src/networking.c, src/config.c and the files of the command groups, and against a running redis-server 7.0.15).
+ * Clients compare the first word, and some the whole text, so the texts change only when Redis's do.
  *
  * Constants are shared, immutable replies: returning one allocates nothing. Functions build a text from the client's
  * input; that part is cut as Redis cuts it, and the encoder replaces CR and LF.
@@ -156,7 +156,7 @@ export const TRY_AGAIN = error(
   'TRYAGAIN The command was not applied before its deadline, and never will be; send it again',
 );
 
-/** The cluster would not be able to go on after the change. */
+/** The cluster would lose its quorum through the change. */
 export const noQuorum = (reason: string): ErrorReply => error(`NOQUORUM ${reason}`);
 /** Nothing was applied. `reason` explains it, and ends without a full stop. */
 export const tryAgain = (reason: string): ErrorReply => error(`TRYAGAIN ${reason}`);
@@ -278,10 +278,10 @@ export const ENTRIES_ADDED_NEGATIVE = error('ERR entries_added must be positive'
 export const ENTRIES_ADDED_SMALL = error(
   'ERR The entries_added specified in XSETID is smaller than the target stream length',
 );
-/** `what`: what the stream knows, or what the command says besides. */
+/** `what`: the id of the stream, or the other argument of the command, that it was compared with. */
 export const lastIdSmall = (what: string): ErrorReply =>
   error(`ERR The ID specified in XSETID is smaller than ${what}`);
-/** `command` in lower case; `special` is the id that is no number. */
+/** `command` in lower case; `special` is the id that is not a number. */
 export const unbalancedStreams = (command: string, special: string): ErrorReply =>
   error(`ERR Unbalanced '${command}' list of streams: for each stream key an ID or '${special}' must be specified.`);
 /** `option` is GROUP or NOACK. */
@@ -473,7 +473,7 @@ export const WAITAOF_LOCAL = error('ERR WAITAOF cannot be used when numlocal is 
 // ---------------------------------------------------------------------------------------------------------------
 // Errors of Kahuna itself
 
-/** For commands about all keys of a database, where the partitions cannot be halted for them. */
+/** For commands about all keys of a database, where the global lock cannot be taken for them. */
 export const notAcrossPartitions = (): ErrorReply =>
   error(
     'ERR KEYS, SCAN, RANDOMKEY, DBSIZE, SWAPDB and FLUSH commands cannot be part of a KAHUNA.TX, nor of a transaction or script over ' +
@@ -571,7 +571,7 @@ export const conflict = (reason: string): ErrorReply => error(`CONFLICT ${reason
 // ---------------------------------------------------------------------------------------------------------------
 // The past of keys
 
-/** `oldest` is the oldest moment that can be read. */
+/** `oldest` is the oldest timestamp that can be read. */
 export const historyGone = (timestamp: number, oldest: number): ErrorReply =>
   error(
     `HISTORYGONE ${timestamp} is before the oldest retained timestamp, ${oldest}; keep more with version-retention on all ` +

@@ -1,6 +1,7 @@
 /**
- * The first words of requests, which repeat: requests with the same name share a buffer. (Hot path, bench: compat/bench,
- * pipelined GET.) So most requests need no buffer for it, and the command table recognises it (command-table.ts).
+ * The first words of requests, which repeat: requests with the same name share a buffer. (Hot path, bench:
+ * compat/bench, pipelined GET.) So most requests need no new buffer for their name, and the command table recognises
+ * the name by identity (command-table.ts).
  */
 import { pieceOf } from '../base/buffer-piece.ts';
 
@@ -8,7 +9,7 @@ const BUCKETS = 64;
 const NAME_BYTES_MAX = 32;
 const EMPTY = Buffer.alloc(0);
 
-/** One per server. Remembers at most PLACES names. */
+/** One per server. Remembers at most BUCKETS names. */
 export class RequestNames {
   readonly #names: Buffer[] = new Array<Buffer>(BUCKETS).fill(EMPTY);
 

@@ -1,10 +1,10 @@
 /**
- * Hot path (bench: compat/bench, pipelined GET and SET): reads every byte that a client sends, and creates one array for
- * each request and one buffer for each argument, but none for the command's name (request-names.ts).
+ * Hot path (bench: compat/bench, pipelined GET and SET): reads every byte that a client sends, and creates one array
+ * for each request and one buffer for each argument, but none for the command's name (request-names.ts).
  *
- * Turns bytes into requests. redis-parser trusts its input: it allocates the sizes that a header announces, recurses over
- * nested arrays, waits for ever on an invalid number, and does not know inline requests. So a guard checks the headers of
- * a frame as they arrive, collects its pieces, and passes it on only when it is valid and complete:
+ * Turns bytes into requests. redis-parser trusts its input: it allocates the sizes that a header announces, recurses
+ * over nested arrays, waits for ever on an invalid number, and does not know inline requests. So a guard checks the
+ * headers of a frame as they arrive, collects its pieces, and passes it on only when it is valid and complete:
  *
  *   bytes -> guard: headers, limits, inline lines -> one complete frame -> redis-parser (frame-parser.ts) -> argv
  *
@@ -124,7 +124,7 @@ export class RequestReader {
     return this.heldEnd - this.heldStart;
   }
 
-  /** Memory that those bytes take. Room for the rest of a long value takes none before it is written. */
+  /** Memory that those bytes take. The buffer for the rest of a long value takes none until it is written. */
   get heldBytes(): number {
     return this.heldEnd;
   }

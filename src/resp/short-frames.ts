@@ -1,7 +1,7 @@
 /**
  * Hot path (bench: compat/bench/short-frames.ts, which measures the server with and without this file): a shortcut in
  * front of redis-parser for short frames that arrive in one piece, as nearly all do. It creates no buffer for the frame
- * or the command's name. A property test holds it to the results of frame-parser.ts.
+ * or the command's name. A property test compares its results with those of frame-parser.ts.
  */
 import { pieceOf } from '../base/buffer-piece.ts';
 import type { RequestNames } from './request-names.ts';

@@ -191,7 +191,7 @@ describe('config: sources', () => {
     assert.equal(start({ args: ['f'], files }).requirepass, 'p"A é');
   });
 
-  it('an unknown or invalid setting stops the start, with its name and place', () => {
+  it('an unknown or invalid setting stops the start, with its name and location', () => {
     assert.equal(refusal({ args: ['--prot', '1'] }), 'prot: no such setting (see --help)');
     assert.equal(refusal({ args: ['--port'] }), 'port: a value is missing');
     assert.equal(refusal({ args: ['--port', '--timeout', '1'] }), 'port: a value is missing');
@@ -352,7 +352,7 @@ describe('config: sources', () => {
     assert.match(refusal({ args: ['--initial-cluster', 'n1=h:1', '--join', 'h:2'] }), /^join: /);
   });
 
-  it('the secret may come from a file, and from one place only', () => {
+  it('the secret may come from a file, and from one source only', () => {
     const files = { s: ' hidden \nrest' };
     assert.equal(start({ args: ['--cluster-secret-file', 's'], files })['cluster-secret'], 'hidden');
     assert.match(

@@ -135,7 +135,7 @@ describe('resp/encode: buffering', () => {
     );
   });
 
-  it('output of any size and mixture comes out whole', () => {
+  it('output of any size and mixture comes out intact', () => {
     fc.assert(
       fc.property(fc.array(fc.nat(40_000), { maxLength: 12 }), fc.nat(5), (sizes, takeEvery) => {
         const output = new ReplyBuffer();
@@ -263,7 +263,7 @@ describe('resp/decode', () => {
     });
   }
 
-  it('refuses input that ends in the middle, at every place', () => {
+  it('refuses input that ends in the middle, at every position', () => {
     const bytes = encodeReply(['abc', new MapReply([['a', 1]])], 3);
     for (let cut = 1; cut < bytes.length; cut++)
       assert.throws(() => decodeReplies(bytes.subarray(0, cut)), DecodeError);

@@ -1,6 +1,6 @@
 /**
  * Proves the request reader against golden texts (probed on redis-server 7.0.15 and read in 7.2's networking.c), whole,
- * byte by byte, cut at every place, paused at every request, and mutated at random.
+ * byte by byte, cut at every position, paused at every request, and mutated at random.
  */
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
@@ -231,7 +231,7 @@ describe('resp/requests: limits', () => {
     assert.equal(readers[0]?.bufferedBytes, text.length);
   });
 
-  it('a long value in small pieces takes at most twice its size, and arrives whole', () => {
+  it('a long value in small pieces takes at most twice its size, and arrives intact', () => {
     const value = Buffer.alloc(1_000_000, 'v');
     const reader = new RequestReader(LIMITS, true);
     const input = Buffer.concat([bytes('*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1000000\r\n'), value, bytes('\r\n')]);
@@ -277,7 +277,7 @@ describe('resp/requests: pausing', () => {
     assert.deepEqual(got.slice(5), ['D']);
   });
 
-  it('a protocol error behind a pause is thrown when its turn comes', () => {
+  it('a protocol error after a pause is thrown when the reader reaches it', () => {
     const reader = new RequestReader(LIMITS, true);
     let count = 0;
     reader.push(bytes(frame('A') + frame('B') + '*x\r\n'), () => ++count < 1);
