@@ -46,7 +46,7 @@ function describe(cluster: LocalCluster, directory: string): string {
   const width = Math.max(...ways.map(([command]) => command.length));
   const list = cluster.nodes.map((node) => `  ${pc.bold(node.name)}  127.0.0.1:${node.port}  log ${node.logFile}`);
   return [
-    pc.green(`${cluster.nodes.length} nodes serve; every one of them takes every command.`),
+    pc.green(`${cluster.nodes.length} nodes serve; each of them accepts every command.`),
     ...list,
     '',
     ...ways.map(([command, note]) => `  ${command.padEnd(width)}    ${note}`),

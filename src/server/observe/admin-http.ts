@@ -134,7 +134,7 @@ class AdminConnection implements ConnectionHandler {
         path: request.path,
         error: error instanceof Error ? error.message : String(error),
       });
-      this.#answer(plain(500, 'the node failed to answer; its log tells why'), hasBody);
+      this.#answer(plain(500, 'the node failed to answer; see its log for the cause'), hasBody);
     }
   }
 

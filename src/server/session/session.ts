@@ -524,7 +524,7 @@ export class Session extends SessionState implements ConnectionHandler {
     const limit = this.#output.brokenLimit(bytes, this, nowMs);
     if (limit === null) return;
     this.context.stats.outputLimitDisconnects++;
-    this.context.log.warn('a client was closed: it does not take its replies', {
+    this.context.log.warn('a client was closed: it does not read its replies', {
       client: this.id,
       address: this.connection.remoteAddress,
       outputBytes: bytes,
