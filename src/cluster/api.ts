@@ -40,7 +40,8 @@ export interface WatchedKey {
 export interface Work {
   readonly call: Call | null;
   /**
-   * MULTI/EXEC: all or nothing in one step; `call` is null then. The reply is an array, or null if a watched key moved.
+   * MULTI/EXEC: all or nothing in one step; `call` is null then. The reply is an array, or null if a watched key
+   * changed.
    */
   readonly transaction: { readonly calls: readonly Call[]; readonly watched: readonly WatchedKey[] } | null;
   readonly protocol: Protocol;
@@ -60,7 +61,7 @@ export interface Work {
   deadlineMs: number;
   /** Monotonic ms that determines its position in wait queues, if that is earlier than its submission. */
   readonly sinceMs?: number;
-  /** It is answered as if the time that it may wait were over. */
+  /** The work is answered as if its blocking timeout had expired. */
   readonly isUnblocked?: true;
   /**
    * A node's own request to one partition: if a key belongs to another partition, the answer is a wrong-partition
@@ -150,7 +151,7 @@ export interface DiskStatus {
 }
 
 export interface EphemeralStatus {
-  /** Rises each time that the class begins again, empty; 0 = it was never used. */
+  /** Incremented each time the class restarts empty; 0 = it was never used. */
   readonly generation: number;
   /** Empty while the class does not run. */
   readonly voters: readonly NodeId[];
@@ -190,12 +191,12 @@ export interface HistoryReport {
   readonly heldFloor: Timestamp;
 }
 
-/** Shard channels are apart from the others, and have no patterns. */
+/** Shard channels are separate from the others, and have no patterns. */
 export type Subscribed = 'channels' | 'patterns' | 'shardChannels';
 
 /** The subscribers of one node. Names have one character per byte. */
 export interface Subscribers {
-  /** Hands the message to them. Returns how often: once for each subscription that matches. */
+  /** Delivers the message to the subscribers. Returns the number of deliveries: one per matching subscription. */
   deliver(publication: Publication): number;
   /** Everything that someone has subscribed to. */
   names(of: Subscribed): Iterable<string>;
@@ -211,7 +212,7 @@ export interface Publisher {
 
 /** Publishers and subscribers of all nodes. */
 export interface PubSub {
-  /** This node takes subscribers. */
+  /** Registers the subscribers of this node. */
   attach(subscribers: Subscribers): void;
   publish(publication: Publication, publisher: Publisher): void;
   /**
@@ -221,7 +222,7 @@ export interface PubSub {
   wantEvents(bits: number): Promise<void>;
   names(of: Subscribed): Promise<ReadonlySet<string>>;
   counts(of: Subscribed, names: readonly string[]): Promise<readonly number[]>;
-  /** Messages of transactions and scripts that another node has missed, because it took them too slowly. */
+  /** Messages of transactions and scripts that another node has missed, because it consumed them too slowly. */
   readonly dropped: number;
 }
 
@@ -233,13 +234,13 @@ export interface ChangeListener {
   /** Changes may be missing from here on, until `began`. */
   lost(partition: GroupId): void;
   /**
-   * From here on every change is reported, and every later one than `from` was not reported yet. A change that came
-   * before may be unreported, even if it followed a read that was answered after `lost`.
+   * From now on every change is reported, and no change later than `from` has been reported yet. An earlier change may
+   * go unreported, even if it followed a read that was answered after `lost`.
    */
   began(partition: GroupId, from: Timestamp): void;
   /**
    * Timestamp up to which the listener knows all changes of the partition. After a loss, the later ones are reported
-   * again behind `began`, if the leader still has them.
+   * again after `began`, if the leader still has them.
    */
   known?(partition: GroupId): Timestamp;
 }
@@ -263,7 +264,7 @@ export type { KeyFilter };
 export interface FeedRequest {
   readonly database: number;
   readonly filter: KeyFilter;
-  /** The client knows all changes up to here. Null: it wants to know where the present is. */
+  /** The client knows all changes up to here. Null: it asks for the current revision. */
   readonly after: Timestamp | null;
   /** Changes of one transaction stay together, so there may be more. */
   readonly countMax: number;
@@ -282,8 +283,9 @@ export interface ChangeFeed {
   /** Rejects with ReplyError: HISTORYGONE if the changes after a timestamp are not known any more. */
   read(request: FeedRequest): Promise<FeedPage>;
   /**
-   * The strings that the first of these changes have left, up to the end of a transaction: fewer than all if they are
-   * long. Null: the value is no string, or its past was deleted meanwhile. Rejects with ReplyError.
+   * The string values that these changes wrote. If the values are long, only those of a prefix of the changes are
+   * returned, ending at a transaction boundary. Null: the value is not a string, or its history was deleted meanwhile.
+   * Rejects with ReplyError.
    */
   values(changes: readonly KeyChange[]): Promise<readonly (string | null)[]>;
 }
@@ -323,7 +325,7 @@ export interface Cluster {
   partitionOfSlot(slot: Slot): PartitionDescription;
   readonly rebalancing: RebalancingApi;
   replicaStatus(): readonly ReplicaStatus[];
-  /** The sum of `residentBytes` over the replicas here, without a look at each. */
+  /** The sum of `residentBytes` over the replicas here, without visiting each one. */
   readonly residentBytes: number;
   readonly scrub: { readonly report: ScrubReport };
   readonly ephemeral: EphemeralStatus;
@@ -337,7 +339,7 @@ export interface Cluster {
   answerAtOnce(read: QuickRead): Reply | undefined;
   /** Begins a transaction whose commands the session with this mark sends one by one. */
   beginTransaction(options: TransactionOptions, mark: WriteMark): OpenTransaction;
-  /** The client is gone: waiting work is dropped, and the reply to running work goes nowhere. */
+  /** The client is gone: waiting work is dropped, and the reply to running work is discarded. */
   cancel(work: Work): void;
   /**
    * CLIENT UNBLOCK: ends the wait of a command, whichever node leads. False if it does not wait for a key: nothing has
@@ -364,7 +366,7 @@ export interface Cluster {
    */
   waitForReplicas(session: WriteMark, count: number, timeoutMs: number): Promise<number>;
   /**
-   * Present timestamp of the whole cluster (KAHUNA.TIME): not before anything acknowledged earlier, and before
+   * Current timestamp of the whole cluster (KAHUNA.TIME): not before anything acknowledged earlier, and before
    * everything that is requested after the answer. Rejects with ReplyError if a partition does not answer in time.
    */
   timestamp(deadlineMs: number): Promise<Timestamp>;
@@ -396,8 +398,8 @@ export interface QueuedWork {
   /** Runs work across partitions; null for work in one partition, or if that is not known yet. */
   readonly run: (() => Promise<Reply>) | null;
   /**
-   * Sorts the work. A request that turned out late to need several partitions keeps its count as a request of one, so
-   * it comes before all without a count (Infinity).
+   * The sort key. A request that was routed to one partition and then turned out to need several keeps its request
+   * counter, so it comes before all requests that have none (Infinity).
    */
   readonly count: number;
 }
@@ -417,7 +419,7 @@ export class WriteMark {
   /** In order; null unless a request across partitions is running or waits. */
   #waiting: QueuedWork[] | null = null;
   #isAcrossUnderWay = false;
-  /** Monotonic ms; waiting requests have time up to here at least. */
+  /** Monotonic ms; waiting requests do not time out before this. */
   #graceUntilMs = 0;
 
   /** Partition of the last acknowledged write. */
@@ -445,7 +447,7 @@ export class WriteMark {
     this.#sessionOrder = sessionOrder;
   }
 
-  /** The number of its session among those that change keys (KeyChange.by). `node`: this one. */
+  /** The id that identifies this session as the author of changes (KeyChange.by). `node` is the local node. */
   authorAt(node: NodeId): number {
     return authorNumber(node, this.#sessionOrder);
   }
@@ -497,7 +499,7 @@ export class WriteMark {
     return { ...first, run: first.run };
   }
 
-  /** `graceUntilMs`: monotonic ms up to which the requests behind it have time at least. */
+  /** `graceUntilMs`: monotonic ms before which the requests behind it do not time out. */
   endAcross(graceUntilMs: number): void {
     this.#isAcrossUnderWay = false;
     this.#graceUntilMs = graceUntilMs;
@@ -531,7 +533,7 @@ export interface OpenTransaction {
   /** Memory of the objects that it has read or will write. */
   readonly memoryBytes: number;
   run(call: Call, protocol: Protocol): Promise<Reply>;
-  /** The message leaves after the commit. Returns the error that ended the transaction, if it is over. */
+  /** The message is sent after the commit. Returns the error that ended the transaction, if it is over. */
   publish(publication: Publication): ErrorReply | null;
   /** Commit timestamp, or an error. */
   commit(): Promise<Reply>;
@@ -564,13 +566,13 @@ export interface ScriptCatalog {
 /** The functions of the whole cluster, as this node knows them. */
 export interface FunctionCatalog extends FunctionSource {
   readonly libraries: Libraries;
-  /** False until this node, after its start, knows a state that was in force then. */
+  /** False until this node knows a state that is at least as recent as its own start. */
   readonly isCurrent: boolean;
   /** Resolves when this node knows the current state. Rejects with ReplyError. */
   refresh(): Promise<void>;
   /**
    * Applies the function to the current libraries, more than once if other nodes change them too. When it resolves, the
-   * libraries are durable, and all connected nodes go by them. Rejects with ReplyError.
+   * libraries are durable, and all connected nodes use them. Rejects with ReplyError.
    */
   change(change: (present: Libraries) => Libraries): Promise<void>;
 }
@@ -585,7 +587,7 @@ export interface TextCatalog {
   onChange: () => void;
   /**
    * Replaces the text if this revision is still the last one; otherwise resolves with false, and `text` is a later one.
-   * When it resolves with true, every connected node goes by the new text. Rejects with ReplyError.
+   * When it resolves with true, every connected node uses the new text. Rejects with ReplyError.
    */
   replace(revision: number, text: string): Promise<boolean>;
 }

@@ -8,7 +8,8 @@
  * Idea. The list of holds is a record of the metadata group: durable, with one order of all changes, and with leases by
  * that group's time. A hold is acknowledged when the *log of every partition* contains an entry with the oldest
  * timestamp of the list, and the list's revision. A node collects only versions that its applied entries release
- * (partition/replica/history-keeper.ts). So no node must be asked, and a node that is down or cut off delays nothing.
+ * (partition/replica/history-keeper.ts). So no node needs to be asked, and a node that is down or cut off delays
+ * nothing.
  *
  * Why no held version is collected. Let entry e of a partition say that timestamps from f on are held.
  * - After e. A replica that has applied e collects nothing that a reader at f or later sees, until it applies an entry
@@ -16,8 +17,8 @@
  *   has an entry that released it, or ended its lease. An entry with a lower revision changes nothing, so messages may
  *   arrive late.
  * - Before e. A replica that has not applied e has collected at most up to the time in its log minus the retention.
- *   Time in a log never falls, so that is at most e's time minus the retention, and the leader accepts f only if it is
- *   not earlier (partition/evaluate/hold-specs.ts). Without a retention, only earlier holds kept history. Then a
+ *   Time in a log never decreases, so that is at most e's time minus the retention, and the leader accepts f only if it
+ *   is not earlier (partition/evaluate/hold-specs.ts). Without a retention, only earlier holds kept history. Then a
  *   replica has collected at most up to the timestamp that entries before e have released, which is part of the
  *   partition's state (`passed`).
  * - If there was no history before, it begins on each replica with the first such entry that it applies, before any
@@ -34,7 +35,7 @@
  * All nodes must have the same `version-retention`: a replica with a shorter one may have collected more. It then
  * refuses to read these versions, and never returns a wrong one.
  *
- * The node that leads the metadata group ends leases and updates the logs, from time to time. So a hold may last some
+ * The node that leads the metadata group periodically expires leases and updates the logs. So a hold may last some
  * seconds longer than its lease, but never less.
  */
 import { rethrowIfBug } from '../base/assert.ts';
@@ -84,8 +85,8 @@ interface Changed {
 }
 
 // ---------------------------------------------------------------------------------------------------------------
-// Rows of the metadata group: they answer [id, moment, revision, floor, end of the lease, passed], all 0 if there is no
-// such hold
+// Commands of the metadata group: they answer [id, timestamp, revision, floor, end of the lease, passed], all 0 if
+// there is no such hold
 
 /**
  * Arguments: holder, timestamp, lease in ms. The same holder and timestamp renew an existing hold. The id of a new one
@@ -102,7 +103,7 @@ const acquireSpec = spec('%HOLD-ACQUIRE', 'write', (view, args) => {
   return store(view, [...holds.filter((one) => one !== present), changed], changed);
 });
 
-/** Each renewal changes the end of the lease, so that `%HOLD-RELEASE` can tell whether there was one. */
+/** Each renewal changes the end of the lease, so that `%HOLD-RELEASE` can detect a renewal. */
 function otherThan(present: Hold | undefined, expiresAtMs: number): number {
   return present?.expiresAtMs === expiresAtMs ? expiresAtMs + 1 : expiresAtMs;
 }
@@ -143,7 +144,7 @@ const releaseSpec = spec('%HOLD-RELEASE', 'write', (view, args) => {
   );
 });
 
-/** Removes holds whose lease has ended. */
+/** Removes holds whose lease has expired. */
 const expireSpec = spec('%HOLD-EXPIRE', 'write', (view) => {
   const holds = liveHolds(view);
   if (holds.length === storedHolds(view).length) return NO_HOLD;
@@ -337,7 +338,7 @@ export class Holds implements HoldsApi {
 
   /**
    * Removes a new hold whose user was not told of it, unless the same holder has acquired the same timestamp since. If
-   * this fails as well, its lease ends.
+   * this fails as well, the hold expires with its lease.
    */
   #undo({ id, revision, expiresAtMs }: Changed, deadlineMs: number): void {
     if (id !== revision) return;
@@ -382,7 +383,7 @@ export class Holds implements HoldsApi {
   // -------------------------------------------------------------------------------------------------------------
   // At the leader of the metadata group
 
-  /** Ends leases whose time is over, and informs partitions that lack the latest revision. */
+  /** Removes expired holds, and informs partitions that lack the latest revision. */
   runDue(): void {
     const metadata = this.#host.metadata();
     if (metadata?.isServing !== true) {

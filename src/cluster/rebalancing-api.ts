@@ -1,24 +1,24 @@
 /** The part of the cluster's interface (api.ts) that changes its topology. */
 import type { GroupId, Slot } from '../base/ids.ts';
 
-/** Each change resolves when it is decided, and goes on in the background. A refused one rejects with ReplyError. */
+/** Each change resolves when it is decided, and continues in the background. A refused one rejects with ReplyError. */
 export interface RebalancingApi {
-  /** Has a node give up its replicas and leave. */
+  /** Makes a node give up its replicas and leave. */
   remove(node: string): Promise<void>;
-  /** Has a node give up its replicas and stay a member. */
+  /** Makes a node give up its replicas but stay a member. */
   drain(node: string): Promise<void>;
   /** Lets the next node that joins under this name replace a lost one. */
   replace(node: string): Promise<void>;
-  /** Takes `drain` or `replace` back. */
+  /** Reverts `drain` or `replace`. */
   activate(node: string): Promise<void>;
   move(partition: GroupId, nodes: { readonly from: string; readonly to: string }): Promise<void>;
   /** Sets the number of replicas of one partition, or of all (null). */
   replicate(factor: number, partition: GroupId | null): Promise<void>;
   /** Splits a partition before a slot, or in the middle (null). */
   split(partition: GroupId, at: Slot | null): Promise<void>;
-  /** Makes one new partition of two neighbours, on the nodes of the first. */
+  /** Merges two neighbours into one new partition, on the nodes of the first. */
   merge(partition: GroupId, other: GroupId): Promise<void>;
-  /** Has a node lead a partition from now on. Resolves when it does. */
+  /** Makes a node lead a partition from now on. Resolves when it does. */
   transfer(partition: GroupId, node: string, deadlineMs: number): Promise<void>;
   placementOf(partition: GroupId): Placement;
   balancePlan(): BalancePlan;
@@ -36,9 +36,9 @@ export interface Placement {
 }
 
 export interface BalancePlan {
-  /** In words: whether the balancer works, or what it waits for. */
+  /** Human-readable: whether the balancer works, or what it waits for. */
   readonly state: string;
-  /** The next steps, in order. `action`: in the words of KAHUNA.CLUSTER. */
+  /** The next steps, in order. `action`: in the syntax of KAHUNA.CLUSTER. */
   readonly steps: readonly { readonly action: string; readonly reason: string }[];
 }
 

@@ -4,8 +4,8 @@
  *
  * Requests keep the order of their submission: a request that must be sent again returns to its position among the
  * waiting ones (by its count), and none overtakes a waiting request. A leader refuses requests that name another term
- * than its own. While it hands leadership over, it keeps new requests until it knows whether it goes on (forwarder.ts).
- * So if it refuses a request, it cannot accept a later one.
+ * than its own. While it hands leadership over, it keeps new requests until it knows whether it stays leader
+ * (forwarder.ts). So if it refuses a request, it cannot accept a later one.
  */
 import type { GroupId, NodeId, Term } from '../base/ids.ts';
 import { NumberMap } from '../base/number-map.ts';
@@ -15,7 +15,7 @@ import type { Work } from './api.ts';
 /** A request of a client of this node to one partition. */
 export class EntryJob extends Job {
   readonly work: Work;
-  /** Another one if the partition is split or merged before the request is answered. */
+  /** Changes if the partition is split or merged before the request is answered. */
   route: Route;
   /** Monotonic ms since which it has waited for a leader; 0 while it is being processed. */
   heldSinceMs = 0;

@@ -41,7 +41,7 @@ export interface MemberList {
   readonly version?: number;
   /** Maximum number of replicas per partition at the first start. */
   readonly replicationFactor: number;
-  /** The same since an operator has changed it: for all partitions, and for single ones. */
+  /** An operator's overrides of the replication factor: for all partitions, and for single ones. */
   readonly factor?: number;
   readonly factors?: Readonly<Record<GroupId, number>>;
   /** Number of the initial members. The name is part of the stored JSON. */
@@ -51,12 +51,12 @@ export interface MemberList {
   /** In order of their numbers. */
   readonly nodes: readonly ListedNode[];
   /**
-   * By partition, the nodes that should have a replica; the preferred leader first. Empty if the number is that of no
-   * partition now.
+   * By partition, the nodes that should have a replica; the preferred leader first. Empty if the number does not belong
+   * to a current partition.
    */
   readonly replicas: readonly (readonly NodeId[])[];
   /**
-   * The partitions whose groups are not as `replicas` wants them yet, each with the other nodes that may still be
+   * The partitions whose groups do not match `replicas` yet, each with the other nodes that may still be
    * members.
    */
   readonly moves?: Readonly<Record<GroupId, readonly NodeId[]>>;
@@ -83,7 +83,7 @@ export interface ListedMerge {
   readonly to: GroupId;
 }
 
-/** The slots of partition `from` that follow `at`, with that one, belong to partition `to`. */
+/** The slots of partition `from`, from `at` (inclusive) on, belong to partition `to`. */
 export interface ListedSplit {
   readonly from: GroupId;
   readonly at: Slot;
@@ -270,7 +270,8 @@ export class LiveTopology implements Topology {
   }
 
   /**
-   * The slots with which a partition has begun, unless it comes from a split or a merge: then its own data tells them.
+   * The slots with which a partition has begun, unless it comes from a split or a merge: then they are stored in its
+   * own data.
    */
   firstSpan(group: GroupId): SlotSpan | undefined {
     return this.#firstSpans[group - 1];

@@ -51,7 +51,7 @@ export class ClusterChangeFeed implements ChangeFeed {
     const log = this.#listen(after);
     let hasClosed = await log.round();
     for (;;) {
-      // Until a round has closed everything that came before the listening, the present has no number.
+      // The current revision is unknown until a round has closed everything from before this node began to listen.
       if (after === null && hasClosed && log.closed >= log.floor) return { upTo: log.closed, changes: [] };
       while (after !== null && after < log.closed) {
         const page =
@@ -124,7 +124,7 @@ export class ClusterChangeFeed implements ChangeFeed {
     });
   }
 
-  /** `after`: what somebody knows already need not be searched for if the leaders still have the rest. */
+  /** `after`: the revision that the client knows. If the leaders still have all later changes, no search is needed. */
   #listen(after: Timestamp | null): ChangeLog {
     const { clock, subscriptions } = this.#host;
     this.#usedMs = clock.monotonicMs();
@@ -187,7 +187,7 @@ function live(log: ChangeLog, request: FeedRequest, after: Timestamp): FeedPage 
     if (!concerns(request, change)) continue;
     if (change.kind === 'swapped') fail(databaseSwapped(database, change.timestamp));
     wanted.push(change);
-    // The first change that is too much tells where the page ends.
+    // The first change beyond the limit shows where the page ends.
     if (change.timestamp > (wanted[countMax - 1]?.timestamp ?? change.timestamp)) break;
   }
   return pageOf(wanted, log.closed, countMax);

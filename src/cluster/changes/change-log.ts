@@ -1,10 +1,10 @@
 /**
  * The last committed changes of all partitions in one order, that of their commit timestamps.
  *
- * Partitions report their changes apart from each other. A round closes a timestamp in all of them: nothing more can be
- * committed up to it. Then it waits until everything has arrived, and what lies up to the closed timestamp is put in
- * order. So the changes of a transaction over several partitions are together. Partitions without changes write a small
- * entry for this, but only while others have some.
+ * Partitions report their changes independently. A round closes a timestamp in all of them: nothing more can be
+ * committed up to it. Then it waits until all reports have arrived, and sorts the changes up to the closed timestamp.
+ * So the changes of a cross-partition transaction stay together. Partitions without changes write a small entry for
+ * this, but only while other partitions have changes.
  *
  * Bound: CHANGES_BYTES_MAX. The oldest changes are dropped; what comes before `floor` must be read from the history.
  */
@@ -18,10 +18,13 @@ import type { ChangeListener, KeyChange } from '../api.ts';
 const CHANGES_BYTES_MAX = 32 * 1024 * 1024;
 /** Minimum time between the beginnings of two rounds, in ms: a round asks all partitions, and may write to each. */
 const ROUND_GAP_MS = 50;
-/** The same as a multiple of the time that the last one took: where rounds are slow, they must leave time to others. */
+/**
+ * The same as a multiple of the time that the last one took: where rounds are slow, they must leave time for other
+ * work.
+ */
 const ROUND_GAPS = 4;
 const ROUND_GAP_MAX_MS = 1_000;
-/** Changes that are dropped before the array is copied. */
+/** Number of dropped changes at which the array is compacted. */
 const DROPPED_MAX = 10_000;
 
 export interface ChangeLogHost {
@@ -158,8 +161,9 @@ export class ChangeLog implements ChangeListener {
   // Rounds
 
   /**
-   * A round that begins after this call: then everything is in order that was acknowledged before, as far as no
-   * transaction is being decided. False if changes were lost. Rejects with ReplyError if a partition does not answer.
+   * Waits for a round that begins after this call. Everything acknowledged before the call is then in order, unless an
+   * undecided transaction holds it back. Resolves with false if changes were lost. Rejects with ReplyError if a
+   * partition does not answer.
    */
   round(): Promise<boolean> {
     if (this.#running === null) {
@@ -193,7 +197,7 @@ export class ChangeLog implements ChangeListener {
     const { groups } = host;
     const losses = this.#losses;
     const closed = await Promise.all(groups.map((group) => host.close(group, 0)));
-    // Before the first write, too: clients cannot go on from 0.
+    // At least 1, even before the first write, because clients cannot resume from 0.
     const wanted = Math.max(1, ...closed);
     const again = closed.map(async (at, i) => (at >= wanted ? at : host.close(groups[i] ?? 0, wanted)));
     const upTo = Math.min(...(await Promise.all(again)));
@@ -244,7 +248,7 @@ export class ChangeLog implements ChangeListener {
   }
 }
 
-/** Where the changes after the timestamp begin among ordered ones, of which those before `from` do not matter. */
+/** The index of the first ordered change after the timestamp. Changes before index `from` are ignored. */
 export function positionAfter(ordered: readonly (KeyChange | null)[], timestamp: Timestamp, from = 0): number {
   let [low, high] = [from, ordered.length];
   while (low < high) {

@@ -1,9 +1,9 @@
 /**
- * The changes that this node commits as a leader, for the nodes that have asked for them. While none has, nothing is
- * collected.
+ * The changes that this node commits as a leader, for the nodes that have asked for them. While there is no subscriber,
+ * nothing is collected.
  *
- * Bound: a node that takes its reports too slowly, or an entry with very many changes, ends the subscription. The node
- * is told and subscribes again.
+ * Bound: a subscription ends if its node consumes reports too slowly, or if an entry has very many changes. The node is
+ * notified and subscribes again.
  */
 import { ByteWriter } from '../../base/bytes.ts';
 import type { GroupId, LogIndex, NodeId, Timestamp } from '../../base/ids.ts';
@@ -31,7 +31,7 @@ export const UNTAKEN_BYTES_MAX = 16 * 1024 * 1024;
 const ENTRY_CHANGES_BYTES_MAX = 8 * 1024 * 1024;
 const SCRATCH_BYTES_KEPT = 64 * 1024;
 
-/** A replica, as its changes are read. */
+/** The members of a replica that are needed to read its changes. */
 export interface SourceReplica
   extends Pick<Replica, 'group' | 'term' | 'isServing' | 'commitIndex' | 'handedIndex' | 'onCommit' | 'nextChanges'> {
   missedChanges(after: Timestamp): Pick<MissedChanges, 'next' | 'isAtEnd'> | null;
@@ -48,10 +48,12 @@ export interface ChangeSourceHost {
   wake(): void;
 }
 
-/** A subscriber that is told what it has missed, piece by piece, besides what commits meanwhile. */
+/**
+ * A subscriber that is catching up: it gets the missed changes in batches, in addition to those that commit meanwhile.
+ */
 interface Late {
   readonly missed: Pick<MissedChanges, 'next' | 'isAtEnd'>;
-  /** They pass behind the last piece. */
+  /** These are answered after the last batch. */
   readonly fences: Fence[];
 }
 
@@ -115,7 +117,7 @@ export class ChangeSource {
     for (const fence of late.fences) this.fence(node, fence);
   }
 
-  /** Answers behind the changes that have committed by now. */
+  /** Answers the fence after reporting all changes that have committed by now. */
   fence(from: NodeId, fence: Fence): void {
     const feed = this.#feeds.get(fence.group);
     // A node whose subscription has ended was told so, or will notice.
@@ -157,7 +159,7 @@ export class ChangeSource {
     }
   }
 
-  /** This node has stopped to serve the group, or cannot tell its changes. */
+  /** This node has stopped serving the group, or cannot report its changes. */
   ended(group: GroupId): void {
     const feed = this.#feeds.get(group);
     if (feed === undefined) return;
@@ -176,7 +178,7 @@ export class ChangeSource {
     if (feed?.subscribers.delete(node) === true && feed.subscribers.size === 0) this.#close(feed);
   }
 
-  /** The node has taken this many bytes of reports. */
+  /** The node has consumed this many bytes of reports. */
   taken(from: NodeId, bytes: number): void {
     this.#untakenBytes.set(from, Math.max(0, (this.#untakenBytes.get(from) ?? 0) - bytes));
   }

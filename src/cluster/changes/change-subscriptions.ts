@@ -1,8 +1,9 @@
 /**
  * This node's subscriptions to the changes of all partitions, as long as somebody here listens.
  *
- * The leader's term belongs to the subscription. A node sends no request to a new leader before it knows of it, and
- * then the subscription at the earlier one is lost. So no change of what a client here has read goes unnoticed.
+ * A subscription is tied to the leader's term. A node cannot send a request to a new leader before it learns of that
+ * leader, and at that point it marks the old subscription as lost. So no change to a key that a local client has read
+ * goes unnoticed.
  */
 import type { GroupId, NodeId, Term, Timestamp } from '../../base/ids.ts';
 import type { TimerHandle, Timers } from '../../base/platform.ts';
@@ -57,8 +58,8 @@ export class ChangeSubscriptions implements KeyChanges {
   }
 
   /**
-   * These partitions were split or merged. Called before anybody here knows the new ones: what was read in a partition counts as lost
-   * while all of it still belongs there.
+   * These partitions were split or merged. Called before this node uses the new partitions, so that listeners learn of
+   * the loss while every key they have read still maps to its old partition.
    */
   partitionsRepartitioned(groups: readonly GroupId[]): void {
     for (const group of groups) this.#lose(group);
@@ -91,8 +92,8 @@ export class ChangeSubscriptions implements KeyChanges {
   }
 
   /**
-   * Resolves with true when every change was reported that had committed before the call; with false if the reports were
-   * lost meanwhile.
+   * Resolves with true when every change was reported that had committed before the call; with false if the reports
+   * were lost meanwhile.
    */
   fence(partition: GroupId): Promise<boolean> {
     const subscription = this.#subscriptions.get(partition);
@@ -174,7 +175,10 @@ export class ChangeSubscriptions implements KeyChanges {
       if (number !== 0 && leader === node) this.#lose(group);
   }
 
-  /** A new leader is announced, but one that goes on after a failed transfer, or was too busy, is not. */
+  /**
+   * Retries on a timer: a new leader announces itself, but a leader that continues after a failed transfer, or that was
+   * too busy, does not.
+   */
   #subscribeLater(): void {
     if (this.#timer !== null || this.#isClosed) return;
     this.#timer = this.#host.timers.after(AGAIN_MS, () => {

@@ -1,4 +1,4 @@
-/** Reads the values that changes have left, for KAHUNA.WATCH. */
+/** Reads the values that changes wrote, for KAHUNA.WATCH. */
 import type { GroupId } from '../../base/ids.ts';
 import type { KeyRevision, Revisions, RevisionValues } from '../../partition/records/past-changes-codec.ts';
 import { VALUE_TYPES } from '../../values/value.ts';
@@ -16,7 +16,8 @@ export interface ChangeValuesHost {
 }
 
 /**
- * The values of the first changes, up to the end of a transaction. Null: no string, or its past was deleted meanwhile.
+ * The values of the first changes, up to the end of a transaction. Null: not a string, or its history was deleted
+ * meanwhile.
  */
 export async function valuesOf(
   host: ChangeValuesHost,

@@ -32,9 +32,9 @@ export const REPORT_HEAD_BYTES = 12;
 export interface Wanted {
   readonly group: GroupId;
   readonly term: Term;
-  /** 0: the sender wants none any more. */
+  /** 0: the sender unsubscribes. */
   readonly number: number;
-  /** Also the changes since this timestamp are wanted, if the leader still has them all; 0: only those to come. */
+  /** Also requests the changes since this timestamp, if the leader still has them all; 0: only future changes. */
   readonly after: Timestamp;
 }
 

@@ -19,7 +19,7 @@ export class ClusterChanges {
   readonly subscriptions: ChangeSubscriptions;
   readonly #source: ChangeSource;
   readonly #host: ClusterChangesHost;
-  /** Bytes of reports that a node does not know to be taken. */
+  /** Bytes of reports that were consumed here but not yet confirmed, by sending node. */
   readonly #takenBytes = new Map<NodeId, number>();
 
   constructor(host: ClusterChangesHost) {

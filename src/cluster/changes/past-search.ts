@@ -1,9 +1,10 @@
 /**
- * Searches the history of all partitions for changes that the log in memory (change-log.ts) has not. That reads all
- * keys that match, so one search collects many changes, and the next requests of the same watcher take theirs from it.
- * Requests do not wait for the end of a long search: it goes on without them, and whoever asks again joins it.
+ * Searches the history of all partitions for changes that the log in memory (change-log.ts) does not have. A search
+ * reads all matching keys, so it collects many changes at once, and the watcher's next requests are answered from its
+ * result. Requests do not wait for the end of a long search: it continues in the background, and a repeated request
+ * joins it.
  *
- * Bounds: CHANGES_MAX changes a search, the oldest; SEARCHES_MAX searches, of which one runs at a time.
+ * Bounds: the oldest CHANGES_MAX changes per search; SEARCHES_MAX searches, of which one runs at a time.
  */
 import { rethrowIfBug } from '../../base/assert.ts';
 import type { GroupId, Timestamp } from '../../base/ids.ts';
@@ -55,7 +56,7 @@ interface Search {
 
 export class PastSearch {
   readonly #host: PastSearchHost;
-  /** The last used comes last. */
+  /** The most recently used search comes last. */
   #searches: readonly Search[] = [];
   #last: Promise<unknown> = Promise.resolve();
 

@@ -3,7 +3,7 @@
  * `EphemeralClass` is its entry point, for node/. It opens and drops this node's replica as the record of the
  * generation says (generation.ts).
  *
- * The group is an ordinary replica, so requests, waits and repetitions take the same way as those of a partition. A
+ * The group is an ordinary replica, so requests, waits and retries take the same path as those of a partition. A
  * node that restarts comes back like one that has lost its disk (raft/amnesia.ts). A cluster that never uses the class
  * has no such group, and sends no message about it.
  */
@@ -38,7 +38,7 @@ export interface OpenedReplica {
   readonly hasMemory: boolean;
   readonly usedBytes: number;
   receiveSnapshot(from: NodeId, channel: Channel): void;
-  /** It takes part in nothing from this call on. */
+  /** The replica stops participating with this call. */
   close(): Promise<void>;
 }
 
@@ -110,7 +110,9 @@ export class EphemeralClass implements EphemeralView {
     };
   }
 
-  /** True if the class may lose a vote with this node. One that is away is not awaited: it may never come back. */
+  /**
+   * True if the class may lose a vote with this node. A node that is down is not waited for: it may never come back.
+   */
   needs(node: NodeId): boolean {
     return !this.#generation.isEnded && holdersOf(this.#generation).includes(node) && this.#host.isUp(node);
   }
@@ -124,7 +126,7 @@ export class EphemeralClass implements EphemeralView {
     else this.#here.receiveSnapshot(from, channel);
   }
 
-  /** Does the work that is due. Returns the time until the next check that is needed, in ms, or Infinity. */
+  /** Does the work that is due. Returns the time until the next check in ms, or Infinity. */
   look(): number {
     const host = this.#host;
     this.#place();

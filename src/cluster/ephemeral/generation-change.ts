@@ -18,7 +18,10 @@ import {
   verdictOn,
 } from './generation.ts';
 
-/** A voter that is away, and is needed for a majority with memory, is awaited for this many election timeouts. */
+/**
+ * A voter that is down, and is needed for a majority that still has its state, is waited for during this many election
+ * timeouts.
+ */
 const AWAITED_ELECTIONS = 5;
 /** Time between two probes during that wait, in ms. */
 const ASK_AGAIN_MS = 200;
@@ -38,7 +41,7 @@ export interface GenerationChangeHost {
   isAwaited(): boolean;
 }
 
-/** The class lives where the first partition does, so it follows moves, drains and repairs. */
+/** The class is placed on the nodes of the first partition, so it follows moves, drains and repairs. */
 export function wantedVoters({ partitions }: LiveTopology): readonly NodeId[] {
   return partitions[0]?.replicas ?? [];
 }
@@ -64,12 +67,12 @@ export class GenerationChange {
 
   /**
    * The answers of one round are given at different times, between which one node may be restored and another restart.
-   * Two equal rounds show that the same processes lacked their memory at once.
+   * Two equal rounds show that the same processes lacked their state at the same time.
    */
   async #maybeEnd(generation: Generation, revision: number): Promise<void> {
     const { clock, text, log, electionTimeoutMs } = this.#host;
     const first = await this.#look(generation);
-    // Giving up is of use only if the next generation can begin.
+    // Giving up is useful only if the next generation can begin.
     if (first.verdict === 'alive' || (first.verdict === 'waiting' && this.#initialMembers() === null)) return;
     const untilMs = clock.monotonicMs() + (first.verdict === 'waiting' ? AWAITED_ELECTIONS * electionTimeoutMs : 0);
     do {
@@ -104,7 +107,7 @@ export class GenerationChange {
       host.log.info('the ephemeral class begins, empty', { generation: next.number, voters });
   }
 
-  /** The wanted voters that are connected; null if they are no majority. */
+  /** The wanted voters that are connected; null if they are not a majority. */
   #initialMembers(): Generation['founders'] | null {
     const host = this.#host;
     const voters = wantedVoters(host.topology);

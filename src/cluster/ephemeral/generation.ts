@@ -1,18 +1,22 @@
 /**
- * The little that the metadata group stores about the ephemeral class, and the rules by which it changes.
+ * The small record that the metadata group stores about the ephemeral class, and the rules by which it changes.
  *
- * Problem: a Raft group without a log on disk cannot elect a leader once a majority has restarted (raft/amnesia.ts). The
- * class must go on then, empty. But no two groups may serve at once, and fencing tokens must not start over.
+ * Problem: a Raft group without a log on disk cannot elect a leader once a majority has restarted (raft/amnesia.ts).
+ * The class must then continue, empty. But no two groups may serve at once, and fencing tokens must not start over.
  *
- * Idea: each life of the group is a *generation*. Every step is a compare-and-swap on this record:
+ * Idea: each incarnation of the group is a *generation*. Every step is a compare-and-swap on this record:
  *
- * 1. A node that finds the memory lost ends the generation. Each node that learns of that drops its replica for good.
- * 2. A node with a waiting request begins the next one, when so many voters know of the end that the others are no majority.
+ * 1. A node that finds that the group has lost its state ends the generation. Each node that learns of that drops its
+ *    replica for good.
+ * 2. A node with a waiting request begins the next one, once enough voters know of the end that the others cannot form
+ *    a majority.
  *
  * Invariants:
- * - The voters of the group are `voters` or `nextVoters`, or both in a joint change: a change is stored before it is proposed.
+ * - The voters of the group are `voters` or `nextVoters`, or both in a joint change: a change is stored before it is
+ *   proposed.
  * - A generation grants only tokens above those that earlier ones may have granted.
- * - A generation has its own range of terms, so routes prefer its leaders, and messages tell their generation.
+ * - A generation has its own range of terms, so routes prefer its leaders, and the term of a message identifies its
+ *   generation.
  */
 import type { LogIndex, NodeId, Term } from '../../base/ids.ts';
 
@@ -97,14 +101,15 @@ export interface Testimony {
   readonly hasLeader: boolean;
 }
 
-/** True if the other voters are no majority, whichever set of voters is in force. */
+/** True if the other voters cannot form a majority, whichever set of voters is in force. */
 export function blockEveryMajority(nodes: readonly NodeId[], generation: Generation): boolean {
   return voterSetsOf(generation).every((set) => !isMajority(set, (id) => !nodes.includes(id)));
 }
 
 /**
- * lost: the voters that may still have their memory are no majority. waiting: some have lost it, and the others are a majority only
- * with a voter that is away; the generation is given up unless that one returns soon. `removed`: voters that have left the cluster.
+ * lost: the voters that may still have their state are not a majority. waiting: some have lost it, and the others are a
+ * majority only with a voter that is down; the generation is given up unless that one returns soon. `removed`: voters
+ * that have left the cluster.
  */
 export function verdictOn(
   generation: Generation,

@@ -39,7 +39,7 @@ export class VoterProbe {
     this.#own = own;
   }
 
-  /** The testimonies of those nodes that answer in time. */
+  /** The reports of those nodes that answer in time. */
   async ask(nodes: readonly NodeId[]): Promise<readonly Testimony[]> {
     const testimonies = await Promise.all(
       nodes.map(async (node) => {

@@ -98,7 +98,7 @@ export class AppliedBarrier {
     this.#queries.delete(query);
   }
 
-  /** The group was applied further on this node. */
+  /** Called when the applied index of the group has advanced on this node. */
   applied(): void {
     for (const one of this.#waiting) {
       if (!this.#isApplied(one)) continue;

@@ -6,7 +6,7 @@
  *
  * Idea: whenever a link comes up, both sides send which of their replicas are blank: they have seen neither a term nor
  * an entry. If a replica has received this from every other voter since its own start, the group is new, and it may
- * vote. If only one of them is not blank, the replica waits until a leader has restored what was lost. So the very
+ * vote. If even one of them is not blank, the replica waits until a leader has restored what was lost. So the very
  * first start of a cluster needs a link between every two members; after that a majority is enough.
  *
  *   blank:  u32 number, then each: u32 group
@@ -42,7 +42,9 @@ export interface BootstrapHost {
 
 export class Bootstrap {
   readonly #host: BootstrapHost;
-  /** Nodes that have sent, since this start, that their replica of a group is blank. It need not be blank any more. */
+  /**
+   * Nodes that have reported, since this start, that their replica of a group is blank. It need not be blank any more.
+   */
   readonly #blank = new Map<GroupId, Set<NodeId>>();
   /** Groups whose replica here is blank while another voter's is not. */
   readonly #lost = new Set<GroupId>();
@@ -111,7 +113,7 @@ export class Bootstrap {
       const { group, core } = replica;
       if (!core.isAmnesiac) continue;
       const { length: voterCount } = core.confState.voters;
-      // It has moved here, and gets its data.
+      // The replica was moved to this node, and is receiving its data.
       if (voterCount === 0 && core.leader !== 0) continue;
       if (core.isBlank && voterCount > 0 && !this.#lost.has(group)) {
         const members = this.#missing(replica).map((node) => this.#host.nameOf(node));

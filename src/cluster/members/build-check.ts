@@ -3,7 +3,7 @@
  * can still open it.
  *
  * The check opens a link to each member, reads its greeting (greeting.ts) and closes the link. It sends no greeting, so
- * the member does not take the link into use.
+ * the member does not start using the link.
  */
 import { AssertionFailure } from '../../base/assert.ts';
 import { messageOf } from '../../base/errors.ts';
@@ -19,7 +19,7 @@ import { type Greeting, incompatibilityOf, readGreeting, sendGreeting } from './
 /** Longest time for the answer of a member, and the pause before the next round, in ms. */
 const ANSWER_MS = 3_000;
 const AGAIN_MS = 300;
-/** Interval at which a node says why it is still waiting, in ms. */
+/** Interval at which a node logs why it is still waiting, in ms. */
 const SAY_MS = 10_000;
 /** Identifies the connections of a check; a running node draws its boot epoch at random. */
 const CHECK_BOOT_EPOCH = 0;
@@ -32,7 +32,10 @@ export interface BuildCheck {
   readonly known: KnownVersions;
 }
 
-/** Asks each member once. Ends the process if one runs a build that this one cannot work with. Returns who answered. */
+/**
+ * Asks each member once. Exits the process if one runs a build that this one cannot work with. Returns the members that
+ * answered.
+ */
 export async function checkBuilds(check: BuildCheck): Promise<readonly TopologyNode[]> {
   const { topology, known, platform } = check;
   const others = topology.nodes.filter(({ id }) => id !== topology.self.id);
@@ -48,9 +51,9 @@ export async function checkBuilds(check: BuildCheck): Promise<readonly TopologyN
 }
 
 /**
- * For a directory whose format is older than any version of this build. The members that cannot be reached may still run
- * the earlier build, and would need this node back. So it waits until a majority runs a compatible build, and meanwhile
- * answers the checks of other nodes that wait.
+ * For a directory whose format is older than any version of this build. The members that cannot be reached may still
+ * run the earlier build, and would need this node back. So it waits until a majority runs a compatible build, and
+ * meanwhile answers the checks of other nodes that wait.
  */
 export async function awaitUpgradedMajority(
   check: BuildCheck,
@@ -102,7 +105,7 @@ async function greetingOf(check: BuildCheck, { id, host, port }: TopologyNode): 
 async function answer(check: BuildCheck, connection: Connection): Promise<void> {
   const channel = channelOf(check, connection);
   try {
-    // A running node would take a greeting for the start of a link.
+    // A running node would mistake a greeting for the start of a link.
     if ((await channel.accept()).bootEpoch === CHECK_BOOT_EPOCH) sendGreeting(channel, check.known);
     connection.end();
     check.platform.timers.after(CLOSE_GRACE_MS, () => channel.close());

@@ -1,18 +1,18 @@
 /**
  * The version of the cluster (versions.ts), as in etcd.
  *
- * Problem: during an upgrade, nodes of two builds run in one cluster, and each may go back to the earlier build. That
- * build must never meet data or messages that it would misread.
+ * Problem: during an upgrade, nodes of two builds run in one cluster, and each may be rolled back to the earlier build.
+ * That build must never encounter data or messages that it would misread.
  *
  * Idea: every node says at the start of a link which versions its build knows (greeting.ts). When the leader of the
  * metadata group is connected to all members and all know a later version, it writes that version into the list of
  * members. The list changes by compare-and-swap, so no node can join unchecked in between.
  *
- * - The version never falls. A node takes the highest one that its list, its directory or another node has.
+ * - The version never decreases. A node adopts the highest one that its list, its directory or another node has.
  * - A node uses a version only after it has stored it, and has marked its directory with the version's data format.
- * - On every connection the version goes before the first message that is written at it, and the receiver handles
- *   nothing further until it has stored the version, too (transport/channel.ts). So a directory is marked before new
- *   data reaches it, even if its node is behind in the metadata group or has lost its disk.
+ * - On every connection the version is sent before the first message that is written at that version, and the receiver
+ *   handles nothing further until it has stored the version, too (transport/channel.ts). So a directory is marked
+ *   before new data reaches it, even if its node is behind in the metadata group or has lost its disk.
  * - There is no link to a node whose build does not know the version.
  *
  * A node that is downgraded just as the decision is made is refused like any other outdated node.
@@ -120,13 +120,16 @@ export class ClusterVersion implements LinkVersion {
     }
     const refusal = refused(found.reason, REFUSALS.version);
     channel.refuse(refusal);
-    // A node that works with others is not ended by a single one.
+    // A node that already works with other nodes does not exit because of a single incompatible one.
     if (found.outdated === 'this' && this.#host.transport().upCount === 0)
       this.#host.platform.process.fatal('incompatible', found.reason);
     throw refusal;
   }
 
-  /** Ends the link to a node whose build does not know the version; it may have gone back just before the decision. */
+  /**
+   * Closes the link to a node whose build does not know the version; it may have been downgraded just before the
+   * decision.
+   */
   disconnectIfOutdated(node: NodeId): void {
     if (this.newestAt(node) >= this.#decided) return;
     this.#host.transport().disconnect(node, new Error(`its build does not know version ${this.#decided}`));
@@ -149,7 +152,10 @@ export class ClusterVersion implements LinkVersion {
     void this.adopt(version);
   }
 
-  /** Resolves when the decided version is the current one. After `close` it never does, so no link goes on unmarked. */
+  /**
+   * Resolves when the decided version is the current one. After `close` it never does, so no link continues while the
+   * directory is unmarked.
+   */
   async #store(): Promise<void> {
     while (this.#stored !== this.#decided) {
       if (this.#isClosed) return new Promise(() => undefined);

@@ -1,6 +1,6 @@
 /**
- * Tells the other nodes when this node's disk has little space, and keeps what they tell. A node with plenty of space
- * says nothing, and so does a build that does not know the message; it ignores the reports of others.
+ * Notifies the other nodes when this node is low on disk space, and stores their reports. A node with plenty of space
+ * sends nothing. Neither does a build that does not know the message, which also ignores the reports of others.
  *
  *   diskSpace:  u8 position in DISK_LEVELS | u32 size of the longest write that fits
  */
@@ -13,7 +13,7 @@ import { MESSAGE_KINDS } from '../message-kinds.ts';
 
 /** No write is that long. */
 const PLENTY: DiskReport = { level: 'ok', writeBytesMax: 1024 * 1024 * 1024 };
-/** A change of the size by a smaller share is not reported. */
+/** A change of the size by a smaller fraction is not reported. */
 const CHANGE_MIN = 1 / 8;
 
 export class DiskReports implements ClusterDisks {

@@ -1,9 +1,10 @@
 /**
- * How a node becomes a member. It connects to any member, proves that it knows the secret, and sends its name and address.
- * The member adds it to the list (members.ts) and answers with the list, from which the node starts like any other.
+ * How a node becomes a member. It connects to any member, proves that it knows the secret, and sends its name and
+ * address. The member adds it to the list (members.ts) and answers with the list, from which the node starts like any
+ * other.
  *
- * A member that has lost its disk asks in the same way, and gets its old number: Raft gives it no vote before it has its
- * data again (raft/amnesia.ts).
+ * A member that has lost its disk asks in the same way, and gets its old number: Raft gives it no vote before it has
+ * its data again (raft/amnesia.ts).
  *
  *   greeting: see greeting.ts; releases up to 0.2.0 send none
  *   request:  u32 data format, u32 port | name | host (both after their lengths)
@@ -38,7 +39,7 @@ export interface JoinAnswer {
 /** Longest time for an answer, and the pause before the next attempt, in ms. */
 const ANSWER_MS = 10_000;
 const AGAIN_MS = 300;
-/** Interval at which a node says why it is still waiting, in ms. */
+/** Interval at which a node logs why it is still waiting, in ms. */
 const SAY_MS = 10_000;
 
 /** Throws KahunaError 'BYTES_MALFORMED'. */
@@ -52,7 +53,7 @@ export function readJoinRequest(payload: Uint8Array): JoinRequest {
   return { format, port, name, host };
 }
 
-/** The newest version that a node knows which has sent no greeting. Release 0.2.0 has format 6 and version 3. */
+/** The newest version known to a node that sent no greeting. Release 0.2.0 has format 6 and version 3. */
 export function impliedVersion({ format }: JoinRequest): number {
   return format >= 6 ? 3 : 0;
 }
@@ -81,13 +82,13 @@ export interface JoiningNode {
   readonly platform: Platform;
   readonly log: Logger;
   readonly secret: string;
-  /** The cluster's side of any members. */
+  /** The cluster addresses of any members. */
   readonly contacts: readonly { readonly host: string; readonly port: number }[];
   readonly member: Member;
   readonly known: KnownVersions;
 }
 
-/** Asks until a member has answered. Rejects with KahunaError 'JOIN' if the cluster does not want this node. */
+/** Asks until a member has answered. Rejects with KahunaError 'JOIN' if the cluster refuses this node. */
 export async function join(node: JoiningNode): Promise<MemberList> {
   const { clock, timers } = node.platform;
   let sayAtMs = clock.monotonicMs();

@@ -30,7 +30,7 @@ export interface LeadershipsHost {
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   /** False if the node's disk is below its reserve. */
   hasSpace(node: NodeId): boolean;
-  /** Those of groups that live in memory. */
+  /** The replicas of in-memory groups. */
   otherReplicas(): readonly Replica[];
 }
 
@@ -53,7 +53,7 @@ export class Leaderships {
     this.#upSinceMs.delete(node);
   }
 
-  /** The preferred nodes may be others: looks at once, also where an attempt has failed. */
+  /** The preferred leaders may have changed: checks at once, even for groups where an attempt has failed. */
   preferenceChanged(): void {
     this.#lastMoveMs = Number.NEGATIVE_INFINITY;
     this.#preferredMs.clear();
@@ -85,11 +85,11 @@ export class Leaderships {
 
   /**
    * Hands all leaderships over to connected nodes. Resolves when none is left, or when the time is over. A leadership
-   * that comes back stays: the other node is shutting down too, and the two would pass it to and fro.
+   * that comes back stays: the other node is shutting down too, and the two would pass it back and forth.
    */
   async handOver(timeoutMs: number): Promise<void> {
     const { replicas, transport, platform } = this.#host;
-    // Else the others would hand leaderships back while clients take their leave.
+    // Otherwise the other nodes would hand leaderships back while clients are drained.
     for (const node of this.#upSinceMs.keys()) {
       if (transport.begin(node, MESSAGE_KINDS.shuttingDown, false) !== null) transport.end(node);
     }

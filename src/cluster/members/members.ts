@@ -76,7 +76,10 @@ export class Members {
     };
   }
 
-  /** A start would find the current list. Replicas come and go only then, so that it explains what is on the disk. */
+  /**
+   * True if the file holds the current list. Replicas are added and removed only then, so that the list read at a
+   * restart matches what is on the disk.
+   */
   get isStored(): boolean {
     return this.#stored === this.#host.topology.list;
   }
@@ -95,7 +98,7 @@ export class Members {
     changed();
   }
 
-  /** Without the file, the next start has to ask those that it knows from earlier. */
+  /** Without the file, the next start has to ask the members of an earlier list. */
   #store(): void {
     const { topology, timers, log, disk, dataDirectory } = this.#host;
     this.#again?.cancel();
@@ -127,7 +130,7 @@ export class Members {
     );
   }
 
-  /** Sends the list: a node that was away for long, or has lost its disk, may know nobody else who could tell it. */
+  /** Sends the list: a node that was down for long, or has lost its disk, may know no other node that could send it. */
   linkUp(node: NodeId): void {
     this.#told.delete(node);
     this.tell(node);
@@ -176,8 +179,8 @@ export class Members {
   }
 
   /**
-   * Changes the list, again if others change it meanwhile. `next` returns null if nothing is to change. Rejects with
-   * ReplyError.
+   * Changes the list, and retries if other nodes change it meanwhile. `next` returns null if nothing is to change.
+   * Rejects with ReplyError.
    */
   async change(next: (list: MemberList) => MemberList | null): Promise<void> {
     const { text, topology } = this.#host;

@@ -1,6 +1,6 @@
 /**
  * This folder handles the relations between nodes: messages, leaderships, clocks, and replicas that are new or damaged.
- * `Peers` writes the messages of this node and knows the other nodes' addresses and boots. node/ creates these
+ * `Peers` writes the messages of this node and knows the other nodes' addresses and boot epochs. node/ creates these
  * components; snapshots/ uses `KeepAlive`.
  */
 import { ByteReader } from '../../base/bytes.ts';
@@ -62,7 +62,7 @@ export class Peers {
     return this.#addresses.get(node) ?? UNKNOWN;
   }
 
-  /** Boot of a connected node; 0 if it is unknown. */
+  /** Boot epoch of a connected node; 0 if it is unknown. */
   bootEpochOf(node: NodeId): number {
     return this.#bootEpochs.get(node) ?? 0;
   }

@@ -1,8 +1,8 @@
 /**
  * Replicas with damaged data, from the discovery of the damage until the data was rebuilt from another replica.
  *
- * Problem: LevelDB hides damage. If the seal of a record does not fit, or the database has lost synced data, the data
- * of this replica is wrong, in this record and perhaps in others.
+ * Problem: LevelDB hides damage. If the seal (checksum) of a record does not match, or the database has lost synced
+ * data, the data of this replica is wrong, in this record and perhaps in others.
  *
  * Idea: only the data is suspect. The Raft log has its own checksums, and votes and acknowledgements concern only the
  * log. So the replica continues to vote and to store entries, and the group is no weaker. It stops everything that
@@ -109,7 +109,7 @@ export class Quarantine {
     await this.#host.disk.syncDirectory(this.#directory);
   }
 
-  /** Changes are made one after the other, so that an end never overtakes its beginning. */
+  /** Changes are made one after the other, so that the removal of a mark never overtakes its creation. */
   #change(change: () => Promise<void>): void {
     this.#writing = this.#writing.then(change).catch((error: unknown) => {
       this.#host.process.fatal('dataWrite', 'the mark of a damaged replica could not be changed', error);

@@ -108,7 +108,7 @@ export class Quiescer {
   }
 
   // -------------------------------------------------------------------------------------------------------------
-  // Falling asleep
+  // Quiescing
 
   #maybeLull(replica: Replica): void {
     const { transport, version, platform } = this.#host;
@@ -155,7 +155,7 @@ export class Quiescer {
   }
 
   // -------------------------------------------------------------------------------------------------------------
-  // Pulses
+  // Coalesced heartbeats
 
   #sendCoalescedHeartbeat(partner: Partner): void {
     if (!partner.sharesQuiescedGroups) return;
@@ -192,7 +192,7 @@ export class Quiescer {
   }
 
   // -------------------------------------------------------------------------------------------------------------
-  // Rousing
+  // Waking
 
   awakeTold(from: NodeId, payload: Uint8Array): void {
     const { led, following } = this.#partner(from);

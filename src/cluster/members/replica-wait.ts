@@ -12,7 +12,7 @@ import { MESSAGE_KINDS } from '../message-kinds.ts';
 
 /** Time between two checks of the followers' progress, in ms. */
 const CHECK_GAP_MS = 5;
-/** WAIT 0 waits without end: the leader is asked again after this time, in ms. */
+/** WAIT 0 waits indefinitely: the leader is asked again after this time, in ms. */
 const QUERY_MS = 1_000;
 
 interface Waiter {
@@ -50,7 +50,7 @@ export class ReplicaWait {
   }
 
   /**
-   * Resolves with the number of voters, when `count` is reached or the time is over; `timeoutMs` 0 waits without end.
+   * Resolves with the number of voters, when `count` is reached or the time is over; `timeoutMs` 0 waits indefinitely.
    */
   async wait(
     group: GroupId,

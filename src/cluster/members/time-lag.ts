@@ -1,7 +1,7 @@
 /**
  * Stores by how much partition time lags behind the wall clock of a single node.
  *
- * Problem: after a restart, a node without others has only its wall clock to continue from (partition-time.ts). If that
+ * Problem: after a restart, a single node has only its wall clock to continue from (partition-time.ts). If that
  * was set forward since the last start, as NTP does after a boot with a wrong clock, every lease and every time to live
  * would be shorter by the step.
  *

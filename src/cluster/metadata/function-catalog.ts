@@ -1,7 +1,7 @@
 /**
  * The libraries of functions, which all nodes share (shared-text.ts).
  *
- * A call brings the revision of the libraries that its client's node knows (commands/functions.ts). A leader that lags
+ * A call carries the revision of the libraries that its client's node knows (commands/functions.ts). A leader that lags
  * behind asks for the current ones before it evaluates the call.
  */
 import { whenSettled } from '../../base/when-settled.ts';
@@ -21,7 +21,7 @@ export class ReplicatedFunctions implements FunctionCatalog {
   #libraries = Libraries.none;
   /** Of `#libraries`. */
   #readRevision = 0;
-  /** Ends with the last change that a client of this node has asked for. */
+  /** Resolves when the last change that a client of this node has requested is done. */
   #changes: Promise<void> = Promise.resolve();
 
   constructor(text: Pick<SharedText, 'revision' | 'text' | 'isCurrent' | 'refresh' | 'replace'>) {

@@ -73,7 +73,7 @@ export const killSpec: DataCommand = defineCommand({
   run: (): Reply => NOT_BUSY,
 });
 
-/** A read of nothing: its answer shows that the leader still leads. */
+/** An empty read: its answer shows that the leader still leads. */
 export const confirmSpec: DataCommand = defineCommand({
   name: '%CONFIRM',
   group: 'server',

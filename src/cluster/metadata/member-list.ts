@@ -12,7 +12,7 @@ import { type IsUp, withEnoughReplicas, withReplicas } from './placement.ts';
 
 /** Bounds the size of the list, and the votes that the metadata group needs. */
 export const NODES_MAX = 100;
-/** As many as a cluster may begin with. */
+/** The same as the limit for a new cluster. */
 export const PARTITIONS_MAX = 1_024;
 
 /** The list with one more node, which gets a replica of each partition that has fewer than it may have. */
@@ -24,7 +24,7 @@ export function withNode(list: MemberList, member: Member): MemberList {
 }
 
 /**
- * The list in which a new node has the replicas of a lost one. It has a new number, so no group takes it for the old
+ * The list in which a new node has the replicas of a lost one. It has a new number, so no group mistakes it for the old
  * voter.
  */
 export function withReplacement(list: MemberList, lost: NodeId, { name, host, port }: Member): MemberList {

@@ -2,8 +2,8 @@
  * Merges in the list of members (rebalancing/merges.ts). Each attempt reserves the number of its new group, and no
  * number is used again. A number without replicas is that of a partition that was merged, or of an attempt.
  *
- * The list keeps each number, split and merge: a node that was away tells by them what its replicas have become. So
- * merges end at NUMBERS_MAX. Splits go on, and without merges PARTITIONS_MAX bounds them.
+ * The list keeps each number, split and merge: a node that was down uses them to find out what became of its replicas.
+ * So merges stop at NUMBERS_MAX. Splits remain possible, and without merges PARTITIONS_MAX bounds them.
  */
 import type { GroupId } from '../../base/ids.ts';
 import type { ListedMerge, MemberList } from '../topology.ts';
@@ -18,8 +18,8 @@ export function hasNumbersToMerge({ replicas }: MemberList): boolean {
 }
 
 /**
- * planned: the current attempt to merge is to begin this group. abandoned: an earlier attempt was to. merged: another
- * group has its slots. unlisted: the metadata group, or one that is newer than the list.
+ * planned: the current attempt to merge will create this group. abandoned: an earlier attempt would have created it.
+ * merged: another group has its slots. unlisted: the metadata group, or one that is newer than the list.
  */
 export type Standing = 'partition' | 'planned' | 'abandoned' | 'merged' | 'unlisted';
 
@@ -47,7 +47,7 @@ export function withMerging(list: MemberList, pair: Omit<ListedMerge, 'to'>, sta
   return withAttempt(withReplicas(list, list.replicas.with(moving - 1, wantedOf(list, staying))), pair, 1);
 }
 
-/** The list in which the current attempt is abandoned: for another one, if a number is left. */
+/** The list in which the current attempt is abandoned, and replaced by a new one if a number is left. */
 export function withNextAttempt(list: MemberList): MemberList {
   const { merging } = list;
   if (merging === undefined || !hasNumbersToMerge(list)) return withoutMerging(list);

@@ -82,7 +82,7 @@ export function withMove(list: MemberList, { partition, from, to }: Move): Membe
 /** A group that has no members but the wanted ones. */
 export interface Settled {
   readonly partition: GroupId;
-  /** All of those vote, too. */
+  /** True if all wanted nodes are also voters. */
   readonly isComplete: boolean;
 }
 
@@ -139,8 +139,8 @@ export function withEnoughReplicas(list: MemberList, isUp: IsUp): MemberList {
 }
 
 /**
- * A group that would have no majority that is up, in words; null if there is none. A move that `before` has begun does
- * not count: if its target is away, the old replicas go on.
+ * Describes a group that would have no live majority; null if there is none. A move that was already under way in
+ * `before` does not count: if its target is down, the old replicas keep serving.
  */
 export function missingMajority(before: MemberList, list: MemberList, isUp: IsUp): string | null {
   const staying = list.nodes.flatMap(({ id, state }) => (state === 'leaving' ? [] : [id]));

@@ -113,7 +113,7 @@ export class ReplicatedScripts implements ScriptCatalog {
     return this.#group.state()?.flushedAt[NAMESPACE] ?? 0;
   }
 
-  /** The metadata group was applied further on this node: a flush clears `#bodies`. */
+  /** Called when this node has applied more of the metadata log: a flush clears `#bodies`. */
   applied(): void {
     const flushedAt = this.#appliedFlush;
     if (flushedAt === this.#flushedAt) return;

@@ -1,7 +1,7 @@
 /**
  * A text that all nodes share: the users of the cluster (server/access/), its functions (function-catalog.ts) and its
- * members (member-list.ts). It lies in the metadata group: durable on a majority when a change is acknowledged, and the
- * same on every node once that has applied it.
+ * members (member-list.ts). It is stored in the metadata group: durable on a majority when a change is acknowledged,
+ * and the same on every node once that has applied it.
  *
  * Each change names the revision on which it is based, and the leader refuses it if there is a later one. So no change
  * is lost when two clients change users at once.
@@ -144,8 +144,8 @@ export class SharedText implements TextCatalog {
   }
 
   /**
-   * False until this node, after its start, knows a state that was in force then: before that it would go by rights
-   * that were taken away.
+   * False until this node knows a state that is at least as recent as its own start. Before that, it might honour
+   * permissions that were revoked.
    */
   get isCurrent(): boolean {
     return this.#isCurrent;
@@ -176,7 +176,7 @@ export class SharedText implements TextCatalog {
     this.#retry?.cancel();
   }
 
-  /** The metadata group was applied further on this node. */
+  /** Called when this node has applied more of the metadata log. */
   applied(): void {
     try {
       const { name } = this.#specs;

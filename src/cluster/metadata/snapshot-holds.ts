@@ -1,7 +1,7 @@
 /**
  * Protects the versions that snapshot transactions of this node may read, by holds (cluster/holds.ts). A hold protects
  * all later timestamps too, so transactions that begin within REUSE_MS of each other share one. Holds are not released:
- * their lease covers the longest transaction, and those of a dead node simply end.
+ * their lease covers the longest transaction, and those of a dead node simply expire.
  */
 import type { Timestamp } from '../../base/ids.ts';
 import type { Clock } from '../../base/platform.ts';
@@ -9,7 +9,7 @@ import type { HoldsApi } from '../holds.ts';
 
 /** Further transactions may share a hold for this time after it was requested, in ms. */
 const REUSE_MS = 5_000;
-/** Leases are measured by another clock, so they are longer by this share and this many ms. */
+/** Leases are measured by another clock, so they are longer by this fraction and this many ms. */
 const DRIFT = 0.1;
 const SLACK_MS = 1_000;
 

@@ -193,7 +193,7 @@ export class EphemeralReplica implements OpenedReplica {
     );
   }
 
-  /** The log begins behind a first entry, so that every node without memory gets a snapshot, which names the voters. */
+  /** The log begins after a first entry, so that every node without state gets a snapshot, which names the voters. */
   #firstLog(): RecoveredGroup {
     const { generation } = this.#opening;
     const { index } = SPLIT_OFF_AT;
@@ -217,7 +217,7 @@ export class EphemeralReplica implements OpenedReplica {
     return {
       node: options.identity.node,
       clock,
-      // Each replica must draw another number for its lack of memory (raft/amnesia.ts).
+      // Each replica must draw a different random number to identify its loss of state (raft/amnesia.ts).
       random: random.fork(`ephemeral ${random.u32()}`),
       log: this.#log,
       raftLog: NO_LOG,

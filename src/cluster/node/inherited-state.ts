@@ -1,4 +1,7 @@
-/** The state that a group takes from the partitions before it, when a split (split-off.ts) or a merge (merge-in.ts) begins it. */
+/**
+ * The state that a group inherits from its source partitions, when a split (split-off.ts) or a merge (merge-in.ts)
+ * creates it.
+ */
 import type { LogIndex } from '../../base/ids.ts';
 import { ReplicaDamaged } from '../../partition/damage.ts';
 import type { PartitionTime } from '../../partition/partition-time.ts';
@@ -10,7 +13,7 @@ import type { RecoveredGroup } from '../../storage/log/types.ts';
 /** A group that is on the disk, and not open yet. */
 export interface InheritedState {
   readonly log: RecoveredGroup;
-  /** The times of the partitions that it comes from, by which its leases count. */
+  /** The times of the partitions that it comes from, by which its leases are measured. */
   readonly timesBefore: readonly PartitionTime[];
   /** Those of the answers that were stored for it; empty if they are not known. */
   readonly generations: readonly AnswerGeneration[];
@@ -22,11 +25,12 @@ export interface HandedAnswers {
 }
 
 /**
- * The answers of partitions, each up to an entry, that may still be asked for. Null if a replica has found them damaged, and has left
- * service.
+ * The stored answers that retried requests may still need, for each partition up to a given entry. Null if a replica
+ * has found them damaged, and has stopped serving.
  *
- * A partition may itself have got answers from a split or a merge. These keep their age, and count once if two partitions have them.
- * Otherwise changes in quick succession would never drop an answer, and each merge after a split would double them.
+ * A partition may itself have got answers from a split or a merge. These keep their age, and count once if two
+ * partitions have them. Otherwise changes in quick succession would never drop an answer, and each merge after a split
+ * would double them.
  */
 export function answersToHandOn(parts: readonly (readonly [Replica, LogIndex])[]): HandedAnswers | null {
   const kept = new Map<AnswerGeneration, readonly RecordedAnswer[]>();
@@ -35,7 +39,7 @@ export function answersToHandOn(parts: readonly (readonly [Replica, LogIndex])[]
     if (answers === null) return null;
     const nowMs = clock.monotonicMs();
     let at = 0;
-    // Asked after the answers: if the carried ones have become old in between, too many are kept, and not too few.
+    // Read after the answers, so that if inherited answers expire in between, too many are kept rather than too few.
     for (const generation of window.carriedGenerations) {
       if (nowMs - generation.sinceMs <= requestWindowMs) kept.set(generation, answers.slice(at, at + generation.count));
       at += generation.count;

@@ -1,5 +1,5 @@
 /**
- * The groups that have a replica on this node, as the list of members and the disk tell them. After a split the two may
+ * The groups that have a replica on this node, according to the list of members and the disk. After a split the two may
  * differ for a while: the list learns of it when the entry was applied somewhere, and a node that was down applies it
  * later. A partition that was merged keeps its placement for as long as its log is here.
  */

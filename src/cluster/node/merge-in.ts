@@ -1,13 +1,13 @@
 /**
- * The beginning of a group that a merge makes (rebalancing/merges.ts), on each node that has both partitions.
+ * Creates the group that results from a merge (rebalancing/merges.ts), on each node that has both partitions.
  *
  * When both replicas here are frozen, the node *prepares*: it stores the first state of the new group with the answers
  * of both, makes a checkpoint, and then writes the new log. So that log proves that the records are here, durably, and
  * that no entry will be applied to them again. Frozen replicas take no snapshots, so the records stay as they are.
  *
  * When the stored list says that the merge has happened, the node *absorbs*: it closes the two replicas, drops their
- * logs without their records, and opens the new one. A start does the same with what it finds. If the attempt was
- * abandoned, the new log goes.
+ * logs without their records, and opens the new one. Startup does the same with what it finds on the disk. If the
+ * attempt was abandoned, the new log is deleted.
  *
  * A node without the new log deletes the two replicas with their records (replica-removal.ts), and gets a copy if it
  * needs one. It may have lost its disk, so it begins without a vote. It cannot prepare a second time, because it first
@@ -37,7 +37,7 @@ export interface MergeInEvents {
 type Pair = readonly [Replica, Replica];
 
 export class MergeIn {
-  /** The slots that are between the two replicas and the new one; null if there are none. */
+  /** The slots that are being handed from the two replicas to the new one; null if there are none. */
   slots: SlotSpan | null = null;
   readonly #options: ClusterNodeOptions;
   readonly #components: NodeComponents;
@@ -83,7 +83,7 @@ export class MergeIn {
     return (this.#begun.get(group) ?? null) !== null;
   }
 
-  /** How far this node is with the current attempt. */
+  /** This node's progress in the current attempt. */
   stageOf(merge: ListedMerge): MergeStage {
     if (this.#isPrepared(merge.to)) return MERGE_STAGES.prepared;
     return this.#syncedFor === merge.to && this.#fitPair(merge) !== null ? MERGE_STAGES.fit : MERGE_STAGES.unfit;

@@ -75,7 +75,7 @@ export interface NodeCallbacks {
   runDue(): void;
   /** The list of members has changed. */
   membersChanged(): void;
-  /** How far this node is with a merge. */
+  /** This node's progress in a merge. */
   mergeStageOf(merge: ListedMerge): MergeStage;
   openEphemeral(opening: Opening): OpenedReplica;
 }
@@ -657,7 +657,7 @@ export class NodeComponents {
   #partitionsRepartitioned(topology: LiveTopology, groups: readonly GroupId[]): void {
     for (const group of groups) {
       const replica = this.engine.replicas.get(group);
-      // It has not noticed yet that there was a later leader: its requests are repeated there.
+      // The replica has not noticed yet that there is a later leader: its requests are retried there.
       if (replica === undefined || replica.isListed || replica.core.role !== 'leader') continue;
       replica.core.resign();
       replica.runDue();

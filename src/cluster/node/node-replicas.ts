@@ -37,7 +37,7 @@ import { ReplicaRemoval } from './replica-removal.ts';
 import { replicaSettings } from './replica-settings.ts';
 import { SplitOff } from './split-off.ts';
 
-/** A node with more replicas than this takes care that its start does not last longer with each of them. */
+/** A node with more replicas than this takes measures so that its startup time does not grow with their number. */
 const FEW_REPLICAS_MAX = 32;
 
 export class NodeReplicas implements ReplicaHost {
@@ -131,9 +131,9 @@ export class NodeReplicas implements ReplicaHost {
   }
 
   /**
-   * Among many groups that begin together and draw their timeouts, some split their votes several times in a row, and
-   * the node is not ready before the last one has a leader. So the preferred leader stands first. That also saves the
-   * transfer to it.
+   * Among many groups that begin together and draw random timeouts, some split their votes several times in a row, and
+   * the node is not ready before the last one has a leader. So the preferred leader campaigns first. That also saves a
+   * leadership transfer.
    */
   #firstTimeoutOf({ id }: LocalPlacement): FirstTimeout {
     return this.#options.topology.replicasOf(id)[0] === this.node ? 'early' : 'late';
@@ -164,7 +164,7 @@ export class NodeReplicas implements ReplicaHost {
     this.#mayReleaseLog();
   }
 
-  /** Does the work that is due: replicas that waited for the list come, and those that have moved away go. */
+  /** Does the work that is due: opens replicas that waited for the list, and removes those that have moved away. */
   look(): void {
     const { members, memberText } = this.#components;
     if (this.#postponed.size > 0 && memberText.isCurrent && members.isStored) {
@@ -175,7 +175,7 @@ export class NodeReplicas implements ReplicaHost {
     this.mergeIn.look();
   }
 
-  /** Opens and removes no more replicas. */
+  /** Stops opening and removing replicas. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await Promise.all([this.#removal.close(), this.mergeIn.close()]);
@@ -222,7 +222,7 @@ export class NodeReplicas implements ReplicaHost {
       this.raftLog.releaseRecovered();
   }
 
-  /** `isLate`: at the start, it was not to be here, or another partition had its slots. */
+  /** `isLate`: at startup, the replica was not assigned to this node, or another partition had its slots. */
   #open(
     { id: group, slots: placed, hasOthers }: LocalPlacement,
     {
@@ -240,7 +240,7 @@ export class NodeReplicas implements ReplicaHost {
     const { platform, data, raftLog, topology } = this.#options;
     const isMetadata = group === METADATA_GROUP;
     const hasLog = hasTakenPart(raftLog.recovered.get(group));
-    // Its records went with those of the other partition, unless that one was split here.
+    // Its records were deleted with those of the other partition, unless that one was split here.
     const isLost = isLate && hasLog && begun === undefined;
     const quarantine = isLost
       ? 'a copy of another partition has replaced it'

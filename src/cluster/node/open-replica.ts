@@ -46,7 +46,7 @@ export interface StoredGroup {
 export interface OpenGroupOptions {
   readonly group: GroupId;
   readonly node: NodeId;
-  /** Voters at the first start of the group; empty if this node was none of them. */
+  /** Voters at the first start of the group; empty if this node was not one of them. */
   readonly voters: readonly NodeId[];
   /**
    * True if this may be that start. Otherwise a replica without a log learns the members with its data: the first
@@ -118,8 +118,8 @@ function afterSplit(options: OpenGroupOptions, begun: RecoveredGroup): StoredGro
   const { index, term, state } = begun.checkpoint;
   const applied = { index, term, state: decodePartitionState(state) };
   const core = makeCore(options, { applied, ...entriesOf(begun, applied), stored: begun });
-  // Only a snapshot brings a checkpoint past that of the partition that was split, whose replay has now put back older
-  // records.
+  // Only a snapshot moves the checkpoint past that of the split partition, and replaying that partition has now
+  // restored older records.
   const damage =
     index > SPLIT_OFF_AT.index && options.hasOthers ? 'a replay of its split has overwritten its snapshot' : null;
   return { applied, checkpoint: begun.checkpoint, core, earlier: [], damage };
@@ -140,8 +140,8 @@ function atCheckpoint({ checkpoint }: RecoveredGroup, first: PartitionState): Ap
 }
 
 /**
- * `damage` is set if LevelDB lacks data that it must have. If the log lacks entries that LevelDB has, the process ends,
- * because a log cannot be rebuilt.
+ * `damage` is set if LevelDB lacks data that it must have. If the log lacks entries that LevelDB has, the process
+ * exits, because a log cannot be rebuilt.
  */
 function startOf(
   options: OpenGroupOptions,

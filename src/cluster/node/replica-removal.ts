@@ -2,11 +2,12 @@
  * Deletes the replicas that have moved to other nodes, or were merged without this node, one at a time.
  *
  * The list that a node knows may be old, and the group may count on the replica again. So the replica first stops
- * answering, and then the node reads the current list. If the node is no holder there (metadata/placement.ts), no
+ * answering, and then the node reads the current list. If the node is not a holder there (metadata/placement.ts), no
  * leader has counted on it since. If it gets the partition again, it begins like a node that has lost its disk
  * (raft/amnesia.ts).
  *
- * Log and data cannot be deleted in one step. The file `removal` names them meanwhile, and a start finishes the work.
+ * Log and data cannot be deleted in one step. The file `removal` names them meanwhile, and the next startup finishes
+ * the work.
  */
 import { type GroupId, METADATA_GROUP } from '../../base/ids.ts';
 import { carriedAnswersKey } from '../../partition/records/carried-answers.ts';

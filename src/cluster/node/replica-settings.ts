@@ -3,7 +3,9 @@ import type { ReplicaOptions } from '../../partition/replica/replica-host.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
 import { electionTicksOf } from './raft-ticks.ts';
 
-/** Length of a lease as a share of the shortest election timeout, in thousandths; the rest allows for clock drift. */
+/**
+ * Length of a lease as a fraction of the shortest election timeout, in thousandths; the rest allows for clock drift.
+ */
 const LEASE_PER_MILLE = 900;
 /** Answers to requests are kept longer than any deadline by this time, in ms. */
 const REQUEST_WINDOW_SLACK_MS = 5_000;
@@ -17,7 +19,7 @@ export function replicaSettings(
     // The other nodes count whole ticks, the first of which may be short.
     leaseMs: ((electionTicksOf(options) - 1) * heartbeatMs * LEASE_PER_MILLE) / 1_000,
     commandTimeoutMs,
-    // A single node repeats no requests: those of its clients end with it.
+    // A single node never retries requests: if it fails, its clients' requests fail with it.
     requestWindowMs: topology.nodes.length === 1 && !mayGrow ? 0 : commandTimeoutMs + REQUEST_WINDOW_SLACK_MS,
     logMemoryBytes,
   };

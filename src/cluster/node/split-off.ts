@@ -1,12 +1,12 @@
 /**
- * The beginning of a group that a split makes (partition/replica/splitting.ts).
+ * Creates the group that results from a split (partition/replica/splitting.ts).
  *
- * Each replica of the partition applies the entry that splits it, and so begins a replica of the new group, with the
+ * Each replica of the partition applies the entry that splits it, and so creates a replica of the new group, with the
  * same members. Its log begins with the state that the partition had then: all of them have the same one, without
  * asking each other. The records are there already. The log is written before the entry counts as applied, and the new
  * replica is opened after that. So after a crash the entry is applied again, and finds what is there already.
  *
- * A replica that has lost its memory may have begun the group, and voted in it, before: then it begins without a vote
+ * A replica that has lost its state may have created the group, and voted in it, before: then it begins without a vote
  * (raft/amnesia.ts).
  */
 import { FORGOTTEN, type GroupId } from '../../base/ids.ts';

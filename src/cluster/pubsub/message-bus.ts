@@ -1,5 +1,5 @@
 /**
- * Takes published messages to the subscribers of all nodes.
+ * Delivers published messages to the subscribers of all nodes.
  *
  * The node of the publisher sends each message to every connected node, which hands it to its subscribers and answers
  * how many there were. Messages to a node share an ordered stream, so they keep their order. A message is sent once and
@@ -8,9 +8,9 @@
  * PUBLISH waits for the answers, but for none longer than ANSWER_MS. A node that was late is not waited for until it
  * answers again, so a frozen node delays each publisher once.
  *
- * Bound: a node that takes its messages too slowly. Beyond UNTAKEN_BYTES_MAX, PUBLISH is refused. Messages of
- * transactions and scripts cannot be refused after the commit; they may take up twice as much, then that node misses
- * them.
+ * Bound: if a node consumes its messages too slowly and more than UNTAKEN_BYTES_MAX are outstanding, PUBLISH is
+ * refused. Messages of transactions and scripts cannot be refused after the commit; they may take up twice as much,
+ * then that node misses them.
  */
 import type { NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
@@ -66,7 +66,7 @@ interface Waiting {
 
 interface Peer {
   readonly node: NodeId;
-  /** It has said that it answers: a node of an older version does not. */
+  /** True once the node has announced that it answers; a node of an older version does not. */
   isAnswering: boolean;
   untakenBytes: number;
   /** By number of the message. */
@@ -106,7 +106,7 @@ export class MessageBus {
     );
   }
 
-  /** The server of this node has begun to take subscribers. */
+  /** The server of this node has begun to accept subscribers. */
   attach(subscribers: Subscribers): void {
     this.#subscribers = subscribers;
   }
@@ -179,7 +179,7 @@ export class MessageBus {
     }
   }
 
-  /** Returns the number of receivers. Each node tells its subscribers the events that its own setting names. */
+  /** Returns the number of receivers. Each node delivers only the events that its own setting enables. */
   #deliver(publication: Announcement): number {
     if (!isKeyEvent(publication)) return this.#subscribers.deliver(publication);
     const { eventDemand, node } = this.#host;
@@ -189,8 +189,8 @@ export class MessageBus {
   }
 
   /**
-   * The setting of this node has these bits. Resolves when all connected nodes know that: from then on, their
-   * subscribers' events are told.
+   * The setting of this node has these bits. Resolves when all connected nodes know that: from then on, they send the
+   * events for its subscribers.
    */
   wantEvents(bits: number): Promise<void> {
     const { eventDemand, node, platform } = this.#host;

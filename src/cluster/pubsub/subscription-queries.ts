@@ -1,4 +1,7 @@
-/** PUBSUB: the subscriptions at all nodes. A node that is not connected, or does not answer in time, has none to show. */
+/**
+ * PUBSUB: the subscriptions at all nodes. A node that is not connected, or does not answer in time, counts as having
+ * none.
+ */
 import { ByteReader } from '../../base/bytes.ts';
 import type { NodeId } from '../../base/ids.ts';
 import type { TimerHandle, Timers } from '../../base/platform.ts';

@@ -2,9 +2,9 @@
  * The rules of the balancer, as a pure function from the list of members and the measurements to the next step. The
  * first rule that finds a step wins: repair, zones, splits, merges, data, leaders.
  *
- * Why it comes to rest: a replica or a leadership of weight w goes to another node only if that one carries over 1.5 w
+ * Why it converges: a replica or a leadership of weight w goes to another node only if that one carries over 1.5 w
  * less. So each step lowers the sum of the squares of what the nodes carry, and the measurements must change by more
- * than w before the step back is due. No rule makes worse what an earlier rule looks at.
+ * than w before the step back is due. No rule worsens a measure that an earlier rule optimizes.
  */
 import type { GroupId, NodeId, Slot } from '../../base/ids.ts';
 import { PARTITIONS_MAX, withLeader } from '../metadata/member-list.ts';
@@ -30,7 +30,7 @@ const MB = 1024 * 1024;
 const REPLICA_BYTES = 64 * MB;
 const LEADER_REQUESTS = 1_000;
 /**
- * Two nodes are uneven if they differ by this multiple of the weight that would move, plus this share of what the
+ * Two nodes are uneven if they differ by this multiple of the weight that would move, plus this fraction of what the
  * fuller one has.
  */
 const GAP_WEIGHTS = 1.5;
@@ -41,7 +41,7 @@ const BUSY_PARTITIONS_PER_NODE = 4;
 export interface Situation {
   readonly list: MemberList;
   readonly isUp: IsUp;
-  /** The node has been away for longer than the grace time. */
+  /** The node has been down for longer than the grace period. */
   readonly isLost: (node: NodeId) => boolean;
   readonly loads: ReadonlyMap<GroupId, Load>;
   /** The partition was moved a short while ago. */
@@ -94,7 +94,7 @@ export function withStep(list: MemberList, step: Exclude<BalanceStep, { kind: 's
   return step.kind === 'move' ? withMove(list, step) : withLeader(list, step.partition, step.to);
 }
 
-/** In the words of KAHUNA.CLUSTER. */
+/** In the syntax of KAHUNA.CLUSTER. */
 export function actionOf(list: MemberList, step: BalanceStep): string {
   if (step.kind === 'split') return `SPLIT ${step.partition} ${step.at}`;
   if (step.kind === 'merge') return `MERGE ${step.partition} ${step.other}`;
@@ -259,7 +259,7 @@ function bestPlacement(situation: Situation, leaving: Omit<Move, 'to'>): NodeId 
   return free.toSorted((a, b) => crowdingAt(a) - crowdingAt(b) || data.weightAt(a) - data.weightAt(b))[0];
 }
 
-/** By how many the pairs of replicas that share a zone grow with the move. */
+/** The number of same-zone replica pairs that the move adds. */
 function crowding(list: MemberList, { partition, from, to }: Move): number {
   const others = wantedOf(list, partition).filter((id) => id !== from);
   return neighboursOf(list, to, others) - neighboursOf(list, from, others);

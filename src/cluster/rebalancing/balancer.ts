@@ -25,12 +25,12 @@ const RESTING_ROUNDS = 30;
 export interface BalanceSettings {
   /** Time between two rounds, in ms; 0 = none. */
   readonly intervalMs: () => number;
-  /** Time after which a node that is away loses its replicas, in ms; 0 = never. */
+  /** Time after which a node that is down loses its replicas, in ms; 0 = never. */
   readonly repairAfterMs: () => number;
   readonly splitBytes: () => number;
   readonly splitRequests: () => number;
   readonly mergeBytes: () => number;
-  /** That of this node; empty if it has none. */
+  /** The zone of this node; empty if it has none. */
   readonly zone: () => string;
 }
 
@@ -51,7 +51,7 @@ export interface BalancerHost {
 
 export class Balancer {
   readonly #host: BalancerHost;
-  /** Monotonic ms since which each node that is away has been so. */
+  /** Monotonic ms since which each node that is down has been unreachable. */
   #awaySinceMs: ReadonlyMap<NodeId, number> = new Map();
   /** Monotonic ms of the last step, by partition. */
   readonly #steppedMs = new Map<GroupId, number>();

@@ -2,8 +2,8 @@
  * Finds neighbouring partitions that the balancer may merge.
  *
  * Why merges and splits do not alternate: two partitions are cold only while they have, together, at most half of what
- * makes the balancer split one. And they must be so in COLD_ROUNDS rounds in a row, which a split, a merge or a burst
- * of requests begins again.
+ * makes the balancer split one. And they must stay cold for COLD_ROUNDS consecutive rounds; a split, a merge or a burst
+ * of requests resets that count.
  */
 import type { GroupId } from '../../base/ids.ts';
 import { hasNumbersToMerge } from '../metadata/merge-list.ts';
@@ -37,7 +37,7 @@ export class ColdPairs {
     this.#host = host;
   }
 
-  /** The next two partitions to merge. The balancer leaves as many as the cluster has begun with. */
+  /** The next two partitions to merge. The balancer never goes below the cluster's initial number of partitions. */
   get due(): ColdPair['ids'] | undefined {
     const { topology } = this.#host;
     if (topology.firstSpan(topology.partitions.length) !== undefined) return undefined;

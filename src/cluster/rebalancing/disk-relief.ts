@@ -4,9 +4,9 @@
  *
  * If its own disk is below the reserve and a majority has free space, it hands leadership to one of those nodes.
  *
- * A follower that has stopped taking entries misses the deletions too, so its disk would stay full even after FLUSHALL.
- * The entries that it lacks cannot help, because they add data before they delete it. So the leader sends it a snapshot
- * whenever the partition has shrunk to half and fits there. Installing it frees the space of the old data.
+ * A follower that has stopped accepting entries misses the deletions too, so its disk would stay full even after
+ * FLUSHALL. The entries that it lacks cannot help, because they add data before they delete it. So the leader sends it
+ * a snapshot whenever the partition has shrunk to half and fits there. Installing it frees the space of the old data.
  */
 import type { GroupId, NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';

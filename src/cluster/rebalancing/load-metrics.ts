@@ -1,6 +1,6 @@
 /**
- * Measures the partitions that this node leads, and tells all other nodes. So each node can explain the balancer's
- * plan, and a new leader of the metadata group can go on with it at once.
+ * Measures the partitions that this node leads, and reports to all other nodes. So each node can explain the balancer's
+ * plan, and a new leader of the metadata group can continue it at once.
  *
  *   loads:  u32 number, then each: u32 partition | u16 last slot | u64 bytes | u32 requests per second
  *                                  | u16 slot that halves the bytes | u16 slot that halves the requests
@@ -17,7 +17,7 @@ import { MESSAGE_KINDS } from '../message-kinds.ts';
 import type { PartitionLoad } from '../rebalancing-api.ts';
 import type { LiveTopology, TopologyPartition } from '../topology.ts';
 
-/** Share that a new measurement has in a rate: a short burst moves nothing. */
+/** Weight of a new measurement in a moving average, so that a short burst moves nothing. */
 const NEW_SHARE = 0.25;
 /**
  * A split is useful only if each side gets at least this share. A single hot key, or one hash tag, cannot be divided.

@@ -34,7 +34,7 @@ export async function requestMerge(
   await members.change((list) => withMerging(list, mustBePair(topology, [staying, other]), staying));
 }
 
-/** The two partitions in the order of their slots, if the list allows to merge them now. */
+/** The two partitions in the order of their slots, if the list allows merging them now. */
 function mustBePair({ partitions, list }: LiveTopology, ids: readonly [GroupId, GroupId]): Omit<ListedMerge, 'to'> {
   const missing = ids.find((one) => !partitions.some(({ id }) => id === one));
   if (missing !== undefined) refuse(`there is no partition ${missing}`);

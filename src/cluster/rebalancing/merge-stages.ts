@@ -1,5 +1,5 @@
 /**
- * The nodes that have two partitions tell each other how far they are with an attempt to merge them (merges.ts).
+ * The nodes that have two partitions report to each other their progress in an attempt to merge them (merges.ts).
  *
  *   stage:  u32 the group that the attempt is to begin | u8 stage
  */
@@ -9,11 +9,13 @@ import type { Clock } from '../../base/platform.ts';
 import type { Transport } from '../../transport/transport.ts';
 import { MESSAGE_KINDS } from '../message-kinds.ts';
 
-/** On the wire: append-only. fit: the node could prepare. prepared: it has the new group on its disk (node/merge-in.ts). */
+/**
+ * On the wire: append-only. fit: the node could prepare. prepared: it has the new group on its disk (node/merge-in.ts).
+ */
 export const MERGE_STAGES = { unfit: 0, fit: 1, prepared: 2 } as const;
 export type MergeStage = (typeof MERGE_STAGES)[keyof typeof MERGE_STAGES];
 
-/** Nodes repeat their stage, and what one has said counts for this time, in ms. */
+/** Nodes repeat their stage, and a report is valid for this time, in ms. */
 const VALID_MS = 500;
 
 export interface MergeStagesHost {
@@ -30,7 +32,7 @@ export class MergeStages {
     this.#host = host;
   }
 
-  /** Tells the stage of this node. */
+  /** Sends the stage of this node. */
   tell(nodes: readonly NodeId[], group: GroupId, stage: MergeStage): void {
     const { node: self, clock, transport } = this.#host;
     this.#told.set(self, { group, stage, atMs: clock.monotonicMs() });

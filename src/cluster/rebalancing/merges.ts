@@ -12,9 +12,9 @@
  * If the decision does not come soon, any of the nodes abandons the attempt in the list, and the frozen partitions
  * serve again. Both are changes by compare-and-swap, so only one of them happens.
  *
- * Time. Leases are stored in the time of their partition, and the two clocks differ a little. The new group goes on
- * with the one that is behind, so no lease ends early. The decision waits until that clock has reached the last time of
- * the other, so none goes back.
+ * Time. Leases are stored in the time of their partition, and the two clocks differ a little. The new group continues
+ * with the clock that is behind, so no lease expires early. The decision waits until that clock has reached the last
+ * time of the other, so time never goes backwards.
  *
  * Rejected: one partition takes the slots of the other by an entry in its own log. Each replica that applies the entry,
  * also again after a power cut, would need the other's records as of one index, and snapshots would reach into the
@@ -52,7 +52,7 @@ export interface MergesHost extends FreezingHost {
   readonly stages: MergeStages;
   readonly isUp: IsUp;
   readonly leaderOf: (group: GroupId) => NodeId;
-  /** How far this node is. */
+  /** This node's progress. */
   readonly stageOf: (merge: ListedMerge) => MergeStage;
   /** Messages were written, and must be sent at the end of the tick. */
   readonly wake: () => void;
@@ -75,7 +75,7 @@ export class Merges {
     this.#host = host;
   }
 
-  /** Does what is to be done by this node. Returns the time until the next check that is needed, in ms. */
+  /** Does this node's due work. Returns the time until the next check, in ms. */
   look(): number {
     const { topology, stages, stageOf, leaderOf } = this.#host;
     const { list, self } = topology;
@@ -97,7 +97,10 @@ export class Merges {
     this.#goOn();
   }
 
-  /** The list has other partitions. If this node has merged them, requests wait until the other nodes know it, too. */
+  /**
+   * The partitions in the list have changed. If this node has merged them, requests wait until the other nodes know it,
+   * too.
+   */
   listChanged(): void {
     const { topology, members, wake } = this.#host;
     if (topology.list.merges?.at(-1)?.to !== this.#drivenTo) return;

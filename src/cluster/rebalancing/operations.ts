@@ -1,8 +1,8 @@
 /**
  * This folder changes the topology of a cluster: its members, its partitions, and the placement of their replicas.
  * Operators (here) and the balancer (balancer.ts) only change the list of members. The leaders of the partitions then
- * make it true (replica-reconciler.ts, splits.ts, merges.ts), so no operation depends on the node that began it, and
- * the opposite operation takes it back at any time.
+ * carry the change out (replica-reconciler.ts, splits.ts, merges.ts), so no operation depends on the node that began
+ * it, and the opposite operation reverts it at any time.
  */
 import type { GroupId, NodeId, Slot } from '../../base/ids.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
@@ -90,7 +90,7 @@ export class Operations implements RebalancingApi {
     return this.#place((list) => {
       const { id } = mustStay(list, name);
       if (isUp(id)) refuse(`${name} is connected; stop it first, or let another node join and remove this one`);
-      // The nodes that the list wants may have no data yet, and the group may need this one to go on.
+      // The nodes that the list wants may have no data yet, and the group may need this node to stay available.
       const needing = partitionsOf(list).find(
         (one) => isMoving(list, one) && holdersOf(list, one).includes(id) && leaderOf(one) === 0,
       );
@@ -172,7 +172,7 @@ export class Operations implements RebalancingApi {
     return this.#change((list) => ({ ...list, pinned: [] }));
   }
 
-  /** Changes the placement of replicas, unless a group could not go on afterwards. */
+  /** Changes the placement of replicas, unless a group would be unavailable afterwards. */
   #place(change: (list: MemberList) => MemberList | null): Promise<void> {
     const { isUp, leaderOf } = this.#host;
     return this.#change((list) => {

@@ -1,13 +1,13 @@
 /**
- * Brings the members of each group to where the list wants them (metadata/member-list.ts). The leader of a group
- * compares both and makes one change at a time, so a crash between two changes needs no repair: the next leader goes
- * on.
+ * Reconciles the members of each group with the placement in the member list (metadata/member-list.ts). The leader of a
+ * group compares both and makes one change at a time, so a crash between two changes needs no repair: the next leader
+ * continues.
  *
  * A node that is to have a replica becomes a learner first. It gets the data, and a vote only when it has caught up, so
- * the group never waits for it. A node that leaves gives up its leadership first, and its vote in the change in which
- * the last node that takes its place gets one.
+ * the group never waits for it. A node that leaves gives up its leadership first. It loses its vote in the same change
+ * that promotes its last replacement.
  *
- * When a group is as the list wants it, its leader says so in the list. Then the nodes that have left it delete their
+ * When a group matches the list, its leader records that in the list. Then the nodes that have left it delete their
  * replicas, so no leader may bring them back by an older list:
  * - A leader reads the current list once in its term, before it changes anything.
  * - Before it calls the group settled, it confirms that it still leads. Each later leader then reads this list or a
@@ -28,7 +28,7 @@ import { SingleBackgroundTask } from './single-background-task.ts';
 
 /** A learner that lacks at most this many entries has caught up: it gets the rest while the change is committed. */
 const LAG_MAX = 100;
-/** Time between two checks while a group is not as it should be, in ms. */
+/** Time between two checks while a group does not match the list, in ms. */
 const LOOK_MS = 50;
 /** Time between two attempts to hand over the leadership of a group, in ms: during one, no node serves. */
 export const TRANSFER_AGAIN_MS = 3_000;
@@ -57,14 +57,14 @@ export function nextStep(now: GroupNow, wanted: readonly NodeId[]): Step | null 
   if (unwanted !== undefined) return changing([{ kind: 'remove', node: unwanted }]);
   const missing = wanted.find((id) => !voters.includes(id) && !learners.includes(id));
   if (missing !== undefined) return changing([{ kind: 'addLearner', node: missing }]);
-  // A node that was connected again stays in `probe` for as long as the group has no new entry.
+  // A node that has reconnected stays in `probe` for as long as the group has no new entry.
   const hasCaughtUp = ({ state, match }: Follower): boolean =>
     state !== 'snapshot' && commitIndex - match <= (state === 'replicate' ? LAG_MAX : 0);
   const sound = followers.filter(({ id, isThere, hasMemory }) => wanted.includes(id) && isThere && hasMemory);
   const ready = sound.filter((one) => learners.includes(one.id) && hasCaughtUp(one)).map(({ id }) => id);
   const added = ready.map((id) => ({ kind: 'addVoter', node: id }) as const);
   const removed = voters.filter((id) => !wanted.includes(id)).map((id) => ({ kind: 'remove', node: id }) as const);
-  // A node that is away may never come.
+  // A node that is down may never return.
   const isAwaited = (id: NodeId): boolean =>
     awaited.includes(id) || followers.some((one) => one.id === id && one.isThere);
   const isComplete = wanted.every((id) => voters.includes(id) || ready.includes(id) || !isAwaited(id));
@@ -79,7 +79,7 @@ export function nextStep(now: GroupNow, wanted: readonly NodeId[]): Step | null 
         : successors.sort((a, b) => b.match - a.match)[0];
     return wanted.includes(node) || best === undefined ? null : { successor: best.id };
   }
-  // The voters that are left must be able to go on.
+  // The voters that are left must be able to make progress.
   const left = wanted.filter((id) => voters.includes(id) || ready.includes(id));
   const soundCount = left.filter((id) => id === node || sound.some((one) => one.id === id)).length;
   return soundCount * 2 > left.length ? changing([...added, ...removed]) : null;
@@ -128,7 +128,7 @@ export class ReplicaReconciler {
   }
 
   /**
-   * Returns the time until the next check that is needed, in ms; Infinity if all groups led here are as they should be.
+   * Returns the time until the next check that is needed, in ms; Infinity if all groups led here match the list.
    */
   look(): number {
     const led = [...this.#host.replicas.values()].filter(({ isServing }) => isServing);
@@ -162,7 +162,7 @@ export class ReplicaReconciler {
     return { partition: group, isComplete: voters.length === wanted.length };
   }
 
-  /** True if the group is further than the list says. */
+  /** True if the group has progressed further than the list records. */
   #hasNews(replica: Replica): boolean {
     const { list } = this.#host.topology;
     if (replica.group === METADATA_GROUP) return this.#mayDropLeaving(list) && this.#settledOf(replica) !== null;

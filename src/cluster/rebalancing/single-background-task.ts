@@ -1,5 +1,5 @@
 /**
- * Work in the background that asks other nodes, and that its owner begins again at each check for as long as it is
+ * A background task that makes remote calls. Its owner starts it again at each check for as long as it is
  * needed.
  */
 import { ReplyError } from '../../resp/reply.ts';

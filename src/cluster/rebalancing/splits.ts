@@ -29,7 +29,7 @@ export interface SplitsHost {
   readonly members: Pick<Members, 'change'>;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   /**
-   * Every node is connected, and can read a partition that was split. A replica that is away during the split may have
+   * Every node is connected, and can read a partition that was split. A replica that is down during the split may have
    * to be restored before it votes in the new group.
    */
   readonly areAllReady: () => boolean;
@@ -68,7 +68,7 @@ export class Splits {
     });
   }
 
-  /** Does what is to be done by this node. */
+  /** Does this node's due work. */
   look(): void {
     const { topology, replicas, clock } = this.#host;
     const { splitting } = topology.list;
@@ -110,7 +110,7 @@ export class Splits {
     electFirstLeader(this.#host, group);
   }
 
-  /** Writes into the list that the split has happened that has made this group. */
+  /** Records in the list that the split which created this group has happened. */
   #tell(group: GroupId): void {
     const { members } = this.#host;
     this.#telling.run(() => members.change((list) => (list.splitting?.to === group ? withSplit(list) : null)));

@@ -62,7 +62,7 @@ export interface DistributedTransactionsHost {
   /** The partition in which a cursor of SCAN continues. */
   groupOfCursor(cursor: bigint): GroupId;
   replicas(): Iterable<Replica>;
-  /** True if the node is connected, and still in this boot. */
+  /** True if the node is connected, and still has this boot epoch. */
   isConnected(node: NodeId, bootEpoch: number): boolean;
   /** Time since the last message of a connected node, in ms. */
   silenceMs(node: NodeId): number;
@@ -92,7 +92,7 @@ export class DistributedTransactions implements Participants {
   readonly #twoPhase: TwoPhaseClient;
   readonly #coordinator: Coordinator;
   readonly #recovery: Recovery;
-  /** By work: ends its wait for keys; or the client is gone. */
+  /** By work: the function that ends its wait for keys, or a marker that the client is gone. */
   readonly #waits = new WeakMap<object, ((how: EndOfWait) => void) | 'gone'>();
   #isForgetting = false;
   #isSettlingLater = false;
@@ -158,13 +158,13 @@ export class DistributedTransactions implements Participants {
     const finish = (reply: Reply): void => {
       const nowMs = this.clock.monotonicMs();
       // A pipeline may take longer than one request. But once a request has run out of time, those behind it get no
-      // more.
+      // extension.
       mark.endAcross(nowMs < work.deadlineMs ? nowMs + this.commandTimeoutMs : 0);
       work.complete(reply);
       this.mayBegin(mark);
     };
     run().then(finish, (error: unknown) => {
-      this.log.error('a transaction broke', { error });
+      this.log.error('a transaction failed with an internal error', { error });
       finish(uncertain('an internal error; the log of the node tells the cause'));
     });
   }
@@ -322,7 +322,7 @@ export class DistributedTransactions implements Participants {
   }
 
   // -------------------------------------------------------------------------------------------------------------
-  // Settling what others left
+  // Settling abandoned transactions
 
   /** Something was prepared or decided here, or a replica has begun to lead: open transactions will be settled. */
   mayBeOpen(): void {

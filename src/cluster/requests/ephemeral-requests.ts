@@ -1,4 +1,7 @@
-/** Tells the requests of the ephemeral class from the others: their calls name its database (commands/ephemeral.ts). */
+/**
+ * Distinguishes the requests of the ephemeral class from the others: their calls name its database
+ * (commands/ephemeral.ts).
+ */
 import { EPHEMERAL_DATABASE } from '../../values/value.ts';
 import type { Work } from '../api.ts';
 

@@ -120,8 +120,8 @@ export function fanOut(work: Work, host: FanOutHost): boolean {
         replies[i] = decodedReply(reply);
         left--;
         if (left > 0) return;
-        // The answer of a partition may lack the keys that it has given up, and two that were merged may give the same
-        // one.
+        // The answer of a partition may lack the keys that it has given up, and two that were merged may return the
+        // same key.
         if (present !== host.groups && (groups?.some((group) => !host.groups.includes(group)) ?? true))
           fanOut(work, host);
         else work.complete(replies.find((one) => one instanceof ErrorReply) ?? join(replies, host.random));

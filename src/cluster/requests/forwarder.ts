@@ -43,7 +43,7 @@ class RemoteJob extends Job {
 
 export interface ForwarderHost {
   readonly transport: Transport;
-  /** Boot of a connected node, which is part of the ids of its requests. */
+  /** Boot epoch of a connected node, which is part of the ids of its requests. */
   bootEpochOf(node: NodeId): number;
   replicaOf(group: GroupId): Replica | undefined;
   commandOf(name: string): DataCommand | undefined;

@@ -81,11 +81,11 @@ export class GroupCalls {
     return options.groups === undefined && all !== this.#host.groups ? this.#each(command, args, options) : replies;
   }
 
-  /** SCRIPT KILL or FUNCTION KILL at every leader: OK if it ends a script anywhere, otherwise the reason why not. */
+  /** SCRIPT KILL or FUNCTION KILL at every leader: OK if it kills a script anywhere, otherwise the reason why not. */
   async killScripts(kind: ScriptKind, deadlineMs: number): Promise<Reply> {
     const args = [Buffer.from(kind)];
     const replies = this.#host.groups.map((group) => this.call(group, killSpec, args, { deadlineMs }));
-    // A request would begin the class if it does not run.
+    // A request would start the ephemeral class if it is not running.
     if (this.#host.isEphemeralServed())
       replies.push(this.call(EPHEMERAL_GROUP, killSpec, args, { deadlineMs, database: EPHEMERAL_DATABASE }));
     return mostTelling(await Promise.all(replies));
@@ -153,7 +153,7 @@ export class GroupCalls {
   }
 }
 
-/** The most informative of several replies to SCRIPT KILL: a script was ended, or else one cannot be ended. */
+/** The most informative of several replies to SCRIPT KILL: a script was killed, or else one cannot be killed. */
 export function mostTelling(replies: readonly Reply[]): Reply {
   const isNotBusy = (reply: Reply): boolean => reply instanceof ErrorReply && reply.text === NOT_BUSY.text;
   const told = replies.filter((reply) => !isNotBusy(reply));

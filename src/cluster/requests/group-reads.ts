@@ -58,7 +58,7 @@ export interface GroupReadsHost {
   routeOf(group: GroupId): Route;
   /** Returns a number that is unique among this node's requests. */
   nextCounter(): number;
-  /** Boot of a connected node. */
+  /** Boot epoch of a connected node. */
   bootEpochOf(node: NodeId): number;
   replicaOf(group: GroupId): Replica | undefined;
   commandOf(name: string): DataCommand | undefined;
@@ -266,7 +266,7 @@ export class GroupReads implements JobOwner {
     if (sent === undefined || sent.to !== from) return;
     const { asked, positions, own } = sent;
     if (replies.length !== positions.length) {
-      const counts = `${replies.length} answers for ${positions.length} parts`;
+      const counts = `${replies.length} answers for ${positions.length} sub-reads`;
       throw new KahunaError('REQUEST_MALFORMED', `the answer of another node cannot be read: ${counts}`);
     }
     this.#sent.delete(counter);
@@ -337,7 +337,8 @@ export class GroupReads implements JobOwner {
     const { counter, remainingMs, name, led, parts } = readReads(payload);
     const command = this.#host.commandOf(name);
     if (command === undefined) {
-      // A newer node asks. It will send each sub-read alone, and the forwarder refuses that by name.
+      // The request comes from a newer build. That node will send each sub-read alone, and the forwarder refuses that
+      // by name.
       this.#answer(from, { counter, isSupported: false, replies: parts.map(() => REPEAT) });
       return;
     }

@@ -36,7 +36,7 @@ export interface RouterHost {
   readonly bootEpoch: number;
   readonly commandTimeoutMs: number;
   /**
-   * No deadline counts before this monotonic time (ms): long messages or entries of the group have made progress, here
+   * No deadline expires before this monotonic time (ms): long messages or entries of the group have made progress, here
    * or on the way to its leader.
    */
   graceUntilMs(group: GroupId, leader: NodeId): number;
@@ -61,11 +61,11 @@ export interface RouterHost {
   isServingHere(group: GroupId): boolean;
   endOfTick(callback: () => void): void;
   /**
-   * Runs work whose keys are in several partitions. `count`: its number as a request of one, if that turned out late;
-   * else Infinity.
+   * Runs work whose keys are in several partitions. `count`: its request counter, if it was first routed to a single
+   * partition; otherwise Infinity.
    */
   submitAcross(work: Work, count: number): void;
-  /** The answer to this work was that of one partition only: submits it as a session does. */
+  /** The answer to this work covered only one partition: resubmits the work as a session does. */
   submitAgain(work: Work): void;
   /** The group that answers for a partition that was merged. */
   successorOf(group: GroupId): GroupId;
@@ -274,7 +274,7 @@ export class Router implements JobOwner {
   }
 
   #hold(job: EntryJob, sinceMs: number): void {
-    // A client that waits in several partitions must stand in the queues of the merged one once, with all its keys
+    // A client that waits in several partitions must be queued only once in the merged partition, with all its keys
     // there.
     if (isWaitingPart(job) && !this.#routes.has(job.route.group)) {
       this.#finish(job, WRONG_PARTITION, 0);

@@ -1,8 +1,9 @@
 /**
  * Messages between the replicas of a partition while they are compared (scrub.ts).
  *
- *   request: u32 group | u64 comparison | u64 term | u64 index | u32 maximum bytes | u32 length, start | u32 length, end
- *   finding: u32 group | u64 comparison | u64 term | u8 outcome (0 = missed, 1 = hashed, 2 = damaged), and if it is hashed:
+ *   request: u32 group | u64 comparison | u64 term | u64 index | u32 maximum bytes | u32 length, start | u32 length,
+ *   end finding: u32 group | u64 comparison | u64 term | u8 outcome (0 = missed, 1 = hashed, 2 = damaged), and if it is
+ *   hashed:
  *            16 bytes hash | u32 records | u8 format of the partition's state | u32 CRC-32 of it | u32 length, end
  *   verdict: u32 group | u64 comparison | u64 term | u64 index | u32 length, start | u32 length, end
  *
@@ -49,7 +50,7 @@ export interface ScrubHash {
 }
 
 export interface ScrubFinding extends ComparisonName {
-  /** 'damaged': a seal does not fit, and the replica has noticed it. */
+  /** 'damaged': a seal does not match, and the replica has noticed it. */
   readonly found: ScrubHash | 'missed' | 'damaged';
 }
 

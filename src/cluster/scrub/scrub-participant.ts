@@ -6,8 +6,8 @@
  * cannot begin or end within HASHING_MAX_MS is given up. Other work of the node runs between two reads of about 100
  * KiB.
  *
- * Records whose seal does not fit are not compared: the replica knows that it is damaged, and is rebuilt as if a client
- * had read the record. A replica without others only reports the damage, because ending its node would help nobody.
+ * Records whose seal does not match are not compared: the replica knows that it is damaged, and is rebuilt as if a
+ * client had read the record. A sole replica only reports the damage, because stopping its node would help nobody.
  *
  * A verdict is accepted only from the leader of the current term, for the comparison that this replica answered last,
  * and if its data was not replaced since.

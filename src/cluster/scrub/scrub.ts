@@ -1,7 +1,7 @@
 /**
  * This folder compares the replicas of a partition. cluster/node/ starts `Scrub`, and members/peer-messages.ts hands it
  * the messages of other nodes. The leader lets all replicas hash the same range of records at the same applied index,
- * range after range, slowly and without end.
+ * range after range, slowly and continuously.
  *
  * Problem. A seal proves that a record was once written under its key. It does not prove that the record is the newest,
  * nor that no record is missing: LevelDB can lose synced writes, and a flipped bit in one of its tables can bring old
@@ -19,7 +19,7 @@
  *   rebuild. A replica that differs from a strict majority of the voters both times (scrub-verdict.ts) gets a verdict,
  *   and is rebuilt from its leader (quarantine.ts); the leader itself hands over first. Without a majority nothing
  *   shows which replica is right: the log says where they differ and what to do. The next round begins soon, because a
- *   replica that was away may decide the case.
+ *   replica that was down may break the tie.
  * - A replica without a result (it lags, has just started, or is being rebuilt) is asked once or twice more, and then
  *   left out of this range until the next round.
  *
@@ -141,7 +141,7 @@ export class Scrub {
   }
 
   // -------------------------------------------------------------------------------------------------------------
-  // One look
+  // One check
 
   #tickAfter(delayMs: number): void {
     this.#timer?.cancel();

@@ -5,8 +5,8 @@
  * another snapshot, again and again while clients write.
  *
  * Idea: when the log is longer than it should be, the leader copies these entries to files, and the log may drop them.
- * After the installation it sends them as ordinary appends. They are committed, so they are true in any term. Raft's
- * core sends nothing to a follower that it takes to be receiving a snapshot, and goes on by itself when the follower
+ * After the installation it sends them as ordinary appends. They are committed, so they are valid in any term. Raft's
+ * core sends nothing to a follower that it believes is receiving a snapshot, and resumes by itself when the follower
  * has reached its log. The backlog ends only when the follower is near the end of that log, because the log's beginning
  * moves on.
  *
@@ -16,7 +16,7 @@
  *
  * Rejected: slowing the writers. They would have to fit into the log's memory for the whole copy, which takes minutes.
  *
- * Each file holds one encoded append. They lie among the group's staged files, which a start deletes.
+ * Each file holds one encoded append. They lie among the group's staged files, which are deleted at startup.
  */
 import type { LogIndex, NodeId, Term } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
@@ -172,8 +172,8 @@ export class Backlog {
   async #send(): Promise<void> {
     const { platform, replica, transport, stage, log } = this.#host;
     const { clock, timers } = platform;
-    // The follower holds young entries in memory. This is more than a leader takes from its clients, and bounds that
-    // memory.
+    // The follower holds recent entries in memory. This rate is more than a leader accepts from its clients, and bounds
+    // that memory.
     const throttle = new Throttle(
       platform,
       () => ((replica.keepBytes + 2 * LOG_BYTES_MAX) * 1_000) / replica.requestWindowMs,
@@ -237,7 +237,7 @@ export class Backlog {
     this.stop();
   }
 
-  /** Keeps and sends no more entries. */
+  /** Stops keeping and sending entries. */
   stop(): void {
     this.#isOver = true;
     this.#timer?.cancel();

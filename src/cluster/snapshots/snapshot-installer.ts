@@ -31,7 +31,8 @@ import { type CheckedHeader, SnapshotReception } from './snapshot-reception.ts';
 import { SnapshotStage, type StagedSnapshot, type StagePlatform } from './snapshot-stage.ts';
 
 /**
- * Longest time that a staged copy waits until the own log is committed as far, and the time between two checks, in ms.
+ * Longest time that a staged copy waits until the local log is committed up to its index, and the time between two
+ * checks, in ms.
  */
 const REBUILD_WAIT_MS = 30_000;
 const REBUILD_POLL_MS = 50;
@@ -187,12 +188,12 @@ export class SnapshotInstaller {
   }
 
   /**
-   * Replaces damaged data by the staged copy, once the own log is committed up to the copy's index. Resolves with false
-   * if that takes too long, or if the log has no entries that continue from there: the replica then asks for another
-   * copy.
+   * Replaces damaged data by the staged copy, once the local log is committed up to the copy's index. Resolves with
+   * false if that takes too long, or if the log has no entries that continue from there: the replica then asks for
+   * another copy.
    *
-   * If the own log ends before the copy, the entries in between may be gone from the leader's log as well. Then only a
-   * snapshot can continue the log, so the core is offered the copy as one.
+   * If the local log ends before the copy, the entries in between may be gone from the leader's log as well. Then only
+   * a snapshot can continue the log, so the core is offered the copy as one.
    */
   async #rebuild(group: GroupId, message: Message): Promise<boolean> {
     const { engine, platform } = this.#options;
@@ -244,8 +245,8 @@ export class SnapshotInstaller {
   }
 
   /**
-   * Installs the staged snapshot, which the core has accepted. Ends the node if that fails; the files stay for the next
-   * start.
+   * Installs the staged snapshot, which the core has accepted. The node exits if that fails; the files stay for the
+   * next start.
    */
   install(replica: Replica): void {
     const { group } = replica;

@@ -32,7 +32,7 @@ import {
 import type { SnapshotInstaller } from './snapshot-installer.ts';
 import type { SnapshotStage } from './snapshot-stage.ts';
 
-/** Received messages that wait for the disk before the receiver stops reading. */
+/** Number of received messages that may wait for the disk before the receiver stops reading. */
 const UNSTAGED_MESSAGES_MAX = 4;
 
 interface SlotRange {

@@ -40,7 +40,7 @@ const RECORDS_PER_MESSAGE = 2_000;
 const BYTES_PER_MESSAGE = 1024 * 1024;
 /** Unsent bytes at which the sender waits for the connection. */
 const UNSENT_BYTES_MAX = 4 * 1024 * 1024;
-/** Streams at a time; each takes memory, and keeps old files of LevelDB. */
+/** Maximum number of concurrent streams; each takes memory, and keeps old files of LevelDB. */
 const STREAMS_MAX = 16;
 
 export interface SnapshotSenderOptions {
@@ -59,7 +59,7 @@ export class SnapshotSender {
   readonly #options: SnapshotSenderOptions;
   /** Streams that have not ended, by group and receiver. */
   readonly #sending = new Set<string>();
-  /** By the same names. */
+  /** Keyed like `#sending`. */
   readonly #backlogs = new Map<string, Backlog>();
   readonly #channels = new Set<Channel>();
   readonly #throttle: Throttle;
@@ -110,7 +110,7 @@ export class SnapshotSender {
       },
       (error: unknown) => {
         const text = error instanceof Error ? error.message : String(error);
-        // Damage can only come from the own data: as after any other read, the replica stops using it.
+        // Damage can only come from the local data: as after any other read, the replica stops using it.
         if (isDamage(error) && !this.#isClosed) replica.reader.fail(error);
         this.#options.log.warn('could not deliver a snapshot', { group: replica.group, to: message.to, error: text });
         sent(false);

@@ -50,7 +50,7 @@ export class SnapshotStage {
 
   async clear(): Promise<void> {
     const names = await this.#disk.list(this.#directory);
-    // The mark of completeness goes first.
+    // The completion marker is deleted first.
     if (names.includes(WHOLE)) {
       await this.#disk.remove(`${this.#directory}/${WHOLE}`);
       await this.#disk.syncDirectory(this.#directory);

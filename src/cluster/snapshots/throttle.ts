@@ -1,7 +1,7 @@
 /** Limits the bytes per second that several streams send together. */
 import type { Platform } from '../../base/platform.ts';
 
-/** After a pause, the bytes of this time may leave at once, in ms. */
+/** After a pause, a burst of this many ms' worth of bytes may be sent at once. */
 const BURST_MS = 100;
 
 export class Throttle {
@@ -16,7 +16,7 @@ export class Throttle {
     this.#bytesPerSecond = bytesPerSecond;
   }
 
-  /** Resolves when so many bytes may leave. */
+  /** Resolves when this many bytes may be sent. */
   async pass(bytes: number): Promise<void> {
     const rate = this.#bytesPerSecond();
     if (rate === 0) return;
