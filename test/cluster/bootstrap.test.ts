@@ -6,7 +6,7 @@ import { Bootstrap, type BootstrapReplica } from '../../src/cluster/members/boot
 /** One of three nodes, with one replica. Its messages to the others are recorded. */
 class Place {
   nowMs = 0;
-  readonly replica: BootstrapReplica & { isFounded: boolean; core: { isBlank: boolean; isAmnesiac: boolean } };
+  readonly replica: BootstrapReplica & { isBootstrapped: boolean; core: { isBlank: boolean; isAmnesiac: boolean } };
   readonly sent: { readonly to: number; readonly payload: Uint8Array }[] = [];
   readonly lines: string[] = [];
   readonly bootstrap: Bootstrap;
@@ -15,7 +15,7 @@ class Place {
   constructor(node: number) {
     const replica = {
       group: 1,
-      isFounded: false,
+      isBootstrapped: false,
       core: {
         isBlank: true,
         isAmnesiac: true,
@@ -24,7 +24,7 @@ class Place {
       },
       found: () => {
         if (!replica.core.isBlank) return false;
-        replica.isFounded = true;
+        replica.isBootstrapped = true;
         replica.core.isAmnesiac = false;
         return true;
       },
@@ -69,11 +69,11 @@ describe('bootstrap', () => {
     connect(a, 1, b, 2);
     connect(a, 1, c, 3);
     assert.deepEqual(
-      places.map(({ replica }) => replica.isFounded),
+      places.map(({ replica }) => replica.isBootstrapped),
       [true, false, false],
     );
     connect(b, 2, c, 3);
-    assert.ok(places.every(({ replica }) => replica.isFounded));
+    assert.ok(places.every(({ replica }) => replica.isBootstrapped));
   });
 
   it('an answer of another node stays valid after that node has moved on', () => {
@@ -82,7 +82,7 @@ describe('bootstrap', () => {
     connect(b, 2, c, 3);
     b.replica.core.isBlank = false;
     connect(a, 1, c, 3);
-    assert.ok(a.replica.isFounded);
+    assert.ok(a.replica.isBootstrapped);
   });
 
   it('a replica that returns empty while others have state is not bootstrapped, and logs that once', () => {
@@ -93,7 +93,7 @@ describe('bootstrap', () => {
     }
     connect(a, 1, b, 2);
     connect(a, 1, c, 3);
-    assert.ok(!a.replica.isFounded);
+    assert.ok(!a.replica.isBootstrapped);
     assert.equal(a.lines.length, 1);
     assert.match(a.lines.join(), /no memory.*n2/);
     assert.deepEqual([b.lines, c.lines], [[], []]);
@@ -104,7 +104,7 @@ describe('bootstrap', () => {
     c.replica.core.isBlank = false;
     connect(a, 1, b, 2);
     connect(a, 1, c, 3);
-    assert.ok(!a.replica.isFounded);
+    assert.ok(!a.replica.isBootstrapped);
   });
 
   it('says whom it waits for, in intervals', () => {

@@ -36,7 +36,7 @@ function inShort(taken: Step | null): string {
 }
 
 describe('replica reconciler', () => {
-  it('make a new node a learner, and a voter when it has caught up', () => {
+  it('makes a new node a learner, and a voter when it has caught up', () => {
     assert.equal(step({ voters: [1] }, [], [1, 2, 3]), '+2');
     const learning = { voters: [1], learners: [2] };
     assert.equal(step(learning, [follower(2)], [1, 2]), '^2');
@@ -45,15 +45,15 @@ describe('replica reconciler', () => {
     }
   });
 
-  it('make a learner of an idle group a voter after its restart', () => {
+  it('makes a learner of an idle group a voter after its restart', () => {
     assert.equal(step({ voters: [1], learners: [2] }, [follower(2, { state: 'probe' })], [1, 2]), '^2');
   });
 
-  it('wait until a joint change is complete', () => {
+  it('waits until a joint change is complete', () => {
     assert.equal(step({ voters: [1, 2], votersOutgoing: [1] }, [follower(2)], [1, 2, 3]), '');
   });
 
-  it('are given up in the change in which another node takes over', () => {
+  it('removes a voter in the change in which another node takes over', () => {
     const replacing = { voters: [1, 2, 3], learners: [4] };
     const present = [follower(2), follower(3)];
     assert.equal(step(replacing, [...present, follower(4, { match: 10 })], [1, 2, 4]), '');
@@ -62,7 +62,7 @@ describe('replica reconciler', () => {
     assert.equal(step({ voters: [1], learners: [2] }, [follower(2)], [1]), '-2');
   });
 
-  it('are not given up while the others could not go on', () => {
+  it('removes no voter while the others could not make progress', () => {
     const away = { isThere: false };
     assert.equal(step({ voters: [1, 2, 3] }, [follower(2, away), follower(3)], [1, 2]), '');
     assert.equal(step({ voters: [1, 2, 3] }, [follower(2), follower(3, away)], [1, 2]), '-3');
@@ -84,7 +84,7 @@ describe('the leader of a group that moves', () => {
       followers: () => [follower(2)],
     };
     const replica = { group: 1, node: 1, term: 5, isServing: true, core, changeMembers: () => done.push('changes') };
-    const seats = new ReplicaReconciler({
+    const reconciler = new ReplicaReconciler({
       topology: { list: { moves: { 1: [4] } }, replicasOf: () => wanted, metadata: { replicas: [1, 2, 3, 4] } },
       replicas: new Map([[1, replica]]),
       text: { refresh: async () => done.push('reads the list') },
@@ -93,7 +93,7 @@ describe('the leader of a group that moves', () => {
       termOf: () => knownTerm,
     } as never);
     const look = async (): Promise<readonly string[]> => {
-      seats.look();
+      reconciler.look();
       await new Promise(setImmediate);
       return done.splice(0);
     };
