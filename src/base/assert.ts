@@ -4,8 +4,8 @@ export class AssertionFailure extends Error {
 }
 
 /**
- * Always on, in production too. The message is made before each call: where that holds a number, hot paths throw
- * AssertionFailure themselves, because a text of a new number takes 0.2 µs.
+ * Always on, in production too. The message is built before each call. If it contains a number, hot paths throw
+ * AssertionFailure themselves, because formatting a new number takes 0.2 µs.
  */
 export function assert(condition: boolean, message: string): asserts condition {
   if (!condition) throw new AssertionFailure(message);

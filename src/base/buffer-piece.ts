@@ -1,6 +1,9 @@
 /** Buffers over a part of other memory. A hot path: one for each argument of a request (bench: compat/bench). */
 
-/** The class of all buffers, which `subarray` instantiates in the end; that spends more time on its arguments. */
+/**
+ * The class of all buffers, which `subarray` ultimately instantiates. Using it directly skips the argument handling of
+ * `subarray`, which costs more.
+ */
 const PlainBuffer = (Buffer as unknown as { readonly [Symbol.species]: new (...place: Place) => Buffer })[
   Symbol.species
 ];

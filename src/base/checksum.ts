@@ -24,11 +24,11 @@ export function crc32Between(bytes: Uint8Array, start: number, end: number, seed
 }
 
 /**
- * The checksum of two byte strings after each other, from the checksums of both: no byte is read again. Also the other
+ * The checksum of two concatenated byte strings, from the checksums of both: no byte is read again. Also the other
  * way round: given the checksum of the first and that of both, it returns that of the second.
  *
- * A checksum is a polynomial over GF(2), and `secondBytes` more bytes multiply it by a power of x (as in crc32_combine of
- * zlib).
+ * A checksum is a polynomial over GF(2), and `secondBytes` more bytes multiply it by a power of x (as in crc32_combine
+ * of zlib).
  */
 export function joinedCrc32(first: number, second: number, secondBytes: number): number {
   let factor = 1 << 31;
@@ -49,7 +49,7 @@ function product(a: number, b: number): number {
   return sum;
 }
 
-/** x to the powers 1, 2, 4, 8 …; after 2^31 they begin anew. */
+/** x to the powers 1, 2, 4, 8 …; after 2^31 they repeat. */
 function createPowers(): Int32Array {
   const powers = new Int32Array(32);
   powers[0] = 1 << 30;

@@ -25,5 +25,5 @@ export const FORGOTTEN: NodeId = 2 ** 32;
 
 export const SLOT_COUNT = 16_384;
 export const METADATA_GROUP: GroupId = 0;
-/** The group that keeps the ephemeral keys and locks in memory. It is no partition. On the wire. */
+/** The group that keeps the ephemeral keys and locks in memory. It is not a partition. On the wire. */
 export const EPHEMERAL_GROUP: GroupId = 2 ** 32 - 1;

@@ -2,7 +2,7 @@
  * Remembers checksums of long pieces of memory whose bytes never change again. The bytes of a long value are stored,
  * sent to several nodes and compared between replicas; with this they are read for a checksum once.
  *
- * Idea: of each memory, *runs* are known: ranges with their checksums, in order and without overlap. The checksum of any
+ * Idea: for each buffer, we keep *runs*: ranges with their checksums, in order and without overlap. The checksum of any
  * other range follows from those of the runs in it. Only bytes that no run covers are read, and the first part of a run
  * that the range cuts.
  */
@@ -14,10 +14,13 @@ interface Run {
   readonly sum: number;
 }
 
-/** By memory; ascending. */
+/** By buffer; ascending. */
 const RUNS = new WeakMap<ArrayBufferLike, Run[]>();
 
-/** Tells that `bytes` have this checksum from `from` up to `to`, and will not change. Ranges must be told in ascending order. */
+/**
+ * Records that `bytes` have this checksum from `from` up to `to`, and will not change. Ranges must be recorded in
+ * ascending order.
+ */
 export function noteSum(bytes: Uint8Array, from: number, to: number, sum: number): void {
   const start = bytes.byteOffset + from;
   const runs = runsOf(bytes.buffer);

@@ -5,7 +5,7 @@
 /** Below this length a loop over characters is faster than a call into the engine. */
 const SHORT_TEXT = 24;
 
-/** `Buffer.write` calls this in the end, and spends as much time again on its arguments. */
+/** `Buffer.write` ultimately calls this, but takes twice as long because it processes its arguments first. */
 const { latin1Write } = Buffer.prototype as unknown as {
   readonly latin1Write: (this: Uint8Array, text: string, offset: number, size: number) => number;
 };

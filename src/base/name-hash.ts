@@ -1,7 +1,7 @@
 /**
- * 32 bits, signed, of a name with one character a byte (one-at-a-time: B. Jenkins, "Hash functions", Dr. Dobb's
- * Journal, September 1997). Elements of collections are stored in the order of it, so it must never change. `seed` is
- * unknown to clients, who could otherwise choose names that collide.
+ * 32 bits, signed, of a name with one character per byte (one-at-a-time: B. Jenkins, "Hash functions", Dr. Dobb's
+ * Journal, September 1997). Elements of collections are stored in the order of this hash, so it must never change.
+ * `seed` is unknown to clients, who could otherwise choose names that collide.
  */
 export function hashOfName(name: string, seed: number): number {
   let hash = seed | 0;

@@ -1,6 +1,5 @@
 /**
- * A map from numbers to requests under way: entries are added and deleted all the time, and each exists only for a
- * moment.
+ * A map from numbers to requests in flight: entries are added and deleted all the time, and each exists only briefly.
  *
  * V8's own Map allocates a new table whenever deletions have filled the old one, and the old table points to the new
  * one. Once an old table is in the old generation, it keeps its successors in memory, with all their entries at the

@@ -1,4 +1,4 @@
-/** Numbers of 32 bits as four characters, one a byte, the high one first: the texts have the order of the numbers. */
+/** Encodes 32-bit numbers as four one-byte characters, big-endian, so that the strings sort like the numbers. */
 export function u32Text(value: number): string {
   return String.fromCharCode(value >>> 24, (value >>> 16) & 0xff, (value >>> 8) & 0xff, value & 0xff);
 }

@@ -10,7 +10,7 @@ function nothing(): void {
   // The outcome belongs to the promise's owner.
 }
 
-/** As `Promise.all`, but it rejects only when none of the work is under way any more. */
+/** As `Promise.all`, but it rejects only when none of the work is in flight any more. */
 export async function allWhenSettled<T>(promises: readonly Promise<T>[]): Promise<readonly T[]> {
   await Promise.allSettled(promises);
   return Promise.all(promises);

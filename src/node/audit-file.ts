@@ -26,7 +26,7 @@ export function openAuditFile(
       append(path, `${mayBeTorn ? '\n' : ''}${line}\n`);
       mayBeTorn = false;
     } catch (error) {
-      // The command runs all the same: a full disk must not keep operators from repairing it.
+      // The command runs anyway: a full disk must not keep operators from repairing it.
       mayBeTorn = true;
       log.error('the audit log cannot be written', { reason: String(error), record });
     }

@@ -1,4 +1,4 @@
-/** The address that a node announces for CLUSTER SLOTS and its like. */
+/** The address that a node announces for CLUSTER SLOTS and similar commands. */
 import type { ClientAddress } from '../cluster/members/peers.ts';
 import type { SettingName, SettingValues } from '../config/settings.ts';
 import { hasPlainPort } from '../config/tls-settings.ts';

@@ -1,6 +1,6 @@
 /**
  * A client for programs of this project (kahuna-cli and kahuna-cluster): one connection, with commands and replies in
- * order. It repeats nothing and does not reconnect by itself.
+ * order. It retries nothing and does not reconnect by itself.
  */
 import { createConnection, type Socket } from 'node:net';
 import { type ConnectionOptions, connect as connectTls } from 'node:tls';

@@ -270,8 +270,8 @@ function warnOfLoopback(topology: Topology, values: SettingValues, log: Logger):
   const isServedElsewhere = !values['protected-mode'] || values.requirepass !== '';
   if (others.length === 0 || !isOpen || !isServedElsewhere) return;
   log.warn(
-    'initial-cluster has loopback addresses, and bind accepts clients from elsewhere: CLUSTER SLOTS tells them for every member ' +
-      'the address that they came to; if that is wrong, set cluster-announce-ip on each member',
+    'initial-cluster has loopback addresses, and bind accepts remote clients: for every member, CLUSTER SLOTS gives them ' +
+      'the address that they connected to; if that is wrong, set cluster-announce-ip on each member',
     { members: others.map(({ name, host }) => `${name}=${host}`) },
   );
 }

@@ -7,7 +7,7 @@
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 
 /**
- * Under a load of short writes a node marks its heap once in 100,000 of them, which takes a twentieth of their time.
+ * Under a load of short writes a node marks its heap once per 100,000 writes, which takes 5 % of their time.
  */
 const STEP_BYTES = 64 * 1024 * 1024;
 const PERCENT_MIN = 20;

@@ -1,6 +1,6 @@
 /**
  * Where the log goes: standard output. If that is a file (`kahuna-server >> kahuna.log`, or a node of kahuna-cluster),
- * it can be opened again under its name after logrotate has renamed it. Only Linux tells that name.
+ * it can be opened again under its name after logrotate has renamed it. Only Linux exposes that name.
  */
 import { closeSync, constants, existsSync, fstatSync, openSync, readlinkSync, statSync, writeSync } from 'node:fs';
 
@@ -10,7 +10,7 @@ const LINK = `/proc/self/fd/${STANDARD_OUTPUT}`;
 const FLAGS = constants.O_WRONLY | constants.O_APPEND | constants.O_CREAT | constants.O_NONBLOCK;
 
 export class LogFile {
-  /** Null if standard output is no file with a known name. */
+  /** Null if standard output is not a file with a known name. */
   readonly #path = existsSync(LINK) && isNamedFile(STANDARD_OUTPUT) ? readlinkSync(LINK) : null;
   #descriptor = STANDARD_OUTPUT;
 

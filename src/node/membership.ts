@@ -21,8 +21,8 @@ function selfOf(values: SettingValues): Member {
 }
 
 /**
- * The members at the first start; without a list of them, the node is a cluster by itself. Throws KahunaError 'TOPOLOGY' if
- * the node is not listed.
+ * The members at the first start; without a list of them, the node is a cluster by itself. Throws KahunaError
+ * 'TOPOLOGY' if the node is not listed.
  */
 function topologyOfSettings(values: SettingValues): LiveTopology {
   const listed: readonly Member[] = values['initial-cluster'];
@@ -32,7 +32,7 @@ function topologyOfSettings(values: SettingValues): LiveTopology {
   return new LiveTopology(firstMembers({ members, partitions, replicationFactor }), self.name, true, listed);
 }
 
-/** Throws KahunaError for settings with which the node can be no member of any cluster. */
+/** Throws KahunaError for settings with which the node cannot be a member of any cluster. */
 export function checkMembership(values: SettingValues): void {
   if (values.join.length === 0) topologyOfSettings(values);
   else if (selfOf(values).port === 0)
@@ -46,7 +46,7 @@ export async function presentTopology(
 ): Promise<LiveTopology> {
   const { dir, join: contacts } = values;
   const known = await loadMembers(platform.disk, dir);
-  // A single node may get the address for others only now.
+  // A single node may be given its peer address only now.
   const initialMembers = known?.nodes.length === 1 ? [selfOf(values)] : values['initial-cluster'];
   if (known !== null) return new LiveTopology(known, values['node-id'], false, initialMembers);
   // A node with a log, but without a list, is one of the first members, and the list has never changed.

@@ -74,7 +74,7 @@ export class MemoryCeiling {
     values.limit(this.#bytes, overfullAt(this.#bytes));
   }
 
-  /** A full collection has left so much of the heap in use. */
+  /** A full collection has left this much of the heap in use. */
   collected(liveBytes: number): void {
     if (this.#values === null) return;
     const headroom = this.#headroomBytes;
@@ -117,7 +117,7 @@ export class MemoryCeiling {
   }
 }
 
-/** Values that have just been written exceed the ceiling for a moment. */
+/** Values that have just been written exceed the ceiling briefly. */
 const overfullAt = (ceilingBytes: number): number => ceilingBytes + Math.max(16 * MB, ceilingBytes / 32);
 
 const inMb = (bytes: number): string => `${Math.round(bytes / MB)} MB`;
@@ -130,7 +130,7 @@ export function watchMemory(settings: Settings, log: Logger): MemoryCeiling {
 }
 
 function heapLimitBytes(): number {
-  // V8 tells only the sum of both generations, and a flag may have changed either.
+  // V8 reports only the sum of both generations, and a flag may have changed either.
   const flags = `${process.env['NODE_OPTIONS'] ?? ''} ${process.execArgv.join(' ')}`;
   const givenMb = Number([...flags.matchAll(/--max[-_]old[-_]space[-_]size=(\d+)/g)].at(-1)?.[1] ?? 0);
   const youngBytes = (resourceLimits.maxYoungGenerationSizeMb ?? 0) * MB;

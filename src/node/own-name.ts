@@ -33,7 +33,7 @@ export async function waitForOwnName(host: string, platform: Components, log: Lo
   log.info('the name of this node leads to this machine now', { host });
 }
 
-/** Null also for a failure that waiting does not mend: the real listener reports it. */
+/** Null also for a failure that waiting does not fix: the real listener reports it. */
 async function obstacleTo(host: string, { network }: Components): Promise<string | null> {
   try {
     const probe = await network.listen({ host, port: 0 }, (connection) => connection.destroy());

@@ -143,13 +143,16 @@ async function writeWhole(file: fs.promises.FileHandle, bytes: Uint8Array, posit
   }
 }
 
-/** Longest write that holds the thread, in bytes. */
+/** Longest write that blocks the thread, in bytes. */
 const HOLDING_BYTES_MAX = 64 * 1024;
-/** A write that held the thread for longer, in ms, keeps others from doing so for CAUTION times as long. */
+/**
+ * If a write blocks the thread for longer than this, in ms, no other write may block it for CAUTION times that
+ * duration.
+ */
 const HELD_MS_MAX = 1;
 const CAUTION = 50;
 const threadLoad = new ThreadLoad();
-/** Monotonic ms from which writes may hold the thread. */
+/** Monotonic ms from which writes may block the thread. */
 let mayHoldFromMs = 0;
 /**
  * Only one write per tick may block the thread: work that continues as soon as a write is done must not starve clients.
@@ -164,7 +167,7 @@ function mayHoldThread(bytes: number): boolean {
 
 class NodeWritableFile implements WritableFile {
   readonly #fd: number;
-  /** False if each write needs a sync after it. That takes milliseconds, so it never holds the thread. */
+  /** False if each write needs a sync after it. That takes milliseconds, so it never blocks the thread. */
   readonly #isWriteDurable: boolean;
   #isWriting = false;
   #isClosed = false;
@@ -183,7 +186,7 @@ class NodeWritableFile implements WritableFile {
     else this.#write({ chunk, written: 0, position }, done);
   }
 
-  /** Holds the thread, which saves two changes of thread. */
+  /** Blocks the thread, which saves two thread switches. */
   #writeNow(chunk: Uint8Array, position: number, done: (error: Error | null) => void): void {
     hasHeld = true;
     setImmediate(() => {

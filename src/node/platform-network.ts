@@ -107,8 +107,8 @@ export class TcpConnection implements Connection {
 }
 
 /**
- * The accepted socket again, as one that calls the reader. Node.js has no public way to say so when a server accepts; its constructor takes the
- * handle of another socket.
+ * Rewraps an accepted socket so that it calls the reader. Node.js has no public option for that on accepted sockets,
+ * but the socket constructor takes the handle of another socket.
  */
 function withReader(accepted: Socket, reader: Reader): Socket {
   const owner = accepted as unknown as { _handle: object | null };
@@ -152,12 +152,14 @@ const names = new NameResolver((host) => lookups.lookUp(host), {
   },
 });
 
-/** Resolves the name now, and returns the `lookup` option of a socket: the time for its connection excludes the look-up. */
+/**
+ * Resolves the name now, and returns the `lookup` option of a socket: the time for its connection excludes the look-up.
+ */
 export async function lookupOf(host: string): Promise<LookupFunction> {
   const addresses = await names.resolve(host);
   const [{ address, family }] = addresses;
   return (_host, { all }, done) => {
-    // Later, as a real look-up: an error of the connection must find its listeners.
+    // Asynchronous, like a real look-up: a connection error must find its listeners.
     setImmediate(() => (all === true ? done(null, [...addresses]) : done(null, address, family)));
   };
 }

@@ -71,7 +71,7 @@ class SystemRandom implements Random {
     return randomBytes(count);
   }
 
-  /** No run is repeated, so all share one pool: a node forks once for each of its groups. */
+  /** Production runs are never replayed, so all forks share one pool: a node forks once for each of its groups. */
   fork(): Random {
     return this;
   }

@@ -7,11 +7,11 @@
  * compaction can move only the table with the newer entry down. Then point reads return the older value, and a deleted
  * key comes back. classic-level registers a snapshot for each iterator, asynchronous read and `clear`, too.
  *
- * Invariant. No write is under way while a snapshot is registered.
+ * Invariant. No write is in flight while a snapshot is registered.
  *
  * - A snapshot is registered only within `openPinnedIterator` (leveldb/database.ts), which is synchronous and releases
  *   it before it returns. The iterator keeps its view, because it pins the memtables and tables that it reads.
- * - That function is called only while no write is under way (leveldb/write-gate.ts). Only this thread starts writes.
+ * - That function is called only while no write is in flight (leveldb/write-gate.ts). Only this thread starts writes.
  * - Apart from it, the adapter uses only calls that register nothing: `getSync`, batches, `compactRange` and
  *   `approximateSize`.
  *
@@ -55,7 +55,7 @@ export interface PlatformStoreOptions {
   readonly checkpoints?: Checkpoints;
   /** Size of the cache for uncompressed blocks of tables. */
   readonly cacheBytes?: number;
-  /** Size at which a write-ahead file and its table in memory are replaced; memory use is up to twice that. */
+  /** Size at which a write-ahead file and its memtable are replaced; memory use is up to twice that. */
   readonly writeBufferBytes?: number;
 }
 
@@ -79,7 +79,7 @@ export function storeOpener(
 /**
  * Checks the write-ahead files, opens the database, creating it if absent, and repairs it if an earlier release has
  * written it. Ends the process with `dataDamaged` if a step finds damage; rejects with KahunaError 'DATA_OPEN_FAILED'
- * otherwise (in use by another process, no space, no rights). Both results go to `openDataStore`.
+ * otherwise (in use by another process, no space, no permission). Both results go to `openDataStore`.
  */
 export async function openPlatformStore(
   options: PlatformStoreOptions,

@@ -1,4 +1,6 @@
-/** Finds the cluster version (cluster/versions.ts) at which a node starts, before its log and its database are opened. */
+/**
+ * Finds the cluster version (cluster/versions.ts) at which a node starts, before its log and its database are opened.
+ */
 import { type BuildCheck, checkBuilds } from '../cluster/members/build-check.ts';
 import type { StartingVersion } from '../cluster/members/cluster-version.ts';
 import { tooOldFor } from '../cluster/members/greeting.ts';
@@ -17,8 +19,9 @@ export async function findStartingVersion(
   const newest = newestOf(known).number;
   const reached = Math.max(stored ?? 0, list.version ?? 0);
   if (reached > newest) platform.process.fatal('wrongDirectory', `${directory}: ${tooOldFor(known, reached)}`);
-  // Later starts change nothing that the last one has not, so an outdated member must not keep the node down then.
+  // A later start changes nothing that the previous start has not already changed, so an outdated member must not block
+  // it.
   if (stored === null || stored < known[0].number) await checkBuilds(check);
-  // A node that is alone is every member.
+  // A single node is the only member.
   return { known, stored, current: list.nodes.length === 1 ? newest : Math.max(reached, known[0].number) };
 }

@@ -1,10 +1,11 @@
 /**
- * Tells whether the JavaScript thread has time to wait for the disk. Leaving a write to another thread costs two changes
- * of thread. That is too much while the thread is free anyway, or if waiting takes only a small share of its time.
+ * Decides whether the JavaScript thread has time to wait for the disk. Leaving a write to another thread costs two
+ * thread switches. That is too much while the thread is free anyway, or if waiting takes only a small share of its
+ * time.
  */
 import { type EventLoopUtilization, performance } from 'node:perf_hooks';
 
-/** Shortest time that is judged, in ms. */
+/** Shortest interval that is evaluated, in ms. */
 const SPAN_MS = 20;
 /** Share of its time that a busy thread may wait. */
 const HELD_SHARE_MAX = 0.25;
@@ -12,7 +13,7 @@ const HELD_SHARE_MAX = 0.25;
 export class ThreadLoad {
   #since: EventLoopUtilization = performance.eventLoopUtilization();
   #sinceMs = performance.now();
-  /** Time for which the disk has held the thread since then, in ms. */
+  /** Time for which the disk has blocked the thread since then, in ms. */
   #heldMs = 0;
   #hasTime = true;
 
@@ -33,7 +34,7 @@ export class ThreadLoad {
   }
 }
 
-/** Judges a span from how the thread has spent it. */
+/** Decides from how the thread spent an interval. */
 export function hasTimeToHold(span: {
   readonly workMs: number;
   readonly heldMs: number;

@@ -35,7 +35,7 @@ const INTERVAL_MS_MAX = 5;
 const INTERVAL_MIN = 2;
 /** Units of work between two readings of the clock. */
 const WORK_PER_CHECK = 50_000;
-/** Share of the memory limit from which on garbage is collected completely, not incrementally. */
+/** Share of the memory limit above which garbage is collected completely, not incrementally. */
 const EAGER_SHARE = 0.4;
 /** Growth since the last complete collection that starts the next one. */
 const EAGER_GROWTH = 1.2;
@@ -89,7 +89,7 @@ export class Budget {
    * Monotonic ms of the first check of this run, or -1. A run that ends before its first check never reads the clock.
    */
   #startedAtMs = -1;
-  /** A limit of the present run besides those of all. */
+  /** A limit of the present run in addition to the limits of all runs. */
   #ownLimit: TimeLimit | null = null;
   #checkedAtMs = 0;
   #work = 0;

@@ -182,8 +182,7 @@ export class LuaEngine {
   }
 
   /**
-   * As luaEngineCreate in function_lua.c: what the library does outside of its functions has few globals and little
-   * time.
+   * As luaEngineCreate in function_lua.c: the library's top-level code gets few globals and a short time limit.
    */
   #load(code: string, log: ScriptLog): Library | ErrorReply {
     const program = this.#libraries.compile(code);
@@ -255,7 +254,7 @@ export class LuaEngine {
   ): { readonly reference: number; readonly flags: readonly string[] } | ErrorReply {
     const known = this.#libraries.find(library, run.name);
     if (known !== undefined) return known;
-    // Its lines in the log were written when it was new.
+    // Its log lines were already written when it was first loaded.
     const loaded = this.#load(library.code, () => undefined);
     if (!this.#budget.isSpoiled) this.#threads.end(this.#hasReturned);
     this.#hasReturned = true;

@@ -1,7 +1,7 @@
 /**
  * Runs Lua scripts and functions as Redis does, for one node. Callers see nothing of the engine, so it can be replaced.
  *
- * A script that has held the thread for long enough pauses, if its run allows it, and continues on request. It keeps
+ * A script that has blocked the thread for long enough pauses, if its run allows it, and continues on request. It keeps
  * its engine; scripts that run meanwhile get another one.
  *
  * Hot path (bench: compat/bench, EVALSHA). A run sets KEYS and ARGV, calls the compiled function in protected mode and
@@ -65,7 +65,7 @@ export interface ScriptHost {
   /** Returns null if the script compiles, and keeps it; otherwise the error reply of EVAL and SCRIPT LOAD. */
   compile(sha: string, body: Uint8Array): ErrorReply | null;
   /**
-   * Finds out which functions a library has: runs what it does outside of them. Otherwise the error reply of FUNCTION
+   * Finds out which functions a library has: runs its top-level code. On failure, returns the error reply of FUNCTION
    * LOAD.
    */
   loadLibrary(code: string, log: ScriptLog): Library | ErrorReply;

@@ -1,6 +1,6 @@
 /**
  * A library of functions, and its first line `#!lua name=…` (functions.c functionExtractLibMetaData and
- * functionsVerifyName). Texts have one character a byte.
+ * functionsVerifyName). Texts have one character per byte.
  */
 import { splitQuotedWords } from '../base/quoted-words.ts';
 import { genericError } from '../resp/errors.ts';

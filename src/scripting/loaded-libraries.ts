@@ -49,7 +49,7 @@ export class LoadedLibraries {
     return { head, code, reference: api.luaL_ref(L, REGISTRY) };
   }
 
-  /** The library takes the place of the one with its name. */
+  /** The library replaces the one with the same name. */
   keep({ head: { name }, code, reference }: LibraryProgram, functions: readonly Registered[]): Library | ErrorReply {
     this.#release([{ reference }]);
     if (functions.length === 0) return new ErrorReply('ERR No functions registered');

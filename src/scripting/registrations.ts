@@ -55,7 +55,7 @@ export class Registrations {
       return this.#fail(L, 'redis.register_function can only be called on FUNCTION LOAD command');
     }
     if (!isName(name)) return this.#fail(L, BAD_NAME);
-    // FCALL finds functions in any case.
+    // FCALL looks up functions case-insensitively.
     if (functions.has(name.toLowerCase())) return this.#fail(L, 'Function already exists in the library');
     lua.api.lua_pushvalue(L, callback);
     const reference = lua.api.luaL_ref(L, REGISTRY);

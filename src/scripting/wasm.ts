@@ -169,7 +169,7 @@ export class LuaInstance {
 
   /** Must not be called between `addFunction` and `commitFunctions`. */
   addHook(hook: HookFunction): number {
-    assert(this.#pending.length === 0, 'functions are waiting for their places in the table');
+    assert(this.#pending.length === 0, 'functions are waiting to be added to the table');
     return this.#addToTable([hook], HOOK_TYPE);
   }
 

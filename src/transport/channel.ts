@@ -70,7 +70,7 @@ export interface ChannelVersion {
   adopt(version: number): Promise<void> | null;
 }
 
-/** Builds that know no later version do not know the message that tells one. */
+/** Builds that know no later version do not know the message that announces one. */
 const UNTOLD_VERSION_MAX = 3;
 
 export interface ChannelOptions {
@@ -202,8 +202,8 @@ export class Channel {
   }
 
   /**
-   * Sends the messages written since the last flush as one frame, and as many pieces of long messages as may be under
-   * way.
+   * Sends the messages written since the last flush as one frame, and as many pieces of long messages as may be in
+   * flight.
    */
   flush(): void {
     if (this.#isClosed) return;
@@ -216,7 +216,7 @@ export class Channel {
     const writer = this.#writer;
     writer.patchU32(0, writer.length - FRAME_HEADER_BYTES);
     writer.patchU32(4, crc32(writer.finish().subarray(FRAME_HEADER_BYTES)));
-    // A copy; if short, from Buffer's pool, because memory outside the heap costs more to get than to fill.
+    // A copy; if short, from Buffer's pool, because memory outside the heap costs more to allocate than to fill.
     this.#options.connection.write(Buffer.from(writer.finish()));
     writer.reset(SCRATCH_BYTES_KEPT);
     writer.zeros(FRAME_HEADER_BYTES);
@@ -489,7 +489,7 @@ export class Channel {
     this.#sendFrame();
   }
 
-  /** Invalid data from a peer only costs its connection. Other errors are bugs of Kahuna and are thrown on. */
+  /** Invalid data from a peer only costs its connection. Other errors are bugs of Kahuna and are rethrown. */
   refuse(error: unknown): void {
     if (!(error instanceof KahunaError)) throw error;
     if (error instanceof HandshakeRefused && !error.isTold && error.refusal !== REFUSALS.other) {

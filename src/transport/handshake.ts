@@ -23,8 +23,8 @@ const PROOF_BYTES = 32;
 const TEXT_BYTES_MAX = 256;
 
 /**
- * Purposes of a connection: append-only. An inquiry ends with the handshake. A node that wants to join is no member yet: it
- * names no cluster, and has the number 0.
+ * Purposes of a connection: append-only. An inquiry ends with the handshake. A node that wants to join is not a member
+ * yet: it names no cluster, and has the number 0.
  */
 export const PURPOSES = { link: 1, snapshot: 2, inquiry: 3, join: 4, ephemeralSnapshot: 5 } as const;
 export type Purpose = (typeof PURPOSES)[keyof typeof PURPOSES];

@@ -20,7 +20,7 @@ export const LINK_FRAME_BYTES_MAX = FRAME_BYTES_FULL + PIECE_BYTES;
 /** Messages of a link that are sent in pieces at the same time; further ones wait. */
 export const OPEN_MESSAGES_MAX = 64;
 /**
- * Bytes of pieces that may be under way without a confirmation: at first, and the bounds within which this window
+ * Bytes of pieces that may be in flight without a confirmation: at first, and the bounds within which this window
  * changes. All other messages wait behind them, so the minimum is the amount that a slow link (1 MB/s) carries in a
  * quarter of the default election time-out.
  */

@@ -65,7 +65,7 @@ export class Outgoing {
     return this.#byId.has(stream);
   }
 
-  /** `lane` 0: the message is in no order with any other. */
+  /** `stream` 0: the message is not ordered relative to any other. */
   add(stream: number, kind: number, slices: readonly Uint8Array[]): void {
     const bytes = slices.reduce((sum, slice) => sum + slice.length, 0);
     const message = { kind, slices, bytes };

@@ -198,7 +198,7 @@ export class PieceReader {
   }
 }
 
-/** Checksum of the last `count` bytes, from that of all. */
+/** Checksum of the last `count` bytes, derived from the checksum of all bytes. */
 function sumOfEnd(bytes: Uint8Array, sum: number, count: number): number {
   return joinedCrc32(crc32(bytes.subarray(0, bytes.length - count)), sum, count);
 }

@@ -55,7 +55,10 @@ export function refused(detail: string, refusal: Refusal = REFUSALS.other): Hand
   return new HandshakeRefused(REASONS.get(refusal) ?? detail, refusal, false);
 }
 
-/** The reason that another node has sent. A node ends when it was removed, so it must not believe that of a stranger. */
+/**
+ * The reason that another node has sent. A node exits when it learns that it was removed, so it must not accept that
+ * reason from an unknown peer.
+ */
 export function toldRefusal(payload: Buffer, isProved: boolean): HandshakeRefused {
   const number = payload[0] ?? 0;
   const known = Object.values(REFUSALS).find((one) => one === number) ?? REFUSALS.other;

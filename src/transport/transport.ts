@@ -2,7 +2,7 @@
  * All connections of a node to its peers: one link per pair, made by the node with the smaller number and kept up as
  * long as the node runs; and separate connections for snapshots.
  *
- * A link carries messages that may be lost (Raft repeats them), and messages that their owner repeats after `linkDown`
+ * A link carries messages that may be lost (Raft resends them), and messages that their owner resends after `linkDown`
  * (forwarded requests). If a peer connects again, the new link replaces the old one at once: nothing is read from the
  * old one afterwards.
  */
@@ -35,7 +35,7 @@ export interface Peer {
 export interface TransportEvents {
   /** The payload is valid during the call only, unless `isOwned`: then it belongs to the receiver. */
   message(from: NodeId, kind: number, payload: Buffer, isOwned: boolean): void;
-  /** Pieces of a long message have arrived there or here. */
+  /** Pieces of a long message have arrived on either side. */
   progressed?(node: NodeId): void;
   linkUp(node: NodeId): void;
   linkDown(node: NodeId): void;
@@ -63,7 +63,7 @@ export interface TransportOptions {
   readonly secret: string;
   readonly listen: { readonly host: string; readonly port: number };
   readonly peers: readonly Peer[];
-  /** The node was a member, and is none any more. */
+  /** The node was a member, but has been removed. */
   readonly isRemoved?: (node: NodeId) => boolean;
   /** Opens the port even if there are no peers yet. */
   readonly isOpen?: boolean;

@@ -35,9 +35,9 @@ export function createDatabase(
 }
 
 /**
- * An iterator over the present state that leaves no snapshot registered. It keeps its view all the same, because it
+ * An iterator over the present state that leaves no snapshot registered. It keeps its view anyway, because it
  * holds references to the memtables and tables of this instant, and has copied the sequence number. Call it only while
- * no write is under way (platform-store.ts says why).
+ * no write is in flight (platform-store.ts says why).
  */
 export function openPinnedIterator(database: Database, options: PinnedOptions) {
   // Without an explicit snapshot, classic-level would register one of its own until the iterator is closed.

@@ -1,11 +1,11 @@
 /**
  * Iterators and snapshots that register no snapshot in LevelDB; platform-store.ts says why they must not.
  *
- * An iterator is a pinned iterator of LevelDB (database.ts). A snapshot costs nothing until the next write: so long the
- * database itself is the snapshot. Before that write starts, the snapshot opens one pinned iterator over its whole
- * range, the cursor, and from then on all its reads take turns on the cursor.
+ * An iterator is a pinned iterator of LevelDB (database.ts). A snapshot costs nothing until the next write: until then,
+ * the database itself is the snapshot. Before that write starts, the snapshot opens one pinned iterator over its whole
+ * range, the cursor, and from then on all its reads share the cursor, one at a time.
  *
- * A cursor is positioned by `seek`, which classic-level runs on the calling thread, and which passes over deleted keys
+ * A cursor is positioned by `seek`, which classic-level runs on the calling thread, and which skips deleted keys
  * that have not been compacted yet. So a reader that needs only one range should use an iterator of its own.
  */
 import { assert } from '../../base/assert.ts';
@@ -113,7 +113,7 @@ class Cursor {
   readonly #end: Uint8Array;
   /** The snapshot and its open iterators. */
   #userCount = 1;
-  /** The reader behind whose last key the iterator stands. */
+  /** The reader for which the iterator is positioned, just after that reader's last key. */
   #positionedFor: Reader | null = null;
   #lastRead: Promise<unknown> = Promise.resolve();
 
@@ -177,13 +177,15 @@ class Cursor {
   }
 
   async #resume(reader: Reader): Promise<void> {
-    // The last key exists, so this seek passes over no deleted keys.
+    // The last key exists, so this seek skips no deleted keys.
     this.#seek(reader.lastKey ?? reader.options.start);
     if (reader.lastKey !== null) await this.#iterator.nextv(1);
     this.#positionedFor = reader;
   }
 
-  /** LevelDB skips a block or table that it cannot read, and classic-level reports that only at the end of the range. */
+  /**
+   * LevelDB skips a block or table that it cannot read, and classic-level reports that only at the end of the range.
+   */
   async #checkStatus(): Promise<void> {
     this.#seek(this.#end);
     while ((await this.#iterator.nextv(2)).length > 0);

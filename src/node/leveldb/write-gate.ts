@@ -1,13 +1,13 @@
 /**
  * Keeps writes and the creation of views apart. On the hot path: one call of `write` per batch.
  *
- * A view is created in an instant at which no write is under way. If some are, it waits for them, and later writes wait
- * for the view. So a view shows all writes that were complete when it was asked for, perhaps those that were under way,
+ * A view is created in an instant at which no write is in flight. If some are, it waits for them, and later writes wait
+ * for the view. So a view shows all writes that were complete when it was asked for, perhaps those that were in flight,
  * and none that was started later. Writes run in parallel as long as nobody asks for a view.
  */
 export class WriteGate {
   #underWayCount = 0;
-  /** Steps that run as soon as no write is under way. */
+  /** Steps that run as soon as no write is in flight. */
   #whenIdle: (() => void)[] = [];
   /** Steps that run only if another write follows, before it starts. */
   readonly #beforeNextWrite = new Set<() => void>();
@@ -28,7 +28,7 @@ export class WriteGate {
     else if (this.#onDrained.length > 0) for (const resolve of this.#onDrained.splice(0)) resolve();
   }
 
-  /** The result of a synchronous step that runs while no write is under way: within this call, if that is so now. */
+  /** The result of a synchronous step that runs while no write is in flight: within this call, if that is so now. */
   whenIdle<T>(step: () => T): Promise<T> {
     return new Promise((resolve) => {
       // The inner promise turns an exception of the step into a rejection.
@@ -39,7 +39,7 @@ export class WriteGate {
   }
 
   /**
-   * Runs a synchronous step before the next write starts, while none is under way. The result cancels the step. The
+   * Runs a synchronous step before the next write starts, while none is in flight. The result cancels the step. The
    * step must not throw.
    */
   beforeNextWrite(step: () => void): () => void {
@@ -47,7 +47,7 @@ export class WriteGate {
     return () => this.#beforeNextWrite.delete(step);
   }
 
-  /** Resolves when no write is under way or waiting. */
+  /** Resolves when no write is in flight or waiting. */
   drained(): Promise<void> {
     if (this.#underWayCount === 0) return Promise.resolve();
     return new Promise((resolve) => this.#onDrained.push(resolve));

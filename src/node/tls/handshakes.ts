@@ -27,7 +27,7 @@ class TlsConnection extends TcpConnection {
     // Only now, so that a peer that leaves during the handshake frees its socket at once.
     socket.allowHalfOpen = true;
     const { subject }: { subject?: { CN?: unknown } } = socket.authorized ? socket.getPeerCertificate() : {};
-    // Several common names are an array, and name nobody.
+    // Several common names are an array, and identify no user.
     this.tls = { commonName: typeof subject?.CN === 'string' ? subject.CN : null };
   }
 }
@@ -36,7 +36,7 @@ class TlsConnection extends TcpConnection {
 export class TlsAcceptor {
   readonly #options: AcceptOptions;
   readonly #host: AcceptorHost;
-  /** Oldest first, by the addresses of both ends: node:tls does not tell which socket it has wrapped. */
+  /** Oldest first, by the addresses of both ends: node:tls does not report which socket it has wrapped. */
   readonly #pending = new Map<string, { readonly socket: Socket; readonly timer: NodeJS.Timeout }>();
   /** New certificates get a new server, and so new ticket keys: no session outlives the trust in its authority. */
   readonly #servers = new WeakMap<TlsOptions, Server>();
@@ -68,7 +68,7 @@ export class TlsAcceptor {
     }
     const ends = endsOf(socket);
     this.#take(ends)?.destroy();
-    // The oldest goes, so that silent connections cannot lock others out.
+    // The oldest is dropped, so that silent connections cannot lock others out.
     for (const oldest of this.#pending.keys()) {
       if (this.#pending.size < (this.#options.handshakesMax?.() ?? HANDSHAKES_DEFAULT_MAX)) break;
       this.#giveUp(oldest, 'too many handshakes at once');
@@ -110,7 +110,7 @@ export class TlsAcceptor {
       return;
     }
     this.#host.onFailure(addressOf(socket), objection);
-    // After an abrupt close redis-cli ends without a word. The socket stays pending, and so within the bounds.
+    // After an abrupt close redis-cli exits without a message. The socket stays pending, and so within the bounds.
     socket.resume().end(this.#host.refusal);
   }
 
@@ -144,7 +144,7 @@ export async function connectTls(
     rejectUnauthorized: true,
     checkServerIdentity: () => undefined,
   });
-  // A node that cannot be reached at all is no matter of TLS.
+  // A node that cannot be reached at all is not a TLS failure.
   socket.once('connect', () => {
     socket.on('error', (error: Error) => {
       if (!socket.authorized) onFailure(withPort(host, port), reasonOf(error));

@@ -68,7 +68,7 @@ export class PlatformTls implements Tls {
     if (isDeepStrictEqual(credentials, this.#credentials)) return;
     if (credentials !== null) {
       const { createSecureContext } = tlsModule();
-      // Options that are right one by one may not fit together: a list of ciphers can demand a longer key.
+      // Options that are valid individually may not fit together: a list of ciphers can demand a longer key.
       blaming('tls-cert-file', () => createSecureContext(credentials.accepting.clients));
       this.#connecting = blaming('tls-client-cert-file', () => createSecureContext(credentials.connecting));
       const { subject, serialNumber, validTo } = new X509Certificate(credentials.certificate);
