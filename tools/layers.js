@@ -58,7 +58,7 @@ export const LAYERS = {
     node: [],
     npm: [],
     advice:
-      'commands/ are pure functions of arguments and view. What needs a connection or the cluster: server/families/.',
+      'commands/ are pure functions of arguments and view. What needs a connection or the cluster: server/session-commands/.',
   },
   raft: {
     imports: [],

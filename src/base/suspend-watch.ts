@@ -19,7 +19,7 @@ export class SuspendWatch {
   }
 
   /** True if the machine may have been suspended since the last check. */
-  hasSlept(): boolean {
+  wasSuspended(): boolean {
     const aheadMs = this.#clock.wallMs() - this.#clock.monotonicMs();
     const sleptMs = aheadMs - this.#aheadMs;
     this.#aheadMs = aheadMs;

@@ -10,8 +10,8 @@
  * vote for FORGOTTEN, which every hard state keeps, so that a restart is not mistaken for a recovery. It ends in one of
  * two ways:
  *
- * - `found`: the driver knows that this is the first start. Every other voter has said, over a connection made after
- *   this start, that its own disk is empty too (`isBlank`). "Why `found` is safe" below shows why that is enough.
+ * - `bootstrap`: the driver knows that this is the first start. Every other voter has said, over a connection made after
+ *   this start, that its own disk is empty too (`isBlank`). "Why `bootstrap` is safe" below shows why that is enough.
  * - `reinstate`: each response of an amnesiac carries a random start number, which identifies this start of the node
  *   (in `commit`). A leader that sees a new number discards its knowledge of that member, and notes X, the next entry
  *   of its own log. When X is committed without counting the amnesiac, and the amnesiac holds X durably, the leader
@@ -34,7 +34,7 @@
  * 4. A leader that has not heard of C's loss may count acknowledgements of the old C. The old C did hold those entries,
  *    and no candidate gets C's vote before C holds X, which lies after them.
  *
- * Why `found` is safe. Had this node taken part before (voted for a candidate K, or acknowledged something of a leader
+ * Why `bootstrap` is safe. Had this node taken part before (voted for a candidate K, or acknowledged something of a leader
  * K), then K's disk was not empty from then on, and K would say so. And no node stays amnesiac for ever: a term above 0
  * on any disk means that a majority agreed to a prevote, so the votes of a majority counted before that; this majority
  * can elect a leader, which reinstates the others. If a majority has lost its disks, the state does not end by itself,
@@ -54,7 +54,7 @@ import type { Message } from './types.ts';
  * Bootstrap: the driver reports that every other voter is blank too. Returns false and changes nothing if this node has
  * taken part in anything since.
  */
-export function found(s: RaftState): boolean {
+export function bootstrap(s: RaftState): boolean {
   if (s.vote !== FORGOTTEN || !s.isBlank) return false;
   s.vote = 0;
   s.beginFirstWait();

@@ -12,7 +12,7 @@
  */
 import { assert, unreachable } from '../base/assert.ts';
 import type { LogIndex, NodeId } from '../base/ids.ts';
-import { entryWanted, found, handleReinstate } from './amnesia.ts';
+import { bootstrap, entryWanted, handleReinstate } from './amnesia.ts';
 import { encodeConfChange } from './conf-codec.ts';
 import {
   admitTerm,
@@ -231,8 +231,8 @@ export class RaftCore extends RaftView {
    * too. The core votes from the next flush on. False if it has stored state, or has taken part in anything meanwhile
    * (amnesia.ts).
    */
-  found(): boolean {
-    return found(this.state);
+  bootstrap(): boolean {
+    return bootstrap(this.state);
   }
 
   /**

@@ -171,8 +171,8 @@ export class RemoteCalls implements RemoteEvaluator {
     const names = this.#elementKeys(command, sent);
     if (names.length === 0) return command.run(through, args);
     if (!this.#isOfOnePartition(names)) return this.#runAcross(command, { args, sent, names }, through);
-    const hasGrace = this.#remoteRequestCount < CALLS_BEFORE_ELEMENTS_MAX;
-    if (!hasGrace && names.every((name) => this.#view.isShort(name))) return command.run(through, args);
+    const mayCallAgain = this.#remoteRequestCount < CALLS_BEFORE_ELEMENTS_MAX;
+    if (!mayCallAgain && names.every((name) => this.#view.isShort(name))) return command.run(through, args);
     return this.#send(sent, names, { through, at });
   }
 

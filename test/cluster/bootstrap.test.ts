@@ -22,7 +22,7 @@ class Place {
         leader: 0,
         confState: { voters: [1, 2, 3], votersOutgoing: [], learners: [], learnersNext: [] },
       },
-      found: () => {
+      bootstrap: () => {
         if (!replica.core.isBlank) return false;
         replica.isBootstrapped = true;
         replica.core.isAmnesiac = false;

@@ -82,7 +82,7 @@ describe('the first time-out', () => {
   it('begins anew when the group is bootstrapped', () => {
     const core = blank('early', 7, FORGOTTEN);
     for (let i = 0; i < 5 * ELECTION_TICKS; i++) core.tick();
-    core.found();
+    core.bootstrap();
     settle(core);
     assert.equal(ticksUntilItStands(core), 2);
   });
@@ -129,7 +129,7 @@ describe('a voter', () => {
     const hardState = { term: 0, vote: FORGOTTEN, commit: 0 };
     const core = new RaftCore(CONFIG, { hardState, snapshot: SNAPSHOT, entries: [], applied: 0 });
     assert.equal(core.supports(1), false);
-    assert.equal(core.found(), true);
+    assert.equal(core.bootstrap(), true);
     settle(core);
     assert.equal(core.supports(1), true);
   });

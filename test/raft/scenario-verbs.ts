@@ -117,7 +117,7 @@ export const VERBS: Readonly<Record<string, Verb>> = {
     arguments: 'id: the follower forgets its leader',
     run: (group, words) => group.node(number(words, 0)).core.forgetLeader(),
   },
-  sleep: {
+  quiesce: {
     arguments: 'id [leader=1 term=1 index=1]: whether a leader may quiesce, or a follower whose leader says this',
     run: (group, words) => {
       const { core } = group.node(number(words, 0));
@@ -254,9 +254,9 @@ export const VERBS: Readonly<Record<string, Verb>> = {
       group.boot(id, disk);
     },
   },
-  found: {
+  bootstrap: {
     arguments: 'id: all others have said that they are blank',
-    run: (group, words) => sayRefusal(group, group.node(number(words, 0)).core.found()),
+    run: (group, words) => sayRefusal(group, group.node(number(words, 0)).core.bootstrap()),
   },
   status: {
     arguments: '[id]',

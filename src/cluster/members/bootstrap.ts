@@ -28,7 +28,7 @@ export interface BootstrapReplica {
   readonly group: GroupId;
   readonly core: Pick<Replica['core'], 'isBlank' | 'isAmnesiac' | 'leader' | 'confState'>;
   /** Marks the replica as bootstrapped. Returns false if it has participated in Raft meanwhile. */
-  found(): boolean;
+  bootstrap(): boolean;
 }
 
 export interface BootstrapHost {
@@ -84,7 +84,7 @@ export class Bootstrap {
     const blank = this.#blank.get(replica.group) ?? new Set<NodeId>();
     this.#blank.set(replica.group, blank);
     blank.add(from);
-    return this.#missing(replica).length === 0 && replica.found();
+    return this.#missing(replica).length === 0 && replica.bootstrap();
   }
 
   #noteLoss(replica: BootstrapReplica, from: NodeId): void {

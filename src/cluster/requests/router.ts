@@ -312,7 +312,7 @@ export class Router implements JobOwner {
   }
 
   #isFromBeforeSuspend(job: EntryJob): boolean {
-    if (this.#suspend.hasSlept()) this.#countBeforeSuspend = this.#counter;
+    if (this.#suspend.wasSuspended()) this.#countBeforeSuspend = this.#counter;
     return job.counter <= this.#countBeforeSuspend;
   }
 
@@ -466,7 +466,7 @@ export class Router implements JobOwner {
 
   /** Sends waiting requests, and refuses those past their deadline. Returns when it must run next (monotonic ms). */
   runDue(): number {
-    if (this.#suspend.hasSlept()) this.#countBeforeSuspend = this.#counter;
+    if (this.#suspend.wasSuspended()) this.#countBeforeSuspend = this.#counter;
     const now = this.#host.clock.monotonicMs();
     this.#wakeAtMs = Number.POSITIVE_INFINITY;
     for (const route of this.#routes.values()) {

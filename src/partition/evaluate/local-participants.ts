@@ -235,7 +235,7 @@ export class LocalParticipants {
   }
 
   /** Writes the elements of a staged value to the log, which gives it an id. */
-  writeAhead(participant: Participant, { key, collection }: StagedValue): void {
+  stage(participant: Participant, { key, collection }: StagedValue): void {
     const { staged, host } = this.#context;
     const slot = host.slotOf(key);
     const isWanted = (): boolean => this.locks.participant(participant.id) === participant;

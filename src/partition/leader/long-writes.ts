@@ -165,7 +165,7 @@ export class LongWrites {
 
   /** True if the job may be evaluated. Otherwise more slices must follow, or its strings are staged. */
   #prepare(job: Job, startedMs: number): boolean {
-    if (this.#preparation === null && this.#writeAhead(job)) return false;
+    if (this.#preparation === null && this.#stage(job)) return false;
     this.#preparation ??= preparationOf(job);
     const { memory, steps } = this.#preparation;
     while (steps.next().done !== true) {
@@ -184,7 +184,7 @@ export class LongWrites {
   }
 
   /** True if the job sets strings whose pages are written first: others pass meanwhile. */
-  #writeAhead(job: Job): boolean {
+  #stage(job: Job): boolean {
     const isWanted = (): boolean => this.#diskReads.isLoading(job);
     this.#isWriting = this.#strings.write(job, isWanted, () => {
       this.#isWriting = false;

@@ -48,7 +48,7 @@ export interface StagedContent {
   /** Checked before each slice. */
   readonly isWanted: () => boolean;
   /** No request waits for it: all others come first. */
-  readonly hasGrace?: boolean;
+  readonly isLowPriority?: boolean;
 }
 
 interface StagedWrite extends StagedContent {
@@ -90,7 +90,8 @@ export class StagedWrites {
     this.#kept.set(id, Number.POSITIVE_INFINITY);
     this.#host.wake();
     return new Promise((done) => {
-      const at = content.hasGrace === true ? -1 : this.#writes.findIndex(({ hasGrace }) => hasGrace === true);
+      const at =
+        content.isLowPriority === true ? -1 : this.#writes.findIndex(({ isLowPriority }) => isLowPriority === true);
       this.#writes.splice(at === -1 ? this.#writes.length : at, 0, { ...content, id, done });
     });
   }
@@ -133,7 +134,7 @@ export class StagedWrites {
       return;
     }
     const startedMs = clock.monotonicMs();
-    if (write.hasGrace === true && startedMs < this.#restsUntilMs) {
+    if (write.isLowPriority === true && startedMs < this.#restsUntilMs) {
       this.#time.wakeAt(this.#restsUntilMs);
       return;
     }
@@ -142,7 +143,7 @@ export class StagedWrites {
     const endedMs = clock.monotonicMs();
     this.#restsUntilMs = endedMs + REST * (endedMs - startedMs);
     if (isWritten) this.#end(write, write.id);
-    else if (write.hasGrace === true && this.#restsUntilMs > endedMs) this.#time.wakeAt(this.#restsUntilMs);
+    else if (write.isLowPriority === true && this.#restsUntilMs > endedMs) this.#time.wakeAt(this.#restsUntilMs);
     else this.#host.wake();
   }
 
@@ -158,10 +159,10 @@ export class StagedWrites {
   }
 
   /** Writes `headroom` bytes or a little more. True if all is written. */
-  #writeSlice({ slot, id, next, hasGrace = false }: StagedWrite, headroom: number): boolean {
+  #writeSlice({ slot, id, next, isLowPriority = false }: StagedWrite, headroom: number): boolean {
     const { batch, view } = this.#leaderState;
     const { clock } = this.#host;
-    if (!hasGrace) this.#host.noteProgress();
+    if (!isLowPriority) this.#host.noteProgress();
     this.#leaderState.beginInBackground();
     const target: StagingTarget = { slot, id, timestamp: view.timestamp };
     const sinceMs = clock.monotonicMs();

@@ -66,7 +66,7 @@ export class StoredOrders {
       slot,
       next: (batch, target) => writeMembers(batch, target, zset),
       isWanted,
-      hasGrace: true,
+      isLowPriority: true,
     });
     await this.#backgroundTasks.run(this.#attach(resident, zset, () => id !== null && isWanted()));
     resident.pinCount--;

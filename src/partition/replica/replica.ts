@@ -593,8 +593,8 @@ export class Replica implements LeadingReplica, LogWindowHost {
   }
 
   /** All voters are known to be new, like this one (see RaftCore.found). */
-  found(): boolean {
-    if (!this.core.found()) return false;
+  bootstrap(): boolean {
+    if (!this.core.bootstrap()) return false;
     this.#host.wake(this);
     return true;
   }

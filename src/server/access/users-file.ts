@@ -61,17 +61,17 @@ export class UsersFile {
       if (error instanceof ReplyError) throw new KahunaError('USERS', error.reply.text.replace(/^ERR /, ''));
       throw error;
     }
-    this.#found();
+    this.#seed();
   }
 
-  #found(): void {
+  #seed(): void {
     const again = (): void => {
       if (this.#isClosed) return;
       this.#retry = this.#options.timers.after(RETRY_MS, () => {
-        this.#found();
+        this.#seed();
       });
     };
-    this.#options.users.found().catch(again);
+    this.#options.users.seed().catch(again);
   }
 
   close(): void {

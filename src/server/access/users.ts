@@ -162,7 +162,7 @@ export class Users {
   }
 
   /** Makes the users that are in force here those of the cluster, if it still has none. Rejects with ReplyError. */
-  async found(): Promise<void> {
+  async seed(): Promise<void> {
     if (this.areNew) await this.#options.catalog.replace(0, textOf(this.#users));
   }
 

@@ -141,7 +141,7 @@ export class SimNode {
         world.after(1 + world.delay(world.profile.delayMax), () => {
           if (!isBlank || this.start !== start || !world.network.isOpen(voter, this.id)) return;
           this.blanks.add(voter);
-          if (!core.confState.voters.every((id) => id === this.id || this.blanks.has(id)) || !core.found()) return;
+          if (!core.confState.voters.every((id) => id === this.id || this.blanks.has(id)) || !core.bootstrap()) return;
           world.mark('founded');
           this.drive();
         });

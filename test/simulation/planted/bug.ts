@@ -48,4 +48,4 @@ export const stale = {
 };
 
 /** Machines that are suspended, and clients that hardly pause. */
-export const sleeping = { faults: ['suspend'] as const, faultGapMs: 1_500, clientCount: 4, thinkMs: 10, drift: 0 };
+export const suspended = { faults: ['suspend'] as const, faultGapMs: 1_500, clientCount: 4, thinkMs: 10, drift: 0 };

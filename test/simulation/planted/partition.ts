@@ -16,7 +16,7 @@ import { Applier } from '../../../src/partition/replica/applier.ts';
 import { Replica } from '../../../src/partition/replica/replica.ts';
 import { RaftCore } from '../../../src/raft/core.ts';
 import { NAMESPACE_COUNT } from '../../../src/values/value.ts';
-import { aimed, counting, type PlantedBug, sleeping, stale } from './bug.ts';
+import { aimed, counting, type PlantedBug, suspended, stale } from './bug.ts';
 import { all, getter, method, type Undo } from './patch.ts';
 
 /** Calls `enter` and `leave` around methods of a replica, with the replica. */
@@ -234,19 +234,19 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
           return clock.monotonicMs() < this.untilMs;
         };
       }),
-    options: aimed({ ...sleeping, readConsistency: 'lease', workloads: ['register', 'counter'] }),
+    options: aimed({ ...suspended, readConsistency: 'lease', workloads: ['register', 'counter'] }),
     firstSeed: 9,
   },
   {
     name: 'a node that was suspended repeats what leaders have forgotten',
-    plant: () => method(SuspendWatch.prototype, 'hasSlept', () => () => false),
-    options: aimed({ ...sleeping, workloads: ['counter'] }),
-    firstSeed: 133,
+    plant: () => method(SuspendWatch.prototype, 'wasSuspended', () => () => false),
+    options: aimed({ ...suspended, workloads: ['counter'] }),
+    firstSeed: 34,
   },
   {
     name: 'times of the wall clock are taken for those of the partition',
     plant: () => getter(LeaderTime.prototype, 'wallAheadMs', () => () => 0),
-    options: aimed({ ...sleeping, nodeCount: 1, replicationFactor: 1, workloads: ['expiry'] }),
+    options: aimed({ ...suspended, nodeCount: 1, replicationFactor: 1, workloads: ['expiry'] }),
     firstSeed: 1,
   },
   {

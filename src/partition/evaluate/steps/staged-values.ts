@@ -35,7 +35,7 @@ export const stageSpec = spec('%TXDRAFT', 'readonly', decodeStage, (view, reques
     const refusal = view.disks?.refusalOfSize(collection.bytes) ?? null;
     if (refusal !== null) fail(refusal);
     stagedValue.isComplete = true;
-    view.participants.writeAhead(participant, stagedValue);
+    view.participants.stage(participant, stagedValue);
   }
   return STAGE_STATES.open;
 });
