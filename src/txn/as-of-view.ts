@@ -68,7 +68,7 @@ export class AsOfView implements View {
   readonly past = ITS_OWN_TIMESTAMP;
   readonly #objects = new Map<string, ObjectAt>();
   readonly #pages: { readonly request: PageRequest; readonly page: ScanPage }[] = [];
-  /** The same in every evaluation of a request. */
+  /** Stays the same in every evaluation of a request. */
   readonly #randomCursor: bigint;
 
   constructor(at: Timestamp, random: Random) {
@@ -257,7 +257,7 @@ export class AsOfView implements View {
   }
 
   notify(): void {
-    // Nothing happens to keys of the past.
+    // Reads of the past cause no keyspace events.
   }
 
   abort(reply: ErrorReply): never {

@@ -18,7 +18,9 @@ export interface ParticipantProgress {
   isLocked: boolean;
   /** A lock was requested there, and the request may be queued behind other transactions. */
   isWaiting: boolean;
-  /** The timestamp that its leader, in this term, had closed before the attempt read anything; 0 if unknown. */
+  /**
+   * The timestamp that the partition's leader, in this term, had closed before the attempt read anything; 0 if unknown.
+   */
   closedTerm: Term;
   closed: Timestamp;
 }

@@ -66,7 +66,7 @@ import { takeFromFirst, type Waiting, waitForGrant } from './waiting.ts';
 type Result = { readonly reply: Reply } | typeof CONFLICT | { readonly waitsFor: Waiting };
 
 interface Try {
-  /** Counts from 0 after each wait. */
+  /** The number of the attempt; it restarts at 0 after each wait. */
   readonly count: number;
   readonly mayWait: boolean;
   /** Holds the grant of a key for which the request has waited; null if there is none. */
@@ -272,8 +272,8 @@ export class Coordinator {
   }
 
   /**
-   * Collections were copied, and fetching them may take long. Locks are not held meanwhile, unless a change has made an
-   * earlier attempt fail; and reads need none once they are confirmed.
+   * Called once collections were copied, because fetching them may take long. No locks are held meanwhile, unless a
+   * concurrent change has made an earlier attempt fail. Reads need no locks once they are confirmed.
    */
   async #unlockCopied(
     attempt: Attempt,

@@ -36,7 +36,7 @@ export class CopiedElements {
   /** The first page; null once it was read. */
   #first: CopyAnswer | null = null;
 
-  /** `id`: of the copy. */
+  /** `id` identifies the copy. */
   constructor(participants: Participants, attempt: Attempt, remoteRequest: RemoteRequest, id: TransactionId) {
     this.#participants = participants;
     this.#attempt = attempt;
@@ -85,7 +85,7 @@ export class CopiedElements {
     }
   }
 
-  /** With what the transaction has changed. */
+  /** The collection, including the transaction's own changes. */
   async #completed(): Promise<LargeCollection> {
     for (const [name, payload] of this.#written?.elements ?? []) this.#collection.set(name, payload);
     if (this.#isIndexed) await this.#overTicks(scoreIndexOf(this.#collection).build());

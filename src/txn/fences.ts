@@ -17,8 +17,8 @@ import type { TransactionView } from './transaction-view.ts';
 
 export class Fences {
   /**
-   * By name of the lock: the call with the smallest token. So there are no more calls than keys that a transaction may
-   * touch.
+   * By name of the lock: the call with the smallest token. So the limit on a transaction's keys also bounds the number
+   * of calls.
    */
   readonly #calls = new Map<string, JobCall>();
 
@@ -58,7 +58,7 @@ export class Fences {
     return new KeySet([...this.#calls.values()].flatMap((call) => declaredKeys({ call, transaction: null }))).names;
   }
 
-  /** The error of the first fence that does not hold, by the locks in the view; null if all hold. */
+  /** The error of the first fence that does not hold, according to the locks in the view; null if all hold. */
   broken(view: TransactionView, log: Logger): ErrorReply | null {
     for (const call of this.#calls.values()) {
       const evaluation = evaluateAtOnce({ call, transaction: null }, view, log);

@@ -15,7 +15,7 @@
  *
  * Serializable: in both modes the commit validates all reads, absent keys included, even if nothing was written. So
  * correctness depends on no clock and on no lock in a leader's memory. A change of leader does no harm, unless a lock
- * was lost and another transaction used that: then the answer is CONFLICT.
+ * was lost and another transaction took advantage of that: then the answer is CONFLICT.
  *
  * Snapshot: all reads see the snapshot taken at BEGIN, whatever is committed meanwhile (as-of-reads.ts). Others must
  * not have changed the keys that the transaction writes (first committer wins, Berenson et al. 1995, §4.2); they may
@@ -120,14 +120,14 @@ export class InteractiveTransaction {
     return this.#attempt.name;
   }
 
-  /** Objects that it has read, and those that it will write. */
+  /** Memory of the objects that the transaction has read or will write. */
   get memoryBytes(): number {
     return this.#failure === null ? this.#readBytes + this.#view.elementBytes + this.#view.writtenBytes : 0;
   }
 
   /** Runs one command. An error undoes this command alone; CONFLICT and FENCED end the transaction. */
   async run(call: JobCall, protocol: Protocol): Promise<Reply> {
-    // A command is never run outside the transaction instead: the client may not have seen that it is over.
+    // Never fall back to running the command outside the transaction: the client may not have noticed that it is over.
     if (this.#failure !== null) {
       return new ErrorReply(`${this.#failure.text} (KAHUNA.TX ROLLBACK frees the connection)`);
     }
@@ -200,7 +200,7 @@ export class InteractiveTransaction {
     );
   }
 
-  /** A method, because the compiler assumes that a field keeps its value over an await. */
+  /** This is a method because the compiler assumes that a field keeps its value over an await. */
   #whyOver(): ErrorReply | null {
     return this.#failure;
   }

@@ -36,13 +36,13 @@ export const FETCH_ROUNDS_MAX = 1_000;
 export const CALLS_BEFORE_ELEMENTS_MAX = 16;
 /**
  * Memory for the elements of large collections that all requests of a node together have fetched from other partitions,
- * in bytes: some five million members of ten characters. The results take as much again.
+ * in bytes: about five million members of ten characters. The results take the same amount again.
  */
 export const FETCHED_ELEMENT_BYTES_MAX = 512 * 1024 * 1024;
 /** Commands of one EXEC that are sent together to the partition of a large collection. */
 export const CALLS_AT_ONCE_MAX = 1_000;
 /**
- * Pause before an attempt after the second and each later conflict, in ms: the maximum, and the step for each earlier
+ * Pause before an attempt after the second and each later conflict, in ms: the maximum, and the increase per earlier
  * attempt.
  */
 export const CONFLICT_PAUSE_MAX_MS = 20;

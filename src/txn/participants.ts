@@ -50,7 +50,7 @@ export interface Participants {
   readonly stats: TransactionStats;
   readonly commandTimeoutMs: number;
   groupOf(key: string): GroupId;
-  /** The partitions. Another array means that one was split. */
+  /** The partitions. The array is replaced when one is split. */
   readonly groups: readonly GroupId[];
   /** The same, for flushes and swaps of databases. */
   readonly lockablePartitions: readonly LockablePartition[];
@@ -59,8 +59,8 @@ export interface Participants {
   newMark(): Mark;
   after(ms: number, callback: () => void): TimerHandle;
   /**
-   * The request waits for keys: `end` is called, perhaps at once, if its client is gone or CLIENT UNBLOCK ends the
-   * wait.
+   * Registers that the request waits for keys. `end` is called, possibly at once, if its client disconnects or CLIENT
+   * UNBLOCK ends the wait.
    */
   waits(request: Request, end: (how: EndOfWait) => void): void;
   waitsNoMore(request: Request): void;
@@ -76,8 +76,8 @@ export interface Participants {
     complete: (reply: Reply) => void,
   ): () => void;
   /**
-   * Runs calls in one partition, all or nothing, for the request's client: it receives the position of the write. A
-   * single call is answered without waiting, but after those that came before it.
+   * Runs calls in one partition, all or nothing, on behalf of the request's client, whose mark receives the position of
+   * the write. A single call does not block, but is answered after earlier ones.
    */
   runIn(group: GroupId, calls: readonly JobCall[], request: Request): Promise<Reply>;
   /** Sends the messages of a committed transaction to the subscribers. */
@@ -87,7 +87,7 @@ export interface Participants {
    */
   settledLater(): void;
   /**
-   * Has the group's leader carry out a step. A write is carried out once, even if leaders change meanwhile. Never
+   * Has the group's leader carry out a step. A write is applied exactly once, even if leaders change meanwhile. Never
    * rejects. The answer may be an error: after TRYAGAIN and CLUSTERDOWN the step was not and will not be carried out,
    * after UNCERTAIN that is not known.
    */

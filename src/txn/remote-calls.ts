@@ -108,7 +108,7 @@ export class RemoteCalls implements RemoteEvaluator {
     this.#groupOf = groupOf;
   }
 
-  /** Begins an evaluation. `calls`: of EXEC. */
+  /** Begins an evaluation. `calls` are the commands of EXEC. */
   begin(calls: readonly JobCall[]): void {
     this.#calls = calls;
     this.#begun = 0;
@@ -158,7 +158,7 @@ export class RemoteCalls implements RemoteEvaluator {
         },
       };
     });
-    // A reply that is an error undoes what was changed since the command before it.
+    // An error reply undoes the changes made since the previous command.
     const last = replies.findLastIndex(({ reply }) => !(reply instanceof ErrorReply));
     replies.forEach((called, at) => {
       this.#answers.push({ remoteRequest, at, ...called, changes: at === last ? changes : [] });
@@ -265,7 +265,7 @@ export class RemoteCalls implements RemoteEvaluator {
     const start = this.#view.savepoint();
     this.isAvoiding = true;
     try {
-      // This makes all checks of the request, and waits if there is nothing to take.
+      // This validates the request, and blocks if there is nothing to pop.
       return command.run(through, args);
     } catch (thrown) {
       if (!(thrown instanceof ElementsNotFetched)) throw thrown;
@@ -295,7 +295,7 @@ export class RemoteCalls implements RemoteEvaluator {
       } catch (thrown) {
         if (thrown instanceof NotAnswered) remoteRequests.push(...thrown.remoteRequests);
         else if (thrown instanceof Unfinished) replies.push(yield* thrown.steps);
-        // The answers for earlier keys may have an error, which comes first.
+        // The answers for earlier keys may contain an error, which takes precedence.
         else if (remoteRequests.length === 0 || thrown instanceof Error) throw thrown;
       }
     }
@@ -354,7 +354,7 @@ function isLeft(word: Buffer): boolean {
   return word.toString('latin1').toUpperCase() === 'LEFT';
 }
 
-/** The same request for this one of its keys. */
+/** The same request, restricted to one of its keys. */
 function withKeyAlone(command: DataCommand, { name, argv, database }: SentCall, key: string): SentCall {
   const at = keyIndices(command, argv).find((i) => argv[i]?.toString('latin1') === key);
   return { name, argv: withOneKey(command, argv, mustExist(at, 'the request names the key')), database };

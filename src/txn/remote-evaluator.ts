@@ -25,7 +25,7 @@ export interface RemoteRequest {
    */
   readonly kind: 'calls' | 'elements' | 'copy';
   readonly names: readonly KeyName[];
-  /** Of a copy: the order of its elements will be asked for. */
+  /** For a copy: the order of its elements will be needed. */
   readonly isIndexed?: boolean;
   /** The transaction's changes of the keys so far. */
   readonly written: readonly (Written | null)[];
@@ -35,7 +35,7 @@ export interface RemoteRequest {
 
 /** Evaluates commands in remote partitions. */
 export interface RemoteEvaluator {
-  /** Begins an evaluation. `calls`: of EXEC. */
+  /** Begins an evaluation. `calls` are the commands of EXEC. */
   begin(calls: readonly JobCall[]): void;
   run(command: DataCommand, args: Args, through: View): Reply;
   /**

@@ -38,9 +38,8 @@ export class RemoteRequester {
   }
 
   /**
-   * False if a key has changed since it was fetched, or if a leader was lost. `copied` is called if collections are
-   * sent in pages, which may take long: all of them were copied, and had not changed; if it returns false, so does
-   * this.
+   * False if a key has changed since it was fetched, or if a leader was lost. If collections are sent in pages, which
+   * may take long, `copied` is called once all of them were copied unchanged. If it returns false, so does this method.
    */
   async ask(
     attempt: Attempt,

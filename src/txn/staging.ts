@@ -17,7 +17,10 @@ import { headOf } from './write-encoding.ts';
 /** A collection with more elements, or more bytes, is sent before the commit. */
 const COMMITTED_ELEMENTS_MAX = 4_000;
 const COMMITTED_BYTES_MAX = 1024 * 1024;
-/** Interval at which the leader is asked whether all is written, in ms, and the time after which this is given up. */
+/**
+ * Interval at which the leader is asked whether everything is written, in ms, and the time after which the coordinator
+ * gives up.
+ */
 const ASK_MS = 20;
 const GRACE_MS = 120_000;
 
@@ -53,7 +56,7 @@ export async function withStagedValue(
   for (const elements of pagesOf(collection)) {
     const isLast = position + elements.count === collection.count;
     const state = await ask(position, elements, isLast);
-    // A node of an earlier version takes the collection with the commit.
+    // A node of an earlier version receives the collection with the commit instead.
     if (state instanceof ErrorReply && position === 0) return writes;
     if (state !== STAGE_STATES.open) return null;
     position += elements.count;

@@ -84,7 +84,7 @@ interface KeyState extends KeyName {
   fetched: FetchedObject | null;
   /** Time of its partition when it was fetched, less the time that had passed in this view by then, ms. */
   baseMs: number;
-  /** The leader's wall clock was ahead of that time by this, in ms. */
+  /** The leader's wall clock was ahead of that time by this many ms. */
   wallAheadMs: number;
   /** The version for later checks: see View.version. */
   checkedVersion: Timestamp;
@@ -159,7 +159,7 @@ export class TransactionView implements View {
   #writtenCount = 0;
   /** Keys whose fetched object this evaluation has read. */
   readonly #read: KeyState[] = [];
-  /** One of the keys concerned. If the time is needed before any key was fetched, this one is fetched for it. */
+  /** One of the transaction's keys. If the time is needed before any key was fetched, this one is fetched for it. */
   readonly #clockKey: KeyName;
   /** The coordinator publishes these messages after the commit. */
   readonly outbox = new Outbox();
@@ -286,7 +286,7 @@ export class TransactionView implements View {
   fetchedBlob({ namespace, key }: KeyName, of: Written | null, object: ValueBlob | null): void {
     const value = object === null ? undefined : this.#held(object).value;
     if (value === undefined || typeof value === 'string' || !isCollection(value)) return;
-    // It may have become small without losing its records.
+    // The collection may have become small while its elements are still stored as separate records.
     const collection = value instanceof LargeCollection ? value : unpack(value, this.random.u32());
     this.#state(namespace, key).fullyLoaded = { of, collection };
     this.elementBytes += collection.bytes;
@@ -346,7 +346,7 @@ export class TransactionView implements View {
     return this.#writtenBytes;
   }
 
-  /** Takes the time of the partition that an object comes from, and its leader's wall clock, ms. */
+  /** Records the time of the partition that an object comes from, and its leader's wall clock, ms. */
   heard(nowMs: number, wallMs: number): void {
     if (nowMs > this.#nowMs) this.#nowMs = nowMs;
     this.#wallMs = wallMs;
@@ -732,7 +732,7 @@ export class TransactionView implements View {
     if (object === null) return undefined;
     const { value, expiresAtMs } = object;
     return {
-      // Commands may note in a head what they know of its elements.
+      // Commands may record in a head what they know about its elements.
       value: isHead(object) ? headOf(value) : value,
       expiresAtMs,
       version,

@@ -88,7 +88,7 @@ export class TwoPhaseClient {
     view: TransactionView,
     fields: {
       readonly sessionMark: Mark;
-      /** Absent: now. */
+      /** Defaults to the present time. */
       readonly sinceMs?: number;
       readonly deadlineMs: number;
       readonly isConfirmed: boolean;
@@ -234,11 +234,11 @@ export class TwoPhaseClient {
     for (const [group, participant] of participants) {
       if (!participant.isLocked || but.includes(group)) continue;
       participant.isLocked = false;
-      // This mark queues behind a lock request that still waits; so locks already held are released first, with a mark
-      // of their own.
+      // This mark queues behind a lock request that is still waiting, so locks already held are released first, with a
+      // mark of their own.
       const marks = participant.isWaiting ? [this.#participants.newMark(), mark] : [mark];
       for (const one of marks) {
-        // If the release is lost, the lease ends the lock.
+        // If the release is lost, the lock expires with its lease.
         void this.#participants.step(group, releaseSpec, encodeIds([id]), { deadlineMs: this.#laterMs, mark: one });
       }
     }
@@ -314,8 +314,8 @@ export class TwoPhaseClient {
   }
 
   /**
-   * In the anchor's time, or by our own clock if the anchor has not answered yet: then a wrong clock only costs an
-   * attempt.
+   * The deadline for the decision, in the anchor's time. If the anchor has not answered yet, it uses the local clock; a
+   * wrong clock then only costs an attempt.
    */
   #decideBy(attempt: Attempt, anchor: GroupId): number {
     const participant = attempt.participants.get(anchor);
@@ -357,8 +357,9 @@ export class TwoPhaseClient {
   }
 
   /**
-   * After the answer that the outcome is unknown: asks the anchor, which decides to abort if it has not decided. So the
-   * keys are free as soon as the anchor can be reached. If it cannot, the prepared participants ask it later.
+   * Runs after the client was told that the outcome is unknown. Asks the anchor, which decides to abort if it has not
+   * decided. So the keys are free as soon as the anchor can be reached. If it cannot, the prepared participants ask it
+   * later.
    */
   async #settleUnknown(
     attempt: Attempt,
@@ -517,7 +518,7 @@ function isUncertain({ text }: ErrorReply): boolean {
   return text.startsWith('UNCERTAIN');
 }
 
-/** The same step may succeed another time. */
+/** True if the same step may succeed when it is retried. */
 function isTransient(error: ErrorReply): boolean {
   return (
     isUncertain(error) ||

@@ -29,7 +29,7 @@ import { keysByGroup } from './keys-by-group.ts';
 import type { EndOfWait, Participants, Request } from './participants.ts';
 
 export interface Waiting {
-  /** With the versions that had nothing for the request. */
+  /** The keys, with the versions at which they had nothing for the request. */
   readonly keys: readonly KeyCheck[];
   /** Null: any change of a key may end the wait. */
   readonly type: CollectionType | null;
@@ -170,7 +170,7 @@ function calledKey(reply: Reply, keys: readonly KeyCheck[]): KeyCheck {
   return { namespace, key, version: Number(version) };
 }
 
-/** The same command about this key alone; null if it needs all its keys. */
+/** The same command for this key alone; null if it needs all its keys. */
 function aboutOne({ command, argv, database }: JobCall, { key }: KeyName): JobCall | null {
   if (command.aboutOne === null) return null;
   const at = keyIndices(command, argv).find((i) => argv[i]?.toString('latin1') === key);
@@ -178,7 +178,7 @@ function aboutOne({ command, argv, database }: JobCall, { key }: KeyName): JobCa
 }
 
 const STEP_NAME = Buffer.from('%');
-/** Around the first of two replies, of which the second is 1. */
+/** The bytes before and after the first reply in an array of two replies whose second is 1. */
 const HEAD = '*2\r\n'.length;
 const TAIL = ':1\r\n'.length;
 const NULLS: readonly string[] = ['*-1\r\n', '$-1\r\n', '_\r\n'];
@@ -188,7 +188,7 @@ const ERROR = '-'.charCodeAt(0);
 function firstOf(reply: Reply): Reply {
   if (!(reply instanceof EncodedReply)) return Array.isArray(reply) ? ((reply as readonly Reply[])[0] ?? null) : reply;
   const { bytes } = reply;
-  // An error stands alone.
+  // An error is not wrapped in an array.
   return bytes[0] === ERROR ? reply : new EncodedReply(bytes.subarray(HEAD, bytes.length - TAIL));
 }
 

@@ -1,4 +1,4 @@
-/** A transaction's change of a key: its form in messages, and its size. */
+/** Converts a transaction's change of a key to its form in messages, and computes its size. */
 import type { KeyName } from '../partition/records/key-locks.ts';
 import type { KeyWrite } from '../partition/records/transaction-messages.ts';
 import { COLLECTION_ID_BYTES, LargeCollection } from '../values/collections/large.ts';

@@ -1,7 +1,7 @@
 /**
- * Answers to requests that come with a snapshot. The sender keeps the log that contains them, but a request may still
- * be repeated here. They are one record of the node itself, outside every partition's range. The next snapshot replaces
- * it.
+ * Answers to earlier requests, which are sent along with a snapshot. The sender keeps the log that contains them, but a
+ * request may still be repeated here. The answers are stored as one record of the node itself, outside every
+ * partition's range. The next snapshot replaces it.
  *
  *   u8 format = 1 | u32 number | each: u32 node | u64 boot epoch | u64 counter | u32 bytes | encoded reply
  */

@@ -31,7 +31,7 @@ export interface NamedChange {
   readonly by?: number;
 }
 
-/** A committed change. Keys have one character a byte. */
+/** A committed change. Keys have one character per byte. */
 export type KeyChange =
   | NamedChange
   /** FLUSHDB; FLUSHALL if `database` is null. */

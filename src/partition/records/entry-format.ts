@@ -48,7 +48,7 @@ export const ALL_DATABASES = 255;
 /** Counters from here on count the keys of a database that have an expiry. */
 export const EXPIRING_COUNTER = 128;
 
-/** Names one request for ever: the node that a client called, that node's boot, and a count. */
+/** Identifies one request uniquely: the node that a client called, that node's boot, and a counter. */
 export interface RequestId {
   readonly node: NodeId;
   readonly epoch: number;
@@ -90,7 +90,7 @@ export interface DecodedEntry extends EntryHeader {
   readonly holds: HoldState | null;
   /** Null in nearly all entries. One with a split has nothing else. */
   readonly split: Split | null;
-  /** The same. */
+  /** As `split`. */
   readonly freeze: Freeze | null;
 }
 

@@ -25,7 +25,7 @@ import type { Fetched } from './transaction-messages.ts';
 export interface FetchRequest {
   readonly id: TransactionId;
   readonly keys: readonly KeyName[];
-  /** The answer has the objects of so many keys, and of those that follow until it has `bytes`. */
+  /** The answer has the objects of this many keys, and of those that follow until it has `bytes`. */
   readonly neededCount: number;
   readonly bytes: number;
 }

@@ -77,7 +77,7 @@ function jointHolds(a: HoldState, b: HoldState, lastTimestamp: Timestamp): HoldS
   };
 }
 
-/** The flushes that both partitions remember. The past before the others cannot be read. */
+/** The flushes that both partitions remember. History before the other flushes cannot be read. */
 function jointFlushes(a: PartitionState, b: PartitionState): Pick<PartitionState, 'flushes' | 'earlierFlushes'> {
   const { kept, forgotten } = commonEnd(a.flushes, b.flushes);
   const earlierFlushes = a.earlierFlushes.map((at, namespace) => {

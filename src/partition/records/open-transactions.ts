@@ -31,7 +31,7 @@ export interface OpenDecision extends Decision {
 export interface StoredTransactions {
   readonly intents: readonly Intent[];
   readonly decisions: readonly (Decision & { readonly id: TransactionId })[];
-  /** Transactions that are aborted for good. They are listed as long as a participant may ask for them. */
+  /** Transactions that are permanently aborted. They are listed as long as a participant may ask for them. */
   readonly aborts: readonly TransactionId[];
 }
 

@@ -35,7 +35,7 @@ const BYTES_PER_PAGE_MAX = 16 * 1024 * 1024;
 const RECORDS_PER_READ = 256;
 const BYTES_PER_READ = 1024 * 1024;
 
-/** Names one key, or all that begin with a text. One character a byte. */
+/** Names one key, or all that begin with a text. One character per byte. */
 export interface KeyFilter {
   readonly isPrefix: boolean;
   readonly text: string;
@@ -134,7 +134,7 @@ class Versions {
     if (timestamp <= this.#after) this.isSettled = true;
   }
 
-  /** Without the deletions of what a flush had killed before. */
+  /** Omits the deletions of records that an earlier flush had already made obsolete. */
   changes({ after, upTo }: ChangesWanted, flushes: readonly Timestamp[]): readonly PastChange[] {
     const { key } = decodeRecordKey(this.recordKey);
     const changes: PastChange[] = [];

@@ -50,7 +50,7 @@ export function withPublications(publications: readonly Announcement[], reply: U
   return new EncodedReply(writer.finish());
 }
 
-/** Asked once a request. */
+/** Called once per request. */
 export function hasPublications(reply: Reply): reply is EncodedReply {
   return reply instanceof EncodedReply && reply.bytes[0] === CARRIER;
 }

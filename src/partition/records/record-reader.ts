@@ -448,7 +448,7 @@ function elementsBetween(slot: Slot, id: string, { from, to }: NameRange): Recor
   return { start: from.endsWith(NAMES_END) ? behind(slot, id, from) : encodeElementKey(slot, id, from), end };
 }
 
-/** The end of all names that begin with what stands before NAMES_END. */
+/** The record key after all names that begin with the prefix before NAMES_END. */
 function behind(slot: Slot, id: string, name: string): Uint8Array {
   const first = encodeElementKey(slot, id, name.slice(0, -NAMES_END.length));
   return prefixRange(first.subarray(0, first.length - NAME_END_BYTES)).end;
@@ -533,8 +533,8 @@ export function elementAt(recordKey: Uint8Array): ScannedRecord {
 }
 
 /**
- * The sweep calls it all the time. V8 makes dictionaries of such objects if they begin with a spread: that took six
- * times as long, and filled the old generation.
+ * The sweep calls this constantly. V8 puts such objects in dictionary mode if their literal begins with a spread: that
+ * took six times as long, and filled the old generation.
  */
 export function keyRecordAt(recordKey: Uint8Array, { timestamp, payload }: OpenedRecord): ScannedRecord {
   const { slot, namespace, key, kind } = decodeRecordKey(recordKey);

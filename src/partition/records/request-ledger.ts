@@ -2,10 +2,10 @@
  * The requests whose answers are in the log, so that a repeated request is applied exactly once (the idea of RIFL, Lee
  * et al., SOSP 2015, with the log itself as the completion record).
  *
- * The ledger costs nothing while no request is repeated. It is built from the answers in the log when the first
- * repetition arrives, kept up to date while more may follow, and dropped afterwards. The log, together with the answers
- * that came with a snapshot, goes back further than every deadline. So a request that is not found was never applied,
- * and, at a leader whose first own entry has committed, never will be.
+ * The ledger costs nothing while no request is repeated. It is built from the answers in the log when the first retry
+ * arrives, kept up to date while more may follow, and dropped afterwards. The log, together with the answers that came
+ * with a snapshot, goes back further than every deadline. So a request that is not found was never applied, and, at a
+ * leader whose first own entry has committed, never will be.
  *
  * The ledger is built while clients wait, from up to a million answers, so it stores positions in the entries instead
  * of copies, and creates no object per answer.

@@ -46,7 +46,7 @@ const HASH_MASK = (1n << HASH_BITS) - 1n;
 /** The hash part of a cursor that means "from the beginning of the slot". */
 export const FROM_SLOT_START = 1n;
 const RECORDS_PER_READ = 1_000;
-/** A read that has not filled the page is followed by one of so many times as many records. */
+/** A read that has not filled the page is followed by one that is larger by this factor. */
 const READ_GROWTH = 4;
 /**
  * Maximum number of reads with which a page skips records that are not keys of its database (locks, other databases,

@@ -1,6 +1,6 @@
 /**
- * How one partition becomes two. An entry in its log says so: from then on the slots from `at` on belong to a new
- * group. Each replica of the partition makes a replica of the new group when it applies the entry
+ * How one partition becomes two. An entry in its log records the split: from then on the slots from `at` on belong to a
+ * new group. Each replica of the partition makes a replica of the new group when it applies the entry
  * (replica/splitting.ts). No record moves, because LevelDB holds the records of both in the order of their slots.
  *
  *   u16 first slot | u16 first slot that leaves | u16 last slot | u32 new group
@@ -43,7 +43,7 @@ export interface Split extends SlotSpan {
 
 /** The entry that splits a partition, as it is about to be applied. */
 export interface SplitEntry {
-  /** Earlier entries may be applied in the same batch, so the applied index does not tell this. */
+  /** Earlier entries may be applied in the same batch, so the applied index does not determine this. */
   readonly index: LogIndex;
   readonly split: Split;
   /** The first state of the new group. */

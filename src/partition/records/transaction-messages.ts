@@ -109,13 +109,13 @@ export interface AwaitRequest {
   readonly id: TransactionId;
   /** The caller wants the grant of the key. */
   readonly takes: boolean;
-  /** Null: any change will do. */
+  /** Null: any change ends the wait. */
   readonly type: CollectionType | null;
-  /** The consumer group for which there is to be something new; empty: none. */
+  /** The consumer group that waits for new entries; empty: none. */
   readonly group: string;
-  /** The whole time that the client may wait; Infinity: without end. */
+  /** The total time that the client may wait; Infinity = no limit. */
   readonly waitMs: number;
-  /** With the versions that had nothing for the client. */
+  /** The keys, with the versions at which they had nothing for the client. */
   readonly keys: readonly KeyCheck[];
 }
 

@@ -131,7 +131,7 @@ export class Applier {
     else this.#stop = { index, reached };
   }
 
-  /** Cancels the stop, and tells its caller. */
+  /** Cancels the stop, and notifies its caller. */
   endStop(): void {
     const stop = this.#stop;
     this.#stop = null;
@@ -278,7 +278,10 @@ export class Applier {
     stop?.reached(true);
   }
 
-  /** Starts the next batch now if the pause is over, or many bytes or requests wait, otherwise after the pause. */
+  /**
+   * Starts the next batch now if the pause is over, or if many bytes or requests are waiting; otherwise after the
+   * pause.
+   */
   #pumpSoon(): void {
     if (this.#queuedBytes >= APPLY_EARLY_BYTES || this.#index < this.#urgentIndex) this.#pump();
     else this.#pace.soon(this.#pumpNow);

@@ -2,8 +2,9 @@
  * Replaces the data of a replica by a copy of another replica's, because it is damaged (cluster/members/quarantine.ts
  * describes the whole procedure), or because the missing entries are gone from the leader's log.
  *
- * Damage concerns only the data, not the log: until a copy has arrived, the replica votes and stores entries, but does
- * not apply them, nor serve. It leads only to hand its log to a successor, if no other replica can win an election.
+ * Damage concerns only the data, not the log: until a copy has arrived, the replica votes and stores entries, but
+ * neither applies them nor serves requests. It leads only to hand its log to a successor, if no other replica can win
+ * an election.
  *
  * Invariant: the log continues where the data ends. A copy is as of an entry that is committed here; a snapshot
  * replaces the log as well.
@@ -47,8 +48,8 @@ export class DataReplacement {
   }
 
   /**
-   * Until the copy is there, no entry can be applied and dropped. What the replica refuses meanwhile comes afterwards,
-   * or by a snapshot.
+   * Until the copy has arrived, no entry can be applied and dropped. Entries that the replica refuses meanwhile arrive
+   * later, or in a snapshot.
    */
   get isLogFull(): boolean {
     return this.isQuarantined && this.#replica.window.excessBytes > LOG_BYTES_MAX;
@@ -94,8 +95,8 @@ export class DataReplacement {
   // Installed copies
 
   /**
-   * Tells whether a copy as of (index, term) can replace the damaged data now. 'later': the own log is not committed
-   * that far yet. 'no': the own log would not continue from the copy.
+   * Returns whether a copy as of (index, term) can replace the damaged data now. 'later': the local log is not
+   * committed that far yet. 'no': the local log would not continue from the copy.
    */
   canRebuildFrom(at: { readonly index: LogIndex; readonly term: Term }): 'now' | 'later' | 'no' {
     if (this.#damage === null || at.index < this.#replica.window.checkpointIndex) return 'no';

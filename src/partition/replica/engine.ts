@@ -259,7 +259,7 @@ export class Engine {
     this.#maybeFlush();
   }
 
-  /** True if what the replica would add to the full flush is too long. */
+  /** True if the replica's new entries are too large to add to a flush that is already full. */
   #mustWait({ core }: Replica): boolean {
     const bytes = core.unstagedBytes;
     const headroom = STAGED_WITH_SHORT_BYTES_MAX - this.#options.raftLog.stagedBytes;
@@ -335,7 +335,7 @@ export class Engine {
     const nowMs = this.#options.platform.clock.monotonicMs();
     for (const replica of this.replicas.values()) {
       const { quiescence } = replica;
-      // All leaders give back memory when the node has too little.
+      // All leaders release memory when the node has too little.
       if (!quiescence.isQuiesced || quiescence.dueMs <= nowMs || replica.budget.isExceeded) {
         quiescence.dueMs = Number.POSITIVE_INFINITY;
         quiescence.dueAt(replica.runDue());

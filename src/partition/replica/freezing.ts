@@ -2,7 +2,7 @@
  * Freezes two partitions for a merge, on a node that leads both.
  *
  * The records of open transactions belong to their partition: others name it as anchor or participant. So no new
- * transaction begins, and the leader waits until none is prepared and each decision has been carried out. Then it
+ * transaction may begin, and the leader waits until none is prepared and each decision has been carried out. Then it
  * writes the last entry of its term in both partitions at once. If it froze one first, the other might wait for that
  * one's decisions for ever.
  */
@@ -20,7 +20,7 @@ import { areVotersReady } from './splitting.ts';
  */
 const CLOCK_GAP_MAX_MS = 500;
 
-/** Two partitions can be merged only if they agree in these. */
+/** Two partitions can be merged only if they agree on these values. */
 export interface MergeFacts {
   /** Partition time. */
   readonly nowMs: number;
@@ -29,7 +29,7 @@ export interface MergeFacts {
 }
 
 /**
- * Why two partitions cannot be merged, in words; null if they can. `slackMs`: the time between the two readings, at
+ * Why two partitions cannot be merged, as a message; null if they can. `slackMs`: the time between the two readings, at
  * most.
  */
 export function obstacleTo(left: MergeFacts, right: MergeFacts, slackMs = 0): string | null {

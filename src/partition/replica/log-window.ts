@@ -87,7 +87,8 @@ export class LogWindow {
   #long: { readonly index: LogIndex; readonly bytes: number }[] = [];
   #timeline: { readonly appendedMs: number; readonly index: LogIndex }[] = [];
   /**
-   * Monotonic ms of the start or of the last snapshot. The answers that came with the snapshot are at least that old.
+   * Monotonic ms of the node's start or of the last snapshot. The answers that came with the snapshot are at least that
+   * old.
    */
   #carriedSinceMs: number;
   #generations: readonly AnswerGeneration[] = [];
@@ -242,7 +243,7 @@ export class LogWindow {
     return this.excessBytes > 0;
   }
 
-  /** True while `compact` will find work later, without a new entry. */
+  /** True while `compact` will have work later, even without a new entry. */
   get awaitsCompaction(): boolean {
     return this.isLong || !this.#shed.isEmpty || this.#keepsFiles;
   }
@@ -253,7 +254,7 @@ export class LogWindow {
     return raftLog.heldBytes(group) > keepFileBytes;
   }
 
-  /** As `excessBytes`, with the young entries that are on the disk only: a start reads all of them into memory. */
+  /** As `excessBytes`, including the recent entries that are only on disk: a restart reads all of them into memory. */
   get excessWithShedBytes(): number {
     return this.excessBytes + this.#shed.bytes;
   }
@@ -281,12 +282,12 @@ export class LogWindow {
    * any were dropped from the log on disk.
    */
   compact(): boolean {
-    // On the disk they must stay, too: the node may start again.
+    // These entries must also stay on disk, because the node may restart.
     if (this.#earlierEntries().length > 0) return false;
     const { clock, requestWindowMs } = this.#host;
     const aged = this.#shed.forgetBefore(clock.monotonicMs() - requestWindowMs);
     const hasDroppedShed = aged !== null && this.#dropFromDisk(aged);
-    // The log on disk is cut from its front. While shed entries are young, so are all in memory.
+    // The log on disk is truncated from the front. While shed entries are recent, so are all entries in memory.
     const hasDroppedOld = this.#shed.isEmpty && this.#dropOld();
     this.#maybeShed();
     return hasDroppedShed || hasDroppedOld;
@@ -359,7 +360,7 @@ export class LogWindow {
     return next === core.firstIndex ? 0 : next - 1;
   }
 
-  /** Answers have come: with a copy of the data, or in these generations from a split or a merge. */
+  /** Records that answers have arrived: with a copy of the data, or in these generations from a split or a merge. */
   carried(generations: readonly AnswerGeneration[] = []): void {
     this.#generations = generations;
     this.#carriedSinceMs = this.#host.clock.monotonicMs();

@@ -61,7 +61,7 @@ export class ReplicaDisk implements PartitionDisks {
     if (!flags.includes('write')) return null;
     if (flags.includes('denyoom')) return this.isLow ? DISK_LOW : null;
     this.space.refresh();
-    // Internal commands finish what was begun, such as a transaction that is decided.
+    // Internal commands finish work in progress, such as a decided transaction.
     return this.space.isExhausted && !name.startsWith('%') ? DISK_EXHAUSTED : null;
   }
 

@@ -35,8 +35,8 @@ export interface ReplicaHost {
   readonly encodingLimits: () => EncodingLimits;
   readonly random: Random;
   /**
-   * By how much partition time was behind the wall clock when this node last ran, in ms; 0 if other nodes can tell the
-   * time.
+   * By how much partition time was behind the wall clock when this node last ran, in ms; 0 if other nodes can supply
+   * the time.
    */
   readonly timeLagMs: number;
   /** Sends messages of committed entries to the subscribers. */
@@ -80,7 +80,7 @@ export interface ReplicaHost {
   hasSplit(replica: Replica, split: Split, hasLed: boolean): void;
   /** An entry was applied that freezes a partition for a merge. */
   hasFrozen(): void;
-  /** A replica has given slots up. */
+  /** A replica has given up slots. */
   slotsChanged(): void;
   /** A transaction was prepared or decided here, and may have to be settled. */
   transactionOpened(): void;
@@ -89,7 +89,7 @@ export interface ReplicaHost {
 export interface ReplicaOptions {
   readonly group: GroupId;
   readonly core: RaftCore;
-  /** The replica changes them when it is split; scanner and `slotOf` go by them. */
+  /** The replica changes them when it is split; scanner and `slotOf` depend on them. */
   readonly slots: { readonly first: Slot; last: Slot };
   readonly reader: RecordReader;
   readonly scanner: Scanner;

@@ -489,7 +489,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
     return this.#leadership.activeLeaderState()?.countLeaving(at) ?? null;
   }
 
-  /** True if this replica leads and has counted since then. */
+  /** True if this replica leads and has kept `leaving` up to date since it was created. */
   counts(leaving: LeavingKeys): boolean {
     return this.#leadership.activeLeaderState()?.view.namespaces.leaving === leaving;
   }

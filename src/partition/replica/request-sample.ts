@@ -1,5 +1,5 @@
 /**
- * Counts the requests of a partition, and keeps the slots of a few, for the balancer. Hot path: `note` runs once a
+ * Counts the requests of a partition, and keeps the slots of a few, for the balancer. Hot path: `note` runs once per
  * request.
  */
 import type { Slot } from '../../base/ids.ts';

@@ -2,7 +2,7 @@
  * Keeps the answers of log entries that were dropped from memory while their requests may still be repeated.
  * Otherwise a log that takes large values would hold a copy of all that was written during the request window.
  *
- * The entries stay on the disk until their answers are old, because the node may start again.
+ * The entries stay on the disk until their answers are old, because the node may restart.
  */
 import type { LogIndex, Term } from '../../base/ids.ts';
 import { ENTRY_TYPES, type Entry } from '../../raft/types.ts';

@@ -54,8 +54,8 @@ export function areVotersReady({ core, isChangingMembers }: Replica): boolean {
 }
 
 /**
- * The keys from slot `at` on, as of an entry. The others are counted too: with a record too many or too few at this
- * leader, all replicas would get wrong counts, and would stop at the entry that takes one below zero.
+ * Counts the keys from slot `at` on, as of an entry. The other keys are counted too: with a record too many or too few
+ * at this leader, all replicas would get wrong counts, and would stop at the entry that takes one below zero.
  */
 async function countedBefore(replica: Replica, index: number, at: Slot): Promise<KeyCounts | null> {
   const { first, last } = replica.slots;

@@ -1,7 +1,7 @@
 /**
  * One attempt of an EXEC or a script that reads or changes all keys: KEYS, SCAN, RANDOMKEY, DBSIZE, flushes and SWAPDB.
  *
- * Problem: its answer depends on keys that it cannot name, so locks on keys do not keep out phantoms. Checking
+ * Problem: its answer depends on keys that it cannot name in advance, so key locks do not prevent phantoms. Checking
  * afterwards that nothing has changed would never succeed under steady writes.
  *
  * Idea: as Redis does, let nothing else run in the meantime. The attempt takes the *global lock* for that.
@@ -84,7 +84,7 @@ export class AllKeysAttempt {
     });
   }
 
-  /** `isOrdered`: waits for the locks. Throws ReplyError; nothing was applied then. */
+  /** If `isOrdered` is true, waits for the locks. If this throws ReplyError, nothing was applied. */
   async run(isOrdered: boolean): Promise<{ readonly reply: Reply } | typeof CONFLICT> {
     const [twoPhase, attempt] = [this.#twoPhase, this.#attempt];
     try {

@@ -47,7 +47,7 @@ export class ChangedDatabases {
     return NUMBERS.filter((namespace) => this.isFlushed(namespace)).map((what) => ({ kind: 'flush', what }));
   }
 
-  /** At most fifteen, with the effect of all swaps. Partitions apply them last. */
+  /** At most fifteen swaps that have the combined effect of all swaps so far. Partitions apply them last. */
   get swaps(): readonly PartitionWideChange[] {
     const swaps: PartitionWideChange[] = [];
     let namespaces = NUMBERS;

@@ -172,7 +172,7 @@ export class GlobalLock {
     };
   }
 
-  /** `keys`: those whose objects were asked for. */
+  /** `keys`: the keys whose objects were requested. */
   async #ask(index: number, spec: DataCommand, payload: Buffer, keys: readonly KeyName[] = []): Promise<ScanPage> {
     const { attempt, view, groups, goesOn } = this.#options;
     goesOn();

@@ -74,7 +74,7 @@ export class Walk {
 
   add({ keys, next }: ScanPage): void {
     for (const position of keys.map(positionOf).sort()) this.#stored.push(position);
-    // If it ends within a slot, only the partition knows where.
+    // If the stretch ends within a slot, only the partition knows where.
     const slotStart = startOf(next === 0n ? SLOT_COUNT : slotOfCursor(next));
     const last = this.#stored.at(-1) ?? slotStart;
     this.#ends.push({ position: last > slotStart ? last : slotStart, cursor: next });

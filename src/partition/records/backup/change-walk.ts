@@ -10,8 +10,9 @@
  * once for each run: their versions within it, and, if it begins in the interval, what they were at its beginning. A
  * run also ends where the key was flushed or had expired, because a backup of that time does not have the key.
  *
- * Rejected: reading the Raft log, which is cut without regard to readers and has prepared changes that never commit; an
- * index by time, which every write would pay for. The price is that each interval reads the records of all keys.
+ * Rejected: reading the Raft log, which is truncated without regard to readers and has prepared changes that never
+ * commit; an index by time, which every write would pay for. The price is that each interval reads the records of all
+ * keys.
  */
 import { ByteWriter } from '../../../base/bytes.ts';
 import { msOfTimestamp } from '../../../base/hlc.ts';
@@ -48,7 +49,7 @@ import { type BackupSource, mustServe, namespacesAt } from './walk.ts';
 import { flushedBefore, flushesOf } from '../partition-state.ts';
 import { keysEnd, pageIn, pagesIdOf, recordKeyOf, slotEnd, slotStart } from '../record-reader.ts';
 
-/** A page ends when it has read so many records and versions, or so many bytes of them, or has written so many. */
+/** Limits of a page: the records and versions that it reads, the bytes that it reads, and the bytes that it writes. */
 const RECORDS_PER_PAGE = 8_000;
 const READ_BYTES_PER_PAGE = 4 * 1024 * 1024;
 const BYTES_PER_PAGE = 512 * 1024;

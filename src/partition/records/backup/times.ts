@@ -4,7 +4,7 @@ import { PackedCollection } from '../../../values/collections/packed.ts';
 import { Lock } from '../../../values/lock.ts';
 import type { Value } from '../../../values/value.ts';
 
-/** 0 means never, and stays. */
+/** 0 means never, and is not shifted. */
 export function shiftedTime(ms: number, byMs: number): number {
   return ms === 0 ? 0 : Math.min(Math.max(ms + byMs, 1), Number.MAX_SAFE_INTEGER);
 }

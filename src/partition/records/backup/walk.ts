@@ -30,7 +30,7 @@ import { flushedBefore, flushesOf, type PartitionState } from '../partition-stat
 import { keysEnd, type RecordReader, recordKeyOf, slotStart } from '../record-reader.ts';
 import type { SlotSpan } from '../splits.ts';
 
-/** A page ends when it has visited so many records and versions, or has read or written so many bytes. */
+/** Limits of a page: the records and versions that it visits, and the bytes that it reads or writes. */
 const RECORDS_PER_PAGE = 4_000;
 const BYTES_PER_PAGE = 512 * 1024;
 /** A new iterator reads ahead, so it counts as this many records. */
