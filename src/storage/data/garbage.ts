@@ -49,6 +49,8 @@ const TOMBSTONE_COUNT_MAX = 16_384;
 const KEY_BYTES_MAX = 8 * 1024 * 1024;
 /** Limit of deletions in one batch. */
 const CHUNK_COUNT_MAX = 256;
+/** Concurrent reads of a chunk. Each costs about 0.1 ms of CPU time, during which requests and the log's writes wait. */
+const CHUNK_READS_MAX = 48;
 /** Versions under one tombstone that are read and deleted at a time. */
 const UNDER_COUNT_MAX = 32;
 
@@ -229,7 +231,7 @@ export class Garbage implements SupersededVersions {
     if (!this.#isClean) return;
     // Tombstones that are put back during this call wait for the next sync.
     for (let left = this.#tombstones.length; left > 0 && budget.left > 0; ) {
-      const chunk = this.#tombstones.splice(0, Math.min(left, CHUNK_COUNT_MAX, budget.left));
+      const chunk = this.#tombstones.splice(0, Math.min(left, CHUNK_READS_MAX, budget.left));
       left -= chunk.length;
       this.#tombstoneBytes -= keyBytes(chunk);
       const found = await allWhenSettled(chunk.map((tombstone) => this.#readUnderTombstone(tombstone)));
@@ -307,12 +309,13 @@ export class Garbage implements SupersededVersions {
   /** The versions at the head of the queue that the floor has passed. They stay in the queue. */
   #dueSuperseded(floor: Timestamp, budget: StepBudget): readonly Superseded[] {
     const chunk: Superseded[] = [];
-    for (let steps = 0; chunk.length < CHUNK_COUNT_MAX && steps < budget.left; ) {
+    for (let steps = 0, reads = 0; chunk.length < CHUNK_COUNT_MAX && reads < CHUNK_READS_MAX && steps < budget.left; ) {
       const next = this.#superseded[this.#supersededHead + chunk.length];
       if (next === undefined || next.supersededAt > floor) break;
       chunk.push(next);
       // A read usually finds one version, which costs a step of its own.
       steps += next.isExact ? 1 : 2;
+      if (!next.isExact) reads++;
     }
     return chunk;
   }
