@@ -10,7 +10,14 @@ import type { KahunaError } from '../../base/errors.ts';
 import { isDataDamage, StoredDamage } from './damage.ts';
 import type { KeyValueStore } from './key-value-store.ts';
 import { recordKeyLength } from './keys.ts';
+import { SEAL_BYTES, sealedTimestamp } from './records.ts';
 import type { RawRecord } from './types.ts';
+
+/**
+ * Records of one chunk that are read again. After a mass deletion each such read passes over many deleted keys, on one of
+ * the four threads that the writes need too. Damage that is skipped is found in a later round.
+ */
+const SUSPECTS_MAX = 2;
 
 /** The error for the first record (newest version) that a point read gets wrong; null if there is none. */
 export async function findMisread(
@@ -18,11 +25,16 @@ export async function findMisread(
   records: readonly RawRecord[],
 ): Promise<KahunaError<'DATA_DAMAGED'> | null> {
   try {
-    const changed = records.filter(
-      ({ key, sealed }) => recordKeyLength(key) === key.length && !isSame(store.getSync(key), sealed),
+    const differing = records
+      .filter(({ key }) => recordKeyLength(key) === key.length)
+      .map((record) => ({ ...record, lookedUp: store.getSync(record.key) }))
+      .filter(({ lookedUp, sealed }) => !isSame(lookedUp, sealed));
+    // Most of these were only written or deleted after the scan began. An older record is the likeliest damage.
+    const suspects = [...differing.filter(isNotNewer), ...differing.filter((one) => !isNotNewer(one))].slice(
+      0,
+      SUSPECTS_MAX,
     );
-    // Most of these were only written after the scan began.
-    const results = await Promise.all(changed.map(({ key }) => compareReads(store, key)));
+    const results = await Promise.all(suspects.map(({ key }) => compareReads(store, key)));
     return results.find((damage) => damage !== null) ?? null;
   } catch (error) {
     if (isDataDamage(error)) return error;
@@ -45,6 +57,11 @@ async function compareReads(store: KeyValueStore, key: Uint8Array): Promise<Kahu
   } finally {
     await iterator.close();
   }
+}
+
+function isNotNewer({ lookedUp, sealed }: RawRecord & { readonly lookedUp: Uint8Array | undefined }): boolean {
+  if (lookedUp === undefined) return false;
+  return Math.min(lookedUp.length, sealed.length) < SEAL_BYTES || sealedTimestamp(lookedUp) <= sealedTimestamp(sealed);
 }
 
 function isSame(a: Uint8Array | undefined, b: Uint8Array | undefined): boolean {

@@ -4,10 +4,12 @@
 import { strict as assert } from 'node:assert';
 import { equalBytes } from '../../../src/base/bytes.ts';
 import { KahunaError } from '../../../src/base/errors.ts';
-import { encodeVersionKey, slotRange } from '../../../src/storage/data/keys.ts';
+import { encodeRecordKey, encodeVersionKey, slotRange } from '../../../src/storage/data/keys.ts';
+import { findMisread } from '../../../src/storage/data/point-reads.ts';
 import { sealRecord } from '../../../src/storage/data/records.ts';
 import { RecordHashes } from '../../../src/storage/data/scrub.ts';
 import type { DataStore, ScrubbedRange } from '../../../src/storage/data/types.ts';
+import { MemoryDevice } from '../../doubles/memory-store.ts';
 import { SeededRandom } from '../../doubles/seeded-random.ts';
 import { apply, del, key, Node, put, SLOT } from './support.ts';
 
@@ -29,6 +31,26 @@ async function hashOf(data: DataStore): Promise<{ hash: string; count: number }>
     snapshot.release();
   }
 }
+
+describe('the check of point reads', () => {
+  it('reads few records again however many were deleted since the scan, and first one that has become older', async () => {
+    const store = new MemoryDevice({ random: new SeededRandom(1), schedule: queueMicrotask }).open();
+    const records = Array.from({ length: 200 }, (_, i) => {
+      const key = encodeRecordKey(SLOT, 0, `key ${i}`);
+      return { key, sealed: sealRecord(key, 20, Buffer.from('value')) };
+    });
+    const last = records.at(-1).key;
+    const reads = [];
+    const snapshot = store.snapshot.bind(store);
+    store.getSync = (key) => (key === last ? sealRecord(key, 10, Buffer.from('old')) : undefined);
+    store.snapshot = (range) => {
+      reads.push(range.start);
+      return snapshot(range);
+    };
+    await findMisread(store, records);
+    assert.deepEqual(reads, [last, records[0].key]);
+  });
+});
 
 describe('data store: scrub', () => {
   it('replicas with the same newest records have the same hash, whatever their order, history and collection', async () => {
