@@ -125,7 +125,7 @@ class LevelStore implements KeyValueStore {
   }
 
   batch(): StoreBatch {
-    return new LevelBatch(chainedBatch(this.#database), this.#gate);
+    return new LevelBatch(this.#database, this.#gate);
   }
 
   snapshot(range: StoreRange): StoreSnapshot {
@@ -167,12 +167,18 @@ class LevelStore implements KeyValueStore {
 }
 
 class LevelBatch implements StoreBatch {
-  readonly #batch: ChainedBatch;
+  readonly #database: Database;
   readonly #gate: WriteGate;
+  #opened: ChainedBatch | null = null;
 
-  constructor(batch: ChainedBatch, gate: WriteGate) {
-    this.#batch = batch;
+  constructor(database: Database, gate: WriteGate) {
+    this.#database = database;
     this.#gate = gate;
+  }
+
+  /** The library keeps each batch until it is written, and callers may drop one that has stayed empty. */
+  get #batch(): ChainedBatch {
+    return (this.#opened ??= chainedBatch(this.#database));
   }
 
   put(key: Uint8Array, value: Uint8Array): void {
@@ -188,8 +194,9 @@ class LevelBatch implements StoreBatch {
       this.#gate.written();
       done(error);
     };
+    const batch = this.#batch;
     this.#gate.write(() => {
-      this.#batch.write().then(
+      batch.write().then(
         () => end(null),
         (error: unknown) => end(writeError(error)),
       );

@@ -224,6 +224,18 @@ describe('LevelDB with google/leveldb#320', () => {
     assert.ok(count.iterators > 90);
   });
 
+  it('a batch that stays empty takes nothing from the library, which would keep it for good', async () => {
+    const { store } = await openAdapter();
+    const { batch_init: real } = binding;
+    closers.push(() => Object.assign(binding, { batch_init: real }));
+    let count = 0;
+    binding.batch_init = (context) => real(context, count++);
+    store.batch();
+    assert.equal(count, 0);
+    await writeBatch(store.batch());
+    assert.equal(count, 1);
+  });
+
   it('a pinned iterator has released its snapshot when it is returned', async () => {
     const database = createDatabase(directory, { cacheSize: 1 << 20, writeBufferSize: 1 << 20 });
     await database.open();
