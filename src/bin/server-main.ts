@@ -82,7 +82,9 @@ async function serve(request: StartRequest & { readonly kind: 'start' }): Promis
     closed.then(
       () => {
         logger.info('bye');
-        process.exit(0);
+        // The exit waits for the work of LevelDB, which may be compacting a whole database during the start.
+        if (node === null) interruptibly(() => process.exit(0));
+        else process.exit(0);
       },
       (error: unknown) => platform.process.fatal('invariant', 'the shutdown failed', error),
     );

@@ -19,20 +19,20 @@ type Signal = (typeof SIGNALS)[number];
 const HEAP_PER_MEMORY = 1.25;
 /** Leaves JavaScript the stack that it has on a main thread, for which the limits of Lua scripts are made. */
 const STACK_MB = 1.15;
-/** A read that takes longer is blocked, for example because the configuration file is a pipe or a terminal. */
-const BLOCKED_MS = 1_000;
+/** A call that takes longer is blocked, for example because the configuration file is a pipe or a terminal. */
+const BLOCKED_MS = 2_500;
 /** Time for the thread's last output to reach a slow reader. */
 const OUTPUT_MS = 1_000;
 
 /** Called on the main thread; `entry` is the file that the thread runs. */
 export function runServerThread(entry: URL): void {
-  let readingSinceMs = Number.POSITIVE_INFINITY;
+  let blockingSinceMs = Number.POSITIVE_INFINITY;
   for (const signal of SIGNALS) {
     process.on(signal, () => {
       thread.postMessage(signal);
       if (signal === 'SIGHUP') return;
       setInterval(() => {
-        if (performance.now() - readingSinceMs > BLOCKED_MS) dieOf(signal);
+        if (performance.now() - blockingSinceMs > BLOCKED_MS) dieOf(signal);
       }, BLOCKED_MS).unref();
     });
   }
@@ -45,8 +45,8 @@ export function runServerThread(entry: URL): void {
       stackSizeMb: STACK_MB,
     },
   });
-  thread.on('message', (isReading: boolean) => {
-    readingSinceMs = isReading ? performance.now() : Number.POSITIVE_INFINITY;
+  thread.on('message', (isBlocking: boolean) => {
+    blockingSinceMs = isBlocking ? performance.now() : Number.POSITIVE_INFINITY;
   });
   let hasFailed = false;
   thread.on('error', (error) => {
@@ -71,11 +71,11 @@ export function onSignal(handle: (signal: Signal) => void): void {
   parentPort.on('message', handle);
 }
 
-/** Called on the server's thread. If `read` blocks it, SIGTERM and SIGINT still end the process. */
-export function interruptibly<T>(read: () => T): T {
+/** Called on the server's thread. If `call` blocks it, SIGTERM and SIGINT still end the process. */
+export function interruptibly<T>(call: () => T): T {
   if (parentPort !== null) parentPort.postMessage(true);
   try {
-    return read();
+    return call();
   } finally {
     if (parentPort !== null) parentPort.postMessage(false);
   }
