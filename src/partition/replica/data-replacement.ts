@@ -70,7 +70,7 @@ export class DataReplacement {
    * A leader with damaged data transfers leadership to the follower with the longest log, or steps down if that is not
    * possible.
    */
-  leaveOffice(): void {
+  giveUpLeadership(): void {
     const { core } = this.#replica;
     if (core.role !== 'leader' || core.isTransferring) return;
     const { voters } = core.confState;

@@ -533,7 +533,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
     // Hot path (bench: compat/bench/idle.ts). A Raft tick gives work to a follower only by ending the wait for its
     // leader.
     if (this.core.role === 'follower' && this.core.leader !== 0) return;
-    if (this.isQuarantined) this.replacement.leaveOffice();
+    if (this.isQuarantined) this.replacement.giveUpLeadership();
     this.#leadership.tick();
     // A lease is renewed in `handleReady`.
     if (this.#leadership.leaderState !== null && this.#options.readConsistency === 'lease') this.#host.wake(this);
@@ -605,7 +605,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
    */
   handleReady(isLogBusy: boolean): Ready | null {
     const leaderState = this.#leadership.activeLeaderState();
-    if (this.isQuarantined) this.replacement.leaveOffice();
+    if (this.isQuarantined) this.replacement.giveUpLeadership();
     let isBatchClosed = leaderState === null;
     if (leaderState !== null) {
       leaderState.nextSlice();
