@@ -42,7 +42,7 @@ async function lockAll(world: World): Promise<void> {
   await world.lock(A, [checkOf(world).key], { namespace: TRANSACTION_NAMESPACE, leaseMs: LEASE_MS })();
 }
 
-async function halt(world: World): Promise<void> {
+async function lockGlobally(world: World): Promise<void> {
   await lockAll(world);
   assert.notEqual(await step(world, '%TXHALT'), null);
 }
@@ -71,7 +71,7 @@ describe('the global lock', () => {
 
   it('does not pass to the next one before a transaction that has waited for longer', async () => {
     const world = await World.create();
-    await halt(world);
+    await lockGlobally(world);
     const earlier = world.lock(B, ['k'], { waits: true });
     const next = world.lock(C, [checkOf(world, C).key], { namespace: TRANSACTION_NAMESPACE, waits: true });
     await world.release(A);
@@ -82,7 +82,7 @@ describe('the global lock', () => {
     const world = await World.create();
     await world.ask('SET', 'k', 'v', 'PX', '100');
     await world.ask('SET', 'evicted', 'v', 'PX', '100');
-    await halt(world);
+    await lockGlobally(world);
     world.leader.evictAll();
     await fetch(world, ['k']);
     for (let i = 0; i < 10; i++) {
@@ -101,7 +101,7 @@ describe('the global lock', () => {
   it('hands out the keys that are needed, and more only while they fit', async () => {
     const world = await World.create();
     await world.ask('MSET', ...['a', 'b', 'c', 'd'].flatMap((key) => [key, key.repeat(1_000)]));
-    await halt(world);
+    await lockGlobally(world);
     const count = async (neededCount: number, bytes: number): Promise<number | undefined> =>
       (await fetch(world, ['a', 'b', 'c', 'd'], { neededCount, bytes }))?.fetched.objects.length;
     assert.deepEqual([await count(2, 0), await count(1, 2_500), await count(0, 9_000)], [2, 3, 4]);
@@ -113,7 +113,7 @@ describe('the global lock', () => {
   ] as const) {
     it(`lets others go on when ${how}, and nothing of its transaction`, async () => {
       const world = await World.create();
-      await halt(world);
+      await lockGlobally(world);
       await lose(world);
       assert.equal(await world.ask('SET', 'phantom', 'v'), 'OK');
       assert.deepEqual([await step(world, '%TXSTILL'), await fetch(world, ['k'])], [null, null]);
@@ -127,7 +127,7 @@ describe('the global lock', () => {
 
   it('outlives its leader once it is prepared, also if the transaction writes nothing here', async () => {
     const world = await World.create();
-    await halt(world);
+    await lockGlobally(world);
     assert.ok((await world.prepare(A, { checks: [checkOf(world)] })).isDone);
     await world.leader.takeOver();
     const other = world.plain('SET', 'phantom', 'v');
@@ -139,7 +139,7 @@ describe('the global lock', () => {
   it('gives its flushes the commit timestamp and its other changes the next, whatever was written meanwhile', async () => {
     const world = await World.create();
     await world.ask('SET', 'old', 'v');
-    await halt(world);
+    await lockGlobally(world);
     const flushes = [0, 1].map((what) => writeOf(world, { kind: 'flush', what }));
     const writes = [...flushes, put('k', 'v'), writeOf(world, { kind: 'swap', first: 2, second: 3 })];
     const { timestamp } = await world.prepare(A, { checks: [checkOf(world)], writes });
@@ -156,7 +156,7 @@ describe('the global lock', () => {
     const world = await World.create();
     await world.ask('HSET', 'h', 'brief', '1', 'lasting', '2');
     await world.ask('HPEXPIRE', 'h', '100', 'FIELDS', '1', 'brief');
-    await halt(world);
+    await lockGlobally(world);
     const writes = [writeOf(world, { kind: 'flush', what: 0 })];
     const { timestamp } = await world.prepare(A, { checks: [checkOf(world)], writes });
     world.leader.pass(200);
@@ -169,7 +169,7 @@ describe('the global lock', () => {
 
   it('refuses a flush behind another change', async () => {
     const world = await World.create();
-    await halt(world);
+    await lockGlobally(world);
     const writes = [put('k', 'v'), writeOf(world, { kind: 'flush', what: 0 })];
     await assert.rejects(world.commit(A, { checks: [checkOf(world)], writes }), /a flush follows another change/);
   });

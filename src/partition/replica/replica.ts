@@ -171,7 +171,7 @@ export class Replica implements LeadingReplica, LogWindowHost {
   }
 
   // -------------------------------------------------------------------------------------------------------------
-  // Used by the tenure, the log window and the data replacement
+  // Used by the leader state, the log window and the data replacement
 
   get term(): Term {
     return this.core.term;

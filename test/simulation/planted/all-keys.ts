@@ -8,7 +8,7 @@ const counting = { workloads: ['census'] as const, partitions: 4, clientCount: 6
 
 export const ALL_KEYS_BUGS: readonly PlantedBug[] = [
   {
-    name: 'other requests go on in a partition that is halted',
+    name: 'other requests go on in a partition under the global lock',
     plant: () =>
       getter(KeyLocks.prototype, 'exclusiveHolder', (exclusiveHolder) => {
         return function (this: object) {
@@ -19,7 +19,7 @@ export const ALL_KEYS_BUGS: readonly PlantedBug[] = [
     firstSeed: 1,
   },
   {
-    name: 'a transaction about all keys commits without a check of its halt',
+    name: 'a transaction about all keys commits without a check of its global lock',
     plant: () =>
       method(TwoPhaseClient.prototype, 'commit', (commit) => {
         return function (this: TwoPhaseClient, attempt, { reads, writes }) {
