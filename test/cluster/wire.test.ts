@@ -388,7 +388,7 @@ function joinExamples(): void {
   example('members as text', Buffer.from(encodeMembers(list), 'latin1'));
 }
 
-function sleepExamples(): void {
+function quiescenceExamples(): void {
   example('quiesced', (writer) => {
     writeQuiesced(writer, { group: 2, term: 3, index: 9, timeMs: 1_500, monotonicMs: 700 });
   });
@@ -422,11 +422,11 @@ describe('messages between nodes', () => {
       linkExamples,
       joinExamples,
       partExamples,
-      sleepExamples,
+      quiescenceExamples,
       sideExamples,
       channelExamples,
     ];
-    for (const add of all) await add();
+    for (const add of all) await Promise.resolve(add());
   });
 
   it('have the bytes that released nodes know', () => {
