@@ -13,6 +13,7 @@ const FAILURES: readonly { readonly seed: number; readonly cause: string; readon
     cause: 'a scan read the pages and versions of other keys until it timed out',
     variant: { with: { workloads: ['append', 'flush', 'census', 'long', 'large', 'functions'] } },
   },
+  { seed: 100022, cause: 'a failed sync during the start was taken for a bug', variant: {} },
 ];
 
 describe('a seed that has failed before', function () {

@@ -1,5 +1,5 @@
 /** Opens the data store: reads, checks and cleans it before it is used. state.ts gives the reasons. */
-import { KahunaError } from '../../base/errors.ts';
+import { KahunaError, messageOf } from '../../base/errors.ts';
 import type { GroupId, LogIndex, Timestamp } from '../../base/ids.ts';
 import { syncWriteAhead } from './checkpoint.ts';
 import { readReplacements } from './install.ts';
@@ -38,7 +38,7 @@ export interface RecoveredStore {
   readonly marks: Map<GroupId, StoredReplacement>;
 }
 
-/** Rejects with KahunaError 'WRONG_DIRECTORY', 'DATA_DAMAGED', 'BYTES_MALFORMED'. */
+/** Rejects with KahunaError 'WRONG_DIRECTORY', 'DATA_DAMAGED', 'BYTES_MALFORMED', 'DATA_WRITE_FAILED'. */
 export async function recoverStore(options: DataStoreOptions): Promise<RecoveredStore> {
   const { store } = options;
   const isNew = await checkIdentity(options);
@@ -108,8 +108,18 @@ async function checkIdentity(options: DataStoreOptions): Promise<boolean> {
 async function writeIdentity({ store, identity, disk, directory }: DataStoreOptions, format: number): Promise<void> {
   const batch = store.batch();
   batch.put(IDENTITY_KEY, encodeIdentity({ ...identity, format }));
-  await writeBatch(batch);
-  await syncWriteAhead(disk, directory);
+  await written(writeBatch(batch));
+  await written(syncWriteAhead(disk, directory));
+}
+
+/** Tells a failure of the disk apart from a bug, which has another exit code. */
+async function written(write: Promise<void>): Promise<void> {
+  try {
+    await write;
+  } catch (error) {
+    if (error instanceof KahunaError) throw error;
+    throw new KahunaError('DATA_WRITE_FAILED', `a write to the data store failed: ${messageOf(error)}`, error);
+  }
 }
 
 async function checkEmpty(options: DataStoreOptions): Promise<void> {
@@ -129,9 +139,9 @@ async function cleanReplacements(options: DataStoreOptions): Promise<Map<GroupId
   const marks = await readReplacements(store);
   if (marks.size === 0) return marks;
   for (const mark of marks.values()) {
-    for (const range of mark.ranges) await store.clear(range);
+    for (const range of mark.ranges) await written(store.clear(range));
   }
-  await syncWriteAhead(disk, directory);
+  await written(syncWriteAhead(disk, directory));
   const batch = store.batch();
   let removalCount = 0;
   for (const [group, mark] of marks) {
@@ -141,8 +151,8 @@ async function cleanReplacements(options: DataStoreOptions): Promise<Map<GroupId
     marks.delete(group);
     removalCount++;
   }
-  if (removalCount > 0) await writeBatch(batch);
-  await syncWriteAhead(disk, directory);
+  if (removalCount > 0) await written(writeBatch(batch));
+  await written(syncWriteAhead(disk, directory));
   return marks;
 }
 
@@ -214,7 +224,7 @@ async function noteBoot(options: DataStoreOptions, groups: ReadonlyMap<GroupId, 
     batch.put(key, encodeGroup(key, stored));
     batch.delete(chunkKey(group));
   }
-  await writeBatch(batch);
+  await written(writeBatch(batch));
 }
 
 function wrongDirectory(message: string): KahunaError<'WRONG_DIRECTORY'> {

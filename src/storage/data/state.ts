@@ -79,8 +79,8 @@ import { type PastView, readVersion, readVersions } from './versions.ts';
 
 /**
  * Checks the owner of the directory, cleans up after a crash, and stores the machine's boot id. Ends the process with
- * `wrongDirectory` if the directory belongs to another node, another cluster or a newer format, and with `dataDamaged`
- * if the store's own records are damaged.
+ * `wrongDirectory` if the directory belongs to another node, another cluster or a newer format, with `dataDamaged` if
+ * the store's own records are damaged, and with `dataWrite` if a write or sync fails.
  */
 export async function openDataStore(options: DataStoreOptions): Promise<DataStore> {
   try {
@@ -88,6 +88,7 @@ export async function openDataStore(options: DataStoreOptions): Promise<DataStor
   } catch (error) {
     if (!(error instanceof KahunaError)) throw error;
     if (error.code === 'WRONG_DIRECTORY') return options.process.fatal('wrongDirectory', error.message, error);
+    if (error.code === 'DATA_WRITE_FAILED') return options.process.fatal('dataWrite', error.message, error);
     if (error.code === 'DATA_DAMAGED' || error.code === 'BYTES_MALFORMED') {
       return options.process.fatal('dataDamaged', error.message, error);
     }

@@ -188,6 +188,14 @@ describe('data store: failures', () => {
     await assert.rejects(scheduler.step(), isFatal('dataDamaged'));
   });
 
+  it('a failed write or sync while the store opens ends the process as a failure of the disk', async () => {
+    for (const fail of ['failWrite', 'failSync'] as const) {
+      const node = new Node(1);
+      node.device[fail](1);
+      await assert.rejects(node.open(), isFatal('dataWrite'));
+    }
+  });
+
   it('a failed sync ends the process', async () => {
     const node = new Node(1);
     const data = await node.open();
