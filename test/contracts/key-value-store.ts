@@ -251,6 +251,23 @@ export function describeKeyValueStore(name: string, createHarness: () => StoreHa
       ]);
     });
 
+    it('returns nothing from a view before its batch has completed', async () => {
+      for (let i = 0; i < 40; i++) {
+        const key = Buffer.of(i);
+        let isComplete = false;
+        const batch = store.batch();
+        batch.put(key, Buffer.alloc(20_000));
+        const written = new Promise((resolve) => batch.write(() => resolve((isComplete = true))));
+        const snapshot = store.snapshot(EVERYTHING);
+        const iterator = store.iterator({ start: key, end: Buffer.of(i + 1) });
+        const isShown = i % 4 < 2 ? (await snapshot.get(key)) !== undefined : (await iterator.nextv(1)).length > 0;
+        if (isShown) assert.ok(isComplete && store.getSync(key) !== undefined, `batch ${i} was shown too early`);
+        snapshot.close();
+        await iterator.close();
+        await written;
+      }
+    });
+
     it('clears exactly a range', async () => {
       for (let i = 0; i < 300; i++) await put(store, [Buffer.of(i >> 8, i & 255), Buffer.of(1)]);
       await store.clear({ start: Buffer.of(0, 10), end: Buffer.of(1, 20) });

@@ -64,6 +64,12 @@ interface Operation {
   readonly value: Uint8Array | null;
 }
 
+interface View {
+  readonly entries: SortedView;
+  /** The batches that the view shows although they had not completed when it was created. */
+  readonly unfinished: readonly (readonly Operation[])[];
+}
+
 interface WriteAheadFile {
   readonly name: string;
   readonly batches: Batch[];
@@ -115,7 +121,7 @@ export class MemoryDevice {
     this.#addFile();
   }
 
-  /** Opens the device like a process. Like LevelDB, it ticks existing files into tables. */
+  /** Opens the device like a process. Like LevelDB, it turns existing files into tables. */
   open(): KeyValueStore {
     assert.equal(this.#store, null, 'the device is open already');
     if (this.isFull || !this.hasSpaceFor(1)) {
@@ -429,8 +435,8 @@ class MemoryStore implements KeyValueStore {
   #isClosed = false;
   #underWayCount = 0;
   #startedCount = 0;
-  /** Batches that have been started and have not completed. */
-  readonly #unfinished = new Set<readonly Operation[]>();
+  /** Batches that have been started and have not completed, each with the reads that wait for it. */
+  readonly #unfinished = new Map<readonly Operation[], (() => void)[]>();
   #onIdle: (() => void) | null = null;
 
   constructor(device: MemoryDevice, map: SortedMap) {
@@ -454,10 +460,12 @@ class MemoryStore implements KeyValueStore {
     return new MemoryBatch((operations, done) => {
       this.#liveMap();
       this.#startedCount++;
-      this.#unfinished.add(operations);
+      const waiting: (() => void)[] = [];
+      this.#unfinished.set(operations, waiting);
       this.#device.receive(this, operations, (error) => {
         this.#unfinished.delete(operations);
         done(error);
+        for (const read of waiting) read();
       });
     });
   }
@@ -470,8 +478,8 @@ class MemoryStore implements KeyValueStore {
       get: async (key) => {
         assert.ok(!isClosed, 'the snapshot is closed');
         // As in LevelDB's adapter, a read takes time once a write has followed the snapshot.
-        if (startedCount === this.#startedCount) return this.#read(view, key);
-        return this.laterValue(() => this.#read(view, key));
+        const isAtOnce = startedCount === this.#startedCount && this.#awaitedBy(view) === undefined;
+        return isAtOnce ? this.#read(view.entries, key) : this.laterValue(() => this.#read(view.entries, key), view);
       },
       iterator: (options) => {
         assert.ok(!isClosed, 'the snapshot is closed');
@@ -483,13 +491,22 @@ class MemoryStore implements KeyValueStore {
     };
   }
 
-  /** Like LevelDB's adapter, a view may show the batches that are under way. */
-  #view(): SortedView {
+  /** Like LevelDB's adapter, a view may show the batches that are under way. Its reads then wait for them. */
+  #view(): View {
     const map = this.#liveMap();
-    if (this.#unfinished.size === 0 || this.hasFailed || !this.#device.showsUnfinished()) return map.view();
+    if (this.#unfinished.size === 0 || this.hasFailed || !this.#device.showsUnfinished()) {
+      return { entries: map.view(), unfinished: [] };
+    }
+    const unfinished = [...this.#unfinished.keys()];
     const ahead = map.copy();
-    for (const operations of this.#unfinished) applyTo(ahead, operations);
-    return ahead.view();
+    for (const operations of unfinished) applyTo(ahead, operations);
+    return { entries: ahead.view(), unfinished };
+  }
+
+  /** The waiting reads of a batch that the view shows and that has not completed. */
+  #awaitedBy(view: View | undefined): (() => void)[] | undefined {
+    const batch = view?.unfinished.findLast((operations) => this.#unfinished.has(operations));
+    return batch === undefined ? undefined : this.#unfinished.get(batch);
   }
 
   iterator(options: StoreIteratorOptions): StoreIterator {
@@ -553,16 +570,20 @@ class MemoryStore implements KeyValueStore {
     }, turns);
   }
 
-  laterValue<T>(compute: () => T): Promise<T> {
-    return new Promise((resolve, reject) =>
-      this.later(() => {
+  /** Computes a value later, and not before the batches that `view` shows have completed. */
+  laterValue<T>(compute: () => T, view?: View): Promise<T> {
+    return new Promise((resolve, reject) => {
+      const attempt = (): void => {
+        const waiting = this.#awaitedBy(view);
         try {
-          resolve(compute());
+          if (waiting === undefined) resolve(compute());
+          else waiting.push(attempt);
         } catch (error) {
           reject(error instanceof Error ? error : new Error(String(error)));
         }
-      }),
-    );
+      };
+      this.later(attempt);
+    });
   }
 
   #liveMap(): SortedMap {
@@ -601,15 +622,17 @@ class MemoryBatch implements StoreBatch {
 class MemoryIterator implements StoreIterator {
   readonly #store: MemoryStore;
   readonly #device: MemoryDevice;
+  readonly #view: View;
   readonly #entries: Iterator<readonly [string, Uint8Array]>;
   readonly #options: StoreIteratorOptions;
   #isClosed = false;
 
-  constructor(store: MemoryStore, device: MemoryDevice, view: SortedView, options: StoreIteratorOptions) {
+  constructor(store: MemoryStore, device: MemoryDevice, view: View, options: StoreIteratorOptions) {
     this.#store = store;
+    this.#view = view;
     this.#device = device;
     const [start, end] = [nameOf(options.start), nameOf(options.end)];
-    this.#entries = options.isReverse === true ? view.rangeBack(start, end) : view.range(start, end);
+    this.#entries = options.isReverse === true ? view.entries.rangeBack(start, end) : view.entries.range(start, end);
     this.#options = options;
     device.openIteratorCount++;
   }
@@ -632,7 +655,7 @@ class MemoryIterator implements StoreIterator {
         bytes += entry[0].length + entry[1].length;
       }
       return entries;
-    });
+    }, this.#view);
   }
 
   close(): Promise<void> {

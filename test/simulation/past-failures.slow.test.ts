@@ -14,6 +14,7 @@ const FAILURES: readonly { readonly seed: number; readonly cause: string; readon
     variant: { with: { workloads: ['append', 'flush', 'census', 'long', 'large', 'functions'] } },
   },
   { seed: 100022, cause: 'a failed sync during the start was taken for a bug', variant: {} },
+  { seed: 100094, cause: 'an iterator of the simulated store was ahead of its point reads', variant: {} },
 ];
 
 describe('a seed that has failed before', function () {

@@ -5,7 +5,8 @@
  * Guarantees of LevelDB, and of its double: a batch is atomic, in memory and on disk. A batch that is started after the
  * completion of another takes effect after it. Written data survives the end of the process, but not a crash of the
  * machine (see checkpoint.ts). A snapshot or iterator shows all batches that were complete when it was created, perhaps
- * some that were in progress, and none that was started later.
+ * some that were in progress, and none that was started later. It returns nothing of a batch before that batch has
+ * completed, so `getSync` is never behind what a view has returned.
  */
 export interface KeyValueStore {
   /** The value, in bytes that belong to the caller; undefined if absent. Throws StoredDamage if it cannot be read. */
