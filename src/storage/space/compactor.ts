@@ -51,7 +51,7 @@ const NO_KEYS: StoreRange = { start: Buffer.of(0xff, 0xfe), end: Buffer.of(0xff,
 
 export interface CompactorOptions {
   readonly store: KeyValueStore;
-  readonly space: Pick<DiskSpace, 'level' | 'isTight' | 'beforeWrite' | 'mayCompact'>;
+  readonly space: Pick<DiskSpace, 'level' | 'isTight' | 'beforeWrite' | 'beforeCompaction' | 'mayCompact'>;
   readonly platform: Pick<Platform, 'clock' | 'timers'>;
   readonly log: Logger;
 }
@@ -85,6 +85,8 @@ export class Compactor {
   async clear(range: StoreRange): Promise<void> {
     const { store, space } = this.#options;
     const sizes = await Promise.all(REGIONS.map((region) => this.#sizeOf(intersection(region, range))));
+    // The tombstones make LevelDB compact the range on its own, while most of its records are still live.
+    space.beforeCompaction(sizes.reduce((sum, bytes) => sum + bytes, 0));
     await store.clear(range);
     for (const [region, bytes] of sizes.entries()) this.#note(region, bytes);
     if (!space.isTight || !sizes.some((bytes) => bytes > 0) || !(await this.#compact(range, false))) return;

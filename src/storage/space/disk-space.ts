@@ -199,10 +199,22 @@ export class DiskSpace implements DiskReport {
    */
   mayCompact(liveBytes: number): boolean {
     this.beforeWrite();
-    const neededBytes = Math.min(liveBytes, COMPACTION * this.#ballastBytes) + FLOOR * this.#ballastBytes;
-    if (this.freeBytes + this.#ballast.bytes < neededBytes) return false;
-    if (this.freeBytes < neededBytes) this.#ballast.release('all');
+    if (this.freeBytes + this.#ballast.bytes < this.#compactionBytes(liveBytes)) return false;
+    this.beforeCompaction(liveBytes);
     return true;
+  }
+
+  /**
+   * A compaction that keeps at most this many bytes is about to begin. It can fill the disk between two measurements,
+   * so the ballast is released in advance if the free space may not be enough.
+   */
+  beforeCompaction(liveBytes: number): void {
+    this.beforeWrite();
+    if (this.freeBytes < this.#compactionBytes(liveBytes)) this.#ballast.release('all');
+  }
+
+  #compactionBytes(liveBytes: number): number {
+    return Math.min(liveBytes, COMPACTION * this.#ballastBytes) + FLOOR * this.#ballastBytes;
   }
 
   #measure(releases: 'first' | 'all'): void {

@@ -48,7 +48,6 @@ export class ReclaimingStore implements KeyValueStore {
   }
 
   clear(range: StoreRange): Promise<void> {
-    this.#options.space.beforeWrite();
     return this.#compactor.clear(range);
   }
 

@@ -44,7 +44,13 @@ describe('a reclaiming store', () => {
       compacted.push(await inner.approximateSize(range));
       await compactRange(range);
     };
-    const space = { level: 'ok', isTight: false, beforeWrite: () => undefined, mayCompact: () => true } as const;
+    const space = {
+      level: 'ok',
+      isTight: false,
+      beforeWrite: () => undefined,
+      beforeCompaction: () => undefined,
+      mayCompact: () => true,
+    } as const;
     store = new ReclaimingStore({ store: inner, space, platform: { clock: time, timers: time }, log });
   }
 

@@ -1,0 +1,52 @@
+import assert from 'node:assert/strict';
+import { writeBatch } from '../../../src/storage/data/key-value-store.ts';
+import { allRecords, encodeRecordKey } from '../../../src/storage/data/keys.ts';
+import { DiskSpace } from '../../../src/storage/space/disk-space.ts';
+import { ReclaimingStore } from '../../../src/storage/space/reclaiming-store.ts';
+import { MemoryDevice } from '../../doubles/memory-store.ts';
+import { tellingLogger } from '../../doubles/telling-logger.ts';
+import { VirtualTime } from '../../doubles/virtual-time.ts';
+
+const MB = 1024 * 1024;
+
+/** Clears 8 MB of records on a disk of 50 MB, and returns the ballast that was left when the deletion began. */
+async function ballastAtClear(freeBytes: number): Promise<number> {
+  const files = new Map([
+    ['d/ballast-1', 10 * MB],
+    ['d/ballast-2', 3.75 * MB],
+  ]);
+  const disk = {
+    space: () => ({ totalBytes: 50 * MB, freeBytes }),
+    fileBytes: (path) => files.get(path) ?? 0,
+    removeNow: (path) => files.delete(path),
+  };
+  const time = new VirtualTime();
+  const platform = { clock: time, timers: time, disk };
+  const log = tellingLogger(() => undefined);
+  const sizes = { segmentBytes: MB, writeBufferBytes: MB };
+  const space = new DiskSpace({ platform, directory: 'd', log, sizes, reserveBytes: () => 0 });
+  const inner = new MemoryDevice({ random: { u32: () => 1 }, schedule: setImmediate }).open();
+  const batch = inner.batch();
+  for (let i = 0; i < 8; i++) batch.put(encodeRecordKey(i, 0, 'key'), Buffer.alloc(MB));
+  await writeBatch(batch);
+  assert.equal(space.ballastBytes, 13.75 * MB);
+
+  let ballastBytes = -1;
+  inner.clear = async () => {
+    ballastBytes = space.ballastBytes;
+  };
+  const store = new ReclaimingStore({ store: inner, space, platform, log });
+  await store.clear(allRecords());
+  await store.close();
+  return ballastBytes;
+}
+
+describe('the ballast', () => {
+  it('is released before a range is cleared whose compaction may not fit', async () => {
+    assert.equal(await ballastAtClear(6 * MB), 0);
+  });
+
+  it('stays if the compaction fits', async () => {
+    assert.equal(await ballastAtClear(30 * MB), 13.75 * MB);
+  });
+});
