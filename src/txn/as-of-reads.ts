@@ -32,6 +32,7 @@ import { AsOfView, PageNotFetched, type PageRequest } from './as-of-view.ts';
 import type { Participants, Request, StepOptions } from './participants.ts';
 import { NotFetched } from './transaction-view.ts';
 
+const LATE = tryAgain('the read at a point in time did not finish before the deadline');
 const UNREADABLE = tryAgain('what a partition answered cannot be read');
 /** Keys in one fetched page; KEYS and DBSIZE fetch many pages. */
 const PAGE_KEYS_MAX = 10_000;
@@ -71,7 +72,7 @@ export class AsOfReads {
         keyspaceStats.misses += view.misses;
         return outcome.reply;
       }
-      if (this.#participants.clock.monotonicMs() >= request.deadlineMs) break;
+      if (this.#participants.clock.monotonicMs() >= request.deadlineMs) return LATE;
     }
     return tryAgain('it names too many keys, one after the other, to be read at a point in time');
   }
