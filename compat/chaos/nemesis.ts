@@ -37,6 +37,7 @@ export class Nemesis {
     const record: FaultRecord = {
       name,
       nodes: plan.nodes.map((node) => node.name),
+      steppedNodes: plan.steppedNodes?.map((node) => node.name) ?? [],
       keepsQuorum: plan.keepsQuorum,
       plan: plan.text,
       startMs: this.#timeline.nowMs(),

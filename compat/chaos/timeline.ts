@@ -17,6 +17,8 @@ export interface FaultRecord {
   readonly name: string;
   /** Nodes whose own clients may see errors; empty if none may. */
   readonly nodes: readonly string[];
+  /** Nodes whose wall clock jumps. They take that for a suspension, and do not retry a write at a new leader. */
+  readonly steppedNodes?: readonly string[];
   /** A majority keeps running: clients of the other nodes must see no error. */
   readonly keepsQuorum: boolean;
   /** The planned fault, in words. */
@@ -126,5 +128,7 @@ export function unexcused(
 
 function excuses(fault: FaultRecord, trouble: Trouble): boolean {
   const isDuring = trouble.startMs <= fault.endMs && trouble.endMs >= fault.startMs;
-  return isDuring && (!fault.keepsQuorum || fault.nodes.includes(trouble.node));
+  const isNotRetried =
+    fault.steppedNodes?.includes(trouble.node) === true && trouble.error.startsWith('UNCERTAIN the leader was lost');
+  return isDuring && (!fault.keepsQuorum || fault.nodes.includes(trouble.node) || isNotRetried);
 }

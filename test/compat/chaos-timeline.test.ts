@@ -47,6 +47,13 @@ describe('errors of clients in a chaos run', () => {
     assert.deepEqual(unexcused([trouble({})], { faults: [fault({})], stalls: [] }), []);
   });
 
+  it('are excused by a step of the wall clock only if that node did not retry a write', () => {
+    const during = { faults: [fault({ name: 'step-clock', nodes: [], steppedNodes: ['n1'] })], stalls: [] };
+    const error = 'UNCERTAIN the leader was lost before the outcome was known';
+    const others = [trouble({ error, node: 'n2' }), trouble({})];
+    assert.deepEqual(unexcused([trouble({ error }), ...others], during), others);
+  });
+
   it('are excused if they began before the fault was over', () => {
     assert.deepEqual(unexcused([trouble({ startMs: 2_400, endMs: 9_000 })], { faults: [fault({})], stalls: [] }), []);
   });

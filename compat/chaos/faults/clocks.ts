@@ -31,6 +31,7 @@ function step({ clocks, random }: FaultContext, nodes: FaultPlan['nodes']): Faul
   return {
     text: `wall clocks: ${steps.map(({ node, offsetMs }) => `${node.name} ${offsetMs > 0 ? '+' : '-'}${seconds(Math.abs(offsetMs))}`).join(', ')}`,
     nodes: [],
+    steppedNodes: nodes,
     keepsQuorum: true,
     async act() {
       const seen = await setClocks(clocks, steps);

@@ -23,6 +23,8 @@ export interface FaultPlan {
   readonly text: string;
   /** Nodes whose own clients may see errors. */
   readonly nodes: readonly KahunaNode[];
+  /** Nodes whose wall clock jumps. */
+  readonly steppedNodes?: readonly KahunaNode[];
   /** A majority keeps running, and its nodes reach each other: clients of the other nodes must see no error. */
   readonly keepsQuorum: boolean;
   /**
