@@ -8,7 +8,7 @@ import type { Replica } from '../../src/partition/replica/replica.ts';
 import type { SimMachine } from '../doubles/sim-platform.ts';
 import { SimClient } from './client.ts';
 import { drawProfile } from './draw-profile.ts';
-import { method, watched } from './planted/patch.ts';
+import { watched } from './planted/patch.ts';
 import type { Profile } from './profile.ts';
 import { newScriptHost } from './run.ts';
 import { SIZES } from './sizes.ts';
