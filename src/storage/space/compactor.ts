@@ -186,6 +186,8 @@ export class Compactor {
       if (sizeBytes < SIZE_ERROR_BYTES || this.#isClosed) continue;
       const iterator = this.#options.store.iterator(range);
       const live = await iterator.nextv(SAMPLE_RECORDS).finally(() => iterator.close());
+      // LevelDB may have finished a compaction of its own while the iterator was open.
+      this.#followUps = FOLLOW_UP_ROUNDS;
       const liveBytes = live.reduce((sum, [key, value]) => sum + key.length + value.length, 0);
       const end = isEndOfRange(live, SAMPLE_RECORDS) ? range.end : (live.at(-1)?.[0] ?? range.end);
       const fileBytes = await this.#sizeOf({ start: range.start, end });

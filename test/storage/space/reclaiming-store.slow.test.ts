@@ -41,7 +41,8 @@ describe('a reclaiming store', () => {
     });
     const compactRange = inner.compactRange.bind(inner);
     inner.compactRange = async (range: StoreRange) => {
-      compacted.push(await inner.approximateSize(range));
+      // The range behind all records is compacted only to delete obsolete files.
+      if (Buffer.compare(range.start, allRecords().end) < 0) compacted.push(await inner.approximateSize(range));
       await compactRange(range);
     };
     const space = {
