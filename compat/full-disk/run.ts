@@ -134,8 +134,12 @@ await check('in a cluster', 3, async ({ cluster, node }) => {
   const partition = async (of: KahunaNode): Promise<{ readonly role: string; readonly applied: number } | undefined> =>
     (await replicasOf(of.endpoint)).find(({ group }) => group === DATA_GROUP);
   assert.equal((await partition(node))?.role, 'follower');
-  // The node takes entries again whenever its log could be cut.
-  await untilInfo(node, /disk_status:critical/);
+  // The disk may be critical only for moments, because the node truncates its log and deletes a refused snapshot.
+  await untilInfo(node, /disk_status:(low|critical)/);
+  const [own = 0, ...others] = await Promise.all(
+    cluster.nodes.map(async (one) => (await partition(one))?.applied ?? 0),
+  );
+  assert.ok(own < Math.min(...others), 'the full node has stopped taking entries');
   assert.equal(await ask(node, 'FLUSHALL'), 'OK');
   await waitFor({ what: 'the node to catch up', timeoutMs }, async () => {
     const applied = await Promise.all(cluster.nodes.map(async (one) => (await partition(one))?.applied));
