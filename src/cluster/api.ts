@@ -2,11 +2,11 @@
  * Everything that the server may use of the cluster. src/server imports no other file of this layer.
  */
 import type { GroupId, LogIndex, NodeId, Slot, Term, Timestamp } from '../base/ids.ts';
-import type { DataCommand } from '../commands/define.ts';
-import type { FunctionSource } from '../commands/functions.ts';
-import type { Libraries } from '../commands/libraries.ts';
-import type { Publication } from '../commands/publication.ts';
-import type { ScriptKind } from '../commands/view.ts';
+import type { DataCommand } from '../commands/framework/define.ts';
+import type { FunctionSource } from '../commands/scripts/functions.ts';
+import type { Libraries } from '../commands/framework/libraries.ts';
+import type { Publication } from '../commands/framework/publication.ts';
+import type { ScriptKind } from '../commands/framework/view.ts';
 import type { Unblocking } from '../partition/evaluate/job.ts';
 import type { KeyspaceCounts, KeyspaceStats } from '../partition/evaluate/keyspace-stats.ts';
 import { authorNumber } from '../partition/leader/change-authors.ts';
@@ -216,8 +216,8 @@ export interface PubSub {
   attach(subscribers: Subscribers): void;
   publish(publication: Publication, publisher: Publisher): void;
   /**
-   * The subscribers of this node may hear the events that these bits name (commands/key-events.ts), whichever node
-   * makes the change. Resolves when all connected nodes know that.
+   * The subscribers of this node may hear the events that these bits name (commands/framework/key-events.ts), whichever
+   * node makes the change. Resolves when all connected nodes know that.
    */
   wantEvents(bits: number): Promise<void>;
   names(of: Subscribed): Promise<ReadonlySet<string>>;

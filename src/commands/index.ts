@@ -1,15 +1,15 @@
 /** All commands that are evaluated at a leader, group by group. */
-import { type DataCommand, commandsByName } from './define.ts';
+import { type DataCommand, commandsByName } from './framework/define.ts';
 import { valueDumpCommands } from './dumps/index.ts';
-import { expiryCommands } from './expiry.ts';
-import { genericCommands } from './generic.ts';
+import { expiryCommands } from './keys/expiry.ts';
+import { genericCommands } from './keys/generic.ts';
 import { geoCommands } from './geo/index.ts';
 import { hashCommands } from './hashes/index.ts';
-import { hyperloglogCommands } from './hyperloglogs.ts';
+import { hyperloglogCommands } from './hyperloglogs/hyperloglogs.ts';
 import { listCommands } from './lists/index.ts';
-import { lockCommands } from './locks.ts';
-import { scanCommands } from './scans.ts';
-import { sequenceCommands } from './sequences.ts';
+import { lockCommands } from './locks/locks.ts';
+import { scanCommands } from './keys/scans.ts';
+import { sequenceCommands } from './sequences/sequences.ts';
 import { setCommands } from './sets/index.ts';
 import { sortedSetCommands } from './sorted-sets/index.ts';
 import { sortCommands } from './sorting/index.ts';
@@ -22,7 +22,7 @@ import { stringCounterCommands } from './strings/string-counters.ts';
 import { stringListCommands } from './strings/string-lists.ts';
 import { stringRangeCommands } from './strings/string-ranges.ts';
 import { stringCommands } from './strings/strings.ts';
-import { versionCommands } from './versions.ts';
+import { versionCommands } from './keys/versions.ts';
 
 export const dataCommands: readonly DataCommand[] = [
   ...stringCommands,

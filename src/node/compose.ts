@@ -12,13 +12,13 @@ import type { StartingVersion } from '../cluster/members/cluster-version.ts';
 import { ClusterNode } from '../cluster/node/cluster-node.ts';
 import type { LiveTopology, Topology } from '../cluster/topology.ts';
 import { type KnownVersions, newestOf, versionNumbered, VERSIONS } from '../cluster/versions.ts';
-import type { DataCommand } from '../commands/define.ts';
-import type { FunctionSource } from '../commands/functions.ts';
+import type { DataCommand } from '../commands/framework/define.ts';
+import type { FunctionSource } from '../commands/scripts/functions.ts';
 import { dataCommands } from '../commands/index.ts';
-import { createWarmUp, WARM_UP } from '../commands/warm-up-spec.ts';
-import { createScriptCommands } from '../commands/scripts.ts';
-import { watchVersions } from '../commands/versions.ts';
-import type { RunningScript } from '../commands/view.ts';
+import { createWarmUp, WARM_UP } from '../commands/framework/warm-up-spec.ts';
+import { createScriptCommands } from '../commands/scripts/scripts.ts';
+import { watchVersions } from '../commands/keys/versions.ts';
+import type { RunningScript } from '../commands/framework/view.ts';
 import type { Settings } from '../config/live.ts';
 import {
   listenAddresses,

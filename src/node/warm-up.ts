@@ -1,8 +1,11 @@
-/** After its start, a node warms up by locking and unlocking the way lock libraries do (commands/warm-up-spec.ts). */
+/**
+ * After its start, a node warms up by locking and unlocking the way lock libraries do
+ * (commands/framework/warm-up-spec.ts).
+ */
 import type { Platform } from '../base/platform.ts';
 import { tagOfSlot } from '../base/slots.ts';
 import { type Cluster, WriteMark } from '../cluster/api.ts';
-import type { DataCommand } from '../commands/define.ts';
+import type { DataCommand } from '../commands/framework/define.ts';
 
 const RELEASE = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) else return 0 end";
 const OWNER = '0123456789abcdef';

@@ -1,7 +1,7 @@
 /**
  * Limits of a partition, with unit and reason. Past a limit, requests are refused or wait.
  */
-import { ANSWER_BYTES_MAX } from '../commands/answer-size.ts';
+import { ANSWER_BYTES_MAX } from '../commands/framework/answer-size.ts';
 
 /** Evaluated but uncommitted mutations of one partition. Beyond it writes are refused with TRYAGAIN. */
 export const UNCOMMITTED_BYTES_MAX = 64 * 1024 * 1024;

@@ -2,9 +2,9 @@
  * Advances fencing tokens beyond those that the lost nodes may have granted.
  *
  * Durable locks. A grant either adds one to the highest token of its name, or takes its commit timestamp
- * (commands/lock-tokens.ts). Timestamps rise by 4,096 in each millisecond, far faster than a lock can be granted. So no
- * token is above the timestamp of the present time, however far the survivors were behind, and each lock continues from
- * there. The margin for wrong clocks is the most by which partitions accept each other's timestamps.
+ * (commands/locks/lock-tokens.ts). Timestamps rise by 4,096 in each millisecond, far faster than a lock can be granted.
+ * So no token is above the timestamp of the present time, however far the survivors were behind, and each lock
+ * continues from there. The margin for wrong clocks is the most by which partitions accept each other's timestamps.
  *
  * Ephemeral locks. The metadata group reserves their tokens in blocks: one for each generation, and one more for each
  * billion grants (cluster/ephemeral/generation.ts). The new node skips BLOCKS_SKIPPED blocks beyond the last known one.

@@ -2,8 +2,8 @@
  * The replies of COMMAND INFO and COMMAND DOCS for one command spec (server.c addReplyCommandInfo,
  * addReplyCommandDocs).
  */
-import type { ArgSpec, CommandSpec, HiddenKeys } from '../commands/define.ts';
-import type { KeyUse } from '../commands/key-uses.ts';
+import type { ArgSpec, CommandSpec, HiddenKeys } from '../commands/framework/define.ts';
+import type { KeyUse } from '../commands/framework/key-uses.ts';
 import { MapReply, SetReply, Status } from '../resp/reply.ts';
 import type { Reply } from '../resp/reply.ts';
 import { ACL_CATEGORIES } from './acl-categories.ts';

@@ -1,7 +1,7 @@
 /**
  * One command of the table: its spec, its statistics, and the properties that the dispatcher tests, as bits.
  */
-import type { CommandFlag, CommandSpec, DataCommand } from '../commands/define.ts';
+import type { CommandFlag, CommandSpec, DataCommand } from '../commands/framework/define.ts';
 import { isAudited } from './audit/audited-commands.ts';
 import { CommandStats } from './observe/stats.ts';
 

@@ -2,8 +2,8 @@
 import type { Logger } from '../base/log.ts';
 import type { Platform } from '../base/platform.ts';
 import type { Cluster } from '../cluster/api.ts';
-import type { DataCommand } from '../commands/define.ts';
-import type { RunningScript } from '../commands/view.ts';
+import type { DataCommand } from '../commands/framework/define.ts';
+import type { RunningScript } from '../commands/framework/view.ts';
 import type { Settings } from '../config/live.ts';
 import type { SettingValues } from '../config/settings.ts';
 import type { ErrorReply } from '../resp/reply.ts';

@@ -8,7 +8,7 @@
  * to leave the fast path is a bit, of the session or of the server, so that the fast path tests one number.
  */
 import { assert, mustExist } from '../base/assert.ts';
-import { databaseOfCall } from '../commands/ephemeral.ts';
+import { databaseOfCall } from '../commands/framework/ephemeral.ts';
 import {
   execAbortBecause,
   fail,

@@ -1,4 +1,4 @@
-import { databaseOfCall } from '../commands/ephemeral.ts';
+import { databaseOfCall } from '../commands/framework/ephemeral.ts';
 import { notEphemeral } from '../resp/errors.ts';
 import type { ErrorReply } from '../resp/reply.ts';
 import { EPHEMERAL_DATABASE } from '../values/value.ts';

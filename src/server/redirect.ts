@@ -3,7 +3,7 @@
  * leaves, redirects them while it still runs. All other nodes serve every key.
  */
 import { slotOfKey } from '../base/slots.ts';
-import { firstKeyOf } from '../commands/key-indices.ts';
+import { firstKeyOf } from '../commands/framework/key-indices.ts';
 import { moved } from '../resp/errors.ts';
 import type { ErrorReply } from '../resp/reply.ts';
 import { ClusterView, endpointOf } from './cluster-view.ts';

@@ -3,7 +3,7 @@
  * cluster-wide catalogue has the body before the command travels. For FCALL it makes sure that it knows the current
  * functions itself. (Hot path: `isScriptKnown` runs for each of them.)
  */
-import { scriptKeyCount } from '../commands/scripts.ts';
+import { scriptKeyCount } from '../commands/scripts/scripts.ts';
 import { ErrorReply, ReplyError } from '../resp/reply.ts';
 import { parseShebang } from '../scripting/shebang.ts';
 import { ANY_SCRIPT, ENTRY } from './command-entry.ts';

@@ -4,7 +4,7 @@
  */
 import { mustExist } from '../base/assert.ts';
 import type { Clock } from '../base/platform.ts';
-import type { ScriptCallCounter } from '../commands/script-runner.ts';
+import type { ScriptCallCounter } from '../commands/scripts/script-runner.ts';
 import type { CommandTable } from './command-table.ts';
 import { MONITOR_SCRIPT_BYTES_MAX } from './limits.ts';
 import { monitorLine, type Monitors } from './observe/monitor.ts';

@@ -10,8 +10,8 @@
 import { mustExist, AssertionFailure } from '../base/assert.ts';
 import { KahunaError } from '../base/errors.ts';
 import type { GroupId, Timestamp } from '../base/ids.ts';
-import { Args } from '../commands/args.ts';
-import type { ScanPage } from '../commands/view.ts';
+import { Args } from '../commands/framework/args.ts';
+import type { ScanPage } from '../commands/framework/view.ts';
 import { RequestAborted } from '../partition/evaluate/evaluation-interrupts.ts';
 import { keysAtSpec, pageAtSpec } from '../partition/evaluate/as-of-specs.ts';
 import { runTransaction } from '../partition/evaluate/multi-exec.ts';

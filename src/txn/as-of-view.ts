@@ -9,9 +9,9 @@ import { msOfTimestamp } from '../base/hlc.ts';
 import type { Timestamp } from '../base/ids.ts';
 import { SLOT_COUNT } from '../base/ids.ts';
 import type { Random } from '../base/platform.ts';
-import type { Args } from '../commands/args.ts';
-import type { DataCommand } from '../commands/define.ts';
-import { DEFAULT_ENCODING_LIMITS } from '../commands/encoding-limits.ts';
+import type { Args } from '../commands/framework/args.ts';
+import type { DataCommand } from '../commands/framework/define.ts';
+import { DEFAULT_ENCODING_LIMITS } from '../commands/framework/encoding-limits.ts';
 import {
   type KeyObject,
   NotResident,
@@ -21,7 +21,7 @@ import {
   type ScanPage,
   type ScanRequest,
   type View,
-} from '../commands/view.ts';
+} from '../commands/framework/view.ts';
 import { RequestAborted, WaitForKeys } from '../partition/evaluate/evaluation-interrupts.ts';
 import type { KeyName } from '../partition/records/key-locks.ts';
 import type { ObjectAt } from '../partition/records/as-of-codec.ts';

@@ -34,7 +34,7 @@
  *
  * A request that turns out to concern all keys restarts under the global lock (all-keys/attempt.ts).
  */
-import { TAKES } from '../commands/key-uses.ts';
+import { TAKES } from '../commands/framework/key-uses.ts';
 import type { WaitForKeys } from '../partition/evaluate/evaluation-interrupts.ts';
 import type { KeyName } from '../partition/records/key-locks.ts';
 import { partitionLockKey } from '../partition/records/open-transactions.ts';

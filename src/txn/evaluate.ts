@@ -2,10 +2,10 @@
 import { mustExist, AssertionFailure } from '../base/assert.ts';
 import type { Logger } from '../base/log.ts';
 import { isPauseDue } from '../base/pause.ts';
-import { Args } from '../commands/args.ts';
-import { keyIndices, keyNamespace } from '../commands/key-indices.ts';
-import { takeSteps, Unfinished } from '../commands/steps.ts';
-import type { View } from '../commands/view.ts';
+import { Args } from '../commands/framework/args.ts';
+import { keyIndices, keyNamespace } from '../commands/framework/key-indices.ts';
+import { takeSteps, Unfinished } from '../commands/framework/steps.ts';
+import type { View } from '../commands/framework/view.ts';
 import { RequestAborted, WaitForKeys } from '../partition/evaluate/evaluation-interrupts.ts';
 import type { JobCall, JobTransaction } from '../partition/evaluate/job.ts';
 import { runTransaction } from '../partition/evaluate/multi-exec.ts';

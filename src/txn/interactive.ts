@@ -26,7 +26,7 @@
 import { msOfTimestamp } from '../base/hlc.ts';
 import type { Timestamp } from '../base/ids.ts';
 import type { TimerHandle } from '../base/platform.ts';
-import type { Publication } from '../commands/publication.ts';
+import type { Publication } from '../commands/framework/publication.ts';
 import { RequestAborted } from '../partition/evaluate/evaluation-interrupts.ts';
 import type { JobCall } from '../partition/evaluate/job.ts';
 import type { KeyName } from '../partition/records/key-locks.ts';

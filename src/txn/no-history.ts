@@ -1,4 +1,4 @@
-import type { PastView } from '../commands/view.ts';
+import type { PastView } from '../commands/framework/view.ts';
 import { PAST_ACROSS_PARTITIONS } from '../resp/errors.ts';
 import { ReplyError } from '../resp/reply.ts';
 

@@ -1,10 +1,10 @@
 /** The interface through which a coordinator reaches partitions; cluster/ implements it. */
-import type { EncodingLimits } from '../commands/encoding-limits.ts';
+import type { EncodingLimits } from '../commands/framework/encoding-limits.ts';
 import type { GroupId, LogIndex, NodeId } from '../base/ids.ts';
 import type { Logger } from '../base/log.ts';
 import type { Clock, Random, TimerHandle } from '../base/platform.ts';
-import type { DataCommand } from '../commands/define.ts';
-import type { Announcement } from '../commands/publication.ts';
+import type { DataCommand } from '../commands/framework/define.ts';
+import type { Announcement } from '../commands/framework/publication.ts';
 import type { EventDemand } from '../partition/evaluate/event-demand.ts';
 import type { JobCall, JobTransaction, Unblocking } from '../partition/evaluate/job.ts';
 import type { KeyspaceStats } from '../partition/evaluate/keyspace-stats.ts';

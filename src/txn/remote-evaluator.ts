@@ -1,7 +1,7 @@
 /** The interface through which the view of a transaction has commands evaluated at other nodes (remote-calls.ts). */
-import type { Args } from '../commands/args.ts';
-import type { DataCommand } from '../commands/define.ts';
-import type { View } from '../commands/view.ts';
+import type { Args } from '../commands/framework/args.ts';
+import type { DataCommand } from '../commands/framework/define.ts';
+import type { View } from '../commands/framework/view.ts';
 import type { JobCall } from '../partition/evaluate/job.ts';
 import type { KeyName } from '../partition/records/key-locks.ts';
 import type { SentCall } from '../partition/records/transaction-messages.ts';

@@ -3,7 +3,7 @@
  * error.
  */
 import { KahunaError } from '../base/errors.ts';
-import type { Announcement } from '../commands/publication.ts';
+import type { Announcement } from '../commands/framework/publication.ts';
 import { decodeGlobalLock, type GlobalLockAnswer } from '../partition/records/global-lock-codec.ts';
 import { hasPublications, splitPublications } from '../partition/records/publications.ts';
 import { decodeCalled, decodeCopied, decodeFetched, decodeOutcome } from '../partition/records/transaction-codec.ts';

@@ -13,16 +13,16 @@
  * transaction could miss a key that the next read shows. The same holds for locks: by the latest of the times, a lock
  * could be taken while its lease lasts.
  */
-import type { EncodingLimits } from '../commands/encoding-limits.ts';
+import type { EncodingLimits } from '../commands/framework/encoding-limits.ts';
 import type { Participants } from './participants.ts';
 import { assert, mustExist } from '../base/assert.ts';
 import { nextTimestamp } from '../base/hlc.ts';
 import type { Timestamp } from '../base/ids.ts';
 import type { Random } from '../base/platform.ts';
-import type { Args } from '../commands/args.ts';
-import type { DataCommand } from '../commands/define.ts';
-import { KEY_EVENTS, type KeyEventName } from '../commands/key-events.ts';
-import type { Publication } from '../commands/publication.ts';
+import type { Args } from '../commands/framework/args.ts';
+import type { DataCommand } from '../commands/framework/define.ts';
+import { KEY_EVENTS, type KeyEventName } from '../commands/framework/key-events.ts';
+import type { Publication } from '../commands/framework/publication.ts';
 import {
   type KeyObject,
   NotResident,
@@ -32,7 +32,7 @@ import {
   type ScanRequest,
   type View,
   type WantedElements,
-} from '../commands/view.ts';
+} from '../commands/framework/view.ts';
 import { RequestAborted, WaitForKeys } from '../partition/evaluate/evaluation-interrupts.ts';
 import { Outbox } from '../partition/evaluate/outbox.ts';
 import { SENT_COLLECTION_BYTES_MAX } from '../partition/limits.ts';

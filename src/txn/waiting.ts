@@ -13,7 +13,7 @@
  */
 import { assert, mustExist } from '../base/assert.ts';
 import type { GroupId } from '../base/ids.ts';
-import { keyIndices } from '../commands/key-indices.ts';
+import { keyIndices } from '../commands/framework/key-indices.ts';
 import type { JobCall } from '../partition/evaluate/job.ts';
 import { releaseSpec } from '../partition/evaluate/steps/participant.ts';
 import { awaitSpec, findSpec } from '../partition/evaluate/steps/grants.ts';

@@ -2,7 +2,7 @@ import type { Timestamp } from '../base/ids.ts';
 
 /**
  * A fenced lock (KAHUNA.LOCK). The record also counts successful calls of SET NX with an expiry for the key of the same
- * name (commands/lock-tokens.ts). It outlives release and expiry, because the tokens of a name must never fall.
+ * name (commands/locks/lock-tokens.ts). It outlives release and expiry, because the tokens of a name must never fall.
  */
 export class Lock {
   /** Fencing token of the present grant, from 1; while free, the highest ever granted. */

@@ -1,8 +1,8 @@
 /** The libraries of the cluster at one node, over a shared text that the test changes as another node would. */
 import assert from 'node:assert/strict';
 import { ReplicatedFunctions } from '../../src/cluster/metadata/function-catalog.ts';
-import { encodeSender } from '../../src/commands/functions.ts';
-import { Libraries } from '../../src/commands/libraries.ts';
+import { encodeSender } from '../../src/commands/scripts/functions.ts';
+import { Libraries } from '../../src/commands/framework/libraries.ts';
 import type { Job } from '../../src/partition/evaluate/job.ts';
 import type { Library } from '../../src/scripting/library.ts';
 

@@ -7,7 +7,7 @@ import fc from 'fast-check';
 import { ByteWriter } from '../../src/base/bytes.ts';
 import { KahunaError } from '../../src/base/errors.ts';
 import { readAnswer, readRequest, writeAnswer, writeRequest } from '../../src/cluster/requests/request-codec.ts';
-import type { DataCommand } from '../../src/commands/define.ts';
+import type { DataCommand } from '../../src/commands/framework/define.ts';
 import { dataCommands } from '../../src/commands/index.ts';
 import { Job } from '../../src/partition/evaluate/job.ts';
 

@@ -2,7 +2,7 @@
  * Sessions whose requests cross partitions: the order of the requests, their cancellation, and the effect of invalid
  * answers. A router and real leaders of two partitions on one node; the test may delay the jobs of one of them.
  */
-import { DEFAULT_ENCODING_LIMITS } from '../../src/commands/encoding-limits.ts';
+import { DEFAULT_ENCODING_LIMITS } from '../../src/commands/framework/encoding-limits.ts';
 import { strict as assert } from 'node:assert';
 import type { GroupId } from '../../src/base/ids.ts';
 import type { LogFields } from '../../src/base/log.ts';
@@ -12,7 +12,7 @@ import { type Work, WriteMark } from '../../src/cluster/api.ts';
 import { DistributedTransactions } from '../../src/cluster/requests/distributed-transactions.ts';
 import { Router } from '../../src/cluster/requests/router.ts';
 import { buildTopology, partitionOfSlot } from '../../src/cluster/topology.ts';
-import type { View } from '../../src/commands/view.ts';
+import type { View } from '../../src/commands/framework/view.ts';
 import { WrongPartition } from '../../src/partition/evaluate/evaluation-interrupts.ts';
 import type { Job, JobCall } from '../../src/partition/evaluate/job.ts';
 import { EventDemand } from '../../src/partition/evaluate/event-demand.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { ANSWER_BYTES_MAX } from '../../src/commands/answer-size.ts';
-import { Args } from '../../src/commands/args.ts';
+import { ANSWER_BYTES_MAX } from '../../src/commands/framework/answer-size.ts';
+import { Args } from '../../src/commands/framework/args.ts';
 import { dataCommandsByName } from '../../src/commands/index.ts';
 import { runTransaction } from '../../src/partition/evaluate/multi-exec.ts';
 import { STRING_INLINE_BYTES_MAX } from '../../src/values/string.ts';

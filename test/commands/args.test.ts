@@ -2,7 +2,7 @@
  * The reader of arguments: it accepts each kind of argument, and refuses malformed ones with Redis's text.
  */
 import assert from 'node:assert/strict';
-import { Args, isToken } from '../../src/commands/args.ts';
+import { Args, isToken } from '../../src/commands/framework/args.ts';
 import { ReplyError } from '../../src/resp/reply.ts';
 
 function reader(...words: string[]): Args {

@@ -4,7 +4,7 @@
  */
 import { strict as assert } from 'node:assert';
 import { dataCommands } from '../../src/commands/index.ts';
-import { keyIndices } from '../../src/commands/key-indices.ts';
+import { keyIndices } from '../../src/commands/framework/key-indices.ts';
 import { goldenSuite } from './golden-suite.ts';
 
 describe('blocking commands answer as Redis', () => {

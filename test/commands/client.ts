@@ -5,8 +5,8 @@
  *   +OK   -ERR text   :1   "bulk \x00"   nil   nil* (null array)   [a, b]   parked until +500 (ms from now)
  */
 import assert from 'node:assert/strict';
-import { Args } from '../../src/commands/args.ts';
-import type { DataCommand } from '../../src/commands/define.ts';
+import { Args } from '../../src/commands/framework/args.ts';
+import type { DataCommand } from '../../src/commands/framework/define.ts';
 import { dataCommandsByName } from '../../src/commands/index.ts';
 import { formatDouble } from '../../src/resp/double.ts';
 import { wrongArity } from '../../src/resp/errors.ts';

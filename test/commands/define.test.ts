@@ -3,10 +3,25 @@
  * commands were compared with COMMAND INFO.
  */
 import assert from 'node:assert/strict';
-import { type CommandDefinition, commandsByName, defineCommand, deriveSpec } from '../../src/commands/define.ts';
-import { after, block, integer, key, many, oneOf, optional, text, token } from '../../src/commands/grammar.ts';
+import {
+  type CommandDefinition,
+  commandsByName,
+  defineCommand,
+  deriveSpec,
+} from '../../src/commands/framework/define.ts';
+import {
+  after,
+  block,
+  integer,
+  key,
+  many,
+  oneOf,
+  optional,
+  text,
+  token,
+} from '../../src/commands/framework/grammar.ts';
 import { dataCommandsByName } from '../../src/commands/index.ts';
-import { syntaxOf } from '../../src/commands/syntax.ts';
+import { syntaxOf } from '../../src/commands/framework/syntax.ts';
 
 function spec(changes: Partial<CommandDefinition>): CommandDefinition {
   return {

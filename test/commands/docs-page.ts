@@ -1,6 +1,6 @@
 /** The page docs/reference/commands.md, from the specs. */
-import type { CommandSpec } from '../../src/commands/define.ts';
-import { syntaxOf } from '../../src/commands/syntax.ts';
+import type { CommandSpec } from '../../src/commands/framework/define.ts';
+import { syntaxOf } from '../../src/commands/framework/syntax.ts';
 import {
   IDEMPOTENCY_IDS_MAX,
   IDEMPOTENCY_ID_BYTES_MAX,

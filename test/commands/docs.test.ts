@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { dataCommands } from '../../src/commands/index.ts';
-import { createScriptCommands } from '../../src/commands/scripts.ts';
+import { createScriptCommands } from '../../src/commands/scripts/scripts.ts';
 import type { ScriptHost } from '../../src/scripting/host.ts';
 import { CommandTable } from '../../src/server/command-table.ts';
 import { sessionCommands } from '../../src/server/session-commands/all.ts';

@@ -1,6 +1,6 @@
 /** The settings that steer OBJECT ENCODING. Each expected answer is that of redis-server 7.2.6 with the same settings. */
 import assert from 'node:assert/strict';
-import { DEFAULT_ENCODING_LIMITS, type EncodingLimits } from '../../src/commands/encoding-limits.ts';
+import { DEFAULT_ENCODING_LIMITS, type EncodingLimits } from '../../src/commands/framework/encoding-limits.ts';
 import { SETTINGS } from '../../src/config/settings.ts';
 import { Client } from './client.ts';
 

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 
 import { dataCommandsByName as specs } from '../../src/commands/index.ts';
-import type { KeyUse } from '../../src/commands/key-uses.ts';
+import type { KeyUse } from '../../src/commands/framework/key-uses.ts';
 
 function useOf(request: string): KeyUse {
   const words = request.split(' ');

@@ -3,8 +3,8 @@
  */
 import assert from 'node:assert/strict';
 
-import { readScanCursor } from '../../src/commands/scans.ts';
-import { Args } from '../../src/commands/args.ts';
+import { readScanCursor } from '../../src/commands/keys/scans.ts';
+import { Args } from '../../src/commands/framework/args.ts';
 import { ReplyError } from '../../src/resp/reply.ts';
 
 const read = (text: string): bigint => readScanCursor(new Args().reset([Buffer.from('SCAN'), Buffer.from(text)], 0));

@@ -2,13 +2,13 @@
  * EVAL and its kin as commands: their arguments, the commands that scripts run, and the changes that are undone.
  */
 import assert from 'node:assert/strict';
-import { defineCommand } from '../../src/commands/define.ts';
-import { key } from '../../src/commands/grammar.ts';
-import { createScriptCommands } from '../../src/commands/scripts.ts';
+import { defineCommand } from '../../src/commands/framework/define.ts';
+import { key } from '../../src/commands/framework/grammar.ts';
+import { createScriptCommands } from '../../src/commands/scripts/scripts.ts';
 import { ErrorReply, NULL_ARRAY, OK } from '../../src/resp/reply.ts';
 import type { ScriptHost } from '../../src/scripting/host.ts';
 import { sha1Hex } from '../../src/scripting/sha1.ts';
-import { NotResident } from '../../src/commands/view.ts';
+import { NotResident } from '../../src/commands/framework/view.ts';
 import { createTestHost, encode, ScriptClient } from '../scripting/script-client.ts';
 
 class Missing extends NotResident {

@@ -1,6 +1,6 @@
 /** Long answers, which are encoded piece by piece, have the bytes of short ones. */
 import assert from 'node:assert/strict';
-import { TextList } from '../../src/commands/text-list.ts';
+import { TextList } from '../../src/commands/framework/text-list.ts';
 import { encodeReply } from '../../src/resp/encode.ts';
 import { EncodedReply } from '../../src/resp/reply.ts';
 import { MemoryView } from '../doubles/memory-view.ts';

@@ -5,15 +5,15 @@
  * returned turns to garbage as soon as its key changes; changes are counted, so that a write by a read-only command is
  * found; and a value that is not in canonical form is refused.
  */
-import { DEFAULT_ENCODING_LIMITS } from '../../src/commands/encoding-limits.ts';
+import { DEFAULT_ENCODING_LIMITS } from '../../src/commands/framework/encoding-limits.ts';
 import { assert } from '../../src/base/assert.ts';
 import { msOfTimestamp, nextTimestamp } from '../../src/base/hlc.ts';
 import type { Timestamp } from '../../src/base/ids.ts';
 import type { Random } from '../../src/base/platform.ts';
-import type { Args } from '../../src/commands/args.ts';
-import type { DataCommand } from '../../src/commands/define.ts';
-import type { KeyEventName } from '../../src/commands/key-events.ts';
-import type { Publication } from '../../src/commands/publication.ts';
+import type { Args } from '../../src/commands/framework/args.ts';
+import type { DataCommand } from '../../src/commands/framework/define.ts';
+import type { KeyEventName } from '../../src/commands/framework/key-events.ts';
+import type { Publication } from '../../src/commands/framework/publication.ts';
 import type {
   KeyObject,
   PastKey,
@@ -23,7 +23,7 @@ import type {
   ScanPage,
   ScanRequest,
   View,
-} from '../../src/commands/view.ts';
+} from '../../src/commands/framework/view.ts';
 import { fail, futureTimestamp, historyGone } from '../../src/resp/errors.ts';
 import type { ErrorReply, Protocol, Reply } from '../../src/resp/reply.ts';
 import { typeOf } from '../../src/values/codec.ts';

@@ -3,7 +3,7 @@
  * node that leads some of the keys and forwards the rest.
  */
 import assert from 'node:assert/strict';
-import type { ArgSpec } from '../../src/commands/define.ts';
+import type { ArgSpec } from '../../src/commands/framework/define.ts';
 import type { RunningNode } from '../../src/node/compose.ts';
 import { ErrorReply, type Reply } from '../../src/resp/reply.ts';
 import type { CommandEntry } from '../../src/server/command-entry.ts';

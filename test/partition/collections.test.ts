@@ -4,8 +4,8 @@
  */
 import { strict as assert } from 'node:assert';
 import { slotOfKey } from '../../src/base/slots.ts';
-import { Args } from '../../src/commands/args.ts';
-import type { View } from '../../src/commands/view.ts';
+import { Args } from '../../src/commands/framework/args.ts';
+import type { View } from '../../src/commands/framework/view.ts';
 import { decodeHeader } from '../../src/partition/records/entry-format.ts';
 import { decodeObjects, encodeKeysAt } from '../../src/partition/records/as-of-codec.ts';
 import { isElement } from '../../src/partition/records/record-reader.ts';

@@ -3,13 +3,13 @@
  * After each, the view shows the same as the maps; so does the data store after the entries were replayed into it. All
  * keys are evicted in between.
  */
-import { DEFAULT_ENCODING_LIMITS } from '../../src/commands/encoding-limits.ts';
+import { DEFAULT_ENCODING_LIMITS } from '../../src/commands/framework/encoding-limits.ts';
 import { strict as assert } from 'node:assert';
 import fc from 'fast-check';
 import type { LogIndex } from '../../src/base/ids.ts';
 import { silentLogger } from '../../src/base/log.ts';
 import { slotOfKey } from '../../src/base/slots.ts';
-import type { Savepoint } from '../../src/commands/view.ts';
+import type { Savepoint } from '../../src/commands/framework/view.ts';
 import { Batch } from '../../src/partition/evaluate/batch.ts';
 import type { EvaluationContext, EvaluationHost } from '../../src/partition/evaluate/evaluation-context.ts';
 import { KeyNotResident } from '../../src/partition/evaluate/evaluation-interrupts.ts';

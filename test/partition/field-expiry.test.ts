@@ -3,8 +3,8 @@
  * while time passes, and to plain maps. Then what happens to the records of large hashes.
  */
 import { strict as assert } from 'node:assert';
-import { Args } from '../../src/commands/args.ts';
-import type { View } from '../../src/commands/view.ts';
+import { Args } from '../../src/commands/framework/args.ts';
+import type { View } from '../../src/commands/framework/view.ts';
 import { decodeHeader } from '../../src/partition/records/entry-format.ts';
 import { decodeObjects, encodeKeysAt } from '../../src/partition/records/as-of-codec.ts';
 import { isElement } from '../../src/partition/records/record-reader.ts';

@@ -3,8 +3,8 @@
  * that no client causes leave with their entry.
  */
 import { strict as assert } from 'node:assert';
-import { eventBitsOf } from '../../src/commands/key-events.ts';
-import { type Announcement, isKeyEvent } from '../../src/commands/publication.ts';
+import { eventBitsOf } from '../../src/commands/framework/key-events.ts';
+import { type Announcement, isKeyEvent } from '../../src/commands/framework/publication.ts';
 import { hasPublications, splitPublications } from '../../src/partition/records/publications.ts';
 import { AnnouncementsOfEntries } from '../../src/partition/replica/entry-announcements.ts';
 import { OK } from '../../src/resp/reply.ts';

@@ -2,17 +2,17 @@
  * A leader state over a real data store in memory. The test controls everything around it: the closing, commit and
  * application of its batches, the confirmation of reads, and the time.
  */
-import { DEFAULT_ENCODING_LIMITS, type EncodingLimits } from '../../src/commands/encoding-limits.ts';
+import { DEFAULT_ENCODING_LIMITS, type EncodingLimits } from '../../src/commands/framework/encoding-limits.ts';
 import type { LogIndex } from '../../src/base/ids.ts';
 import { silentLogger } from '../../src/base/log.ts';
 import type { Timers } from '../../src/base/platform.ts';
 import { tagOfSlot } from '../../src/base/slots.ts';
 import { slotOfKey } from '../../src/base/slots.ts';
-import type { DataCommand } from '../../src/commands/define.ts';
+import type { DataCommand } from '../../src/commands/framework/define.ts';
 import { dataCommands } from '../../src/commands/index.ts';
 import { floorSpec, holdSpec } from '../../src/partition/evaluate/hold-specs.ts';
 import { Job, type JobOwner } from '../../src/partition/evaluate/job.ts';
-import type { Announcement } from '../../src/commands/publication.ts';
+import type { Announcement } from '../../src/commands/framework/publication.ts';
 import { EventDemand } from '../../src/partition/evaluate/event-demand.ts';
 import { KeyspaceStats } from '../../src/partition/evaluate/keyspace-stats.ts';
 import { asOfSpecs } from '../../src/partition/evaluate/as-of-specs.ts';

@@ -3,8 +3,8 @@
  * plain arrays.
  */
 import { strict as assert } from 'node:assert';
-import { Args } from '../../src/commands/args.ts';
-import type { View } from '../../src/commands/view.ts';
+import { Args } from '../../src/commands/framework/args.ts';
+import type { View } from '../../src/commands/framework/view.ts';
 import { ReplyError } from '../../src/resp/reply.ts';
 import { ABSENT_MAX, LargeCollection } from '../../src/values/collections/large.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';

@@ -3,7 +3,7 @@
  * The elements of the result come in short entries, and nobody sees them before the last one.
  */
 import { strict as assert } from 'node:assert';
-import { eventBitsOf, KEY_EVENTS } from '../../src/commands/key-events.ts';
+import { eventBitsOf, KEY_EVENTS } from '../../src/commands/framework/key-events.ts';
 import { decodeEntry, decodeHeader } from '../../src/partition/records/entry-format.ts';
 import { decodeObjects, encodeKeysAt } from '../../src/partition/records/as-of-codec.ts';
 import { hasPublications, splitPublications } from '../../src/partition/records/publications.ts';

@@ -5,7 +5,7 @@
  */
 import { strict as assert } from 'node:assert';
 import { timestampFromMs } from '../../src/base/hlc.ts';
-import { ANSWER_BYTES_MAX } from '../../src/commands/answer-size.ts';
+import { ANSWER_BYTES_MAX } from '../../src/commands/framework/answer-size.ts';
 import { CHANGES_BYTES_MAX, LOCK_LEASE_MAX_MS, LOCK_GRACE_TIMEOUTS } from '../../src/partition/limits.ts';
 import { partitionLockKey } from '../../src/partition/records/open-transactions.ts';
 import {

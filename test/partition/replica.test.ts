@@ -2,7 +2,7 @@
  * A replica and two others, over real Raft cores: the amount of work that it accepts, and its requests during a failed
  * transfer of leadership.
  */
-import { DEFAULT_ENCODING_LIMITS } from '../../src/commands/encoding-limits.ts';
+import { DEFAULT_ENCODING_LIMITS } from '../../src/commands/framework/encoding-limits.ts';
 import { strict as assert } from 'node:assert';
 import { silentLogger } from '../../src/base/log.ts';
 import type { Timers } from '../../src/base/platform.ts';

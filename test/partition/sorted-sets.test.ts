@@ -3,8 +3,8 @@
  * step. The same random commands go to plain maps.
  */
 import { strict as assert } from 'node:assert';
-import { Args } from '../../src/commands/args.ts';
-import type { View } from '../../src/commands/view.ts';
+import { Args } from '../../src/commands/framework/args.ts';
+import type { View } from '../../src/commands/framework/view.ts';
 import { DoubleReply, type Reply, ReplyError } from '../../src/resp/reply.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import { specOf, TestLeader } from './leader.ts';

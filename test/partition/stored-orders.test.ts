@@ -3,7 +3,7 @@
  * a leader that stores no order and never forgets anything.
  */
 import { strict as assert } from 'node:assert';
-import { DEFAULT_ENCODING_LIMITS } from '../../src/commands/encoding-limits.ts';
+import { DEFAULT_ENCODING_LIMITS } from '../../src/commands/framework/encoding-limits.ts';
 import { allRecords, elementNameOf, elementRange } from '../../src/storage/data/keys.ts';
 import type { RecordRange } from '../../src/storage/data/types.ts';
 import { LargeCollection } from '../../src/values/collections/large.ts';

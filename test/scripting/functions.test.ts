@@ -2,8 +2,8 @@
  * Libraries and their functions. The errors are those that Redis 7.2.6 answered to the same libraries and calls.
  */
 import assert from 'node:assert/strict';
-import { Libraries } from '../../src/commands/libraries.ts';
-import { encodeSender } from '../../src/commands/functions.ts';
+import { Libraries } from '../../src/commands/framework/libraries.ts';
+import { encodeSender } from '../../src/commands/scripts/functions.ts';
 import { ErrorReply, ReplyError } from '../../src/resp/reply.ts';
 import type { ScriptHost } from '../../src/scripting/host.ts';
 import { createTestHost, encode, ScriptClient, SteppingClock } from './script-client.ts';

@@ -1,12 +1,12 @@
 /** Runs EVAL and its kin on a MemoryView, as the leader of a partition would. */
-import { Args } from '../../src/commands/args.ts';
-import type { DataCommand } from '../../src/commands/define.ts';
+import { Args } from '../../src/commands/framework/args.ts';
+import type { DataCommand } from '../../src/commands/framework/define.ts';
 import { dataCommandsByName } from '../../src/commands/index.ts';
-import { createScriptCommands, type ScriptCommandOptions } from '../../src/commands/scripts.ts';
+import { createScriptCommands, type ScriptCommandOptions } from '../../src/commands/scripts/scripts.ts';
 import { ReplyBuffer } from '../../src/resp/encode.ts';
 import { type Protocol, type Reply, ReplyError } from '../../src/resp/reply.ts';
 import { createScriptHost, type ScriptHost, type ScriptHostOptions } from '../../src/scripting/host.ts';
-import { takeSteps, Unfinished } from '../../src/commands/steps.ts';
+import { takeSteps, Unfinished } from '../../src/commands/framework/steps.ts';
 import { sha1Hex } from '../../src/scripting/sha1.ts';
 import { Lock } from '../../src/values/lock.ts';
 import { Aborted, MemoryView } from '../doubles/memory-view.ts';

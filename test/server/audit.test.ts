@@ -1,7 +1,7 @@
 /** What the audit log records, and what it never does. */
 import assert from 'node:assert/strict';
 import type { LogFields } from '../../src/base/log.ts';
-import { defineCommand } from '../../src/commands/define.ts';
+import { defineCommand } from '../../src/commands/framework/define.ts';
 import { OK } from '../../src/resp/reply.ts';
 import { type Client, createWorld, memoryCommands, type World } from './harness.ts';
 

@@ -2,10 +2,10 @@
 import { silentLogger } from '../../src/base/log.ts';
 import type { Logger, LogFields } from '../../src/base/log.ts';
 import type { Connection, Platform } from '../../src/base/platform.ts';
-import { type CommandDefinition, defineCommand } from '../../src/commands/define.ts';
-import { INSPECTS, READS, REPLACES } from '../../src/commands/key-uses.ts';
-import { block, integer, key, many, optional, text } from '../../src/commands/grammar.ts';
-import { timeoutMsOf } from '../../src/commands/waiting-time.ts';
+import { type CommandDefinition, defineCommand } from '../../src/commands/framework/define.ts';
+import { INSPECTS, READS, REPLACES } from '../../src/commands/framework/key-uses.ts';
+import { block, integer, key, many, optional, text } from '../../src/commands/framework/grammar.ts';
+import { timeoutMsOf } from '../../src/commands/framework/waiting-time.ts';
 import { Settings } from '../../src/config/live.ts';
 import { NO_SCRIPT, NOT_AN_INTEGER } from '../../src/resp/errors.ts';
 import { ErrorReply, NullArray, OK, type Reply } from '../../src/resp/reply.ts';

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { ErrorReply } from '../../src/resp/reply.ts';
 import type { PartitionDescription } from '../../src/cluster/api.ts';
 import { dataCommandsByName } from '../../src/commands/index.ts';
-import { CommandLookup } from '../../src/commands/script-lookup.ts';
+import { CommandLookup } from '../../src/commands/scripts/script-lookup.ts';
 import type { CompileScript } from '../../src/server/context.ts';
 import { sessionCommands } from '../../src/server/session-commands/all.ts';
 import { CommandsInScripts } from '../../src/server/session-commands/in-scripts.ts';

@@ -4,7 +4,7 @@
  * partition.
  */
 import { strict as assert } from 'node:assert';
-import type { View } from '../../src/commands/view.ts';
+import type { View } from '../../src/commands/framework/view.ts';
 import type { JobWatch } from '../../src/partition/evaluate/job.ts';
 import { lockSpec, releaseSpec } from '../../src/partition/evaluate/steps/participant.ts';
 import { encodeIds, encodeLock } from '../../src/partition/records/transaction-codec.ts';

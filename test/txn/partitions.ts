@@ -4,13 +4,13 @@
  * step is recorded as a line, and the test may answer the step itself, delay it, or lose its answer.
  */
 import type { LockablePartition } from '../../src/partition/records/open-transactions.ts';
-import { DEFAULT_ENCODING_LIMITS } from '../../src/commands/encoding-limits.ts';
+import { DEFAULT_ENCODING_LIMITS } from '../../src/commands/framework/encoding-limits.ts';
 import type { GroupId, LogIndex } from '../../src/base/ids.ts';
 import type { LogFields, Logger } from '../../src/base/log.ts';
 import { silentLogger } from '../../src/base/log.ts';
 import type { TimerHandle } from '../../src/base/platform.ts';
-import type { Publication } from '../../src/commands/publication.ts';
-import type { DataCommand } from '../../src/commands/define.ts';
+import type { Publication } from '../../src/commands/framework/publication.ts';
+import type { DataCommand } from '../../src/commands/framework/define.ts';
 import { dataCommands } from '../../src/commands/index.ts';
 import type { JobCall, JobWatch } from '../../src/partition/evaluate/job.ts';
 import { EventDemand } from '../../src/partition/evaluate/event-demand.ts';

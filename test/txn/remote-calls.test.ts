@@ -4,7 +4,7 @@
  */
 import { strict as assert } from 'node:assert';
 import { dataCommandsByName } from '../../src/commands/index.ts';
-import { createScriptCommands } from '../../src/commands/scripts.ts';
+import { createScriptCommands } from '../../src/commands/scripts/scripts.ts';
 import { SENT_COLLECTION_BYTES_MAX } from '../../src/partition/limits.ts';
 import { tryAgain } from '../../src/resp/errors.ts';
 import type { Reply } from '../../src/resp/reply.ts';

@@ -8,7 +8,7 @@
  * has no such group, and sends no message about it.
  */
 import type { NodeId } from '../../base/ids.ts';
-import type { EphemeralView } from '../../commands/view.ts';
+import type { EphemeralView } from '../../commands/framework/view.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import type { Message } from '../../raft/types.ts';
 import { fail, tryAgain } from '../../resp/errors.ts';

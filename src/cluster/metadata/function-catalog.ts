@@ -1,12 +1,12 @@
 /**
  * The libraries of functions, which all nodes share (shared-text.ts).
  *
- * A call carries the revision of the libraries that its client's node knows (commands/functions.ts). A leader that lags
- * behind asks for the current ones before it evaluates the call.
+ * A call carries the revision of the libraries that its client's node knows (commands/scripts/functions.ts). A leader
+ * that lags behind asks for the current ones before it evaluates the call.
  */
 import { whenSettled } from '../../base/when-settled.ts';
-import { decodeSender } from '../../commands/functions.ts';
-import { type FoundFunction, Libraries } from '../../commands/libraries.ts';
+import { decodeSender } from '../../commands/scripts/functions.ts';
+import { type FoundFunction, Libraries } from '../../commands/framework/libraries.ts';
 import type { Job } from '../../partition/evaluate/job.ts';
 import { FUNCTIONS_BUSY } from '../../resp/errors.ts';
 import { ReplyError } from '../../resp/reply.ts';

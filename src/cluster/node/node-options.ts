@@ -1,11 +1,11 @@
 /**
  * The inputs from which a node of the cluster is built: platform, stores, topology and settings.
  */
-import type { EncodingLimits } from '../../commands/encoding-limits.ts';
+import type { EncodingLimits } from '../../commands/framework/encoding-limits.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Platform } from '../../base/platform.ts';
-import type { DataCommand } from '../../commands/define.ts';
-import type { FunctionSource } from '../../commands/functions.ts';
+import type { DataCommand } from '../../commands/framework/define.ts';
+import type { FunctionSource } from '../../commands/scripts/functions.ts';
 import type { MemoryBudget } from '../../partition/evaluate/resident.ts';
 import type { HistorySettings } from '../../partition/replica/history-keeper.ts';
 import type { DataStore } from '../../storage/data/types.ts';

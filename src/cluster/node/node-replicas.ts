@@ -1,7 +1,7 @@
 /**
  * Opens the replicas of a node, and gives them access to the node around them.
  */
-import type { EncodingLimits } from '../../commands/encoding-limits.ts';
+import type { EncodingLimits } from '../../commands/framework/encoding-limits.ts';
 import { type GroupId, METADATA_GROUP, type NodeId, SLOT_COUNT, type Slot, type Timestamp } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Clock, Random } from '../../base/platform.ts';
@@ -13,7 +13,7 @@ import { LOG_FILES_PER_MEMORY } from '../../partition/limits.ts';
 import { RecordReader } from '../../partition/records/record-reader.ts';
 import { Scanner } from '../../partition/records/scanner.ts';
 import { hasSlot, type SlotSpan, type Split, type SplitEntry } from '../../partition/records/splits.ts';
-import type { Announcement } from '../../commands/publication.ts';
+import type { Announcement } from '../../commands/framework/publication.ts';
 import type { EventDemand } from '../../partition/evaluate/event-demand.ts';
 import { ApplyPace } from '../../partition/replica/apply-pace.ts';
 import type { ReplicaHost } from '../../partition/replica/replica-host.ts';

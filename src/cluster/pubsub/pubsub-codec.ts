@@ -12,7 +12,7 @@
  */
 import { ByteReader, type ByteWriter } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
-import type { Announcement } from '../../commands/publication.ts';
+import type { Announcement } from '../../commands/framework/publication.ts';
 import { readAnnouncement, writeAnnouncement } from '../../partition/records/publications.ts';
 import type { Subscribed } from '../api.ts';
 

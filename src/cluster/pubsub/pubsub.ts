@@ -5,7 +5,7 @@
  */
 import { KahunaError } from '../../base/errors.ts';
 import type { NodeId } from '../../base/ids.ts';
-import type { Announcement, Publication } from '../../commands/publication.ts';
+import type { Announcement, Publication } from '../../commands/framework/publication.ts';
 import { hasPublications, splitPublications } from '../../partition/records/publications.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { Publisher, PubSub, Subscribed, Subscribers } from '../api.ts';

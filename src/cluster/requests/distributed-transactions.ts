@@ -6,13 +6,13 @@
  * ones wait in the session's mark meanwhile. If it instead waited for earlier ones partition by partition, holding keys
  * in others, it could become part of a deadlock.
  */
-import type { EncodingLimits } from '../../commands/encoding-limits.ts';
+import type { EncodingLimits } from '../../commands/framework/encoding-limits.ts';
 import { assert } from '../../base/assert.ts';
 import type { GroupId, NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Clock, Random, TimerHandle, Timers } from '../../base/platform.ts';
-import type { DataCommand } from '../../commands/define.ts';
-import type { Announcement } from '../../commands/publication.ts';
+import type { DataCommand } from '../../commands/framework/define.ts';
+import type { Announcement } from '../../commands/framework/publication.ts';
 import type { JobCall, Unblocking } from '../../partition/evaluate/job.ts';
 import type { EventDemand } from '../../partition/evaluate/event-demand.ts';
 import type { KeyspaceStats } from '../../partition/evaluate/keyspace-stats.ts';

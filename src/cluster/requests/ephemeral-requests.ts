@@ -1,6 +1,6 @@
 /**
  * Distinguishes the requests of the ephemeral class from the others: their calls name its database
- * (commands/ephemeral.ts).
+ * (commands/framework/ephemeral.ts).
  */
 import { EPHEMERAL_DATABASE } from '../../values/value.ts';
 import type { Work } from '../api.ts';

@@ -7,7 +7,7 @@
  */
 import type { GroupId, Slot } from '../../base/ids.ts';
 import type { Random } from '../../base/platform.ts';
-import { concernsAllKeys } from '../../commands/scans.ts';
+import { concernsAllKeys } from '../../commands/keys/scans.ts';
 import { cursorAtSlot, slotOfCursor } from '../../partition/records/scanner.ts';
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import type { Call, PartitionDescription, Work } from '../api.ts';

@@ -16,7 +16,7 @@
 import { ByteReader, type ByteWriter } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
 import type { GroupId, LogIndex, Term } from '../../base/ids.ts';
-import type { DataCommand } from '../../commands/define.ts';
+import type { DataCommand } from '../../commands/framework/define.ts';
 import type { Job, JobCall, JobTransaction, JobWatch, Unblocking } from '../../partition/evaluate/job.ts';
 import type { Protocol } from '../../resp/reply.ts';
 import { DATABASE_COUNT, EPHEMERAL_DATABASE } from '../../values/value.ts';

@@ -17,7 +17,7 @@ import { EPHEMERAL_GROUP, type GroupId, type LogIndex, type NodeId, type Term } 
 import type { Clock } from '../../base/platform.ts';
 import { SuspendWatch } from '../../base/suspend-watch.ts';
 import { slotOfKey } from '../../base/slots.ts';
-import { keyIndices } from '../../commands/key-indices.ts';
+import { keyIndices } from '../../commands/framework/key-indices.ts';
 import type { Job, JobOwner, Unblocking } from '../../partition/evaluate/job.ts';
 import { hasPublications } from '../../partition/records/publications.ts';
 import { clusterDown, WRONG_PARTITION, tryAgain, uncertain } from '../../resp/errors.ts';

@@ -19,19 +19,19 @@ import { clampToSafe, parseInt64 } from '../../values/integer.ts';
 import { isMalformed } from '../../values/rdb/malformed.ts';
 import { type DumpedValue, checkFooter, readDump } from '../../values/rdb/reader.ts';
 import { stringFromBytes } from '../../values/string.ts';
-import type { Args } from '../args.ts';
-import { defineCommand } from '../define.ts';
-import { type KeyRef, openElements, readKeyRef } from '../elements.ts';
-import { absoluteMs, fromWall } from '../expiry-time.ts';
-import { after, integer, key, optional, text, token } from '../grammar.ts';
+import type { Args } from '../framework/args.ts';
+import { defineCommand } from '../framework/define.ts';
+import { type KeyRef, openElements, readKeyRef } from '../collections/elements.ts';
+import { absoluteMs, fromWall } from '../framework/expiry-time.ts';
+import { after, integer, key, optional, text, token } from '../framework/grammar.ts';
 import { expiryOfField } from '../hashes/field-arguments.ts';
 import { setExpiringField, setField } from '../hashes/hash.ts';
-import { REPLACES } from '../key-uses.ts';
+import { REPLACES } from '../framework/key-uses.ts';
 import { openList } from '../lists/list.ts';
 import { addMember } from '../sets/set.ts';
 import { setScore } from '../sorted-sets/sorted-set.ts';
-import { takeSteps } from '../steps.ts';
-import type { View } from '../view.ts';
+import { takeSteps } from '../framework/steps.ts';
+import type { View } from '../framework/view.ts';
 import { restoreStream } from './streams.ts';
 
 /** Elements per step; the evaluation may pause between steps. */

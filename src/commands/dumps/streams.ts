@@ -6,11 +6,11 @@ import { type DumpedGroup, type DumpedStream, StreamNodes, writeStream } from '.
 import { DumpWriter } from '../../values/rdb/writer.ts';
 import { packEntry, unpackEntry } from '../../values/streams/entry.ts';
 import { ID_MAX, ID_MIN } from '../../values/streams/stream-id.ts';
-import type { AnswerSize } from '../answer-size.ts';
-import type { Elements, KeyRef } from '../elements.ts';
+import type { AnswerSize } from '../framework/answer-size.ts';
+import type { Elements, KeyRef } from '../collections/elements.ts';
 import { Group, groupsOf, pendingAt } from '../streams/group.ts';
 import { idOf, openStream, Stream } from '../streams/stream.ts';
-import type { View } from '../view.ts';
+import type { View } from '../framework/view.ts';
 
 /** Entries per step; the evaluation may pause between steps. */
 const ENTRIES_PER_STEP = 100;

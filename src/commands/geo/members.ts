@@ -3,14 +3,14 @@ import { fail, SYNTAX_ERROR } from '../../resp/errors.ts';
 import { NULL_ARRAY, type Reply } from '../../resp/reply.ts';
 import { cellAt, geohashOf } from '../../values/geo/cell.ts';
 import { distanceBetween } from '../../values/geo/distance.ts';
-import type { Args } from '../args.ts';
-import { defineCommand } from '../define.ts';
-import { type Elements, readElement, readKeyRef } from '../elements.ts';
-import { block, double, key, many, oneOf, optional, text, token } from '../grammar.ts';
-import { UPDATES } from '../key-uses.ts';
+import type { Args } from '../framework/args.ts';
+import { defineCommand } from '../framework/define.ts';
+import { type Elements, readElement, readKeyRef } from '../collections/elements.ts';
+import { block, double, key, many, oneOf, optional, text, token } from '../framework/grammar.ts';
+import { UPDATES } from '../framework/key-uses.ts';
 import { findSortedSet, openSortedSet, readScores, scoreIn, setScore } from '../sorted-sets/sorted-set.ts';
-import { takeArguments } from '../steps.ts';
-import type { View } from '../view.ts';
+import { takeArguments } from '../framework/steps.ts';
+import type { View } from '../framework/view.ts';
 import { distanceReply, positionIn, positionReply, readPosition, readUnit, UNIT } from './position.ts';
 
 const geoadd = defineCommand({

@@ -2,11 +2,11 @@
 import { fail, invalidPosition, UNSUPPORTED_UNIT } from '../../resp/errors.ts';
 import { DoubleReply, type Reply } from '../../resp/reply.ts';
 import { isOnMap, type Position, positionOf } from '../../values/geo/cell.ts';
-import type { Args } from '../args.ts';
-import type { Elements } from '../elements.ts';
-import { oneOf, token } from '../grammar.ts';
+import type { Args } from '../framework/args.ts';
+import type { Elements } from '../collections/elements.ts';
+import { oneOf, token } from '../framework/grammar.ts';
 import { readScore, scoreIn } from '../sorted-sets/sorted-set.ts';
-import type { View } from '../view.ts';
+import type { View } from '../framework/view.ts';
 
 export const UNIT = oneOf('unit', token('M'), token('KM'), token('FT'), token('MI'));
 

@@ -20,8 +20,8 @@ import type { Area } from '../../values/geo/area.ts';
 import type { Position } from '../../values/geo/cell.ts';
 import { parseInt64Text } from '../../values/integer.ts';
 import { parseScore } from '../../values/score.ts';
-import type { Args } from '../args.ts';
-import { type Elements, readElement, readKeyRef } from '../elements.ts';
+import type { Args } from '../framework/args.ts';
+import { type Elements, readElement, readKeyRef } from '../collections/elements.ts';
 import type { ChangedKeyRef } from '../sorted-sets/sorted-set.ts';
 import { positionIn, readPosition, readUnit } from './position.ts';
 

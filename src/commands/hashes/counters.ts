@@ -10,9 +10,9 @@ import {
 import type { Reply } from '../../resp/reply.ts';
 import { addLongDoubles, formatLongDouble, parseLongDouble, ZERO } from '../../values/float.ts';
 import { addInt64, parseInt64Text } from '../../values/integer.ts';
-import { defineCommand } from '../define.ts';
-import { openElements, readElement, readKeyRef } from '../elements.ts';
-import { double, integer, key, text } from '../grammar.ts';
+import { defineCommand } from '../framework/define.ts';
+import { openElements, readElement, readKeyRef } from '../collections/elements.ts';
+import { double, integer, key, text } from '../framework/grammar.ts';
 import { setExpiringField } from './hash.ts';
 
 const hincrby = defineCommand({

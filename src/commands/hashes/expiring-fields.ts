@@ -12,14 +12,14 @@ import {
   wrongArity,
 } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
-import { AnswerSize } from '../answer-size.ts';
-import type { Args } from '../args.ts';
-import { defineCommand } from '../define.ts';
-import { type Elements, openElements, readElement, readKeyRef } from '../elements.ts';
-import type { ExpiryUnit } from '../expiry-time.ts';
-import { block, expiration, key, oneOf, optional, text, token } from '../grammar.ts';
-import { TAKES, UPDATES } from '../key-uses.ts';
-import type { View } from '../view.ts';
+import { AnswerSize } from '../framework/answer-size.ts';
+import type { Args } from '../framework/args.ts';
+import { defineCommand } from '../framework/define.ts';
+import { type Elements, openElements, readElement, readKeyRef } from '../collections/elements.ts';
+import type { ExpiryUnit } from '../framework/expiry-time.ts';
+import { block, expiration, key, oneOf, optional, text, token } from '../framework/grammar.ts';
+import { TAKES, UPDATES } from '../framework/key-uses.ts';
+import type { View } from '../framework/view.ts';
 import {
   blockHere,
   expiryOfField,

@@ -13,14 +13,14 @@ import {
 } from '../../resp/errors.ts';
 import type { ErrorReply } from '../../resp/reply.ts';
 import { parseInt64 } from '../../values/integer.ts';
-import type { Args } from '../args.ts';
-import type { ArgSpec } from '../define.ts';
-import type { KeyRef } from '../elements.ts';
-import { fromWall } from '../expiry-time.ts';
-import { after, block, integer, many, text } from '../grammar.ts';
-import { takeEach } from '../steps.ts';
+import type { Args } from '../framework/args.ts';
+import type { ArgSpec } from '../framework/define.ts';
+import type { KeyRef } from '../collections/elements.ts';
+import { fromWall } from '../framework/expiry-time.ts';
+import { after, block, integer, many, text } from '../framework/grammar.ts';
+import { takeEach } from '../framework/steps.ts';
 import type { Reply } from '../../resp/reply.ts';
-import type { View } from '../view.ts';
+import type { View } from '../framework/view.ts';
 
 /** Latest time in ms since 1970: Redis keeps it in 46 bits (ebuckets.h). */
 const TIME_MAX_MS = 2 ** 46 - 1;

@@ -10,14 +10,14 @@ import {
   unknownArgument,
 } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
-import type { Args } from '../args.ts';
-import { type DataCommand, defineCommand } from '../define.ts';
-import { type Elements, openElements, readElement, readKeyRef } from '../elements.ts';
-import { toWall } from '../expiry-time.ts';
-import { conditionGrammar, Conditions, passes } from '../expiry.ts';
-import { integer, key, unixTime } from '../grammar.ts';
-import { UPDATES } from '../key-uses.ts';
-import type { View } from '../view.ts';
+import type { Args } from '../framework/args.ts';
+import { type DataCommand, defineCommand } from '../framework/define.ts';
+import { type Elements, openElements, readElement, readKeyRef } from '../collections/elements.ts';
+import { toWall } from '../framework/expiry-time.ts';
+import { conditionGrammar, Conditions, passes } from '../keys/expiry.ts';
+import { integer, key, unixTime } from '../framework/grammar.ts';
+import { UPDATES } from '../framework/key-uses.ts';
+import type { View } from '../framework/view.ts';
 import {
   blockHere,
   FIELDS_MAX,

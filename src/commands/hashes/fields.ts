@@ -3,15 +3,15 @@
  */
 import { fail, wrongArity } from '../../resp/errors.ts';
 import { OK, type Reply } from '../../resp/reply.ts';
-import { AnswerSize } from '../answer-size.ts';
-import type { Args } from '../args.ts';
-import { type DataCommand, defineCommand, NEEDS_NO_CLOCK } from '../define.ts';
-import { type ElementList, readElement } from '../elements.ts';
-import { block, key, many, text } from '../grammar.ts';
-import { EXTENDS, INSPECTS, REMOVES_FROM, UPDATES } from '../key-uses.ts';
-import { takeArguments, takeEach } from '../steps.ts';
-import { type ListShape, TextList } from '../text-list.ts';
-import type { View } from '../view.ts';
+import { AnswerSize } from '../framework/answer-size.ts';
+import type { Args } from '../framework/args.ts';
+import { type DataCommand, defineCommand, NEEDS_NO_CLOCK } from '../framework/define.ts';
+import { type ElementList, readElement } from '../collections/elements.ts';
+import { block, key, many, text } from '../framework/grammar.ts';
+import { EXTENDS, INSPECTS, REMOVES_FROM, UPDATES } from '../framework/key-uses.ts';
+import { takeArguments, takeEach } from '../framework/steps.ts';
+import { type ListShape, TextList } from '../framework/text-list.ts';
+import type { View } from '../framework/view.ts';
 import { findHash, openHash, setField } from './hash.ts';
 
 const pairs = many(block('data', text('field'), text('value')));

@@ -2,9 +2,9 @@
  * A hash: its elements are the fields, with their values as payloads. Its state says which encoding Redis would use,
  * which never reverts (t_hash.c, Redis 7.2; fields that expire are those of 8.8).
  */
-import type { Args } from '../args.ts';
-import { type Elements, findElements, openElements, readKeyRef } from '../elements.ts';
-import type { View } from '../view.ts';
+import type { Args } from '../framework/args.ts';
+import { type Elements, findElements, openElements, readKeyRef } from '../collections/elements.ts';
+import type { View } from '../framework/view.ts';
 
 const HASH_TABLE = '\u0001';
 /** A listpack that has had fields that expire. */

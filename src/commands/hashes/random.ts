@@ -1,8 +1,8 @@
 /** HRANDFIELD (t_hash.c, Redis 7.2). */
 import type { Reply } from '../../resp/reply.ts';
-import { defineCommand } from '../define.ts';
-import { drawElements } from '../element-draws.ts';
-import { block, integer, key, optional, token } from '../grammar.ts';
+import { defineCommand } from '../framework/define.ts';
+import { drawElements } from '../collections/element-draws.ts';
+import { block, integer, key, optional, token } from '../framework/grammar.ts';
 
 const hrandfield = defineCommand({
   name: 'HRANDFIELD',

@@ -1,8 +1,8 @@
 /** HSCAN (t_hash.c and db.c, Redis 7.2; NOVALUES of 7.4). */
 import type { Reply } from '../../resp/reply.ts';
-import { defineCommand } from '../define.ts';
-import { after, integer, key, optional, pattern, token } from '../grammar.ts';
-import { scanElements } from '../element-scans.ts';
+import { defineCommand } from '../framework/define.ts';
+import { after, integer, key, optional, pattern, token } from '../framework/grammar.ts';
+import { scanElements } from '../collections/element-scans.ts';
 
 const hscan = defineCommand({
   name: 'HSCAN',

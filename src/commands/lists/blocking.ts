@@ -1,12 +1,12 @@
 /** List commands that wait for an element (t_list.c, Redis 7.2). */
 import type { Reply } from '../../resp/reply.ts';
-import { waitForElements } from '../blocking.ts';
-import { type DataCommand, defineCommand } from '../define.ts';
-import { type KeyRef, readKeyRef } from '../elements.ts';
-import { after, double, integer, key, many, optional } from '../grammar.ts';
-import { EXTENDS, TAKES } from '../key-uses.ts';
-import type { View } from '../view.ts';
-import { blockedMsOf, readTimeoutMs } from '../waiting-time.ts';
+import { waitForElements } from '../framework/blocking.ts';
+import { type DataCommand, defineCommand } from '../framework/define.ts';
+import { type KeyRef, readKeyRef } from '../collections/elements.ts';
+import { after, double, integer, key, many, optional } from '../framework/grammar.ts';
+import { EXTENDS, TAKES } from '../framework/key-uses.ts';
+import type { View } from '../framework/view.ts';
+import { blockedMsOf, readTimeoutMs } from '../framework/waiting-time.ts';
 import { popOne } from './push-pop.ts';
 import { findList, type Side } from './list.ts';
 import { type Move, moveElement, popFromFirst, readMove, readListPop, side } from './moves.ts';

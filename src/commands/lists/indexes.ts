@@ -2,13 +2,13 @@
 import { fail, INDEX_OUT_OF_RANGE, NO_SUCH_KEY } from '../../resp/errors.ts';
 import { OK, type Reply } from '../../resp/reply.ts';
 import { clampToSafe } from '../../values/integer.ts';
-import type { Args } from '../args.ts';
-import { defineCommand } from '../define.ts';
-import { readElement, readKeyRef } from '../elements.ts';
-import { integer, key, text } from '../grammar.ts';
-import { REMOVES_FROM, UPDATES } from '../key-uses.ts';
-import { takeEach } from '../steps.ts';
-import { SHORT_COUNT_MAX, shortList, TextList } from '../text-list.ts';
+import type { Args } from '../framework/args.ts';
+import { defineCommand } from '../framework/define.ts';
+import { readElement, readKeyRef } from '../collections/elements.ts';
+import { integer, key, text } from '../framework/grammar.ts';
+import { REMOVES_FROM, UPDATES } from '../framework/key-uses.ts';
+import { takeEach } from '../framework/steps.ts';
+import { SHORT_COUNT_MAX, shortList, TextList } from '../framework/text-list.ts';
 import { findList } from './list.ts';
 
 /** The index counted from 0, which may lie outside of the list. */

@@ -9,9 +9,9 @@ import type { InSteps } from '../../base/in-steps.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import { ORIGIN, positionName, positionOf, SPACING } from '../../values/collections/positions.ts';
 import type { Collection } from '../../values/value.ts';
-import { type Elements, findElements, type KeyRef, openElements } from '../elements.ts';
-import type { KeyEventName } from '../key-events.ts';
-import type { View } from '../view.ts';
+import { type Elements, findElements, type KeyRef, openElements } from '../collections/elements.ts';
+import type { KeyEventName } from '../framework/key-events.ts';
+import type { View } from '../framework/view.ts';
 import { LISTPACK_HEAD_BYTES, type ListpackLimit, listpackLimit, packedBytesOf } from './packed-size.ts';
 
 export type Side = 'LEFT' | 'RIGHT';

@@ -1,13 +1,13 @@
 /** LMOVE, RPOPLPUSH and LMPOP (t_list.c, Redis 7.2). */
 import { fail, SYNTAX_ERROR } from '../../resp/errors.ts';
 import { NULL_ARRAY, type Reply } from '../../resp/reply.ts';
-import type { Args } from '../args.ts';
-import { type ArgSpec, defineCommand } from '../define.ts';
-import { type KeyRef, readKeyRef } from '../elements.ts';
-import { after, integer, key, many, oneOf, optional, token } from '../grammar.ts';
-import { EXTENDS, TAKES } from '../key-uses.ts';
-import { type MultiPop, readMultiPop } from '../multi-pops.ts';
-import type { View } from '../view.ts';
+import type { Args } from '../framework/args.ts';
+import { type ArgSpec, defineCommand } from '../framework/define.ts';
+import { type KeyRef, readKeyRef } from '../collections/elements.ts';
+import { after, integer, key, many, oneOf, optional, token } from '../framework/grammar.ts';
+import { EXTENDS, TAKES } from '../framework/key-uses.ts';
+import { type MultiPop, readMultiPop } from '../collections/multi-pops.ts';
+import type { View } from '../framework/view.ts';
 import { popMany } from './push-pop.ts';
 import { findList, openList, POPS, PUSHES, type Side } from './list.ts';
 

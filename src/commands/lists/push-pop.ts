@@ -2,13 +2,13 @@
 import { fail, MUST_BE_POSITIVE, wrongArity } from '../../resp/errors.ts';
 import { NULL_ARRAY, type Reply } from '../../resp/reply.ts';
 import { clampToSafe, parseInt64 } from '../../values/integer.ts';
-import { type DataCommand, defineCommand, NEEDS_NO_CLOCK } from '../define.ts';
-import { type KeyRef, readElement, readKeyRef } from '../elements.ts';
-import { integer, key, many, optional, text } from '../grammar.ts';
-import { EXTENDS, INSPECTS, TAKES } from '../key-uses.ts';
-import { takeArguments, takeEach } from '../steps.ts';
-import { TextList } from '../text-list.ts';
-import type { View } from '../view.ts';
+import { type DataCommand, defineCommand, NEEDS_NO_CLOCK } from '../framework/define.ts';
+import { type KeyRef, readElement, readKeyRef } from '../collections/elements.ts';
+import { integer, key, many, optional, text } from '../framework/grammar.ts';
+import { EXTENDS, INSPECTS, TAKES } from '../framework/key-uses.ts';
+import { takeArguments, takeEach } from '../framework/steps.ts';
+import { TextList } from '../framework/text-list.ts';
+import type { View } from '../framework/view.ts';
 import { findList, type List, openList, POPS, PUSHES, type Side } from './list.ts';
 
 function definePush(spec: {

@@ -3,12 +3,12 @@ import type { InSteps } from '../../base/in-steps.ts';
 import { COUNT_NEGATIVE, fail, MAXLEN_NEGATIVE, RANK_ZERO, rangeError, SYNTAX_ERROR } from '../../resp/errors.ts';
 import type { ErrorReply, Reply } from '../../resp/reply.ts';
 import { clampToSafe, INT64_MAX, parseInt64 } from '../../values/integer.ts';
-import type { Args } from '../args.ts';
-import { defineCommand } from '../define.ts';
-import { readElement, readKeyRef } from '../elements.ts';
-import { after, integer, key, oneOf, optional, text, token } from '../grammar.ts';
-import { EXTENDS, REMOVES_FROM } from '../key-uses.ts';
-import { takeSteps } from '../steps.ts';
+import type { Args } from '../framework/args.ts';
+import { defineCommand } from '../framework/define.ts';
+import { readElement, readKeyRef } from '../collections/elements.ts';
+import { after, integer, key, oneOf, optional, text, token } from '../framework/grammar.ts';
+import { EXTENDS, REMOVES_FROM } from '../framework/key-uses.ts';
+import { takeSteps } from '../framework/steps.ts';
 import { findList, type List, type Positions } from './list.ts';
 
 const linsert = defineCommand({

@@ -5,15 +5,15 @@ import type { Reply } from '../../resp/reply.ts';
 import { ElementTable } from '../../values/collections/element-table.ts';
 import { clampToSafe, parseInt64 } from '../../values/integer.ts';
 import type { Namespace } from '../../values/value.ts';
-import type { Args } from '../args.ts';
-import { type DataCommand, defineCommand } from '../define.ts';
-import { type Elements, findElements, openElements, readKeyRef } from '../elements.ts';
-import { after, integer, key, many, optional } from '../grammar.ts';
-import type { KeyEventName } from '../key-events.ts';
-import { type KeyUse, READS, REPLACES, UPDATES } from '../key-uses.ts';
-import { eachInSteps, takeSteps } from '../steps.ts';
-import { TextList } from '../text-list.ts';
-import type { View } from '../view.ts';
+import type { Args } from '../framework/args.ts';
+import { type DataCommand, defineCommand } from '../framework/define.ts';
+import { type Elements, findElements, openElements, readKeyRef } from '../collections/elements.ts';
+import { after, integer, key, many, optional } from '../framework/grammar.ts';
+import type { KeyEventName } from '../framework/key-events.ts';
+import { type KeyUse, READS, REPLACES, UPDATES } from '../framework/key-uses.ts';
+import { eachInSteps, takeSteps } from '../framework/steps.ts';
+import { TextList } from '../framework/text-list.ts';
+import type { View } from '../framework/view.ts';
 import { addMember, inOrder, type Members, membersOf } from './set.ts';
 
 /** Look-ups per step; the evaluation may pause between steps. */

@@ -1,11 +1,11 @@
 /** Adding and removing the members of sets, and asking for them (t_set.c, Redis 7.2). A hot path: SADD (compat/bench). */
 import type { Reply } from '../../resp/reply.ts';
-import { defineCommand, NEEDS_NO_CLOCK } from '../define.ts';
-import { findElements, openElements, readElement, readKeyRef } from '../elements.ts';
-import { key, many, text } from '../grammar.ts';
-import { EXTENDS, INSPECTS, REMOVES_FROM, TAKES } from '../key-uses.ts';
-import { takeArguments, takeEach } from '../steps.ts';
-import { TextList } from '../text-list.ts';
+import { defineCommand, NEEDS_NO_CLOCK } from '../framework/define.ts';
+import { findElements, openElements, readElement, readKeyRef } from '../collections/elements.ts';
+import { key, many, text } from '../framework/grammar.ts';
+import { EXTENDS, INSPECTS, REMOVES_FROM, TAKES } from '../framework/key-uses.ts';
+import { takeArguments, takeEach } from '../framework/steps.ts';
+import { TextList } from '../framework/text-list.ts';
 import { addMember, findSet, membersOf, openSet } from './set.ts';
 
 const sadd = defineCommand({

@@ -3,15 +3,15 @@ import type { InSteps } from '../../base/in-steps.ts';
 import { fail, MUST_BE_POSITIVE, SYNTAX_ERROR } from '../../resp/errors.ts';
 import { type Reply, SetReply } from '../../resp/reply.ts';
 import { parseInt64 } from '../../values/integer.ts';
-import { AnswerSize } from '../answer-size.ts';
-import { defineCommand } from '../define.ts';
-import { drawElements, DRAWN_BYTES } from '../element-draws.ts';
-import { type Elements, findElements, type KeyRef, readKeyRef } from '../elements.ts';
-import { integer, key, optional } from '../grammar.ts';
-import { TAKES } from '../key-uses.ts';
-import { randomIndexes } from '../random-indexes.ts';
-import { eachInSteps, takeSteps } from '../steps.ts';
-import type { View } from '../view.ts';
+import { AnswerSize } from '../framework/answer-size.ts';
+import { defineCommand } from '../framework/define.ts';
+import { drawElements, DRAWN_BYTES } from '../collections/element-draws.ts';
+import { type Elements, findElements, type KeyRef, readKeyRef } from '../collections/elements.ts';
+import { integer, key, optional } from '../framework/grammar.ts';
+import { TAKES } from '../framework/key-uses.ts';
+import { randomIndexes } from '../collections/random-indexes.ts';
+import { eachInSteps, takeSteps } from '../framework/steps.ts';
+import type { View } from '../framework/view.ts';
 
 const srandmember = defineCommand({
   name: 'SRANDMEMBER',

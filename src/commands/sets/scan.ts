@@ -1,8 +1,8 @@
 /** SSCAN (t_set.c and db.c, Redis 7.2). */
 import type { Reply } from '../../resp/reply.ts';
-import { defineCommand } from '../define.ts';
-import { scanElements } from '../element-scans.ts';
-import { after, integer, key, optional, pattern } from '../grammar.ts';
+import { defineCommand } from '../framework/define.ts';
+import { scanElements } from '../collections/element-scans.ts';
+import { after, integer, key, optional, pattern } from '../framework/grammar.ts';
 
 const sscan = defineCommand({
   name: 'SSCAN',

@@ -3,9 +3,9 @@
  * never reverts (t_set.c, Redis 7.2).
  */
 import { parseInt64Text } from '../../values/integer.ts';
-import type { Args } from '../args.ts';
-import { type ElementList, type Elements, findElements, openElements, readKeyRef } from '../elements.ts';
-import type { View } from '../view.ts';
+import type { Args } from '../framework/args.ts';
+import { type ElementList, type Elements, findElements, openElements, readKeyRef } from '../collections/elements.ts';
+import type { View } from '../framework/view.ts';
 
 /** Sets with more members are not sorted, because that would take too long. */
 const ORDERED_MAX = 512;

@@ -16,14 +16,14 @@ import {
 import type { Reply } from '../../resp/reply.ts';
 import { parseInt64Text } from '../../values/integer.ts';
 import { parseScore, scoreOf } from '../../values/score.ts';
-import type { Args } from '../args.ts';
-import { type ArgSpec, type DataCommand, defineCommand } from '../define.ts';
-import { type Elements, findElements, readKeyRef } from '../elements.ts';
-import { after, integer, key, many, oneOf, optional, token } from '../grammar.ts';
-import type { KeyEventName } from '../key-events.ts';
-import { READS, REPLACES } from '../key-uses.ts';
-import { takeSteps } from '../steps.ts';
-import type { View } from '../view.ts';
+import type { Args } from '../framework/args.ts';
+import { type ArgSpec, type DataCommand, defineCommand } from '../framework/define.ts';
+import { type Elements, findElements, readKeyRef } from '../collections/elements.ts';
+import { after, integer, key, many, oneOf, optional, token } from '../framework/grammar.ts';
+import type { KeyEventName } from '../framework/key-events.ts';
+import { READS, REPLACES } from '../framework/key-uses.ts';
+import { takeSteps } from '../framework/steps.ts';
+import type { View } from '../framework/view.ts';
 import { answerMembers } from './answer.ts';
 import { type Member, sorted, storeMembers } from './sorted-set.ts';
 

@@ -2,8 +2,8 @@
 import type { InSteps } from '../../base/in-steps.ts';
 import { DoubleReply, type Reply } from '../../resp/reply.ts';
 import type { CountedTree } from '../../values/collections/counted-tree.ts';
-import { SHORT_COUNT_MAX, shortList, TextList } from '../text-list.ts';
-import type { View } from '../view.ts';
+import { SHORT_COUNT_MAX, shortList, TextList } from '../framework/text-list.ts';
+import type { View } from '../framework/view.ts';
 import type { RankRange } from './ranges.ts';
 import type { Member } from './sorted-set.ts';
 

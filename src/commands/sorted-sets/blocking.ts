@@ -1,14 +1,14 @@
 /** Sorted set commands that wait for a member (t_zset.c, Redis 7.2). */
 import type { InSteps } from '../../base/in-steps.ts';
 import { DoubleReply, NULL_ARRAY, type Reply } from '../../resp/reply.ts';
-import { waitForElements } from '../blocking.ts';
-import { type DataCommand, defineCommand } from '../define.ts';
-import { type KeyRef, readKeyRef } from '../elements.ts';
-import { after, double, integer, key, many, oneOf, optional, token } from '../grammar.ts';
-import { TAKES } from '../key-uses.ts';
-import { takeSteps } from '../steps.ts';
-import type { View } from '../view.ts';
-import { blockedMsOf, readTimeoutMs } from '../waiting-time.ts';
+import { waitForElements } from '../framework/blocking.ts';
+import { type DataCommand, defineCommand } from '../framework/define.ts';
+import { type KeyRef, readKeyRef } from '../collections/elements.ts';
+import { after, double, integer, key, many, oneOf, optional, token } from '../framework/grammar.ts';
+import { TAKES } from '../framework/key-uses.ts';
+import { takeSteps } from '../framework/steps.ts';
+import type { View } from '../framework/view.ts';
+import { blockedMsOf, readTimeoutMs } from '../framework/waiting-time.ts';
 import { popFromFirst, popMembers, readPopFromFirst } from './removals.ts';
 
 function definePop(name: string, summary: string, isMax: boolean): DataCommand {

@@ -11,13 +11,13 @@ import {
   ZADD_NX_CONFLICT,
 } from '../../resp/errors.ts';
 import { DoubleReply, type Reply } from '../../resp/reply.ts';
-import type { Args } from '../args.ts';
-import { defineCommand, NEEDS_NO_CLOCK } from '../define.ts';
-import { type Elements, readElement, readKeyRef } from '../elements.ts';
-import { block, double, integer, key, many, oneOf, optional, text, token } from '../grammar.ts';
-import { INSPECTS, REMOVES_FROM, UPDATES } from '../key-uses.ts';
-import { takeArguments } from '../steps.ts';
-import type { View } from '../view.ts';
+import type { Args } from '../framework/args.ts';
+import { defineCommand, NEEDS_NO_CLOCK } from '../framework/define.ts';
+import { type Elements, readElement, readKeyRef } from '../collections/elements.ts';
+import { block, double, integer, key, many, oneOf, optional, text, token } from '../framework/grammar.ts';
+import { INSPECTS, REMOVES_FROM, UPDATES } from '../framework/key-uses.ts';
+import { takeArguments } from '../framework/steps.ts';
+import type { View } from '../framework/view.ts';
 import { findSortedSet, openSortedSet, readScores, scoreIn, setScore } from './sorted-set.ts';
 
 interface AddOptions {

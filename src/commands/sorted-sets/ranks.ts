@@ -2,12 +2,12 @@
 import type { InSteps } from '../../base/in-steps.ts';
 import { fail, SYNTAX_ERROR, wrongArity } from '../../resp/errors.ts';
 import { DoubleReply, NULL_ARRAY, type Reply } from '../../resp/reply.ts';
-import type { Args } from '../args.ts';
-import { type DataCommand, defineCommand } from '../define.ts';
-import { type KeyRef, readElement, readKeyRef } from '../elements.ts';
-import { double, key, optional, text, token } from '../grammar.ts';
-import { takeSteps } from '../steps.ts';
-import type { View } from '../view.ts';
+import type { Args } from '../framework/args.ts';
+import { type DataCommand, defineCommand } from '../framework/define.ts';
+import { type KeyRef, readElement, readKeyRef } from '../collections/elements.ts';
+import { double, key, optional, text, token } from '../framework/grammar.ts';
+import { takeSteps } from '../framework/steps.ts';
+import type { View } from '../framework/view.ts';
 import { parseRange, type Range, type RangeKind } from './ranges.ts';
 import { countIn, findSortedSet, rankOf, scoreIn } from './sorted-set.ts';
 

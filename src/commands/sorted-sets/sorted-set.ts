@@ -11,10 +11,10 @@ import { CountedTree } from '../../values/collections/counted-tree.ts';
 import { scoreIndexOf } from '../../values/collections/score-index.ts';
 import { orderKeyOf } from '../../values/collections/stored-order.ts';
 import { parseScore, scoreOf, scorePayload, sortedScore } from '../../values/score.ts';
-import type { Args } from '../args.ts';
-import { type ElementList, type Elements, findElements, type KeyRef, openElements } from '../elements.ts';
-import type { KeyEventName } from '../key-events.ts';
-import type { View } from '../view.ts';
+import type { Args } from '../framework/args.ts';
+import { type ElementList, type Elements, findElements, type KeyRef, openElements } from '../collections/elements.ts';
+import type { KeyEventName } from '../framework/key-events.ts';
+import type { View } from '../framework/view.ts';
 import {
   type Finder,
   type Limit,

@@ -2,10 +2,10 @@
 import { formatDigits, formatDouble } from '../../resp/double.ts';
 import { DoubleReply, type Reply } from '../../resp/reply.ts';
 import { scoreOf } from '../../values/score.ts';
-import { defineCommand } from '../define.ts';
-import { drawElements } from '../element-draws.ts';
-import { scanElements } from '../element-scans.ts';
-import { after, block, integer, key, optional, pattern, token } from '../grammar.ts';
+import { defineCommand } from '../framework/define.ts';
+import { drawElements } from '../collections/element-draws.ts';
+import { scanElements } from '../collections/element-scans.ts';
+import { after, block, integer, key, optional, pattern, token } from '../framework/grammar.ts';
 import { sortedSetEncoding } from './sorted-set.ts';
 
 const zrandmember = defineCommand({

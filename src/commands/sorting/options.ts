@@ -1,7 +1,7 @@
 /** The arguments of SORT and SORT_RO (sort.c, Redis 7.2). */
 import { fail, SYNTAX_ERROR } from '../../resp/errors.ts';
 import { clampToSafe } from '../../values/integer.ts';
-import { type Args, isToken } from '../args.ts';
+import { type Args, isToken } from '../framework/args.ts';
 import { Pattern } from './pattern.ts';
 
 export interface SortOptions {

@@ -2,9 +2,9 @@
 import { typeOf } from '../../values/codec.ts';
 import { toReply } from '../../values/string.ts';
 import type { Namespace } from '../../values/value.ts';
-import { findElements, type KeyRef } from '../elements.ts';
-import { isString } from '../lookup.ts';
-import type { View } from '../view.ts';
+import { findElements, type KeyRef } from '../collections/elements.ts';
+import { isString } from '../framework/lookup.ts';
+import type { View } from '../framework/view.ts';
 
 export class Pattern {
   /** False: it names no key at all, or `#`, the element itself. */

@@ -27,14 +27,14 @@ import {
   type StreamId,
   type WrittenId,
 } from '../../values/streams/stream-id.ts';
-import { AnswerSize } from '../answer-size.ts';
-import type { Args } from '../args.ts';
-import { type DataCommand, defineCommand } from '../define.ts';
-import { readElement, readKeyRef } from '../elements.ts';
-import { after, block, integer, key, many, oneOf, optional, text, token } from '../grammar.ts';
-import { INSPECTS, REMOVES_FROM, UPDATES } from '../key-uses.ts';
-import { takeEach, takeSteps } from '../steps.ts';
-import type { View } from '../view.ts';
+import { AnswerSize } from '../framework/answer-size.ts';
+import type { Args } from '../framework/args.ts';
+import { type DataCommand, defineCommand } from '../framework/define.ts';
+import { readElement, readKeyRef } from '../collections/elements.ts';
+import { after, block, integer, key, many, oneOf, optional, text, token } from '../framework/grammar.ts';
+import { INSPECTS, REMOVES_FROM, UPDATES } from '../framework/key-uses.ts';
+import { takeEach, takeSteps } from '../framework/steps.ts';
+import type { View } from '../framework/view.ts';
 import { exactId, readIds, readRange, writtenId } from './ids.ts';
 import { findStream, openStream, type Stream } from './stream.ts';
 import { entrySteps } from './listing.ts';

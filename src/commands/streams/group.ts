@@ -6,7 +6,7 @@ import { NAMES_END } from '../../values/collections/name-ranges.ts';
 import { varint } from '../../values/collections/packed.ts';
 import { type Int64, parseInt64Text } from '../../values/integer.ts';
 import { ID_BYTES, ID_MAX, ID_MIN, type StreamId } from '../../values/streams/stream-id.ts';
-import type { ElementList } from '../elements.ts';
+import type { ElementList } from '../collections/elements.ts';
 import { idOf, type Stream } from './stream.ts';
 
 const GROUP = '\x01';

@@ -9,7 +9,7 @@ import {
   type StreamId,
   type WrittenId,
 } from '../../values/streams/stream-id.ts';
-import type { Args } from '../args.ts';
+import type { Args } from '../framework/args.ts';
 
 const TEXT_MAX = 127;
 

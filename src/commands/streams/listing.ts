@@ -1,7 +1,7 @@
 /** Answers that list entries. */
 import type { InSteps } from '../../base/in-steps.ts';
 import type { Reply } from '../../resp/reply.ts';
-import type { AnswerSize } from '../answer-size.ts';
+import type { AnswerSize } from '../framework/answer-size.ts';
 import type { IdRange } from './ids.ts';
 import { idOf, showEntry, type Stream } from './stream.ts';
 

@@ -1,7 +1,7 @@
 /** The elements of a collection that is sorted by name, by ranges of their names. */
 import type { LargeCollection } from '../../values/collections/large.ts';
 import type { WantedRange } from '../../values/collections/name-ranges.ts';
-import type { ElementList, Elements } from '../elements.ts';
+import type { ElementList, Elements } from '../collections/elements.ts';
 
 /** If more elements of a range than this are needed, the collection is fully loaded instead. */
 const RANGE_MAX = 10_000;

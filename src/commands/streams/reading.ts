@@ -24,15 +24,15 @@ import {
   type StreamId,
   streamId,
 } from '../../values/streams/stream-id.ts';
-import { AnswerSize } from '../answer-size.ts';
-import { Args, isToken } from '../args.ts';
-import { waitForElements } from '../blocking.ts';
-import { defineCommand } from '../define.ts';
-import type { KeyRef } from '../elements.ts';
-import { after, block, integer, key, many, optional, text, token } from '../grammar.ts';
-import { READS } from '../key-uses.ts';
-import { takeSteps } from '../steps.ts';
-import type { View } from '../view.ts';
+import { AnswerSize } from '../framework/answer-size.ts';
+import { Args, isToken } from '../framework/args.ts';
+import { waitForElements } from '../framework/blocking.ts';
+import { defineCommand } from '../framework/define.ts';
+import type { KeyRef } from '../collections/elements.ts';
+import { after, block, integer, key, many, optional, text, token } from '../framework/grammar.ts';
+import { READS } from '../framework/key-uses.ts';
+import { takeSteps } from '../framework/steps.ts';
+import type { View } from '../framework/view.ts';
 import { advance, findGroup, type Group, pendingAt } from './group.ts';
 import { exactId } from './ids.ts';
 import { entrySteps } from './listing.ts';

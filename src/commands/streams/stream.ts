@@ -15,11 +15,11 @@ import { addInt64, type Int64, parseInt64Text } from '../../values/integer.ts';
 import type { WantedRange } from '../../values/collections/name-ranges.ts';
 import { unpackEntry } from '../../values/streams/entry.ts';
 import { ID_BYTES, ID_MAX, ID_MIN, type StreamId, formatStreamId } from '../../values/streams/stream-id.ts';
-import type { AnswerSize } from '../answer-size.ts';
-import { type ElementList, type Elements, findElements, type KeyRef, openElements } from '../elements.ts';
+import type { AnswerSize } from '../framework/answer-size.ts';
+import { type ElementList, type Elements, findElements, type KeyRef, openElements } from '../collections/elements.ts';
 import type { Reply } from '../../resp/reply.ts';
-import type { KeyEventName } from '../key-events.ts';
-import type { View } from '../view.ts';
+import type { KeyEventName } from '../framework/key-events.ts';
+import type { View } from '../framework/view.ts';
 import { elementsIn, elementsOf } from './order.ts';
 
 const SELF = '\0';

@@ -17,10 +17,10 @@ import {
 import type { Reply } from '../../resp/reply.ts';
 import { clampToSafe } from '../../values/integer.ts';
 import { ID_MAX, ID_MIN, previousStreamId, type StreamId } from '../../values/streams/stream-id.ts';
-import type { Args } from '../args.ts';
-import { after, block, integer, oneOf, optional, text, token } from '../grammar.ts';
-import { takeEach } from '../steps.ts';
-import type { View } from '../view.ts';
+import type { Args } from '../framework/args.ts';
+import { after, block, integer, oneOf, optional, text, token } from '../framework/grammar.ts';
+import { takeEach } from '../framework/steps.ts';
+import type { View } from '../framework/view.ts';
 import { exactId } from './ids.ts';
 import { idOf, type Stream, USUAL_NODE_ENTRIES } from './stream.ts';
 

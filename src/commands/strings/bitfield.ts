@@ -15,12 +15,12 @@ import { getBits, setBit, setBits } from '../../values/bits.ts';
 import { int64, multiplyInt64, parseInt64 } from '../../values/integer.ts';
 import { byteLength } from '../../values/string.ts';
 import type { StringValue } from '../../values/value.ts';
-import { type Args, isToken } from '../args.ts';
-import { defineCommand } from '../define.ts';
-import { after, block, integer, key, many, oneOf, optional, text, token } from '../grammar.ts';
-import { READS, READS_AND_UPDATES } from '../key-uses.ts';
-import { STRING_BYTES_MAX, asString, findString } from '../lookup.ts';
-import type { View } from '../view.ts';
+import { type Args, isToken } from '../framework/args.ts';
+import { defineCommand } from '../framework/define.ts';
+import { after, block, integer, key, many, oneOf, optional, text, token } from '../framework/grammar.ts';
+import { READS, READS_AND_UPDATES } from '../framework/key-uses.ts';
+import { STRING_BYTES_MAX, asString, findString } from '../framework/lookup.ts';
+import type { View } from '../framework/view.ts';
 
 type Overflow = 'WRAP' | 'SAT' | 'FAIL';
 

@@ -12,12 +12,12 @@ import { type BitOperation, bitCount, bitOperation, bitPosition, getBit, setBit 
 import { clampToSafe, parseInt64 } from '../../values/integer.ts';
 import { byteLength } from '../../values/string.ts';
 import type { StringValue } from '../../values/value.ts';
-import { type Args, isToken } from '../args.ts';
-import { defineCommand } from '../define.ts';
-import { block, integer, key, many, oneOf, optional, token } from '../grammar.ts';
-import { READS, REPLACES } from '../key-uses.ts';
-import { STRING_BYTES_MAX, asString, findString } from '../lookup.ts';
-import type { View } from '../view.ts';
+import { type Args, isToken } from '../framework/args.ts';
+import { defineCommand } from '../framework/define.ts';
+import { block, integer, key, many, oneOf, optional, token } from '../framework/grammar.ts';
+import { READS, REPLACES } from '../framework/key-uses.ts';
+import { STRING_BYTES_MAX, asString, findString } from '../framework/lookup.ts';
+import type { View } from '../framework/view.ts';
 
 const indexUnit = optional(oneOf('unit', token('BYTE'), token('BIT')));
 

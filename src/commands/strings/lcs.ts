@@ -5,11 +5,11 @@ import { clampToSafe } from '../../values/integer.ts';
 import { byteLength, toBytes } from '../../values/string.ts';
 import { CommonSubsequence } from '../../values/subsequence.ts';
 import type { StringValue } from '../../values/value.ts';
-import type { Args } from '../args.ts';
-import { defineCommand } from '../define.ts';
-import { after, integer, key, optional, token } from '../grammar.ts';
-import { STRING_BYTES_MAX, isString } from '../lookup.ts';
-import type { View } from '../view.ts';
+import type { Args } from '../framework/args.ts';
+import { defineCommand } from '../framework/define.ts';
+import { after, integer, key, optional, token } from '../framework/grammar.ts';
+import { STRING_BYTES_MAX, isString } from '../framework/lookup.ts';
+import type { View } from '../framework/view.ts';
 
 /** Size of a cell in Redis's table. The table's size bounds the work; the error comes for the same strings as in Redis. */
 const CELL_BYTES = 4;

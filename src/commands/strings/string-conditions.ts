@@ -7,11 +7,11 @@ import type { Reply } from '../../resp/reply.ts';
 import { equalsBytes, toBytes } from '../../values/string.ts';
 import type { StringValue } from '../../values/value.ts';
 import { xxh3Hex } from '../../values/xxh3.ts';
-import type { Args } from '../args.ts';
-import { defineCommand } from '../define.ts';
-import { after, key, oneOf, optional, text } from '../grammar.ts';
-import { findString, isString } from '../lookup.ts';
-import type { View } from '../view.ts';
+import type { Args } from '../framework/args.ts';
+import { defineCommand } from '../framework/define.ts';
+import { after, key, oneOf, optional, text } from '../framework/grammar.ts';
+import { findString, isString } from '../framework/lookup.ts';
+import type { View } from '../framework/view.ts';
 
 export type ConditionKind = 'IFEQ' | 'IFNE' | 'IFDEQ' | 'IFDNE';
 

@@ -39,12 +39,12 @@ import {
   parseInt64Text,
 } from '../../values/integer.ts';
 import type { StringValue } from '../../values/value.ts';
-import type { Args } from '../args.ts';
-import { defineCommand, NEEDS_NO_CLOCK } from '../define.ts';
-import { type ExpiryOption, expiryOf, maybeExpiryOption, notifyExpiry } from '../expiry-time.ts';
-import { after, double, expiration, integer, key, oneOf, optional, text, token } from '../grammar.ts';
-import { asString } from '../lookup.ts';
-import type { KeyObject, View } from '../view.ts';
+import type { Args } from '../framework/args.ts';
+import { defineCommand, NEEDS_NO_CLOCK } from '../framework/define.ts';
+import { type ExpiryOption, expiryOf, maybeExpiryOption, notifyExpiry } from '../framework/expiry-time.ts';
+import { after, double, expiration, integer, key, oneOf, optional, text, token } from '../framework/grammar.ts';
+import { asString } from '../framework/lookup.ts';
+import type { KeyObject, View } from '../framework/view.ts';
 
 const incr = defineCommand({
   name: 'INCR',

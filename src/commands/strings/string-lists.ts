@@ -4,15 +4,15 @@ import { BAD_KEY_COUNT, BAD_PAIR_COUNT, SYNTAX_ERROR, fail, wrongArity } from '.
 import { OK, type Reply } from '../../resp/reply.ts';
 import { parseInt64 } from '../../values/integer.ts';
 import { byteLength, toReply } from '../../values/string.ts';
-import { AnswerSize } from '../answer-size.ts';
-import type { Args } from '../args.ts';
-import { defineCommand } from '../define.ts';
-import { type ExpiryOption, expiryOf, isRelative, maybeExpiryOption, notifyExpiry } from '../expiry-time.ts';
-import { block, expiration, integer, key, many, oneOf, optional, text, token } from '../grammar.ts';
-import { CREATES, REPLACES } from '../key-uses.ts';
-import { isString } from '../lookup.ts';
-import { takeArguments, takeSteps } from '../steps.ts';
-import type { View } from '../view.ts';
+import { AnswerSize } from '../framework/answer-size.ts';
+import type { Args } from '../framework/args.ts';
+import { defineCommand } from '../framework/define.ts';
+import { type ExpiryOption, expiryOf, isRelative, maybeExpiryOption, notifyExpiry } from '../framework/expiry-time.ts';
+import { block, expiration, integer, key, many, oneOf, optional, text, token } from '../framework/grammar.ts';
+import { CREATES, REPLACES } from '../framework/key-uses.ts';
+import { isString } from '../framework/lookup.ts';
+import { takeArguments, takeSteps } from '../framework/steps.ts';
+import type { View } from '../framework/view.ts';
 
 const KEY_COUNT_MAX = 2_147_483_647;
 

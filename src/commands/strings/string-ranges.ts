@@ -3,12 +3,12 @@ import { OFFSET_OUT_OF_RANGE, STRING_TOO_LONG, fail } from '../../resp/errors.ts
 import type { Reply } from '../../resp/reply.ts';
 import { clampToSafe } from '../../values/integer.ts';
 import { append, byteLength, setRange, sliceString } from '../../values/string.ts';
-import type { Args } from '../args.ts';
-import { defineCommand } from '../define.ts';
-import { integer, key, text } from '../grammar.ts';
-import { EXTENDS, INSPECTS, UPDATES } from '../key-uses.ts';
-import { STRING_BYTES_MAX, asString, findString } from '../lookup.ts';
-import type { View } from '../view.ts';
+import type { Args } from '../framework/args.ts';
+import { defineCommand } from '../framework/define.ts';
+import { integer, key, text } from '../framework/grammar.ts';
+import { EXTENDS, INSPECTS, UPDATES } from '../framework/key-uses.ts';
+import { STRING_BYTES_MAX, asString, findString } from '../framework/lookup.ts';
+import type { View } from '../framework/view.ts';
 
 const appendCommand = defineCommand({
   name: 'APPEND',

@@ -6,14 +6,20 @@ import { SYNTAX_ERROR, fail } from '../../resp/errors.ts';
 import { OK, type Reply } from '../../resp/reply.ts';
 import { toReply } from '../../values/string.ts';
 import type { StringValue } from '../../values/value.ts';
-import { type Args, isToken } from '../args.ts';
-import { defineCommand } from '../define.ts';
-import { type ExpiryOption, type ExpiryUnit, expiryOf, maybeExpiryOption, notifyExpiry } from '../expiry-time.ts';
-import { after, expiration, integer, key, oneOf, optional, text, token } from '../grammar.ts';
-import { CREATES, READS_AND_UPDATES, REPLACES, TAKES } from '../key-uses.ts';
-import { grantByKey } from '../lock-tokens.ts';
-import { asString, findString } from '../lookup.ts';
-import type { View } from '../view.ts';
+import { type Args, isToken } from '../framework/args.ts';
+import { defineCommand } from '../framework/define.ts';
+import {
+  type ExpiryOption,
+  type ExpiryUnit,
+  expiryOf,
+  maybeExpiryOption,
+  notifyExpiry,
+} from '../framework/expiry-time.ts';
+import { after, expiration, integer, key, oneOf, optional, text, token } from '../framework/grammar.ts';
+import { CREATES, READS_AND_UPDATES, REPLACES, TAKES } from '../framework/key-uses.ts';
+import { grantByKey } from '../locks/lock-tokens.ts';
+import { asString, findString } from '../framework/lookup.ts';
+import type { View } from '../framework/view.ts';
 import { type Condition, checkCondition, holds, maybeCondition } from './string-conditions.ts';
 
 const get = defineCommand({

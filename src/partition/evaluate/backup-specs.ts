@@ -1,6 +1,6 @@
 /** Internal commands that read and load the entries of a backup. Clients cannot call them. */
 import { assert } from '../../base/assert.ts';
-import type { View } from '../../commands/view.ts';
+import type { View } from '../../commands/framework/view.ts';
 import { OK } from '../../resp/reply.ts';
 import { hasFieldExpired, withFieldExpiry } from '../../values/collections/field-ttl.ts';
 import { LargeCollection } from '../../values/collections/large.ts';

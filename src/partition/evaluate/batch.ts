@@ -8,7 +8,7 @@
 import { putU32, putU64 } from '../../base/bytes.ts';
 import type { LogIndex, Timestamp } from '../../base/ids.ts';
 import { noteSum } from '../../base/known-sums.ts';
-import type { Announcement } from '../../commands/publication.ts';
+import type { Announcement } from '../../commands/framework/publication.ts';
 import { answerTooLarge, changesTooLarge } from '../../resp/errors.ts';
 import { DATABASE_COUNT, NAMESPACE_COUNT, type Namespace } from '../../values/value.ts';
 import { CHANGES_BYTES_MAX, ENTRY_BYTES_MAX } from '../limits.ts';

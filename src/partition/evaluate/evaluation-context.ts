@@ -1,8 +1,8 @@
 import type { GroupId, LogIndex, Slot, Term } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Clock, Random } from '../../base/platform.ts';
-import type { EncodingLimits } from '../../commands/encoding-limits.ts';
-import type { DiskView, EphemeralView, PastView, ScanPage, ScanRequest } from '../../commands/view.ts';
+import type { EncodingLimits } from '../../commands/framework/encoding-limits.ts';
+import type { DiskView, EphemeralView, PastView, ScanPage, ScanRequest } from '../../commands/framework/view.ts';
 import type { ErrorReply } from '../../resp/reply.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import type { LargeCollection } from '../../values/collections/large.ts';

@@ -2,7 +2,7 @@
  * Exceptions that end an evaluation without an answer. They pass through command code; the leader state or a
  * coordinator (txn/) catches them.
  */
-import { NotResident, type ScanRequest, type WantedElements } from '../../commands/view.ts';
+import { NotResident, type ScanRequest, type WantedElements } from '../../commands/framework/view.ts';
 import type { ErrorReply } from '../../resp/reply.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
 import type { Namespace } from '../../values/value.ts';

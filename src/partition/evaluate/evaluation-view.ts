@@ -16,11 +16,11 @@ import { mustExist } from '../../base/assert.ts';
 import { type LogIndex, SLOT_COUNT, type Timestamp } from '../../base/ids.ts';
 import { isPauseDue } from '../../base/pause.ts';
 import type { Random } from '../../base/platform.ts';
-import type { Args } from '../../commands/args.ts';
-import type { DataCommand } from '../../commands/define.ts';
-import type { EncodingLimits } from '../../commands/encoding-limits.ts';
-import { KEY_EVENTS, type KeyEventName } from '../../commands/key-events.ts';
-import type { Publication } from '../../commands/publication.ts';
+import type { Args } from '../../commands/framework/args.ts';
+import type { DataCommand } from '../../commands/framework/define.ts';
+import type { EncodingLimits } from '../../commands/framework/encoding-limits.ts';
+import { KEY_EVENTS, type KeyEventName } from '../../commands/framework/key-events.ts';
+import type { Publication } from '../../commands/framework/publication.ts';
 import type {
   KeyObject,
   PastView,
@@ -30,7 +30,7 @@ import type {
   ScanRequest,
   View,
   WantedElements,
-} from '../../commands/view.ts';
+} from '../../commands/framework/view.ts';
 import { CROSS_CLASS, fail } from '../../resp/errors.ts';
 import type { ErrorReply, Protocol, Reply } from '../../resp/reply.ts';
 import { isCollection } from '../../values/codec.ts';

@@ -3,10 +3,10 @@
  * each evaluation reads `classes`.)
  */
 import type { NodeId } from '../../base/ids.ts';
-import { heardClasses, KEY_EVENTS } from '../../commands/key-events.ts';
+import { heardClasses, KEY_EVENTS } from '../../commands/framework/key-events.ts';
 
 export class EventDemand {
-  /** Classes that some node wants (commands/key-events.ts); 0: commands need not emit any events. */
+  /** Classes that some node wants (commands/framework/key-events.ts); 0: commands need not emit any events. */
   classes = 0;
   readonly #bits = new Map<NodeId, number>();
 

@@ -7,9 +7,9 @@
  * evaluation.
  */
 import type { Random } from '../../base/platform.ts';
-import type { EncodingLimits } from '../../commands/encoding-limits.ts';
-import { keyIndices, keyNamespace, keyUse } from '../../commands/key-indices.ts';
-import { type KeyObject, NotResident, type PastView, type View } from '../../commands/view.ts';
+import type { EncodingLimits } from '../../commands/framework/encoding-limits.ts';
+import { keyIndices, keyNamespace, keyUse } from '../../commands/framework/key-indices.ts';
+import { type KeyObject, NotResident, type PastView, type View } from '../../commands/framework/view.ts';
 import type { ErrorReply, Protocol } from '../../resp/reply.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import type { Namespace } from '../../values/value.ts';

@@ -27,7 +27,13 @@ import { msOfTimestamp } from '../../base/hlc.ts';
 import type { LogIndex, Timestamp } from '../../base/ids.ts';
 import type { Clock } from '../../base/platform.ts';
 import { slotOfKey, slotOfPrefix } from '../../base/slots.ts';
-import { NotResident, type PastKey, type PastView, type ScanPage, type ScanRequest } from '../../commands/view.ts';
+import {
+  NotResident,
+  type PastKey,
+  type PastView,
+  type ScanPage,
+  type ScanRequest,
+} from '../../commands/framework/view.ts';
 import { fail, historyGone, historyTooLong } from '../../resp/errors.ts';
 import { ErrorReply, ReplyError } from '../../resp/reply.ts';
 import type { DataSnapshot, DataStore } from '../../storage/data/types.ts';

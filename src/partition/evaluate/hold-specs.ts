@@ -5,9 +5,9 @@
 import { assert } from '../../base/assert.ts';
 import { timestampFromMs } from '../../base/hlc.ts';
 import type { Timestamp } from '../../base/ids.ts';
-import type { Args } from '../../commands/args.ts';
-import { type DataCommand, defineCommand } from '../../commands/define.ts';
-import type { View } from '../../commands/view.ts';
+import type { Args } from '../../commands/framework/args.ts';
+import { type DataCommand, defineCommand } from '../../commands/framework/define.ts';
+import type { View } from '../../commands/framework/view.ts';
 import { fail, stepMalformed } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { parseInt64 } from '../../values/integer.ts';

@@ -13,7 +13,7 @@
  */
 import { assert } from '../../base/assert.ts';
 import type { Timestamp } from '../../base/ids.ts';
-import type { Savepoint } from '../../commands/view.ts';
+import type { Savepoint } from '../../commands/framework/view.ts';
 import { isCollection } from '../../values/codec.ts';
 import { LargeCollection, newCollectionId, type StoredOrder } from '../../values/collections/large.ts';
 import { PackedCollection, SMALL_BYTES_MAX } from '../../values/collections/packed.ts';

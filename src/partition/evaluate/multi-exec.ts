@@ -2,12 +2,12 @@
  * MULTI/EXEC: runs all commands in one evaluation, if no watched key has changed.
  */
 import type { InSteps } from '../../base/in-steps.ts';
-import { AnswerSize } from '../../commands/answer-size.ts';
-import type { Args } from '../../commands/args.ts';
-import { mustHaveHeadroom } from '../../commands/capacity.ts';
-import { concernsAllKeys } from '../../commands/scans.ts';
-import { takeSteps, Unfinished } from '../../commands/steps.ts';
-import type { Savepoint, View } from '../../commands/view.ts';
+import { AnswerSize } from '../../commands/framework/answer-size.ts';
+import type { Args } from '../../commands/framework/args.ts';
+import { mustHaveHeadroom } from '../../commands/framework/capacity.ts';
+import { concernsAllKeys } from '../../commands/keys/scans.ts';
+import { takeSteps, Unfinished } from '../../commands/framework/steps.ts';
+import type { Savepoint, View } from '../../commands/framework/view.ts';
 import { NULL_ARRAY, type Reply, ReplyError, bulkBytes } from '../../resp/reply.ts';
 import { WaitForKeys } from './evaluation-interrupts.ts';
 import type { JobCall, JobTransaction } from './job.ts';

@@ -2,8 +2,8 @@
  * The messages that an evaluation has published, and the events of its changes. They are sent after the commit, and are
  * discarded if the evaluation is undone.
  */
-import type { KeyEvent } from '../../commands/key-events.ts';
-import { type Announcement, isKeyEvent } from '../../commands/publication.ts';
+import type { KeyEvent } from '../../commands/framework/key-events.ts';
+import { type Announcement, isKeyEvent } from '../../commands/framework/publication.ts';
 import { changesTooLarge } from '../../resp/errors.ts';
 import { CHANGES_BYTES_MAX } from '../limits.ts';
 import { RequestAborted } from './evaluation-interrupts.ts';

@@ -13,7 +13,7 @@
  *   elements are charged when their load ends.
  */
 import type { LogIndex, Timestamp } from '../../base/ids.ts';
-import type { KeyObject } from '../../commands/view.ts';
+import type { KeyObject } from '../../commands/framework/view.ts';
 import { isCollection } from '../../values/codec.ts';
 import { earlierOf } from '../../values/collections/field-ttl.ts';
 import { residentBytes } from '../../values/memory.ts';

@@ -6,7 +6,7 @@
  * stored.
  */
 import { assert } from '../../base/assert.ts';
-import type { WantedElements } from '../../commands/view.ts';
+import type { WantedElements } from '../../commands/framework/view.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import { scoreIndexOf } from '../../values/collections/score-index.ts';
 import { countsOf, mayOrderPart, partialOrderOf } from '../../values/collections/stored-order.ts';

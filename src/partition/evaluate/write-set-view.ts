@@ -5,9 +5,9 @@
  */
 import type { Slot, Timestamp } from '../../base/ids.ts';
 import type { InSteps } from '../../base/in-steps.ts';
-import { keyIndices, keyNamespace } from '../../commands/key-indices.ts';
-import type { KeyEventName } from '../../commands/key-events.ts';
-import type { View } from '../../commands/view.ts';
+import { keyIndices, keyNamespace } from '../../commands/framework/key-indices.ts';
+import type { KeyEventName } from '../../commands/framework/key-events.ts';
+import type { View } from '../../commands/framework/view.ts';
 import type { Protocol } from '../../resp/reply.ts';
 import { fitted, LargeCollection } from '../../values/collections/large.ts';
 import type { KeyName } from '../records/key-locks.ts';

@@ -6,9 +6,9 @@
  */
 import { AssertionFailure } from '../../base/assert.ts';
 import type { InSteps } from '../../base/in-steps.ts';
-import { Args } from '../../commands/args.ts';
-import { Unfinished } from '../../commands/steps.ts';
-import { NotResident } from '../../commands/view.ts';
+import { Args } from '../../commands/framework/args.ts';
+import { Unfinished } from '../../commands/framework/steps.ts';
+import { NotResident } from '../../commands/framework/view.ts';
 import { ReplyBuffer } from '../../resp/encode.ts';
 import { EncodedReply, type Protocol, type Reply, ReplyError } from '../../resp/reply.ts';
 import { ReplicaDamaged } from '../damage.ts';

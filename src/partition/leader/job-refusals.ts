@@ -1,10 +1,10 @@
 /**
  * Answers that refuse a job, and properties of jobs that decide how it may be refused.
  */
-import type { CommandOrigin } from '../../commands/define.ts';
-import { KEY_EVENTS } from '../../commands/key-events.ts';
+import type { CommandOrigin } from '../../commands/framework/define.ts';
+import { KEY_EVENTS } from '../../commands/framework/key-events.ts';
 import { tryAgain, uncertain } from '../../resp/errors.ts';
-import type { ScriptKind } from '../../commands/view.ts';
+import type { ScriptKind } from '../../commands/framework/view.ts';
 import type { ErrorReply } from '../../resp/reply.ts';
 import type { ExpiredKey } from '../evaluate/evaluation-view.ts';
 import type { Job, JobCall } from '../evaluate/job.ts';

@@ -6,7 +6,7 @@
  * Invariant: a change is remembered until LevelDB holds it and no page is older than it.
  */
 import type { LogIndex } from '../../base/ids.ts';
-import type { ScanPage, ScanRequest } from '../../commands/view.ts';
+import type { ScanPage, ScanRequest } from '../../commands/framework/view.ts';
 import type { Namespace } from '../../values/value.ts';
 import type { EvaluationView } from '../evaluate/evaluation-view.ts';
 import type { Job } from '../evaluate/job.ts';

@@ -1,5 +1,5 @@
 import type { LogIndex, NodeId } from '../../base/ids.ts';
-import type { Announcement } from '../../commands/publication.ts';
+import type { Announcement } from '../../commands/framework/publication.ts';
 import type { DataStore, RecordRange } from '../../storage/data/types.ts';
 import type { EvaluationHost } from '../evaluate/evaluation-context.ts';
 import type { MemoryBudget } from '../evaluate/resident.ts';

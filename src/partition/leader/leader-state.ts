@@ -10,10 +10,10 @@
  * waits for a key (key-waits.ts) or for data that is not in memory (disk-reads.ts). Later requests of the same session
  * wait behind it (session-orders.ts).
  *
- * An evaluation that blocks the event loop for too long is *open*: it continues in the next tick (commands/steps.ts),
- * and all other requests of this partition wait. Its changes are alone in their batch, so they become one log entry. If
- * it is interrupted, its changes are undone, and no other request has seen them. Reads of large collections block no
- * other request (long-reads.ts).
+ * An evaluation that blocks the event loop for too long is *open*: it continues in the next tick
+ * (commands/framework/steps.ts), and all other requests of this partition wait. Its changes are alone in their batch,
+ * so they become one log entry. If it is interrupted, its changes are undone, and no other request has seen them. Reads
+ * of large collections block no other request (long-reads.ts).
  *
  * Hot path (bench: compat/bench, GET and SET): submit → evaluate → batch or answer, without a promise or a closure.
  *
@@ -22,10 +22,10 @@
  */
 import { AssertionFailure, assert, mustExist } from '../../base/assert.ts';
 import type { LogIndex, NodeId, Slot } from '../../base/ids.ts';
-import { Args } from '../../commands/args.ts';
-import { mustHaveHeadroom } from '../../commands/capacity.ts';
-import { type Steps, takeSteps, Unfinished } from '../../commands/steps.ts';
-import { NotResident } from '../../commands/view.ts';
+import { Args } from '../../commands/framework/args.ts';
+import { mustHaveHeadroom } from '../../commands/framework/capacity.ts';
+import { type Steps, takeSteps, Unfinished } from '../../commands/framework/steps.ts';
+import { NotResident } from '../../commands/framework/view.ts';
 import { encodeReply } from '../../resp/encode.ts';
 import { INTERNAL_ERROR, WRONG_PARTITION, SCRIPT_LEFT, UNBLOCKED } from '../../resp/errors.ts';
 import { bulkBytes, type ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';

@@ -3,7 +3,7 @@
  * requests of the partition go on. An answer reflects the point in time at which the copies were made.
  */
 import type { InSteps } from '../../base/in-steps.ts';
-import { keyIndices, keyNamespace, keyUse } from '../../commands/key-indices.ts';
+import { keyIndices, keyNamespace, keyUse } from '../../commands/framework/key-indices.ts';
 import { INTERNAL_ERROR } from '../../resp/errors.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import { ElementsNotResident } from '../evaluate/evaluation-interrupts.ts';

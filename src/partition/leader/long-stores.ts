@@ -9,7 +9,7 @@
  */
 import { mustExist } from '../../base/assert.ts';
 import type { InSteps } from '../../base/in-steps.ts';
-import { keyIndices } from '../../commands/key-indices.ts';
+import { keyIndices } from '../../commands/framework/key-indices.ts';
 import { changesTooLarge, INTERNAL_ERROR } from '../../resp/errors.ts';
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import { WriteSetView } from '../evaluate/write-set-view.ts';

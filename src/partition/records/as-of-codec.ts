@@ -13,7 +13,7 @@
 import { ByteReader } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
 import type { Timestamp } from '../../base/ids.ts';
-import type { ScanPage } from '../../commands/view.ts';
+import type { ScanPage } from '../../commands/framework/view.ts';
 import { NAMESPACE_COUNT, type Namespace } from '../../values/value.ts';
 import { readBlob, type ValueBlob, writeBlob } from '../../values/blob.ts';
 import type { KeyName } from './key-locks.ts';

@@ -15,7 +15,7 @@
 import { ByteReader } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
 import type { Slot } from '../../base/ids.ts';
-import type { ScanPage, ScanRequest } from '../../commands/view.ts';
+import type { ScanPage, ScanRequest } from '../../commands/framework/view.ts';
 import { type Namespace, TRANSACTION_NAMESPACE } from '../../values/value.ts';
 import type { KeyName, TransactionId } from './key-locks.ts';
 import { beginMessage, endMessage } from './message-writer.ts';

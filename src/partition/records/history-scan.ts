@@ -8,7 +8,7 @@
  */
 import { msOfTimestamp } from '../../base/hlc.ts';
 import type { Timestamp } from '../../base/ids.ts';
-import type { ScanPage, ScanRequest } from '../../commands/view.ts';
+import type { ScanPage, ScanRequest } from '../../commands/framework/view.ts';
 import { historyGone, fail } from '../../resp/errors.ts';
 import { recordKeyLength, slotOfRecord } from '../../storage/data/keys.ts';
 import type { DataSnapshot } from '../../storage/data/types.ts';

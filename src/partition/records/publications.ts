@@ -9,7 +9,7 @@
  */
 import { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
-import { type Announcement, isKeyEvent } from '../../commands/publication.ts';
+import { type Announcement, isKeyEvent } from '../../commands/framework/publication.ts';
 import { EncodedReply, type Reply } from '../../resp/reply.ts';
 
 const CARRIER = 1;

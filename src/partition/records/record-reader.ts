@@ -8,7 +8,7 @@ import { msOfTimestamp } from '../../base/hlc.ts';
 import type { GroupId, Slot, Timestamp } from '../../base/ids.ts';
 import type { ProcessControl, Timers } from '../../base/platform.ts';
 import { u32Text } from '../../base/u32-text.ts';
-import type { ElementPage, PastKey } from '../../commands/view.ts';
+import type { ElementPage, PastKey } from '../../commands/framework/view.ts';
 import { collectionTooLargeThen, fail } from '../../resp/errors.ts';
 import {
   afterRecord,

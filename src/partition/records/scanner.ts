@@ -18,7 +18,7 @@ import { compareBytes } from '../../base/bytes.ts';
 import { crc32 } from '../../base/checksum.ts';
 import type { LogIndex, Slot, Timestamp } from '../../base/ids.ts';
 import type { Random } from '../../base/platform.ts';
-import type { ScanRequest } from '../../commands/view.ts';
+import type { ScanRequest } from '../../commands/framework/view.ts';
 import { READ_BYTES_MAX } from '../../storage/data/key-value-store.ts';
 import {
   decodeRecordKey,

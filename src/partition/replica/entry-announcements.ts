@@ -3,7 +3,7 @@
  * once the entry has committed, under whichever leader; never if another entry replaces it.
  */
 import type { LogIndex, Term } from '../../base/ids.ts';
-import type { Announcement } from '../../commands/publication.ts';
+import type { Announcement } from '../../commands/framework/publication.ts';
 
 interface EntryAnnouncements {
   readonly index: LogIndex;

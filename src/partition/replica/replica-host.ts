@@ -1,9 +1,9 @@
-import type { EncodingLimits } from '../../commands/encoding-limits.ts';
+import type { EncodingLimits } from '../../commands/framework/encoding-limits.ts';
 import type { GroupId, LogIndex, NodeId, Slot, Term } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Clock, Random } from '../../base/platform.ts';
-import type { Announcement } from '../../commands/publication.ts';
-import type { EphemeralView } from '../../commands/view.ts';
+import type { Announcement } from '../../commands/framework/publication.ts';
+import type { EphemeralView } from '../../commands/framework/view.ts';
 import type { RaftCore } from '../../raft/core.ts';
 import type { Message } from '../../raft/types.ts';
 import type { DataStore } from '../../storage/data/types.ts';

@@ -9,7 +9,7 @@
  *
  * Invariant: only entries that are committed and durable on this node are applied.
  */
-import type { EncodingLimits } from '../../commands/encoding-limits.ts';
+import type { EncodingLimits } from '../../commands/framework/encoding-limits.ts';
 import { mustExist } from '../../base/assert.ts';
 import {
   type GroupId,
@@ -22,7 +22,7 @@ import {
 } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Clock, Random } from '../../base/platform.ts';
-import type { Announcement } from '../../commands/publication.ts';
+import type { Announcement } from '../../commands/framework/publication.ts';
 import { tagOfSlot } from '../../base/slots.ts';
 import type { RaftCore } from '../../raft/core.ts';
 import { isJoint } from '../../raft/membership.ts';

@@ -4,7 +4,7 @@
  */
 import type { Slot } from '../../base/ids.ts';
 import { slotOfKey } from '../../base/slots.ts';
-import { firstKeyOf } from '../../commands/key-indices.ts';
+import { firstKeyOf } from '../../commands/framework/key-indices.ts';
 import type { JobCall } from '../evaluate/job.ts';
 import { hasSlot, type SlotSpan } from '../records/splits.ts';
 

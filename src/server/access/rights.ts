@@ -3,8 +3,8 @@
  * ACLSelectorCheckCmd in acl.c of Redis 7.2). Cost: one set lookup per selector, and the user's patterns for each key.
  * A user who may do everything has no rights object at all, so that its commands are not checked.
  */
-import { keyIndices, keyUse } from '../../commands/key-indices.ts';
-import type { KeyFlag, KeyUse } from '../../commands/key-uses.ts';
+import { keyIndices, keyUse } from '../../commands/framework/key-indices.ts';
+import type { KeyFlag, KeyUse } from '../../commands/framework/key-uses.ts';
 import { ReplyError } from '../../resp/reply.ts';
 import { compileGlob } from '../../resp/glob.ts';
 import { isKeyword, textAt } from '../arguments.ts';

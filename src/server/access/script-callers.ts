@@ -4,7 +4,7 @@
  * everything send none.
  */
 import type { Clock } from '../../base/platform.ts';
-import type { ScriptCaller } from '../../commands/script-caller.ts';
+import type { ScriptCaller } from '../../commands/framework/script-caller.ts';
 import { fail, LOADING, SCRIPT_NOT_ALLOWED, scriptDenied } from '../../resp/errors.ts';
 import type { ErrorReply } from '../../resp/reply.ts';
 import { latin1 } from '../../values/string.ts';

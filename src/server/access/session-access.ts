@@ -1,8 +1,8 @@
 /** Checks the commands of a connection against the rights of its user, and passes these on with its scripts. */
 import { mustExist } from '../../base/assert.ts';
 import type { Call } from '../../cluster/api.ts';
-import { databaseOfCall } from '../../commands/ephemeral.ts';
-import { encodeSender } from '../../commands/functions.ts';
+import { databaseOfCall } from '../../commands/framework/ephemeral.ts';
+import { encodeSender } from '../../commands/scripts/functions.ts';
 import { noPermission, rulesChanged, UNBLOCKED } from '../../resp/errors.ts';
 import { ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
 import { decodedReply } from '../../cluster/requests/decoded-reply.ts';

@@ -3,7 +3,7 @@
  * their changes; further PUBLISH of a pipeline do not wait for each other.
  */
 import { mustExist } from '../../base/assert.ts';
-import type { Publication } from '../../commands/publication.ts';
+import type { Publication } from '../../commands/framework/publication.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { CommandEntry } from '../command-entry.ts';
 import type { ServerComponents } from '../server-components.ts';

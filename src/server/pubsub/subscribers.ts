@@ -1,6 +1,6 @@
 /** The subscribers of this node, by what they have subscribed to. (Hot path: `deliver` runs once per message.) */
 import type { Subscribed, Subscribers } from '../../cluster/api.ts';
-import type { Publication } from '../../commands/publication.ts';
+import type { Publication } from '../../commands/framework/publication.ts';
 import { encodeReply } from '../../resp/encode.ts';
 import { fail, genericError } from '../../resp/errors.ts';
 import { EncodedReply, type Protocol, PushReply, type Reply } from '../../resp/reply.ts';

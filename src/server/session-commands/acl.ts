@@ -1,5 +1,5 @@
 /** ACL: users and their rights (server/access/). */
-import { integer, many, oneOf, optional, text, token } from '../../commands/grammar.ts';
+import { integer, many, oneOf, optional, text, token } from '../../commands/framework/grammar.ts';
 import { cString, fail, genericError, unknownSubcommandOrArity, wrongArity } from '../../resp/errors.ts';
 import { MapReply, OK, SetReply } from '../../resp/reply.ts';
 import type { ErrorReply, Reply } from '../../resp/reply.ts';

@@ -1,5 +1,5 @@
 /** CLIENT LIST, KILL, PAUSE, UNBLOCK: the other connections of this node. */
-import { after, block, integer, many, oneOf, optional, text, token } from '../../commands/grammar.ts';
+import { after, block, integer, many, oneOf, optional, text, token } from '../../commands/framework/grammar.ts';
 import {
   CLIENT_ID_NOT_POSITIVE,
   CLIENT_PAUSE_MODE,

@@ -1,7 +1,7 @@
 /**
  * CLIENT TRACKING and its companions: how a connection learns that what it has cached is outdated (server/tracking/).
  */
-import { after, integer, many, oneOf, optional, text, token } from '../../commands/grammar.ts';
+import { after, integer, many, oneOf, optional, text, token } from '../../commands/framework/grammar.ts';
 import {
   CACHING_NO_WITHOUT_OPTOUT,
   CACHING_YES_WITHOUT_OPTIN,

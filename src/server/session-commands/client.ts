@@ -1,5 +1,5 @@
 /** CLIENT: the name, description and modes of the connection. */
-import { after, oneOf, text, token } from '../../commands/grammar.ts';
+import { after, oneOf, text, token } from '../../commands/framework/grammar.ts';
 import { SYNTAX_ERROR, clientAttributeInvalid, clientAttributeUnknown, fail } from '../../resp/errors.ts';
 import { OK, VerbatimReply } from '../../resp/reply.ts';
 import { mustOnOff, textAt, upperAt } from '../arguments.ts';

@@ -1,5 +1,5 @@
 /** The subcommands of CLUSTER that Kahuna refuses. Each error names the reason and the alternative. */
-import { after, block, integer, many, oneOf, optional, text, token } from '../../commands/grammar.ts';
+import { after, block, integer, many, oneOf, optional, text, token } from '../../commands/framework/grammar.ts';
 import { fail, genericError } from '../../resp/errors.ts';
 import { sessionCommand } from '../session/session-command.ts';
 import type { SessionRun } from '../session/session-command.ts';

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { slotOfKey } from '../../base/slots.ts';
 import type { NodeDescription } from '../../cluster/api.ts';
-import { text } from '../../commands/grammar.ts';
+import { text } from '../../commands/framework/grammar.ts';
 import { CLUSTER_DISABLED, cString, fail, genericError } from '../../resp/errors.ts';
 import { MapReply, OK, VerbatimReply } from '../../resp/reply.ts';
 import type { Reply } from '../../resp/reply.ts';

@@ -1,7 +1,7 @@
 /** CONFIG: settings of this node, as config/ knows them. */
 import { KahunaError } from '../../base/errors.ts';
-import { block, many, text } from '../../commands/grammar.ts';
-import { eventBitsOf } from '../../commands/key-events.ts';
+import { block, many, text } from '../../commands/framework/grammar.ts';
+import { eventBitsOf } from '../../commands/framework/key-events.ts';
 import { SettingError, textOf } from '../../config/live.ts';
 import type { SettingValues } from '../../config/settings.ts';
 import { hasPlainPort, hasTlsBetweenNodes } from '../../config/tls-settings.ts';

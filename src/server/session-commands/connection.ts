@@ -1,5 +1,5 @@
 /** Commands about the connection itself: handshake, authentication, database, closing. */
-import { after, block, integer, optional, text } from '../../commands/grammar.ts';
+import { after, block, integer, optional, text } from '../../commands/framework/grammar.ts';
 import {
   AUTH_WITHOUT_PASSWORD,
   CLIENT_NAME_INVALID,

@@ -1,7 +1,7 @@
 /** FUNCTION: the libraries of functions, which all nodes share. (FCALL is a data command.) */
 import { atOnce } from '../../base/in-steps.ts';
-import { after, oneOf, optional, text, token } from '../../commands/grammar.ts';
-import { Libraries } from '../../commands/libraries.ts';
+import { after, oneOf, optional, text, token } from '../../commands/framework/grammar.ts';
+import { Libraries } from '../../commands/framework/libraries.ts';
 import { BAD_DUMP, cString, fail, genericError, unknownSubcommandOrArity } from '../../resp/errors.ts';
 import { ErrorReply, MapReply, OK, SetReply, Status } from '../../resp/reply.ts';
 import type { Reply } from '../../resp/reply.ts';

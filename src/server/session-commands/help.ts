@@ -1,6 +1,6 @@
 /** HELP subcommands: the table has the syntax and the summary of each subcommand. */
-import type { CommandDefinition } from '../../commands/define.ts';
-import { helpLines } from '../../commands/syntax.ts';
+import type { CommandDefinition } from '../../commands/framework/define.ts';
+import { helpLines } from '../../commands/framework/syntax.ts';
 import { forScriptsToo, type SessionCommand, sessionCommand } from '../session/session-command.ts';
 
 type HelpSpec = Pick<CommandDefinition, 'group' | 'since'> &

@@ -1,7 +1,7 @@
 /** The commands of sessions that scripts may call too, since they need no connection. */
-import type { CommandSpec } from '../../commands/define.ts';
-import type { NodeCommand } from '../../commands/script-lookup.ts';
-import type { View } from '../../commands/view.ts';
+import type { CommandSpec } from '../../commands/framework/define.ts';
+import type { NodeCommand } from '../../commands/scripts/script-lookup.ts';
+import type { View } from '../../commands/framework/view.ts';
 import { fail, LOADING, unknownSubcommand } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { ServerComponents } from '../server-components.ts';

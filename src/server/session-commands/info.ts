@@ -1,5 +1,5 @@
 /** INFO: chooses the sections and joins them. */
-import { many, optional, text } from '../../commands/grammar.ts';
+import { many, optional, text } from '../../commands/framework/grammar.ts';
 import { VerbatimReply } from '../../resp/reply.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { DATABASES, textAt } from '../arguments.ts';

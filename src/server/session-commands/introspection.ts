@@ -1,7 +1,7 @@
 /** COMMAND: the table, as clients and redis-cli read it. */
-import { after, many, oneOf, optional, pattern, text } from '../../commands/grammar.ts';
-import { keyIndices, keyUse } from '../../commands/key-indices.ts';
-import { NO_KEY } from '../../commands/key-uses.ts';
+import { after, many, oneOf, optional, pattern, text } from '../../commands/framework/grammar.ts';
+import { keyIndices, keyUse } from '../../commands/framework/key-indices.ts';
+import { NO_KEY } from '../../commands/framework/key-uses.ts';
 import { encodeReply } from '../../resp/encode.ts';
 import {
   COMMAND_ARGUMENTS_INVALID,

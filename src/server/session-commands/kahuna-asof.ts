@@ -1,6 +1,6 @@
 /** KAHUNA.ASOF: later commands of the connection read a snapshot at a past timestamp (txn/as-of-reads.ts). */
 import { timestampFromMs } from '../../base/hlc.ts';
-import { integer, oneOf, token } from '../../commands/grammar.ts';
+import { integer, oneOf, token } from '../../commands/framework/grammar.ts';
 import { BAD_TIMESTAMP, fail, futureTimestamp, AS_OF_BUSY } from '../../resp/errors.ts';
 import { OK, type Reply } from '../../resp/reply.ts';
 import { parseInt64 } from '../../values/integer.ts';

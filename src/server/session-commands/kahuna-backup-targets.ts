@@ -4,7 +4,7 @@
  * another host.
  */
 import { mustExist } from '../../base/assert.ts';
-import { after, optional, text, token } from '../../commands/grammar.ts';
+import { after, optional, text, token } from '../../commands/framework/grammar.ts';
 import { InvalidValue } from '../../config/kinds.ts';
 import { SETTINGS } from '../../config/settings.ts';
 import {

@@ -4,7 +4,7 @@
  */
 import { mustExist } from '../../base/assert.ts';
 import type { Timestamp } from '../../base/ids.ts';
-import { integer, text } from '../../commands/grammar.ts';
+import { integer, text } from '../../commands/framework/grammar.ts';
 import { BAD_TIMESTAMP, fail, noPermission, SYNTAX_ERROR } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { parseInt64Text } from '../../values/integer.ts';

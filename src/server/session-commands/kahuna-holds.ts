@@ -1,6 +1,6 @@
 /** KAHUNA.HOLD: keeps a timestamp readable for as long as the client renews a lease. */
 import { timestampFromMs } from '../../base/hlc.ts';
-import { after, integer, text } from '../../commands/grammar.ts';
+import { after, integer, text } from '../../commands/framework/grammar.ts';
 import {
   BAD_HOLD_ID,
   BAD_TIMESTAMP,

@@ -1,5 +1,5 @@
 /** The subcommands of KAHUNA.CLUSTER that change the topology of the cluster. */
-import { after, integer, oneOf, optional, text, token } from '../../commands/grammar.ts';
+import { after, integer, oneOf, optional, text, token } from '../../commands/framework/grammar.ts';
 import { SYNTAX_ERROR } from '../../resp/errors.ts';
 import { MapReply, OK, type Reply } from '../../resp/reply.ts';
 import { mustIntegerAt, textAt, upperAt } from '../arguments.ts';

@@ -1,7 +1,7 @@
 /** KAHUNA.TX: interactive transactions, which a client runs command by command (txn/interactive.ts). */
 import { timestampFromMs } from '../../base/hlc.ts';
 import type { OpenTransaction } from '../../cluster/api.ts';
-import { after, integer, oneOf, optional, token } from '../../commands/grammar.ts';
+import { after, integer, oneOf, optional, token } from '../../commands/framework/grammar.ts';
 import {
   ASOF_NEEDS_READONLY,
   BAD_TIMESTAMP,

@@ -3,9 +3,9 @@
  * a stream: each reply names the revision from which the next request resumes, on any node.
  */
 import type { FeedPage, FeedRequest, KeyChange } from '../../cluster/api.ts';
-import { isToken } from '../../commands/args.ts';
-import { after, integer, key, oneOf, optional, text, token } from '../../commands/grammar.ts';
-import { timeoutMsOf } from '../../commands/waiting-time.ts';
+import { isToken } from '../../commands/framework/args.ts';
+import { after, integer, key, oneOf, optional, text, token } from '../../commands/framework/grammar.ts';
+import { timeoutMsOf } from '../../commands/framework/waiting-time.ts';
 import {
   BAD_TIMESTAMP,
   badHistoryCount,

@@ -1,7 +1,7 @@
 /**
  * LATENCY: events that blocked the node, and the run times of commands.
  */
-import { many, optional, text } from '../../commands/grammar.ts';
+import { many, optional, text } from '../../commands/framework/grammar.ts';
 import { cString, fail, genericError } from '../../resp/errors.ts';
 import { MapReply, VerbatimReply } from '../../resp/reply.ts';
 import type { Reply } from '../../resp/reply.ts';

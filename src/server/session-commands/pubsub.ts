@@ -1,8 +1,8 @@
 /** Publishing and subscribing. The messages of any node reach the subscribers of all nodes. */
 import type { Subscribed } from '../../cluster/api.ts';
-import type { CommandDefinition } from '../../commands/define.ts';
-import { many, optional, pattern, text } from '../../commands/grammar.ts';
-import { NO_KEY } from '../../commands/key-uses.ts';
+import type { CommandDefinition } from '../../commands/framework/define.ts';
+import { many, optional, pattern, text } from '../../commands/framework/grammar.ts';
+import { NO_KEY } from '../../commands/framework/key-uses.ts';
 import { encodeReply } from '../../resp/encode.ts';
 import { fail, unknownSubcommandOrArity } from '../../resp/errors.ts';
 import { compileGlob } from '../../resp/glob.ts';

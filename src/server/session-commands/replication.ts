@@ -1,8 +1,8 @@
 /**
  * WAIT and WAITAOF: the number of copies of this connection's last write that are on disk, as far as the cluster knows.
  */
-import { integer } from '../../commands/grammar.ts';
-import { timeoutMsOf } from '../../commands/waiting-time.ts';
+import { integer } from '../../commands/framework/grammar.ts';
+import { timeoutMsOf } from '../../commands/framework/waiting-time.ts';
 import { MUST_BE_POSITIVE, fail, rangeError } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { mustIntegerAt, mustTimeoutAt } from '../arguments.ts';

@@ -1,7 +1,7 @@
 /** SCRIPT: the cluster-wide catalogue of scripts. (EVAL and its variants are data commands.) */
 import { mostTelling } from '../../cluster/requests/group-calls.ts';
-import { many, oneOf, optional, text, token } from '../../commands/grammar.ts';
-import type { ScriptKind } from '../../commands/view.ts';
+import { many, oneOf, optional, text, token } from '../../commands/framework/grammar.ts';
+import type { ScriptKind } from '../../commands/framework/view.ts';
 import { SCRIPT_DEBUG, SCRIPT_FLUSH_OPTION, fail, genericError } from '../../resp/errors.ts';
 import { OK } from '../../resp/reply.ts';
 import type { Reply } from '../../resp/reply.ts';

@@ -1,5 +1,5 @@
 /** The node as a Redis server: time, saving (everything acknowledged is durable already), roles, shutdown. */
-import { block, integer, many, oneOf, optional, text, token, after } from '../../commands/grammar.ts';
+import { block, integer, many, oneOf, optional, text, token, after } from '../../commands/framework/grammar.ts';
 import { SYNTAX_ERROR, fail, genericError } from '../../resp/errors.ts';
 import { type ErrorReply, OK, VerbatimReply } from '../../resp/reply.ts';
 import type { Reply } from '../../resp/reply.ts';

@@ -1,5 +1,5 @@
 /** SLOWLOG: commands that took long. */
-import { integer, optional } from '../../commands/grammar.ts';
+import { integer, optional } from '../../commands/framework/grammar.ts';
 import { SLOWLOG_COUNT, fail, unknownSubcommandOrArity } from '../../resp/errors.ts';
 import { OK } from '../../resp/reply.ts';
 import { mustIntegerAt } from '../arguments.ts';

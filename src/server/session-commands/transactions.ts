@@ -1,8 +1,8 @@
 /**
  * MULTI and its companions; multi.ts implements them.
  */
-import { key, many } from '../../commands/grammar.ts';
-import { INSPECTS } from '../../commands/key-uses.ts';
+import { key, many } from '../../commands/framework/grammar.ts';
+import { INSPECTS } from '../../commands/framework/key-uses.ts';
 import { beginTransaction, discardTransaction, execTransaction, unwatch, watch } from '../multi.ts';
 import { sessionCommand } from '../session/session-command.ts';
 

@@ -3,9 +3,9 @@
  * builder that derives a full spec from a definition.
  */
 import { assert } from '../../base/assert.ts';
-import { deriveSpec } from '../../commands/define.ts';
-import type { CommandDefinition } from '../../commands/define.ts';
-import type { View } from '../../commands/view.ts';
+import { deriveSpec } from '../../commands/framework/define.ts';
+import type { CommandDefinition } from '../../commands/framework/define.ts';
+import type { View } from '../../commands/framework/view.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { OwnCommand } from '../command-entry.ts';
 import type { ServerComponents } from '../server-components.ts';

@@ -16,7 +16,7 @@ import type { GroupId, NodeId, Timestamp } from '../../base/ids.ts';
 import type { Timers } from '../../base/platform.ts';
 import { slotOfKey } from '../../base/slots.ts';
 import type { ChangeListener, Cluster, KeyChange } from '../../cluster/api.ts';
-import { keyIndices } from '../../commands/key-indices.ts';
+import { keyIndices } from '../../commands/framework/key-indices.ts';
 import { PushReply, ReplyError } from '../../resp/reply.ts';
 import { type CommandEntry, ENTRY } from '../command-entry.ts';
 import {

@@ -2,7 +2,7 @@
  * Exceptions that interrupt an evaluation that concerns all keys. They pass through command code and through
  * `evaluate`.
  */
-import { NotResident, type ScanPage, type ScanRequest } from '../../commands/view.ts';
+import { NotResident, type ScanPage, type ScanRequest } from '../../commands/framework/view.ts';
 
 /** The request must be evaluated under the global lock (attempt.ts). */
 export class AllKeysNeeded extends NotResident {

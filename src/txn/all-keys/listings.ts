@@ -1,7 +1,7 @@
 /**
  * The keys that an attempt has listed under the global lock. The lists stay valid for all evaluations of the attempt.
  */
-import type { ScanPage, ScanRequest } from '../../commands/view.ts';
+import type { ScanPage, ScanRequest } from '../../commands/framework/view.ts';
 import type { NamespaceCensus } from '../../partition/records/global-lock-codec.ts';
 import type { KeyName } from '../../partition/records/key-locks.ts';
 import type { Namespace } from '../../values/value.ts';

@@ -4,7 +4,7 @@
  */
 import { assert } from '../../base/assert.ts';
 import { SLOT_COUNT } from '../../base/ids.ts';
-import type { Savepoint, ScanPage, ScanRequest } from '../../commands/view.ts';
+import type { Savepoint, ScanPage, ScanRequest } from '../../commands/framework/view.ts';
 import type { KeyName } from '../../partition/records/key-locks.ts';
 import { cursorAtSlot } from '../../partition/records/scanner.ts';
 import type { KeyWrite } from '../../partition/records/transaction-messages.ts';

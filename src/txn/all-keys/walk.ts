@@ -15,7 +15,7 @@
 import { mustExist } from '../../base/assert.ts';
 import { SLOT_COUNT, type Slot } from '../../base/ids.ts';
 import { slotOfKey } from '../../base/slots.ts';
-import type { ScanPage } from '../../commands/view.ts';
+import type { ScanPage } from '../../commands/framework/view.ts';
 import { recordKeyOf } from '../../partition/records/record-reader.ts';
 import { cursorAfter, FROM_SLOT_START, positionOfCursor, slotOfCursor } from '../../partition/records/scanner.ts';
 import type { Namespace } from '../../values/value.ts';

@@ -1,6 +1,6 @@
 /** Bugs in transactions across partitions, at each step of the protocol. */
 import { timestampFromMs } from '../../../src/base/hlc.ts';
-import { Args } from '../../../src/commands/args.ts';
+import { Args } from '../../../src/commands/framework/args.ts';
 import { EvaluationView } from '../../../src/partition/evaluate/evaluation-view.ts';
 import { checkSpec, prepareSpec, resolveSpec, statusSpec } from '../../../src/partition/evaluate/steps/participant.ts';
 import { Namespaces } from '../../../src/partition/evaluate/namespaces.ts';

@@ -13,11 +13,11 @@
  *   later leaders.
  */
 import type { InSteps } from '../../../base/in-steps.ts';
-import { AnswerSize } from '../../../commands/answer-size.ts';
-import type { DataCommand } from '../../../commands/define.ts';
-import { globOf } from '../../../commands/scans.ts';
-import { takeSteps } from '../../../commands/steps.ts';
-import type { ScanPage } from '../../../commands/view.ts';
+import { AnswerSize } from '../../../commands/framework/answer-size.ts';
+import type { DataCommand } from '../../../commands/framework/define.ts';
+import { globOf } from '../../../commands/keys/scans.ts';
+import { takeSteps } from '../../../commands/framework/steps.ts';
+import type { ScanPage } from '../../../commands/framework/view.ts';
 import type { Reply } from '../../../resp/reply.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
 import { TRANSACTION_NAMESPACE } from '../../../values/value.ts';

@@ -11,7 +11,7 @@
  * - A grant ends after GRANT_LEASE_MS, or when the client's node or this leader is lost. No data is lost with it: the
  *   element stays in its key until it is taken.
  */
-import { findLock, isHeld } from '../../../commands/lock-tokens.ts';
+import { findLock, isHeld } from '../../../commands/locks/lock-tokens.ts';
 import { hasNews } from '../../../commands/streams/reading.ts';
 import { isCollection } from '../../../values/codec.ts';
 import { LOCK_NAMESPACE } from '../../../values/value.ts';

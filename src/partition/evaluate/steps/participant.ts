@@ -22,9 +22,9 @@
 import { assert } from '../../../base/assert.ts';
 import type { Timestamp } from '../../../base/ids.ts';
 import type { InSteps } from '../../../base/in-steps.ts';
-import { AnswerSize } from '../../../commands/answer-size.ts';
-import type { DataCommand } from '../../../commands/define.ts';
-import { takeSteps } from '../../../commands/steps.ts';
+import { AnswerSize } from '../../../commands/framework/answer-size.ts';
+import type { DataCommand } from '../../../commands/framework/define.ts';
+import { takeSteps } from '../../../commands/framework/steps.ts';
 import type { Reply } from '../../../resp/reply.ts';
 import { byteLength, isStringValue, stringFromBytes, toBytes } from '../../../values/string.ts';
 import { TRANSACTION_NAMESPACE } from '../../../values/value.ts';

@@ -8,12 +8,12 @@
  * command, and with the preparation.
  */
 import type { InSteps } from '../../../base/in-steps.ts';
-import { AnswerSize } from '../../../commands/answer-size.ts';
-import { Args } from '../../../commands/args.ts';
+import { AnswerSize } from '../../../commands/framework/answer-size.ts';
+import { Args } from '../../../commands/framework/args.ts';
 import { dataCommandsByName } from '../../../commands/index.ts';
-import { KEY_EVENTS } from '../../../commands/key-events.ts';
-import { isKeyEvent } from '../../../commands/publication.ts';
-import { takeSteps, Unfinished } from '../../../commands/steps.ts';
+import { KEY_EVENTS } from '../../../commands/framework/key-events.ts';
+import { isKeyEvent } from '../../../commands/framework/publication.ts';
+import { takeSteps, Unfinished } from '../../../commands/framework/steps.ts';
 import { encodeReply } from '../../../resp/encode.ts';
 import { stepMalformed } from '../../../resp/errors.ts';
 import { type Reply, ReplyError } from '../../../resp/reply.ts';

@@ -5,8 +5,8 @@
 import { assert, mustExist } from '../../../base/assert.ts';
 import type { InSteps } from '../../../base/in-steps.ts';
 import { KahunaError } from '../../../base/errors.ts';
-import { type CommandFlag, type DataCommand, defineCommand } from '../../../commands/define.ts';
-import type { View } from '../../../commands/view.ts';
+import { type CommandFlag, type DataCommand, defineCommand } from '../../../commands/framework/define.ts';
+import type { View } from '../../../commands/framework/view.ts';
 import { stepMalformed, tryAgain } from '../../../resp/errors.ts';
 import { type Reply, ReplyError } from '../../../resp/reply.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';

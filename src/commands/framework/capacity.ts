@@ -1,0 +1,23 @@
+/**
+ * Refuses writes for lack of disk space, or of memory in the ephemeral class. Redis does so for the commands with the
+ * flag `denyoom`.
+ */
+import { EPHEMERAL_FULL, fail } from '../../resp/errors.ts';
+import type { DataCommand } from './define.ts';
+import type { View } from './view.ts';
+
+/** Throws ReplyError if the command needs more headroom than is left. */
+export function mustHaveHeadroom({ ephemeral, disks }: View, command: DataCommand): void {
+  if (ephemeral?.isFull === true && command.flags.includes('denyoom')) fail(EPHEMERAL_FULL);
+  const refusal = disks?.refusalOf(command) ?? null;
+  if (refusal !== null) fail(refusal);
+}
+
+/**
+ * The same for a script that has already written and must not stop halfway. Redis lets it finish, and so does the
+ * ephemeral class. A full disk cannot be overcommitted, so in that case the whole request is rolled back.
+ */
+export function mustHaveHeadroomToGoOn({ disks }: View, command: DataCommand): void {
+  const refusal = disks?.refusalOf(command) ?? null;
+  if (refusal !== null) disks?.abort(refusal);
+}

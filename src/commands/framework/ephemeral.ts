@@ -1,0 +1,22 @@
+/**
+ * The ephemeral class, as commands see it. Its keys are those of one database, and its locks are named with the option
+ * EPHEMERAL. It has a Raft group of its own (cluster/ephemeral/), so no evaluation sees both classes.
+ */
+import { EPHEMERAL_DATABASE } from '../../values/value.ts';
+import type { DataCommand } from './define.ts';
+import type { View } from './view.ts';
+
+/**
+ * The database that a request is sent to. It determines the class, even for locks and sequences, which have no
+ * database.
+ */
+export function databaseOfCall(command: DataCommand, argv: readonly Buffer[], selected: number): number {
+  if (command.asksEphemeral === null) return selected;
+  if (command.asksEphemeral(argv)) return EPHEMERAL_DATABASE;
+  return selected === EPHEMERAL_DATABASE ? 0 : selected;
+}
+
+/** True if a script on this view names a lock or a sequence of the other class. */
+export function isOfOtherClass({ ephemeral }: View, command: DataCommand, argv: readonly Buffer[]): boolean {
+  return command.asksEphemeral !== null && command.asksEphemeral(argv) !== (ephemeral !== undefined);
+}

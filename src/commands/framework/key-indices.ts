@@ -1,0 +1,48 @@
+/** Finds the keys of a request, for routing, COMMAND GETKEYS and KAHUNA.EXPLAIN. */
+import { ReplyError } from '../../resp/reply.ts';
+import { LOCK_NAMESPACE, SEQUENCE_NAMESPACE, type Namespace } from '../../values/value.ts';
+import type { CommandSpec } from './define.ts';
+import type { KeyUse } from './key-uses.ts';
+
+/** Indices in argv, in order. Throws ReplyError if movable keys cannot be found in a malformed request. */
+export function keyIndices(spec: CommandSpec, argv: readonly Uint8Array[]): readonly number[] {
+  if (spec.keysOf !== null) return spec.keysOf(argv);
+  const { first, last, step } = spec.keys;
+  if (first === 0) return [];
+  const end = last < 0 ? argv.length + last : Math.min(last, argv.length - 1);
+  const indices: number[] = [];
+  for (let i = first; i <= end; i += step) indices.push(i);
+  return indices;
+}
+
+/** The same request about the key at index `at` alone. */
+export function withOneKey(spec: CommandSpec, argv: readonly Buffer[], at: number): readonly Buffer[] {
+  const others = new Set(keyIndices(spec, argv));
+  others.delete(at);
+  return argv.flatMap((word, i) => (others.has(i) ? [] : i === spec.keyCount?.at ? [ONE] : [word]));
+}
+
+const ONE = Buffer.from('1');
+
+/** How the request uses its key number `i`, counted from 0. */
+export function keyUse(spec: CommandSpec, argv: readonly Uint8Array[], i: number): KeyUse {
+  const [first, others = first] = spec.keyUses;
+  if (i > 0 && others !== first) return others;
+  return spec.keyUseOf?.(argv) ?? first;
+}
+
+/** The namespace of the keys that a command names, if the session has selected `database`. */
+export function keyNamespace({ name }: CommandSpec, database: Namespace): Namespace {
+  if (name.startsWith('KAHUNA.LOCK|') || name === 'KAHUNA.FENCE') return LOCK_NAMESPACE;
+  return name.startsWith('KAHUNA.SEQ|') ? SEQUENCE_NAMESPACE : database;
+}
+
+/** Undefined if the request has no key, or is malformed: its evaluation says so. */
+export function firstKeyOf(spec: CommandSpec, argv: readonly Buffer[]): Buffer | undefined {
+  try {
+    return argv[keyIndices(spec, argv)[0] ?? -1];
+  } catch (thrown) {
+    if (thrown instanceof ReplyError) return undefined;
+    throw thrown;
+  }
+}

@@ -1,0 +1,304 @@
+/**
+ * The view through which a command reads and changes the keys of one replica, at the leader, synchronously.
+ *
+ * Any method may throw `NotResident`: the leader then undoes the evaluation, loads the missing keys, and runs the
+ * command again from the start. So command code holds no state of its own and never catches `NotResident`.
+ */
+import type { Timestamp } from '../../base/ids.ts';
+import type { Random } from '../../base/platform.ts';
+import type { ErrorReply, Protocol, Reply } from '../../resp/reply.ts';
+import type { LargeCollection } from '../../values/collections/large.ts';
+import type { WantedRange } from '../../values/collections/name-ranges.ts';
+import type { CollectionType } from '../../values/collections/types.ts';
+import type { Namespace, Value } from '../../values/value.ts';
+import type { Args } from './args.ts';
+import type { DataCommand } from './define.ts';
+import type { EncodingLimits } from './encoding-limits.ts';
+import type { KeyEventName } from './key-events.ts';
+import type { Publication } from './publication.ts';
+
+/** A live key as the view hands it out. Valid until the evaluation changes the key. */
+export interface KeyObject {
+  readonly value: Value;
+  /** Partition time in ms at which the key expires; 0 = never. */
+  readonly expiresAtMs: number;
+  /** Commit timestamp of the last change; what WATCH remembers. */
+  readonly version: Timestamp;
+  /** Bytes that the resident key is charged for. */
+  readonly memoryBytes: number;
+  /** Partition time of the last access before this evaluation, in whole seconds (OBJECT IDLETIME). */
+  readonly accessedAtSeconds: number;
+}
+
+/** The part of a large collection that a scan asks for; see LargeCollection.page. */
+export interface ElementPage {
+  readonly cursor: number;
+  readonly count: number;
+}
+
+/**
+ * The part of a large collection that must be in memory: a page of a scan, a range of names, all of it with its index
+ * (by score, for example), or the counts in its stored order (values/collections/order-counts.ts).
+ */
+export type WantedElements = ElementPage | WantedRange | WantedMembers | 'index' | 'counts';
+
+/** Members of a sorted set in a range of their stored order; see values/collections/stored-order.ts. */
+export interface WantedMembers {
+  readonly members: WantedRange;
+}
+
+export interface View {
+  /** Partition time: milliseconds since 1970, decided by the leader, never falls. */
+  readonly nowMs: number;
+  /**
+   * The same in the partition of this key, which was looked up before: for the times in its value. Clocks differ, and
+   * `nowMs` of several partitions is the latest.
+   */
+  nowOf(namespace: Namespace, key: string): number;
+  /** Time since 1970 as clients know it, in ms. `nowMs` may differ from it by hours: it never steps. */
+  readonly wallMs: number;
+  /** `wallMs` minus the time of the key's partition, by which the key expires (expiry-time.ts). */
+  wallAheadOf(namespace: Namespace, key: string): number;
+  /** Commit timestamp that a change made now will carry; in a transaction across partitions it is only approximate. */
+  readonly timestamp: Timestamp;
+  /** The same, exactly; 0 if it is not known before the commit. */
+  readonly revision: Timestamp;
+  /** Earlier versions of keys. */
+  readonly past: PastView;
+  readonly random: Random;
+  readonly encodingLimits: EncodingLimits;
+  /** Set if the view shows the ephemeral keys and locks (ephemeral.ts). */
+  readonly ephemeral?: EphemeralView | undefined;
+  /** Set if changes go to the disks of one partition. Those of other views are checked when they are prepared. */
+  readonly disks?: DiskView | undefined;
+  /** Protocol of the session that will read the reply. */
+  readonly protocol: Protocol;
+  /** True while `find` and `peek` count as hits and misses (INFO); set for each command from its spec. */
+  countsLookups: boolean;
+
+  /**
+   * The live key, or undefined if absent or expired (an expired one is deleted by this call). Counts as an access,
+   * unless the client asked for CLIENT NO-TOUCH.
+   */
+  find(namespace: Namespace, key: string): KeyObject | undefined;
+  /** Like `find`, without counting as an access (TTL, OBJECT, TYPE …: Redis's LOOKUP_NOTOUCH). */
+  peek(namespace: Namespace, key: string): KeyObject | undefined;
+  /**
+   * Counts as an access to the key, now or some seconds ago, whatever CLIENT NO-TOUCH says; false if there is no live
+   * key.
+   */
+  touch(namespace: Namespace, key: string, secondsAgo?: number): boolean;
+  /**
+   * These keys, all different, will be looked up: if they must be fetched from other nodes, they are fetched together.
+   */
+  expect(keys: () => readonly { readonly namespace: Namespace; readonly key: string }[]): void;
+  /**
+   * The version that WATCH remembers, for `isUnchanged`: the last change of a live key, or a timestamp since which the
+   * key is absent.
+   */
+  version(namespace: Namespace, key: string): Timestamp;
+  /** False if the key has changed since `version` was asked for, even if it was created and deleted again. */
+  isUnchanged(namespace: Namespace, key: string, version: Timestamp): boolean;
+  /**
+   * Creates or replaces the key. A collection that is not small becomes a large one. `expiresAtMs` 0 = no expiry; a
+   * time not after `nowMs` deletes the key at once. `forgetsPast`: what the key was before is not kept for readers of
+   * the past, unless history is held.
+   */
+  put(namespace: Namespace, key: string, value: Value, expiresAtMs: number, forgetsPast?: boolean): void;
+  /** Deletes the key; false if there was none. */
+  remove(namespace: Namespace, key: string): boolean;
+
+  // Large collections: commands use Elements (elements.ts), which treats small ones alike. The key must hold a large
+  // one.
+
+  /** The payload of an element; undefined if there is none, or if it has expired. */
+  element(namespace: Namespace, key: string, name: string): string | undefined;
+  /**
+   * The collection with all of its elements in memory, or what else is wanted. Its index may still have to be built.
+   */
+  allElements(namespace: Namespace, key: string, wanted?: WantedElements): LargeCollection;
+  /**
+   * Elements that expire at or before this time may still be in a large collection, and count as absent. 0: there are
+   * none. Nothing expires in the course of a cross-partition transaction.
+   */
+  endedUntil(namespace: Namespace, key: string): number;
+  /**
+   * Sets an element, or removes it (undefined). Returns the collection as it is now. It may be left empty: then the
+   * caller removes the key.
+   */
+  setElement(namespace: Namespace, key: string, name: string, payload: string | undefined): LargeCollection;
+  /** Sets the state of the collection. */
+  setElementState(namespace: Namespace, key: string, state: string): LargeCollection;
+
+  /**
+   * Scripts and EXEC call it before a command that reads or changes all keys. It aborts the evaluation if the view does
+   * not cover all partitions.
+   */
+  beforeAllKeys(): void;
+  /** Some live key of the namespace, each about as likely as any other; undefined if there is none. */
+  randomKey(namespace: Namespace): string | undefined;
+
+  /** Live and not yet collected keys in the database, as DBSIZE counts. */
+  keyCount(namespace: Namespace): number;
+  /** The number of keys with an expiry, and their average time to live in ms, from a sample. */
+  expiring(database: Namespace): { readonly count: number; readonly averageTtlMs: number };
+  /** Keys of a namespace in scan order; see ScanRequest. */
+  scan(request: ScanRequest): ScanPage;
+  /**
+   * The namespace that holds the keys of a database, by the database's number. It stays the same during an evaluation
+   * until `swap`.
+   */
+  namespaceOf(database: number): Namespace;
+  /** The number of the database whose keys the namespace holds. */
+  databaseOf(namespace: Namespace): number;
+  /** Exchanges what two database numbers mean. O(1). */
+  swap(first: number, second: number): void;
+  /** Deletes all keys of one database, or of all sixteen. O(1). Locks and sequences stay. */
+  flush(namespace: Namespace | 'all'): void;
+
+  /**
+   * Runs a command of EXEC or of a script; `through`: the view that the command sees. In a transaction across
+   * partitions, it may be carried out where its keys lie.
+   */
+  run(command: DataCommand, args: Args, through?: View): Reply;
+
+  /** The script in the middle of which the evaluation has paused; null if it is not within a script. */
+  script: RunningScript | null;
+
+  /** False if the evaluation must finish without pausing. */
+  readonly mayPause: boolean;
+  /** The evaluation has held the thread for long enough: it continues in a later tick (steps.ts). */
+  readonly isPauseDue: boolean;
+
+  /** Marks the present state; `rollback` returns to it. Used around the commands inside EXEC and scripts. */
+  savepoint(): Savepoint;
+  rollback(savepoint: Savepoint): void;
+  /** The message is sent once the changes of the request have committed; never if they are undone. */
+  publish(publication: Publication): void;
+  /**
+   * Notifies subscribers of what has happened to a key (key-events.ts), as `publish` does. Costs one comparison while
+   * nobody wants such events. The view itself emits `new`, `expired` and `keymiss`.
+   */
+  notify(event: KeyEventName, namespace: Namespace, key: string): void;
+  /** Aborts the whole request with this error, EXEC and scripts included: nothing of it is applied. */
+  abort(reply: ErrorReply): never;
+
+  /** Parks the command until `key` changes or `deadlineMs` (partition time) passes, then evaluates it again. */
+  waitFor(namespace: Namespace, key: string, deadlineMs: number): never;
+  /**
+   * The same until one of these keys, which are all different, holds a collection of this type; null: until any change.
+   * `group`: see Wait. A view that evaluates the command again at each change needs no such hint.
+   */
+  waitForAny(
+    keys: readonly { readonly namespace: Namespace; readonly key: string }[],
+    type: CollectionType | null,
+    deadlineMs: number,
+    group?: string,
+  ): never;
+  /** False inside EXEC and scripts: a command that would wait replies there as if it had timed out. */
+  readonly mayWait: boolean;
+  /** Evaluations of this request that ended in `waitFor` before this one; 0 on the first run. */
+  readonly waits: number;
+  /**
+   * Data that a waiting evaluation has left for the next one of its request; empty on the first run, and after
+   * a change of leader.
+   */
+  remembered: string;
+  /**
+   * `nowMs` of the first evaluation of this request; relative waits count from it. Equals `nowMs` while `waits` is 0.
+   */
+  readonly firstRunMs: number;
+  /** Number of requests that wait for the key; of those that came before this one, if it has waited for it itself. */
+  waiterCount(namespace: Namespace, key: string): number;
+}
+
+export interface DiskView {
+  /** The error for a command that the free space does not allow; null if it may run. */
+  refusalOf(command: DataCommand): ErrorReply | null;
+  /** Aborts the whole request with this error, and rolls back all its changes. */
+  abort(refusal: ErrorReply): never;
+}
+
+export interface EphemeralView {
+  /** The class takes more memory than it may. */
+  readonly isFull: boolean;
+  /** The next fencing token: above `last`, and above all that were granted before a loss. Throws ReplyError. */
+  tokenAfter(last: number): number;
+}
+
+/** A running script, as requests that wait for its end see it. */
+export interface RunningScript {
+  /** It has run for longer than `lua-time-limit`: other requests are refused instead of waiting. */
+  readonly isSlow: boolean;
+  readonly kind: ScriptKind;
+  /** The error of the requests that are refused. */
+  readonly busyReply: ErrorReply;
+  /** The function, or the SHA1 of the script. */
+  readonly name: string;
+  /** The request of a function. */
+  readonly argv: readonly Buffer[];
+  /** Monotonic ms of its first pause; valid only if there is a clock for slow scripts. */
+  readonly startedMs: number;
+  /**
+   * Kills the script, unless it has written something or is of the other kind. Returns the reply to SCRIPT KILL or
+   * FUNCTION KILL.
+   */
+  kill(kind: ScriptKind): Reply;
+}
+
+export type ScriptKind = 'SCRIPT' | 'FUNCTION';
+
+/** A version of a key. */
+export interface PastKey {
+  /** Undefined: the key was deleted. */
+  readonly value: Value | undefined;
+  /** Partition time in ms at which the key expires; 0 = never. */
+  readonly expiresAtMs: number;
+  /** Commit timestamp of the version: its revision. */
+  readonly version: Timestamp;
+}
+
+/**
+ * Keys as they were at an earlier timestamp. Changes of the present evaluation are not included. Only `keyAt` and
+ * `scanAt` distinguish keys that had expired, but were not deleted yet, from live ones. All methods throw ReplyError
+ * HISTORYGONE for a timestamp whose versions are deleted.
+ */
+export interface PastView {
+  /** The key as it was at a timestamp: undefined if it was absent, or had expired by then. */
+  keyAt(namespace: Namespace, key: string, at: Timestamp): PastKey | undefined;
+  /** The version that was committed at exactly this timestamp; undefined if none was. */
+  revision(namespace: Namespace, key: string, revision: Timestamp): PastKey | undefined;
+  /** Versions of the key that are kept, the newest first, deletions among them; at most `count`. */
+  history(namespace: Namespace, key: string, count: number): readonly PastKey[];
+  /** As `View.scan`, for the keys that existed at a timestamp. */
+  scanAt(request: ScanRequest, at: Timestamp): ScanPage;
+  /** The oldest timestamp at which every key can be read. */
+  readonly floor: Timestamp;
+}
+
+export type Savepoint = { readonly opaque: 'savepoint' };
+
+export interface ScanRequest {
+  readonly namespace: Namespace;
+  /** 0n starts; otherwise what an earlier page returned as `next`. */
+  readonly cursor: bigint;
+  /** Keys to look at, at least 1; Infinity for all. */
+  readonly count: number;
+  /** Is asked for each key before it is loaded; one character per byte. */
+  readonly matches: (key: string) => boolean;
+  /** The glob pattern that lets through the same keys as `matches`. */
+  readonly filter: string;
+  /** If set, only keys of this stored type (see VALUE_TYPES). */
+  readonly type?: number;
+}
+
+export interface ScanPage {
+  readonly keys: readonly string[];
+  /** 0n when the scan is complete. */
+  readonly next: bigint;
+}
+
+/** Thrown through command code by the view; carries what must be loaded. Only the evaluator may catch it. */
+export abstract class NotResident {
+  abstract readonly kind: string;
+}

@@ -1,0 +1,420 @@
+/** Keys of any type: deleting, renaming, copying, looking at them (db.c, object.c, Redis 7.2). */
+import {
+  CROSS_CLASS,
+  DB_OUT_OF_RANGE,
+  INVALID_FIRST_DB,
+  INVALID_SECOND_DB,
+  LFU_NOT_SELECTED,
+  NO_SUCH_KEY,
+  NOT_AN_INTEGER,
+  SAME_OBJECT,
+  SYNTAX_ERROR,
+  fail,
+  rangeError,
+} from '../../resp/errors.ts';
+import { type ErrorReply, OK, type Reply, Status } from '../../resp/reply.ts';
+import { parseInt64, parseInt64Text } from '../../values/integer.ts';
+import { typeOf } from '../../values/codec.ts';
+import { absentBytes } from '../../values/memory.ts';
+import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Namespace } from '../../values/value.ts';
+import type { Args } from '../framework/args.ts';
+import { type DataCommand, defineCommand, defineContainer } from '../framework/define.ts';
+import { copyKey } from '../collections/elements.ts';
+import { after, integer, key, many, oneOf, optional, token } from '../framework/grammar.ts';
+import { CREATES, INSPECTS, READS, REMOVES, REPLACES, TAKES } from '../framework/key-uses.ts';
+import { encodingOf } from './encodings.ts';
+import { defineHelp } from '../framework/syntax.ts';
+import { takeArguments } from '../framework/steps.ts';
+import type { KeyObject, View } from '../framework/view.ts';
+
+const INT32_MAX = 2_147_483_647;
+
+function defineDelete(spec: {
+  readonly name: string;
+  readonly since: string;
+  readonly summary: string;
+  readonly isFast: boolean;
+}): DataCommand {
+  return defineCommand({
+    name: spec.name,
+    group: 'generic',
+    since: spec.since,
+    summary: spec.summary,
+    complexity: 'O(N) where N is the number of keys that will be removed.',
+    flags: spec.isFast ? ['write', 'fast'] : ['write'],
+    keyUses: [REMOVES],
+    args: [many(key())],
+    run: (view, args): Reply => {
+      let count = 0;
+      const take = (): void => {
+        const name = args.key();
+        if (!view.remove(args.database, name)) return;
+        view.notify('del', args.database, name);
+        count += 1;
+      };
+      return takeArguments(view, args, take, () => count);
+    },
+  });
+}
+
+const del = defineDelete({
+  name: 'DEL',
+  since: '1.0.0',
+  summary: 'Deletes keys. Returns how many of them existed.',
+  isFast: false,
+});
+const unlink = defineDelete({ name: 'UNLINK', since: '4.0.0', summary: 'Deletes keys, as DEL does.', isFast: true });
+
+const exists = defineCommand({
+  name: 'EXISTS',
+  group: 'generic',
+  since: '1.0.0',
+  summary: 'Counts how many of the keys exist.',
+  complexity: 'O(N) for N keys.',
+  flags: ['readonly', 'fast'],
+  keyUses: [INSPECTS],
+  args: [many(key())],
+  run: (view, args): Reply => {
+    let count = 0;
+    const take = (): void => {
+      if (view.peek(args.database, args.key()) !== undefined) count += 1;
+    };
+    return takeArguments(view, args, take, () => count);
+  },
+});
+
+const touch = defineCommand({
+  name: 'TOUCH',
+  group: 'generic',
+  since: '3.2.1',
+  summary: 'Marks keys as used and counts those that exist.',
+  complexity: 'O(N) for N keys.',
+  flags: ['readonly', 'fast'],
+  keyUses: [INSPECTS],
+  args: [many(key())],
+  run: (view, args): Reply => {
+    let count = 0;
+    const take = (): void => {
+      if (view.touch(args.database, args.key())) count += 1;
+    };
+    return takeArguments(view, args, take, () => count);
+  },
+});
+
+const NONE = new Status('none');
+
+const type = defineCommand({
+  name: 'TYPE',
+  group: 'generic',
+  since: '1.0.0',
+  summary: 'Returns the type of a value.',
+  complexity: 'O(1)',
+  flags: ['readonly', 'fast'],
+  keyUses: [INSPECTS],
+  args: [key()],
+  run: (view, args): Reply => {
+    const object = view.peek(args.database, args.key());
+    return object === undefined ? NONE : new Status(typeOf(object.value));
+  },
+});
+
+const rename = defineCommand({
+  name: 'RENAME',
+  group: 'generic',
+  since: '1.0.0',
+  summary: 'Renames a key, overwriting any key with the new name.',
+  complexity: 'O(1)',
+  flags: ['write'],
+  keyUses: [TAKES, REPLACES],
+  args: [key(), key('newkey')],
+  run: (view, args): Reply => move(view, args, { onlyIfAbsent: false, reply: OK }),
+});
+
+const renamenx = defineCommand({
+  name: 'RENAMENX',
+  group: 'generic',
+  since: '1.0.0',
+  summary: 'Renames a key unless a key with the new name exists.',
+  complexity: 'O(1)',
+  flags: ['write', 'fast'],
+  keyUses: [TAKES, CREATES],
+  args: [key(), key('newkey')],
+  run: (view, args): Reply => move(view, args, { onlyIfAbsent: true, reply: 1 }),
+});
+
+/** Moves the value and its expiry. Replies 0 if the new name exists and must not be overwritten. */
+function move(view: View, args: Args, options: { readonly onlyIfAbsent: boolean; readonly reply: Reply }): Reply {
+  const from = args.key();
+  const to = args.key();
+  const { onlyIfAbsent, reply } = options;
+  const object = view.find(args.database, from) ?? fail(NO_SUCH_KEY);
+  if (from === to) return onlyIfAbsent ? 0 : reply;
+  if (onlyIfAbsent && view.find(args.database, to) !== undefined) return 0;
+  return copyKey(view, { namespace: args.database, key: from, object }, { namespace: args.database, key: to }, () => {
+    view.remove(args.database, from);
+    view.notify('rename_from', args.database, from);
+    view.notify('rename_to', args.database, to);
+    return reply;
+  });
+}
+
+const copy = defineCommand({
+  name: 'COPY',
+  group: 'generic',
+  since: '6.2.0',
+  summary: 'Copies a value, with its time to live, to another key.',
+  complexity: 'O(N) for a collection of N elements; O(1) for strings.',
+  flags: ['write', 'denyoom'],
+  keyUses: [READS, REPLACES],
+  args: [
+    key('source'),
+    key('destination'),
+    optional(after('DB', integer('destination-db'))),
+    optional(token('REPLACE')),
+  ],
+  run: (view, args): Reply => {
+    const from = args.key();
+    const to = args.key();
+    const options = readCopyOptions(view, args);
+    if (options.database === args.database && from === to) fail(SAME_OBJECT);
+    view.countsLookups = true;
+    const source = view.find(args.database, from);
+    view.countsLookups = false;
+    if (source === undefined) return 0;
+    if (!options.replaces && view.find(options.database, to) !== undefined) return 0;
+    const keyRef = { namespace: args.database, key: from, object: source };
+    return copyKey(view, keyRef, { namespace: options.database, key: to }, () => {
+      view.notify('copy_to', options.database, to);
+      return 1;
+    });
+  },
+});
+
+function readCopyOptions(view: View, args: Args): { readonly database: Namespace; readonly replaces: boolean } {
+  let database = args.database;
+  let replaces = false;
+  while (args.remaining > 0) {
+    if (args.maybeToken('REPLACE')) replaces = true;
+    else if (args.remaining >= 2 && args.maybeToken('DB')) database = readNamespace(view, args);
+    else fail(SYNTAX_ERROR);
+  }
+  return { database, replaces };
+}
+
+/** Reads the number of a database. */
+function readNamespace(view: View, args: Args): Namespace {
+  const number = parseInt64(args.bytes()) ?? fail(NOT_AN_INTEGER);
+  if (number > INT32_MAX || number < -INT32_MAX - 1) fail(rangeError(-INT32_MAX - 1, INT32_MAX));
+  if (number === EPHEMERAL_DATABASE) return view.ephemeral === undefined ? fail(CROSS_CLASS) : view.namespaceOf(number);
+  if (typeof number !== 'number' || number < 0 || number >= DATABASE_COUNT) fail(DB_OUT_OF_RANGE);
+  return view.namespaceOf(number);
+}
+
+const moveCommand = defineCommand({
+  name: 'MOVE',
+  group: 'generic',
+  since: '1.0.0',
+  summary: 'Moves a key to another database.',
+  complexity: 'O(1)',
+  flags: ['write', 'fast'],
+  args: [key(), integer('db')],
+  run: (view, args): Reply => {
+    const name = args.key();
+    const database = readNamespace(view, args);
+    if (database === args.database) fail(SAME_OBJECT);
+    const object = view.find(args.database, name);
+    if (object === undefined || view.find(database, name) !== undefined) return 0;
+    return copyKey(view, { namespace: args.database, key: name, object }, { namespace: database, key: name }, () => {
+      view.remove(args.database, name);
+      view.notify('move_from', args.database, name);
+      view.notify('move_to', database, name);
+      return 1;
+    });
+  },
+});
+
+// ---------------------------------------------------------------------------------------------------------------
+// Databases
+
+const dbsize = defineCommand({
+  name: 'DBSIZE',
+  group: 'server',
+  groupCategory: 'keyspace',
+  since: '1.0.0',
+  summary: 'Counts the keys of the database.',
+  complexity: 'O(1)',
+  flags: ['readonly', 'fast'],
+  args: [],
+  run: (view, args): Reply => view.keyCount(args.database),
+});
+
+const flushType = optional(oneOf('flush-type', token('ASYNC'), token('SYNC')));
+
+const flushdb = defineCommand({
+  name: 'FLUSHDB',
+  group: 'server',
+  groupCategory: 'keyspace',
+  categories: ['dangerous'],
+  since: '1.0.0',
+  summary: 'Deletes the keys of this database.',
+  complexity: 'O(1); the space is reclaimed in the background.',
+  flags: ['write'],
+  args: [flushType],
+  run: (view, args): Reply => flush(view, args, args.database),
+});
+
+const flushall = defineCommand({
+  name: 'FLUSHALL',
+  group: 'server',
+  groupCategory: 'keyspace',
+  categories: ['dangerous'],
+  since: '1.0.0',
+  summary: 'Deletes the keys of all databases.',
+  complexity: 'O(1); the space is reclaimed in the background.',
+  flags: ['write'],
+  args: [flushType],
+  run: (view, args): Reply => flush(view, args, 'all'),
+});
+
+const swapdb = defineCommand({
+  name: 'SWAPDB',
+  group: 'server',
+  groupCategory: 'keyspace',
+  categories: ['dangerous'],
+  since: '4.0.0',
+  summary: 'Exchanges two databases.',
+  complexity: 'O(1), besides the clients that wait for keys of databases.',
+  flags: ['write', 'fast'],
+  args: [integer('index1'), integer('index2')],
+  run: (view, args): Reply => {
+    const first = readSwapped(args, INVALID_FIRST_DB);
+    const second = readSwapped(args, INVALID_SECOND_DB);
+    if (view.ephemeral !== undefined || [first, second].includes(EPHEMERAL_DATABASE)) return fail(CROSS_CLASS);
+    if (![first, second].every((number) => number >= 0 && number < DATABASE_COUNT)) return fail(DB_OUT_OF_RANGE);
+    if (first !== second) view.swap(first, second);
+    return OK;
+  },
+});
+
+function readSwapped(args: Args, error: ErrorReply): number {
+  const number = parseInt64(args.bytes());
+  return typeof number === 'number' && number <= INT32_MAX && number >= -INT32_MAX - 1 ? number : fail(error);
+}
+
+function flush(view: View, args: Args, target: Namespace | 'all'): Reply {
+  if (args.remaining > 1) fail(SYNTAX_ERROR);
+  if (args.remaining === 1 && !args.maybeToken('ASYNC') && !args.maybeToken('SYNC')) fail(SYNTAX_ERROR);
+  view.flush(target);
+  return OK;
+}
+
+// ---------------------------------------------------------------------------------------------------------------
+// OBJECT, MEMORY USAGE
+
+/** Redis shares the objects of these integers, and reports so. */
+const SHARED_INTEGERS = 10_000;
+
+interface ObjectForm {
+  readonly name: string;
+  readonly since: string;
+  readonly summary: string;
+  readonly of: (object: KeyObject, view: View) => Reply;
+}
+
+function defineObject(form: ObjectForm): DataCommand {
+  return defineCommand({
+    name: form.name,
+    group: 'generic',
+    since: form.since,
+    summary: form.summary,
+    complexity: 'O(1)',
+    flags: ['readonly'],
+    keyUses: [INSPECTS],
+    args: [key()],
+    run: (view, args): Reply => {
+      const object = view.peek(args.database, args.key());
+      return object === undefined ? null : form.of(object, view);
+    },
+  });
+}
+
+function referencesTo(object: KeyObject): number {
+  const number = typeof object.value === 'string' ? parseInt64Text(object.value) : undefined;
+  return typeof number === 'number' && number >= 0 && number < SHARED_INTEGERS ? INT32_MAX : 1;
+}
+
+const objectSubcommands = [
+  defineObject({
+    name: 'OBJECT|ENCODING',
+    since: '2.2.3',
+    summary: 'Returns the encoding that Redis would report for a value.',
+    of: ({ value }) => encodingOf(value),
+  }),
+  defineObject({
+    name: 'OBJECT|FREQ',
+    since: '4.0.0',
+    summary: 'Refused: access frequency is not tracked.',
+    of: () => fail(LFU_NOT_SELECTED),
+  }),
+  defineObject({
+    name: 'OBJECT|IDLETIME',
+    since: '2.2.3',
+    summary: 'Returns the seconds since the key was last used.',
+    of: (object, view) => Math.max(0, Math.floor(view.nowMs / 1000) - object.accessedAtSeconds),
+  }),
+  defineObject({
+    name: 'OBJECT|REFCOUNT',
+    since: '2.2.3',
+    summary: 'Returns the reference count that Redis would report; for compatibility only.',
+    of: referencesTo,
+  }),
+];
+
+const objectCommand = defineContainer(
+  {
+    name: 'OBJECT',
+    group: 'generic',
+    since: '2.2.3',
+    summary: 'A container for commands that inspect how a value is stored.',
+    complexity: 'That of the subcommand.',
+  },
+  [...objectSubcommands, defineHelp('OBJECT', 'generic', '6.2.0', objectSubcommands)],
+);
+
+const memoryUsage = defineCommand({
+  name: 'MEMORY|USAGE',
+  group: 'server',
+  since: '4.0.0',
+  summary: 'Estimates the memory of a key.',
+  complexity: 'O(1)',
+  flags: ['readonly'],
+  keyUses: [INSPECTS],
+  args: [key(), optional(after('SAMPLES', integer('count')))],
+  run: (view, args): Reply => {
+    const name = args.key();
+    while (args.remaining > 0) {
+      if (args.remaining < 2 || !args.maybeToken('SAMPLES')) fail(SYNTAX_ERROR);
+      if (args.integer() < 0) fail(SYNTAX_ERROR);
+    }
+    const object = view.peek(args.database, name);
+    return object === undefined ? null : object.memoryBytes + absentBytes(object.value);
+  },
+});
+
+export const genericCommands: readonly DataCommand[] = [
+  del,
+  unlink,
+  exists,
+  touch,
+  type,
+  rename,
+  renamenx,
+  copy,
+  moveCommand,
+  dbsize,
+  flushdb,
+  flushall,
+  swapdb,
+  objectCommand,
+  memoryUsage,
+];

@@ -1,0 +1,162 @@
+/**
+ * Walks over the keys of a database: SCAN, KEYS, RANDOMKEY (db.c, Redis 7.2), and code that other LIST commands share.
+ */
+import { INVALID_CURSOR, NOT_AN_INTEGER, SYNTAX_ERROR, cString, fail } from '../../resp/errors.ts';
+import { compileGlob } from '../../resp/glob.ts';
+import type { Reply } from '../../resp/reply.ts';
+import { clampToSafe, parseInt64 } from '../../values/integer.ts';
+import { VALUE_TYPES, type ValueType } from '../../values/value.ts';
+import type { Args } from '../framework/args.ts';
+import { defineCommand } from '../framework/define.ts';
+import { after, integer, optional, pattern, text } from '../framework/grammar.ts';
+
+const COUNT_DEFAULT = 10;
+const ANY_KEY = '*';
+/** Without its leading zeros; more digits than 64 bits have would take long to read. */
+const CURSOR = /^(?:[+-]?\d{1,20})?$/;
+const LEADING_ZEROS = /^([+-]?)0+(?=\d)/;
+const CURSOR_MAX = 18_446_744_073_709_551_615n;
+/** A type that no key has: a scan for it continues and finds nothing, as in Redis. */
+const NO_TYPE = 0;
+
+const ABOUT_ALL_KEYS: ReadonlySet<string> = new Set([
+  'KEYS',
+  'SCAN',
+  'RANDOMKEY',
+  'DBSIZE',
+  'FLUSHDB',
+  'FLUSHALL',
+  'SWAPDB',
+  'KAHUNA.SCAN',
+  'KAHUNA.LOCK|LIST',
+  'KAHUNA.SEQ|LIST',
+]);
+
+/** True for a command that reads or changes keys without naming them: a transaction with it involves all partitions. */
+export function concernsAllKeys({ name }: { readonly name: string }): boolean {
+  return ABOUT_ALL_KEYS.has(name);
+}
+
+export interface ScanOptions {
+  readonly cursor: bigint;
+  readonly count: number;
+  readonly matches: (key: string) => boolean;
+  /** See ScanRequest. */
+  readonly filter: string;
+  /** Undefined = any. */
+  readonly type: number | undefined;
+}
+
+/** Reads `cursor [MATCH pattern] [COUNT count] [TYPE type]`, the last one only if `takesType`. */
+export function readScanOptions(args: Args, takesType: boolean): ScanOptions {
+  const cursor = readCursor(args.bytes());
+  return { cursor, ...readScanFilters(args, { takesType, takesNoValues: false }) };
+}
+
+/** Reads the options after the cursor. */
+export function readScanFilters(
+  args: Args,
+  { takesType, takesNoValues }: { readonly takesType: boolean; readonly takesNoValues: boolean },
+): Omit<ScanOptions, 'cursor'> & { readonly noValues: boolean } {
+  let noValues = false;
+  let count = COUNT_DEFAULT;
+  let glob = ANY_KEY;
+  let type: number | undefined;
+  while (args.remaining > 0) {
+    if (takesNoValues && args.maybeToken('NOVALUES')) {
+      noValues = true;
+      continue;
+    }
+    if (args.remaining < 2) fail(SYNTAX_ERROR);
+    if (args.maybeToken('COUNT')) count = readCount(args.bytes());
+    else if (args.maybeToken('MATCH')) glob = args.text();
+    else if (takesType && args.maybeToken('TYPE')) type = typeNumber(args.text());
+    else fail(SYNTAX_ERROR);
+  }
+  return { count, matches: globOf(glob), filter: glob, type, noValues };
+}
+
+export function readScanCursor(args: Args): bigint {
+  return readCursor(args.bytes());
+}
+
+export function readScanCount(args: Args): number {
+  return readCount(args.bytes());
+}
+
+function matchesAll(_key: string): boolean {
+  return true;
+}
+
+/** The pattern `*` by itself matches the empty key too, unlike any other star. */
+export function globOf(glob: string): (key: string) => boolean {
+  return glob === ANY_KEY ? matchesAll : compileGlob(glob);
+}
+
+/** Reads a number as strtoul does, without blanks and up to a NUL; a negative cursor wraps around as in C. */
+function readCursor(bytes: Buffer): bigint {
+  const digits = cString(bytes.toString('latin1')).replace(LEADING_ZEROS, '$1');
+  if (!CURSOR.test(digits)) fail(INVALID_CURSOR);
+  const cursor = BigInt(digits.startsWith('+') ? digits.slice(1) : digits); // no digits at all are 0
+  const magnitude = cursor < 0n ? -cursor : cursor;
+  return magnitude > CURSOR_MAX ? fail(INVALID_CURSOR) : BigInt.asUintN(64, cursor);
+}
+
+function readCount(bytes: Buffer): number {
+  const count = clampToSafe(parseInt64(bytes) ?? fail(NOT_AN_INTEGER));
+  return count < 1 ? fail(SYNTAX_ERROR) : count;
+}
+
+function typeNumber(name: string): number {
+  const known = (Object.keys(VALUE_TYPES) as ValueType[]).find((type) => type === name.toLowerCase());
+  return known === undefined ? NO_TYPE : VALUE_TYPES[known];
+}
+
+const scan = defineCommand({
+  name: 'SCAN',
+  group: 'generic',
+  since: '2.8.0',
+  summary: 'Iterates over the keys of the database.',
+  complexity: 'O(1) for every call. O(N) for a complete iteration, where N is the number of keys in the database.',
+  flags: ['readonly'],
+  args: [
+    integer('cursor'),
+    optional(after('MATCH', pattern())),
+    optional(after('COUNT', integer('count'))),
+    optional(after('TYPE', text('type'))),
+  ],
+  run: (view, args): Reply => {
+    const { type, ...options } = readScanOptions(args, true);
+    const page = view.scan({ namespace: args.database, ...options, ...(type === undefined ? {} : { type }) });
+    return [String(page.next), page.keys];
+  },
+});
+
+const keys = defineCommand({
+  name: 'KEYS',
+  group: 'generic',
+  since: '1.0.0',
+  summary: 'Returns all keys that match a pattern in one reply; SCAN iterates over them instead.',
+  complexity: 'O(N) with N being the number of keys in the database.',
+  flags: ['readonly'],
+  categories: ['dangerous'],
+  args: [pattern()],
+  run: (view, args): Reply => {
+    const glob = args.text();
+    return view.scan({ namespace: args.database, cursor: 0n, count: Infinity, matches: globOf(glob), filter: glob })
+      .keys;
+  },
+});
+
+const randomkey = defineCommand({
+  name: 'RANDOMKEY',
+  group: 'generic',
+  since: '1.0.0',
+  summary: 'Returns a random key of the database.',
+  complexity: 'O(1)',
+  flags: ['readonly'],
+  args: [],
+  run: (view, args): Reply => view.randomKey(args.database) ?? null,
+});
+
+export const scanCommands = [scan, keys, randomkey];

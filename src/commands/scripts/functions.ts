@@ -1,0 +1,102 @@
+/**
+ * FCALL and FCALL_RO: functions of the cluster's libraries. The node of the client sends `%FCALL`, with the revision of
+ * the libraries that it knows, and the rights of a user with limited ones, in place of the name. So a leader that has
+ * not learned of a change yet does not run the old version of the function.
+ */
+import { fail, FUNCTION_KEY_COUNT, FUNCTION_NOT_FOUND, tryAgain } from '../../resp/errors.ts';
+import type { Reply } from '../../resp/reply.ts';
+import type { Args } from '../framework/args.ts';
+import { type DataCommand, defineCommand } from '../framework/define.ts';
+import { integer, key, many, optional, text } from '../framework/grammar.ts';
+import { READS_AND_UPDATES } from '../framework/key-uses.ts';
+import type { FoundFunction } from '../framework/libraries.ts';
+import type { ScriptCaller } from '../framework/script-caller.ts';
+import { keyCountOf, type ScriptRunners, WORST_READ, WORST_WRITE } from './script-runner.ts';
+import type { View } from '../framework/view.ts';
+
+/** The functions as this node knows them. */
+export interface FunctionSource {
+  /** Rises with each change. */
+  readonly revision: number;
+  /** Case-insensitive. */
+  find(name: string): FoundFunction | undefined;
+}
+
+const NO_BYTES = Buffer.alloc(0);
+const NAMESPACE = 0x20;
+
+type CallerOf = (rights: Uint8Array) => ScriptCaller;
+
+export function createFunctionCommands(
+  runners: ScriptRunners,
+  source: FunctionSource,
+  callerOf: CallerOf,
+): readonly DataCommand[] {
+  const run = (view: View, args: Args, readOnly: boolean, caller: ScriptCaller | null): Reply => {
+    const { argv } = args;
+    const found = source.find(argv[1]?.toString('latin1') ?? '');
+    if (found === undefined) return FUNCTION_NOT_FOUND;
+    const { library, called } = found;
+    // As fcallCommandGeneric in functions.c: the function is looked for first.
+    const keyCount = keyCountOf(argv, FUNCTION_KEY_COUNT);
+    const script = { name: called.name, body: NO_BYTES, library, argv, keyCount, readOnly, caller };
+    return runners.run(view, args.database, script);
+  };
+  const shared = {
+    group: 'scripting',
+    since: '7.0.0',
+    complexity: 'Depends on the function that is executed.',
+    args: [text('function'), integer('numkeys'), optional(many(key())), optional(many(text('arg')))],
+  } as const;
+  const flags = ['noscript', 'stale', 'skip_monitor', 'no_mandatory_keys'] as const;
+  const specs = [
+    defineCommand({
+      ...shared,
+      name: 'FCALL',
+      summary: 'Runs a function of a library.',
+      flags,
+      keyUses: [READS_AND_UPDATES],
+      keyNotes: WORST_WRITE,
+      run: (view, args) => run(view, args, false, null),
+    }),
+    defineCommand({
+      ...shared,
+      name: 'FCALL_RO',
+      summary: 'Runs a read-only function.',
+      flags: [...flags, 'readonly'],
+      keyNotes: WORST_READ,
+      run: (view, args) => run(view, args, true, null),
+    }),
+  ];
+  const sent = specs.map((spec): DataCommand => {
+    const isReadOnly = spec.name.endsWith('_RO');
+    return {
+      ...spec,
+      name: `%${spec.name}`,
+      origin: 'node for client',
+      run: (view, args) => {
+        const { revision, rights } = decodeSender(args.argv[0] ?? NO_BYTES);
+        if (revision > source.revision) fail(BEHIND);
+        return run(view, args, isReadOnly, rights.length === 0 ? null : callerOf(rights));
+      },
+    };
+  });
+  return [...specs, ...sent];
+}
+
+const BEHIND = tryAgain('the leader of the keys does not have the latest functions yet; nothing was applied');
+
+export interface Sender {
+  readonly revision: number;
+  /** Empty if the user may do everything. */
+  readonly rights: Uint8Array;
+}
+
+export function encodeSender({ revision, rights }: Sender): Buffer {
+  return Buffer.concat([Buffer.from(`${revision} `), rights]);
+}
+
+export function decodeSender(bytes: Buffer): Sender {
+  const end = bytes.indexOf(NAMESPACE);
+  return { revision: Number(bytes.toString('latin1', 0, end)), rights: bytes.subarray(end + 1) };
+}

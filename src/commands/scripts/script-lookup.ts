@@ -1,0 +1,177 @@
+/**
+ * Finds the command that a script names, and its rules for scripts. Hot path: `find`.
+ */
+import type { Reply } from '../../resp/reply.ts';
+import type { DataCommand } from '../framework/define.ts';
+import type { View } from '../framework/view.ts';
+
+/** A command that describes the node or the cluster, and is answered without a connection: INFO. */
+export interface NodeCommand {
+  readonly arity: number;
+  readonly hasSubcommands: boolean;
+  /** Refused in scripts that must not write. */
+  readonly isWrite: boolean;
+  /** A ReplyError thrown is the answer. */
+  readonly run: (view: View, argv: readonly Buffer[]) => Reply;
+}
+
+export interface ScriptEntry {
+  readonly name: string;
+  readonly arity: number;
+  /** Both are null for commands that scripts.ts handles itself, and for forbidden ones. */
+  readonly spec: DataCommand | null;
+  readonly node: NodeCommand | null;
+  readonly hasSubcommands: boolean;
+  readonly isWrite: boolean;
+  readonly isForbidden: boolean;
+}
+
+/** Commands of the session that scripts may use, with their arity. */
+const OWN_COMMANDS: Readonly<Record<string, number>> = {
+  PING: -1,
+  ECHO: 2,
+  TIME: 1,
+  SELECT: 2,
+};
+
+/**
+ * Commands that need a connection, the node or the whole cluster: the leader that runs a script has none of these.
+ * Redis forbids most of them too; it answers MEMORY, SLOWLOG, LASTSAVE and LOLWUT.
+ */
+const FORBIDDEN_COMMANDS = [
+  'ACL',
+  'ASKING',
+  'AUTH',
+  'BGREWRITEAOF',
+  'BGSAVE',
+  'CLIENT',
+  'CLUSTER',
+  'CONFIG',
+  'DEBUG',
+  'DISCARD',
+  'EVAL',
+  'EVALSHA',
+  'EVALSHA_RO',
+  'EVAL_RO',
+  'EXEC',
+  'FAILOVER',
+  'FCALL',
+  'FCALL_RO',
+  'FUNCTION',
+  'HELLO',
+  'KAHUNA.ASOF',
+  'KAHUNA.BACKUP',
+  'KAHUNA.CLUSTER',
+  'KAHUNA.EXPLAIN',
+  'KAHUNA.HOLD',
+  'KAHUNA.TIME',
+  'KAHUNA.TX',
+  'KAHUNA.WATCH',
+  'LASTSAVE',
+  'LATENCY',
+  'LOLWUT',
+  'MEMORY',
+  'MODULE',
+  'MONITOR',
+  'MULTI',
+  'PSUBSCRIBE',
+  'PSYNC',
+  'PUNSUBSCRIBE',
+  'QUIT',
+  'READONLY',
+  'READWRITE',
+  'REPLCONF',
+  'REPLICAOF',
+  'RESET',
+  'ROLE',
+  'SAVE',
+  'SCRIPT',
+  'SHUTDOWN',
+  'SLAVEOF',
+  'SLOWLOG',
+  'SSUBSCRIBE',
+  'SUBSCRIBE',
+  'SUNSUBSCRIBE',
+  'SYNC',
+  'UNSUBSCRIBE',
+  'UNWATCH',
+  'WAITAOF',
+  'WATCH',
+];
+/** The forbidden commands that need a subcommand. */
+const FORBIDDEN_CONTAINERS = new Set([
+  'ACL',
+  'CLIENT',
+  'CLUSTER',
+  'CONFIG',
+  'FUNCTION',
+  'KAHUNA.BACKUP',
+  'KAHUNA.CLUSTER',
+  'KAHUNA.HOLD',
+  'KAHUNA.TX',
+  'LATENCY',
+  'MEMORY',
+  'MODULE',
+  'SCRIPT',
+  'SLOWLOG',
+]);
+
+/** Limit on the cached spellings of command names; scripts use only a few. */
+const SPELLINGS_MAX = 2_000;
+
+export class CommandLookup {
+  readonly #commandOf: (name: string) => DataCommand | undefined;
+  readonly #nodeCommandOf: (name: string) => NodeCommand | undefined;
+  readonly #bySpelling = new Map<string, ScriptEntry>();
+  /** Entries by full upper-case name. */
+  readonly #byName = new Map<string, ScriptEntry>();
+
+  constructor(
+    commandOf: (name: string) => DataCommand | undefined,
+    nodeCommandOf: (name: string) => NodeCommand | undefined,
+  ) {
+    this.#commandOf = commandOf;
+    this.#nodeCommandOf = nodeCommandOf;
+  }
+
+  find(argv: readonly Buffer[]): ScriptEntry | undefined {
+    const spelling = (argv[0] as Buffer).toString('latin1');
+    const entry = this.#bySpelling.get(spelling) ?? this.#findByName(spelling);
+    if (entry?.hasSubcommands !== true || argv.length < 2) return entry;
+    return this.#named(`${entry.name}|${(argv[1] as Buffer).toString('latin1').toUpperCase()}`);
+  }
+
+  #findByName(spelling: string): ScriptEntry | undefined {
+    const entry = this.#named(spelling.toUpperCase());
+    if (entry !== undefined && this.#bySpelling.size < SPELLINGS_MAX) this.#bySpelling.set(spelling, entry);
+    return entry;
+  }
+
+  #named(name: string): ScriptEntry | undefined {
+    const known = this.#byName.get(name);
+    if (known !== undefined) return known;
+    const entry = this.#entryOf(name);
+    if (entry !== undefined) this.#byName.set(name, entry);
+    return entry;
+  }
+
+  #entryOf(name: string): ScriptEntry | undefined {
+    const spec = this.#commandOf(name);
+    if (spec !== undefined) {
+      return {
+        ...{ name, arity: spec.arity, spec, node: null, hasSubcommands: spec.subcommands.length > 0 },
+        ...{ isWrite: spec.flags.includes('write'), isForbidden: spec.flags.includes('noscript') },
+      };
+    }
+    const rest = { name, spec: null, node: null, hasSubcommands: false, isWrite: false };
+    const node = this.#nodeCommandOf(name);
+    if (node !== undefined) {
+      const { arity, hasSubcommands, isWrite } = node;
+      return { ...rest, arity, node, hasSubcommands, isWrite, isForbidden: false };
+    }
+    const arity = Object.hasOwn(OWN_COMMANDS, name) ? OWN_COMMANDS[name] : undefined;
+    if (arity !== undefined) return { ...rest, arity, isForbidden: false };
+    if (!FORBIDDEN_COMMANDS.includes(name)) return undefined;
+    return { ...rest, arity: FORBIDDEN_CONTAINERS.has(name) ? -2 : -1, isForbidden: true };
+  }
+}

@@ -1,0 +1,395 @@
+/**
+ * Runs scripts and functions at the leader, over the same view as any command. Hot path: EVALSHA (benchmark:
+ * compat/bench).
+ *
+ * Scripts run their commands through a view of their own, in which nothing waits and replies take the protocol that the
+ * script chose. A script that runs long pauses between two instructions, and continues in a later tick of the event
+ * loop (steps.ts). A command that fails is undone by itself and the script continues; a key that is not resident aborts
+ * the whole run, which is evaluated again from the start. A script that exceeds a limit is undone as a whole.
+ *
+ * Scripts may touch keys that they did not declare. Each call is checked against the rights of the user who sent the
+ * request, unless that user is unrestricted.
+ */
+import { mustExist } from '../../base/assert.ts';
+import type { Clock } from '../../base/platform.ts';
+import {
+  BUSY_FUNCTION,
+  BUSY_SCRIPT,
+  CROSS_CLASS,
+  DB_OUT_OF_RANGE,
+  fail,
+  KEY_COUNT_NEGATIVE,
+  KEY_COUNT_TOO_BIG,
+  NOT_AN_INTEGER,
+  SCRIPT_NOT_ALLOWED,
+  SCRIPT_READ_ONLY,
+  SCRIPT_UNKNOWN_COMMAND,
+  SCRIPT_WRONG_ARITY,
+  UNKILLABLE,
+  wrongArity,
+} from '../../resp/errors.ts';
+import { ErrorReply, OK, PONG, type Reply, ReplyError } from '../../resp/reply.ts';
+import { PAUSED, type PausedScript, type ScriptHost } from '../../scripting/host.ts';
+import type { Library } from '../../scripting/library.ts';
+import type { CallMode, ScriptLog, ScriptLogLevel, ScriptRun } from '../../scripting/script-run.ts';
+import { parseInt64 } from '../../values/integer.ts';
+import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Namespace } from '../../values/value.ts';
+import { Args } from '../framework/args.ts';
+import type { DataCommand } from '../framework/define.ts';
+import { mustHaveHeadroom, mustHaveHeadroomToGoOn } from '../framework/capacity.ts';
+import { isOfOtherClass } from '../framework/ephemeral.ts';
+import type { ScriptCaller } from '../framework/script-caller.ts';
+import { CommandLookup, type NodeCommand, type ScriptEntry } from './script-lookup.ts';
+import { ScriptView } from './script-view.ts';
+import { type Steps, Unfinished } from '../framework/steps.ts';
+import { NotResident, type RunningScript, type ScriptKind, type View } from '../framework/view.ts';
+
+/** Names are full and in upper case. */
+export interface ScriptCallCounter {
+  /** Monotonic ms. */
+  nowMs(): number;
+  ended(name: string, startedMs: number, isFailed: boolean): void;
+  /** True while a client of MONITOR receives each call. */
+  readonly isWatched: boolean;
+  /** The buffers belong to the script: they are valid during the call only. */
+  watched(name: string, argv: readonly Buffer[], database: number): void;
+  /** The call was refused: a wrong number of arguments, or a command that this script must not use. */
+  refused(name: string): void;
+  /** The run is over; if it is not kept, the script is evaluated again from its start. */
+  endRun(isKept: boolean): void;
+}
+
+export interface ScriptRunnerOptions {
+  readonly host: ScriptHost;
+  /** When a script is slow (RunningScript); absent = never. `limitMs` 0: never. */
+  readonly slow?: { readonly clock: Clock; readonly limitMs: () => number };
+  /** A data command by upper-case name; subcommands as 'OBJECT|ENCODING', containers too. */
+  readonly commandOf: (name: string) => DataCommand | undefined;
+  /** The same for commands that a node answers, where there is one. */
+  readonly nodeCommandOf?: (name: string) => NodeCommand | undefined;
+  /** Holds the paused scripts until they finish. */
+  readonly paused?: Set<RunningScript>;
+  /** Counts the commands that scripts call; absent = they are not counted. */
+  readonly calls?: ScriptCallCounter;
+  /** Takes the lines of redis.log. */
+  readonly log?: ScriptLog;
+}
+
+/** Redis's remarks on the keys of scripts and functions. */
+export const WORST_WRITE = 'We cannot tell how the keys will be used so we assume the worst, RW and UPDATE';
+export const WORST_READ = 'We cannot tell how the keys will be used so we assume the worst, RO and ACCESS';
+
+/** The index of the first key in a request. */
+const FIRST_KEY = 3;
+/** Lines that one run may log; more are dropped. */
+const LOG_LINES_MAX = 100;
+const NO_VALUES: readonly Buffer[] = [];
+
+/** Shared by the scripts of a partition: the running one, and those that have paused. */
+export class ScriptRunners {
+  readonly #options: ScriptRunnerOptions;
+  readonly #entries: CommandLookup;
+  #free: ScriptRunner | null = null;
+
+  constructor(options: ScriptRunnerOptions) {
+    this.#options = options;
+    this.#entries = new CommandLookup(options.commandOf, options.nodeCommandOf ?? (() => undefined));
+  }
+
+  run(view: View, database: Namespace, script: Script): Reply {
+    const runner = this.#free ?? new ScriptRunner(this.#options, this.#entries);
+    this.#free = null;
+    try {
+      return runner.run(view, database, script);
+    } finally {
+      // The runner of a paused script stays in use.
+      if (!runner.isPaused) this.#free = runner;
+    }
+  }
+}
+
+/** A request to run a script or a function. */
+export interface Script {
+  /** SHA1 of the script, or name of the function. */
+  readonly name: string;
+  /** Empty for a function. */
+  readonly body: Buffer;
+  /** The library of the function; null for a script. */
+  readonly library: Library | null;
+  readonly argv: readonly Buffer[];
+  readonly keyCount: number;
+  readonly readOnly: boolean;
+  /** Null if the user is unrestricted. */
+  readonly caller: ScriptCaller | null;
+}
+
+class ScriptRunner implements ScriptRun, Steps, RunningScript {
+  readonly #options: ScriptRunnerOptions;
+  readonly #view = new ScriptView();
+  readonly #args = new Args();
+  readonly #entries: CommandLookup;
+  #request: View | null = null;
+  #caller: ScriptCaller | null = null;
+  #paused: PausedScript | null = null;
+  #isKilled = false;
+  #hasWritten = false;
+  #startedMs = 0;
+  /** The database's number, since the script may swap databases. */
+  #database = 0;
+  /** Log lines of the present run. */
+  #lines: { readonly level: ScriptLogLevel; readonly message: string }[] = [];
+  name = '';
+  body: Uint8Array = Buffer.alloc(0);
+  library: Library | null = null;
+  keys: readonly Buffer[] = NO_VALUES;
+  args: readonly Buffer[] = NO_VALUES;
+  readOnly = false;
+  readonly isKilled = (): boolean => this.#isKilled;
+  isPauseDue: (() => boolean) | null = null;
+  readonly #mayPause = (): boolean => this.#request?.isPauseDue === true;
+  readonly #tookPause = (script: PausedScript): void => {
+    this.#paused = script;
+  };
+
+  constructor(options: ScriptRunnerOptions, entries: CommandLookup) {
+    this.#options = options;
+    this.#entries = entries;
+  }
+
+  run(view: View, database: Namespace, script: Script): Reply {
+    const { argv, keyCount } = script;
+    this.name = script.name;
+    this.body = script.body;
+    this.library = script.library;
+    this.keys = keyCount === 0 ? NO_VALUES : argv.slice(FIRST_KEY, FIRST_KEY + keyCount);
+    this.args = argv.slice(FIRST_KEY + keyCount);
+    this.readOnly = script.readOnly;
+    this.#caller = script.caller;
+    this.isPauseDue = view.mayPause ? this.#mayPause : null;
+    this.#isKilled = false;
+    this.#hasWritten = false;
+    this.#database = view.databaseOf(database);
+    this.#request = view;
+    this.#view.attach(view);
+    const outcome = this.#guarded(() => this.#options.host.run(this, this.#tookPause));
+    if (outcome !== PAUSED) return outcome;
+    this.#startedMs = this.#options.slow?.clock.monotonicMs() ?? 0;
+    this.#options.paused?.add(this);
+    view.script = this;
+    throw new Unfinished(this);
+  }
+
+  /** Runs the script, or resumes it after a pause. */
+  #guarded(step: () => Reply | typeof PAUSED): Reply | typeof PAUSED {
+    let outcome: Reply | typeof PAUSED = null;
+    try {
+      outcome = step();
+      // Other scripts run during a pause: what this one has called is counted now.
+      if (outcome === PAUSED) this.#options.calls?.endRun(true);
+      else this.#endRun(true);
+      return outcome;
+    } catch (thrown) {
+      this.#endRun(!(thrown instanceof NotResident));
+      throw thrown;
+    } finally {
+      if (outcome !== PAUSED) this.#end();
+    }
+  }
+
+  #end(): void {
+    if (this.#paused !== null) this.#options.paused?.delete(this);
+    if (this.#request !== null) this.#request.script = null;
+    this.#request = null;
+    this.#paused = null;
+    if (this.#lines.length > 0) this.#lines = [];
+    this.#view.detach();
+    this.keys = NO_VALUES;
+    this.args = NO_VALUES;
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // A script that has paused
+
+  get isPaused(): boolean {
+    return this.#paused !== null;
+  }
+
+  next(): IteratorResult<undefined, Reply> {
+    const paused = mustExist(this.#paused, 'the script has paused');
+    const outcome = this.#guarded(() => paused.goOn());
+    return outcome === PAUSED ? { done: false, value: undefined } : { done: true, value: outcome };
+  }
+
+  return(reply: Reply): IteratorResult<undefined, Reply> {
+    this.#paused?.abandon();
+    this.#end();
+    return { done: true, value: reply };
+  }
+
+  [Symbol.iterator](): this {
+    return this;
+  }
+
+  get isSlow(): boolean {
+    const { slow } = this.#options;
+    const limitMs = slow?.limitMs() ?? 0;
+    return slow !== undefined && limitMs !== 0 && slow.clock.monotonicMs() - this.#startedMs > limitMs;
+  }
+
+  get kind(): ScriptKind {
+    return this.library === null ? 'SCRIPT' : 'FUNCTION';
+  }
+
+  /** Needed only for functions. */
+  get argv(): readonly Buffer[] {
+    const words = [this.readOnly ? 'FCALL_RO' : 'FCALL', this.name, String(this.keys.length)];
+    return [...words.map((word) => Buffer.from(word, 'latin1')), ...this.keys, ...this.args];
+  }
+
+  get busyReply(): ErrorReply {
+    return this.library === null ? BUSY_SCRIPT : BUSY_FUNCTION;
+  }
+
+  /** Monotonic ms. */
+  get startedMs(): number {
+    return this.#startedMs;
+  }
+
+  /** As scriptKill in script.c of Redis 7.2. */
+  kill(kind: ScriptKind): Reply {
+    if (this.#hasWritten) return UNKILLABLE;
+    if (kind !== this.kind) return this.busyReply;
+    this.#isKilled = true;
+    return OK;
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // Calls from the script
+
+  /**
+   * As scriptCall in script.c of Redis 7.2: unknown, arity, allowed at all, allowed to the user, allowed to write; then
+   * the command.
+   */
+  call(argv: Buffer[], mode: CallMode): Reply {
+    const entry = this.#entries.find(argv);
+    if (entry === undefined) return SCRIPT_UNKNOWN_COMMAND;
+    const { calls } = this.#options;
+    const refusal = refusalOf(entry, argv, mode, this.#caller);
+    if (refusal !== null) {
+      calls?.refused(entry.name);
+      return refusal;
+    }
+    if (calls === undefined) return this.#callEntry(entry, argv, mode);
+    const startedMs = calls.nowMs();
+    const database = this.#database;
+    let isFailed = true;
+    try {
+      const reply = this.#callEntry(entry, argv, mode);
+      isFailed = reply instanceof ErrorReply;
+      return reply;
+    } finally {
+      calls.ended(entry.name, startedMs, isFailed);
+      if (calls.isWatched) calls.watched(entry.name, argv, entry.name === 'SELECT' ? this.#database : database);
+    }
+  }
+
+  #callEntry(entry: ScriptEntry, argv: Buffer[], mode: CallMode): Reply {
+    this.#view.protocol = mode.protocol;
+    if (entry.node !== null) return entry.node.run(this.#view, argv);
+    if (entry.spec === null) return this.#callOwn(entry.name, argv);
+    if (isOfOtherClass(this.#view, entry.spec, argv)) return CROSS_CLASS;
+    this.#view.countsLookups = entry.spec.countsLookups;
+    if (!entry.isWrite)
+      return this.#view.run(entry.spec, this.#args.reset(argv, this.#view.namespaceOf(this.#database)));
+    return this.#callWrite(entry.spec, argv);
+  }
+
+  checkCommand(argv: Buffer[]): boolean | undefined {
+    const entry = this.#entries.find(argv);
+    return entry === undefined ? undefined : (this.#caller?.may(entry.name, argv) ?? true);
+  }
+
+  log(level: ScriptLogLevel, message: string): void {
+    if (this.#lines.length < LOG_LINES_MAX) this.#lines.push({ level, message });
+  }
+
+  /** Drops log lines and calls of a run that is evaluated again, since it repeats them. */
+  #endRun(isKept: boolean): void {
+    this.#options.calls?.endRun(isKept);
+    if (isKept) this.#handOnLines();
+  }
+
+  #handOnLines(): void {
+    for (const { level, message } of this.#lines) this.#options.log?.(level, message);
+  }
+
+  randomSeed(): number {
+    return this.#view.random.u32();
+  }
+
+  /** A command that replies with an error has changed nothing. */
+  #callWrite(spec: DataCommand, argv: Buffer[]): Reply {
+    if (this.#hasWritten) mustHaveHeadroomToGoOn(this.#view, spec);
+    else mustHaveHeadroom(this.#view, spec);
+    this.#hasWritten = true;
+    const savepoint = this.#view.savepoint();
+    try {
+      const reply = this.#view.run(spec, this.#args.reset(argv, this.#view.namespaceOf(this.#database)));
+      if (reply instanceof ErrorReply) this.#view.rollback(savepoint);
+      return reply;
+    } catch (error) {
+      if (error instanceof ReplyError) this.#view.rollback(savepoint);
+      throw error;
+    }
+  }
+
+  /** Commands of the session that make sense within a script; SELECT is the last of them. */
+  #callOwn(name: string, argv: Buffer[]): Reply {
+    switch (name) {
+      case 'PING':
+        return argv.length > 2 ? wrongArity(name) : (argv[1] ?? PONG);
+      case 'ECHO':
+        return argv[1] as Buffer;
+      case 'TIME': {
+        const { wallMs } = this.#view;
+        return [`${Math.floor(wallMs / 1_000)}`, `${(wallMs % 1_000) * 1_000}`];
+      }
+      default: {
+        const database = parseInt64(argv[1] as Buffer);
+        if (database === undefined) return NOT_AN_INTEGER;
+        if (this.#view.ephemeral !== undefined) return database === EPHEMERAL_DATABASE ? OK : CROSS_CLASS;
+        if (database === EPHEMERAL_DATABASE) return CROSS_CLASS;
+        if (typeof database !== 'number' || database < 0 || database >= DATABASE_COUNT) return DB_OUT_OF_RANGE;
+        this.#database = database;
+        return OK;
+      }
+    }
+  }
+}
+
+function refusalOf(
+  entry: ScriptEntry,
+  argv: readonly Buffer[],
+  { readOnly }: CallMode,
+  caller: ScriptCaller | null,
+): ErrorReply | null {
+  if (!acceptsCount(entry.arity, argv.length) || entry.spec?.hasExtraWords?.(argv) === true) return SCRIPT_WRONG_ARITY;
+  if (entry.isForbidden) return SCRIPT_NOT_ALLOWED;
+  const denied = caller === null ? null : caller.refusal(entry.name, argv);
+  if (denied !== null) return denied;
+  return entry.isWrite && readOnly ? SCRIPT_READ_ONLY : null;
+}
+
+function acceptsCount(arity: number, count: number): boolean {
+  return arity >= 0 ? count === arity : count >= -arity;
+}
+
+/** `numkeys` of a request. Throws ReplyError, `notANumber` if it is not a number. */
+export function keyCountOf(argv: readonly Buffer[], notANumber: ErrorReply): number {
+  const count = parseInt64(argv[2] ?? NO_BYTES) ?? fail(notANumber);
+  if (count > argv.length - FIRST_KEY) fail(KEY_COUNT_TOO_BIG);
+  if (count < 0) fail(KEY_COUNT_NEGATIVE);
+  return Number(count);
+}
+
+const NO_BYTES = Buffer.alloc(0);

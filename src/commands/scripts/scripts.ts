@@ -1,0 +1,158 @@
+/**
+ * EVAL and its variants. For a user with limited rights, the node of the client sends `%EVAL` and its variants: the
+ * same requests, with the rights in place of the name.
+ */
+import { fail, NO_SCRIPT, NOT_AN_INTEGER, SCRIPT_NOT_ALLOWED } from '../../resp/errors.ts';
+import type { Reply } from '../../resp/reply.ts';
+import { sha1Hex } from '../../scripting/sha1.ts';
+import type { Args } from '../framework/args.ts';
+import { type DataCommand, defineCommand } from '../framework/define.ts';
+import { createFunctionCommands, type FunctionSource } from './functions.ts';
+import { integer, key, many, optional, text } from '../framework/grammar.ts';
+import { READS_AND_UPDATES } from '../framework/key-uses.ts';
+import type { ScriptCaller } from '../framework/script-caller.ts';
+import { keyCountOf, type ScriptRunnerOptions, ScriptRunners, WORST_READ, WORST_WRITE } from './script-runner.ts';
+import type { View } from '../framework/view.ts';
+
+export interface ScriptCommandOptions extends ScriptRunnerOptions {
+  /** The body that SCRIPT LOAD or EVAL has stored under a SHA1 in lower-case hexadecimal. */
+  readonly bodyOf: (sha: string) => Buffer | undefined;
+  /** Absent: there are no functions. */
+  readonly functions?: FunctionSource;
+  /** The user that the rights with `%EVAL` stand for. Throws ReplyError. */
+  readonly callerOf?: (rights: Uint8Array) => ScriptCaller;
+}
+
+/** Specs of EVAL, FCALL and their variants. */
+export function createScriptCommands(options: ScriptCommandOptions): readonly DataCommand[] {
+  const runners = new ScriptRunners(options);
+  const runner = new StoredScripts(runners, options.bodyOf);
+  const group = 'scripting';
+  const complexity = 'Depends on the script that is executed.';
+  const flags = ['noscript', 'stale', 'skip_monitor', 'no_mandatory_keys'] as const;
+  const rest = [integer('numkeys'), optional(many(key())), optional(many(text('arg')))];
+  const specs = [
+    defineCommand({
+      name: 'EVAL',
+      group,
+      since: '2.6.0',
+      summary: 'Runs a Lua script.',
+      complexity,
+      flags,
+      args: [text('script'), ...rest],
+      keyUses: [READS_AND_UPDATES],
+      keyNotes: WORST_WRITE,
+      run: (view, args) => runner.runBody(view, args, false),
+    }),
+    defineCommand({
+      name: 'EVALSHA',
+      group,
+      since: '2.6.0',
+      summary: 'Runs a stored Lua script, named by its SHA1.',
+      complexity,
+      flags,
+      args: [text('sha1'), ...rest],
+      keyUses: [READS_AND_UPDATES],
+      run: (view, args) => runner.runDigest(view, args, false),
+    }),
+    defineCommand({
+      name: 'EVAL_RO',
+      group,
+      since: '7.0.0',
+      summary: 'Runs a read-only Lua script.',
+      complexity,
+      flags: [...flags, 'readonly'],
+      args: [text('script'), ...rest],
+      keyNotes: WORST_READ,
+      run: (view, args) => runner.runBody(view, args, true),
+    }),
+    defineCommand({
+      name: 'EVALSHA_RO',
+      group,
+      since: '7.0.0',
+      summary: 'Runs a stored read-only Lua script, named by its SHA1.',
+      complexity,
+      flags: [...flags, 'readonly'],
+      args: [text('sha1'), ...rest],
+      run: (view, args) => runner.runDigest(view, args, true),
+    }),
+  ];
+  const callerOf = options.callerOf ?? (() => fail(SCRIPT_NOT_ALLOWED));
+  return [
+    ...specs,
+    ...specs.map((spec) => forUsers(spec, runner, callerOf)),
+    ...createFunctionCommands(runners, options.functions ?? NO_FUNCTIONS, callerOf),
+  ];
+}
+
+/** `%EVAL`: the same spec for a user with limited rights. */
+function forUsers(
+  spec: DataCommand,
+  runner: StoredScripts,
+  callerOf: NonNullable<ScriptCommandOptions['callerOf']>,
+): DataCommand {
+  const isReadOnly = spec.name.endsWith('_RO');
+  const run: DataCommand['run'] = spec.name.startsWith('EVALSHA')
+    ? (view, args) => runner.runDigest(view, args, isReadOnly, callerOf(args.argv[0] ?? NO_BYTES))
+    : (view, args) => runner.runBody(view, args, isReadOnly, callerOf(args.argv[0] ?? NO_BYTES));
+  return { ...spec, name: `%${spec.name}`, origin: 'node for client', run };
+}
+
+const NO_FUNCTIONS: FunctionSource = { revision: 0, find: () => undefined };
+const SHA_LENGTH = 40;
+const NO_BYTES = Buffer.alloc(0);
+
+class StoredScripts {
+  readonly #runners: ScriptRunners;
+  readonly #bodyOf: ScriptCommandOptions['bodyOf'];
+  readonly #shas = new ShaCache();
+
+  constructor(runners: ScriptRunners, bodyOf: ScriptCommandOptions['bodyOf']) {
+    this.#runners = runners;
+    this.#bodyOf = bodyOf;
+  }
+
+  runBody(view: View, args: Args, readOnly: boolean, caller: ScriptCaller | null = null): Reply {
+    const { argv } = args;
+    const keyCount = scriptKeyCount(argv);
+    const body = argv[1] as Buffer;
+    const name = this.#shas.of(body);
+    return this.#runners.run(view, args.database, { name, body, library: null, argv, keyCount, readOnly, caller });
+  }
+
+  runDigest(view: View, args: Args, readOnly: boolean, caller: ScriptCaller | null = null): Reply {
+    const { argv } = args;
+    const digest = argv[1] as Buffer;
+    if (digest.length !== SHA_LENGTH) return NO_SCRIPT;
+    const keyCount = scriptKeyCount(argv);
+    const name = digest.toString('latin1').toLowerCase();
+    const body = this.#bodyOf(name);
+    if (body === undefined) return NO_SCRIPT;
+    return this.#runners.run(view, args.database, { name, body, library: null, argv, keyCount, readOnly, caller });
+  }
+}
+
+/** `numkeys` of EVAL and its variants; what Redis checks before it looks for the script. Throws ReplyError. */
+export function scriptKeyCount(argv: readonly Buffer[]): number {
+  return keyCountOf(argv, NOT_AN_INTEGER);
+}
+
+const CACHED_BODY_BYTES_MAX = 4_096;
+const CACHED_BODIES_MAX = 512;
+
+/** Digests of the bodies that clients repeat with EVAL: a look-up is much cheaper than SHA1. */
+class ShaCache {
+  readonly #byBody = new Map<string, string>();
+
+  of(body: Buffer): string {
+    if (body.length > CACHED_BODY_BYTES_MAX) return sha1Hex(body);
+    const content = body.toString('latin1');
+    let sha = this.#byBody.get(content);
+    if (sha === undefined) {
+      sha = sha1Hex(body);
+      if (this.#byBody.size >= CACHED_BODIES_MAX) this.#byBody.clear();
+      this.#byBody.set(content, sha);
+    }
+    return sha;
+  }
+}

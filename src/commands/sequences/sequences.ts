@@ -1,0 +1,214 @@
+/**
+ * Durable sequences: KAHUNA.SEQ. values/sequence.ts describes the guarantees for values and ids.
+ */
+import {
+  EMPTY_SEQUENCE_NAME,
+  IDEMPOTENCY_MISMATCH,
+  MAX_BELOW_START,
+  MAX_NEEDS_ASCENT,
+  NO_SEQUENCE,
+  RESERVE_COUNT,
+  SEQUENCE_EXHAUSTED,
+  SEQUENCE_EXISTS,
+  SYNTAX_ERROR,
+  ZERO_INCREMENT,
+  badIdempotencyId,
+  fail,
+  idempotencyWindowFull,
+} from '../../resp/errors.ts';
+import { MapReply, OK, type Reply } from '../../resp/reply.ts';
+import { int64 } from '../../values/integer.ts';
+import { IDEMPOTENCY_IDS_MAX, IDEMPOTENCY_ID_BYTES_MAX } from '../../values/idempotency.ts';
+import { Sequence, type SequenceParameters, allocate, createSequence, hasParameters } from '../../values/sequence.ts';
+import { SEQUENCE_NAMESPACE } from '../../values/value.ts';
+import type { Args } from '../framework/args.ts';
+import { defineCommand, defineContainer } from '../framework/define.ts';
+import { after, integer, key, optional, pattern, text } from '../framework/grammar.ts';
+import { REMOVES } from '../framework/key-uses.ts';
+import { readScanOptions } from '../keys/scans.ts';
+import { defineHelp } from '../framework/syntax.ts';
+import type { View } from '../framework/view.ts';
+
+const alwaysDurable = (): boolean => false;
+
+const create = defineCommand({
+  name: 'KAHUNA.SEQ|CREATE',
+  group: 'kahuna',
+  since: '0.1.0',
+  summary: 'Creates a sequence. Does nothing if it already exists with the same parameters.',
+  complexity: 'O(1)',
+  flags: ['write', 'denyoom', 'fast'],
+  asksEphemeral: alwaysDurable,
+  args: [
+    key('name'),
+    optional(after('START', integer('start'))),
+    optional(after('INCREMENT', integer('increment'))),
+    optional(after('MAX', integer('max'))),
+  ],
+  run: (view, args): Reply => {
+    const name = readName(args);
+    const parameters = readParameters(args);
+    const present = findSequence(view, name);
+    if (present !== undefined) return hasParameters(present, parameters) ? OK : fail(SEQUENCE_EXISTS);
+    view.put(SEQUENCE_NAMESPACE, name, createSequence(parameters, view.nowMs), 0);
+    return OK;
+  },
+});
+
+function readParameters(args: Args): SequenceParameters {
+  let start: bigint | null = null;
+  let increment: bigint | null = null;
+  let max: bigint | null = null;
+  while (args.remaining > 0) {
+    if (args.remaining < 2) fail(SYNTAX_ERROR);
+    if (start === null && args.maybeToken('START')) start = BigInt(args.integer());
+    else if (increment === null && args.maybeToken('INCREMENT')) increment = BigInt(args.integer());
+    else if (max === null && args.maybeToken('MAX')) max = BigInt(args.integer());
+    else fail(SYNTAX_ERROR);
+  }
+  const parameters = { start: start ?? 0n, increment: increment ?? 1n, max };
+  if (parameters.increment === 0n) fail(ZERO_INCREMENT);
+  if (max !== null && parameters.increment < 0n) fail(MAX_NEEDS_ASCENT);
+  if (max !== null && max < parameters.start) fail(MAX_BELOW_START);
+  return parameters;
+}
+
+const next = defineCommand({
+  name: 'KAHUNA.SEQ|NEXT',
+  group: 'kahuna',
+  since: '0.1.0',
+  summary: 'Returns the next value of a sequence. A repeated idempotency id returns the same value again.',
+  complexity: 'O(1)',
+  flags: ['write', 'denyoom', 'fast'],
+  asksEphemeral: alwaysDurable,
+  args: [key('name'), optional(after('IDEMPOTENCY', text('id')))],
+  run: (view, args): Reply => {
+    const name = readName(args);
+    return take(view, name, { count: null, id: readId(args) }).last;
+  },
+});
+
+const reserve = defineCommand({
+  name: 'KAHUNA.SEQ|RESERVE',
+  group: 'kahuna',
+  since: '0.1.0',
+  summary: 'Reserves consecutive values of a sequence, either all or none. Returns the first and the last.',
+  complexity: 'O(1)',
+  flags: ['write', 'denyoom', 'fast'],
+  asksEphemeral: alwaysDurable,
+  args: [key('name'), integer('count'), optional(after('IDEMPOTENCY', text('id')))],
+  run: (view, args): Reply => {
+    const name = readName(args);
+    const count = BigInt(args.integer());
+    if (count < 1n) fail(RESERVE_COUNT);
+    const { first, last } = take(view, name, { count, id: readId(args) });
+    return [first, last];
+  },
+});
+
+function take(
+  view: View,
+  name: string,
+  request: { readonly count: bigint | null; readonly id: string | null },
+): { readonly first: Reply; readonly last: Reply } {
+  const sequence = findSequence(view, name) ?? fail(NO_SEQUENCE);
+  const allocation = allocate(sequence, { ...request, nowMs: view.nowOf(SEQUENCE_NAMESPACE, name) });
+  switch (allocation) {
+    case 'exhausted':
+      return fail(SEQUENCE_EXHAUSTED);
+    case 'mismatch':
+      return fail(IDEMPOTENCY_MISMATCH);
+    case 'windowFull':
+      return fail(idempotencyWindowFull(IDEMPOTENCY_IDS_MAX));
+    default:
+      if (allocation.sequence !== sequence) view.put(SEQUENCE_NAMESPACE, name, allocation.sequence, 0);
+      return { first: int64(allocation.first) ?? 0, last: int64(allocation.last) ?? 0 };
+  }
+}
+
+const get = defineCommand({
+  name: 'KAHUNA.SEQ|GET',
+  group: 'kahuna',
+  since: '0.1.0',
+  summary: 'Returns the parameters and the state of a sequence.',
+  complexity: 'O(1)',
+  flags: ['readonly', 'fast'],
+  asksEphemeral: alwaysDurable,
+  args: [key('name')],
+  run: (view, args): Reply => {
+    const sequence = findSequence(view, readName(args)) ?? fail(NO_SEQUENCE);
+    return new MapReply([
+      ['current', int64(sequence.current) ?? 0],
+      ['start', int64(sequence.start) ?? 0],
+      ['increment', int64(sequence.increment) ?? 0],
+      ['max', sequence.max === null ? null : (int64(sequence.max) ?? 0)],
+      ['revision', sequence.revision],
+      ['created-at', sequence.createdAtMs],
+      ['updated-at', sequence.updatedAtMs],
+    ]);
+  },
+});
+
+const deleteCommand = defineCommand({
+  name: 'KAHUNA.SEQ|DELETE',
+  group: 'kahuna',
+  since: '0.1.0',
+  summary: 'Deletes a sequence. A sequence created later under the same name starts over.',
+  complexity: 'O(1)',
+  flags: ['write', 'fast'],
+  asksEphemeral: alwaysDurable,
+  keyUses: [REMOVES],
+  args: [key('name')],
+  run: (view, args): Reply => (view.remove(SEQUENCE_NAMESPACE, readName(args)) ? 1 : 0),
+});
+
+const list = defineCommand({
+  name: 'KAHUNA.SEQ|LIST',
+  group: 'kahuna',
+  since: '0.1.0',
+  summary: 'Iterates over the names of sequences.',
+  complexity: 'O(1) for every call. O(N) for a complete iteration, where N is the number of sequences.',
+  flags: ['readonly'],
+  asksEphemeral: alwaysDurable,
+  args: [integer('cursor'), optional(after('MATCH', pattern())), optional(after('COUNT', integer('count')))],
+  run: (view, args): Reply => {
+    const { cursor, count, matches, filter } = readScanOptions(args, false);
+    const page = view.scan({ namespace: SEQUENCE_NAMESPACE, cursor, count, matches, filter });
+    return [String(page.next), page.keys];
+  },
+});
+
+function readName(args: Args): string {
+  const name = args.key();
+  return name === '' ? fail(EMPTY_SEQUENCE_NAME) : name;
+}
+
+/** `[IDEMPOTENCY id]` to the end. */
+function readId(args: Args): string | null {
+  if (args.remaining === 0) return null;
+  if (!args.maybeToken('IDEMPOTENCY')) fail(SYNTAX_ERROR);
+  const id = args.text();
+  args.end();
+  return id.length < 1 || id.length > IDEMPOTENCY_ID_BYTES_MAX ? fail(badIdempotencyId(IDEMPOTENCY_ID_BYTES_MAX)) : id;
+}
+
+function findSequence(view: View, name: string): Sequence | undefined {
+  const value = view.find(SEQUENCE_NAMESPACE, name)?.value;
+  return value instanceof Sequence ? value : undefined;
+}
+
+const sequenceSubcommands = [create, next, reserve, get, deleteCommand, list];
+
+const sequenceCommand = defineContainer(
+  {
+    name: 'KAHUNA.SEQ',
+    group: 'kahuna',
+    since: '0.1.0',
+    summary: 'A container for commands on durable sequences.',
+    complexity: 'That of the subcommand.',
+    groupCategory: 'kahuna',
+  },
+  [...sequenceSubcommands, defineHelp('KAHUNA.SEQ', 'kahuna', '1.0.0', sequenceSubcommands)],
+);
+
+export const sequenceCommands = [sequenceCommand];
