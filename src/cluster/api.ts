@@ -2,7 +2,7 @@
  * Everything that the server may use of the cluster. src/server imports no other file of this layer.
  */
 import type { GroupId, LogIndex, NodeId, Slot, Term, Timestamp } from '../base/ids.ts';
-import type { DataCommand } from '../commands/framework/define.ts';
+import type { DataCommand } from '../commands/framework/spec.ts';
 import type { FunctionSource } from '../commands/scripts/functions.ts';
 import type { Libraries } from '../commands/framework/libraries.ts';
 import type { Publication } from '../commands/framework/publication.ts';

@@ -1,5 +1,6 @@
 /** All commands that are evaluated at a leader, group by group. */
-import { type DataCommand, commandsByName } from './framework/define.ts';
+import { commandsByName } from './framework/define.ts';
+import type { DataCommand } from './framework/spec.ts';
 import { valueDumpCommands } from './dumps/index.ts';
 import { expiryCommands } from './keys/expiry.ts';
 import { genericCommands } from './keys/generic.ts';

@@ -12,7 +12,7 @@ import type { StartingVersion } from '../cluster/members/cluster-version.ts';
 import { ClusterNode } from '../cluster/node/cluster-node.ts';
 import type { LiveTopology, Topology } from '../cluster/topology.ts';
 import { type KnownVersions, newestOf, versionNumbered, VERSIONS } from '../cluster/versions.ts';
-import type { DataCommand } from '../commands/framework/define.ts';
+import type { DataCommand } from '../commands/framework/spec.ts';
 import type { FunctionSource } from '../commands/scripts/functions.ts';
 import { dataCommands } from '../commands/index.ts';
 import { createWarmUp, WARM_UP } from '../commands/framework/warm-up-spec.ts';

@@ -5,7 +5,7 @@
 import type { Platform } from '../base/platform.ts';
 import { tagOfSlot } from '../base/slots.ts';
 import { type Cluster, WriteMark } from '../cluster/api.ts';
-import type { DataCommand } from '../commands/framework/define.ts';
+import type { DataCommand } from '../commands/framework/spec.ts';
 
 const RELEASE = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) else return 0 end";
 const OWNER = '0123456789abcdef';

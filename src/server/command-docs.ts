@@ -2,7 +2,7 @@
  * The replies of COMMAND INFO and COMMAND DOCS for one command spec (server.c addReplyCommandInfo,
  * addReplyCommandDocs).
  */
-import type { ArgSpec, CommandSpec, HiddenKeys } from '../commands/framework/define.ts';
+import type { ArgSpec, CommandSpec, HiddenKeys } from '../commands/framework/spec.ts';
 import type { KeyUse } from '../commands/framework/key-uses.ts';
 import { MapReply, SetReply, Status } from '../resp/reply.ts';
 import type { Reply } from '../resp/reply.ts';

@@ -1,7 +1,7 @@
 /**
  * One command of the table: its spec, its statistics, and the properties that the dispatcher tests, as bits.
  */
-import type { CommandFlag, CommandSpec, DataCommand } from '../commands/framework/define.ts';
+import type { CommandFlag, CommandSpec, DataCommand } from '../commands/framework/spec.ts';
 import { isAudited } from './audit/audited-commands.ts';
 import { CommandStats } from './observe/stats.ts';
 
@@ -67,7 +67,9 @@ export class CommandEntry {
   /** For scripts: the spec that runs them with the rights of a user (access/script-callers.ts). */
   readonly forUsers: DataCommand | null;
   readonly bits: number;
+  /** Copies from the spec, because specs have several shapes and the dispatcher should see only one. */
   readonly arity: number;
+  readonly hasExtraWords: CommandSpec['hasExtraWords'];
   readonly stats = new CommandStats();
   /** Subcommands by upper-case name; null if there are none. */
   readonly subcommands: Map<string, CommandEntry> | null;
@@ -80,11 +82,8 @@ export class CommandEntry {
     this.forUsers = runner.forUsers ?? null;
     this.bits = bitsOf(spec, runner.session) | bitsOfData(runner.data);
     this.arity = spec.arity;
+    this.hasExtraWords = spec.hasExtraWords;
     this.subcommands = hasSubcommands ? new Map() : null;
-  }
-
-  acceptsArgumentCount(count: number): boolean {
-    return this.arity >= 0 ? count === this.arity : count >= -this.arity;
   }
 
   /** True if it writes, or is a script that might. */

@@ -7,7 +7,7 @@
  * MEMORY DOCTOR here. A spec named 'MEMORY|USAGE' therefore joins the container 'MEMORY' wherever it was declared.
  */
 import { assert } from '../base/assert.ts';
-import type { CommandSpec, DataCommand } from '../commands/framework/define.ts';
+import type { CommandSpec, DataCommand } from '../commands/framework/spec.ts';
 import { CommandEntry, type CommandRunner, type OwnCommand } from './command-entry.ts';
 import { SPELLINGS_MAX } from './limits.ts';
 import { sessionContainer } from './session/session-container.ts';

@@ -2,7 +2,7 @@
 import type { Logger } from '../base/log.ts';
 import type { Platform } from '../base/platform.ts';
 import type { Cluster } from '../cluster/api.ts';
-import type { DataCommand } from '../commands/framework/define.ts';
+import type { DataCommand } from '../commands/framework/spec.ts';
 import type { RunningScript } from '../commands/framework/view.ts';
 import type { Settings } from '../config/live.ts';
 import type { SettingValues } from '../config/settings.ts';

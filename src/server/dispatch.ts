@@ -9,6 +9,7 @@
  */
 import { assert, mustExist } from '../base/assert.ts';
 import { databaseOfCall } from '../commands/framework/ephemeral.ts';
+import { acceptsArguments } from '../commands/framework/spec.ts';
 import {
   execAbortBecause,
   fail,
@@ -101,7 +102,7 @@ export class Dispatcher {
   dispatch(session: Session, argv: readonly Buffer[]): void {
     const entry = this.#find(session, argv);
     if (entry === null) return;
-    if (!entry.acceptsArgumentCount(argv.length) || entry.data?.hasExtraWords?.(argv) === true) {
+    if (!acceptsArguments(entry, argv)) {
       this.#reject(session, entry, wrongArity(entry.fullName));
       return;
     }

@@ -5,7 +5,7 @@ import { mustExist } from '../base/assert.ts';
 import type { Logger } from '../base/log.ts';
 import type { Platform } from '../base/platform.ts';
 import type { Cluster } from '../cluster/api.ts';
-import type { DataCommand } from '../commands/framework/define.ts';
+import type { DataCommand } from '../commands/framework/spec.ts';
 import type { RunningScript } from '../commands/framework/view.ts';
 import { eventBitsOf } from '../commands/framework/key-events.ts';
 import { rewriteConfigFile } from '../config/file.ts';

@@ -10,7 +10,7 @@ import type { Timestamp } from '../base/ids.ts';
 import { SLOT_COUNT } from '../base/ids.ts';
 import type { Random } from '../base/platform.ts';
 import type { Args } from '../commands/framework/args.ts';
-import type { DataCommand } from '../commands/framework/define.ts';
+import type { DataCommand } from '../commands/framework/spec.ts';
 import { DEFAULT_ENCODING_LIMITS } from '../commands/framework/encoding-limits.ts';
 import {
   type KeyObject,

@@ -3,7 +3,7 @@ import type { EncodingLimits } from '../commands/framework/encoding-limits.ts';
 import type { GroupId, LogIndex, NodeId } from '../base/ids.ts';
 import type { Logger } from '../base/log.ts';
 import type { Clock, Random, TimerHandle } from '../base/platform.ts';
-import type { DataCommand } from '../commands/framework/define.ts';
+import type { DataCommand } from '../commands/framework/spec.ts';
 import type { Announcement } from '../commands/framework/publication.ts';
 import type { EventDemand } from '../partition/evaluate/event-demand.ts';
 import type { JobCall, JobTransaction, Unblocking } from '../partition/evaluate/job.ts';

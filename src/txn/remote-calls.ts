@@ -17,7 +17,7 @@ import { mustExist } from '../base/assert.ts';
 import type { GroupId } from '../base/ids.ts';
 import type { InSteps } from '../base/in-steps.ts';
 import { Args } from '../commands/framework/args.ts';
-import type { CommandGroup, DataCommand, PerKey } from '../commands/framework/define.ts';
+import type { CommandGroup, DataCommand, PerKey } from '../commands/framework/spec.ts';
 import { dataCommandsByName } from '../commands/index.ts';
 import { keyIndices, keyNamespace, withOneKey } from '../commands/framework/key-indices.ts';
 import { isKeyEvent } from '../commands/framework/publication.ts';

@@ -1,6 +1,6 @@
 /** The interface through which the view of a transaction has commands evaluated at other nodes (remote-calls.ts). */
 import type { Args } from '../commands/framework/args.ts';
-import type { DataCommand } from '../commands/framework/define.ts';
+import type { DataCommand } from '../commands/framework/spec.ts';
 import type { View } from '../commands/framework/view.ts';
 import type { JobCall } from '../partition/evaluate/job.ts';
 import type { KeyName } from '../partition/records/key-locks.ts';

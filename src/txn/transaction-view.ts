@@ -20,7 +20,7 @@ import { nextTimestamp } from '../base/hlc.ts';
 import type { Timestamp } from '../base/ids.ts';
 import type { Random } from '../base/platform.ts';
 import type { Args } from '../commands/framework/args.ts';
-import type { DataCommand } from '../commands/framework/define.ts';
+import type { DataCommand } from '../commands/framework/spec.ts';
 import { KEY_EVENTS, type KeyEventName } from '../commands/framework/key-events.ts';
 import type { Publication } from '../commands/framework/publication.ts';
 import {

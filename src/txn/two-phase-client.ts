@@ -4,7 +4,7 @@
  */
 import { assert, mustExist } from '../base/assert.ts';
 import type { GroupId, Timestamp } from '../base/ids.ts';
-import type { DataCommand } from '../commands/framework/define.ts';
+import type { DataCommand } from '../commands/framework/spec.ts';
 import {
   checkSpec,
   commitSpec,

@@ -6,7 +6,7 @@ import { strict as assert } from 'node:assert';
 import { type Work, WriteMark } from '../../src/cluster/api.ts';
 import { fanOut, type FanOutHost } from '../../src/cluster/requests/fan-out.ts';
 import { Route } from '../../src/cluster/route.ts';
-import type { DataCommand } from '../../src/commands/framework/define.ts';
+import type { DataCommand } from '../../src/commands/framework/spec.ts';
 import { dataCommands } from '../../src/commands/index.ts';
 import { cursorAtSlot } from '../../src/partition/records/scanner.ts';
 import { encodeReply } from '../../src/resp/encode.ts';

@@ -11,7 +11,7 @@ import { Forwarder } from '../../src/cluster/requests/forwarder.ts';
 import { readAnswer, readUnblock, readUnblockAnswer } from '../../src/cluster/requests/request-codec.ts';
 import { Router } from '../../src/cluster/requests/router.ts';
 import { buildTopology } from '../../src/cluster/topology.ts';
-import type { DataCommand } from '../../src/commands/framework/define.ts';
+import type { DataCommand } from '../../src/commands/framework/spec.ts';
 import { dataCommands } from '../../src/commands/index.ts';
 import type { Replica } from '../../src/partition/replica/replica.ts';
 import { encodeReply } from '../../src/resp/encode.ts';

@@ -10,7 +10,7 @@ import { MESSAGE_KINDS } from '../../src/cluster/message-kinds.ts';
 import { writeReadAnswers, writeReads } from '../../src/cluster/requests/group-reads-codec.ts';
 import { GroupReads } from '../../src/cluster/requests/group-reads.ts';
 import { Route } from '../../src/cluster/route.ts';
-import type { DataCommand } from '../../src/commands/framework/define.ts';
+import type { DataCommand } from '../../src/commands/framework/spec.ts';
 import { dataCommands } from '../../src/commands/index.ts';
 import type { Job } from '../../src/partition/evaluate/job.ts';
 import { participantSpecs, readSpec } from '../../src/partition/evaluate/steps/participant.ts';

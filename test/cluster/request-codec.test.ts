@@ -7,7 +7,7 @@ import fc from 'fast-check';
 import { ByteWriter } from '../../src/base/bytes.ts';
 import { KahunaError } from '../../src/base/errors.ts';
 import { readAnswer, readRequest, writeAnswer, writeRequest } from '../../src/cluster/requests/request-codec.ts';
-import type { DataCommand } from '../../src/commands/framework/define.ts';
+import { acceptsArguments, type DataCommand } from '../../src/commands/framework/spec.ts';
 import { dataCommands } from '../../src/commands/index.ts';
 import { Job } from '../../src/partition/evaluate/job.ts';
 
@@ -27,7 +27,7 @@ const call = fc
   .map(([command, database, rest]) => {
     const least = Math.abs(command.arity);
     const argv = [...rest, ...Array.from({ length: least }, () => Buffer.from('x'))];
-    return { command, database, argv: command.arity > 0 ? argv.slice(0, least) : argv };
+    return { command, database, argv: acceptsArguments(command, argv) ? argv : argv.slice(0, least) };
   });
 const watch = fc.record(
   { database: fc.integer({ min: 0, max: 15 }), version: fc.maxSafeNat(), key: argument },

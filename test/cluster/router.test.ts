@@ -7,7 +7,7 @@ import { type Work, WriteMark } from '../../src/cluster/api.ts';
 import { Router } from '../../src/cluster/requests/router.ts';
 import type { EntryJob } from '../../src/cluster/route.ts';
 import { buildTopology } from '../../src/cluster/topology.ts';
-import type { DataCommand } from '../../src/commands/framework/define.ts';
+import type { DataCommand } from '../../src/commands/framework/spec.ts';
 import { dataCommands } from '../../src/commands/index.ts';
 import { EncodedReply, ErrorReply, type Reply } from '../../src/resp/reply.ts';
 

@@ -1,7 +1,7 @@
 /** The users of the cluster at one node, with a metadata group whose answers the test chooses. */
 import { strict as assert } from 'node:assert';
 import { SharedText, type TextGroup, userSpecs } from '../../src/cluster/metadata/shared-text.ts';
-import type { DataCommand } from '../../src/commands/framework/define.ts';
+import type { DataCommand } from '../../src/commands/framework/spec.ts';
 import type { RecordReader } from '../../src/partition/records/record-reader.ts';
 import { ErrorReply, type Reply, ReplyError } from '../../src/resp/reply.ts';
 import { VirtualTime } from '../doubles/virtual-time.ts';

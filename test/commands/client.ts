@@ -6,7 +6,7 @@
  */
 import assert from 'node:assert/strict';
 import { Args } from '../../src/commands/framework/args.ts';
-import type { DataCommand } from '../../src/commands/framework/define.ts';
+import { acceptsArguments, type DataCommand } from '../../src/commands/framework/spec.ts';
 import { dataCommandsByName } from '../../src/commands/index.ts';
 import { formatDouble } from '../../src/resp/double.ts';
 import { wrongArity } from '../../src/resp/errors.ts';
@@ -51,8 +51,7 @@ export class Client {
   call(...words: readonly Word[]): Reply {
     const argv = words.map((word) => (typeof word === 'string' ? Buffer.from(word, 'latin1') : word));
     const spec = findSpec(argv);
-    if (spec.arity >= 0 ? argv.length !== spec.arity : argv.length < -spec.arity) return wrongArity(spec.name);
-    if (spec.hasExtraWords?.(argv) === true) return wrongArity(spec.name);
+    if (!acceptsArguments(spec, argv)) return wrongArity(spec.name);
     this.onRun?.(spec.name);
     const savepoint = this.view.savepoint();
     const changes = this.view.changeCount;

@@ -3,12 +3,8 @@
  * commands were compared with COMMAND INFO.
  */
 import assert from 'node:assert/strict';
-import {
-  type CommandDefinition,
-  commandsByName,
-  defineCommand,
-  deriveSpec,
-} from '../../src/commands/framework/define.ts';
+import { commandsByName, defineCommand, deriveSpec } from '../../src/commands/framework/define.ts';
+import type { CommandDefinition } from '../../src/commands/framework/spec.ts';
 import {
   after,
   block,

@@ -1,5 +1,5 @@
 /** The page docs/reference/commands.md, from the specs. */
-import type { CommandSpec } from '../../src/commands/framework/define.ts';
+import type { CommandSpec } from '../../src/commands/framework/spec.ts';
 import { syntaxOf } from '../../src/commands/framework/syntax.ts';
 import {
   IDEMPOTENCY_IDS_MAX,

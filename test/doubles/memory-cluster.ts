@@ -27,7 +27,7 @@ import type {
 import type { HoldsApi } from '../../src/cluster/holds.ts';
 import { ReplicatedFunctions } from '../../src/cluster/metadata/function-catalog.ts';
 import { ClusterPubSub } from '../../src/cluster/pubsub/pubsub.ts';
-import type { DataCommand } from '../../src/commands/framework/define.ts';
+import type { DataCommand } from '../../src/commands/framework/spec.ts';
 import { EventDemand } from '../../src/partition/evaluate/event-demand.ts';
 import { type KeyspaceCounts, KeyspaceStats } from '../../src/partition/evaluate/keyspace-stats.ts';
 import { encodeReply } from '../../src/resp/encode.ts';

@@ -11,7 +11,7 @@ import { msOfTimestamp, nextTimestamp } from '../../src/base/hlc.ts';
 import type { Timestamp } from '../../src/base/ids.ts';
 import type { Random } from '../../src/base/platform.ts';
 import type { Args } from '../../src/commands/framework/args.ts';
-import type { DataCommand } from '../../src/commands/framework/define.ts';
+import type { DataCommand } from '../../src/commands/framework/spec.ts';
 import type { KeyEventName } from '../../src/commands/framework/key-events.ts';
 import type { Publication } from '../../src/commands/framework/publication.ts';
 import type {

@@ -3,7 +3,7 @@
  * node that leads some of the keys and forwards the rest.
  */
 import assert from 'node:assert/strict';
-import type { ArgSpec } from '../../src/commands/framework/define.ts';
+import type { ArgSpec } from '../../src/commands/framework/spec.ts';
 import type { RunningNode } from '../../src/node/compose.ts';
 import { ErrorReply, type Reply } from '../../src/resp/reply.ts';
 import type { CommandEntry } from '../../src/server/command-entry.ts';
@@ -34,7 +34,7 @@ function requestOf(entry: CommandEntry, key: string): string[] {
   const request = [...entry.fullName.split('|'), ...entry.spec.args.flatMap((arg) => shortest(arg, key))];
   // EVAL and its kin may have no keys; here each names one.
   if (entry.spec.flags.includes('no_mandatory_keys')) request.push(key);
-  while (!entry.acceptsArgumentCount(request.length)) request.push('1');
+  while (request.length < Math.abs(entry.arity)) request.push('1');
   return request;
 }
 

@@ -218,6 +218,9 @@ describe('the ephemeral class', () => {
         assert.match(await client(`KAHUNA.${wrong}`), /wrong number of arguments/);
         await client('SET guarded 1');
         assert.match(await client('EXEC'), /^EXECABORT/);
+        assert.match(await client(`ACL DRYRUN default KAHUNA.${wrong}`), /wrong number of arguments/);
+        assert.match(await client(`KAHUNA.EXPLAIN KAHUNA.${wrong}`), /wrong number of arguments/);
+        assert.match(await client(`COMMAND GETKEYS KAHUNA.${wrong}`), /Invalid number of arguments/);
       }
       const script = 'redis.call("KAHUNA.FENCE","l",1,"EPHEMERL")redis.call("SET","guarded",1)';
       assert.match(await client(`EVAL ${script} 0`), /Wrong number of args/);

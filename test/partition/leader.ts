@@ -8,7 +8,7 @@ import { silentLogger } from '../../src/base/log.ts';
 import type { Timers } from '../../src/base/platform.ts';
 import { tagOfSlot } from '../../src/base/slots.ts';
 import { slotOfKey } from '../../src/base/slots.ts';
-import type { DataCommand } from '../../src/commands/framework/define.ts';
+import type { DataCommand } from '../../src/commands/framework/spec.ts';
 import { dataCommands } from '../../src/commands/index.ts';
 import { floorSpec, holdSpec } from '../../src/partition/evaluate/hold-specs.ts';
 import { Job, type JobOwner } from '../../src/partition/evaluate/job.ts';

@@ -1,6 +1,6 @@
 /** Runs EVAL and its kin on a MemoryView, as the leader of a partition would. */
 import { Args } from '../../src/commands/framework/args.ts';
-import type { DataCommand } from '../../src/commands/framework/define.ts';
+import type { DataCommand } from '../../src/commands/framework/spec.ts';
 import { dataCommandsByName } from '../../src/commands/index.ts';
 import { createScriptCommands, type ScriptCommandOptions } from '../../src/commands/scripts/scripts.ts';
 import { ReplyBuffer } from '../../src/resp/encode.ts';

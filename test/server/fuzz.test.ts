@@ -154,7 +154,7 @@ describe('every spec', () => {
     for (const entry of world.server.context.table.all()) {
       if (PECULIAR.has(entry.fullName)) continue;
       const reply = await client.call(...entry.fullName.split('|'));
-      const isEnough = entry.acceptsArgumentCount(entry.fullName.split('|').length);
+      const isEnough = entry.fullName.split('|').length >= Math.abs(entry.arity);
       if (!isEnough)
         assert.ok(reply instanceof ErrorReply && /wrong number of arguments/.test(reply.text), entry.fullName);
       await client.raw('RESET\r\n');

@@ -10,7 +10,7 @@ import type { LogFields, Logger } from '../../src/base/log.ts';
 import { silentLogger } from '../../src/base/log.ts';
 import type { TimerHandle } from '../../src/base/platform.ts';
 import type { Publication } from '../../src/commands/framework/publication.ts';
-import type { DataCommand } from '../../src/commands/framework/define.ts';
+import type { DataCommand } from '../../src/commands/framework/spec.ts';
 import { dataCommands } from '../../src/commands/index.ts';
 import type { JobCall, JobWatch } from '../../src/partition/evaluate/job.ts';
 import { EventDemand } from '../../src/partition/evaluate/event-demand.ts';

@@ -2,7 +2,8 @@
  * Internal commands that nodes send each other; clients cannot call them.
  */
 import { timestampFromMs } from '../../base/hlc.ts';
-import { type DataCommand, defineCommand } from '../../commands/framework/define.ts';
+import { defineCommand } from '../../commands/framework/define.ts';
+import type { DataCommand } from '../../commands/framework/spec.ts';
 import { backupChangesSpec, backupLoadSpec, backupPageSpec } from '../../partition/evaluate/backup-specs.ts';
 import { evaluationOf } from '../../partition/evaluate/hold-specs.ts';
 import type { KeyspaceCounts } from '../../partition/evaluate/keyspace-stats.ts';

@@ -8,7 +8,8 @@
 import { createHash } from 'node:crypto';
 import { assert } from '../../base/assert.ts';
 import type { LogIndex, Timestamp } from '../../base/ids.ts';
-import { type DataCommand, defineCommand } from '../../commands/framework/define.ts';
+import { defineCommand } from '../../commands/framework/define.ts';
+import type { DataCommand } from '../../commands/framework/spec.ts';
 import { ReplicaDamaged } from '../../partition/damage.ts';
 import type { Job } from '../../partition/evaluate/job.ts';
 import type { PartitionState } from '../../partition/records/partition-state.ts';

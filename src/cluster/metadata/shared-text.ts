@@ -11,7 +11,8 @@
 import { assert } from '../../base/assert.ts';
 import type { LogIndex } from '../../base/ids.ts';
 import type { TimerHandle, Timers } from '../../base/platform.ts';
-import { type DataCommand, defineCommand } from '../../commands/framework/define.ts';
+import { defineCommand } from '../../commands/framework/define.ts';
+import type { DataCommand } from '../../commands/framework/spec.ts';
 import { ReplicaDamaged } from '../../partition/damage.ts';
 import type { RecordReader } from '../../partition/records/record-reader.ts';
 import { ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';

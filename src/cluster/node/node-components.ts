@@ -6,7 +6,7 @@ import { Alarm } from '../../base/alarm.ts';
 import { mustExist } from '../../base/assert.ts';
 import { EPHEMERAL_GROUP, type GroupId, METADATA_GROUP, SLOT_COUNT, type Term } from '../../base/ids.ts';
 import { slotOfKey, slotOfPrefix, tagOfSlot } from '../../base/slots.ts';
-import type { DataCommand } from '../../commands/framework/define.ts';
+import type { DataCommand } from '../../commands/framework/spec.ts';
 import type { Job } from '../../partition/evaluate/job.ts';
 import { floorSpec, holdSpec } from '../../partition/evaluate/hold-specs.ts';
 import { EventDemand } from '../../partition/evaluate/event-demand.ts';

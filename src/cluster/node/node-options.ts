@@ -4,7 +4,7 @@
 import type { EncodingLimits } from '../../commands/framework/encoding-limits.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Platform } from '../../base/platform.ts';
-import type { DataCommand } from '../../commands/framework/define.ts';
+import type { DataCommand } from '../../commands/framework/spec.ts';
 import type { FunctionSource } from '../../commands/scripts/functions.ts';
 import type { MemoryBudget } from '../../partition/evaluate/resident.ts';
 import type { HistorySettings } from '../../partition/replica/history-keeper.ts';

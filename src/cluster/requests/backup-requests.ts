@@ -2,7 +2,7 @@
 import { KahunaError } from '../../base/errors.ts';
 import { timestampFromMs } from '../../base/hlc.ts';
 import { type GroupId, METADATA_GROUP, type Slot, type Timestamp } from '../../base/ids.ts';
-import type { DataCommand } from '../../commands/framework/define.ts';
+import type { DataCommand } from '../../commands/framework/spec.ts';
 import { backupChangesSpec, backupLoadSpec, backupPageSpec } from '../../partition/evaluate/backup-specs.ts';
 import { keysAtSpec } from '../../partition/evaluate/as-of-specs.ts';
 import {

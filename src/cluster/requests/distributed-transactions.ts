@@ -11,7 +11,7 @@ import { assert } from '../../base/assert.ts';
 import type { GroupId, NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Clock, Random, TimerHandle, Timers } from '../../base/platform.ts';
-import type { DataCommand } from '../../commands/framework/define.ts';
+import type { DataCommand } from '../../commands/framework/spec.ts';
 import type { Announcement } from '../../commands/framework/publication.ts';
 import type { JobCall, Unblocking } from '../../partition/evaluate/job.ts';
 import type { EventDemand } from '../../partition/evaluate/event-demand.ts';

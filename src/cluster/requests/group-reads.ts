@@ -22,7 +22,7 @@
 import { KahunaError } from '../../base/errors.ts';
 import type { GroupId, LogIndex, NodeId, Term } from '../../base/ids.ts';
 import { NumberMap } from '../../base/number-map.ts';
-import type { DataCommand } from '../../commands/framework/define.ts';
+import type { DataCommand } from '../../commands/framework/spec.ts';
 import { Job, type JobCall, type JobOwner } from '../../partition/evaluate/job.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { tryAgain } from '../../resp/errors.ts';

@@ -16,7 +16,7 @@
 import { ByteReader, type ByteWriter } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
 import type { GroupId, LogIndex, Term } from '../../base/ids.ts';
-import type { DataCommand } from '../../commands/framework/define.ts';
+import { acceptsArguments, type DataCommand } from '../../commands/framework/spec.ts';
 import type { Job, JobCall, JobTransaction, JobWatch, Unblocking } from '../../partition/evaluate/job.ts';
 import type { Protocol } from '../../resp/reply.ts';
 import { DATABASE_COUNT, EPHEMERAL_DATABASE } from '../../values/value.ts';
@@ -175,9 +175,7 @@ function readCall(
   for (let left = reader.u32(); left > 0; left--) argv.push(readBuffer(reader, own));
   const command = commandOf(name);
   if (command === undefined) return name;
-  const { arity } = command;
-  if (arity >= 0 ? argv.length !== arity : argv.length < -arity)
-    throw malformed(`${name} has ${argv.length} arguments`);
+  if (!acceptsArguments(command, argv)) throw malformed(`${name} has ${argv.length} arguments`);
   return { command, argv, database: checkedDatabase(database) };
 }
 

@@ -3,7 +3,7 @@
  * flag `denyoom`.
  */
 import { EPHEMERAL_FULL, fail } from '../../resp/errors.ts';
-import type { DataCommand } from './define.ts';
+import type { DataCommand } from './spec.ts';
 import type { View } from './view.ts';
 
 /** Throws ReplyError if the command needs more headroom than is left. */

@@ -3,7 +3,7 @@
  * EPHEMERAL. It has a Raft group of its own (cluster/ephemeral/), so no evaluation sees both classes.
  */
 import { EPHEMERAL_DATABASE } from '../../values/value.ts';
-import type { DataCommand } from './define.ts';
+import type { DataCommand } from './spec.ts';
 import type { View } from './view.ts';
 
 /**

@@ -1,5 +1,5 @@
 /** Helpers for writing the argument grammar of a spec, so that it reads like the command's own syntax line. */
-import type { ArgSpec } from './define.ts';
+import type { ArgSpec } from './spec.ts';
 
 export const key = (name = 'key'): ArgSpec => ({ name, type: 'key' });
 export const text = (name: string): ArgSpec => ({ name, type: 'string' });

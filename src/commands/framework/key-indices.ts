@@ -1,7 +1,7 @@
 /** Finds the keys of a request, for routing, COMMAND GETKEYS and KAHUNA.EXPLAIN. */
 import { ReplyError } from '../../resp/reply.ts';
 import { LOCK_NAMESPACE, SEQUENCE_NAMESPACE, type Namespace } from '../../values/value.ts';
-import type { CommandSpec } from './define.ts';
+import type { CommandSpec } from './spec.ts';
 import type { KeyUse } from './key-uses.ts';
 
 /** Indices in argv, in order. Throws ReplyError if movable keys cannot be found in a malformed request. */

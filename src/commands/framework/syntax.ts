@@ -2,7 +2,8 @@
  * Syntax lines from the argument grammar: what HELP and the documentation show. `SET key value [NX | XX] [EX seconds]`
  */
 import { type Reply, Status } from '../../resp/reply.ts';
-import { type ArgSpec, type CommandSpec, type DataCommand, defineCommand } from './define.ts';
+import { defineCommand } from './define.ts';
+import type { ArgSpec, CommandSpec, DataCommand } from './spec.ts';
 
 /** The name as users type it, and its arguments. */
 export function syntaxOf(command: CommandSpec): string {

@@ -12,7 +12,7 @@ import type { WantedRange } from '../../values/collections/name-ranges.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
 import type { Namespace, Value } from '../../values/value.ts';
 import type { Args } from './args.ts';
-import type { DataCommand } from './define.ts';
+import type { DataCommand } from './spec.ts';
 import type { EncodingLimits } from './encoding-limits.ts';
 import type { KeyEventName } from './key-events.ts';
 import type { Publication } from './publication.ts';

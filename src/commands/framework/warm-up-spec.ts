@@ -5,7 +5,8 @@
 import { ReplyError } from '../../resp/reply.ts';
 import { LOCK_NAMESPACE } from '../../values/value.ts';
 import { Args } from './args.ts';
-import { type DataCommand, defineCommand } from './define.ts';
+import { defineCommand } from './define.ts';
+import type { DataCommand } from './spec.ts';
 import { key, many, text } from './grammar.ts';
 
 export const WARM_UP = '%REHEARSE';

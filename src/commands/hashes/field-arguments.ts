@@ -14,7 +14,7 @@ import {
 import type { ErrorReply } from '../../resp/reply.ts';
 import { parseInt64 } from '../../values/integer.ts';
 import type { Args } from '../framework/args.ts';
-import type { ArgSpec } from '../framework/define.ts';
+import type { ArgSpec } from '../framework/spec.ts';
 import type { KeyRef } from '../collections/elements.ts';
 import { fromWall } from '../framework/expiry-time.ts';
 import { after, block, integer, many, text } from '../framework/grammar.ts';

@@ -11,7 +11,8 @@ import {
 } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { Args } from '../framework/args.ts';
-import { type DataCommand, defineCommand } from '../framework/define.ts';
+import { defineCommand } from '../framework/define.ts';
+import type { DataCommand } from '../framework/spec.ts';
 import { type Elements, openElements, readElement, readKeyRef } from '../collections/elements.ts';
 import { toWall } from '../framework/expiry-time.ts';
 import { conditionGrammar, Conditions, passes } from '../keys/expiry.ts';

@@ -10,7 +10,8 @@ import {
 import type { Reply } from '../../resp/reply.ts';
 import { parseInt64 } from '../../values/integer.ts';
 import type { Args } from '../framework/args.ts';
-import { type DataCommand, defineCommand } from '../framework/define.ts';
+import { defineCommand } from '../framework/define.ts';
+import type { DataCommand } from '../framework/spec.ts';
 import { absoluteMs, fromWall, toWall } from '../framework/expiry-time.ts';
 import { integer, key, oneOf, optional, token, unixTime } from '../framework/grammar.ts';
 import { UPDATES } from '../framework/key-uses.ts';

@@ -1,7 +1,8 @@
 /** List commands that wait for an element (t_list.c, Redis 7.2). */
 import type { Reply } from '../../resp/reply.ts';
 import { waitForElements } from '../framework/blocking.ts';
-import { type DataCommand, defineCommand } from '../framework/define.ts';
+import { defineCommand } from '../framework/define.ts';
+import type { DataCommand } from '../framework/spec.ts';
 import { type KeyRef, readKeyRef } from '../collections/elements.ts';
 import { after, double, integer, key, many, optional } from '../framework/grammar.ts';
 import { EXTENDS, TAKES } from '../framework/key-uses.ts';

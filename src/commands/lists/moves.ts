@@ -2,7 +2,8 @@
 import { fail, SYNTAX_ERROR } from '../../resp/errors.ts';
 import { NULL_ARRAY, type Reply } from '../../resp/reply.ts';
 import type { Args } from '../framework/args.ts';
-import { type ArgSpec, defineCommand } from '../framework/define.ts';
+import { defineCommand } from '../framework/define.ts';
+import type { ArgSpec } from '../framework/spec.ts';
 import { type KeyRef, readKeyRef } from '../collections/elements.ts';
 import { after, integer, key, many, oneOf, optional, token } from '../framework/grammar.ts';
 import { EXTENDS, TAKES } from '../framework/key-uses.ts';

@@ -2,7 +2,8 @@
 import { fail, MUST_BE_POSITIVE, wrongArity } from '../../resp/errors.ts';
 import { NULL_ARRAY, type Reply } from '../../resp/reply.ts';
 import { clampToSafe, parseInt64 } from '../../values/integer.ts';
-import { type DataCommand, defineCommand, NEEDS_NO_CLOCK } from '../framework/define.ts';
+import { defineCommand, NEEDS_NO_CLOCK } from '../framework/define.ts';
+import type { DataCommand } from '../framework/spec.ts';
 import { type KeyRef, readElement, readKeyRef } from '../collections/elements.ts';
 import { integer, key, many, optional, text } from '../framework/grammar.ts';
 import { EXTENDS, INSPECTS, TAKES } from '../framework/key-uses.ts';

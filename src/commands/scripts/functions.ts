@@ -6,7 +6,8 @@
 import { fail, FUNCTION_KEY_COUNT, FUNCTION_NOT_FOUND, tryAgain } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { Args } from '../framework/args.ts';
-import { type DataCommand, defineCommand } from '../framework/define.ts';
+import { defineCommand } from '../framework/define.ts';
+import type { DataCommand } from '../framework/spec.ts';
 import { integer, key, many, optional, text } from '../framework/grammar.ts';
 import { READS_AND_UPDATES } from '../framework/key-uses.ts';
 import type { FoundFunction } from '../framework/libraries.ts';

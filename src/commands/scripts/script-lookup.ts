@@ -2,7 +2,7 @@
  * Finds the command that a script names, and its rules for scripts. Hot path: `find`.
  */
 import type { Reply } from '../../resp/reply.ts';
-import type { DataCommand } from '../framework/define.ts';
+import type { Arity, DataCommand } from '../framework/spec.ts';
 import type { View } from '../framework/view.ts';
 
 /** A command that describes the node or the cluster, and is answered without a connection: INFO. */
@@ -15,9 +15,8 @@ export interface NodeCommand {
   readonly run: (view: View, argv: readonly Buffer[]) => Reply;
 }
 
-export interface ScriptEntry {
+export interface ScriptEntry extends Arity {
   readonly name: string;
-  readonly arity: number;
   /** Both are null for commands that scripts.ts handles itself, and for forbidden ones. */
   readonly spec: DataCommand | null;
   readonly node: NodeCommand | null;
@@ -158,12 +157,13 @@ export class CommandLookup {
   #entryOf(name: string): ScriptEntry | undefined {
     const spec = this.#commandOf(name);
     if (spec !== undefined) {
+      const { arity, hasExtraWords, subcommands, flags } = spec;
       return {
-        ...{ name, arity: spec.arity, spec, node: null, hasSubcommands: spec.subcommands.length > 0 },
-        ...{ isWrite: spec.flags.includes('write'), isForbidden: spec.flags.includes('noscript') },
+        ...{ name, arity, hasExtraWords, spec, node: null, hasSubcommands: subcommands.length > 0 },
+        ...{ isWrite: flags.includes('write'), isForbidden: flags.includes('noscript') },
       };
     }
-    const rest = { name, spec: null, node: null, hasSubcommands: false, isWrite: false };
+    const rest = { name, hasExtraWords: null, spec: null, node: null, hasSubcommands: false, isWrite: false };
     const node = this.#nodeCommandOf(name);
     if (node !== undefined) {
       const { arity, hasSubcommands, isWrite } = node;

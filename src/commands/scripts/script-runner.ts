@@ -35,7 +35,7 @@ import type { CallMode, ScriptLog, ScriptLogLevel, ScriptRun } from '../../scrip
 import { parseInt64 } from '../../values/integer.ts';
 import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Namespace } from '../../values/value.ts';
 import { Args } from '../framework/args.ts';
-import type { DataCommand } from '../framework/define.ts';
+import { acceptsArguments, type DataCommand } from '../framework/spec.ts';
 import { mustHaveHeadroom, mustHaveHeadroomToGoOn } from '../framework/capacity.ts';
 import { isOfOtherClass } from '../framework/ephemeral.ts';
 import type { ScriptCaller } from '../framework/script-caller.ts';
@@ -373,15 +373,11 @@ function refusalOf(
   { readOnly }: CallMode,
   caller: ScriptCaller | null,
 ): ErrorReply | null {
-  if (!acceptsCount(entry.arity, argv.length) || entry.spec?.hasExtraWords?.(argv) === true) return SCRIPT_WRONG_ARITY;
+  if (!acceptsArguments(entry, argv)) return SCRIPT_WRONG_ARITY;
   if (entry.isForbidden) return SCRIPT_NOT_ALLOWED;
   const denied = caller === null ? null : caller.refusal(entry.name, argv);
   if (denied !== null) return denied;
   return entry.isWrite && readOnly ? SCRIPT_READ_ONLY : null;
-}
-
-function acceptsCount(arity: number, count: number): boolean {
-  return arity >= 0 ? count === arity : count >= -arity;
 }
 
 /** `numkeys` of a request. Throws ReplyError, `notANumber` if it is not a number. */

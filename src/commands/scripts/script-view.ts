@@ -9,7 +9,7 @@ import type { LargeCollection } from '../../values/collections/large.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
 import type { Namespace, Value } from '../../values/value.ts';
 import type { Args } from '../framework/args.ts';
-import type { DataCommand } from '../framework/define.ts';
+import type { DataCommand } from '../framework/spec.ts';
 import type { EncodingLimits } from '../framework/encoding-limits.ts';
 import type { KeyEventName } from '../framework/key-events.ts';
 import type { Publication } from '../framework/publication.ts';

@@ -6,7 +6,8 @@ import { fail, NO_SCRIPT, NOT_AN_INTEGER, SCRIPT_NOT_ALLOWED } from '../../resp/
 import type { Reply } from '../../resp/reply.ts';
 import { sha1Hex } from '../../scripting/sha1.ts';
 import type { Args } from '../framework/args.ts';
-import { type DataCommand, defineCommand } from '../framework/define.ts';
+import { defineCommand } from '../framework/define.ts';
+import type { DataCommand } from '../framework/spec.ts';
 import { createFunctionCommands, type FunctionSource } from './functions.ts';
 import { integer, key, many, optional, text } from '../framework/grammar.ts';
 import { READS_AND_UPDATES } from '../framework/key-uses.ts';

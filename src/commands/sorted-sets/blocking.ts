@@ -2,7 +2,8 @@
 import type { InSteps } from '../../base/in-steps.ts';
 import { DoubleReply, NULL_ARRAY, type Reply } from '../../resp/reply.ts';
 import { waitForElements } from '../framework/blocking.ts';
-import { type DataCommand, defineCommand } from '../framework/define.ts';
+import { defineCommand } from '../framework/define.ts';
+import type { DataCommand } from '../framework/spec.ts';
 import { type KeyRef, readKeyRef } from '../collections/elements.ts';
 import { after, double, integer, key, many, oneOf, optional, token } from '../framework/grammar.ts';
 import { TAKES } from '../framework/key-uses.ts';

@@ -4,7 +4,8 @@ import { fail, LIMIT_BY_RANK, NOT_AN_INTEGER, SCORES_BY_LEX, SYNTAX_ERROR } from
 import type { Reply } from '../../resp/reply.ts';
 import { parseInt64Text } from '../../values/integer.ts';
 import type { Args } from '../framework/args.ts';
-import { type ArgSpec, type DataCommand, defineCommand } from '../framework/define.ts';
+import { defineCommand } from '../framework/define.ts';
+import type { ArgSpec, DataCommand } from '../framework/spec.ts';
 import { type KeyRef, readKeyRef } from '../collections/elements.ts';
 import { after, block, double, integer, key, oneOf, optional, text, token } from '../framework/grammar.ts';
 import { READS, REPLACES } from '../framework/key-uses.ts';

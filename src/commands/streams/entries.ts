@@ -29,7 +29,8 @@ import {
 } from '../../values/streams/stream-id.ts';
 import { AnswerSize } from '../framework/answer-size.ts';
 import type { Args } from '../framework/args.ts';
-import { type DataCommand, defineCommand } from '../framework/define.ts';
+import { defineCommand } from '../framework/define.ts';
+import type { DataCommand } from '../framework/spec.ts';
 import { readElement, readKeyRef } from '../collections/elements.ts';
 import { after, block, integer, key, many, oneOf, optional, text, token } from '../framework/grammar.ts';
 import { INSPECTS, REMOVES_FROM, UPDATES } from '../framework/key-uses.ts';

@@ -3,7 +3,7 @@
  * call them.
  */
 import { assert } from '../../base/assert.ts';
-import type { DataCommand } from '../../commands/framework/define.ts';
+import type { DataCommand } from '../../commands/framework/spec.ts';
 import { databaseSwapped, NO_HISTORY } from '../../resp/errors.ts';
 import { ReplyError } from '../../resp/reply.ts';
 import {

@@ -17,7 +17,7 @@ import { type LogIndex, SLOT_COUNT, type Timestamp } from '../../base/ids.ts';
 import { isPauseDue } from '../../base/pause.ts';
 import type { Random } from '../../base/platform.ts';
 import type { Args } from '../../commands/framework/args.ts';
-import type { DataCommand } from '../../commands/framework/define.ts';
+import type { DataCommand } from '../../commands/framework/spec.ts';
 import type { EncodingLimits } from '../../commands/framework/encoding-limits.ts';
 import { KEY_EVENTS, type KeyEventName } from '../../commands/framework/key-events.ts';
 import type { Publication } from '../../commands/framework/publication.ts';

@@ -3,7 +3,7 @@
  * passes through evaluation, the batch and the answer.
  */
 import type { LogIndex, NodeId, Timestamp } from '../../base/ids.ts';
-import type { DataCommand } from '../../commands/framework/define.ts';
+import type { DataCommand } from '../../commands/framework/spec.ts';
 import { TAKES } from '../../commands/framework/key-uses.ts';
 import type { Protocol, Reply } from '../../resp/reply.ts';
 import type { Namespace } from '../../values/value.ts';

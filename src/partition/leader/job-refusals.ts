@@ -1,7 +1,7 @@
 /**
  * Answers that refuse a job, and properties of jobs that decide how it may be refused.
  */
-import type { CommandOrigin } from '../../commands/framework/define.ts';
+import type { CommandOrigin } from '../../commands/framework/spec.ts';
 import { KEY_EVENTS } from '../../commands/framework/key-events.ts';
 import { tryAgain, uncertain } from '../../resp/errors.ts';
 import type { ScriptKind } from '../../commands/framework/view.ts';

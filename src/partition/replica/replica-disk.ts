@@ -10,7 +10,7 @@
  */
 import { METADATA_GROUP, type GroupId, type NodeId } from '../../base/ids.ts';
 import type { Clock } from '../../base/platform.ts';
-import type { DataCommand } from '../../commands/framework/define.ts';
+import type { DataCommand } from '../../commands/framework/spec.ts';
 import type { RaftCore } from '../../raft/core.ts';
 import { ENTRY_TYPES, type Entry } from '../../raft/types.ts';
 import { DISK_EXHAUSTED, DISK_LOW, DISK_TOO_SMALL } from '../../resp/errors.ts';

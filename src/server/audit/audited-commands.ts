@@ -1,5 +1,5 @@
 /** Which commands the audit log records, and how much of their arguments. */
-import type { CommandSpec } from '../../commands/framework/define.ts';
+import type { CommandSpec } from '../../commands/framework/spec.ts';
 import { findSetting, specOf } from '../../config/live.ts';
 
 /** Without Redis's flag `admin`, but they concern all clients. */

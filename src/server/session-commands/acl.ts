@@ -1,5 +1,6 @@
 /** ACL: users and their rights (server/access/). */
 import { integer, many, oneOf, optional, text, token } from '../../commands/framework/grammar.ts';
+import { acceptsArguments } from '../../commands/framework/spec.ts';
 import { cString, fail, genericError, unknownSubcommandOrArity, wrongArity } from '../../resp/errors.ts';
 import { MapReply, OK, SetReply } from '../../resp/reply.ts';
 import type { ErrorReply, Reply } from '../../resp/reply.ts';
@@ -161,7 +162,7 @@ const dryRun = sessionCommand({
     const user = context.users.get(textAt(argv, 2)) ?? fail(noSuchUser(textAt(argv, 2)));
     const request = argv.slice(3);
     const entry = table.resolveWhole(request) ?? fail(genericError(`Command '${cString(textAt(argv, 3))}' not found`));
-    if (!entry.acceptsArgumentCount(request.length)) return fail(wrongArity(entry.fullName));
+    if (!acceptsArguments(entry.spec, request)) return fail(wrongArity(entry.fullName));
     const denial = user.rights?.denial(entry, request) ?? null;
     return denial === null ? OK : latin1(missingRight(denial, { user, entry, argv: request }, true));
   },

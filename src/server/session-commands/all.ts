@@ -1,5 +1,5 @@
 /** Every session command. */
-import type { CommandSpec } from '../../commands/framework/define.ts';
+import type { CommandSpec } from '../../commands/framework/spec.ts';
 import type { SessionCommand } from '../session/session-command.ts';
 import { aclCommands } from './acl.ts';
 import { clientCommands } from './client.ts';

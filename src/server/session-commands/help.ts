@@ -1,5 +1,5 @@
 /** HELP subcommands: the table has the syntax and the summary of each subcommand. */
-import type { CommandDefinition } from '../../commands/framework/define.ts';
+import type { CommandDefinition } from '../../commands/framework/spec.ts';
 import { helpLines } from '../../commands/framework/syntax.ts';
 import { forScriptsToo, type SessionCommand, sessionCommand } from '../session/session-command.ts';
 

@@ -1,5 +1,5 @@
 /** The commands of sessions that scripts may call too, since they need no connection. */
-import type { CommandSpec } from '../../commands/framework/define.ts';
+import type { CommandSpec } from '../../commands/framework/spec.ts';
 import type { NodeCommand } from '../../commands/scripts/script-lookup.ts';
 import type { View } from '../../commands/framework/view.ts';
 import { fail, LOADING, unknownSubcommand } from '../../resp/errors.ts';

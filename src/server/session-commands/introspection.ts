@@ -2,6 +2,7 @@
 import { after, many, oneOf, optional, pattern, text } from '../../commands/framework/grammar.ts';
 import { keyIndices, keyUse } from '../../commands/framework/key-indices.ts';
 import { NO_KEY } from '../../commands/framework/key-uses.ts';
+import { acceptsArguments } from '../../commands/framework/spec.ts';
 import { encodeReply } from '../../resp/encode.ts';
 import {
   COMMAND_ARGUMENTS_INVALID,
@@ -174,7 +175,7 @@ function keysIn(table: CommandTable, argv: readonly Buffer[]): { entry: CommandE
   const entry = table.resolveWhole(request) ?? fail(COMMAND_INVALID);
   const { keys: places, keysOf, keyUses } = entry.spec;
   if ((places.first === 0 && keysOf === null) || keyUses[0] === NO_KEY) return fail(COMMAND_NO_KEYS);
-  if (!entry.acceptsArgumentCount(request.length)) return fail(COMMAND_ARITY_INVALID);
+  if (!acceptsArguments(entry.spec, request)) return fail(COMMAND_ARITY_INVALID);
   const keys = keyIndices(entry.spec, request).flatMap((i) => request[i] ?? []);
   if (keys.length === 0 && !entry.spec.flags.includes('no_mandatory_keys')) return fail(COMMAND_ARGUMENTS_INVALID);
   return { entry, keys };

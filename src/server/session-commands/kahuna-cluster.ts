@@ -5,6 +5,7 @@ import { slotWithoutKeys } from '../../cluster/requests/fan-out.ts';
 import type { Placement } from '../../cluster/rebalancing-api.ts';
 import { many, optional, text } from '../../commands/framework/grammar.ts';
 import { keyIndices } from '../../commands/framework/key-indices.ts';
+import { acceptsArguments } from '../../commands/framework/spec.ts';
 import { fail, unknownCommand, wrongArity } from '../../resp/errors.ts';
 import { MapReply } from '../../resp/reply.ts';
 import type { Reply } from '../../resp/reply.ts';
@@ -41,7 +42,7 @@ const explain = sessionCommand({
   run: ({ context }, argv, { table }) => {
     const request = argv.slice(1);
     const entry = table.resolve(request) ?? fail(unknownCommand(request));
-    if (!entry.acceptsArgumentCount(request.length)) return fail(wrongArity(entry.fullName));
+    if (!acceptsArguments(entry.spec, request)) return fail(wrongArity(entry.fullName));
     return explanation(context, entry, request);
   },
 });

@@ -1,6 +1,6 @@
 /** Publishing and subscribing. The messages of any node reach the subscribers of all nodes. */
 import type { Subscribed } from '../../cluster/api.ts';
-import type { CommandDefinition } from '../../commands/framework/define.ts';
+import type { CommandDefinition } from '../../commands/framework/spec.ts';
 import { many, optional, pattern, text } from '../../commands/framework/grammar.ts';
 import { NO_KEY } from '../../commands/framework/key-uses.ts';
 import { encodeReply } from '../../resp/encode.ts';

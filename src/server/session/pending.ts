@@ -9,7 +9,7 @@ import { mustExist } from '../../base/assert.ts';
 import type { Timestamp } from '../../base/ids.ts';
 import type { Call, PartitionDescription, WatchedKey, Work, WriteMark } from '../../cluster/api.ts';
 import { decodedReply } from '../../cluster/requests/decoded-reply.ts';
-import type { DataCommand } from '../../commands/framework/define.ts';
+import type { DataCommand } from '../../commands/framework/spec.ts';
 import { databaseOfCall } from '../../commands/framework/ephemeral.ts';
 import { EncodedReply, NULL_ARRAY } from '../../resp/reply.ts';
 import type { Protocol, Reply } from '../../resp/reply.ts';

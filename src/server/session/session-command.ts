@@ -4,7 +4,7 @@
  */
 import { assert } from '../../base/assert.ts';
 import { deriveSpec } from '../../commands/framework/define.ts';
-import type { CommandDefinition } from '../../commands/framework/define.ts';
+import type { CommandDefinition } from '../../commands/framework/spec.ts';
 import type { View } from '../../commands/framework/view.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { OwnCommand } from '../command-entry.ts';

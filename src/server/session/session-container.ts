@@ -1,6 +1,6 @@
 /** Specs that hold subcommands which the client's node runs. */
 import { deriveSpec } from '../../commands/framework/define.ts';
-import type { CommandDefinition, CommandSpec } from '../../commands/framework/define.ts';
+import type { CommandDefinition, CommandSpec } from '../../commands/framework/spec.ts';
 
 export type ContainerSpec = Omit<CommandDefinition, 'args' | 'flags' | 'complexity'> & {
   readonly flags?: CommandDefinition['flags'];

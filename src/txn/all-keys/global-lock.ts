@@ -7,7 +7,7 @@
 import { mustExist } from '../../base/assert.ts';
 import { type GroupId, SLOT_COUNT, type Slot } from '../../base/ids.ts';
 import { allWhenSettled } from '../../base/when-settled.ts';
-import type { DataCommand } from '../../commands/framework/define.ts';
+import type { DataCommand } from '../../commands/framework/spec.ts';
 import type { ScanPage, ScanRequest } from '../../commands/framework/view.ts';
 import {
   fetchSpec,

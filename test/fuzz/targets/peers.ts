@@ -44,7 +44,7 @@ import {
   SNAPSHOT_PURPOSES,
   writeRecords,
 } from '../../../src/cluster/snapshots/snapshot-format.ts';
-import type { DataCommand } from '../../../src/commands/framework/define.ts';
+import type { DataCommand } from '../../../src/commands/framework/spec.ts';
 import { dataCommands } from '../../../src/commands/index.ts';
 import { Job } from '../../../src/partition/evaluate/job.ts';
 import { decodeCarriedAnswers, encodeCarriedAnswers } from '../../../src/partition/records/carried-answers.ts';

@@ -14,7 +14,7 @@
  */
 import type { InSteps } from '../../../base/in-steps.ts';
 import { AnswerSize } from '../../../commands/framework/answer-size.ts';
-import type { DataCommand } from '../../../commands/framework/define.ts';
+import type { DataCommand } from '../../../commands/framework/spec.ts';
 import { globOf } from '../../../commands/keys/scans.ts';
 import { takeSteps } from '../../../commands/framework/steps.ts';
 import type { ScanPage } from '../../../commands/framework/view.ts';

@@ -23,7 +23,7 @@ import { assert } from '../../../base/assert.ts';
 import type { Timestamp } from '../../../base/ids.ts';
 import type { InSteps } from '../../../base/in-steps.ts';
 import { AnswerSize } from '../../../commands/framework/answer-size.ts';
-import type { DataCommand } from '../../../commands/framework/define.ts';
+import type { DataCommand } from '../../../commands/framework/spec.ts';
 import { takeSteps } from '../../../commands/framework/steps.ts';
 import type { Reply } from '../../../resp/reply.ts';
 import { byteLength, isStringValue, stringFromBytes, toBytes } from '../../../values/string.ts';

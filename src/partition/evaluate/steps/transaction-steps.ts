@@ -5,7 +5,8 @@
 import { assert, mustExist } from '../../../base/assert.ts';
 import type { InSteps } from '../../../base/in-steps.ts';
 import { KahunaError } from '../../../base/errors.ts';
-import { type CommandFlag, type DataCommand, defineCommand } from '../../../commands/framework/define.ts';
+import { defineCommand } from '../../../commands/framework/define.ts';
+import type { CommandFlag, DataCommand } from '../../../commands/framework/spec.ts';
 import type { View } from '../../../commands/framework/view.ts';
 import { stepMalformed, tryAgain } from '../../../resp/errors.ts';
 import { type Reply, ReplyError } from '../../../resp/reply.ts';

@@ -1,0 +1,221 @@
+/** The spec of a command. Dispatch, arity, key positions, ACL, COMMAND * and the documentation follow from it. */
+import type { Reply } from '../../resp/reply.ts';
+import type { Args } from './args.ts';
+import type { KeyUse, KeyUses } from './key-uses.ts';
+import type { View } from './view.ts';
+
+export type CommandGroup =
+  | 'string'
+  | 'bitmap'
+  | 'generic'
+  | 'transactions'
+  | 'connection'
+  | 'server'
+  | 'scripting'
+  | 'cluster'
+  | 'list'
+  | 'set'
+  | 'sorted-set'
+  | 'hash'
+  | 'stream'
+  | 'hyperloglog'
+  | 'geo'
+  | 'pubsub'
+  | 'kahuna';
+
+/** Redis's command flags, by their names in COMMAND INFO. */
+export type CommandFlag =
+  | 'write'
+  | 'readonly'
+  | 'denyoom'
+  | 'admin'
+  | 'pubsub'
+  | 'noscript'
+  | 'blocking'
+  | 'loading'
+  | 'stale'
+  | 'skip_monitor'
+  | 'skip_slowlog'
+  | 'asking'
+  | 'fast'
+  | 'no_auth'
+  | 'no_mandatory_keys'
+  | 'no_multi'
+  | 'movablekeys'
+  | 'allow_busy';
+
+/** The argument grammar, as COMMAND DOCS reports it. */
+export interface ArgSpec {
+  readonly name: string;
+  readonly type: 'string' | 'integer' | 'double' | 'key' | 'pattern' | 'unix-time' | 'pure-token' | 'oneof' | 'block';
+  readonly token?: string;
+  readonly optional?: boolean;
+  readonly multiple?: boolean;
+  /** Arguments of a `oneof` or `block`. */
+  readonly args?: readonly ArgSpec[];
+}
+
+/** Key positions as in COMMAND INFO: `first` 0 means none, `last` may count from the end (-1), `step` ≥ 1. */
+export interface KeyPositions {
+  readonly first: number;
+  readonly last: number;
+  readonly step: number;
+}
+
+export interface HiddenKeys {
+  readonly notes: string;
+  readonly use: KeyUse;
+}
+
+export interface KeyWords {
+  readonly words: readonly string[];
+  readonly from: number;
+}
+
+export interface CommandSpec {
+  /** Upper case; a subcommand is 'CLIENT|LIST'. */
+  readonly name: string;
+  readonly group: CommandGroup;
+  readonly since: string;
+  readonly summary: string;
+  readonly complexity: string;
+  readonly flags: readonly CommandFlag[];
+  /** Number of arguments with the name; negative = at least. */
+  readonly arity: number;
+  /**
+   * Detects words that the arity permits but that count as a wrong number of arguments, and therefore fail a whole
+   * MULTI.
+   */
+  readonly hasExtraWords: ((argv: readonly Buffer[]) => boolean) | null;
+  readonly keys: KeyPositions;
+  /**
+   * Returns the indices of the keys in argv, for commands without fixed positions (numkeys …). Throws ReplyError if
+   * argv is malformed.
+   */
+  readonly keysOf: ((argv: readonly Uint8Array[]) => readonly number[]) | null;
+  /**
+   * The index of `numkeys` in argv, and the number of words for each key after it; null if there is no such argument.
+   */
+  readonly keyCount: { readonly at: number; readonly step: number } | null;
+  /**
+   * Keywords that may each be followed by another key, and the first index in argv at which they count; null if there
+   * are none.
+   */
+  readonly keyWords: KeyWords | null;
+  readonly keyUses: KeyUses;
+  /** For `variable_flags`: how this request uses its keys; null if the uses do not vary. */
+  readonly keyUseOf: ((argv: readonly Uint8Array[]) => KeyUse) | null;
+  /** A remark of Redis's COMMAND INFO on `keyUses`. */
+  readonly keyNotes: string | null;
+  /**
+   * Uses of keys that can be determined only from the whole request or from the value of another key, with Redis's
+   * notes.
+   */
+  readonly hiddenKeys: readonly HiddenKeys[];
+  /**
+   * The time that a request may wait, read from its arguments, in ms: 0 = it does not wait, or the arguments are wrong;
+   * Infinity = indefinitely. The client's node adds this time to the deadline, and lets later requests wait too. Null
+   * if the command never waits.
+   */
+  readonly waitMsOf: ((argv: readonly Buffer[]) => number) | null;
+  /**
+   * For commands that pop from the first non-empty key: returns the same request for only the key at this index. Null
+   * for all other commands.
+   */
+  readonly aboutOne: ((argv: readonly Buffer[], at: number) => readonly Buffer[]) | null;
+  /** ACL categories without '@', derived from flags and group, plus extras. */
+  readonly categories: readonly string[];
+  readonly args: readonly ArgSpec[];
+  readonly subcommands: readonly CommandSpec[];
+}
+
+/**
+ * How to split a command that treats each of its keys independently, so that each key is evaluated in its own
+ * partition.
+ */
+export interface PerKey {
+  /** A request for each key, in their order. None of them waits. */
+  readonly requests: (view: View, args: Args) => readonly (readonly Buffer[])[];
+  /** Combines the replies to those requests into the command's reply. */
+  readonly join: (view: View, args: Args, replies: readonly Reply[]) => Reply;
+}
+
+/**
+ * The sender of a command's requests: a client; a node that passes on a script of its client with that client's rights
+ * (`%EVAL`, `%FCALL`); or a node for itself.
+ */
+export type CommandOrigin = 'client' | 'node for client' | 'node';
+
+/** A command that is evaluated at the leader of a partition, over a view. `run` is synchronous. */
+export interface DataCommand extends CommandSpec {
+  readonly run: (view: View, args: Args) => Reply;
+  /** Null if the command needs its keys together. */
+  readonly perKey: PerKey | null;
+  /** The command's look-ups of keys count as hits and misses in INFO. */
+  readonly countsLookups: boolean;
+  /**
+   * The run time of a request of at least this many words depends on its arguments or on the values of keys: the leader
+   * reads the clock after it.
+   */
+  readonly mayRunLongFrom: number;
+  /**
+   * A read that is short unless it takes steps (steps.ts). The leader tries to answer it within the call, and turns it
+   * into a job at its first pause.
+   */
+  readonly isQuickRead: boolean;
+  /** Follows from the name, which starts with % unless clients call the command. */
+  readonly origin: CommandOrigin;
+  /** True if `flags` holds 'readonly': hot paths do not search the list. */
+  readonly isReadonly: boolean;
+  /** True if `flags` holds 'blocking'. */
+  readonly mayBlock: boolean;
+  /**
+   * A request of at least this many words sets or returns a time: the leader reads the clock after the request has
+   * arrived. For others it may use the time that it read last.
+   */
+  readonly tellsTimeFrom: number;
+  /**
+   * For locks and sequences, which ignore SELECT: whether a request names the ephemeral class. Null for other commands.
+   */
+  readonly asksEphemeral: ((argv: readonly Buffer[]) => boolean) | null;
+  readonly subcommands: readonly DataCommand[];
+}
+
+/** The fields that a spec states; the rest of CommandSpec follows from them. */
+export interface CommandDefinition {
+  readonly name: string;
+  readonly group: CommandGroup;
+  readonly since: string;
+  readonly summary: string;
+  readonly complexity: string;
+  readonly flags: readonly CommandFlag[];
+  readonly args: readonly ArgSpec[];
+  /** Needed only if it cannot be derived from the grammar. */
+  readonly arity?: number;
+  readonly hasExtraWords?: (argv: readonly Buffer[]) => boolean;
+  /** Needed only if it cannot be derived from the grammar. */
+  readonly keys?: KeyPositions;
+  readonly keysOf?: (argv: readonly Uint8Array[]) => readonly number[];
+  readonly keyWords?: KeyWords;
+  /** Only if they differ from the usual uses of a read or a write. */
+  readonly keyUses?: KeyUses;
+  readonly keyUseOf?: (argv: readonly Uint8Array[]) => KeyUse;
+  readonly keyNotes?: string;
+  readonly hiddenKeys?: readonly HiddenKeys[];
+  /** Only for commands that may wait. */
+  readonly waitMsOf?: (argv: readonly Buffer[]) => number;
+  /** 'one key': the words of the other keys are left out, and `numkeys` is 1. */
+  readonly aboutOne?: 'one key' | ((argv: readonly Buffer[], at: number) => readonly Buffer[]);
+  /** Categories besides those of flags and group. */
+  readonly categories?: readonly string[];
+  /** Instead of the group's own category; Redis leaves some commands without one. */
+  readonly groupCategory?: string | null;
+}
+
+export type Arity = Pick<CommandSpec, 'arity' | 'hasExtraWords'>;
+
+/** False if the request has a wrong number of arguments. Hot path: runs for each request. */
+export function acceptsArguments({ arity, hasExtraWords }: Arity, argv: readonly Buffer[]): boolean {
+  if (arity >= 0) return argv.length === arity;
+  return argv.length >= -arity && hasExtraWords?.(argv) !== true;
+}
