@@ -68,7 +68,6 @@ type Result = { readonly reply: Reply } | typeof CONFLICT | { readonly waitsFor:
 interface Try {
   /** The number of the attempt; it restarts at 0 after each wait. */
   readonly count: number;
-  readonly mayWait: boolean;
   /** Holds the grant of a key for which the request has waited; null if there is none. */
   readonly grant: Attempt | null;
 }
@@ -85,6 +84,18 @@ interface FirstAttempt {
   remembered: string;
 }
 
+/** An attempt that fetches the keys of its request. It takes no locks if `attempt.isConfirmed`. */
+interface KeyedAttempt {
+  readonly attempt: Attempt;
+  readonly keys: KeySet;
+  readonly first: FirstAttempt;
+  /** An earlier attempt had a conflict, so this one waits in the queues of its keys, in their order. */
+  readonly isOrdered: boolean;
+}
+
+/** An evaluation that lacks nothing. */
+type CompleteEvaluation = Extract<Evaluation, { readonly reply: Reply } | { readonly waitsFor: WaitForKeys }>;
+
 export class Coordinator {
   readonly #participants: Participants;
   readonly #twoPhase: TwoPhaseClient;
@@ -95,13 +106,8 @@ export class Coordinator {
   }
 
   /** Answers as if the request were evaluated atomically at one instant between call and answer. */
-  async run(request: Request): Promise<Reply> {
-    try {
-      return await this.#run(request);
-    } catch (thrown) {
-      if (thrown instanceof ReplyError) return thrown.reply;
-      throw thrown;
-    }
+  run(request: Request): Promise<Reply> {
+    return this.#run(request).catch(replyOfError);
   }
 
   async #run(request: Request): Promise<Reply> {
@@ -110,12 +116,13 @@ export class Coordinator {
     const sinceMs = clock.monotonicMs();
     if (takesFromFirst(request)) return this.#takeFromFirst(request, keys, sinceMs);
     const first: FirstAttempt = { sinceMs, ms: 0, remembered: '' };
-    const lockFreeUntilMs = clock.monotonicMs() + LOCK_FREE_READS_MS;
-    const byKeys = (one: Try): Promise<Result> => {
-      const { count } = one;
-      const isRead =
-        isReadOnly(request) && count < READ_ROUNDS_MAX && (count === 0 || clock.monotonicMs() < lockFreeUntilMs);
-      return isRead ? this.#read(request, keys, { ...one, first }) : this.#write(request, keys, { ...one, first });
+    const byKeys = ({ count, grant }: Try): Promise<Result> => {
+      const isLockFree =
+        isReadOnly(request) &&
+        count < READ_ROUNDS_MAX &&
+        (count === 0 || clock.monotonicMs() < sinceMs + LOCK_FREE_READS_MS);
+      const attempt = grant ?? this.#begin(request, keys, { sinceMs, isConfirmed: isLockFree });
+      return this.#attempt(request, { attempt, keys, first, isOrdered: !isLockFree && count > 0 });
     };
     try {
       return await this.#again(request, byKeys);
@@ -141,13 +148,7 @@ export class Coordinator {
     const { type, group } = asked.waitsFor;
     const attempt = this.#begin(request, keys, { sinceMs });
     const unknown = keys.names.map((name) => ({ ...name, version: 0 }));
-    return takeFromFirst(this.#participants, request, {
-      keys: unknown,
-      type,
-      group,
-      sinceMs,
-      attempt,
-    });
+    return takeFromFirst(this.#participants, request, { keys: unknown, type, group, sinceMs, attempt });
   }
 
   /**
@@ -155,14 +156,13 @@ export class Coordinator {
    * keys.
    */
   async #again(request: Request, attempt: (one: Try) => Promise<Result>): Promise<Reply> {
-    const mayWait = request.call !== null;
     let grant: Attempt | null = null;
     for (let count = 0; ; count++) {
       if (count > 1) await this.#pause(count);
       if (this.#participants.clock.monotonicMs() >= request.deadlineMs) {
         return tryAgain('other transactions kept its keys; nothing was applied');
       }
-      const result = await attempt({ count, mayWait, grant }).catch(conflictAfterSplit);
+      const result = await attempt({ count, grant }).catch(conflictAfterSplit);
       grant = null;
       if (result === CONFLICT) continue;
       if ('reply' in result) return result.reply;
@@ -172,10 +172,6 @@ export class Coordinator {
       if (grant !== null) this.#twoPhase.renew(grant);
       count = -1;
     }
-  }
-
-  #wait(ms: number): Promise<void> {
-    return new Promise((resolve) => this.#participants.after(ms, resolve));
   }
 
   /** Runs FLUSHALL, FLUSHDB or SWAPDB in every partition atomically. */
@@ -188,21 +184,15 @@ export class Coordinator {
     if (!('reply' in evaluation)) return INTERNAL_ERROR;
     if (partitionWideChange === null) return evaluation.reply;
     const sinceMs = this.#participants.clock.monotonicMs();
-    try {
-      const done = await this.#again(request, ({ count }) => {
-        const { lockablePartitions } = this.#participants;
-        const names = lockablePartitions.map((partition) => ({
-          namespace: TRANSACTION_NAMESPACE,
-          key: partitionLockKey(partition, partitionWideChange),
-        }));
-        const attempt = this.#begin(request, new KeySet(names), { sinceMs });
-        return this.#changeAllPartitions(attempt, names, count > 0);
-      });
-      return done instanceof ErrorReply ? done : evaluation.reply;
-    } catch (thrown) {
-      if (thrown instanceof ReplyError) return thrown.reply;
-      throw thrown;
-    }
+    const done = await this.#again(request, ({ count }) => {
+      const names = this.#participants.lockablePartitions.map((partition) => ({
+        namespace: TRANSACTION_NAMESPACE,
+        key: partitionLockKey(partition, partitionWideChange),
+      }));
+      const attempt = this.#begin(request, new KeySet(names), { sinceMs });
+      return this.#changeAllPartitions(attempt, names, count > 0);
+    }).catch(replyOfError);
+    return done instanceof ErrorReply ? done : evaluation.reply;
   }
 
   async #changeAllPartitions(attempt: Attempt, names: readonly KeyName[], isOrdered: boolean): Promise<Result> {
@@ -217,133 +207,33 @@ export class Coordinator {
 
   #pause(tries: number): Promise<void> {
     const most = Math.min(CONFLICT_PAUSE_MAX_MS, tries * CONFLICT_PAUSE_STEP_MS);
-    return this.#wait(this.#participants.random.u32() % (most + 1));
+    return new Promise((resolve) => this.#participants.after(this.#participants.random.u32() % (most + 1), resolve));
   }
 
-  /** An attempt without locks, for requests that only read. */
-  async #read(
-    request: Request,
-    keys: KeySet,
-    { mayWait, first }: Try & { readonly first: FirstAttempt },
-  ): Promise<Result> {
-    const attempt = this.#begin(request, keys, { ...first, isConfirmed: true });
-    attempt.view.mayWait = mayWait;
-    attempt.view.firstAttemptMs = first.ms;
-    attempt.view.remembered = first.remembered;
-    try {
-      return await this.#readOnce(request, { keys, attempt, first });
-    } finally {
-      this.#twoPhase.remoteRequester.free(attempt);
-    }
-  }
-
-  async #readOnce(
-    request: Request,
-    { keys, attempt, first }: { readonly keys: KeySet; readonly attempt: Attempt; readonly first: FirstAttempt },
-  ): Promise<Result> {
+  /** Evaluates the request, then commits its changes or confirms what it has read. */
+  async #attempt(request: Request, keyed: KeyedAttempt): Promise<Result> {
+    const { attempt, first } = keyed;
     const { view } = attempt;
-    await this.#twoPhase.read(attempt, keys.names);
-    for (let rounds = 0; ; rounds++) {
-      const evaluation = await this.#evaluate(request, attempt);
-      const isIncomplete = 'missing' in evaluation || 'remoteRequests' in evaluation;
-      if (isIncomplete && rounds >= FETCH_ROUNDS_MAX) return { reply: tooManyRounds(evaluation) };
-      if ('remoteRequests' in evaluation) {
-        const copied = (): Promise<boolean> => this.#confirmSnapshot(attempt);
-        if (!(await this.#twoPhase.remoteRequester.ask(attempt, evaluation.remoteRequests, copied))) return CONFLICT;
-        continue;
-      }
-      if ('missing' in evaluation) {
-        keys.addAll(evaluation.missing);
-        await this.#twoPhase.read(attempt, evaluation.missing);
-        continue;
-      }
-      if ('waitsFor' in evaluation) return this.#waitAfter(request, attempt, { first, ...evaluation });
-      if (!attempt.isOfOneSnapshot && !(await this.#twoPhase.confirm(attempt, view.reads()))) return CONFLICT;
-      this.#count(view);
-      this.#participants.publish(view.outbox.publications);
-      return evaluation;
-    }
-  }
-
-  /** Makes the present instant the snapshot of everything that the attempt has read. False if something has changed. */
-  async #confirmSnapshot(attempt: Attempt): Promise<boolean> {
-    attempt.isOfOneSnapshot ||= await this.#twoPhase.confirm(attempt, attempt.view.allFetched());
-    return attempt.isOfOneSnapshot;
-  }
-
-  /**
-   * Called once collections were copied, because fetching them may take long. No locks are held meanwhile, unless a
-   * concurrent change has made an earlier attempt fail. Reads need no locks once they are confirmed.
-   */
-  async #unlockCopied(
-    attempt: Attempt,
-    { isReadOnly, isOrdered }: { isReadOnly: boolean; isOrdered: boolean },
-  ): Promise<boolean> {
-    if (isReadOnly && !(await this.#confirmSnapshot(attempt))) return false;
-    if (isReadOnly || !isOrdered) this.#twoPhase.release(attempt);
-    return true;
-  }
-
-  async #write(
-    request: Request,
-    keys: KeySet,
-    { count, mayWait, grant, first }: Try & { readonly first: FirstAttempt },
-  ): Promise<Result> {
-    const isOrdered = count > 0;
-    const attempt = grant ?? this.#begin(request, keys, first);
-    const { view } = attempt;
-    view.mayWait = mayWait;
+    view.mayWait = request.call !== null;
     view.firstAttemptMs = first.ms;
     view.remembered = first.remembered;
     try {
-      // A request that only sets keys needs none of their values; after a conflict it queues like all others.
-      let evaluation: Evaluation = isOrdered
-        ? { missing: [keys.names[0] ?? ANY_KEY] }
-        : await this.#evaluate(request, attempt);
-      for (let rounds = 0; 'missing' in evaluation || 'remoteRequests' in evaluation; rounds++) {
-        if (rounds > FETCH_ROUNDS_MAX) {
-          this.#twoPhase.release(attempt);
-          return { reply: tooManyRounds(evaluation) };
-        }
-        if ('remoteRequests' in evaluation) {
-          this.#twoPhase.prolong(attempt);
-          const copied = (): Promise<boolean> =>
-            this.#unlockCopied(attempt, { isReadOnly: isReadOnly(request), isOrdered });
-          if (!(await this.#twoPhase.remoteRequester.ask(attempt, evaluation.remoteRequests, copied))) {
-            this.#twoPhase.release(attempt);
-            return CONFLICT;
-          }
-          evaluation = await this.#evaluate(request, attempt);
-          continue;
-        }
-        const isFirst = rounds === 0;
-        if (!isFirst || keys.names.length === 0) keys.addAll(evaluation.missing);
-        const isLocked =
-          isFirst && isOrdered
-            ? await this.#twoPhase.lockInOrder(attempt, keys.names)
-            : await this.#twoPhase.lockAtOnce(attempt, isFirst ? keys.names : evaluation.missing);
-        if (!isLocked) {
-          this.#twoPhase.release(attempt);
-          return CONFLICT;
-        }
-        evaluation = await this.#evaluate(request, attempt);
-      }
-      if ('waitsFor' in evaluation) {
+      const evaluation = await this.#evaluateCompletely(request, keyed);
+      if (evaluation === CONFLICT || 'waitsFor' in evaluation) {
         this.#twoPhase.release(attempt);
-        return this.#waitAfter(request, attempt, { first, ...evaluation });
+        return evaluation === CONFLICT ? CONFLICT : this.#waitAfter(request, keyed, evaluation.waitsFor);
       }
-      if (!view.hasChanged) {
-        const isConfirmed = attempt.isOfOneSnapshot || (await this.#twoPhase.confirm(attempt, view.reads()));
+      if (attempt.isConfirmed || !view.hasChanged) {
+        const isCurrent = attempt.isOfOneSnapshot || (await this.#twoPhase.confirm(attempt, view.reads()));
         this.#twoPhase.release(attempt);
-        if (!isConfirmed) return CONFLICT;
+        if (!isCurrent) return CONFLICT;
         this.#count(view);
-        this.#participants.publish(view.outbox.publications);
-        return evaluation;
+      } else {
+        const timestamp = await this.#twoPhase.commit(attempt, { reads: view.reads(), writes: view.writes() });
+        if (timestamp === CONFLICT) return CONFLICT;
+        this.#count(view);
+        if (timestamp instanceof ErrorReply) return { reply: timestamp };
       }
-      const timestamp = await this.#twoPhase.commit(attempt, { reads: view.reads(), writes: view.writes() });
-      if (timestamp === CONFLICT) return CONFLICT;
-      this.#count(view);
-      if (timestamp instanceof ErrorReply) return { reply: timestamp };
       this.#participants.publish(view.outbox.publications);
       return evaluation;
     } catch (thrown) {
@@ -352,6 +242,50 @@ export class Coordinator {
     } finally {
       this.#twoPhase.remoteRequester.free(attempt);
     }
+  }
+
+  /** Fetches what the evaluation lacks and repeats it, until it lacks nothing. */
+  async #evaluateCompletely(request: Request, keyed: KeyedAttempt): Promise<CompleteEvaluation | typeof CONFLICT> {
+    const { attempt, keys, isOrdered } = keyed;
+    let evaluation: Evaluation;
+    if (attempt.isConfirmed) evaluation = { missing: keys.names };
+    else if (isOrdered) evaluation = { missing: [keys.names[0] ?? ANY_KEY] };
+    // A request that only sets keys needs none of their values, unless it must queue for them.
+    else evaluation = await this.#evaluate(request, attempt);
+    for (let rounds = 0; 'missing' in evaluation || 'remoteRequests' in evaluation; rounds++) {
+      if (rounds > FETCH_ROUNDS_MAX) throw new ReplyError(tooManyRounds(evaluation));
+      if ('remoteRequests' in evaluation) {
+        this.#twoPhase.prolong(attempt);
+        const copied = (): Promise<boolean> => this.#unlockCopied(request, keyed);
+        if (!(await this.#twoPhase.remoteRequester.ask(attempt, evaluation.remoteRequests, copied))) return CONFLICT;
+      } else {
+        const isFirst = rounds === 0;
+        if (!isFirst || keys.names.length === 0) keys.addAll(evaluation.missing);
+        const names = isFirst ? keys.names : evaluation.missing;
+        if (attempt.isConfirmed) await this.#twoPhase.read(attempt, names);
+        else if (!(await this.#lock(attempt, names, isFirst && isOrdered))) return CONFLICT;
+      }
+      evaluation = await this.#evaluate(request, attempt);
+    }
+    return evaluation;
+  }
+
+  #lock(attempt: Attempt, names: readonly KeyName[], isOrdered: boolean): Promise<boolean> {
+    return isOrdered ? this.#twoPhase.lockInOrder(attempt, names) : this.#twoPhase.lockAtOnce(attempt, names);
+  }
+
+  /**
+   * Called once collections were copied, because fetching them may take long. No locks are held meanwhile, unless a
+   * concurrent change has made an earlier attempt fail. A read needs no locks once the present instant is confirmed as
+   * the snapshot of all that it has read. False if something has changed.
+   */
+  async #unlockCopied(request: Request, { attempt, isOrdered }: KeyedAttempt): Promise<boolean> {
+    if (isReadOnly(request)) {
+      attempt.isOfOneSnapshot ||= await this.#twoPhase.confirm(attempt, attempt.view.allFetched());
+      if (!attempt.isOfOneSnapshot) return false;
+    } else if (isOrdered) return true;
+    this.#twoPhase.release(attempt);
+    return true;
   }
 
   /** `sinceMs`: when the request began. Each attempt queues for its keys as if it had come then. */
@@ -376,11 +310,7 @@ export class Coordinator {
     });
   }
 
-  #waitAfter(
-    request: Request,
-    { view }: Attempt,
-    { first, waitsFor: { keys, type, group } }: { readonly first: FirstAttempt; readonly waitsFor: WaitForKeys },
-  ): Result {
+  #waitAfter(request: Request, { attempt: { view }, first }: KeyedAttempt, { keys, type, group }: WaitForKeys): Result {
     first.ms = view.firstRunMs;
     first.remembered = view.remembered;
     const attempt = this.#begin(request, new KeySet(keys), first);
@@ -392,6 +322,11 @@ export class Coordinator {
     keyspaceStats.hits += view.hits;
     keyspaceStats.misses += view.misses;
   }
+}
+
+function replyOfError(thrown: unknown): ErrorReply {
+  if (thrown instanceof ReplyError) return thrown.reply;
+  throw thrown;
 }
 
 /** A key is in another partition, because its partition was split meanwhile. */
