@@ -11,7 +11,7 @@ import { encodeCalls } from '../partition/records/transaction-codec.ts';
 import { remoteCollectionTooLarge, tryAgain } from '../resp/errors.ts';
 import { ErrorReply, ReplyError } from '../resp/reply.ts';
 import type { Attempt } from './attempt.ts';
-import { CopiedElements } from './copied-elements.ts';
+import { beginCopy } from './copied-elements.ts';
 import { FETCHED_ELEMENT_BYTES_MAX } from './limits.ts';
 import type { Participants } from './participants.ts';
 import { type Called, calledOf } from './step-replies.ts';
@@ -49,26 +49,20 @@ export class RemoteRequester {
     const short = remoteRequests.filter(({ kind }) => kind !== 'copy');
     const long = remoteRequests.filter(({ kind }) => kind === 'copy');
     for (const remoteRequest of long) this.#hold(attempt, attempt.view.headAt(keyOf(remoteRequest)).fullyLoadedBytes);
-    const copies = long.map(
-      (remoteRequest) => new CopiedElements(this.#participants, attempt, remoteRequest, this.#newId()),
-    );
-    const [answers, areCopied] = await Promise.all([
+    const [answers, copies] = await Promise.all([
       Promise.all(short.map((remoteRequest) => this.#ask(attempt, remoteRequest))),
-      Promise.all(copies.map((copy) => copy.begin())),
+      Promise.all(long.map((remoteRequest) => beginCopy(this.#participants, attempt, remoteRequest, this.#newId()))),
     ]);
-    if (answers.includes(null) || areCopied.includes(false)) return false;
+    if (answers.includes(null) || copies.includes(null)) return false;
     short.forEach((remoteRequest, i) => {
       attempt.view.remote?.answered(remoteRequest, mustExist(answers[i], 'each remote request has an answer'));
     });
     if (copies.length === 0) return true;
     if (!(await copied())) return false;
-    const collections = await Promise.all(
-      copies.map((copy) =>
-        copy.rest(() => {
-          this.#goesOn(attempt);
-        }),
-      ),
-    );
+    const goesOn = (): void => {
+      this.#goesOn(attempt);
+    };
+    const collections = await Promise.all(copies.map((fetch) => mustExist(fetch, 'each key was copied')(goesOn)));
     long.forEach((remoteRequest, i) => {
       const value = collections[i] ?? null;
       const [written = null] = remoteRequest.written;

@@ -4,7 +4,8 @@
  * partition becomes the anchor.
  */
 import { STAGE_STATES, stageSpec } from '../partition/evaluate/steps/staged-values.ts';
-import { STAGED_ELEMENTS_MAX, STAGED_VALUES_BYTES_MAX, PAGE_ELEMENT_BYTES_MAX } from '../partition/limits.ts';
+import { STAGED_ELEMENTS_MAX, STAGED_VALUES_BYTES_MAX } from '../partition/limits.ts';
+import { pageAt } from '../partition/records/element-pages.ts';
 import { encodeStage } from '../partition/records/transaction-codec.ts';
 import type { KeyWrite } from '../partition/records/transaction-messages.ts';
 import { ErrorReply } from '../resp/reply.ts';
@@ -40,11 +41,8 @@ export async function withStagedValue(
   const group = participants.groupOf(write.key);
   const { id, mark } = attempt;
   const { clock } = participants;
-  const ask = async (
-    position: number,
-    elements: PackedCollection | null,
-    isLast: boolean,
-  ): Promise<number | ErrorReply> => {
+  const ask = async (position: number, elements: PackedCollection | null): Promise<number | ErrorReply> => {
+    const isLast = elements !== null && position + elements.count === collection.count;
     const payload = encodeStage({ id, name: write, position, elements, isLast });
     const deadlineMs = clock.monotonicMs() + participants.commandTimeoutMs;
     const reply = await participants.step(group, stageSpec, payload, { deadlineMs, mark });
@@ -53,16 +51,16 @@ export async function withStagedValue(
   };
   attempt.participant(group).isLocked = true;
   let position = 0;
-  for (const elements of pagesOf(collection)) {
-    const isLast = position + elements.count === collection.count;
-    const state = await ask(position, elements, isLast);
+  while (position < collection.count) {
+    const elements = pack(collection.type, collection.state, pageAt(collection, position, STAGED_ELEMENTS_MAX));
+    const state = await ask(position, elements);
     // A node of an earlier version receives the collection with the commit instead.
     if (state instanceof ErrorReply && position === 0) return writes;
     if (state !== STAGE_STATES.open) return null;
     position += elements.count;
   }
   for (const untilMs = clock.monotonicMs() + GRACE_MS; clock.monotonicMs() < untilMs; ) {
-    const state = await ask(position, null, false);
+    const state = await ask(position, null);
     if (state === STAGE_STATES.written) return writes.map((one) => (one === write ? staged(write) : one));
     if (state !== STAGE_STATES.open) return null;
     await new Promise<void>((resolve) => participants.after(ASK_MS, resolve));
@@ -84,19 +82,4 @@ function longest(writes: readonly KeyWrite[]): LongWrite | null {
 function staged(write: KeyWrite): KeyWrite {
   const { object } = write;
   return object === null ? write : { ...write, object: { ...object, value: headOf(object.value) }, isStaged: true };
-}
-
-function* pagesOf(collection: LargeCollection): Generator<PackedCollection, void> {
-  const { type, state } = collection;
-  let elements: (readonly [name: string, payload: string])[] = [];
-  let bytes = 0;
-  for (const element of collection.entries()) {
-    elements.push(element);
-    bytes += element[0].length + element[1].length;
-    if (elements.length < STAGED_ELEMENTS_MAX && bytes < PAGE_ELEMENT_BYTES_MAX) continue;
-    yield pack(type, state, elements);
-    elements = [];
-    bytes = 0;
-  }
-  if (elements.length > 0) yield pack(type, state, elements);
 }

@@ -39,7 +39,6 @@ import { ClosedTimestamps } from './closed-timestamps.ts';
 import { RESOLVE_TRIES_MAX, SETTLED_MAX, WRITTEN_BYTES_MAX } from './limits.ts';
 import type { Mark, Participants, PartitionStep } from './participants.ts';
 import { withStagedValue } from './staging.ts';
-import { packedWrites } from './packed-writes.ts';
 import { RemoteRequester } from './remote-requester.ts';
 import { fetchedOf, outcomeOf } from './step-replies.ts';
 import type { TransactionView } from './transaction-view.ts';
@@ -256,22 +255,21 @@ export class TwoPhaseClient {
     { reads, writes: changes }: { readonly reads: readonly KeyCheck[]; readonly writes: readonly KeyWrite[] },
   ): Promise<Timestamp | ErrorReply | typeof CONFLICT> {
     const { id, mark } = attempt;
-    const sent = await withStagedValue(changes, {
+    const writes = await withStagedValue(changes, {
       participants: this.#participants,
       attempt,
       goesOn: () => {
         this.prolong(attempt);
       },
     });
-    if (sent === null) {
+    if (writes === null) {
       this.release(attempt);
       return CONFLICT;
     }
-    if (sent.reduce((sum, write) => sum + sizeOf(write), 0) > WRITTEN_BYTES_MAX) {
+    if (writes.reduce((sum, write) => sum + sizeOf(write), 0) > WRITTEN_BYTES_MAX) {
       this.release(attempt);
       return transactionTooLarge(WRITTEN_BYTES_MAX);
     }
-    const writes = await packedWrites(sent, this.#participants);
     const shares = this.#shares(reads, writes);
     if (attempt.groups !== this.#participants.groups) {
       this.release(attempt);

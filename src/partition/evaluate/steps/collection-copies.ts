@@ -7,12 +7,12 @@
  * A copy belongs to a participant without locks, which ends with the last page, or if its reader is silent or lost.
  * Readers of one version share a copy.
  */
-import type { Reply } from '../../../resp/reply.ts';
 import { ReplyError } from '../../../resp/reply.ts';
 import { stepMalformed } from '../../../resp/errors.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
 import { pack } from '../../../values/collections/packed.ts';
-import { COPIED_ELEMENTS_MAX, COPY_LEASE_MS, PAGE_ELEMENT_BYTES_MAX, PAGE_ELEMENTS_MAX } from '../../limits.ts';
+import { COPIED_ELEMENTS_MAX, COPY_LEASE_MS, PAGE_ELEMENTS_MAX } from '../../limits.ts';
+import { pageAt } from '../../records/element-pages.ts';
 import type { CollectionCopy, KeyLocks, Participant } from '../../records/key-locks.ts';
 import { decodeCopy, encodeCopied } from '../../records/transaction-codec.ts';
 import type { CopyRequest } from '../../records/transaction-messages.ts';
@@ -30,7 +30,13 @@ export const copySpec = spec('%TXCOPY', 'readonly', decodeCopy, (view, request) 
   participants.lease(participant, COPY_LEASE_MS);
   // The answer with the first page has already confirmed the copy.
   view.isUnconfirmed = request.position > 0 || !request.isConfirmed;
-  return page(view, participant, { copy, start: request.position });
+  const { collection, nowMs } = copy;
+  const elements = pageAt(collection, request.position, PAGE_ELEMENTS_MAX);
+  const end = request.position + elements.length;
+  const isLast = end >= collection.count;
+  if (isLast) participants.close(participant);
+  const live = pack(collection.type, '', elements, nowMs);
+  return encodeCopied({ next: isLast ? 0 : end, elements: live.count === 0 ? null : live });
 });
 
 /** Null if the key has changed, or if there are too many copies. */
@@ -63,26 +69,4 @@ function copied(view: EvaluationView, namespace: number, key: string): LargeColl
 
 function copiesIn(locks: KeyLocks): readonly CollectionCopy[] {
   return [...locks.participants].flatMap(({ copy }) => (copy === null ? [] : [copy]));
-}
-
-function page(
-  { participants }: EvaluationView,
-  participant: Participant,
-  { copy: { collection, nowMs }, start }: { readonly copy: CollectionCopy; readonly start: number },
-): Reply {
-  const elements: [name: string, payload: string][] = [];
-  let at = start;
-  for (let bytes = 0; at < collection.count && elements.length < PAGE_ELEMENTS_MAX; at++) {
-    const element: [string, string] = [collection.nameAt(at), collection.payloadAt(at)];
-    bytes += element[0].length + element[1].length;
-    elements.push(element);
-    if (bytes >= PAGE_ELEMENT_BYTES_MAX) {
-      at++;
-      break;
-    }
-  }
-  const isLast = at >= collection.count;
-  if (isLast) participants.close(participant);
-  const live = pack(collection.type, '', elements, nowMs);
-  return encodeCopied({ next: isLast ? 0 : at, elements: live.count === 0 ? null : live });
 }
