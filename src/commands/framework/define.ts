@@ -23,6 +23,8 @@ import type { View } from './view.ts';
  */
 export const NEEDS_NO_CLOCK = { mayRunLongFrom: 16, tellsTimeFrom: Infinity } as const;
 
+const COLLECTION_GROUPS: readonly CommandGroup[] = ['generic', 'list', 'set', 'sorted-set', 'hash', 'stream', 'geo'];
+
 /** The ACL category of a group (server.c, ACLCommandCategories); null = none. */
 const GROUP_CATEGORIES: Readonly<Record<CommandGroup, string | null>> = {
   string: 'string',
@@ -52,6 +54,7 @@ export function defineCommand(
   definition: CommandDefinition & {
     readonly run: (view: View, args: Args) => Reply;
     readonly perKey?: PerKey;
+    readonly storesArgument?: true;
     readonly asksEphemeral?: (argv: readonly Buffer[]) => boolean;
     /** Only for exceptions: commands that read keys count, those that change them do not. */
     readonly countsLookups?: boolean;
@@ -71,6 +74,8 @@ export function defineCommand(
     ...deriveSpec(definition),
     mayRunLongFrom,
     isQuickRead,
+    mayDetach: COLLECTION_GROUPS.includes(group) && !flags.includes('blocking') && !name.startsWith('%'),
+    storesArgument: definition.storesArgument ?? false,
     origin: name.startsWith('%') ? 'node' : 'client',
     isReadonly: flags.includes('readonly'),
     mayBlock: flags.includes('blocking'),
@@ -101,6 +106,8 @@ export function defineContainer(
     countsLookups: false,
     mayRunLongFrom: Infinity,
     isQuickRead: false,
+    mayDetach: false,
+    storesArgument: false,
     origin: 'client',
     isReadonly: false,
     mayBlock: false,

@@ -163,6 +163,13 @@ export interface DataCommand extends CommandSpec {
    * into a job at its first pause.
    */
   readonly isQuickRead: boolean;
+  /**
+   * If it pauses (steps.ts), the leader may evaluate it on a snapshot of the keys that it names, while other requests
+   * continue. True for the commands on collections that never wait.
+   */
+  readonly mayDetach: boolean;
+  /** Its longest argument becomes the value of the key before it, so the leader may stage that argument. */
+  readonly storesArgument: boolean;
   /** Follows from the name, which starts with % unless clients call the command. */
   readonly origin: CommandOrigin;
   /** True if `flags` holds 'readonly': hot paths do not search the list. */

@@ -47,6 +47,7 @@ const mset = defineCommand({
   summary: 'Sets several strings atomically.',
   complexity: 'O(N) for N keys.',
   flags: ['write', 'denyoom'],
+  storesArgument: true,
   keyUses: [REPLACES],
   args: [many(block('data', key(), text('value')))],
   run: (view, args): Reply => {
@@ -62,6 +63,7 @@ const msetnx = defineCommand({
   summary: 'Sets several strings atomically, if none of the keys exists.',
   complexity: 'O(N) for N keys.',
   flags: ['write', 'denyoom'],
+  storesArgument: true,
   keyUses: [CREATES],
   args: [many(block('data', key(), text('value')))],
   run: (view, args): Reply => {
