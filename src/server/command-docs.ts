@@ -8,7 +8,7 @@ import { MapReply, SetReply, Status } from '../resp/reply.ts';
 import type { Reply } from '../resp/reply.ts';
 import { ACL_CATEGORIES } from './acl-categories.ts';
 import type { CommandEntry } from './command-entry.ts';
-import { tipsOf } from './command-tips.ts';
+import { tipsOf } from '../commands/framework/tips.ts';
 
 /** The order in which Redis lists flags (server.c addReplyFlagsForCommand). */
 const FLAG_ORDER = [

@@ -2,7 +2,6 @@
  * One command of the table: its spec, its statistics, and the properties that the dispatcher tests, as bits.
  */
 import type { CommandFlag, CommandSpec, DataCommand } from '../commands/framework/spec.ts';
-import { isAudited } from './audit/audited-commands.ts';
 import { CommandStats } from './observe/stats.ts';
 
 /** The properties of a spec that the hot path tests. */
@@ -30,12 +29,18 @@ export const ENTRY = {
   tracked: 32768,
   functionCall: 65536,
   audited: 131072,
+  /** EXEC. */
+  exec: 262144,
 } as const;
+
+export type TransactionKind = 'MULTI' | 'KAHUNA.TX';
 
 /** A command that the client's node runs. Its function is known to session-command.ts, since it takes a session. */
 export interface OwnCommand extends CommandSpec {
   /** Indices in argv that hold secrets: never shown by MONITOR, SLOWLOG or the log. */
   readonly secretsOf?: (argv: readonly Buffer[]) => readonly number[];
+  /** Decides instead of `secretsOf` whether the audit log shows the word at this index. */
+  readonly isShownInAudit?: (words: readonly string[], at: number) => boolean;
   /** The user and password that a request names; null if none. */
   readonly credentialsOf?: (argv: readonly Buffer[]) => readonly [user: Buffer, password: Buffer] | null;
   /**
@@ -47,6 +52,22 @@ export interface OwnCommand extends CommandSpec {
   readonly isAfterEarlier?: boolean;
   /** Publishes a message: it counts as a write, and leaves after the session's earlier changes. */
   readonly isPublishing?: boolean;
+  /** The arguments for which the user needs the right to a channel. */
+  readonly channels?: 'first' | 'all' | 'patterns';
+  /** A client with subscriptions may send it in RESP2. */
+  readonly runsWhileSubscribed?: boolean;
+  /** The transaction that the command begins or ends, and whether that end applies the transaction. */
+  readonly begins?: TransactionKind;
+  readonly ends?: TransactionKind;
+  readonly commits?: boolean;
+  /** Refused after KAHUNA.ASOF, because it prepares a write. */
+  readonly needsPresent?: boolean;
+  /** The database that a request selects; undefined if the request is malformed. */
+  readonly databaseOf?: (argv: readonly Buffer[]) => number | undefined;
+  /** The command checks the number of its arguments against a limit of its own, instead of SESSION_ARGUMENTS_MAX. */
+  readonly hasOwnLimit?: boolean;
+  /** Its duration says nothing about the node's speed: it waits for other nodes, or does long work by design. */
+  readonly takesLong?: 'waiting' | 'working';
 }
 
 export interface CommandRunner {
@@ -80,10 +101,19 @@ export class CommandEntry {
     this.data = runner.data;
     this.session = runner.session;
     this.forUsers = runner.forUsers ?? null;
-    this.bits = bitsOf(spec, runner.session) | bitsOfData(runner.data);
+    this.bits = bitsOf(spec, runner);
     this.arity = spec.arity;
     this.hasExtraWords = spec.hasExtraWords;
     this.subcommands = hasSubcommands ? new Map() : null;
+  }
+
+  /** True if its duration says nothing about the node's speed. */
+  get mayTakeLong(): boolean {
+    return (
+      (this.bits & ENTRY.blocking) !== 0 ||
+      this.spec.flags.includes('blocking') ||
+      this.session?.takesLong !== undefined
+    );
   }
 
   /** True if it writes, or is a script that might. */
@@ -104,32 +134,25 @@ const FLAG_BITS: Partial<Record<CommandFlag, number>> = {
   admin: ENTRY.unmonitored,
 };
 
-const SCRIPT_BITS: Readonly<Record<string, number>> = {
-  EVAL: ENTRY.scriptBody | ENTRY.mayWrite,
-  EVAL_RO: ENTRY.scriptBody,
-  EVALSHA: ENTRY.scriptDigest | ENTRY.mayWrite,
-  EVALSHA_RO: ENTRY.scriptDigest,
-  FCALL: ENTRY.functionCall | ENTRY.mayWrite,
-  FCALL_RO: ENTRY.functionCall,
-};
+const SCRIPT_BITS = { body: ENTRY.scriptBody, digest: ENTRY.scriptDigest, function: ENTRY.functionCall } as const;
 
-function bitsOfData(data: DataCommand | null): number {
-  if (data === null) return 0;
-  if (!data.isReadonly) return data.group === 'scripting' ? ENTRY.tracked : 0;
-  return data.isQuickRead ? ENTRY.tracked | ENTRY.quickRead : ENTRY.tracked;
+function bitsOfData({ script, isReadonly, isQuickRead }: DataCommand): number {
+  if (script !== null) return SCRIPT_BITS[script] | ENTRY.tracked | (isReadonly ? 0 : ENTRY.mayWrite);
+  if (!isReadonly) return 0;
+  return isQuickRead ? ENTRY.tracked | ENTRY.quickRead : ENTRY.tracked;
 }
 
-function bitsOf(spec: CommandSpec, session: OwnCommand | null): number {
-  let bits = SCRIPT_BITS[spec.name] ?? 0;
+function bitsOf(spec: CommandSpec, { data, session }: CommandRunner): number {
+  let bits = data === null ? 0 : bitsOfData(data);
   for (const flag of spec.flags) bits |= FLAG_BITS[flag] ?? 0;
-  // Flagged skip_monitor in Redis, because scripts are shown by other code, before the commands that they call (eval.c
-  // evalCommand).
-  if (spec.name in SCRIPT_BITS) bits &= ~ENTRY.unmonitored;
-  if (isAudited(spec)) bits |= ENTRY.audited;
+  // Redis flags scripts skip_monitor, because other code shows them, before the commands that they call (eval.c).
+  if (data !== null && data.script !== null) bits &= ~ENTRY.unmonitored;
+  if (spec.isAudited) bits |= ENTRY.audited;
   if (spec.waitMsOf !== null) bits |= ENTRY.blocking;
   if ((bits & ENTRY.write) === 0) bits |= ENTRY.longReply;
   if (session?.isImmediateInMulti === true) bits |= ENTRY.immediateInMulti;
   if (session?.isAfterEarlier === true) bits |= ENTRY.afterEarlier;
   if (session?.isPublishing === true) bits |= ENTRY.publishing | ENTRY.mayWrite;
+  if (session?.commits === true && session.ends === 'MULTI') bits |= ENTRY.exec;
   return bits;
 }

@@ -15,13 +15,9 @@ import {
   fail,
   genericError,
   LOADING,
-  AS_OF_CHOSEN,
-  AS_OF_READ_ONLY,
   NOT_ALLOWED_IN_MULTI,
-  NOT_BEGUN,
   NO_AUTH,
   NO_SCRIPT,
-  NOT_IN_TRANSACTION,
   onlySubscribeAllowed,
   unknownCommand,
   unknownSubcommand,
@@ -30,15 +26,13 @@ import {
 import { EncodedReply, ErrorReply, QUEUED, ReplyError } from '../resp/reply.ts';
 import type { Reply } from '../resp/reply.ts';
 import { callOf, refusalOf as accessRefusal } from './access/session-access.ts';
-import { selectedDatabase } from './arguments.ts';
 import { ANY_SCRIPT, type CommandEntry, ENTRY, type OwnCommand } from './command-entry.ts';
 import type { CommandTable } from './command-table.ts';
 import type { ServerContext } from './context.ts';
-import { ephemeralRefusal } from './ephemeral-refusal.ts';
+import { ephemeralRefusal, modeRefusal } from './mode-refusals.ts';
 import { redirection } from './redirect.ts';
 import { SESSION_ARGUMENTS_MAX, SLOWLOG_ARGUMENTS_MAX } from './limits.ts';
 import type { Monitors } from './observe/monitor.ts';
-import { isBackupWork } from './observe/waiting-commands.ts';
 import { ensureScript, isScriptKnown, mayWrite, scriptRefusal } from './script-bodies.ts';
 import { CallWork, type ClusterSlot, CommandWork, ReplySlot } from './session/pending.ts';
 import { ANSWERED_LATER, NO_REPLY } from './session/session-reply.ts';
@@ -222,7 +216,7 @@ export class Dispatcher {
     if (entry !== null) entry.stats.rejected++;
     this.#context.stats.recordError(error);
     session.beginReply();
-    if (entry?.fullName === 'exec') {
+    if (entry !== null && (entry.bits & ENTRY.exec) !== 0) {
       // An EXEC that is refused discards the transaction and says why (server.c rejectCommand).
       session.setTransaction(null);
       session.watched = [];
@@ -236,7 +230,7 @@ export class Dispatcher {
 
   /** False if the command was refused, queued or parked. */
   #passes(session: Session, entry: CommandEntry, argv: readonly Buffer[], gate: number): boolean {
-    const { bits } = entry;
+    const { bits, session: own } = entry;
     if ((gate & GATE.ending) !== 0) return false;
     if ((gate & GATE.rated) !== 0 && session.allowance?.takeToken(session) === false) {
       session.park(argv, STALL.rate);
@@ -259,12 +253,12 @@ export class Dispatcher {
       }
     }
     const isSubscribed = (gate & GATE.subscribed) !== 0 && session.protocol === 2;
-    if (isSubscribed && !WHILE_SUBSCRIBED.has(entry.fullName)) {
+    if (isSubscribed && own?.runsWhileSubscribed !== true) {
       this.#reject(session, entry, onlySubscribeAllowed(entry.fullName));
       return false;
     }
     if ((bits & ENTRY.loading) === 0 && this.isLoading) {
-      if (entry.fullName === 'kahuna.tx|begin') session.setUnbegun('KAHUNA.TX');
+      if (own?.begins === 'KAHUNA.TX') session.setUnbegun('KAHUNA.TX');
       this.#reject(session, entry, LOADING);
       return false;
     }
@@ -272,7 +266,7 @@ export class Dispatcher {
       session.park(argv, STALL.paused);
       return false;
     }
-    if (isInMulti && session.transaction?.isPublishing === true && entry.fullName === 'exec') {
+    if (isInMulti && session.transaction?.isPublishing === true && (bits & ENTRY.exec) !== 0) {
       // Like a PUBLISH outside MULTI, it runs after the session's earlier changes.
       if (session.isTooEarly(ENTRY.publishing)) {
         session.park(argv, STALL.earlier);
@@ -282,14 +276,14 @@ export class Dispatcher {
     // The commands after it are queued before it takes effect.
     if (
       isInMulti &&
-      entry.fullName === 'select' &&
-      !session.tryEnterClass(selectedDatabase(argv) ?? session.database)
+      own?.databaseOf !== undefined &&
+      !session.tryEnterClass(own.databaseOf(argv) ?? session.database)
     ) {
       session.park(argv, STALL.earlier);
       return false;
     }
     const refusal =
-      ((gate & (GATE.asOf | GATE.open | GATE.unbegun)) === 0 ? null : refusalOf(session, entry, gate)) ??
+      ((gate & (GATE.asOf | GATE.open | GATE.unbegun)) === 0 ? null : modeRefusal(session, entry, gate)) ??
       ((gate & (GATE.open | GATE.tracking)) === 0 ? null : ephemeralRefusal(session, entry, argv));
     if (refusal !== null) {
       this.#reject(session, entry, refusal);
@@ -326,10 +320,10 @@ export class Dispatcher {
 
   #isPaused(session: Session, entry: CommandEntry, argv: readonly Buffer[]): boolean {
     if (this.#context.pause.mode === 'all') return true;
-    if (entry.fullName === 'exec') {
+    if ((entry.bits & ENTRY.exec) !== 0) {
       return session.transaction?.queued.some((call) => mayWrite(this.#context, call.entry, call.argv)) === true;
     }
-    if (entry.fullName === 'kahuna.tx|commit') return (session.openTransaction?.status().writes ?? 0) > 0;
+    if (entry.session?.commits === true) return (session.openTransaction?.status().writes ?? 0) > 0;
     return mayWrite(this.#context, entry, argv);
   }
 
@@ -389,7 +383,7 @@ export class Dispatcher {
   #runOwn(session: Session, entry: CommandEntry, argv: readonly Buffer[]): SessionReply | Promise<Reply> {
     assert(entry.session !== null, `${entry.fullName} has nothing that runs it`);
     this.#context.audit?.command(session, { entry, argv });
-    if (argv.length > SESSION_ARGUMENTS_MAX && entry.fullName !== 'watch') return fail(TOO_MANY_ARGUMENTS);
+    if (argv.length > SESSION_ARGUMENTS_MAX && entry.session.hasOwnLimit !== true) return fail(TOO_MANY_ARGUMENTS);
     return this.#run(entry.session, session, argv);
   }
 
@@ -437,8 +431,8 @@ export class Dispatcher {
   }
 
   #recordSlow(session: SessionState, entry: CommandEntry, argv: readonly Buffer[], usec: number): void {
-    // The wait of a blocking command does not count as slowness.
-    if ((entry.spec.waitMsOf?.(argv) ?? 0) > 0 || isBackupWork(entry)) return;
+    // The wait of a blocking command is no slowness, and the pages of one backup would fill the whole slow log.
+    if ((entry.spec.waitMsOf?.(argv) ?? 0) > 0 || entry.session?.takesLong === 'working') return;
     const { live, platform, slowLog, latency } = this.#context;
     const wallSeconds = Math.floor(platform.clock.wallMs() / 1000);
     const isLogged = live.slowLogUsec >= 0 && usec >= live.slowLogUsec;
@@ -455,48 +449,8 @@ export class Dispatcher {
   }
 }
 
-/** Commands that begin or end a transaction, and are refused inside KAHUNA.TX. */
-const NESTING: ReadonlySet<string> = new Set(['multi', 'exec', 'discard', 'watch', 'unwatch']);
-/** The commands that end a transaction, by the command whose refusal kept it from beginning. */
-const ENDS: Readonly<Record<'MULTI' | 'KAHUNA.TX', ReadonlySet<string>>> = {
-  MULTI: new Set(['exec', 'discard']),
-  'KAHUNA.TX': new Set(['kahuna.tx|commit', 'kahuna.tx|rollback']),
-};
 const ORDERED = ENTRY.afterEarlier | ENTRY.publishing;
-/** The commands that a client with subscriptions may send in RESP2. */
-const WHILE_SUBSCRIBED: ReadonlySet<string> = new Set([
-  'subscribe',
-  'psubscribe',
-  'ssubscribe',
-  'unsubscribe',
-  'punsubscribe',
-  'sunsubscribe',
-  'ping',
-  'quit',
-  'reset',
-]);
 const SPECIAL_DATA = ENTRY.blocking | ENTRY.audited | ANY_SCRIPT;
-
-/**
- * The error for a command that KAHUNA.TX or KAHUNA.ASOF does not allow: a transaction cannot begin inside another one,
- * and a connection that reads the past can neither write nor watch keys.
- */
-function refusalOf(session: Session, entry: CommandEntry, gate: number): ErrorReply | null {
-  const { unbegun } = session;
-  if (unbegun !== null) {
-    if (entry.data !== null || (entry.bits & ENTRY.publishing) !== 0) return NOT_BEGUN;
-    const isEnd = ENDS[unbegun].has(entry.fullName);
-    if (isEnd) session.setUnbegun(null);
-    if (isEnd && unbegun === 'KAHUNA.TX' && session.openTransaction !== null) return NOT_BEGUN;
-  }
-  if ((gate & GATE.open) !== 0 && NESTING.has(entry.fullName)) {
-    if (entry.fullName === 'multi') session.setUnbegun('MULTI');
-    return NOT_IN_TRANSACTION;
-  }
-  if ((gate & GATE.asOf) === 0) return null;
-  if ((entry.bits & ENTRY.write) !== 0) return AS_OF_READ_ONLY;
-  return entry.fullName === 'watch' || entry.fullName === 'kahuna.tx|begin' ? AS_OF_CHOSEN : null;
-}
 
 const TOO_MANY_ARGUMENTS = genericError(`too many arguments for this command (at most ${SESSION_ARGUMENTS_MAX})`);
 

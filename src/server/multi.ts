@@ -26,7 +26,6 @@ import {
 import { EncodedReply, ErrorReply, NULL_ARRAY, OK, bulkBytes } from '../resp/reply.ts';
 import type { Reply } from '../resp/reply.ts';
 import { callOf, checkedQueue, isLogin } from './access/session-access.ts';
-import { selectedDatabase } from './arguments.ts';
 import { ANY_SCRIPT } from './command-entry.ts';
 import type { CommandEntry } from './command-entry.ts';
 import { ANSWER_BYTES_MIN, EXEC_ANSWER_BYTES_MAX, TICK_ANSWER_BYTES, WATCHED_KEYS_MAX } from './limits.ts';
@@ -104,7 +103,7 @@ function showQueued(
   if (monitors.count === 0) return;
   let { database } = session;
   for (const { entry, argv } of queued) {
-    if (entry.fullName === 'select') database = selectedDatabase(argv) ?? database;
+    database = entry.session?.databaseOf?.(argv) ?? database;
     dispatcher.feedMonitors(session, entry, argv, database);
   }
 }
@@ -116,7 +115,7 @@ function callsOf(session: Session, queued: readonly QueuedCommand[]): Call[] {
   for (const { entry, argv, user = session.user, refusal = null } of queued) {
     if (refusal !== null) continue;
     if (entry.data !== null) calls.push(callOf(session, { user, entry, argv }, database));
-    else if (entry.fullName === 'select') database = selectedDatabase(argv) ?? database;
+    else database = entry.session?.databaseOf?.(argv) ?? database;
   }
   return calls;
 }

@@ -30,7 +30,7 @@ export class Fences {
   /** Notes a command that was answered without an error. */
   note(call: JobCall): void {
     const isFence = call.command.name === 'KAHUNA.FENCE';
-    if (/^%?(EVAL|FCALL)/.test(call.command.name)) this.#hasScript = true;
+    if (call.command.script !== null) this.#hasScript = true;
     for (const { namespace, key } of declaredKeys({ call, transaction: null })) {
       if (isFence) this.#noteFence(call, key);
       else if (namespace === LOCK_NAMESPACE) this.#shown.add(key);

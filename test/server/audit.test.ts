@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import type { LogFields } from '../../src/base/log.ts';
 import { defineCommand } from '../../src/commands/framework/define.ts';
+import { dataCommands } from '../../src/commands/index.ts';
 import { OK } from '../../src/resp/reply.ts';
 import { type Client, createWorld, memoryCommands, type World } from './harness.ts';
 
@@ -14,6 +15,7 @@ const flushAll = {
     complexity: 'O(1)',
     flags: ['write'],
     args: [],
+    isAudited: true,
     run: () => OK,
   }),
   onMap: () => OK,
@@ -97,5 +99,12 @@ describe('the audit log', () => {
       'refusals-omitted 30',
       'login-refused (redacted) password',
     ]);
+  });
+});
+
+describe('the specs of data commands', () => {
+  it('ask for the audit log exactly if they change whole databases', () => {
+    const audited = dataCommands.filter(({ isAudited, origin }) => isAudited && origin === 'client');
+    assert.deepEqual(audited.map(({ name }) => name).sort(), ['FLUSHALL', 'FLUSHDB', 'SWAPDB']);
   });
 });

@@ -117,12 +117,19 @@ export const memoryCommands: readonly MemoryCommand[] = [
   // The second ones run with the rights of users.
   ...['EVAL', '%EVAL', 'FCALL', '%FCALL'].map((name) =>
     row(
-      { name, group: 'scripting', flags: scriptFlags, args: scriptArgs, arity: -3 },
+      {
+        name,
+        group: 'scripting',
+        flags: scriptFlags,
+        args: scriptArgs,
+        arity: -3,
+        script: name.endsWith('EVAL') ? 'body' : 'function',
+      },
       (_, argv) => `ran ${argv[1] ?? ''}`,
     ),
   ),
   ...['EVALSHA', '%EVALSHA'].map((name) =>
-    row({ name, group: 'scripting', flags: scriptFlags, args: scriptArgs, arity: -3 }, (_, argv) =>
+    row({ name, group: 'scripting', flags: scriptFlags, args: scriptArgs, arity: -3, script: 'digest' }, (_, argv) =>
       (argv[1] ?? '').length === 40 ? `ran ${argv[1] ?? ''}` : NO_SCRIPT,
     ),
   ),

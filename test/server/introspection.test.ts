@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { memoryNode } from '../doubles/memory-cluster.ts';
-import { tipsOf } from '../../src/server/command-tips.ts';
+import { tipsOf } from '../../src/commands/framework/tips.ts';
 import { createWorld, plain, type World } from './harness.ts';
 
 describe('a command of the node itself', () => {

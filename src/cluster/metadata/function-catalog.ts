@@ -75,7 +75,10 @@ export class ReplicatedFunctions implements FunctionCatalog {
     const calls = call === null ? (transaction?.calls ?? []) : [call];
     const isBehind = calls.some(
       ({ command, argv: [sender] }) =>
-        command.name.startsWith('%FCALL') && sender !== undefined && decodeSender(sender).revision > this.revision,
+        command.script === 'function' &&
+        command.origin !== 'client' &&
+        sender !== undefined &&
+        decodeSender(sender).revision > this.revision,
     );
     if (!isBehind) return false;
     this.refresh().then(then, then);

@@ -7,47 +7,21 @@
  */
 import type { GroupId, Slot } from '../../base/ids.ts';
 import type { Random } from '../../base/platform.ts';
-import { concernsAllKeys } from '../../commands/keys/scans.ts';
+import type { AllKeys } from '../../commands/framework/spec.ts';
 import { cursorAtSlot, slotOfCursor } from '../../partition/records/scanner.ts';
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import type { Call, PartitionDescription, Work } from '../api.ts';
 import type { Route } from '../route.ts';
 import { decodedReply } from './decoded-reply.ts';
 
-/** Joins the answers of several partitions. */
-type Join = (replies: readonly Reply[], random: Random) => Reply;
-
-const JOINS: Readonly<Record<string, Join>> = {
-  DBSIZE: (replies) => replies.reduce<number>((sum, reply) => sum + Number(reply), 0),
-  KEYS: (replies) => replies.flatMap((reply) => (Array.isArray(reply) ? (reply as readonly Reply[]) : [])),
-  // Partitions have about the same number of keys, so each has the same chance.
-  RANDOMKEY: (replies, random) => {
-    const keys = replies.filter((reply) => reply !== null);
-    return keys[random.u32() % keys.length] ?? null;
-  },
-};
-
-/**
- * Commands that page through keys go to the partition of the cursor. The value is the position of the cursor among the
- * arguments.
- */
-const CURSOR_POSITIONS: Readonly<Record<string, number>> = {
-  SCAN: 1,
-  'KAHUNA.LOCK|LIST': 2,
-  'KAHUNA.SEQ|LIST': 2,
-  'KAHUNA.SCAN': 1,
-};
-
-const PARTITION_WIDE_COMMANDS: ReadonlySet<string> = new Set(['FLUSHALL', 'FLUSHDB', 'SWAPDB']);
-
 /** True for a read that every partition must answer. */
 export function isAboutAllKeys({ call }: Pick<Work, 'call'>): boolean {
-  return call !== null && call.command.name in JOINS;
+  return call?.command.allKeys?.kind === 'joined';
 }
 
 /** True for a change of whole databases. */
 export function changesDatabases({ call }: Pick<Work, 'call'>): boolean {
-  return call !== null && PARTITION_WIDE_COMMANDS.has(call.command.name);
+  return call?.command.allKeys?.kind === 'changed';
 }
 
 export interface FanOutHost {
@@ -65,16 +39,16 @@ export interface FanOutHost {
 }
 
 /** The answer to a command about all keys that covers no partition; undefined for other commands. */
-export function answerOfNoKeys({ command: { name } }: Call, random: Random): Reply | undefined {
-  return name === 'SCAN' ? ['0', []] : JOINS[name]?.([], random);
+export function answerOfNoKeys({ command: { allKeys } }: Call, random: Random): Reply | undefined {
+  if (allKeys?.kind === 'joined') return allKeys.join([], random);
+  return allKeys?.kind === 'paged' && allKeys.isPerMaster === true ? ['0', []] : undefined;
 }
 
 /** For a command without keys: a slot of the partition that answers it; null if all do. */
 export function slotWithoutKeys(call: Pick<Call, 'command' | 'argv'>): Slot | null {
-  const { name } = call.command;
-  const cursorAt = CURSOR_POSITIONS[name];
-  if (cursorAt !== undefined) return Math.min(16_383, slotOfCursor(cursorOf(call, cursorAt)));
-  return name in JOINS || PARTITION_WIDE_COMMANDS.has(name) ? null : 0;
+  const { allKeys } = call.command;
+  if (allKeys === null) return 0;
+  return allKeys.kind === 'paged' ? Math.min(16_383, slotOfCursor(cursorOf(call, allKeys.cursorAt))) : null;
 }
 
 /**
@@ -83,24 +57,17 @@ export function slotWithoutKeys(call: Pick<Call, 'command' | 'argv'>): Slot | nu
 export function fanOut(work: Work, host: FanOutHost): boolean {
   const { call } = work;
   if (call === null) return fanOutTransaction(work, host);
-  const { name } = call.command;
-  if (name === 'SCAN') {
-    const partitions = work.partitions ?? null;
-    if (partitions !== null) {
-      scanWithin(work, call, { partitions, host });
-      return true;
-    }
-  }
-  if (name in CURSOR_POSITIONS) {
-    host.submitTo(host.routeOfSlot(slotWithoutKeys(call) ?? 0), work);
-    return true;
-  }
-  if (PARTITION_WIDE_COMMANDS.has(name)) {
-    host.changeAllPartitions(work);
-    return true;
-  }
-  const join = JOINS[name];
-  if (join === undefined) return false;
+  const { allKeys } = call.command;
+  if (allKeys === null) return false;
+  const partitions = work.partitions ?? null;
+  if (allKeys.kind === 'changed') host.changeAllPartitions(work);
+  else if (allKeys.kind === 'joined') askAll(work, allKeys, host);
+  else if (allKeys.isPerMaster === true && partitions !== null) scanWithin(work, call, { partitions, host });
+  else host.submitTo(host.routeOfSlot(slotWithoutKeys(call) ?? 0), work);
+  return true;
+}
+
+function askAll(work: Work, { join }: Extract<AllKeys, { kind: 'joined' }>, host: FanOutHost): void {
   const { groups: present } = host;
   const groups = work.partitions?.map(({ firstSlot }) => host.routeOfSlot(firstSlot).group);
   const routes = groups === undefined ? host.routes : host.routes.filter(({ group }) => groups.includes(group));
@@ -109,7 +76,7 @@ export function fanOut(work: Work, host: FanOutHost): boolean {
   if (left === 0) work.complete(join([], host.random));
   routes.forEach((route, i) => {
     host.submitTo(route, {
-      call,
+      call: work.call,
       transaction: null,
       isPart: true,
       protocol: work.protocol,
@@ -128,7 +95,6 @@ export function fanOut(work: Work, host: FanOutHost): boolean {
       },
     });
   });
-  return true;
 }
 
 /** SCAN over some of the partitions: a cursor in another partition continues in the next of these. */
@@ -177,7 +143,7 @@ function scanWithin(
 }
 
 function fanOutTransaction(work: Work, host: FanOutHost): boolean {
-  if (work.transaction?.calls.some(({ command }) => concernsAllKeys(command)) !== true) return false;
+  if (work.transaction?.calls.some(({ command }) => command.allKeys !== null) !== true) return false;
   host.submitOverAll(work);
   return true;
 }

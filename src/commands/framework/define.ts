@@ -55,6 +55,9 @@ export function defineCommand(
     readonly run: (view: View, args: Args) => Reply;
     readonly perKey?: PerKey;
     readonly storesArgument?: true;
+    readonly allKeys?: DataCommand['allKeys'];
+    readonly script?: DataCommand['script'];
+    readonly patternDenial?: DataCommand['patternDenial'];
     readonly asksEphemeral?: (argv: readonly Buffer[]) => boolean;
     /** Only for exceptions: commands that read keys count, those that change them do not. */
     readonly countsLookups?: boolean;
@@ -82,6 +85,9 @@ export function defineCommand(
     tellsTimeFrom: definition.tellsTimeFrom ?? (isQuickRead ? Infinity : 0),
     countsLookups: countsLookups ?? (flags.includes('readonly') && group !== 'kahuna' && group !== 'server'),
     perKey: definition.perKey ?? null,
+    allKeys: definition.allKeys ?? null,
+    script: definition.script ?? null,
+    patternDenial: definition.patternDenial ?? null,
     asksEphemeral: definition.asksEphemeral ?? null,
     subcommands: [],
     run: isSubcommand
@@ -101,22 +107,17 @@ export function defineContainer(
   for (const { name } of subcommands) {
     assert(name.startsWith(`${definition.name}|`), `${name} is not a subcommand of ${definition.name}`);
   }
-  return {
-    ...deriveSpec({ ...definition, args: [], flags: [], arity: -2, groupCategory: definition.groupCategory ?? null }),
-    countsLookups: false,
+  const container = defineCommand({
+    ...definition,
+    args: [],
+    flags: [],
+    arity: -2,
+    groupCategory: definition.groupCategory ?? null,
     mayRunLongFrom: Infinity,
-    isQuickRead: false,
-    mayDetach: false,
-    storesArgument: false,
-    origin: 'client',
-    isReadonly: false,
-    mayBlock: false,
     tellsTimeFrom: Infinity,
-    perKey: null,
-    asksEphemeral: null,
-    subcommands,
     run: (_view, args) => fail(unknownSubcommand(definition.name, args.bytes())),
-  };
+  });
+  return { ...container, subcommands };
 }
 
 /** The spec of any command, also one without `run`: checks it, and fills in what follows. */
@@ -151,6 +152,8 @@ export function deriveSpec(definition: CommandDefinition): CommandSpec {
     waitMsOf: definition.waitMsOf ?? null,
     aboutOne:
       definition.aboutOne === 'one key' ? (argv, at) => withOneKey(spec, argv, at) : (definition.aboutOne ?? null),
+    isAudited: definition.isAudited ?? flags.includes('admin'),
+    readsPrefix: definition.readsPrefix ?? false,
     categories: deriveCategories(definition),
     args,
     subcommands: [],

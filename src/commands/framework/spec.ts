@@ -1,5 +1,6 @@
 /** The spec of a command. Dispatch, arity, key positions, ACL, COMMAND * and the documentation follow from it. */
-import type { Reply } from '../../resp/reply.ts';
+import type { Random } from '../../base/platform.ts';
+import type { ErrorReply, Reply } from '../../resp/reply.ts';
 import type { Args } from './args.ts';
 import type { KeyUse, KeyUses } from './key-uses.ts';
 import type { View } from './view.ts';
@@ -123,6 +124,10 @@ export interface CommandSpec {
    * for all other commands.
    */
   readonly aboutOne: ((argv: readonly Buffer[], at: number) => readonly Buffer[]) | null;
+  /** The audit log records its requests. */
+  readonly isAudited: boolean;
+  /** It reads the keys that begin with the argument after PREFIX, and the user needs the right to all of them. */
+  readonly readsPrefix: boolean;
   /** ACL categories without '@', derived from flags and group, plus extras. */
   readonly categories: readonly string[];
   readonly args: readonly ArgSpec[];
@@ -140,6 +145,18 @@ export interface PerKey {
   readonly join: (view: View, args: Args, replies: readonly Reply[]) => Reply;
 }
 
+/** How several partitions answer a command that reads or changes keys without naming them. */
+export type AllKeys =
+  /** Each partition answers, and `join` combines the replies. */
+  | { readonly kind: 'joined'; readonly join: (replies: readonly Reply[], random: Random) => Reply }
+  /**
+   * The partition that the cursor points into answers. `isPerMaster`: a client of Redis Cluster sends the command to
+   * each master, and expects only the keys of that master.
+   */
+  | { readonly kind: 'paged'; readonly cursorAt: number; readonly isPerMaster?: true }
+  /** All partitions change in one transaction. */
+  | { readonly kind: 'changed' };
+
 /**
  * The sender of a command's requests: a client; a node that passes on a script of its client with that client's rights
  * (`%EVAL`, `%FCALL`); or a node for itself.
@@ -151,6 +168,15 @@ export interface DataCommand extends CommandSpec {
   readonly run: (view: View, args: Args) => Reply;
   /** Null if the command needs its keys together. */
   readonly perKey: PerKey | null;
+  /** Null if the command names its keys. Otherwise a transaction that contains it involves all partitions. */
+  readonly allKeys: AllKeys | null;
+  /** What the first argument is, if the command runs Lua. */
+  readonly script: 'body' | 'digest' | 'function' | null;
+  /**
+   * For a command that reads keys which only the values of another key name: the error for a user who may not read all
+   * keys, or null if this request names no such keys.
+   */
+  readonly patternDenial: ((argv: readonly Buffer[]) => ErrorReply | null) | null;
   /** The command's look-ups of keys count as hits and misses in INFO. */
   readonly countsLookups: boolean;
   /**
@@ -213,6 +239,12 @@ export interface CommandDefinition {
   readonly waitMsOf?: (argv: readonly Buffer[]) => number;
   /** 'one key': the words of the other keys are left out, and `numkeys` is 1. */
   readonly aboutOne?: 'one key' | ((argv: readonly Buffer[], at: number) => readonly Buffer[]);
+  /**
+   * Only for exceptions: commands with the flag `admin` are audited, unless monitoring tools send them every few
+   * seconds. Others are audited if they concern all clients.
+   */
+  readonly isAudited?: boolean;
+  readonly readsPrefix?: true;
   /** Categories besides those of flags and group. */
   readonly categories?: readonly string[];
   /** Instead of the group's own category; Redis leaves some commands without one. */

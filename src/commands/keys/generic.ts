@@ -246,6 +246,7 @@ const dbsize = defineCommand({
   complexity: 'O(1)',
   flags: ['readonly', 'fast'],
   args: [],
+  allKeys: { kind: 'joined', join: (replies) => replies.reduce<number>((sum, reply) => sum + Number(reply), 0) },
   run: (view, args): Reply => view.keyCount(args.database),
 });
 
@@ -261,6 +262,8 @@ const flushdb = defineCommand({
   complexity: 'O(1); the space is reclaimed in the background.',
   flags: ['write'],
   args: [flushType],
+  allKeys: { kind: 'changed' },
+  isAudited: true,
   run: (view, args): Reply => flush(view, args, args.database),
 });
 
@@ -274,6 +277,8 @@ const flushall = defineCommand({
   complexity: 'O(1); the space is reclaimed in the background.',
   flags: ['write'],
   args: [flushType],
+  allKeys: { kind: 'changed' },
+  isAudited: true,
   run: (view, args): Reply => flush(view, args, 'all'),
 });
 
@@ -287,6 +292,8 @@ const swapdb = defineCommand({
   complexity: 'O(1), besides the clients that wait for keys of databases.',
   flags: ['write', 'fast'],
   args: [integer('index1'), integer('index2')],
+  allKeys: { kind: 'changed' },
+  isAudited: true,
   run: (view, args): Reply => {
     const first = readSwapped(args, INVALID_FIRST_DB);
     const second = readSwapped(args, INVALID_SECOND_DB);

@@ -19,24 +19,6 @@ const CURSOR_MAX = 18_446_744_073_709_551_615n;
 /** A type that no key has: a scan for it continues and finds nothing, as in Redis. */
 const NO_TYPE = 0;
 
-const ABOUT_ALL_KEYS: ReadonlySet<string> = new Set([
-  'KEYS',
-  'SCAN',
-  'RANDOMKEY',
-  'DBSIZE',
-  'FLUSHDB',
-  'FLUSHALL',
-  'SWAPDB',
-  'KAHUNA.SCAN',
-  'KAHUNA.LOCK|LIST',
-  'KAHUNA.SEQ|LIST',
-]);
-
-/** True for a command that reads or changes keys without naming them: a transaction with it involves all partitions. */
-export function concernsAllKeys({ name }: { readonly name: string }): boolean {
-  return ABOUT_ALL_KEYS.has(name);
-}
-
 export interface ScanOptions {
   readonly cursor: bigint;
   readonly count: number;
@@ -125,6 +107,7 @@ const scan = defineCommand({
     optional(after('COUNT', integer('count'))),
     optional(after('TYPE', text('type'))),
   ],
+  allKeys: { kind: 'paged', cursorAt: 1, isPerMaster: true },
   run: (view, args): Reply => {
     const { type, ...options } = readScanOptions(args, true);
     const page = view.scan({ namespace: args.database, ...options, ...(type === undefined ? {} : { type }) });
@@ -141,6 +124,10 @@ const keys = defineCommand({
   flags: ['readonly'],
   categories: ['dangerous'],
   args: [pattern()],
+  allKeys: {
+    kind: 'joined',
+    join: (replies) => replies.flatMap((reply) => (Array.isArray(reply) ? (reply as readonly Reply[]) : [])),
+  },
   run: (view, args): Reply => {
     const glob = args.text();
     return view.scan({ namespace: args.database, cursor: 0n, count: Infinity, matches: globOf(glob), filter: glob })
@@ -156,6 +143,14 @@ const randomkey = defineCommand({
   complexity: 'O(1)',
   flags: ['readonly'],
   args: [],
+  allKeys: {
+    kind: 'joined',
+    // Partitions have about the same number of keys, so each has the same chance.
+    join: (replies, random) => {
+      const found = replies.filter((reply) => reply !== null);
+      return found[random.u32() % found.length] ?? null;
+    },
+  },
   run: (view, args): Reply => view.randomKey(args.database) ?? null,
 });
 

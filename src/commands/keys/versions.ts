@@ -189,6 +189,8 @@ const scan = defineCommand({
     optional(after('COUNT', integer('count'))),
     optional(after('ASOF', integer('timestamp'))),
   ],
+  allKeys: { kind: 'paged', cursorAt: 1 },
+  readsPrefix: true,
   run: (view, args): Reply => {
     const cursor = readScanCursor(args);
     let prefix: string | null = null;

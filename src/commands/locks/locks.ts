@@ -191,6 +191,7 @@ const list = defineCommand({
   args: [integer('cursor'), optional(after('MATCH', pattern())), optional(after('COUNT', integer('count'))), EPHEMERAL],
   // The other options come in pairs.
   asksEphemeral: (argv) => argv.length % 2 === 0 && hasWord(argv, -1, 'EPHEMERAL'),
+  allKeys: { kind: 'paged', cursorAt: 2 },
   run: (view, args): Reply => {
     if (view.ephemeral !== undefined) args.reset(args.argv.slice(0, -1), args.database).skip(1);
     const { cursor, count, matches, filter } = readScanOptions(args, false);

@@ -46,6 +46,7 @@ export function createFunctionCommands(
   const shared = {
     group: 'scripting',
     since: '7.0.0',
+    script: 'function',
     complexity: 'Depends on the function that is executed.',
     args: [text('function'), integer('numkeys'), optional(many(key())), optional(many(text('arg')))],
   } as const;
@@ -70,7 +71,6 @@ export function createFunctionCommands(
     }),
   ];
   const sent = specs.map((spec): DataCommand => {
-    const isReadOnly = spec.name.endsWith('_RO');
     return {
       ...spec,
       name: `%${spec.name}`,
@@ -78,7 +78,7 @@ export function createFunctionCommands(
       run: (view, args) => {
         const { revision, rights } = decodeSender(args.argv[0] ?? NO_BYTES);
         if (revision > source.revision) fail(BEHIND);
-        return run(view, args, isReadOnly, rights.length === 0 ? null : callerOf(rights));
+        return run(view, args, spec.isReadonly, rights.length === 0 ? null : callerOf(rights));
       },
     };
   });

@@ -43,6 +43,7 @@ export function createScriptCommands(options: ScriptCommandOptions): readonly Da
       args: [text('script'), ...rest],
       keyUses: [READS_AND_UPDATES],
       keyNotes: WORST_WRITE,
+      script: 'body',
       run: (view, args) => runner.runBody(view, args, false),
     }),
     defineCommand({
@@ -54,6 +55,7 @@ export function createScriptCommands(options: ScriptCommandOptions): readonly Da
       flags,
       args: [text('sha1'), ...rest],
       keyUses: [READS_AND_UPDATES],
+      script: 'digest',
       run: (view, args) => runner.runDigest(view, args, false),
     }),
     defineCommand({
@@ -65,6 +67,7 @@ export function createScriptCommands(options: ScriptCommandOptions): readonly Da
       flags: [...flags, 'readonly'],
       args: [text('script'), ...rest],
       keyNotes: WORST_READ,
+      script: 'body',
       run: (view, args) => runner.runBody(view, args, true),
     }),
     defineCommand({
@@ -75,6 +78,7 @@ export function createScriptCommands(options: ScriptCommandOptions): readonly Da
       complexity,
       flags: [...flags, 'readonly'],
       args: [text('sha1'), ...rest],
+      script: 'digest',
       run: (view, args) => runner.runDigest(view, args, true),
     }),
   ];
@@ -92,10 +96,10 @@ function forUsers(
   runner: StoredScripts,
   callerOf: NonNullable<ScriptCommandOptions['callerOf']>,
 ): DataCommand {
-  const isReadOnly = spec.name.endsWith('_RO');
-  const run: DataCommand['run'] = spec.name.startsWith('EVALSHA')
-    ? (view, args) => runner.runDigest(view, args, isReadOnly, callerOf(args.argv[0] ?? NO_BYTES))
-    : (view, args) => runner.runBody(view, args, isReadOnly, callerOf(args.argv[0] ?? NO_BYTES));
+  const run: DataCommand['run'] =
+    spec.script === 'digest'
+      ? (view, args) => runner.runDigest(view, args, spec.isReadonly, callerOf(args.argv[0] ?? NO_BYTES))
+      : (view, args) => runner.runBody(view, args, spec.isReadonly, callerOf(args.argv[0] ?? NO_BYTES));
   return { ...spec, name: `%${spec.name}`, origin: 'node for client', run };
 }
 

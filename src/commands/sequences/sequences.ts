@@ -171,6 +171,7 @@ const list = defineCommand({
   flags: ['readonly'],
   asksEphemeral: alwaysDurable,
   args: [integer('cursor'), optional(after('MATCH', pattern())), optional(after('COUNT', integer('count')))],
+  allKeys: { kind: 'paged', cursorAt: 2 },
   run: (view, args): Reply => {
     const { cursor, count, matches, filter } = readScanOptions(args, false);
     const page = view.scan({ namespace: SEQUENCE_NAMESPACE, cursor, count, matches, filter });

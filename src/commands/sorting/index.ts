@@ -16,7 +16,7 @@ import { membersInOrder } from '../sorted-sets/sorted-set.ts';
 import { eachInSteps, takeSteps } from '../framework/steps.ts';
 import { TextList } from '../framework/text-list.ts';
 import type { View } from '../framework/view.ts';
-import { readSortOptions, type SortOptions, sortedKeys } from './options.ts';
+import { patternDenial, readSortOptions, sortedKeys, type SortOptions } from './options.ts';
 import { sortedInSteps } from './order.ts';
 import type { Pattern } from './pattern.ts';
 
@@ -55,6 +55,7 @@ function defineSort(spec: {
     keys: { first: 1, last: 1, step: 1 },
     keysOf: spec.isWrite ? sortedKeys : () => [1],
     keyUses: spec.isWrite ? [READS, REPLACES] : [READS],
+    patternDenial,
     hiddenKeys: spec.isWrite ? [PATTERN_KEYS, DESTINATION] : [PATTERN_KEYS],
     args: [
       key(),

@@ -1,6 +1,7 @@
 /** The arguments of SORT and SORT_RO (sort.c, Redis 7.2). */
-import { fail, SYNTAX_ERROR } from '../../resp/errors.ts';
-import { clampToSafe } from '../../values/integer.ts';
+import { fail, SORT_BY_DENIED, SORT_GET_DENIED, SYNTAX_ERROR } from '../../resp/errors.ts';
+import type { ErrorReply } from '../../resp/reply.ts';
+import { clampToSafe, parseInt64 } from '../../values/integer.ts';
 import { type Args, isToken } from '../framework/args.ts';
 import { Pattern } from './pattern.ts';
 
@@ -59,4 +60,23 @@ export function sortedKeys(argv: readonly Uint8Array[]): readonly number[] {
     else if (i + 1 < argv.length && isToken(word, 'STORE')) destination = i + 1;
   }
   return destination === 0 ? [1] : [1, destination];
+}
+
+/**
+ * BY and GET need the right to read all keys. As in Redis, the first such option or syntax error counts (sort.c
+ * sortCommandGeneric).
+ */
+export function patternDenial(argv: readonly Buffer[]): ErrorReply | null {
+  for (let i = 2; i < argv.length; i++) {
+    const word = argv[i] as Buffer;
+    const next = argv[i + 1];
+    if (['ASC', 'DESC', 'ALPHA'].some((one) => isToken(word, one))) continue;
+    if (next === undefined) return null;
+    if (isToken(word, 'GET')) return SORT_GET_DENIED;
+    if (isToken(word, 'BY') && next.includes('*')) return SORT_BY_DENIED;
+    if (isToken(word, 'BY') || isToken(word, 'STORE')) i++;
+    else if (isToken(word, 'LIMIT') && parseInt64(next) !== undefined && i + 2 < argv.length) i += 2;
+    else return null;
+  }
+  return null;
 }

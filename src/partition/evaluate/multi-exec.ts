@@ -5,7 +5,6 @@ import type { InSteps } from '../../base/in-steps.ts';
 import { AnswerSize } from '../../commands/framework/answer-size.ts';
 import type { Args } from '../../commands/framework/args.ts';
 import { mustHaveHeadroom } from '../../commands/framework/capacity.ts';
-import { concernsAllKeys } from '../../commands/keys/scans.ts';
 import { takeSteps, Unfinished } from '../../commands/framework/steps.ts';
 import type { Savepoint, View } from '../../commands/framework/view.ts';
 import { NULL_ARRAY, type Reply, ReplyError, bulkBytes } from '../../resp/reply.ts';
@@ -39,7 +38,7 @@ function* transactionSteps(view: View, args: Args, { watched, calls }: JobTransa
 }
 
 function runCall(view: View, args: Args, call: JobCall): Reply | Unfinished {
-  if (concernsAllKeys(call.command)) view.beforeAllKeys();
+  if (call.command.allKeys !== null) view.beforeAllKeys();
   args.reset(call.argv, view.namespaceOf(call.database));
   view.countsLookups = call.command.countsLookups;
   try {

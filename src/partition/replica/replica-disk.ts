@@ -57,12 +57,12 @@ export class ReplicaDisk implements PartitionDisks {
     return space.isExhausted || !this.#hasMajority(({ level }) => level === 'ok');
   }
 
-  refusalOf({ flags, name }: DataCommand): ErrorReply | null {
+  refusalOf({ flags, origin }: DataCommand): ErrorReply | null {
     if (!flags.includes('write')) return null;
     if (flags.includes('denyoom')) return this.isLow ? DISK_LOW : null;
     this.space.refresh();
     // Internal commands finish work in progress, such as a decided transaction.
-    return this.space.isExhausted && !name.startsWith('%') ? DISK_EXHAUSTED : null;
+    return this.space.isExhausted && origin === 'client' ? DISK_EXHAUSTED : null;
   }
 
   refusalOfSize(bytes: number): ErrorReply | null {

@@ -1,9 +1,6 @@
 /** Redis's error texts for denied requests, and their entries in ACL LOG. */
-import { parseInt64 } from '../../values/integer.ts';
 import type { ErrorReply } from '../../resp/reply.ts';
-import { SORT_BY_DENIED, SORT_GET_DENIED } from '../../resp/errors.ts';
 import type { AclLog, Refusal } from '../acl-log.ts';
-import { isKeyword } from '../arguments.ts';
 import type { CommandEntry } from '../command-entry.ts';
 import type { ServerStats } from '../observe/stats.ts';
 import type { Denial } from './rights.ts';
@@ -39,30 +36,8 @@ export function noteDenial(
   });
 }
 
-/**
- * SORT reads keys that only the values of another key name, so BY and GET need the right to read all keys. As in Redis,
- * the first such option or syntax error counts (sort.c sortCommandGeneric).
- */
-export function patternRefusal(user: User, entry: CommandEntry, argv: readonly Buffer[]): ErrorReply | null {
-  if (entry.fullName !== 'sort' && entry.fullName !== 'sort_ro') return null;
-  for (let i = 2; i < argv.length; i++) {
-    const word = argv[i] as Buffer;
-    const next = argv[i + 1];
-    if (['ASC', 'DESC', 'ALPHA'].some((one) => isKeyword(word, one))) continue;
-    if (next === undefined) return null;
-    if (isKeyword(word, 'BY')) {
-      if (next.includes('*') && !canReadAll(user, entry, argv)) return SORT_BY_DENIED;
-      i++;
-    } else if (isKeyword(word, 'GET')) {
-      if (!canReadAll(user, entry, argv)) return SORT_GET_DENIED;
-      i++;
-    } else if (isKeyword(word, 'STORE')) i++;
-    else if (isKeyword(word, 'LIMIT') && parseInt64(next) !== undefined && i + 2 < argv.length) i += 2;
-    else return null;
-  }
-  return null;
-}
-
-function canReadAll({ rights }: User, entry: CommandEntry, argv: readonly Buffer[]): boolean {
-  return rights === null || rights.canReadAllKeys(entry, argv);
+/** The error for a request that reads keys by a pattern, if the user may not read all keys. */
+export function patternRefusal({ rights }: User, entry: CommandEntry, argv: readonly Buffer[]): ErrorReply | null {
+  const denial = entry.data?.patternDenial?.(argv) ?? null;
+  return denial === null || rights === null || rights.canReadAllKeys(entry, argv) ? null : denial;
 }

@@ -97,21 +97,12 @@ function usesOf(use: KeyUse): number {
   return uses;
 }
 
-/** Positions of the channels, from the first to the last; the UNSUBSCRIBE commands need no right. */
-const CHANNELS: Readonly<Record<string, { readonly isOne: boolean; readonly isPattern: boolean }>> = {
-  publish: { isOne: true, isPattern: false },
-  spublish: { isOne: true, isPattern: false },
-  subscribe: { isOne: false, isPattern: false },
-  ssubscribe: { isOne: false, isPattern: false },
-  psubscribe: { isOne: false, isPattern: true },
-};
-
 function namedIn(entry: CommandEntry, argv: readonly Buffer[]): Named {
-  const channels = CHANNELS[entry.fullName];
+  const channels = entry.session?.channels;
   if (channels !== undefined) {
-    const end = channels.isOne ? 2 : argv.length;
+    const end = channels === 'first' ? 2 : argv.length;
     const at = argv.map((_, i) => i).slice(1, end);
-    return { keys: [], prefixes: [], channels: at, isPattern: channels.isPattern };
+    return { keys: [], prefixes: [], channels: at, isPattern: channels === 'patterns' };
   }
   return { keys: keysIn(entry, argv), prefixes: prefixesIn(entry, argv), channels: [], isPattern: false };
 }
@@ -127,8 +118,8 @@ function keysIn({ spec }: CommandEntry, argv: readonly Buffer[]): Named['keys'] 
 }
 
 /** KAHUNA.SCAN cursor … PREFIX prefix, and KAHUNA.WATCH revision PREFIX prefix: the first such word counts. */
-function prefixesIn({ fullName }: CommandEntry, argv: readonly Buffer[]): Named['prefixes'] {
-  if (fullName !== 'kahuna.scan' && fullName !== 'kahuna.watch') return [];
+function prefixesIn({ spec }: CommandEntry, argv: readonly Buffer[]): Named['prefixes'] {
+  if (!spec.readsPrefix) return [];
   const word = argv.findIndex((argument, i) => i > 1 && i % 2 === 0 && isKeyword(argument, 'PREFIX'));
   return word === -1 || word + 1 >= argv.length ? [] : [{ at: word + 1, uses: USE.read }];
 }

@@ -59,8 +59,8 @@ export function checkedQueue(session: Session, queued: readonly QueuedCommand[])
 }
 
 /** True if the command may change the user of its connection. */
-export function isLogin({ fullName }: CommandEntry): boolean {
-  return fullName === 'auth' || fullName === 'hello';
+export function isLogin({ session }: CommandEntry): boolean {
+  return session?.credentialsOf !== undefined;
 }
 
 function userAfter(session: Session, entry: CommandEntry, argv: readonly Buffer[]): User | null {

@@ -3,7 +3,7 @@ import type { LogFields } from '../../base/log.ts';
 import type { TimerHandle, Timers } from '../../base/platform.ts';
 import type { ErrorReply } from '../../resp/reply.ts';
 import { type CommandEntry, ENTRY } from '../command-entry.ts';
-import { REDACTED, shownArguments } from './audited-commands.ts';
+import { REDACTED, shownArguments } from './shown-arguments.ts';
 
 /** Writes one record before it returns; never throws. */
 export type AuditOutput = (record: LogFields) => void;
@@ -87,6 +87,6 @@ function describe(actor: Actor, { entry, argv, user = actor.user }: Request): Lo
     ...origin(actor),
     user: textOf(user.name),
     command: entry.fullName,
-    arguments: shownArguments(entry.fullName, argv, entry.session?.secretsOf),
+    arguments: shownArguments(entry, argv),
   };
 }

@@ -3,7 +3,6 @@ import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import type { CommandTable } from '../command-table.ts';
 import { missingReplicas } from '../observe/partition-health.ts';
 import { HISTOGRAM_BUCKETS } from '../observe/stats.ts';
-import { mayWait } from '../observe/waiting-commands.ts';
 import { errorIn, fieldsOf, itemsOf, shown, shownDuration, shownSize, textOf } from './cells.ts';
 import type { Cell, Table, ConsoleView, ViewSources } from './view.ts';
 
@@ -118,7 +117,7 @@ function latencies(histograms: Fields, table: CommandTable): readonly number[] {
   const counts = new Array<number>(HISTOGRAM_BUCKETS).fill(0);
   for (const [name, histogram] of histograms) {
     const entry = table.findByFullName(name);
-    if (entry === undefined || mayWait(entry) || OWN_COMMANDS.includes(name)) continue;
+    if (entry === undefined || entry.mayTakeLong || OWN_COMMANDS.includes(name)) continue;
     let below = 0;
     for (const [usec, total] of fieldsOf(fieldsOf(histogram).get('histogram_usec'))) {
       const bucket = Math.round(Math.log2(Number(usec)));

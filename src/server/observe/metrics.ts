@@ -10,7 +10,6 @@ import type { ServerComponents } from '../server-components.ts';
 import { memoryReport } from './memory-report.ts';
 import { connectedReplicas, missingReplicas } from './partition-health.ts';
 import { HISTOGRAM_BUCKETS } from './stats.ts';
-import { mayWait } from './waiting-commands.ts';
 
 interface Sample {
   readonly labels?: Readonly<Record<string, string | number>>;
@@ -175,7 +174,7 @@ const METRICS: readonly Metric[] = [
     name: 'kahuna_command_blocking',
     type: 'gauge',
     help: '1 for each command in kahuna_command_seconds whose latency may include a wait requested by the client.',
-    read: perCommand((entry) => (entry.stats.histogram !== null && mayWait(entry) ? 1 : 0)),
+    read: perCommand((entry) => (entry.stats.histogram !== null && entry.mayTakeLong ? 1 : 0)),
   },
   {
     name: 'kahuna_errors_total',

@@ -13,6 +13,10 @@ import { sessionCommand } from '../session/session-command.ts';
 import { sessionContainer } from '../session/session-container.ts';
 import { helpCommand } from './help.ts';
 
+/** The rules of ACL SETUSER that are certainly no password, not even one whose `>` was forgotten. */
+const PLAIN_RULE =
+  /^\(?([-+~%&][^><#!]*|on|off|no(pass|commands)|all(keys|channels|commands)|reset(pass|keys|channels)?|clearselectors)\)?$/i;
+
 const whoAmI = sessionCommand({
   name: 'ACL|WHOAMI',
   group: 'server',
@@ -158,6 +162,7 @@ const dryRun = sessionCommand({
   flags: ['admin', 'noscript', 'loading', 'stale'],
   arity: -4,
   args: [text('username'), text('command'), optional(many(text('arg')))],
+  isShownInAudit: (_words, at) => at <= 3,
   run: ({ context }, argv, { table }) => {
     const user = context.users.get(textAt(argv, 2)) ?? fail(noSuchUser(textAt(argv, 2)));
     const request = argv.slice(3);
@@ -190,6 +195,7 @@ const setUser = sessionCommand({
   arity: -3,
   args: [text('username'), optional(many(text('rule')))],
   secretsOf: (argv) => argv.map((_, i) => i).slice(3),
+  isShownInAudit: (words, at) => (at === 2 ? !/^[><#!]/.test(words[at] ?? '') : PLAIN_RULE.test(words[at] ?? '')),
   run: async ({ context }, argv): Promise<Reply> => {
     const name = textAt(argv, 2);
     if (hasBlanks(name)) return fail(genericError("Usernames can't contain spaces or null characters"));

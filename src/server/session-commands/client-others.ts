@@ -55,6 +55,7 @@ const list = sessionCommand({
     ),
     optional(after('ID', block('id', many(integer('client-id'))))),
   ],
+  isAudited: false,
   run: (_session, argv, { clients }) => {
     let chosen: Iterable<Session> = clients.all();
     if (argv.length === 4 && upperAt(argv, 2) === 'TYPE') {

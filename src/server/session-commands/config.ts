@@ -2,7 +2,7 @@
 import { KahunaError } from '../../base/errors.ts';
 import { block, many, text } from '../../commands/framework/grammar.ts';
 import { eventBitsOf } from '../../commands/framework/key-events.ts';
-import { SettingError, textOf } from '../../config/live.ts';
+import { findSetting, SettingError, specOf, textOf } from '../../config/live.ts';
 import type { SettingValues } from '../../config/settings.ts';
 import { hasPlainPort, hasTlsBetweenNodes } from '../../config/tls-settings.ts';
 import {
@@ -34,6 +34,7 @@ const get = sessionCommand({
   flags: ['admin', 'noscript', 'loading', 'stale'],
   arity: -3,
   args: [many(block('parameter', text('parameter')))],
+  isAudited: false,
   run: (session, argv) => {
     let bytes = 0;
     for (const parameter of argv) bytes += parameter.length;
@@ -74,6 +75,11 @@ const set = sessionCommand({
   arity: -4,
   args: [many(block('parameter_value', text('parameter'), text('value')))],
   secretsOf: (argv) => argv.flatMap((_, i) => (isSecretValue(argv, i) ? [i] : [])),
+  isShownInAudit: (words, at) => {
+    // Only what is known to be harmless: after a typing error a secret may stand anywhere.
+    const setting = findSetting(words[at - (at % 2)] ?? '');
+    return setting !== undefined && (at % 2 === 0 || !specOf(setting).isSecret);
+  },
   run: (session, argv) => {
     if (argv.length % 2 !== 0) return fail(SYNTAX_ERROR);
     const changes: [string, string][] = [];

@@ -15,7 +15,7 @@ import {
 } from '../../resp/errors.ts';
 import { MapReply, OK, PONG, Status } from '../../resp/reply.ts';
 import type { Reply } from '../../resp/reply.ts';
-import { isKeyword, mustDatabase, mustIntegerAt, textAt } from '../arguments.ts';
+import { isKeyword, mustDatabase, mustIntegerAt, selectedDatabase, textAt } from '../arguments.ts';
 import { hasHeadroom, logIn, noteRefusedLogin } from '../access/logins.ts';
 import { DEFAULT_USER } from '../access/users.ts';
 import { GREETING_VERSION } from '../context.ts';
@@ -33,6 +33,7 @@ const ping = sessionCommand({
   flags: ['fast'],
   arity: -1,
   args: [optional(text('message'))],
+  runsWhileSubscribed: true,
   run: (session, argv) => {
     if (argv.length > 2) return fail(wrongArity('ping'));
     const { subscriptions, protocol } = session;
@@ -186,6 +187,7 @@ const select = sessionCommand({
   flags: ['loading', 'stale', 'fast'],
   arity: 2,
   args: [integer('index')],
+  databaseOf: selectedDatabase,
   run: (session, argv) => {
     session.database = mustDatabase(argv);
     return OK;
@@ -202,6 +204,7 @@ const quit = sessionCommand({
   arity: -1,
   args: [],
   isImmediateInMulti: true,
+  runsWhileSubscribed: true,
   run: (session) => {
     session.endAfterReplies();
     return OK;
@@ -220,6 +223,7 @@ const reset = sessionCommand({
   arity: 1,
   args: [],
   isImmediateInMulti: true,
+  runsWhileSubscribed: true,
   run: (session, _argv, server) => {
     session.setTransaction(null);
     session.watched = [];

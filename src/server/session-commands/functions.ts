@@ -24,6 +24,8 @@ const load = sessionCommand({
   complexity: 'O(1) (considering compilation time is redundant)',
   flags: ['write', 'denyoom', 'noscript'],
   args: [optional(token('REPLACE')), text('function-code')],
+  isAudited: true,
+  isShownInAudit: isOption,
   run: async ({ context }, argv): Promise<Reply> => {
     const replaces = argv.slice(2, -1).map((option) => {
       const isKnown = option.toString('latin1').toUpperCase() === 'REPLACE';
@@ -55,6 +57,7 @@ const remove = sessionCommand({
   complexity: 'O(1)',
   flags: ['write', 'noscript'],
   args: [text('library-name')],
+  isAudited: true,
   run: async ({ context }, argv): Promise<Reply> => {
     const name = textAt(argv, 2);
     await context.cluster.functions.change((present) =>
@@ -72,6 +75,7 @@ const flush = sessionCommand({
   complexity: 'O(N) where N is the number of functions deleted',
   flags: ['write', 'noscript'],
   args: [optional(oneOf('flush-type', token('ASYNC'), token('SYNC')))],
+  isAudited: true,
   run: async ({ context }, argv): Promise<Reply> => {
     if (argv.length > 3) return fail(unknownSubcommandOrArity('FUNCTION', argv[1] ?? NO_BYTES));
     const mode = argv.length === 2 ? 'SYNC' : upperAt(argv, 2);
@@ -142,6 +146,8 @@ const restore = sessionCommand({
   complexity: 'O(N) where N is the number of functions on the payload',
   flags: ['write', 'denyoom', 'noscript'],
   args: [text('serialized-value'), optional(oneOf('policy', token('FLUSH'), token('APPEND'), token('REPLACE')))],
+  isAudited: true,
+  isShownInAudit: isOption,
   run: async ({ context }, argv): Promise<Reply> => {
     if (argv.length > 4) return fail(unknownSubcommandOrArity('FUNCTION', argv[1] ?? NO_BYTES));
     const policy = argv.length === 3 ? 'APPEND' : upperAt(argv, 3);
@@ -225,6 +231,7 @@ const kill = sessionCommand({
   complexity: 'O(1)',
   flags: ['noscript', 'allow_busy'],
   args: [],
+  isAudited: true,
   run: ({ context }) => killScripts(context, 'FUNCTION'),
 });
 
@@ -236,3 +243,8 @@ export const functionCommands = [
     [remove, dump, flush, help, kill, list, load, restore, stats],
   ),
 ] as const;
+
+/** The code of a library may hold secrets. */
+function isOption(words: readonly string[], at: number): boolean {
+  return /^(replace|append|flush)$/i.test(words[at] ?? '');
+}

@@ -29,6 +29,7 @@ const SPEC = {
   since: '0.1.0',
   flags: ['admin', 'noscript', 'no_multi'],
   isAfterEarlier: true,
+  takesLong: 'working',
 } as const;
 
 const create = sessionCommand({
@@ -99,6 +100,7 @@ const status = sessionCommand({
   complexity: 'O(1)',
   arity: 2,
   args: [],
+  isAudited: false,
   run: (_session, _argv, { backupJobs }): Reply =>
     replyOf({ running: factsOf(backupJobs.running), last: factsOf(backupJobs.last) }),
 });

@@ -16,7 +16,7 @@ import type { Session } from '../session/session.ts';
 import { helpCommand } from './help.ts';
 import { backupTargetCommands } from './kahuna-backup-targets.ts';
 
-const GROUP = { group: 'kahuna', since: '0.1.0' } as const;
+const GROUP = { group: 'kahuna', since: '0.1.0', takesLong: 'working' } as const;
 
 const timestamp = sessionCommand({
   ...GROUP,

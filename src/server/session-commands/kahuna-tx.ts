@@ -39,6 +39,8 @@ const begin = sessionCommand({
     optional(after('ASOF', integer('timestamp'))),
   ],
   isAfterEarlier: true,
+  begins: 'KAHUNA.TX',
+  needsPresent: true,
   run: (session, argv): Reply | Promise<Reply> => {
     const refused = (error: unknown): never => {
       session.setUnbegun('KAHUNA.TX');
@@ -67,6 +69,8 @@ const commit = sessionCommand({
   flags: ['noscript', 'no_multi'],
   arity: 2,
   args: [],
+  ends: 'KAHUNA.TX',
+  commits: true,
   run: (session) => {
     const transaction = mustBeOpen(session);
     return transaction.commit().then((reply) => {
@@ -85,6 +89,7 @@ const rollback = sessionCommand({
   flags: ['noscript', 'no_multi'],
   arity: 2,
   args: [],
+  ends: 'KAHUNA.TX',
   run: (session) => {
     mustBeOpen(session).rollback();
     session.setOpenTransaction(null);

@@ -52,6 +52,7 @@ const watch = sessionCommand({
     return at === -1 ? 0 : timeoutMsOf(argv[at + 1], 1);
   },
   isAfterEarlier: true,
+  readsPrefix: true,
   run: async (session, argv, server): Promise<Reply> => {
     if (session.asOf !== 0) fail(AS_OF_CHOSEN);
     const wanted = readArguments(session, argv);

@@ -21,6 +21,7 @@ const latencyLatest = sessionCommand({
   flags: ['admin', 'noscript', 'loading', 'stale'],
   arity: 2,
   args: [],
+  isAudited: false,
   run: (session) =>
     session.context.latency.events().map((event) => {
       const last = event.samples.at(-1);
@@ -37,6 +38,7 @@ const latencyHistory = sessionCommand({
   flags: ['admin', 'noscript', 'loading', 'stale'],
   arity: 3,
   args: [text('event')],
+  isAudited: false,
   run: (session, argv) => {
     const event = session.context.latency.event(textAt(argv, 2));
     return event === undefined ? [] : event.samples.map((sample) => [sample.wallSeconds, sample.latencyMs]);
@@ -129,6 +131,7 @@ const latencyHistogram = sessionCommand({
   flags: ['admin', 'noscript', 'loading', 'stale'],
   arity: -2,
   args: [optional(many(text('command')))],
+  isAudited: false,
   run: (_session, argv, { table }) => {
     const named = argv.slice(2).flatMap((_, i) => {
       const entry = table.findByFullName(textAt(argv, i + 2));

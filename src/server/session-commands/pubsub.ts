@@ -34,6 +34,8 @@ function specFor(of: Subscribed, spec: Spec): Spec & Pick<CommandDefinition, 'gr
 function subscribing(of: Subscribed, spec: Spec): SessionCommand {
   return sessionCommand({
     ...specFor(of, spec),
+    runsWhileSubscribed: true,
+    channels: of === 'patterns' ? 'patterns' : 'all',
     run: (session, argv, { subscribers }) => {
       const names = argv.slice(1).map((_, i) => textAt(argv, i + 1));
       subscribers.mustTake(session, of, names);
@@ -48,6 +50,7 @@ function subscribing(of: Subscribed, spec: Spec): SessionCommand {
 function unsubscribing(of: Subscribed, spec: Spec): SessionCommand {
   return sessionCommand({
     ...specFor(of, spec),
+    runsWhileSubscribed: true,
     run: (session, argv, { subscribers }) => {
       const named = argv.slice(1).map((_, i) => textAt(argv, i + 1));
       const names = named.length > 0 ? named : [...(session.subscriptions?.[of] ?? [])];
@@ -132,6 +135,7 @@ function publishing(isSharded: boolean, spec: Spec): SessionCommand {
     group: 'pubsub',
     flags: ['pubsub', 'loading', 'stale', 'fast'],
     isPublishing: true,
+    channels: 'first',
     run: (session, argv, server) => publish(session, argv, server, isSharded),
     // The message leaves after the commit, so nobody knows yet who will get it.
     runInScript: ({ view }, argv, { subscribers }) => {

@@ -24,6 +24,7 @@ const wait = sessionCommand({
   args: [integer('numreplicas'), integer('timeout')],
   waitMsOf: (argv) => timeoutMsOf(argv.at(-1), 1),
   isAfterEarlier: true,
+  takesLong: 'waiting',
   run: (session, argv) => {
     const count = mustIntegerAt(argv, 1);
     return waitFor(session, count, mustTimeout(session, argv, 2));
@@ -49,6 +50,7 @@ const waitAof = sessionCommand({
   args: [integer('numlocal'), integer('numreplicas'), integer('timeout')],
   waitMsOf: (argv) => timeoutMsOf(argv.at(-1), 1),
   isAfterEarlier: true,
+  takesLong: 'waiting',
   run: async (session, argv): Promise<Reply> => {
     const local = mustIntegerAt(argv, 1);
     if (local < 0 || local > 1) return fail(rangeError(0, 1));

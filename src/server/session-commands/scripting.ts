@@ -51,6 +51,7 @@ const flush = sessionCommand({
   flags: ['noscript'],
   arity: -2,
   args: [optional(oneOf('async', token('ASYNC'), token('SYNC')))],
+  isAudited: true,
   run: async ({ context }, argv): Promise<Reply> => {
     const mode = argv.length === 2 ? 'SYNC' : upperAt(argv, 2);
     if (argv.length > 3 || (mode !== 'SYNC' && mode !== 'ASYNC')) return fail(SCRIPT_FLUSH_OPTION);
@@ -68,6 +69,7 @@ const kill = sessionCommand({
   flags: ['noscript', 'allow_busy'],
   arity: 2,
   args: [],
+  isAudited: true,
   run: ({ context }) => killScripts(context, 'SCRIPT'),
 });
 

@@ -18,6 +18,7 @@ const slowLogGet = sessionCommand({
   flags: ['admin', 'loading', 'stale'],
   arity: -2,
   args: [optional(integer('count'))],
+  isAudited: false,
   run: (session, argv) => {
     if (argv.length > 3) return fail(unknownSubcommandOrArity('SLOWLOG', argv[1] ?? Buffer.alloc(0)));
     if (argv.length === 2) return session.context.slowLog.reply(SLOWLOG_DEFAULT_COUNT);
@@ -36,6 +37,7 @@ const slowLogLen = sessionCommand({
   flags: ['admin', 'loading', 'stale'],
   arity: 2,
   args: [],
+  isAudited: false,
   run: (session) => session.context.slowLog.length,
 });
 

@@ -16,6 +16,7 @@ const multi = sessionCommand({
   arity: 1,
   args: [],
   isImmediateInMulti: true,
+  begins: 'MULTI',
   run: (session) => beginTransaction(session),
 });
 
@@ -29,6 +30,8 @@ const exec = sessionCommand({
   arity: 1,
   args: [],
   isImmediateInMulti: true,
+  ends: 'MULTI',
+  commits: true,
   run: execTransaction,
 });
 
@@ -42,6 +45,7 @@ const discard = sessionCommand({
   arity: 1,
   args: [],
   isImmediateInMulti: true,
+  ends: 'MULTI',
   run: (session) => discardTransaction(session),
 });
 
@@ -57,6 +61,8 @@ const watchSpec = sessionCommand({
   keys: { first: 1, last: -1, step: 1 },
   keyUses: [INSPECTS],
   isImmediateInMulti: true,
+  needsPresent: true,
+  hasOwnLimit: true,
   run: (session, argv) => watch(session, argv),
 });
 

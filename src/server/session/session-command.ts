@@ -4,7 +4,7 @@
  */
 import { assert } from '../../base/assert.ts';
 import { deriveSpec } from '../../commands/framework/define.ts';
-import type { CommandDefinition } from '../../commands/framework/spec.ts';
+import type { CommandDefinition, CommandSpec } from '../../commands/framework/spec.ts';
 import type { View } from '../../commands/framework/view.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { OwnCommand } from '../command-entry.ts';
@@ -45,24 +45,10 @@ export function runOf(command: OwnCommand): SessionRun {
 }
 
 /** The fields that a definition states; the rest of CommandSpec follows from them. */
-export type SessionCommandSpec = CommandDefinition &
-  Pick<
-    SessionCommand,
-    'run' | 'runInScript' | 'secretsOf' | 'credentialsOf' | 'isImmediateInMulti' | 'isAfterEarlier' | 'isPublishing'
-  >;
+export type SessionCommandSpec = CommandDefinition & Omit<SessionCommand, keyof CommandSpec>;
 
 export function sessionCommand(spec: SessionCommandSpec): SessionCommand {
-  const { run, runInScript, secretsOf, credentialsOf, isImmediateInMulti, isAfterEarlier, isPublishing } = spec;
-  return {
-    ...deriveSpec(spec),
-    run,
-    ...(runInScript === undefined ? {} : { runInScript }),
-    ...(secretsOf === undefined ? {} : { secretsOf }),
-    ...(credentialsOf === undefined ? {} : { credentialsOf }),
-    ...(isImmediateInMulti === undefined ? {} : { isImmediateInMulti }),
-    ...(isAfterEarlier === undefined ? {} : { isAfterEarlier }),
-    ...(isPublishing === undefined ? {} : { isPublishing }),
-  };
+  return { ...spec, ...deriveSpec(spec) };
 }
 
 /** The functions of a definition whose command answers sessions and scripts alike. */

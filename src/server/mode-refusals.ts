@@ -1,0 +1,43 @@
+/** The errors for commands that the mode of a session does not allow. */
+import { databaseOfCall } from '../commands/framework/ephemeral.ts';
+import { AS_OF_CHOSEN, AS_OF_READ_ONLY, NOT_BEGUN, NOT_IN_TRANSACTION, notEphemeral } from '../resp/errors.ts';
+import type { ErrorReply } from '../resp/reply.ts';
+import { EPHEMERAL_DATABASE } from '../values/value.ts';
+import { type CommandEntry, ENTRY } from './command-entry.ts';
+import { GATE } from './session/session-state.ts';
+import type { Session } from './session/session.ts';
+
+/**
+ * The error for a command that KAHUNA.TX or KAHUNA.ASOF does not allow: a transaction cannot begin inside another one,
+ * and a connection that reads the past can neither write nor watch keys.
+ */
+export function modeRefusal(session: Session, entry: CommandEntry, gate: number): ErrorReply | null {
+  const { unbegun } = session;
+  const { session: own } = entry;
+  if (unbegun !== null) {
+    if (entry.data !== null || (entry.bits & ENTRY.publishing) !== 0) return NOT_BEGUN;
+    const isEnd = own?.ends === unbegun;
+    if (isEnd) session.setUnbegun(null);
+    if (isEnd && unbegun === 'KAHUNA.TX' && session.openTransaction !== null) return NOT_BEGUN;
+  }
+  if ((gate & GATE.open) !== 0 && entry.spec.group === 'transactions') {
+    if (own?.begins === 'MULTI') session.setUnbegun('MULTI');
+    return NOT_IN_TRANSACTION;
+  }
+  if ((gate & GATE.asOf) === 0) return null;
+  if ((entry.bits & ENTRY.write) !== 0) return AS_OF_READ_ONLY;
+  return own?.needsPresent === true ? AS_OF_CHOSEN : null;
+}
+
+/**
+ * The error for a session in KAHUNA.TX or with CLIENT TRACKING that uses the ephemeral class. Its group takes no part
+ * in distributed transactions, and reports no changes by which a client could keep its cache valid.
+ */
+export function ephemeralRefusal(session: Session, entry: CommandEntry, argv: readonly Buffer[]): ErrorReply | null {
+  const { data } = entry;
+  const database = data === null ? entry.session?.databaseOf?.(argv) : databaseOfCall(data, argv, session.database);
+  if (database !== EPHEMERAL_DATABASE) return null;
+  if (session.openTransaction !== null) return notEphemeral('KAHUNA.TX');
+  // No client caches a lock.
+  return data?.asksEphemeral?.(argv) === true ? null : notEphemeral('CLIENT TRACKING');
+}
