@@ -24,7 +24,7 @@ import { decodeContent, type Entry } from '../partition/records/backup/entries.t
 import { readOpenTransactions } from '../partition/records/open-transactions.ts';
 import { METADATA_SLOT } from '../storage/data/keys.ts';
 import type { LogIdentity } from '../storage/log/types.ts';
-import { allocate, Sequence } from '../values/sequence.ts';
+import { allocate, Sequence } from '../values/sequences/sequence.ts';
 import { SEQUENCE_NAMESPACE } from '../values/value.ts';
 import { differentClusters, membersOf, mustShareHistory, type Outline, outlineOf } from './old-cluster.ts';
 import { RangeReader } from './range-reader.ts';

@@ -49,7 +49,7 @@ import { type ErrorReply, type Protocol, type Reply, ReplyError } from '../resp/
 import { isCollection } from '../values/codec.ts';
 import { fitted, LargeCollection, packAll, unpack } from '../values/collections/large.ts';
 import type { CollectionType } from '../values/collections/types.ts';
-import { Lock } from '../values/lock.ts';
+import { Lock } from '../values/locks/lock.ts';
 import { residentBytes } from '../values/memory.ts';
 import { DATABASE_COUNT, type Namespace, type Value } from '../values/value.ts';
 import { type ValueBlob, blobSize } from '../values/blob.ts';

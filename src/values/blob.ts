@@ -13,10 +13,8 @@ import { assert } from '../base/assert.ts';
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { KahunaError } from '../base/errors.ts';
 import { assembleValue, changedPages, decodeKeyRecord, encodedSize, encodeKeyRecordInto } from './codec.ts';
-import { LargeCollection, packAll } from './collections/large.ts';
 import { valueBytes } from './memory.ts';
-import { PagedString } from './string.ts';
-import type { Value } from './value.ts';
+import { descriptorOf, type Value } from './value.ts';
 
 const NO_PAGE = new Uint8Array(0);
 
@@ -27,7 +25,7 @@ export interface ValueBlob {
 }
 
 export function writeBlob(writer: ByteWriter, { value: held, expiresAtMs }: ValueBlob): void {
-  const value = alone(held);
+  const value = typeof held === 'string' ? held : (descriptorOf(held).detached?.(held) ?? held);
   const size = encodedSize(value, expiresAtMs);
   writer.varint(size);
   const start = writer.reserve(size);
@@ -40,12 +38,6 @@ export function writeBlob(writer: ByteWriter, { value: held, expiresAtMs }: Valu
   const pages = changedPages(undefined, value);
   writer.varint(pages.length);
   for (const { payload } of pages) writer.lengthPrefixed(payload ?? NO_PAGE);
-}
-
-/** The value without what is specific to its key: the id is dropped, unless the elements are not sent. */
-function alone(held: Value): Value {
-  if (held instanceof PagedString) return held.under('');
-  return held instanceof LargeCollection && held.id === '' ? packAll(held) : held;
 }
 
 /**

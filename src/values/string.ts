@@ -11,7 +11,6 @@
  * last has PAGE_BYTES bytes; a page in a value never changes. Pages of zeros may share one object.
  */
 import { assert } from '../base/assert.ts';
-import type { StringValue, Value } from './value.ts';
 
 export const STRING_INLINE_BYTES_MAX = 16_384;
 /**
@@ -22,6 +21,8 @@ export const PAGE_BYTES = 16_384;
 
 /** Arrays of this length and more may be shared instead of copied. */
 const SHARED_BYTES_MIN = 64 * 1024;
+
+export type StringValue = string | PagedString;
 
 export class PagedString {
   /** Only `joined` replaces them, by pages with the same bytes. */
@@ -40,6 +41,10 @@ export class PagedString {
     this.pages = pages;
     this.byteLength = byteLength;
     this.id = id;
+  }
+
+  get type(): 'string' {
+    return 'string';
   }
 
   /** The same value with its pages stored under `id`. */
@@ -61,7 +66,7 @@ export class PagedString {
 }
 
 /** The id under which the pages of a value are stored; '' if it has none, or they are under its key. */
-export function pagesIdOf(value: Value | undefined): string {
+export function pagesIdOf(value: unknown): string {
   return value instanceof PagedString ? value.id : '';
 }
 
@@ -78,7 +83,7 @@ export function pageSizeOf(byteLength: number, index: number): number {
   return Math.min(PAGE_BYTES, byteLength - index * PAGE_BYTES);
 }
 
-export function isStringValue(value: Value): value is StringValue {
+export function isStringValue(value: unknown): value is StringValue {
   return typeof value === 'string' || value instanceof PagedString;
 }
 

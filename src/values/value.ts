@@ -3,31 +3,38 @@
  * restoring the old reference undoes an evaluation, and comparing references shows what must be written. Large
  * collections alone change in place (collections/large.ts).
  */
-import type { LargeCollection } from './collections/large.ts';
-import type { PackedCollection } from './collections/packed.ts';
-import type { Lock } from './lock.ts';
-import type { PagedString } from './string.ts';
-import type { Sequence } from './sequence.ts';
+import { collectionDescriptors } from './collections/descriptor.ts';
+import type { TypeDescriptor } from './descriptor.ts';
+import { lockDescriptor } from './locks/descriptor.ts';
+import { sequenceDescriptor } from './sequences/descriptor.ts';
+import { stringDescriptor } from './string-descriptor.ts';
 
-/** A string of at most STRING_INLINE_BYTES_MAX bytes is a JavaScript string with one character per byte (latin1). */
-export type StringValue = string | PagedString;
+export type { Collection } from './collections/descriptor.ts';
+export type { StringValue } from './string.ts';
 
-export type Collection = PackedCollection | LargeCollection;
+/** All value types. */
+const TYPES = [stringDescriptor, ...collectionDescriptors, lockDescriptor, sequenceDescriptor] as const;
 
-export type Value = StringValue | Lock | Sequence | Collection;
+export type ValueType = (typeof TYPES)[number]['name'];
+type ObjectValue = ReturnType<(typeof TYPES)[number]['read']>;
+export type Value = string | ObjectValue;
+type Descriptor = TypeDescriptor<ValueType, ObjectValue>;
 
-/** Type numbers as stored on disk: append-only. */
-export const VALUE_TYPES = {
-  string: 1,
-  list: 2,
-  set: 3,
-  zset: 4,
-  hash: 5,
-  stream: 6,
-  lock: 16,
-  sequence: 17,
-} as const;
-export type ValueType = keyof typeof VALUE_TYPES;
+const BY_NAME = Object.fromEntries(TYPES.map((type) => [type.name, type])) as Readonly<Record<ValueType, Descriptor>>;
+const BY_NUMBER = new Map<number, Descriptor>(TYPES.map((type) => [type.number, type]));
+
+/** The stored number of each type. */
+export const VALUE_TYPES = Object.fromEntries(TYPES.map(({ name, number }) => [name, number])) as Readonly<
+  Record<ValueType, number>
+>;
+
+export function descriptorOf(value: ObjectValue): Descriptor {
+  return BY_NAME[value.type];
+}
+
+export function descriptorByNumber(number: number): Descriptor | undefined {
+  return BY_NUMBER.get(number);
+}
 
 /**
  * Keys belong to namespaces, so that they never collide: the sixteen databases of SELECT, and one namespace each for

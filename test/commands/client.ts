@@ -20,7 +20,7 @@ import {
   SetReply,
   Status,
 } from '../../src/resp/reply.ts';
-import { Lock } from '../../src/values/lock.ts';
+import { Lock } from '../../src/values/locks/lock.ts';
 import { Aborted, MemoryView, Parked } from '../doubles/memory-view.ts';
 
 export type Word = string | Buffer;

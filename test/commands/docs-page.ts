@@ -5,7 +5,7 @@ import {
   IDEMPOTENCY_IDS_MAX,
   IDEMPOTENCY_ID_BYTES_MAX,
   IDEMPOTENCY_RETENTION_MS,
-} from '../../src/values/idempotency.ts';
+} from '../../src/values/sequences/idempotency.ts';
 
 const HEADINGS: Readonly<Record<string, string>> = {
   string: 'Strings',

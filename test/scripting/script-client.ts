@@ -8,7 +8,7 @@ import { type Protocol, type Reply, ReplyError } from '../../src/resp/reply.ts';
 import { createScriptHost, type ScriptHost, type ScriptHostOptions } from '../../src/scripting/host.ts';
 import { takeSteps, Unfinished } from '../../src/commands/framework/steps.ts';
 import { sha1Hex } from '../../src/scripting/sha1.ts';
-import { Lock } from '../../src/values/lock.ts';
+import { Lock } from '../../src/values/locks/lock.ts';
 import { Aborted, MemoryView } from '../doubles/memory-view.ts';
 
 /** A clock that a test moves; each reading moves it by `stepMs`, so that loops pass their time limit without waiting. */

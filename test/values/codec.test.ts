@@ -12,17 +12,16 @@ import {
   encodeKeyRecord,
   encodeKeyRecordInto,
   encodedSize,
-  pageCount,
   typeOf,
 } from '../../src/values/codec.ts';
 import { withFieldExpiry } from '../../src/values/collections/field-ttl.ts';
 import { ORDER_END } from '../../src/values/collections/element-table.ts';
 import { LargeCollection } from '../../src/values/collections/large.ts';
 import { emptyCollection } from '../../src/values/collections/packed.ts';
-import { Lock } from '../../src/values/lock.ts';
+import { Lock } from '../../src/values/locks/lock.ts';
 import { residentBytes, valueBytes } from '../../src/values/memory.ts';
-import { ANSWERS_PER_PAGE } from '../../src/values/idempotency.ts';
-import { type Sequence, allocate, createSequence } from '../../src/values/sequence.ts';
+import { ANSWERS_PER_PAGE } from '../../src/values/sequences/idempotency.ts';
+import { type Sequence, allocate, createSequence } from '../../src/values/sequences/sequence.ts';
 import {
   PagedString,
   PAGE_BYTES,
@@ -171,7 +170,7 @@ describe('stored values', () => {
       for (const expiresAtMs of [0, 1, EXPIRY, Number.MAX_SAFE_INTEGER]) {
         const pages = new Map<number, Uint8Array>();
         store(pages, undefined, value);
-        assert.equal(pages.size, pageCount(value));
+        assert.equal(pages.size, decodeKeyRecord(encodeKeyRecord(value, 0)).pageCount);
         const record = encodeKeyRecord(value, expiresAtMs);
         const decoded = decodeKeyRecord(record);
         assert.equal(decoded.expiresAtMs, expiresAtMs);

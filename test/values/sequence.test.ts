@@ -4,8 +4,12 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { INT64_MAX, INT64_MIN } from '../../src/values/integer.ts';
-import { ANSWERS_PER_PAGE, IDEMPOTENCY_IDS_MAX, IDEMPOTENCY_RETENTION_MS } from '../../src/values/idempotency.ts';
-import { type Sequence, allocate, createSequence, hasParameters } from '../../src/values/sequence.ts';
+import {
+  ANSWERS_PER_PAGE,
+  IDEMPOTENCY_IDS_MAX,
+  IDEMPOTENCY_RETENTION_MS,
+} from '../../src/values/sequences/idempotency.ts';
+import { type Sequence, allocate, createSequence, hasParameters } from '../../src/values/sequences/sequence.ts';
 
 const START_MS = 1_700_000_000_000;
 const COUNTING = { start: 0n, increment: 1n, max: null };

@@ -15,27 +15,22 @@ import {
   fail,
 } from '../../resp/errors.ts';
 import { OK, type Reply } from '../../resp/reply.ts';
+import type { CollectionType } from '../../values/collections/types.ts';
 import { clampToSafe, parseInt64 } from '../../values/integer.ts';
 import { isMalformed } from '../../values/rdb/malformed.ts';
-import { type DumpedValue, checkFooter, readDump } from '../../values/rdb/reader.ts';
+import { checkFooter, readDump } from '../../values/rdb/reader.ts';
 import { stringFromBytes } from '../../values/string.ts';
 import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
-import { type KeyRef, openElements, readKeyRef } from '../collections/elements.ts';
+import { type KeyRef, readKeyRef } from '../collections/elements.ts';
 import { absoluteMs, fromWall } from '../framework/expiry-time.ts';
 import { after, integer, key, optional, text, token } from '../framework/grammar.ts';
-import { expiryOfField } from '../hashes/field-arguments.ts';
-import { setExpiringField, setField } from '../hashes/hash.ts';
 import { REPLACES } from '../framework/key-uses.ts';
-import { openList } from '../lists/list.ts';
-import { addMember } from '../sets/set.ts';
-import { setScore } from '../sorted-sets/sorted-set.ts';
 import { takeSteps } from '../framework/steps.ts';
 import type { View } from '../framework/view.ts';
-import { restoreStream } from './streams.ts';
+import { REDIS_FORMS } from './forms.ts';
+import type { Dumped } from './redis-form.ts';
 
-/** Elements per step; the evaluation may pause between steps. */
-const ELEMENTS_PER_STEP = 100;
 const FREQUENCY_MAX = 255;
 
 interface RestoreOptions {
@@ -134,46 +129,8 @@ function* restoreSteps(view: View, keyRef: KeyRef, { dump, expiresAtMs, idleSeco
   return OK;
 }
 
-type DumpedCollection = Exclude<DumpedValue, { readonly type: 'string' }>;
-type Filling = InSteps<void>;
-
-function fill(view: View, keyRef: KeyRef, dumped: DumpedCollection): Filling {
-  switch (dumped.type) {
-    case 'hash': {
-      const hash = openElements(view, keyRef, 'hash');
-      return addEach(dumped.fields, ([field, value, expiresAtMs = 0]) => {
-        if (expiresAtMs === 0) return setField(hash, field, value);
-        const fieldExpiresAtMs = expiryOfField(view, keyRef, { ms: expiresAtMs, isRelative: false });
-        return fieldExpiresAtMs === null || setExpiringField(hash, field, { value, fieldExpiresAtMs });
-      });
-    }
-    case 'set': {
-      const set = openElements(view, keyRef, 'set');
-      return addEach(dumped.members, (member) => addMember(set, member));
-    }
-    case 'zset': {
-      const zset = openElements(view, keyRef, 'zset');
-      return addEach(dumped.members, ([member, score]) => setScore(zset, member, score));
-    }
-    case 'list': {
-      const list = openList(view, keyRef);
-      return addEach(dumped.elements, (element) => {
-        list.push('RIGHT', element);
-        return true;
-      });
-    }
-    case 'stream':
-      return restoreStream(view, keyRef, dumped.stream);
-  }
-}
-
-/** `add` returns true if the element is new: no valid dump has one twice. */
-function* addEach<T>(elements: Iterable<T>, add: (element: T) => boolean): Filling {
-  let count = 0;
-  for (const element of elements) {
-    if (!add(element)) fail(BAD_DUMPED_VALUE);
-    if (++count % ELEMENTS_PER_STEP === 0) yield;
-  }
+function fill<Type extends CollectionType>(view: View, keyRef: KeyRef, dumped: Dumped<Type>): InSteps<void> {
+  return REDIS_FORMS[dumped.type as Type].restore(view, keyRef, dumped);
 }
 
 export const restoreCommands = [restore];

@@ -19,7 +19,7 @@
  * Ephemeral locks take no memory while they are free. So all of them draw from one counter, and SET grants no tokens
  * there.
  */
-import { Lock } from '../../values/lock.ts';
+import { Lock } from '../../values/locks/lock.ts';
 import { LOCK_NAMESPACE } from '../../values/value.ts';
 import type { View } from '../framework/view.ts';
 

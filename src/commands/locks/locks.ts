@@ -27,7 +27,7 @@ import {
 } from '../../resp/errors.ts';
 import { MapReply, NULL_ARRAY, OK, type Reply, ReplyError } from '../../resp/reply.ts';
 import { clampToSafe, parseInt64 } from '../../values/integer.ts';
-import { Lock } from '../../values/lock.ts';
+import { Lock } from '../../values/locks/lock.ts';
 import { LOCK_NAMESPACE } from '../../values/value.ts';
 import { Args, isToken } from '../framework/args.ts';
 import { defineCommand, defineContainer } from '../framework/define.ts';

@@ -1,5 +1,5 @@
 /**
- * Durable sequences: KAHUNA.SEQ. values/sequence.ts describes the guarantees for values and ids.
+ * Durable sequences: KAHUNA.SEQ. values/sequences/sequence.ts describes the guarantees for values and ids.
  */
 import {
   EMPTY_SEQUENCE_NAME,
@@ -18,8 +18,14 @@ import {
 } from '../../resp/errors.ts';
 import { MapReply, OK, type Reply } from '../../resp/reply.ts';
 import { int64 } from '../../values/integer.ts';
-import { IDEMPOTENCY_IDS_MAX, IDEMPOTENCY_ID_BYTES_MAX } from '../../values/idempotency.ts';
-import { Sequence, type SequenceParameters, allocate, createSequence, hasParameters } from '../../values/sequence.ts';
+import { IDEMPOTENCY_IDS_MAX, IDEMPOTENCY_ID_BYTES_MAX } from '../../values/sequences/idempotency.ts';
+import {
+  Sequence,
+  type SequenceParameters,
+  allocate,
+  createSequence,
+  hasParameters,
+} from '../../values/sequences/sequence.ts';
 import { SEQUENCE_NAMESPACE } from '../../values/value.ts';
 import type { Args } from '../framework/args.ts';
 import { defineCommand, defineContainer } from '../framework/define.ts';

@@ -18,7 +18,7 @@ import { fieldExpiryOf, hasFieldExpired, payloadBytes } from './field-ttl.ts';
 import { type NameRange, PartialTable, type IndexRange, type WantedRange } from './name-ranges.ts';
 import { PackedCollection, pack } from './packed.ts';
 import { SortedTable } from './sorted-table.ts';
-import { type CollectionType, isSorted } from './types.ts';
+import { COLLECTIONS, type CollectionType, isSorted } from './types.ts';
 
 /**
  * An index that a type derives from the elements, for example by score. It is notified of each change, including those
@@ -377,7 +377,7 @@ export class LargeCollection implements CollectionHead {
       this.#absent?.delete(name);
       this.#earlierAbsent?.delete(name);
     }
-    if (this.type === 'hash')
+    if (COLLECTIONS[this.type].hasFieldTtls)
       this.#changeEnd(
         name,
         before === undefined ? 0 : fieldExpiryOf(before),

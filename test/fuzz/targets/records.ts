@@ -38,9 +38,9 @@ import {
   RECORD_KINDS,
 } from '../../../src/storage/log/records.ts';
 import { assembleValue, decodeKeyRecord, encodeKeyRecord } from '../../../src/values/codec.ts';
-import { ANSWERS_PER_PAGE } from '../../../src/values/idempotency.ts';
-import { Lock } from '../../../src/values/lock.ts';
-import { createSequence } from '../../../src/values/sequence.ts';
+import { ANSWERS_PER_PAGE } from '../../../src/values/sequences/idempotency.ts';
+import { Lock } from '../../../src/values/locks/lock.ts';
+import { createSequence } from '../../../src/values/sequences/sequence.ts';
 import { stringFromBytes } from '../../../src/values/string.ts';
 import type { FuzzTarget } from '../target.ts';
 import { codecTarget, refusedOr } from './round-trip.ts';

@@ -9,7 +9,7 @@ import { unreachable } from '../../../base/assert.ts';
 import { ByteReader, ByteWriter } from '../../../base/bytes.ts';
 import { KahunaError } from '../../../base/errors.ts';
 import type { Slot } from '../../../base/ids.ts';
-import type { CollectionType } from '../../../values/collections/types.ts';
+import { COLLECTION_TYPES, type CollectionType } from '../../../values/collections/types.ts';
 import { type Namespace, VALUE_TYPES, type Value } from '../../../values/value.ts';
 import { readBlob, writeBlob } from '../../../values/blob.ts';
 
@@ -40,7 +40,6 @@ export type Subrecord =
 export type Content = Head | Subrecord;
 
 const KINDS = { whole: 1, string: 2, collection: 3, piece: 4, element: 5 } as const;
-const COLLECTIONS: readonly CollectionType[] = ['list', 'set', 'zset', 'hash', 'stream'];
 
 export function compareNames(a: EntryName, b: EntryName): number {
   return a.slot - b.slot || a.namespace - b.namespace || compareTexts(a.key, b.key) || compareTexts(a.subkey, b.subkey);
@@ -145,7 +144,7 @@ function readContent(reader: ByteReader): Content {
 }
 
 function collectionType(number: number): CollectionType {
-  const type = COLLECTIONS.find((name) => VALUE_TYPES[name] === number);
+  const type = COLLECTION_TYPES.find((name) => VALUE_TYPES[name] === number);
   if (type === undefined) throw new KahunaError('VALUE_MALFORMED', `a collection has the unknown type ${number}`);
   return type;
 }

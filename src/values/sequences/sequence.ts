@@ -4,9 +4,9 @@
  *
  * Invariants: `current` only moves in the direction of `increment`, never past `max` or beyond 64 bits.
  */
-import { assert } from '../base/assert.ts';
+import { assert } from '../../base/assert.ts';
 import { type Answer, EMPTY_WINDOW, type IdempotencyWindow } from './idempotency.ts';
-import { INT64_MAX, INT64_MIN } from './integer.ts';
+import { INT64_MAX, INT64_MIN } from '../integer.ts';
 
 export interface SequenceParameters {
   readonly start: bigint;
@@ -47,6 +47,10 @@ export class Sequence implements SequenceFields {
     this.createdAtMs = fields.createdAtMs;
     this.updatedAtMs = fields.updatedAtMs;
     this.window = fields.window;
+  }
+
+  get type(): 'sequence' {
+    return 'sequence';
   }
 }
 

@@ -16,7 +16,7 @@
  * have consecutive numbers. Rejected: dropping the oldest answers of a full window (breaks the promise), and one record
  * with everything (each call would rewrite it).
  */
-import { assert } from '../base/assert.ts';
+import { assert } from '../../base/assert.ts';
 
 export const IDEMPOTENCY_RETENTION_MS = 3_600_000;
 export const IDEMPOTENCY_IDS_MAX = 65_536;

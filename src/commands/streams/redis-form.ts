@@ -1,22 +1,23 @@
-/** Streams in the format of DUMP and RESTORE. All times in a dump are wall-clock times. */
 import type { InSteps } from '../../base/in-steps.ts';
 import { FORMS } from '../../values/rdb/format.ts';
 import { malformed } from '../../values/rdb/malformed.ts';
-import { type DumpedGroup, type DumpedStream, StreamNodes, writeStream } from '../../values/rdb/stream-form.ts';
+import { type DumpedGroup, StreamNodes, writeStream } from '../../values/rdb/stream-form.ts';
 import { DumpWriter } from '../../values/rdb/writer.ts';
 import { packEntry, unpackEntry } from '../../values/streams/entry.ts';
 import { ID_MAX, ID_MIN } from '../../values/streams/stream-id.ts';
 import type { AnswerSize } from '../framework/answer-size.ts';
 import type { Elements, KeyRef } from '../collections/elements.ts';
-import { Group, groupsOf, pendingAt } from '../streams/group.ts';
-import { idOf, openStream, Stream } from '../streams/stream.ts';
+import { Group, groupsOf, pendingAt } from './group.ts';
+import { idOf, openStream, Stream } from './stream.ts';
+import type { Dumped, RedisForm } from '../dumps/redis-form.ts';
 import type { View } from '../framework/view.ts';
 
 /** Entries per step; the evaluation may pause between steps. */
 const ENTRIES_PER_STEP = 100;
 
-/** `aheadMs`: the wall clock minus the time of the key's partition. */
-export function* dumpStream(elements: Elements, size: AnswerSize, aheadMs: number): InSteps<DumpWriter> {
+export const streamForm: RedisForm<'stream'> = { encoding: () => 'stream', dump: dumpStream, restore: restoreStream };
+
+function* dumpStream(elements: Elements, size: AnswerSize, aheadMs: number): InSteps<DumpWriter> {
   const stream = new Stream(elements);
   const all = stream.entries({ from: ID_MIN, to: ID_MAX, count: Number.POSITIVE_INFINITY });
   const nodes = new StreamNodes();
@@ -49,7 +50,7 @@ function dumpedGroup(group: Group, aheadMs: number): DumpedGroup {
   return { name, lastId, entriesRead, pending, consumers };
 }
 
-export function* restoreStream(view: View, keyRef: KeyRef, dumped: DumpedStream): InSteps<void> {
+function* restoreStream(view: View, keyRef: KeyRef, { stream: dumped }: Dumped<'stream'>): InSteps<void> {
   const stream = openStream(view, keyRef);
   let count = 0;
   for (const { id, texts } of dumped.entries) {

@@ -1,4 +1,4 @@
-import type { Timestamp } from '../base/ids.ts';
+import type { Timestamp } from '../../base/ids.ts';
 
 /**
  * A fenced lock (KAHUNA.LOCK). The record also counts successful calls of SET NX with an expiry for the key of the same
@@ -32,5 +32,9 @@ export class Lock {
     this.owner = fields.owner;
     this.expiresAtMs = fields.expiresAtMs;
     this.acquiredAt = fields.acquiredAt;
+  }
+
+  get type(): 'lock' {
+    return 'lock';
   }
 }

@@ -1,0 +1,149 @@
+/**
+ * Sequences as a value type. The body of the key record is
+ *
+ *   i64 start | i64 increment | i64 current | u8 hasMax | if 1: i64 max | u64 revision | u64 createdAtMs |
+ *   u64 updatedAtMs | u32 first page | u32 number of closed pages | varint number of open answers | answers
+ *
+ * and a page record holds the answers of a closed page (idempotency.ts). An answer is
+ *
+ *   varint length and bytes of the id | i64 count (0 = NEXT) | i64 last | u64 atMs
+ */
+import { ByteReader, ByteWriter } from '../../base/bytes.ts';
+import { varintSize } from '../../base/varint.ts';
+import { type Assembly, malformed, type Paging, readAll, stringBytes, type TypeDescriptor } from '../descriptor.ts';
+import { INT64_MAX, INT64_MIN } from '../integer.ts';
+import { asBuffer, latin1 } from '../string.ts';
+import {
+  ANSWERS_PER_PAGE,
+  type Answer,
+  AnswerPage,
+  IDEMPOTENCY_ID_BYTES_MAX,
+  IdempotencyWindow,
+} from './idempotency.ts';
+import { Sequence, type SequenceFields } from './sequence.ts';
+
+const SEQUENCE_BYTES = 256;
+/** An answer with its two bigints, without its id. */
+const ANSWER_BYTES = 136;
+/** An entry in the maps from ids to pages. */
+const ANSWER_INDEX_BYTES = 40;
+
+const paging: Paging<Sequence, AnswerPage> = {
+  firstPage: ({ window }) => window.firstPage,
+  pages: ({ window }) => window.closed,
+  encodePage(page) {
+    const writer = new ByteWriter();
+    writeAnswers(writer, page.answers);
+    return writer.finishCopy();
+  },
+  readHeader(reader) {
+    const { fields, pageCount } = readBody(reader, true);
+    const { firstPage, open } = fields.window;
+    const assemble = (): Assembly<Sequence> => {
+      const closed: AnswerPage[] = [];
+      return {
+        add: (payload) => closed.push(readAll(new ByteReader(payload), readPage)),
+        value: () => new Sequence({ ...fields, window: new IdempotencyWindow({ firstPage, closed, open }) }),
+      };
+    };
+    return { id: '', firstPage, pageCount, assemble };
+  },
+};
+
+export const sequenceDescriptor: TypeDescriptor<'sequence', Sequence> = {
+  name: 'sequence',
+  number: 17,
+  allowedFlags: 0,
+  size({ max, window }) {
+    let size = 25 + (max === null ? 0 : 8) + 32 + varintSize(window.open.length);
+    for (const answer of window.open) size += varintSize(answer.id.length) + answer.id.length + 24;
+    return size;
+  },
+  write(target, offset, sequence) {
+    const writer = new ByteWriter();
+    writeInt64(writer, sequence.start);
+    writeInt64(writer, sequence.increment);
+    writeInt64(writer, sequence.current);
+    writer.u8(sequence.max === null ? 0 : 1);
+    if (sequence.max !== null) writeInt64(writer, sequence.max);
+    writer.u64(sequence.revision);
+    writer.u64(sequence.createdAtMs);
+    writer.u64(sequence.updatedAtMs);
+    writer.u32(sequence.window.firstPage);
+    writer.u32(sequence.window.closed.length);
+    writer.varint(sequence.window.open.length);
+    writeAnswers(writer, sequence.window.open);
+    target.set(writer.finish(), offset);
+    return offset + writer.length;
+  },
+  read: (reader) => new Sequence(readBody(reader, false).fields),
+  paging,
+  memoryBytes({ window: { open, closed } }) {
+    let bytes = SEQUENCE_BYTES;
+    for (const answer of open) bytes += ANSWER_BYTES + stringBytes(answer.id);
+    // Ids of one client have about the same length, so the first one is used for all.
+    const id = closed[0]?.answers[0]?.id ?? '';
+    return bytes + closed.length * ANSWERS_PER_PAGE * (ANSWER_BYTES + ANSWER_INDEX_BYTES + stringBytes(id));
+  },
+  advanced(sequence, count) {
+    const fields: SequenceFields = sequence;
+    const { increment, max, current } = fields;
+    const left = ((increment > 0n ? (max ?? INT64_MAX) : INT64_MIN) - current) / increment;
+    if (left <= 0n) return sequence;
+    return new Sequence({ ...fields, current: current + increment * (left < count ? left : BigInt(count)) });
+  },
+};
+
+/** The window of the result has no closed pages. */
+function readBody(reader: ByteReader, isPaged: boolean): { fields: SequenceFields; pageCount: number } {
+  const start = readInt64(reader);
+  const increment = readInt64(reader);
+  const current = readInt64(reader);
+  const hasMax = reader.u8();
+  if (hasMax > 1) throw malformed(`${hasMax} is not a boolean`);
+  const max = hasMax === 1 ? readInt64(reader) : null;
+  const revision = reader.u64();
+  const createdAtMs = reader.u64();
+  const updatedAtMs = reader.u64();
+  const firstPage = reader.u32();
+  const pageCount = reader.u32();
+  const openCount = reader.varint();
+  if (increment === 0n) throw malformed('a sequence with increment 0');
+  if (openCount >= ANSWERS_PER_PAGE) throw malformed(`${openCount} open answers`);
+  if (isPaged !== pageCount > 0) throw malformed('a sequence contradicts its flags');
+  const window = new IdempotencyWindow({ firstPage, closed: [], open: readAnswers(reader, openCount) });
+  return { fields: { start, increment, max, current, revision, createdAtMs, updatedAtMs, window }, pageCount };
+}
+
+function readPage(reader: ByteReader): AnswerPage {
+  return new AnswerPage(readAnswers(reader, ANSWERS_PER_PAGE));
+}
+
+function writeAnswers(writer: ByteWriter, answers: readonly Answer[]): void {
+  for (const answer of answers) {
+    writer.latin1(answer.id);
+    writeInt64(writer, answer.count ?? 0n);
+    writeInt64(writer, answer.last);
+    writer.u64(answer.atMs);
+  }
+}
+
+function readAnswers(reader: ByteReader, count: number): Answer[] {
+  return Array.from({ length: count }, () => {
+    const id = latin1(reader.lengthPrefixed());
+    if (id.length === 0 || id.length > IDEMPOTENCY_ID_BYTES_MAX) throw malformed(`an id of ${id.length} bytes`);
+    const stored = readInt64(reader);
+    if (stored < 0n) throw malformed(`an answer for ${stored} values`);
+    return { id, count: stored === 0n ? null : stored, last: readInt64(reader), atMs: reader.u64() };
+  });
+}
+
+function writeInt64(writer: ByteWriter, value: bigint): void {
+  const bits = BigInt.asUintN(64, value);
+  writer.u32(Number(bits & 0xffff_ffffn));
+  writer.u32(Number(bits >> 32n));
+}
+
+function readInt64(reader: ByteReader): bigint {
+  return asBuffer(reader.bytes(8)).readBigInt64LE();
+}

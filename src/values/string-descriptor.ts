@@ -1,0 +1,86 @@
+/**
+ * Strings as a value type. A short string is not an object, so codec.ts and memory.ts handle it without a call. The
+ * body of its key record is its bytes, at most STRING_INLINE_BYTES_MAX. The body of a paged string is
+ *
+ *   u32 length > STRING_INLINE_BYTES_MAX | u32 PAGE_BYTES | with the flag `subrecords`: 10 bytes id
+ *
+ * A page record holds the bytes of its page, and is empty for a page of zeros.
+ */
+import { putU32 } from '../base/bytes.ts';
+import { writeLatin1 } from '../base/latin1.ts';
+import { COLLECTION_ID_BYTES } from './collections/large.ts';
+import { type Assembly, malformed, type Paging, RECORD_FLAGS, type TypeDescriptor, WORD_BYTES } from './descriptor.ts';
+import {
+  latin1,
+  PAGE_BYTES,
+  pageCountOf,
+  PagedString,
+  pageSizeOf,
+  STRING_INLINE_BYTES_MAX,
+  ZERO_PAGE,
+} from './string.ts';
+
+/** A Buffer, its ArrayBuffer and the underlying allocation, without the bytes themselves. */
+const PAGE_OVERHEAD_BYTES = 216;
+const PAGED_STRING_BYTES = 64;
+const NO_BYTES = new Uint8Array(0);
+
+const paging: Paging<PagedString, Uint8Array> = {
+  firstPage: () => 0,
+  pages: (value) => value.pages,
+  encodePage: (page) => (page === ZERO_PAGE ? NO_BYTES : page),
+  readHeader(reader, flags) {
+    const byteLength = reader.u32();
+    const pageBytes = reader.u32();
+    if (byteLength <= STRING_INLINE_BYTES_MAX || pageBytes !== PAGE_BYTES)
+      throw malformed(`a paged string of ${byteLength} bytes in pages of ${pageBytes}`);
+    const id = (flags & RECORD_FLAGS.subrecords) === 0 ? '' : latin1(reader.bytes(COLLECTION_ID_BYTES));
+    return { id, firstPage: 0, pageCount: pageCountOf(byteLength), assemble: () => assemble(byteLength, id) };
+  },
+};
+
+export const stringDescriptor: TypeDescriptor<'string', PagedString> = {
+  name: 'string',
+  number: 1,
+  allowedFlags: RECORD_FLAGS.subrecords,
+  flags: ({ id }) => (id === '' ? 0 : RECORD_FLAGS.subrecords),
+  size: ({ id }) => 8 + id.length,
+  write(target, offset, { byteLength, id }) {
+    putU32(target, offset, byteLength);
+    putU32(target, offset + 4, PAGE_BYTES);
+    return writeLatin1(target, offset + 8, id);
+  },
+  read(reader, flags) {
+    throw malformed(`${reader.remaining} bytes in an unpaged string with the flags ${flags}`);
+  },
+  paging,
+  memoryBytes: ({ byteLength, pages }) =>
+    PAGED_STRING_BYTES + byteLength + pages.length * (PAGE_OVERHEAD_BYTES + WORD_BYTES),
+  detached: (value) => value.under(''),
+};
+
+/**
+ * Copies the pages next to each other: a reply needs them contiguous, and would otherwise have to copy all of them at
+ * once (PagedString.joined).
+ */
+function assemble(byteLength: number, id: string): Assembly<PagedString> {
+  const pages: Uint8Array[] = [];
+  // Stays null if the first page contains only zeros: then others probably do too, and zero pages share their memory.
+  let memory: Buffer | null = null;
+  return {
+    add(payload) {
+      const size = pageSizeOf(byteLength, pages.length);
+      if (payload.length === 0 && size === PAGE_BYTES) {
+        pages.push(ZERO_PAGE);
+        return;
+      }
+      if (payload.length !== size) throw malformed(`a page of ${payload.length} bytes where ${size} belong`);
+      if (pages.length === 0) memory = Buffer.allocUnsafeSlow(byteLength);
+      const start = pages.length * PAGE_BYTES;
+      const page = memory?.subarray(start, start + size) ?? Buffer.allocUnsafeSlow(size);
+      page.set(payload);
+      pages.push(page);
+    },
+    value: () => new PagedString(pages, byteLength, id),
+  };
+}
