@@ -45,7 +45,7 @@ export function encode<T>(schema: Schema<T>, value: NoInfer<T>): Buffer {
 }
 
 /** Reads all of `input`. */
-export function decode<T>(schema: Schema<T>, input: Uint8Array): T {
+export function decode<T>(schema: Pick<Schema<T>, 'read'>, input: Uint8Array): T {
   const reader = new ByteReader(input);
   const value = schema.read(reader);
   reader.expectEnd();
@@ -300,14 +300,35 @@ export function struct<F extends Fields>(fields: F): Schema<StructOf<F>> {
   };
 }
 
-/** One object with the fields of `first`, then those of `second`. */
-export function merge<A extends object, B extends object>(first: Schema<A>, second: Schema<B>): Schema<A & B> {
+/** One byte of booleans, each with its bit. Other bits are refused. */
+export function flags<Name extends string>(bits: Record<Name, number>): Schema<Readonly<Record<Name, boolean>>> {
+  const names = Object.keys(bits) as Name[];
+  const known = names.reduce((byte, name) => byte | bits[name], 0);
+  return {
+    write: (writer, value) => writer.u8(names.reduce((byte, name) => (value[name] ? byte | bits[name] : byte), 0)),
+    read(reader) {
+      const byte = reader.u8();
+      if ((byte & ~known) !== 0) refuse(`the flags ${byte} are unknown`);
+      const value = {} as Record<Name, boolean>;
+      for (const name of names) value[name] = (byte & bits[name]) !== 0;
+      return value;
+    },
+  };
+}
+
+type MergeOf<Parts> = Parts extends [infer First, ...infer Others] ? Infer<First> & MergeOf<Others> : unknown;
+
+/** One object with the fields of all parts, in their order. */
+export function merge<Parts extends Schema<object>[]>(...parts: Parts): Schema<MergeOf<Parts>> {
   return {
     write(writer, value) {
-      first.write(writer, value);
-      second.write(writer, value);
+      for (const part of parts) part.write(writer, value as object);
     },
-    read: (reader) => Object.assign(first.read(reader), second.read(reader)),
+    read(reader) {
+      const value = {};
+      for (const part of parts) Object.assign(value, part.read(reader));
+      return value as MergeOf<Parts>;
+    },
   };
 }
 

@@ -6,10 +6,10 @@
  * applied a commit that the surviving replica of the anchor lacks. The log still shows both.
  */
 import type { GroupId, Timestamp } from '../base/ids.ts';
+import { decode } from '../base/schema.ts';
 import type { DecodedEntry } from '../partition/records/entry-format.ts';
 import { isPartitionLock } from '../partition/records/key-locks.ts';
-import { decodeDecision, decodeIntent } from '../partition/records/transaction-codec.ts';
-import type { Intent } from '../partition/records/transaction-messages.ts';
+import { DECISION, type Intent, INTENT } from '../partition/records/transaction-messages.ts';
 import { decodeRecordKey, isKeyRecord } from '../storage/data/keys.ts';
 import { openRecord } from '../storage/data/records.ts';
 import { decodeKeyRecord } from '../values/codec.ts';
@@ -51,9 +51,9 @@ export class LoggedOutcomes {
       const { value } = decodeKeyRecord(openRecord(key, sealed).payload);
       if (typeof value !== 'string') continue;
       const bytes = Buffer.from(value, 'latin1');
-      if (kind === 'p') this.#prepared.set(name, decodeIntent(bytes));
+      if (kind === 'p') this.#prepared.set(name, decode(INTENT, bytes));
       else {
-        const { timestamp: at, participants } = decodeDecision(bytes);
+        const { timestamp: at, participants } = decode(DECISION, bytes);
         const groups = [this.#group, ...participants];
         if (at !== 0) this.commits.set(name, { timestamp: at, groups, keys: keysAt(at).slice(0, KEYS_SHOWN) });
       }

@@ -8,7 +8,6 @@
  * locks, no validation and no second round.
  */
 import { mustExist, AssertionFailure } from '../base/assert.ts';
-import { KahunaError } from '../base/errors.ts';
 import type { GroupId, Timestamp } from '../base/ids.ts';
 import { Args } from '../commands/framework/args.ts';
 import type { ScanPage } from '../commands/framework/view.ts';
@@ -16,20 +15,15 @@ import { RequestAborted } from '../partition/evaluate/evaluation-interrupts.ts';
 import { keysAtSpec, pageAtSpec } from '../partition/evaluate/as-of-specs.ts';
 import { runTransaction } from '../partition/evaluate/multi-exec.ts';
 import type { KeyName } from '../partition/records/key-locks.ts';
-import {
-  decodeFound,
-  decodeObjects,
-  encodeKeysAt,
-  encodePageAt,
-  type ObjectAt,
-} from '../partition/records/as-of-codec.ts';
+import { FOUND_KEYS, type ObjectAt, OBJECTS_AT } from '../partition/records/as-of-codec.ts';
 import { INTERNAL_ERROR, tryAgain } from '../resp/errors.ts';
-import { ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';
+import { type Reply, ReplyError } from '../resp/reply.ts';
 import { declaredKeys, overTicks } from './evaluate.ts';
 import { keysByGroup } from './keys-by-group.ts';
 import { FETCH_ROUNDS_MAX } from './limits.ts';
 import { AsOfView, PageNotFetched, type PageRequest } from './as-of-view.ts';
 import type { Participants, Request, StepOptions } from './participants.ts';
+import { answerOf } from './step-replies.ts';
 import { NotFetched } from './transaction-view.ts';
 
 const LATE = tryAgain('the read at a point in time did not finish before the deadline');
@@ -120,8 +114,9 @@ export class AsOfReads {
     const groups = keysByGroup(keys, (key) => this.#participants.groupOf(key));
     const fetched = Promise.all(
       [...groups].map(async ([group, names]) => {
-        const payload = encodeKeysAt({ at: view.timestamp, keys: names });
-        const objects = answered(await this.#participants.step(group, keysAtSpec, payload, options), decodeObjects);
+        const request = { at: view.timestamp, keys: names };
+        const reply = await this.#participants.step(group, keysAtSpec, request, options);
+        const objects = answerOf(OBJECTS_AT, reply, UNREADABLE);
         if (objects.length !== names.length) throw new ReplyError(UNREADABLE);
         names.forEach((name, i) => {
           view.fetched(name, objects[i] ?? null);
@@ -142,25 +137,14 @@ export class AsOfReads {
     let left = count;
     do {
       const looked = Math.min(left, PAGE_KEYS_MAX);
-      const payload = encodePageAt({ at, namespace, type: type ?? 0, count: looked, cursor: next });
+      const request = { at, namespace, type: type ?? 0, count: looked, cursor: next };
       const group = this.#groupOfCursor(next);
-      const page = answered(await this.#participants.step(group, pageAtSpec, payload, options), decodeFound);
+      const reply = await this.#participants.step(group, pageAtSpec, request, options);
+      const page = answerOf(FOUND_KEYS, reply, UNREADABLE);
       keys.push(...page.keys);
       next = page.next;
       left -= looked;
     } while (next !== 0n && left > 0 && count === Number.POSITIVE_INFINITY);
     return { keys, next };
-  }
-}
-
-/** Another node may send anything: an answer that cannot be decoded becomes an ordinary error. */
-function answered<T>(reply: Reply, decode: (bytes: Uint8Array) => T): T {
-  if (reply instanceof ErrorReply) throw new ReplyError(reply);
-  if (!(reply instanceof Uint8Array)) throw new ReplyError(UNREADABLE);
-  try {
-    return decode(reply);
-  } catch (error) {
-    if (error instanceof KahunaError) throw new ReplyError(UNREADABLE);
-    throw error;
   }
 }

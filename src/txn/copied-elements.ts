@@ -8,7 +8,6 @@ import type { InSteps } from '../base/in-steps.ts';
 import { isPauseDue } from '../base/pause.ts';
 import { whenSettled } from '../base/when-settled.ts';
 import { copySpec } from '../partition/evaluate/steps/collection-copies.ts';
-import { encodeCopy } from '../partition/records/transaction-codec.ts';
 import type { CopyAnswer } from '../partition/records/transaction-messages.ts';
 import type { TransactionId } from '../partition/records/key-locks.ts';
 import { ErrorReply, ReplyError } from '../resp/reply.ts';
@@ -48,9 +47,9 @@ export async function beginCopy(
   const ask = async (position: number): Promise<CopyAnswer | null> => {
     const group = participants.groupOf(name.key);
     const check = mustExist(view.checksOf([name])[0], 'the key was fetched');
-    const payload = encodeCopy({ id, isConfirmed, term: attempt.participant(group).term, check, position });
+    const request = { id, isConfirmed, term: attempt.participant(group).term, check, position };
     const deadlineMs = participants.clock.monotonicMs() + participants.commandTimeoutMs;
-    const reply = await participants.step(group, copySpec, payload, { deadlineMs, mark });
+    const reply = await participants.step(group, copySpec, request, { deadlineMs, mark });
     if (reply instanceof ErrorReply) throw new ReplyError(reply);
     return copiedOf(reply);
   };

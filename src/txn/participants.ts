@@ -8,6 +8,7 @@ import type { Announcement } from '../commands/framework/publication.ts';
 import type { EventDemand } from '../partition/evaluate/event-demand.ts';
 import type { JobCall, JobTransaction, Unblocking } from '../partition/evaluate/job.ts';
 import type { KeyspaceStats } from '../partition/evaluate/keyspace-stats.ts';
+import type { Step } from '../partition/evaluate/steps/transaction-steps.ts';
 import type { LockablePartition } from '../partition/records/open-transactions.ts';
 import type { Protocol, Reply } from '../resp/reply.ts';
 import type { TransactionStats } from './transaction-stats.ts';
@@ -68,10 +69,10 @@ export interface Participants {
    * Sends a read-only step that may wait for long, and calls `complete` with the answer, perhaps at once. Returns a
    * function that withdraws it: there is no answer then.
    */
-  await(
+  await<T>(
     group: GroupId,
-    command: DataCommand,
-    payload: Buffer,
+    step: Step<T>,
+    request: NoInfer<T>,
     options: StepOptions,
     complete: (reply: Reply) => void,
   ): () => void;
@@ -91,7 +92,7 @@ export interface Participants {
    * rejects. The answer may be an error: after TRYAGAIN and CLUSTERDOWN the step was not and will not be carried out,
    * after UNCERTAIN that is not known.
    */
-  step(group: GroupId, command: DataCommand, payload: Buffer, options: StepOptions): Promise<Reply>;
+  step<T>(group: GroupId, step: Step<T>, request: NoInfer<T>, options: StepOptions): Promise<Reply>;
   /**
    * Sends a read-only step to several partitions, in no particular order. `take` gets the answer of each partition as
    * it arrives, and must not throw; its bytes are valid during the call only. Resolves when all answers have arrived.

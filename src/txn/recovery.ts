@@ -12,10 +12,10 @@
  */
 import type { GroupId, LogIndex } from '../base/ids.ts';
 import { forgetSpec, resolveSpec, statusSpec } from '../partition/evaluate/steps/participant.ts';
+import type { Step } from '../partition/evaluate/steps/transaction-steps.ts';
 import type { TransactionId, Participant } from '../partition/records/key-locks.ts';
 import { transactionName } from '../partition/records/key-locks.ts';
 import type { OpenDecision } from '../partition/records/open-transactions.ts';
-import { encodeIds, encodeResolve, encodeStatus } from '../partition/records/transaction-codec.ts';
 import { ErrorReply, type Reply } from '../resp/reply.ts';
 import { DECISION_GRACE_MS, SETTLE_SLACK_MS, SETTLEMENTS_MAX } from './limits.ts';
 import type { Participants } from './participants.ts';
@@ -93,11 +93,9 @@ export class Recovery {
 
   /** If this fails, the next call of `settleDue` finds the transaction again. */
   async #settle(group: GroupId, participant: Participant): Promise<void> {
-    const { intent } = participant;
+    const { id, intent } = participant;
     if (intent === null) return;
-    const status = outcomeOf(
-      await this.#step(intent.anchor, statusSpec, encodeStatus(participant.id, intent.decideByMs)),
-    );
+    const status = outcomeOf(await this.#step(intent.anchor, statusSpec, { id, decideByMs: intent.decideByMs }));
     if (status instanceof ErrorReply) return;
     const { isDone, timestamp } = status;
     this.#participants.stats.settled++;
@@ -106,18 +104,16 @@ export class Recovery {
       transaction: participant.name,
       outcome: isDone ? 'committed' : 'aborted',
     });
-    await this.#step(group, resolveSpec, encodeResolve(participant.id, isDone ? timestamp : 0));
+    await this.#step(group, resolveSpec, { id, timestamp: isDone ? timestamp : 0 });
   }
 
   async #carryOut(anchor: GroupId, { id, timestamp, participants }: OpenDecision): Promise<void> {
-    const replies = await Promise.all(
-      participants.map((group) => this.#step(group, resolveSpec, encodeResolve(id, timestamp))),
-    );
-    if (!replies.some((reply) => reply instanceof ErrorReply)) await this.#step(anchor, forgetSpec, encodeIds([id]));
+    const replies = await Promise.all(participants.map((group) => this.#step(group, resolveSpec, { id, timestamp })));
+    if (!replies.some((reply) => reply instanceof ErrorReply)) await this.#step(anchor, forgetSpec, [id]);
   }
 
-  #step(group: GroupId, spec: Parameters<Participants['step']>[1], payload: Buffer): Promise<Reply> {
+  #step<T>(group: GroupId, step: Step<T>, request: NoInfer<T>): Promise<Reply> {
     const deadlineMs = this.#participants.clock.monotonicMs() + this.#participants.commandTimeoutMs;
-    return this.#participants.step(group, spec, payload, { deadlineMs, mark: this.#participants.newMark() });
+    return this.#participants.step(group, step, request, { deadlineMs, mark: this.#participants.newMark() });
   }
 }

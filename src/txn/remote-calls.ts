@@ -16,6 +16,7 @@
 import { mustExist } from '../base/assert.ts';
 import type { GroupId } from '../base/ids.ts';
 import type { InSteps } from '../base/in-steps.ts';
+import { encode } from '../base/schema.ts';
 import { Args } from '../commands/framework/args.ts';
 import type { CommandGroup, DataCommand, PerKey } from '../commands/framework/spec.ts';
 import { dataCommandsByName } from '../commands/index.ts';
@@ -25,8 +26,7 @@ import { takeSteps, Unfinished } from '../commands/framework/steps.ts';
 import { NotResident, type View } from '../commands/framework/view.ts';
 import type { JobCall } from '../partition/evaluate/job.ts';
 import type { KeyName } from '../partition/records/key-locks.ts';
-import { encodeWrites } from '../partition/records/transaction-codec.ts';
-import type { SentCall } from '../partition/records/transaction-messages.ts';
+import { KEY_WRITES, type SentCall } from '../partition/records/transaction-messages.ts';
 import { ErrorReply, type Protocol, type Reply, ReplyError } from '../resp/reply.ts';
 import { keysByGroup } from './keys-by-group.ts';
 import { CALLS_AT_ONCE_MAX, CALLS_BEFORE_ELEMENTS_MAX } from './limits.ts';
@@ -364,7 +364,7 @@ function withKeyAlone(command: DataCommand, { name, argv, database }: SentCall, 
 function isSameChange(name: KeyName, a: Written | null = null, b: Written | null = null): boolean {
   if (a === b) return true;
   if (a === null || b === null) return false;
-  return encodeWrites([writeOf(name, a)]).equals(encodeWrites([writeOf(name, b)]));
+  return encode(KEY_WRITES, [writeOf(name, a)]).equals(encode(KEY_WRITES, [writeOf(name, b)]));
 }
 
 function isSameName(a: KeyName, b: KeyName): boolean {

@@ -7,7 +7,6 @@
 import { mustExist } from '../base/assert.ts';
 import { callSpec } from '../partition/evaluate/steps/transaction-calls.ts';
 import type { KeyName, TransactionId } from '../partition/records/key-locks.ts';
-import { encodeCalls } from '../partition/records/transaction-codec.ts';
 import { remoteCollectionTooLarge, tryAgain } from '../resp/errors.ts';
 import { ErrorReply, ReplyError } from '../resp/reply.ts';
 import type { Attempt } from './attempt.ts';
@@ -81,8 +80,8 @@ export class RemoteRequester {
       const change = written[i] ?? null;
       return change === null ? [] : [writeOf(name, change)];
     });
-    const payload = encodeCalls({ id, isConfirmed, term, protocol, checks: view.checksOf(names), writes, calls });
-    const reply = await this.#participants.step(group, callSpec, payload, { deadlineMs, mark });
+    const request = { id, isConfirmed, term, protocol, checks: view.checksOf(names), writes, calls };
+    const reply = await this.#participants.step(group, callSpec, request, { deadlineMs, mark });
     if (reply instanceof ErrorReply) throw new ReplyError(reply);
     return calledOf(reply, calls.length);
   }

@@ -6,7 +6,6 @@
 import { STAGE_STATES, stageSpec } from '../partition/evaluate/steps/staged-values.ts';
 import { STAGED_ELEMENTS_MAX, STAGED_VALUES_BYTES_MAX } from '../partition/limits.ts';
 import { pageAt } from '../partition/records/element-pages.ts';
-import { encodeStage } from '../partition/records/transaction-codec.ts';
 import type { KeyWrite } from '../partition/records/transaction-messages.ts';
 import { ErrorReply } from '../resp/reply.ts';
 import { LargeCollection } from '../values/collections/large.ts';
@@ -43,9 +42,9 @@ export async function withStagedValue(
   const { clock } = participants;
   const ask = async (position: number, elements: PackedCollection | null): Promise<number | ErrorReply> => {
     const isLast = elements !== null && position + elements.count === collection.count;
-    const payload = encodeStage({ id, name: write, position, elements, isLast });
+    const request = { id, name: write, position, elements, isLast };
     const deadlineMs = clock.monotonicMs() + participants.commandTimeoutMs;
-    const reply = await participants.step(group, stageSpec, payload, { deadlineMs, mark });
+    const reply = await participants.step(group, stageSpec, request, { deadlineMs, mark });
     goesOn();
     return reply instanceof ErrorReply ? reply : Number(reply);
   };

@@ -2,27 +2,53 @@
  * Decodes the answers to steps. Another node may send anything: an answer that cannot be decoded becomes an ordinary
  * error.
  */
+import type { ByteReader } from '../base/bytes.ts';
 import { KahunaError } from '../base/errors.ts';
+import * as s from '../base/schema.ts';
 import type { Announcement } from '../commands/framework/publication.ts';
-import { decodeGlobalLock, type GlobalLockAnswer } from '../partition/records/global-lock-codec.ts';
+import { GLOBAL_LOCK_ANSWER } from '../partition/records/global-lock-codec.ts';
 import { hasPublications, splitPublications } from '../partition/records/publications.ts';
-import { decodeCalled, decodeCopied, decodeFetched, decodeOutcome } from '../partition/records/transaction-codec.ts';
-import type { CopyAnswer, Fetched, KeyWrite, Outcome } from '../partition/records/transaction-messages.ts';
+import {
+  CALL_ANSWER,
+  COPY_ANSWER,
+  type CopyAnswer,
+  FETCHED,
+  type Fetched,
+  OUTCOME,
+  type Outcome,
+} from '../partition/records/transaction-messages.ts';
+import type { KeyWrite } from '../partition/records/transaction-parts.ts';
 import { decodeReplies } from '../resp/decode.ts';
-import { tryAgain, uncertain } from '../resp/errors.ts';
-import { EncodedReply, ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';
+import { fail, tryAgain, uncertain } from '../resp/errors.ts';
+import { EncodedReply, ErrorReply, type Reply } from '../resp/reply.ts';
 
-const CHANGED = Symbol('changed');
 const UNREADABLE = 'what a partition answered cannot be read';
+const NOT_APPLIED = tryAgain(`${UNREADABLE}; nothing was applied`);
 
-/**
- * The objects that a partition hands out for `keyCount` keys, or the refusal of a lock. Throws ReplyError if the answer
- * cannot be read.
- */
+/** The content of an answer; undefined if it cannot be read. */
+export function contentOf<T>(schema: Pick<s.Schema<T>, 'read'>, reply: Reply): T | undefined {
+  // The recorded answer to a repeated step comes as text.
+  const bytes = typeof reply === 'string' ? Buffer.from(reply, 'latin1') : reply;
+  if (!(bytes instanceof Uint8Array)) return undefined;
+  try {
+    return s.decode(schema, bytes);
+  } catch (error) {
+    if (error instanceof KahunaError) return undefined;
+    throw error;
+  }
+}
+
+/** As `contentOf`, but throws ReplyError: the answer if it is an error, and `unreadable` if it cannot be read. */
+export function answerOf<T>(schema: Pick<s.Schema<T>, 'read'>, reply: Reply, unreadable = NOT_APPLIED): T {
+  if (reply instanceof ErrorReply) fail(reply);
+  const content = contentOf(schema, reply);
+  return content === undefined ? fail(unreadable) : content;
+}
+
+/** The objects that a partition hands out for `keyCount` keys, or the refusal of a lock. Throws ReplyError. */
 export function fetchedOf(reply: Reply, keyCount: number, mayRefuse: boolean): Fetched {
-  const fetched = decoded(reply, decodeFetched);
-  if (fetched !== null && (fetched.isGranted ? fetched.objects.length === keyCount : mayRefuse)) return fetched;
-  throw new ReplyError(tryAgain(`${UNREADABLE}; nothing was applied`));
+  const fetched = answerOf(FETCHED, reply);
+  return (fetched.isGranted ? fetched.objects.length === keyCount : mayRefuse) ? fetched : fail(NOT_APPLIED);
 }
 
 export interface CalledReply {
@@ -36,34 +62,15 @@ export interface Called {
   readonly writes: readonly KeyWrite[];
 }
 
-/** The answers to a number of commands; null if a key has changed. Throws ReplyError if they cannot be read. */
+/** The answers to a number of commands; null if a key has changed. Throws ReplyError. */
 export function calledOf(reply: Reply, callCount: number): Called | null {
-  const called = decoded(reply, (bytes) => {
-    const { isCurrent, replies, writes } = decodeCalled(bytes);
-    return isCurrent ? { replies: replies.flatMap(decodeCarrier), writes } : CHANGED;
-  });
-  if (called === CHANGED) return null;
-  if (called?.replies.length === callCount) return called;
-  throw new ReplyError(tryAgain(`${UNREADABLE}; nothing was applied`));
+  const called = answerOf({ read: readCalled }, reply);
+  return called === null || called.replies.length === callCount ? called : fail(NOT_APPLIED);
 }
 
-/** A page of a copy; null if there is none. Throws ReplyError if it cannot be read. */
-export function copiedOf(reply: Reply): CopyAnswer | null {
-  const copied = decoded(reply, (bytes) => decodeCopied(bytes) ?? CHANGED);
-  if (copied === CHANGED) return null;
-  if (copied !== null) return copied;
-  throw new ReplyError(tryAgain(`${UNREADABLE}; nothing was applied`));
-}
-
-/**
- * The answer of a globally locked partition that was asked for `keyCount` keys; null if the global lock is not held
- * there. Throws ReplyError if it cannot be read.
- */
-export function globalLockOf(reply: Reply, keyCount: number): GlobalLockAnswer | null {
-  const globalLock = decoded(reply, (bytes) => decodeGlobalLock(bytes) ?? CHANGED);
-  if (globalLock === CHANGED) return null;
-  if (globalLock !== null && globalLock.fetched.objects.length <= keyCount) return globalLock;
-  throw new ReplyError(tryAgain(`${UNREADABLE}; nothing was applied`));
+function readCalled(reader: ByteReader): Called | null {
+  const { isCurrent, replies, writes } = CALL_ANSWER.read(reader);
+  return isCurrent ? { replies: replies.flatMap(decodeCarrier), writes } : null;
 }
 
 function decodeCarrier(bytes: Uint8Array): readonly CalledReply[] {
@@ -74,20 +81,22 @@ function decodeCarrier(bytes: Uint8Array): readonly CalledReply[] {
   return decodeReplies(inner.bytes).map((reply) => ({ reply, events }));
 }
 
+/** A page of a copy; null if there is none. Throws ReplyError. */
+export function copiedOf(reply: Reply): CopyAnswer | null {
+  return answerOf(COPY_ANSWER, reply);
+}
+
+/**
+ * The answer of a globally locked partition that was asked for `keyCount` keys; null if the global lock is not held
+ * there. Throws ReplyError.
+ */
+export function globalLockOf(reply: Reply, keyCount: number): s.Infer<typeof GLOBAL_LOCK_ANSWER> {
+  const answer = answerOf(GLOBAL_LOCK_ANSWER, reply);
+  return answer === null || answer.fetched.objects.length <= keyCount ? answer : fail(NOT_APPLIED);
+}
+
 /** The outcome of a step that changes something; UNCERTAIN if the answer cannot be read. */
 export function outcomeOf(reply: Reply): Outcome | ErrorReply {
   if (reply instanceof ErrorReply) return reply;
-  return decoded(reply, decodeOutcome) ?? uncertain(UNREADABLE);
-}
-
-function decoded<T>(reply: Reply, decode: (bytes: Uint8Array) => T): T | null {
-  // The recorded answer to a repeated step comes as text.
-  const bytes = typeof reply === 'string' ? Buffer.from(reply, 'latin1') : reply;
-  if (!(bytes instanceof Uint8Array)) return null;
-  try {
-    return decode(bytes);
-  } catch (error) {
-    if (error instanceof KahunaError) return null;
-    throw error;
-  }
+  return contentOf(OUTCOME, reply) ?? uncertain(UNREADABLE);
 }

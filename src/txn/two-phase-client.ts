@@ -4,6 +4,7 @@
  */
 import { assert, mustExist } from '../base/assert.ts';
 import type { GroupId, Timestamp } from '../base/ids.ts';
+import { encode } from '../base/schema.ts';
 import type { DataCommand } from '../commands/framework/spec.ts';
 import {
   checkSpec,
@@ -17,19 +18,16 @@ import {
   resolveSpec,
   statusSpec,
 } from '../partition/evaluate/steps/participant.ts';
+import type { Step } from '../partition/evaluate/steps/transaction-steps.ts';
 import type { KeyName, TransactionId } from '../partition/records/key-locks.ts';
 import {
-  encodeChecks,
-  encodeCommit,
-  encodeIds,
-  encodeIntent,
-  encodeKeys,
-  encodeLock,
-  encodeRenewal,
-  encodeResolve,
-  encodeStatus,
-} from '../partition/records/transaction-codec.ts';
-import type { Intent, KeyCheck, KeyWrite, Outcome } from '../partition/records/transaction-messages.ts';
+  CHECK_REQUEST,
+  type Intent,
+  KEY_NAMES,
+  type KeyCheck,
+  type KeyWrite,
+  type Outcome,
+} from '../partition/records/transaction-messages.ts';
 import { transactionTooLarge, tryAgain } from '../resp/errors.ts';
 import { isWrongPartition } from '../resp/wrong-partition.ts';
 import { ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';
@@ -116,7 +114,7 @@ export class TwoPhaseClient {
     assert(attempt.isConfirmed, 'what is read without locks has committed');
     const shares = this.#byGroup(names);
     if (attempt.participants.size === 0) for (const { group } of shares) this.#noteClosed(attempt, group);
-    const parts = shares.map(({ group, names: own }) => ({ group, payload: encodeKeys(own) }));
+    const parts = shares.map(({ group, names: own }) => ({ group, payload: encode(KEY_NAMES, own) }));
     await this.#readEach(readSpec, parts, attempt, (position, reply) => {
       const { group, names: own } = shares[position] as NamesOfGroup<KeyName>;
       const fetched = fetchedOf(reply, own.length, false);
@@ -143,7 +141,7 @@ export class TwoPhaseClient {
     if (attempt.groups !== this.#participants.groups) return false;
     const parts = this.#byGroup(reads).map(({ group, names: checks }) => ({
       group,
-      payload: encodeChecks(attempt.participant(group).term, checks),
+      payload: encode(CHECK_REQUEST, { term: attempt.participant(group).term, checks }),
     }));
     let isUnchanged = true;
     await this.#readEach(checkSpec, parts, attempt, (_position, reply) => {
@@ -190,12 +188,11 @@ export class TwoPhaseClient {
     const participant = attempt.participant(group);
     participant.isLocked = true;
     participant.isWaiting = waits;
-    const payload = encodeLock({ id, waits, isConfirmed, leaseMs, keys });
+    const request = { id, waits, isConfirmed, leaseMs, keys };
     // The attempt's mark orders its steps: a release arrives after the lock request.
     const { deadlineMs, mark, sinceMs } = attempt;
-    const reply = await this.#participants.step(group, lockSpec, payload, { deadlineMs, mark, sinceMs });
+    const reply = await this.#participants.step(group, lockSpec, request, { deadlineMs, mark, sinceMs });
     participant.isWaiting = false;
-    if (reply instanceof ErrorReply) throw new ReplyError(reply);
     const fetched = fetchedOf(reply, names.length, true);
     this.#closed.heard(group, fetched);
     participant.heardMs = this.#nowMs;
@@ -220,11 +217,11 @@ export class TwoPhaseClient {
     const { id, mark } = attempt;
     attempt.deadlineMs = this.#laterMs;
     attempt.leaseUntilMs = attempt.deadlineMs + commandTimeoutMs;
-    const payload = encodeRenewal(id, 2 * commandTimeoutMs);
+    const renewal = { id, leaseMs: 2 * commandTimeoutMs };
     for (const [group, participant] of attempt.participants) {
       // If this step is lost and the lock expires, the prepare step detects that.
       if (participant.isLocked)
-        void this.#participants.step(group, renewSpec, payload, { deadlineMs: this.#laterMs, mark });
+        void this.#participants.step(group, renewSpec, renewal, { deadlineMs: this.#laterMs, mark });
     }
   }
 
@@ -238,7 +235,7 @@ export class TwoPhaseClient {
       const marks = participant.isWaiting ? [this.#participants.newMark(), mark] : [mark];
       for (const one of marks) {
         // If the release is lost, the lock expires with its lease.
-        void this.#participants.step(group, releaseSpec, encodeIds([id]), { deadlineMs: this.#laterMs, mark: one });
+        void this.#participants.step(group, releaseSpec, [id], { deadlineMs: this.#laterMs, mark: one });
       }
     }
   }
@@ -284,15 +281,15 @@ export class TwoPhaseClient {
       return { id, anchor, term, decideByMs, checks, writes: own };
     };
     const prepared = await Promise.all(
-      others.map((group) => this.#stepOnce(group, prepareSpec, encodeIntent(intentOf(group)), attempt, mark)),
+      others.map((group) => this.#stepOnce(group, prepareSpec, intentOf(group), attempt, mark)),
     );
     const refusal = prepared.find((outcome) => outcome instanceof ErrorReply || !outcome.isDone);
     if (refusal !== undefined) return this.#abort(attempt, others, refusal);
     const timestampMin = Math.max(0, ...prepared.map((outcome) => (outcome as Outcome).timestamp));
     const commitMark = this.#participants.newMark();
     const settled = this.#takeSettled(anchor);
-    const payload = encodeCommit({ timestampMin, participants: others, settled, intent: intentOf(anchor) });
-    const decided = await this.#stepOnce(anchor, commitSpec, payload, attempt, commitMark);
+    const request = { timestampMin, participants: others, settled, intent: intentOf(anchor) };
+    const decided = await this.#stepOnce(anchor, commitSpec, request, attempt, commitMark);
     if (decided instanceof ErrorReply || !decided.isDone) {
       this.#remember(anchor, settled);
       if (decided instanceof ErrorReply && isUncertain(decided)) {
@@ -366,7 +363,7 @@ export class TwoPhaseClient {
   ): Promise<void> {
     const { id } = attempt;
     const to = { deadlineMs: this.#laterMs, mark: this.#participants.newMark() };
-    const status = outcomeOf(await this.#participants.step(anchor, statusSpec, encodeStatus(id, decideByMs), to));
+    const status = outcomeOf(await this.#participants.step(anchor, statusSpec, { id, decideByMs }, to));
     this.release(attempt, others);
     if (status instanceof ErrorReply) return;
     if (status.isDone) this.#settle(id, anchor, { others, timestamp: status.timestamp });
@@ -376,7 +373,7 @@ export class TwoPhaseClient {
   async #resolve(group: GroupId, id: TransactionId, timestamp: Timestamp): Promise<boolean> {
     for (let tries = 0; tries < RESOLVE_TRIES_MAX; tries++) {
       const to = { deadlineMs: this.#laterMs, mark: this.#participants.newMark() };
-      const reply = await this.#participants.step(group, resolveSpec, encodeResolve(id, timestamp), to);
+      const reply = await this.#participants.step(group, resolveSpec, { id, timestamp }, to);
       if (!(reply instanceof ErrorReply)) return true;
     }
     return false;
@@ -405,7 +402,7 @@ export class TwoPhaseClient {
     for (const [anchor, ids] of this.#settled) {
       // If this fails, recovery repeats the decision and then has it forgotten.
       const to = { deadlineMs: this.#laterMs, mark: this.#participants.newMark() };
-      void this.#participants.step(anchor, forgetSpec, encodeIds(ids), to);
+      void this.#participants.step(anchor, forgetSpec, ids, to);
     }
     this.#settled.clear();
   }
@@ -479,14 +476,14 @@ export class TwoPhaseClient {
     if (failures[0] !== undefined) throw failures[0];
   }
 
-  async #stepOnce(
+  async #stepOnce<T>(
     group: GroupId,
-    spec: DataCommand,
-    payload: Buffer,
+    step: Step<T>,
+    request: NoInfer<T>,
     { deadlineMs }: Attempt,
     mark: Mark,
   ): Promise<Outcome | ErrorReply> {
-    return outcomeOf(await this.#participants.step(group, spec, payload, { deadlineMs, mark }));
+    return outcomeOf(await this.#participants.step(group, step, request, { deadlineMs, mark }));
   }
 }
 

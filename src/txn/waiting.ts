@@ -13,13 +13,13 @@
  */
 import { assert, mustExist } from '../base/assert.ts';
 import type { GroupId } from '../base/ids.ts';
+import { encode } from '../base/schema.ts';
 import { keyIndices } from '../commands/framework/key-indices.ts';
 import type { JobCall } from '../partition/evaluate/job.ts';
 import { releaseSpec } from '../partition/evaluate/steps/participant.ts';
 import { awaitSpec, findSpec } from '../partition/evaluate/steps/grants.ts';
 import type { KeyName } from '../partition/records/key-locks.ts';
-import { encodeAwait, encodeIds, encodeKeys } from '../partition/records/transaction-codec.ts';
-import type { KeyCheck } from '../partition/records/transaction-messages.ts';
+import { KEY_NAMES, type KeyCheck, TRANSACTION_IDS } from '../partition/records/transaction-messages.ts';
 import { tryAgain, UNBLOCKED } from '../resp/errors.ts';
 import { isWrongPartition } from '../resp/wrong-partition.ts';
 import { EncodedReply, ErrorReply, NULL_ARRAY, NullArray, type Reply } from '../resp/reply.ts';
@@ -74,7 +74,7 @@ export async function waitForGrant(
       attempt.participant(group).isLocked = true;
       return { grant: attempt };
     }
-    const release = { command: releaseSpec, argv: [STEP_NAME, encodeIds([attempt.id])], database: 0 };
+    const release = { command: releaseSpec, argv: [STEP_NAME, encode(TRANSACTION_IDS, [attempt.id])], database: 0 };
     const reply = firstOf(await participants.runIn(group, [alone, release], request));
     if (!isNothing(reply) && !isWrongPartition(reply)) return { reply };
     keys = keys.map((one) => (one.key === key.key && one.namespace === key.namespace ? key : one));
@@ -110,7 +110,7 @@ async function findFirst(
   keys: readonly KeyName[],
 ): Promise<KeyName | ErrorReply | null> {
   const groups = [...keysByGroup(keys, (key) => participants.groupOf(key))];
-  const parts = groups.map(([group, own]) => ({ group, payload: encodeKeys(own) }));
+  const parts = groups.map(([group, own]) => ({ group, payload: encode(KEY_NAMES, own) }));
   const deadlineMs = Math.min(lastMs, participants.clock.monotonicMs() + participants.commandTimeoutMs);
   const found = new Set<KeyName | undefined>();
   const errors: ErrorReply[] = [];
@@ -145,14 +145,14 @@ function nextCall(
         // It may have received a grant there meanwhile. The mark makes this step arrive last.
         if (takes) {
           const laterMs = participants.clock.monotonicMs() + participants.commandTimeoutMs;
-          void participants.step(group, releaseSpec, encodeIds([id]), { deadlineMs: laterMs, mark });
+          void participants.step(group, releaseSpec, [id], { deadlineMs: laterMs, mark });
         }
       }
       resolve(how);
     };
     for (const [group, own] of keysByGroup(keys, (key) => participants.groupOf(key))) {
-      const payload = encodeAwait({ id, takes, type, group: consumers, waitMs, keys: own });
-      const withdraw = participants.await(group, awaitSpec, payload, { deadlineMs, mark, sinceMs }, (reply) => {
+      const wait = { id, takes, type, group: consumers, waitMs, keys: own };
+      const withdraw = participants.await(group, awaitSpec, wait, { deadlineMs, mark, sinceMs }, (reply) => {
         if (reply === null) end('timeout', group);
         else if (reply instanceof ErrorReply) end(reply, group);
         else end({ group, key: calledKey(reply, own) }, group);

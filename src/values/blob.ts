@@ -12,6 +12,7 @@
 import { assert } from '../base/assert.ts';
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { KahunaError } from '../base/errors.ts';
+import type { Schema } from '../base/schema.ts';
 import { assembleValue, changedPages, decodeKeyRecord, encodedSize, encodeKeyRecordInto } from './codec.ts';
 import { valueBytes } from './memory.ts';
 import { descriptorOf, type Value } from './value.ts';
@@ -23,6 +24,8 @@ export interface ValueBlob {
   /** Partition time in ms; 0 = never. */
   readonly expiresAtMs: number;
 }
+
+export const BLOB: Schema<ValueBlob> = { write: writeBlob, read: readBlob };
 
 export function writeBlob(writer: ByteWriter, { value: held, expiresAtMs }: ValueBlob): void {
   const value = typeof held === 'string' ? held : (descriptorOf(held).detached?.(held) ?? held);

@@ -45,7 +45,7 @@ export const DATABASE_COUNT = 16;
 export const LOCK_NAMESPACE = 16;
 export const SEQUENCE_NAMESPACE = 17;
 /**
- * Intents and decisions of cross-partition transactions (partition/records/transaction-codec.ts); no command can access
+ * Intents and decisions of cross-partition transactions (partition/records/transaction-messages.ts); no command can access
  * it.
  */
 export const TRANSACTION_NAMESPACE = 18;

@@ -72,6 +72,7 @@ describe('schemas', () => {
   it('objects, lists and unions add nothing but counts and tags', () => {
     assertLayout(s.struct({ b: s.u8, a: s.bool }), { a: true, b: 2 }, '02 01');
     assertLayout(s.merge(s.struct({ b: s.u8 }), s.struct({ a: s.u8 })), { a: 1, b: 2 }, '02 01');
+    assertLayout(s.flags({ a: 1, b: 4 }), { a: false, b: true }, '04');
     assertLayout(s.list(s.u8), [5, 6], '02 05 06');
     assertLayout(s.list(s.u8, s.constant(2)), [5, 6], '05 06');
     assertLayout(s.repeated(SHAPE), [{ kind: 'line', length: 9 }, { kind: 'point' }], '04 09 01');
@@ -98,6 +99,7 @@ describe('schemas', () => {
     assertRefused(s.nullable(s.u8), '02 00');
     for (const hex of ['01', '04']) assertRefused(s.enumeration(['a', 'b'], 2), hex);
     assertRefused(SHAPE, '02');
+    assertRefused(s.flags({ a: 1, b: 4 }), '02');
     assertRefused(s.list(s.u8, s.range(s.u8, 0, 1)), '02 00 00');
     assertRefused(s.list(s.u8), 'ffffffffffffff0f 00');
     assertRefused(

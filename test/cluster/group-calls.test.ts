@@ -3,10 +3,11 @@
  */
 import { strict as assert } from 'node:assert';
 import type { GroupId } from '../../src/base/ids.ts';
+import { decode } from '../../src/base/schema.ts';
 import type { Work } from '../../src/cluster/api.ts';
 import { timestampSpec } from '../../src/cluster/metadata/internal-specs.ts';
 import { GroupCalls } from '../../src/cluster/requests/group-calls.ts';
-import { decodeKeysAt } from '../../src/partition/records/as-of-codec.ts';
+import { KEYS_AT } from '../../src/partition/records/as-of-codec.ts';
 import { encodeReply } from '../../src/resp/encode.ts';
 import { EncodedReply, ErrorReply, type Reply } from '../../src/resp/reply.ts';
 
@@ -97,7 +98,7 @@ describe('a request to all partitions', () => {
     const calls = callsTo((group, { call }) => {
       const [, payload] = call?.argv ?? [];
       if (payload === undefined) return group * 10;
-      return passed.push(`${group}: ${decodeKeysAt(payload).at}`);
+      return passed.push(`${group}: ${decode(KEYS_AT, payload).at}`);
     });
     assert.equal(await calls.timestamp(1), 30);
     assert.deepEqual(passed, ['1: 30', '2: 30', '3: 30']);

@@ -6,6 +6,7 @@
 import { strict as assert } from 'node:assert';
 import { ByteWriter } from '../../src/base/bytes.ts';
 import type { GroupId, NodeId } from '../../src/base/ids.ts';
+import { encode } from '../../src/base/schema.ts';
 import { MESSAGE_KINDS } from '../../src/cluster/message-kinds.ts';
 import { writeReadAnswers, writeReads } from '../../src/cluster/requests/group-reads-codec.ts';
 import { GroupReads } from '../../src/cluster/requests/group-reads.ts';
@@ -14,7 +15,7 @@ import type { DataCommand } from '../../src/commands/framework/spec.ts';
 import { dataCommands } from '../../src/commands/index.ts';
 import type { Job } from '../../src/partition/evaluate/job.ts';
 import { participantSpecs, readSpec } from '../../src/partition/evaluate/steps/participant.ts';
-import { encodeFetched, encodeKeys } from '../../src/partition/records/transaction-codec.ts';
+import { FETCHED, KEY_NAMES } from '../../src/partition/records/transaction-messages.ts';
 import type { Replica } from '../../src/partition/replica/replica.ts';
 import type { Reply } from '../../src/resp/reply.ts';
 import type { Transport } from '../../src/transport/transport.ts';
@@ -181,7 +182,7 @@ class Bench {
 
   readKey(key: string, ...groups: readonly GroupId[]): Asked {
     const asked: Asked = { answers: [], isDone: false };
-    const parts = groups.map((group) => ({ group, payload: encodeKeys([{ namespace: 0, key }]) }));
+    const parts = groups.map((group) => ({ group, payload: encode(KEY_NAMES, [{ namespace: 0, key }]) }));
     const take = (position: number, reply: Reply): void => {
       assert.ok(!asked.isDone, 'nothing is taken after the end');
       asked.answers.push(`${String(groups[position])}: ${String(valuesOf(fetchedOf(reply)))}`);
@@ -490,7 +491,7 @@ describe('a read that waits', () => {
     assert.equal(second.isDone, true);
     // When the link ends, the data kept for it is deleted.
     bench.leading.nodeLost(1);
-    reply = encodeFetched({ isGranted: true, term: TERM, closed: 0, settled: 0, nowMs: 1, wallMs: 1, objects: [] });
+    reply = encode(FETCHED, { isGranted: true, term: TERM, closed: 0, settled: 0, nowMs: 1, wallMs: 1, objects: [] });
     const third = bench.read(2, 3);
     await bench.settle();
     await answerLast();

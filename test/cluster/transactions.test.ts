@@ -2,6 +2,7 @@
  * Sessions whose requests cross partitions: the order of the requests, their cancellation, and the effect of invalid
  * answers. A router and real leaders of two partitions on one node; the test may delay the jobs of one of them.
  */
+import { encode } from '../../src/base/schema.ts';
 import { DEFAULT_ENCODING_LIMITS } from '../../src/commands/framework/encoding-limits.ts';
 import { strict as assert } from 'node:assert';
 import type { GroupId } from '../../src/base/ids.ts';
@@ -17,7 +18,7 @@ import { WrongPartition } from '../../src/partition/evaluate/evaluation-interrup
 import type { Job, JobCall } from '../../src/partition/evaluate/job.ts';
 import { EventDemand } from '../../src/partition/evaluate/event-demand.ts';
 import { KeyspaceStats } from '../../src/partition/evaluate/keyspace-stats.ts';
-import { encodeIds, encodeLock } from '../../src/partition/records/transaction-codec.ts';
+import { LOCK_REQUEST, TRANSACTION_IDS } from '../../src/partition/records/transaction-messages.ts';
 import { EncodedReply, type Reply } from '../../src/resp/reply.ts';
 import { TransactionView } from '../../src/txn/transaction-view.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
@@ -329,7 +330,7 @@ describe('work of a session across partitions', () => {
     const second = world.leader(2);
     const id = { node: 9, epoch: 1, counter: 1 };
     const keys = [{ namespace: 0, key: B, mode: 'write' as const }];
-    const lock = encodeLock({ id, waits: false, isConfirmed: false, leaseMs: 60_000, keys });
+    const lock = encode(LOCK_REQUEST, { id, waits: false, isConfirmed: false, leaseMs: 60_000, keys });
     second.submit('lock', ['%TXLOCK', lock.toString('latin1')], { sessionOrder: STRANGER });
     world.sendFor(new WriteMark(), 'other', ['INCR', A], ['INCR', B], ['INCR', D]);
     await world.settle();
@@ -337,7 +338,9 @@ describe('work of a session across partitions', () => {
     world.send('append', ['APPEND', A, '0']);
     world.send('exec', ['INCR', C], ['INCR', D]);
     await world.settle();
-    second.submit('release', ['%TXRELEASE', encodeIds([id]).toString('latin1')], { sessionOrder: STRANGER });
+    second.submit('release', ['%TXRELEASE', encode(TRANSACTION_IDS, [id]).toString('latin1')], {
+      sessionOrder: STRANGER,
+    });
     await world.settle();
     assert.deepEqual([...world.replies].sort(), ['append: :2', 'exec: *2 :1 :2', 'other: *3 :1 :1 :1']);
   });

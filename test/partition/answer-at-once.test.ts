@@ -4,10 +4,11 @@
  */
 import { strict as assert } from 'node:assert';
 import { atOnce } from '../../src/base/in-steps.ts';
+import { encode } from '../../src/base/schema.ts';
 import { readSpec } from '../../src/partition/evaluate/steps/participant.ts';
 import { SLICE_MS } from '../../src/partition/limits.ts';
 import { partitionLockKey } from '../../src/partition/records/open-transactions.ts';
-import { encodeKeys } from '../../src/partition/records/transaction-codec.ts';
+import { KEY_NAMES } from '../../src/partition/records/transaction-messages.ts';
 import type { Reply } from '../../src/resp/reply.ts';
 import { TRANSACTION_NAMESPACE } from '../../src/values/value.ts';
 import { specOf, type TestLeader } from './leader.ts';
@@ -16,7 +17,7 @@ import { A, fetchedOf, put, valuesOf, World } from './transaction-world.ts';
 const SUPPORTER = 2;
 
 function atOnce(leader: TestLeader, key: string, supporter = SUPPORTER): Reply | undefined {
-  const argv = [Buffer.from('%'), encodeKeys([{ namespace: 0, key }])];
+  const argv = [Buffer.from('%'), encode(KEY_NAMES, [{ namespace: 0, key }])];
   return leader.leaderState.answerAtOnce({ command: readSpec, argv, database: 0 }, supporter);
 }
 
@@ -30,7 +31,7 @@ describe('a read is answered at once', () => {
   it('if leadership is confirmed, with the same bytes as a job would be', async () => {
     const { leader } = await holding('v');
     const reply = atOnce(leader, 'k') ?? assert.fail('it is answered');
-    leader.submit('job', ['%TXGET', encodeKeys([{ namespace: 0, key: 'k' }]).toString('latin1')], {
+    leader.submit('job', ['%TXGET', encode(KEY_NAMES, [{ namespace: 0, key: 'k' }]).toString('latin1')], {
       supporter: SUPPORTER,
     });
     assert.deepEqual(reply, leader.replies.get('job'));

@@ -4,16 +4,8 @@
 import { strict as assert } from 'node:assert';
 import fc from 'fast-check';
 import { KahunaError } from '../../src/base/errors.ts';
-import {
-  decodeFound,
-  decodeKeysAt,
-  decodeObjects,
-  decodePageAt,
-  encodeFound,
-  encodeKeysAt,
-  encodeObjects,
-  encodePageAt,
-} from '../../src/partition/records/as-of-codec.ts';
+import { decode, encode } from '../../src/base/schema.ts';
+import { FOUND_KEYS, KEYS_AT, OBJECTS_AT, PAGE_AT } from '../../src/partition/records/as-of-codec.ts';
 import { stringFromBytes } from '../../src/values/string.ts';
 import { NAMESPACE_COUNT } from '../../src/values/value.ts';
 import { type Case, codec, describeCodecs } from './codec-suite.ts';
@@ -36,16 +28,14 @@ const cases: readonly Case[] = [
     golden: { at: 0x0102, keys: [{ namespace: 2, key: 'k\xff' }] },
     hex: '0201000000000000' + '0102026bff',
     any: fc.record({ at: u64, keys: fc.array(fc.record({ namespace, key: latin1 }, plain)) }, plain),
-    encode: encodeKeysAt,
-    decode: decodeKeysAt,
+    schema: KEYS_AT,
   }),
   codec({
     name: 'objects',
     golden: [null, { value: 'v', expiresAtMs: 5, version: 0x0304 }],
     hex: '02' + '0000000000000000' + '0403000000000000' + '0b010105000000000000007600',
     any: fc.array(object, { maxLength: 4 }),
-    encode: encodeObjects,
-    decode: decodeObjects,
+    schema: OBJECTS_AT,
   }),
   codec({
     name: 'page',
@@ -55,16 +45,14 @@ const cases: readonly Case[] = [
       { at: u64, namespace, type: fc.nat(255), count: fc.integer({ min: 1, max: 2 ** 32 - 1 }), cursor },
       plain,
     ),
-    encode: encodePageAt,
-    decode: decodePageAt,
+    schema: PAGE_AT,
   }),
   codec({
     name: 'found keys',
     golden: { keys: ['a', '', 'k\xff'], next: 7n },
     hex: '0137' + '03' + '0161' + '00' + '026bff',
     any: fc.record({ keys: fc.array(latin1), next: cursor }, plain),
-    encode: encodeFound,
-    decode: decodeFound,
+    schema: FOUND_KEYS,
   }),
 ];
 
@@ -73,14 +61,14 @@ describeCodecs('message of a point-in-time read', cases);
 describe('messages of point-in-time reads', () => {
   it('that claim to hold more than follows are refused before much is built', () => {
     const countOfMany = Buffer.from('ffffffffffff07', 'hex');
-    assert.throws(() => decodeObjects(countOfMany), KahunaError);
-    assert.throws(() => decodeFound(Buffer.concat([Buffer.from('0130', 'hex'), countOfMany])), KahunaError);
+    assert.throws(() => decode(OBJECTS_AT, countOfMany), KahunaError);
+    assert.throws(() => decode(FOUND_KEYS, Buffer.concat([Buffer.from('0130', 'hex'), countOfMany])), KahunaError);
   });
 
   it('are refused if they name an unknown namespace, no keys at all, or an invalid cursor', () => {
     const good = { at: 1, namespace: 0, type: 0, count: 1, cursor: 0n };
     for (const bad of [{ namespace: NAMESPACE_COUNT }, { count: 0 }, { cursor: 2n ** 64n }, { cursor: -1n }]) {
-      assert.throws(() => decodePageAt(encodePageAt({ ...good, ...bad })), { code: 'REQUEST_MALFORMED' });
+      assert.throws(() => decode(PAGE_AT, encode(PAGE_AT, { ...good, ...bad })), { code: 'BYTES_MALFORMED' });
     }
   });
 });

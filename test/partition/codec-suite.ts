@@ -6,6 +6,7 @@
 import { strict as assert } from 'node:assert';
 import fc from 'fast-check';
 import { KahunaError } from '../../src/base/errors.ts';
+import * as s from '../../src/base/schema.ts';
 
 export interface Case {
   readonly name: string;
@@ -19,13 +20,13 @@ export interface Case {
 
 export function codec<T>(one: {
   readonly name: string;
-  readonly golden: T;
+  readonly golden: NoInfer<T>;
   readonly hex: string;
-  readonly any: fc.Arbitrary<T>;
-  readonly encode: (message: T) => Buffer;
-  readonly decode: (bytes: Uint8Array) => T;
+  readonly any: fc.Arbitrary<NoInfer<T>>;
+  readonly schema: s.Schema<T>;
 }): Case {
-  const { encode, decode } = one;
+  const encode = (message: T): Buffer => s.encode(one.schema, message);
+  const decode = (bytes: Uint8Array): T => s.decode(one.schema, bytes);
   return {
     name: one.name,
     golden: encode(one.golden),
@@ -46,7 +47,7 @@ function refusedOrSame(again: Case['again'], bytes: Uint8Array): void {
     assert.ok(again(bytes).equals(bytes), `${Buffer.from(bytes).toString('hex')} means something else again`);
   } catch (error) {
     assert.ok(error instanceof KahunaError, String(error));
-    assert.match(String(error.code), /^(REQUEST|VALUE|BYTES)_MALFORMED$/);
+    assert.match(String(error.code), /^(VALUE|BYTES)_MALFORMED$/);
   }
 }
 

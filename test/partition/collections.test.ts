@@ -3,11 +3,12 @@
  * random commands go to a leader, whose keys leave memory and whose terms end, and to plain maps.
  */
 import { strict as assert } from 'node:assert';
+import { decode, encode } from '../../src/base/schema.ts';
 import { slotOfKey } from '../../src/base/slots.ts';
 import { Args } from '../../src/commands/framework/args.ts';
 import type { View } from '../../src/commands/framework/view.ts';
 import { decodeHeader } from '../../src/partition/records/entry-format.ts';
-import { decodeObjects, encodeKeysAt } from '../../src/partition/records/as-of-codec.ts';
+import { KEYS_AT, OBJECTS_AT } from '../../src/partition/records/as-of-codec.ts';
 import { isElement } from '../../src/partition/records/record-reader.ts';
 import { ReplyError } from '../../src/resp/reply.ts';
 import { allRecords } from '../../src/storage/data/keys.ts';
@@ -258,9 +259,9 @@ describe('large collections', () => {
     await pass(leader, 3_000);
     assert.equal(await elementCount(leader), 0);
     const at = async (moment: number): Promise<readonly string[] | null> => {
-      const payload = encodeKeysAt({ at: moment, keys: [{ namespace: 0, key: 'h' }] });
+      const payload = encode(KEYS_AT, { at: moment, keys: [{ namespace: 0, key: 'h' }] });
       await leader.ask('%PASTKEYS', payload.toString('latin1'));
-      const [object] = decodeObjects(leader.replies.get('ask') as Uint8Array);
+      const [object] = decode(OBJECTS_AT, leader.replies.get('ask') as Uint8Array);
       if (object === null || object === undefined) return null;
       assert.ok(object.value instanceof PackedCollection);
       return pairs([...object.value.entries()].flat());

@@ -3,10 +3,11 @@
  * while time passes, and to plain maps. Then what happens to the records of large hashes.
  */
 import { strict as assert } from 'node:assert';
+import { decode, encode } from '../../src/base/schema.ts';
 import { Args } from '../../src/commands/framework/args.ts';
 import type { View } from '../../src/commands/framework/view.ts';
 import { decodeHeader } from '../../src/partition/records/entry-format.ts';
-import { decodeObjects, encodeKeysAt } from '../../src/partition/records/as-of-codec.ts';
+import { KEYS_AT, OBJECTS_AT } from '../../src/partition/records/as-of-codec.ts';
 import { isElement } from '../../src/partition/records/record-reader.ts';
 import { ReplyError } from '../../src/resp/reply.ts';
 import { allRecords } from '../../src/storage/data/keys.ts';
@@ -342,9 +343,9 @@ describe('fields that expire', () => {
       const set = decodeHeader(leader.entries.at(-1) as Uint8Array).lastTimestamp;
       leader.nowMs += 2_000;
       const countAt = async (afterMs: number): Promise<number> => {
-        const payload = encodeKeysAt({ at: set + afterMs * 4_096, keys: [{ namespace: 0, key: 'h' }] });
+        const payload = encode(KEYS_AT, { at: set + afterMs * 4_096, keys: [{ namespace: 0, key: 'h' }] });
         await leader.ask('%PASTKEYS', payload.toString('latin1'));
-        const [object] = decodeObjects(leader.replies.get('ask') as Uint8Array);
+        const [object] = decode(OBJECTS_AT, leader.replies.get('ask') as Uint8Array);
         assert.ok(object?.value instanceof PackedCollection);
         return object.value.count;
       };

@@ -1,21 +1,13 @@
 /** A partition under the global lock of a transaction on all keys, step by step, on one real leader. */
 import { strict as assert } from 'node:assert';
-import {
-  decodeFetch,
-  decodeGlobalLock,
-  decodeList,
-  encodeFetch,
-  encodeGlobalLock,
-  encodeList,
-  type GlobalLockAnswer,
-} from '../../src/partition/records/global-lock-codec.ts';
+import { decode, encode, type Infer, type Schema } from '../../src/base/schema.ts';
+import { FETCH_REQUEST, GLOBAL_LOCK_ANSWER, LIST_REQUEST } from '../../src/partition/records/global-lock-codec.ts';
 import {
   globalLockKey,
   type PartitionWideChange,
   partitionLockKey,
 } from '../../src/partition/records/open-transactions.ts';
-import { encodeIds } from '../../src/partition/records/transaction-codec.ts';
-import type { KeyCheck, KeyWrite } from '../../src/partition/records/transaction-messages.ts';
+import { type KeyCheck, type KeyWrite, TRANSACTION_IDS } from '../../src/partition/records/transaction-messages.ts';
 import { TRANSACTION_NAMESPACE } from '../../src/values/value.ts';
 import { A, B, C, put, valuesOf, WAITING, World } from './transaction-world.ts';
 
@@ -33,9 +25,13 @@ function writeOf({ leader: { transactionTag } }: World, change: PartitionWideCha
   };
 }
 
-async function step(world: World, spec: string, payload = encodeIds([A])): Promise<GlobalLockAnswer | null> {
+async function step(
+  world: World,
+  spec: string,
+  payload = encode(TRANSACTION_IDS, [A]),
+): Promise<Infer<typeof GLOBAL_LOCK_ANSWER>> {
   const reply = await world.send(spec, payload)();
-  return decodeGlobalLock(typeof reply === 'string' ? Buffer.from(reply, 'latin1') : (reply as Uint8Array));
+  return decode(GLOBAL_LOCK_ANSWER, typeof reply === 'string' ? Buffer.from(reply, 'latin1') : (reply as Uint8Array));
 }
 
 async function lockAll(world: World): Promise<void> {
@@ -51,7 +47,7 @@ function fetch(world: World, keys: readonly string[], { neededCount = keys.lengt
   return step(
     world,
     '%TXFETCH',
-    encodeFetch({ id: A, keys: keys.map((key) => ({ namespace: 0, key })), neededCount, bytes }),
+    encode(FETCH_REQUEST, { id: A, keys: keys.map((key) => ({ namespace: 0, key })), neededCount, bytes }),
   );
 }
 
@@ -64,7 +60,7 @@ describe('the global lock', () => {
     assert.equal((await step(world, '%TXHALT'))?.namespaces[0]?.keyCount, 1);
     const others = [world.plain('SET', 'new', 'v'), world.exec(['GET', 'k'])];
     for (const other of others) assert.equal(await other(), WAITING);
-    assert.equal(await step(world, '%TXSTILL', encodeIds([B])), null, 'for another transaction');
+    assert.equal(await step(world, '%TXSTILL', encode(TRANSACTION_IDS, [B])), null, 'for another transaction');
     await world.release(A);
     assert.deepEqual([await others[0]?.(), await others[1]?.()], ['OK', 'v']);
   });
@@ -89,7 +85,11 @@ describe('the global lock', () => {
       world.leader.pass(LEASE_MS / 20);
       await world.leader.settle();
     }
-    const listed = await step(world, '%TXLIST', encodeList({ id: A, namespace: 0, cursor: 0n, count: 9, filter: '*' }));
+    const listed = await step(
+      world,
+      '%TXLIST',
+      encode(LIST_REQUEST, { id: A, namespace: 0, cursor: 0n, count: 9, filter: '*' }),
+    );
     assert.deepEqual(listed?.page.keys.toSorted(), ['evicted', 'k']);
     const answer = (await fetch(world, ['k', 'evicted'])) ?? assert.fail();
     assert.deepEqual([valuesOf(answer.fetched), answer.namespaces[0]?.keyCount], [['v', 'v'], 2]);
@@ -183,31 +183,33 @@ describe('the messages of the global lock', () => {
   const objects = '2a010100000000000000030000000000000004000000000000000500000000000000000200000000000000';
   const cases = [
     [
-      encodeFetch,
-      decodeFetch,
+      'fetch',
+      FETCH_REQUEST,
       { id: A, keys: [{ namespace: 1, key: 'k' }], neededCount: 1, bytes: 9 },
       `${ids}040101016b010900000000000000`,
     ],
     [
-      encodeList,
-      decodeList,
+      'list',
+      LIST_REQUEST,
       { id: A, namespace: 1, cursor: 2n ** 52n, count: 3, filter: 'k*', type: 0 },
       `${ids}01000000000000100003026b2a01`,
     ],
     [
-      encodeGlobalLock,
-      decodeGlobalLock,
+      'answer',
+      GLOBAL_LOCK_ANSWER,
       { lastSlot: 9, namespaces, fetched, page: { keys: ['k'], next: 6n } },
       `010900${census}${objects}060000000000000001016b`,
     ],
   ] as const;
 
-  for (const [encode, decode, message, hex] of cases) {
-    it(`keep their bytes, and are refused if they are cut: ${encode.name}`, () => {
-      const bytes = encode(message as never);
+  for (const [name, layout, message, hex] of cases) {
+    it(`keep their bytes, and are refused if they are cut: ${name}`, () => {
+      const schema: Schema<unknown> = layout;
+      const bytes = encode(schema, message);
       assert.equal(bytes.toString('hex'), hex);
-      assert.deepEqual(decode(bytes), message);
-      for (let length = 0; length < bytes.length; length++) assert.throws(() => decode(bytes.subarray(0, length)));
+      assert.deepEqual(decode(schema, bytes), message);
+      for (let length = 0; length < bytes.length; length++)
+        assert.throws(() => decode(schema, bytes.subarray(0, length)));
     });
   }
 });

@@ -3,10 +3,10 @@
  * meanwhile. The clients' node is the test.
  */
 import { strict as assert } from 'node:assert';
+import { encode } from '../../src/base/schema.ts';
 import type { TransactionId } from '../../src/partition/records/key-locks.ts';
 import { GRANT_LEASE_MS } from '../../src/partition/limits.ts';
-import { encodeAwait, encodeIds } from '../../src/partition/records/transaction-codec.ts';
-import type { AwaitRequest } from '../../src/partition/records/transaction-messages.ts';
+import { AWAIT_REQUEST, type AwaitRequest, TRANSACTION_IDS } from '../../src/partition/records/transaction-messages.ts';
 import type { Reply } from '../../src/resp/reply.ts';
 import type { JobFields } from './leader.ts';
 import { A, B, put, shown, valuesOf, WAITING, World } from './transaction-world.ts';
@@ -26,7 +26,7 @@ describe('the grant of a client that waits in several partitions', () => {
     keys: readonly string[],
     { fields = {}, ...request }: Partial<AwaitRequest> & { readonly fields?: JobFields } = {},
   ): () => Promise<Reply> {
-    const payload = encodeAwait({
+    const payload = encode(AWAIT_REQUEST, {
       ...REQUEST,
       id,
       ...request,
@@ -50,7 +50,7 @@ describe('the grant of a client that waits in several partitions', () => {
     assert.equal(await world.ask('RPUSH', 'k', 'y', 'z'), '3');
     assert.equal(await world.ask('LRANGE', 'k', '0', '-1'), 'x,y,z');
     assert.deepEqual([await second(), await third(), await fourth()], [WAITING, WAITING, WAITING]);
-    const taken = world.exec(['BLPOP', 'k', '0'], ['%TXRELEASE', encodeIds([A]).toString('latin1')]);
+    const taken = world.exec(['BLPOP', 'k', '0'], ['%TXRELEASE', encode(TRANSACTION_IDS, [A]).toString('latin1')]);
     assert.equal(await taken(), 'k,x,1');
     assert.deepEqual([await second(), await third(), await fourth()], ['k,y', 'z', WAITING]);
     assert.equal(world.leader.leaderState.locks.isEmpty, true);

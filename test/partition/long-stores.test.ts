@@ -3,9 +3,10 @@
  * The elements of the result come in short entries, and nobody sees them before the last one.
  */
 import { strict as assert } from 'node:assert';
+import { decode, encode } from '../../src/base/schema.ts';
 import { eventBitsOf, KEY_EVENTS } from '../../src/commands/framework/key-events.ts';
 import { decodeEntry, decodeHeader } from '../../src/partition/records/entry-format.ts';
-import { decodeObjects, encodeKeysAt } from '../../src/partition/records/as-of-codec.ts';
+import { KEYS_AT, OBJECTS_AT } from '../../src/partition/records/as-of-codec.ts';
 import { hasPublications, splitPublications } from '../../src/partition/records/publications.ts';
 import { isElement } from '../../src/partition/records/record-reader.ts';
 import { allRecords } from '../../src/storage/data/keys.ts';
@@ -198,9 +199,9 @@ describe('a long write of a collection', () => {
     leader.nowMs += 10;
     await leader.ask('DEL', 'to');
     const at = async (when: number): Promise<unknown> => {
-      const payload = encodeKeysAt({ at: when, keys: [{ namespace: 0, key: 'to' }] });
+      const payload = encode(KEYS_AT, { at: when, keys: [{ namespace: 0, key: 'to' }] });
       await leader.ask('%PASTKEYS', payload.toString('latin1'));
-      const value = decodeObjects(leader.replies.get('ask') as Uint8Array)[0]?.value;
+      const value = decode(OBJECTS_AT, leader.replies.get('ask') as Uint8Array)[0]?.value;
       return value instanceof PackedCollection ? value.count : value;
     };
     assert.equal(await at(moment), 2 * COUNT);

@@ -4,10 +4,11 @@
  */
 import { strict as assert } from 'node:assert';
 import { timestampFromMs } from '../../src/base/hlc.ts';
+import { encode } from '../../src/base/schema.ts';
 import { ABORT_KEPT_MS, PRIORITY_LEASE_MS } from '../../src/partition/limits.ts';
 import type { TransactionId } from '../../src/partition/records/key-locks.ts';
 import { partitionLockKey } from '../../src/partition/records/open-transactions.ts';
-import { encodeCommit, encodeIds, encodeIntent } from '../../src/partition/records/transaction-codec.ts';
+import { COMMIT_REQUEST, INTENT, TRANSACTION_IDS } from '../../src/partition/records/transaction-messages.ts';
 import { TRANSACTION_NAMESPACE } from '../../src/values/value.ts';
 import { A, B, C, outcomeOf, put, shown, valuesOf, WAITING, World } from './transaction-world.ts';
 
@@ -53,7 +54,7 @@ describe('an anchor', () => {
     const world = await World.create();
     await world.lock(A, ['k'], { leaseMs: 1_000 })();
     const far = timestampFromMs(world.nowMs + 61_000);
-    const payload = encodeCommit({
+    const payload = encode(COMMIT_REQUEST, {
       participants: [2],
       timestampMin: far,
       settled: [],
@@ -155,7 +156,7 @@ describe('an anchor', () => {
     );
     assert.ok((await world.commit(C, { writes: [put('k', '3')] }, { participants: [], settled: [A] })).isDone);
     assert.equal(world.recordCount, 1);
-    assert.equal(await world.send('%TXFORGET', encodeIds([B, C]))(), 1);
+    assert.equal(await world.send('%TXFORGET', encode(TRANSACTION_IDS, [B, C]))(), 1);
     assert.deepEqual([world.recordCount, world.leader.leaderState.decisions.size], [0, 0]);
   });
 
@@ -170,7 +171,7 @@ describe('an anchor', () => {
       'the key that is written, the decision and what is prepared',
     );
     await world.resolve(B, world.laterTimestamp);
-    await world.send('%TXFORGET', encodeIds([A]))();
+    await world.send('%TXFORGET', encode(TRANSACTION_IDS, [A]))();
     await world.leader.settle();
     assert.equal(world.leader.leaderState.residentKeys, 2);
   });
@@ -371,16 +372,16 @@ describe('a new leader', () => {
     const checks = await world.checksOf('k');
     const intent = world.intent(A, { checks, writes: [put('k', 'w')] });
     await world.leader.takeOver();
-    assert.equal(outcomeOf(await world.send('%TXPREPARE', encodeIntent(intent))()).isDone, false);
-    const commit = encodeCommit({ participants: [], timestampMin: 0, settled: [], intent });
+    assert.equal(outcomeOf(await world.send('%TXPREPARE', encode(INTENT, intent))()).isDone, false);
+    const commit = encode(COMMIT_REQUEST, { participants: [], timestampMin: 0, settled: [], intent });
     assert.equal(outcomeOf(await world.send('%TXCOMMIT', commit)()).isDone, false);
     assert.equal(await world.ask('GET', 'k'), 'v');
   });
 
   it('answers a repeated preparation and a repeated commit as they were answered', async () => {
     const world = await World.create();
-    const prepare = encodeIntent(world.intent(A, { writes: [put('k', 'v')] }));
-    const commit = encodeCommit({
+    const prepare = encode(INTENT, world.intent(A, { writes: [put('k', 'v')] }));
+    const commit = encode(COMMIT_REQUEST, {
       participants: [2],
       timestampMin: 0,
       settled: [],
@@ -402,7 +403,7 @@ describe('a new leader', () => {
   it('takes up a thousand prepared participants', async () => {
     const world = await World.create();
     for (let i = 0; i < 1_001; i++) {
-      world.send('%TXPREPARE', encodeIntent(world.intent({ ...A, counter: i }, { writes: [put(`k${i}`, 'v')] })));
+      world.send('%TXPREPARE', encode(INTENT, world.intent({ ...A, counter: i }, { writes: [put(`k${i}`, 'v')] })));
     }
     await world.leader.settle();
     assert.equal(world.recordCount, 1_001);

@@ -5,18 +5,19 @@
  */
 import { strict as assert } from 'node:assert';
 import { timestampFromMs } from '../../src/base/hlc.ts';
+import { decode, encode } from '../../src/base/schema.ts';
 import { ANSWER_BYTES_MAX } from '../../src/commands/framework/answer-size.ts';
 import { CHANGES_BYTES_MAX, LOCK_LEASE_MAX_MS, LOCK_GRACE_TIMEOUTS } from '../../src/partition/limits.ts';
 import { partitionLockKey } from '../../src/partition/records/open-transactions.ts';
 import {
-  decodeFetched,
-  encodeChecks,
-  encodeIntent,
-  encodeKeys,
-  encodeIds,
-  encodeLock,
-  encodeResolve,
-} from '../../src/partition/records/transaction-codec.ts';
+  CHECK_REQUEST,
+  FETCHED,
+  INTENT,
+  KEY_NAMES,
+  LOCK_REQUEST,
+  RESOLVE_REQUEST,
+  TRANSACTION_IDS,
+} from '../../src/partition/records/transaction-messages.ts';
 import { ErrorReply } from '../../src/resp/reply.ts';
 import { STRING_INLINE_BYTES_MAX, stringFromBytes } from '../../src/values/string.ts';
 import { TRANSACTION_NAMESPACE } from '../../src/values/value.ts';
@@ -41,7 +42,7 @@ describe('a participant that was resolved', () => {
     const world = await World.create();
     const { leader } = world;
     const { timestamp } = await world.prepare(A, { writes: [put('k', 'v')] });
-    const payload = encodeResolve(A, timestamp).toString('latin1');
+    const payload = encode(RESOLVE_REQUEST, { id: A, timestamp }).toString('latin1');
     leader.submit('first', ['%TXRESOLVE', payload]);
     leader.submit('again', ['%TXRESOLVE', payload]);
     leader.endTurn();
@@ -63,7 +64,7 @@ describe('a lock of a transaction', () => {
     world.leader.submit('lock', ['%TXLOCK', lockPayload(A, ['k', 'absent'])]);
     const answer = world.leader.replies.get('lock');
     assert.ok(answer instanceof Uint8Array && !world.leader.replies.has('set'), 'before the batch is closed');
-    const { isGranted, term, nowMs, objects } = decodeFetched(answer);
+    const { isGranted, term, nowMs, objects } = decode(FETCHED, answer);
     assert.deepEqual({ isGranted, term, nowMs }, { isGranted: true, term: 1, nowMs: world.nowMs });
     assert.deepEqual(
       objects.map(({ object }) => object),
@@ -76,7 +77,7 @@ describe('a lock of a transaction', () => {
     const { leader } = world;
     leader.submit('set', ['SET', 'k', 'v']);
     leader.submit('lock', ['%TXLOCK', lockPayload(A, ['k'], { isConfirmed: true })]);
-    leader.submit('get', ['%TXGET', encodeKeys([{ namespace: 0, key: 'k' }]).toString('latin1')]);
+    leader.submit('get', ['%TXGET', encode(KEY_NAMES, [{ namespace: 0, key: 'k' }]).toString('latin1')]);
     leader.endTurn();
     assert.deepEqual([...leader.replies.keys()], []);
     leader.commit();
@@ -193,7 +194,7 @@ describe('a lock of a transaction', () => {
   it('that waits ends at its deadline, keeps nothing then but what it had, and lets others go on', async () => {
     const world = await World.create();
     await world.lock(A, ['k'], { leaseMs: 60_000 })();
-    const payload = encodeLock({
+    const payload = encode(LOCK_REQUEST, {
       id: B,
       waits: true,
       isConfirmed: false,
@@ -296,18 +297,18 @@ describe('a read of a transaction', () => {
     const world = await World.create();
     world.leader.submit('set', ['SET', 'k', 'v']);
     const keys = [{ namespace: 0, key: 'k', mode: 'write' as const }];
-    const lock = encodeLock({ id: A, waits: false, isConfirmed: false, leaseMs: 10_000, keys });
+    const lock = encode(LOCK_REQUEST, { id: A, waits: false, isConfirmed: false, leaseMs: 10_000, keys });
     world.leader.submit('lock', ['%TXLOCK', lock.toString('latin1')]);
     const read = world.leader.replies.get('lock');
     assert.ok(read instanceof Uint8Array, 'it is answered ahead of the commit');
-    const { objects } = decodeFetched(read);
+    const { objects } = decode(FETCHED, read);
     const checks = [{ namespace: 0, key: 'k', version: objects[0]?.version ?? 0 }];
-    world.leader.submit('check', ['%TXCHECK', encodeChecks(1, checks).toString('latin1')]);
+    world.leader.submit('check', ['%TXCHECK', encode(CHECK_REQUEST, { term: 1, checks }).toString('latin1')]);
     world.leader.endTurn();
     assert.ok(!world.leader.replies.has('check'));
     world.leader.commit();
     assert.equal(world.leader.replies.get('check'), 1);
-    await world.send('%TXRELEASE', encodeIds([A]))();
+    await world.send('%TXRELEASE', encode(TRANSACTION_IDS, [A]))();
     await world.ask('SET', 'other', 'v');
     assert.equal(await world.check(1, checks)(), 1);
     await world.ask('SET', 'k', 'v');
@@ -330,7 +331,7 @@ describe('a read of a transaction', () => {
     const checks = await world.checksOf('k');
     await world.prepare(A, { writes: [put('k', 'w')] });
     const check = world.check(1, checks);
-    const read = world.send('%TXGET', encodeKeys([{ namespace: 0, key: 'k' }]));
+    const read = world.send('%TXGET', encode(KEY_NAMES, [{ namespace: 0, key: 'k' }]));
     assert.deepEqual([await check(), await read()], [WAITING, WAITING]);
     await world.resolve(A, world.laterTimestamp);
     assert.equal(await check(), 0);
@@ -343,7 +344,7 @@ describe('a read of a transaction', () => {
     await world.prepare(A, { writes: [put('behind', 'w')] });
     const names = Array.from({ length: ANSWER_BYTES_MAX / STRING_INLINE_BYTES_MAX + 1 }, () => 'long');
     const keys = [...names, 'behind'].map((key) => ({ namespace: 0, key }));
-    const refusal = await world.send('%TXGET', encodeKeys(keys))();
+    const refusal = await world.send('%TXGET', encode(KEY_NAMES, keys))();
     assert.ok(
       refusal instanceof ErrorReply && refusal.text.includes('the answer would take more than'),
       'it is refused',
@@ -363,7 +364,7 @@ describe('a read of a transaction', () => {
       object: null,
     };
     assert.ok((await world.prepare(A, { writes: [flush] })).isDone);
-    const keys = encodeKeys([{ namespace: 0, key: 'k' }]);
+    const keys = encode(KEY_NAMES, [{ namespace: 0, key: 'k' }]);
     const waiting = [world.check(1, checks), world.send('%TXGET', keys)] as const;
     for (const answer of waiting) assert.equal(await answer(), WAITING);
     await world.resolve(A, world.laterTimestamp);
@@ -501,7 +502,7 @@ describe('a participant that is prepared', () => {
 
   it('is a record from when its answer leaves, and none when it is resolved', async () => {
     const world = await World.create();
-    const prepared = world.send('%TXPREPARE', encodeIntent(world.intent(A, { writes: [put('k', 'v')] })));
+    const prepared = world.send('%TXPREPARE', encode(INTENT, world.intent(A, { writes: [put('k', 'v')] })));
     world.leader.endTurn();
     assert.equal(world.leader.replies.size, 0, 'not before it is committed');
     assert.ok(outcomeOf(await prepared()).isDone);

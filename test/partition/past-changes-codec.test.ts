@@ -1,14 +1,10 @@
 /** Messages of change feeds between nodes and partitions. */
 import fc from 'fast-check';
 import {
-  decodeChangesPage,
-  decodeChangesSince,
-  decodeRevisions,
-  decodeRevisionValues,
-  encodeChangesPage,
-  encodeChangesSince,
-  encodeRevisions,
-  encodeRevisionValues,
+  CHANGES_PAGE,
+  CHANGES_SINCE,
+  REVISION_VALUES,
+  REVISIONS,
 } from '../../src/partition/records/past-changes-codec.ts';
 import { codec, describeCodecs } from './codec-suite.ts';
 
@@ -33,8 +29,7 @@ describeCodecs('message of a change feed', [
       },
       plain,
     ),
-    encode: encodeChangesSince,
-    decode: decodeChangesSince,
+    schema: CHANGES_SINCE,
   }),
   codec({
     name: 'page of changes',
@@ -48,23 +43,20 @@ describeCodecs('message of a change feed', [
       },
       plain,
     ),
-    encode: encodeChangesPage,
-    decode: decodeChangesPage,
+    schema: CHANGES_PAGE,
   }),
   codec({
     name: 'revisions',
     golden: { database: 1, names: [{ key: 'k', revision: 0x0203 }] },
     hex: '01' + '01' + '016b' + '0302000000000000',
     any: fc.record({ database, names: fc.array(fc.record({ key: latin1, revision: u64 }, plain)) }, plain),
-    encode: encodeRevisions,
-    decode: decodeRevisions,
+    schema: REVISIONS,
   }),
   codec({
     name: 'values of revisions',
     golden: ['v', null],
     hex: '02' + '010176' + '00',
     any: fc.array(fc.option(latin1)),
-    encode: encodeRevisionValues,
-    decode: decodeRevisionValues,
+    schema: REVISION_VALUES,
   }),
 ]);

@@ -4,20 +4,20 @@
  */
 import assert from 'node:assert/strict';
 import { timestampFromMs } from '../../src/base/hlc.ts';
+import { decode, encode, timestamp } from '../../src/base/schema.ts';
 import { CommittedChanges, type KeyChange } from '../../src/partition/records/committed-changes.ts';
 import { emptyPartitionState } from '../../src/partition/records/partition-state.ts';
 import { slotOfKey, slotOfPrefix } from '../../src/base/slots.ts';
 import { type KeyFilter, readPastChanges } from '../../src/partition/records/past-changes.ts';
 import {
-  decodeChangesPage,
-  decodeRevisionValues,
-  encodeChangesSince,
-  encodeRevisions,
+  CHANGES_PAGE,
+  CHANGES_SINCE,
   type KeyRevision,
+  REVISION_VALUES,
+  REVISIONS,
   type RevisionValues,
 } from '../../src/partition/records/past-changes-codec.ts';
-import { encodeTimestamp } from '../../src/partition/records/as-of-codec.ts';
-import { encodeIntent } from '../../src/partition/records/transaction-codec.ts';
+import { INTENT } from '../../src/partition/records/transaction-messages.ts';
 import { BLANK_CONF } from '../../src/raft/membership.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import { withSeeds } from '../storage/data/support.ts';
@@ -131,7 +131,7 @@ describe('past changes', () => {
     assert.deepEqual(await past(leader, { after: upTo, upTo: next }, ALL), [`${next} a 1`]);
     await leader.ask('SWAPDB', '0', '1');
     const since = { after: next, upTo: next + 1, database: 0, filter: ALL, start: Buffer.alloc(0) };
-    const answer = await leader.ask('%CHANGES', encodeChangesSince(since).toString('latin1'));
+    const answer = await leader.ask('%CHANGES', encode(CHANGES_SINCE, since).toString('latin1'));
     assert.match(answer, /HISTORYGONE database 0 was swapped/);
   });
 
@@ -144,10 +144,10 @@ describe('past changes', () => {
     await leader.ask('SET', 'a', '2');
     const upTo = timestampFromMs(world.nowMs + 1);
     // In one tick, so that the data of the partition still lags behind the closed time.
-    const closed = world.send('%CLOSE', encodeTimestamp(upTo));
-    const prepared = world.send('%TXPREPARE', encodeIntent(world.intent(A, { writes: [put('b', '1')] })));
+    const closed = world.send('%CLOSE', encode(timestamp, upTo));
+    const prepared = world.send('%TXPREPARE', encode(INTENT, world.intent(A, { writes: [put('b', '1')] })));
     const since = { after, upTo, database: 0, filter: ALL, start: Buffer.alloc(0) };
-    const search = world.send('%CHANGES', encodeChangesSince(since));
+    const search = world.send('%CHANGES', encode(CHANGES_SINCE, since));
     const next = world.lock(B, ['c']);
     assert.equal(Number(await closed()), upTo);
     assert.ok(outcomeOf(await prepared()).timestamp > upTo);
@@ -155,7 +155,7 @@ describe('past changes', () => {
     const found = await search();
     assert.ok(found instanceof Uint8Array, shown(found));
     assert.deepEqual(
-      decodeChangesPage(found).changes.map(({ key }) => key),
+      decode(CHANGES_PAGE, found).changes.map(({ key }) => key),
       ['a'],
     );
   });
@@ -175,8 +175,8 @@ describe('past changes', () => {
     }
     const stringsOf = async (...wanted: readonly (KeyRevision | undefined)[]): Promise<RevisionValues> => {
       const asked = wanted.filter((name) => name !== undefined);
-      const reply = await world.send('%REVISIONS', encodeRevisions({ database: 0, names: asked }))();
-      return reply instanceof Uint8Array ? decodeRevisionValues(reply) : assert.fail(shown(reply));
+      const reply = await world.send('%REVISIONS', encode(REVISIONS, { database: 0, names: asked }))();
+      return reply instanceof Uint8Array ? decode(REVISION_VALUES, reply) : assert.fail(shown(reply));
     };
     let reads = 0;
     const { snapshot } = leader.data;

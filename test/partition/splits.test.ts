@@ -1,11 +1,12 @@
 /** What a split leaves to a partition, and what the new one gets. */
 import { strict as assert } from 'node:assert';
+import { encode } from '../../src/base/schema.ts';
 import { slotOfKey } from '../../src/base/slots.ts';
 import { WrongPartition } from '../../src/partition/evaluate/evaluation-interrupts.ts';
 import { PREPARED_BYTES_MIN } from '../../src/partition/limits.ts';
 import { countKeys } from '../../src/partition/records/key-count.ts';
 import { emptyPartitionState } from '../../src/partition/records/partition-state.ts';
-import { encodeRevisions } from '../../src/partition/records/past-changes-codec.ts';
+import { REVISIONS } from '../../src/partition/records/past-changes-codec.ts';
 import { afterSplit, decodeSplit, encodeSplit, type Split, splitOff } from '../../src/partition/records/splits.ts';
 import { WRONG_PARTITION } from '../../src/resp/errors.ts';
 import { DATABASE_COUNT, NAMESPACE_COUNT } from '../../src/values/value.ts';
@@ -116,6 +117,6 @@ describe('a request for a key that has left', () => {
     const world = await split();
     world.leader.data.setHistory({ retentionMs: 1, heldFloor: 0 });
     const names = [{ key: GONE, revision: world.leader.applier.state.lastTimestamp }];
-    assert.deepEqual(await world.send('%REVISIONS', encodeRevisions({ database: 0, names }))(), WRONG_PARTITION);
+    assert.deepEqual(await world.send('%REVISIONS', encode(REVISIONS, { database: 0, names }))(), WRONG_PARTITION);
   });
 });

@@ -4,43 +4,26 @@
 import { strict as assert } from 'node:assert';
 import fc from 'fast-check';
 import { KahunaError } from '../../src/base/errors.ts';
+import { decode } from '../../src/base/schema.ts';
 import {
-  decodeCalled,
-  decodeCalls,
-  decodeCopied,
-  decodeCopy,
-  decodeAwait,
-  decodeChecks,
-  decodeCommit,
-  decodeDecision,
-  decodeStage,
-  decodeFetched,
-  decodeIds,
-  decodeIntent,
-  decodeKeys,
-  decodeLock,
-  decodeOutcome,
-  decodeResolve,
-  decodeStatus,
-  encodeCalled,
-  encodeCalls,
-  encodeCopied,
-  encodeCopy,
-  encodeAwait,
-  encodeChecks,
-  encodeCommit,
-  encodeDecision,
-  encodeStage,
-  encodeFetched,
-  encodeIds,
-  encodeIntent,
-  encodeKeys,
-  encodeLock,
-  encodeOutcome,
-  encodeResolve,
-  encodeStatus,
-} from '../../src/partition/records/transaction-codec.ts';
-import type { KeyCheck } from '../../src/partition/records/transaction-messages.ts';
+  AWAIT_REQUEST,
+  CALL_ANSWER,
+  CALL_REQUEST,
+  CHECK_REQUEST,
+  COMMIT_REQUEST,
+  COPY_ANSWER,
+  COPY_REQUEST,
+  DECISION,
+  FETCHED,
+  INTENT,
+  KEY_NAMES,
+  LOCK_REQUEST,
+  OUTCOME,
+  RESOLVE_REQUEST,
+  STAGE_REQUEST,
+  STATUS_REQUEST,
+  TRANSACTION_IDS,
+} from '../../src/partition/records/transaction-messages.ts';
 import { withFieldExpiry } from '../../src/values/collections/field-ttl.ts';
 import { pack } from '../../src/values/collections/packed.ts';
 import { stringFromBytes } from '../../src/values/string.ts';
@@ -85,7 +68,7 @@ const ID = { node: 3, epoch: 0x0405, counter: 0x06 };
 const ID_HEX = '0300000005040000000000000600000000000000';
 const KEY = { namespace: 2, key: 'k\xff' };
 const KEY_HEX = '02026bff';
-const INTENT = {
+const SAMPLE = {
   id: ID,
   anchor: 7,
   term: 8,
@@ -137,8 +120,7 @@ const cases: readonly Case[] = [
       },
       plain,
     ),
-    encode: encodeLock,
-    decode: decodeLock,
+    schema: LOCK_REQUEST,
   }),
   codec({
     name: 'await',
@@ -155,16 +137,14 @@ const cases: readonly Case[] = [
       },
       plain,
     ),
-    encode: encodeAwait,
-    decode: decodeAwait,
+    schema: AWAIT_REQUEST,
   }),
   codec({
     name: 'keys',
     golden: [KEY],
     hex: `01${KEY_HEX}`,
     any: fc.array(fc.record(name, plain)),
-    encode: encodeKeys,
-    decode: decodeKeys,
+    schema: KEY_NAMES,
   }),
   codec({
     name: 'objects',
@@ -198,32 +178,28 @@ const cases: readonly Case[] = [
       },
       plain,
     ),
-    encode: encodeFetched,
-    decode: decodeFetched,
+    schema: FETCHED,
   }),
-  codec<{ readonly term: number; readonly checks: readonly KeyCheck[] }>({
+  codec({
     name: 'check',
     golden: { term: 4, checks: [{ ...KEY, version: 5 }] },
     hex: `040000000000000001${KEY_HEX}0500000000000000`,
     any: fc.record({ term: u64, checks: fc.array(check) }, plain),
-    encode: ({ term, checks }) => encodeChecks(term, checks),
-    decode: decodeChecks,
+    schema: CHECK_REQUEST,
   }),
   codec({
     name: 'intent',
-    golden: INTENT,
+    golden: SAMPLE,
     hex: INTENT_HEX,
     any: intent,
-    encode: encodeIntent,
-    decode: decodeIntent,
+    schema: INTENT,
   }),
   codec({
     name: 'commit',
-    golden: { timestampMin: 0x21, participants: [2, 5], settled: [ID], intent: INTENT },
+    golden: { timestampMin: 0x21, participants: [2, 5], settled: [ID], intent: SAMPLE },
     hex: `210000000000000002020000000500000001${ID_HEX}${INTENT_HEX}`,
     any: fc.record({ timestampMin: u64, participants: fc.array(u32), settled: fc.array(id), intent }, plain),
-    encode: encodeCommit,
-    decode: decodeCommit,
+    schema: COMMIT_REQUEST,
   }),
   codec({
     name: 'calls',
@@ -249,16 +225,14 @@ const cases: readonly Case[] = [
       },
       plain,
     ),
-    encode: encodeCalls,
-    decode: decodeCalls,
+    schema: CALL_REQUEST,
   }),
   codec({
     name: 'called',
     golden: { isCurrent: true, replies: [Buffer.from(':1\r\n')], writes: [CHANGE] },
     hex: `0101043a310d0a01${CHANGE_HEX}`,
     any: fc.record({ isCurrent: fc.boolean(), replies: fc.array(buffer, { maxLength: 3 }), writes }, plain),
-    encode: encodeCalled,
-    decode: decodeCalled,
+    schema: CALL_ANSWER,
   }),
   codec({
     name: 'copying',
@@ -268,8 +242,7 @@ const cases: readonly Case[] = [
       { id, isConfirmed: fc.boolean(), term: u64, check: fc.record({ ...name, version: u64 }, plain), position: u64 },
       plain,
     ),
-    encode: encodeCopy,
-    decode: decodeCopy,
+    schema: COPY_REQUEST,
   }),
   codec({
     name: 'copied',
@@ -284,8 +257,7 @@ const cases: readonly Case[] = [
         plain,
       ),
     ),
-    encode: encodeCopied,
-    decode: decodeCopied,
+    schema: COPY_ANSWER,
   }),
   codec({
     name: 'draft',
@@ -301,48 +273,42 @@ const cases: readonly Case[] = [
       },
       plain,
     ),
-    encode: encodeStage,
-    decode: decodeStage,
+    schema: STAGE_REQUEST,
   }),
   codec({
     name: 'outcome',
     golden: { isDone: true, timestamp: 0x31 },
     hex: '013100000000000000',
     any: fc.record({ isDone: fc.boolean(), timestamp: u64 }, plain),
-    encode: encodeOutcome,
-    decode: decodeOutcome,
+    schema: OUTCOME,
   }),
   codec({
     name: 'resolve',
     golden: { id: ID, timestamp: 0x41 },
     hex: `${ID_HEX}4100000000000000`,
     any: fc.record({ id, timestamp: u64 }, plain),
-    encode: (message) => encodeResolve(message.id, message.timestamp),
-    decode: decodeResolve,
+    schema: RESOLVE_REQUEST,
   }),
   codec({
     name: 'status',
     golden: { id: ID, decideByMs: 0x51 },
     hex: `${ID_HEX}5100000000000000`,
     any: fc.record({ id, decideByMs: u64 }, plain),
-    encode: (message) => encodeStatus(message.id, message.decideByMs),
-    decode: decodeStatus,
+    schema: STATUS_REQUEST,
   }),
   codec({
     name: 'ids',
     golden: [ID, ID],
     hex: `02${ID_HEX}${ID_HEX}`,
     any: fc.array(id),
-    encode: encodeIds,
-    decode: decodeIds,
+    schema: TRANSACTION_IDS,
   }),
   codec({
     name: 'decision',
     golden: { timestamp: 0x61, participants: [1, 2] },
     hex: '6100000000000000020100000002000000',
     any: fc.record({ timestamp: u64, participants: fc.array(u32) }, plain),
-    encode: encodeDecision,
-    decode: decodeDecision,
+    schema: DECISION,
   }),
 ];
 
@@ -351,8 +317,8 @@ describeCodecs('transaction message', cases);
 describe('transaction messages', () => {
   it('that claim to hold more than follows are refused before much is built', () => {
     const countOfMany = Buffer.from('ffffffffffff07', 'hex');
-    assert.throws(() => decodeKeys(countOfMany), KahunaError);
-    assert.throws(() => decodeIds(countOfMany), KahunaError);
-    assert.throws(() => decodeDecision(Buffer.concat([Buffer.alloc(8), countOfMany])), KahunaError);
+    assert.throws(() => decode(KEY_NAMES, countOfMany), KahunaError);
+    assert.throws(() => decode(TRANSACTION_IDS, countOfMany), KahunaError);
+    assert.throws(() => decode(DECISION, Buffer.concat([Buffer.alloc(8), countOfMany])), KahunaError);
   });
 });

@@ -1,19 +1,23 @@
 /** A leader, and coordinators that send it the steps of transactions across partitions. */
 import { strict as assert } from 'node:assert';
+import { decode, encode } from '../../src/base/schema.ts';
 import type { TransactionId } from '../../src/partition/records/key-locks.ts';
 import {
-  decodeFetched,
-  decodeOutcome,
-  encodeChecks,
-  encodeCommit,
-  encodeIds,
-  encodeIntent,
-  encodeKeys,
-  encodeLock,
-  encodeResolve,
-  encodeStatus,
-} from '../../src/partition/records/transaction-codec.ts';
-import type { Fetched, Intent, KeyCheck, Outcome } from '../../src/partition/records/transaction-messages.ts';
+  CHECK_REQUEST,
+  COMMIT_REQUEST,
+  type Fetched,
+  FETCHED,
+  type Intent,
+  INTENT,
+  KEY_NAMES,
+  type KeyCheck,
+  LOCK_REQUEST,
+  type Outcome,
+  OUTCOME,
+  RESOLVE_REQUEST,
+  STATUS_REQUEST,
+  TRANSACTION_IDS,
+} from '../../src/partition/records/transaction-messages.ts';
 import { decodeReplies } from '../../src/resp/decode.ts';
 import { EncodedReply, ErrorReply, type Reply, Status } from '../../src/resp/reply.ts';
 import { type Namespace, TRANSACTION_NAMESPACE } from '../../src/values/value.ts';
@@ -88,7 +92,7 @@ export class World {
     } = {},
   ): () => Promise<Fetched | string> {
     const { waits = false, leaseMs = 10_000, mode = 'write', isConfirmed = false, namespace = 0 } = options;
-    const payload = encodeLock({
+    const payload = encode(LOCK_REQUEST, {
       id,
       waits,
       isConfirmed,
@@ -100,7 +104,15 @@ export class World {
   }
 
   async read(...keys: readonly string[]): Promise<Fetched> {
-    const fetched = fetchedOf(await this.send('%TXGET', encodeKeys(keys.map((key) => ({ namespace: 0, key }))))());
+    const fetched = fetchedOf(
+      await this.send(
+        '%TXGET',
+        encode(
+          KEY_NAMES,
+          keys.map((key) => ({ namespace: 0, key })),
+        ),
+      )(),
+    );
     assert.ok(typeof fetched !== 'string', 'it is answered');
     return fetched;
   }
@@ -128,7 +140,7 @@ export class World {
   }
 
   async prepare(id: TransactionId, fields: Partial<Intent>): Promise<Outcome> {
-    return outcomeOf(await this.send('%TXPREPARE', encodeIntent(this.intent(id, fields)))());
+    return outcomeOf(await this.send('%TXPREPARE', encode(INTENT, this.intent(id, fields)))());
   }
 
   async commit(
@@ -141,24 +153,24 @@ export class World {
     } = {},
   ): Promise<Outcome> {
     const { participants = [2], timestampMin = 0, settled = [] } = more;
-    const payload = encodeCommit({ participants, timestampMin, settled, intent: this.intent(id, fields) });
+    const payload = encode(COMMIT_REQUEST, { participants, timestampMin, settled, intent: this.intent(id, fields) });
     return outcomeOf(await this.send('%TXCOMMIT', payload)());
   }
 
   async status(id: TransactionId, decideByMs = this.nowMs): Promise<Outcome> {
-    return outcomeOf(await this.send('%TXSTATUS', encodeStatus(id, decideByMs))());
+    return outcomeOf(await this.send('%TXSTATUS', encode(STATUS_REQUEST, { id, decideByMs }))());
   }
 
   resolve(id: TransactionId, timestamp: number): Promise<Reply> {
-    return this.send('%TXRESOLVE', encodeResolve(id, timestamp))();
+    return this.send('%TXRESOLVE', encode(RESOLVE_REQUEST, { id, timestamp }))();
   }
 
   release(...ids: readonly TransactionId[]): Promise<Reply> {
-    return this.send('%TXRELEASE', encodeIds(ids))();
+    return this.send('%TXRELEASE', encode(TRANSACTION_IDS, ids))();
   }
 
   check(term: number, checks: readonly KeyCheck[]): () => Promise<Reply> {
-    return this.send('%TXCHECK', encodeChecks(term, checks));
+    return this.send('%TXCHECK', encode(CHECK_REQUEST, { term, checks }));
   }
 
   /** Records that transactions have left in the store. */
@@ -173,14 +185,14 @@ export class World {
 }
 
 export function fetchedOf(reply: Reply): Fetched | string {
-  return reply instanceof Uint8Array ? decodeFetched(reply) : shown(reply);
+  return reply instanceof Uint8Array ? decode(FETCHED, reply) : shown(reply);
 }
 
 export function outcomeOf(reply: Reply): Outcome {
   // The recorded answer to a repeated request is already encoded.
   const bytes = typeof reply === 'string' ? Buffer.from(reply, 'latin1') : reply;
   assert.ok(bytes instanceof Uint8Array, `${shown(reply)} is no outcome`);
-  return decodeOutcome(bytes);
+  return decode(OUTCOME, bytes);
 }
 
 /** A short form: the items of an array, separated by commas. */
@@ -207,5 +219,5 @@ export const del = (key: string): Intent['writes'][number] => ({ namespace: 0, k
 
 export function lockPayload(id: TransactionId, keys: readonly string[], { isConfirmed = false } = {}): string {
   const named = keys.map((key) => ({ namespace: 0, key, mode: 'write' as const }));
-  return encodeLock({ id, waits: false, isConfirmed, leaseMs: 1_000, keys: named }).toString('latin1');
+  return encode(LOCK_REQUEST, { id, waits: false, isConfirmed, leaseMs: 1_000, keys: named }).toString('latin1');
 }

@@ -4,10 +4,11 @@
  * partition.
  */
 import { strict as assert } from 'node:assert';
+import { encode } from '../../src/base/schema.ts';
 import type { View } from '../../src/commands/framework/view.ts';
 import type { JobWatch } from '../../src/partition/evaluate/job.ts';
 import { lockSpec, releaseSpec } from '../../src/partition/evaluate/steps/participant.ts';
-import { encodeIds, encodeLock } from '../../src/partition/records/transaction-codec.ts';
+import { LOCK_REQUEST, TRANSACTION_IDS } from '../../src/partition/records/transaction-messages.ts';
 import { clusterDown, tryAgain, uncertain } from '../../src/resp/errors.ts';
 import type { Reply } from '../../src/resp/reply.ts';
 import { READ_ROUNDS_MAX } from '../../src/txn/limits.ts';
@@ -18,12 +19,12 @@ const OTHER = { node: 9, epoch: 1, counter: 1 };
 /** Another transaction locks keys. */
 function otherLocks(world: Partitions, ...keys: readonly string[]): Promise<string> {
   const named = keys.map((key) => ({ namespace: 0, key, mode: 'write' as const }));
-  const payload = encodeLock({ id: OTHER, waits: false, isConfirmed: false, leaseMs: 60_000, keys: named });
+  const payload = encode(LOCK_REQUEST, { id: OTHER, waits: false, isConfirmed: false, leaseMs: 60_000, keys: named });
   return world.settled(world.submit(world.groupOf(keys[0] ?? ''), [lockSpec.name, payload.toString('latin1')]));
 }
 
 function otherReleases(world: Partitions, group: number): Promise<string> {
-  return world.settled(world.submit(group, [releaseSpec.name, encodeIds([OTHER]).toString('latin1')]));
+  return world.settled(world.submit(group, [releaseSpec.name, encode(TRANSACTION_IDS, [OTHER]).toString('latin1')]));
 }
 
 /** The test answers the first steps whose line matches. */

@@ -4,7 +4,8 @@
  */
 import { strict as assert } from 'node:assert';
 import { timestampFromMs } from '../../src/base/hlc.ts';
-import { encodeFetched } from '../../src/partition/records/transaction-codec.ts';
+import { encode } from '../../src/base/schema.ts';
+import { FETCHED } from '../../src/partition/records/transaction-messages.ts';
 import type { Reply } from '../../src/resp/reply.ts';
 import { InteractiveTransaction, type TransactionOptions } from '../../src/txn/interactive.ts';
 import { READ_BYTES_MAX } from '../../src/txn/limits.ts';
@@ -161,7 +162,7 @@ describe('an optimistic transaction', () => {
     const world = await heardOf();
     const run = begin(world);
     // Each answer is the same long value.
-    const answer = encodeFetched({
+    const answer = encode(FETCHED, {
       isGranted: true,
       term: 1,
       closed: 1,

@@ -3,6 +3,8 @@
  * first character of a key is its partition: `1a` belongs to the first; keys without such a character are spread. Every
  * step is recorded as a line, and the test may answer the step itself, delay it, or lose its answer.
  */
+import { decode, encode } from '../../src/base/schema.ts';
+import type { Step } from '../../src/partition/evaluate/steps/transaction-steps.ts';
 import type { LockablePartition } from '../../src/partition/records/open-transactions.ts';
 import { DEFAULT_ENCODING_LIMITS } from '../../src/commands/framework/encoding-limits.ts';
 import type { GroupId, LogIndex } from '../../src/base/ids.ts';
@@ -17,18 +19,19 @@ import { EventDemand } from '../../src/partition/evaluate/event-demand.ts';
 import { KeyspaceStats } from '../../src/partition/evaluate/keyspace-stats.ts';
 import { transactionName } from '../../src/partition/records/key-locks.ts';
 import {
-  decodeCalls,
-  decodeAwait,
-  decodeChecks,
-  decodeCommit,
-  decodeCopy,
-  decodeStage,
-  decodeIds,
-  decodeIntent,
-  decodeKeys,
-  decodeLock,
-  decodeResolve,
-} from '../../src/partition/records/transaction-codec.ts';
+  AWAIT_REQUEST,
+  CALL_REQUEST,
+  CHECK_REQUEST,
+  COMMIT_REQUEST,
+  COPY_REQUEST,
+  INTENT,
+  type Intent,
+  KEY_NAMES,
+  LOCK_REQUEST,
+  RESOLVE_REQUEST,
+  STAGE_REQUEST,
+  TRANSACTION_IDS,
+} from '../../src/partition/records/transaction-messages.ts';
 import { decodeReplies } from '../../src/resp/decode.ts';
 import { encodeReply } from '../../src/resp/encode.ts';
 import { EncodedReply, type Reply } from '../../src/resp/reply.ts';
@@ -174,14 +177,15 @@ export class Partitions implements Participants {
     this.waiting.delete(request);
   }
 
-  await(
+  await<T>(
     group: GroupId,
-    command: DataCommand,
-    payload: Buffer,
+    command: Step<T>,
+    request: T,
     { deadlineMs, mark, sinceMs = this.nowMs }: StepOptions,
     complete: (reply: Reply) => void,
   ): () => void {
     if (!(mark instanceof TestMark)) throw new Error('marks come from here');
+    const payload = encode(command.request, request);
     this.lines.push(`${group} ${lineOf(command.name, payload)}`);
     const name = `request ${this.#count++}`;
     const leader = this.leader(group);
@@ -233,7 +237,11 @@ export class Partitions implements Participants {
     this.forgetsAsked++;
   }
 
-  step(group: GroupId, command: DataCommand, payload: Buffer, options: StepOptions): Promise<Reply> {
+  step<T>(group: GroupId, command: Step<T>, request: T, options: StepOptions): Promise<Reply> {
+    return this.#send(group, command, encode(command.request, request), options);
+  }
+
+  #send(group: GroupId, command: DataCommand, payload: Buffer, options: StepOptions): Promise<Reply> {
     const { deadlineMs, mark, sinceMs = this.nowMs } = options;
     if (command.name === '%TXLOCK') this.queuedSince.add(sinceMs);
     const line = `${group} ${lineOf(command.name, payload)}`;
@@ -253,7 +261,7 @@ export class Partitions implements Participants {
   ): Promise<void> {
     await Promise.all(
       parts.map(async ({ group, payload }, position) => {
-        take(position, await this.step(group, command, payload, { deadlineMs, mark: this.newMark() }));
+        take(position, await this.#send(group, command, payload, { deadlineMs, mark: this.newMark() }));
       }),
     );
   }
@@ -382,50 +390,50 @@ function lineOf(name: string, payload: Buffer): string {
   const short = name.slice('%TX'.length);
   switch (short) {
     case 'LOCK': {
-      const { keys, waits } = decodeLock(payload);
+      const { keys, waits } = decode(LOCK_REQUEST, payload);
       return [waits ? 'LOCK-WAIT' : 'LOCK', ...keys.map(bare)].join(' ');
     }
     case 'AWAIT':
-      return [short, ...decodeAwait(payload).keys.map(bare)].join(' ');
+      return [short, ...decode(AWAIT_REQUEST, payload).keys.map(bare)].join(' ');
     case 'FIND':
     case 'GET':
-      return [short, ...decodeKeys(payload).map(bare)].join(' ');
+      return [short, ...decode(KEY_NAMES, payload).map(bare)].join(' ');
     case 'CHECK':
-      return [short, ...decodeChecks(payload).checks.map(bare)].join(' ');
+      return [short, ...decode(CHECK_REQUEST, payload).checks.map(bare)].join(' ');
     case 'CALL': {
-      const { checks, writes, calls } = decodeCalls(payload);
+      const { checks, writes, calls } = decode(CALL_REQUEST, payload);
       const asked = calls.map(({ argv }) => argv.map(String).join(' ')).join(', ');
       const changed = writes.flatMap(({ elements }) => [...(elements?.keys() ?? ['all'])]);
       const besides = changed.length === 0 ? '' : ` besides ${changed.join(' ')}`;
       return `${short} ${asked === '' ? `(elements) ${checks.map(bare).join(' ')}` : asked}${besides}`;
     }
     case 'COPY': {
-      const { check, position } = decodeCopy(payload);
+      const { check, position } = decode(COPY_REQUEST, payload);
       return `${short} ${bare(check)} from ${position}`;
     }
     case 'DRAFT': {
-      const { name: key, position, elements } = decodeStage(payload);
+      const { name: key, position, elements } = decode(STAGE_REQUEST, payload);
       return elements === null ? `${short}?` : `${short} ${bare(key)} from ${position}`;
     }
     case 'PREPARE':
-      return intentLine(short, decodeIntent(payload));
+      return intentLine(short, decode(INTENT, payload));
     case 'COMMIT': {
-      const { intent, participants, settled } = decodeCommit(payload);
+      const { intent, participants, settled } = decode(COMMIT_REQUEST, payload);
       const others = participants.length === 0 ? '' : ` with ${participants.join(' ')}`;
       return intentLine(short, intent) + others + (settled.length === 0 ? '' : ` forgets ${settled.length}`);
     }
     case 'RESOLVE':
-      return `${short} ${decodeResolve(payload).timestamp === 0 ? 'abort' : 'commit'}`;
+      return `${short} ${decode(RESOLVE_REQUEST, payload).timestamp === 0 ? 'abort' : 'commit'}`;
     case 'RENEW':
       return short;
     case 'STATUS':
-      return `${short} ${transactionName(decodeResolve(payload).id)}`;
+      return `${short} ${transactionName(decode(RESOLVE_REQUEST, payload).id)}`;
     default:
-      return `${short} ${decodeIds(payload).length}`;
+      return `${short} ${decode(TRANSACTION_IDS, payload).length}`;
   }
 }
 
-function intentLine(name: string, { checks, writes }: ReturnType<typeof decodeIntent>): string {
+function intentLine(name: string, { checks, writes }: Intent): string {
   const read = checks.length === 0 ? '' : ` read ${checks.map(bare).join(' ')}`;
   const written = writes.length === 0 ? '' : ` write ${writes.map(bare).join(' ')}`;
   return `${name}${read}${written}`;

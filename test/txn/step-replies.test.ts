@@ -2,13 +2,14 @@
  * A coordinator receives answers that no partition would send: the client gets an error, and the node never ends.
  */
 import { strict as assert } from 'node:assert';
-import { encodeFetched } from '../../src/partition/records/transaction-codec.ts';
+import { encode } from '../../src/base/schema.ts';
+import { FETCHED } from '../../src/partition/records/transaction-messages.ts';
 import { ReplyError } from '../../src/resp/reply.ts';
 import { fetchedOf } from '../../src/txn/step-replies.ts';
 
 const objects = [{ version: 1, object: null }];
-const granted = encodeFetched({ isGranted: true, term: 1, closed: 0, settled: 0, nowMs: 1, wallMs: 1, objects });
-const refused = encodeFetched({ isGranted: false, term: 1, closed: 0, settled: 0, nowMs: 1, wallMs: 1, objects: [] });
+const granted = encode(FETCHED, { isGranted: true, term: 1, closed: 0, settled: 0, nowMs: 1, wallMs: 1, objects });
+const refused = encode(FETCHED, { isGranted: false, term: 1, closed: 0, settled: 0, nowMs: 1, wallMs: 1, objects: [] });
 
 describe('the answer of a partition', () => {
   it('is an object for each key', () => {

@@ -2,17 +2,13 @@
 import { KahunaError } from '../../base/errors.ts';
 import { timestampFromMs } from '../../base/hlc.ts';
 import { type GroupId, METADATA_GROUP, type Slot, type Timestamp } from '../../base/ids.ts';
-import type { DataCommand } from '../../commands/framework/spec.ts';
+import { decode, encode, type Schema } from '../../base/schema.ts';
 import { backupChangesSpec, backupLoadSpec, backupPageSpec } from '../../partition/evaluate/backup-specs.ts';
 import { keysAtSpec } from '../../partition/evaluate/as-of-specs.ts';
-import {
-  changeCursorAt,
-  decodeChangeCursor,
-  encodeChangeRequest,
-  type Interval,
-} from '../../partition/records/backup/change-cursor.ts';
-import { decodeBackupPage, decodeCursor, encodeBackupRequest } from '../../partition/records/backup/cursor.ts';
-import { encodeKeysAt } from '../../partition/records/as-of-codec.ts';
+import type { Step } from '../../partition/evaluate/steps/transaction-steps.ts';
+import { CHANGE_CURSOR, changeCursorAt, type Interval } from '../../partition/records/backup/change-cursor.ts';
+import { BACKUP_CURSOR, BACKUP_PAGE } from '../../partition/records/backup/cursor.ts';
+import { KEYS_AT } from '../../partition/records/as-of-codec.ts';
 import { fail, futureTimestamp, INVALID_CURSOR } from '../../resp/errors.ts';
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import { METADATA_SLOT } from '../../storage/data/keys.ts';
@@ -36,20 +32,20 @@ export class BackupRequests implements Backups {
     const ofMetadata = answered(await this.#calls.call(METADATA_GROUP, timestampSpec, [], { deadlineMs }));
     const at = Math.max(Number(ofMetadata), await this.#calls.latestTimestamp(deadlineMs));
     await this.#calls.pass(at, deadlineMs);
-    answered(await this.#calls.call(METADATA_GROUP, keysAtSpec, [encodeKeysAt({ at, keys: [] })], { deadlineMs }));
+    answered(await this.#calls.call(METADATA_GROUP, keysAtSpec, [encode(KEYS_AT, { at, keys: [] })], { deadlineMs }));
     return at;
   }
 
   async page(at: Timestamp, from: string, deadlineMs: number): ReturnType<Backups['page']> {
-    const cursor = from === '0' ? { slot: 0, after: null } : cursorOf(from, decodeCursor);
+    const cursor = from === '0' ? { slot: 0, after: null } : cursorOf(from, BACKUP_CURSOR);
     await this.#mustBePast(at, deadlineMs);
-    return this.#read(cursor.slot, backupPageSpec, encodeBackupRequest({ at, cursor }));
+    return this.#read(cursor.slot, backupPageSpec, { at, cursor });
   }
 
   async changes(interval: Interval, from: string, deadlineMs: number): ReturnType<Backups['page']> {
-    const cursor = from === '0' ? changeCursorAt(0) : cursorOf(from, decodeChangeCursor);
+    const cursor = from === '0' ? changeCursorAt(0) : cursorOf(from, CHANGE_CURSOR);
     await this.#mustBePast(interval.upTo, deadlineMs);
-    return this.#read(cursor.slot, backupChangesSpec, encodeChangeRequest({ ...interval, cursor }));
+    return this.#read(cursor.slot, backupChangesSpec, { ...interval, cursor });
   }
 
   groupOf(slot: Slot): GroupId {
@@ -69,15 +65,15 @@ export class BackupRequests implements Backups {
     this.#reached = now;
   }
 
-  async #read(slot: Slot, command: DataCommand, request: Buffer): ReturnType<Backups['page']> {
-    const { next, entries } = await this.#calls.payload(this.groupOf(slot), command, request, decodeBackupPage);
+  async #read<T>(slot: Slot, step: Step<T>, request: T): ReturnType<Backups['page']> {
+    const { next, entries } = await this.#calls.step(this.groupOf(slot), step, request, BACKUP_PAGE);
     return { next: next === null ? '0' : Buffer.from(next).toString('base64url'), entries };
   }
 }
 
-function cursorOf<T>(text: string, decode: (bytes: Uint8Array) => T): T {
+function cursorOf<T>(text: string, schema: Schema<T>): T {
   try {
-    return decode(Buffer.from(text, 'base64url'));
+    return decode(schema, Buffer.from(text, 'base64url'));
   } catch (error) {
     if (error instanceof KahunaError) return fail(INVALID_CURSOR);
     throw error;

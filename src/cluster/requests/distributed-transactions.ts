@@ -6,6 +6,7 @@
  * ones wait in the session's mark meanwhile. If it instead waited for earlier ones partition by partition, holding keys
  * in others, it could become part of a deadlock.
  */
+import { encode } from '../../base/schema.ts';
 import type { EncodingLimits } from '../../commands/framework/encoding-limits.ts';
 import { assert } from '../../base/assert.ts';
 import type { GroupId, NodeId } from '../../base/ids.ts';
@@ -16,6 +17,7 @@ import type { Announcement } from '../../commands/framework/publication.ts';
 import type { JobCall, Unblocking } from '../../partition/evaluate/job.ts';
 import type { EventDemand } from '../../partition/evaluate/event-demand.ts';
 import type { KeyspaceStats } from '../../partition/evaluate/keyspace-stats.ts';
+import type { Step } from '../../partition/evaluate/steps/transaction-steps.ts';
 import type { TransactionId } from '../../partition/records/key-locks.ts';
 import type { LockablePartition } from '../../partition/records/open-transactions.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
@@ -226,14 +228,14 @@ export class DistributedTransactions implements Participants {
     if (this.#waits.get(request) !== 'gone') this.#waits.delete(request);
   }
 
-  await(
+  await<T>(
     group: GroupId,
-    command: DataCommand,
-    payload: Buffer,
+    step: Step<T>,
+    request: T,
     options: StepOptions,
     complete: (reply: Reply) => void,
   ): () => void {
-    const work = this.#submitStep(command, { group, payload }, options, complete);
+    const work = this.#submitStep(step, { group, payload: encode(step.request, request) }, options, complete);
     return () => {
       this.#host.withdraw(work);
     };
@@ -277,9 +279,10 @@ export class DistributedTransactions implements Participants {
     });
   }
 
-  step(group: GroupId, command: DataCommand, payload: Buffer, options: StepOptions): Promise<Reply> {
+  step<T>(group: GroupId, step: Step<T>, request: T, options: StepOptions): Promise<Reply> {
+    const payload = encode(step.request, request);
     return new Promise<Reply>((resolve) => {
-      this.#submitStep(command, { group, payload }, options, resolve);
+      this.#submitStep(step, { group, payload }, options, resolve);
     });
   }
 

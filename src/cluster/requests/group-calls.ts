@@ -1,27 +1,27 @@
 /**
  * Internal commands of this node to one partition or to all; each partition answers as of its own time.
  */
-import { KahunaError } from '../../base/errors.ts';
 import { EPHEMERAL_GROUP, type GroupId, type Timestamp } from '../../base/ids.ts';
 import type { Clock } from '../../base/platform.ts';
+import { encode, type Schema } from '../../base/schema.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import type { ScriptKind } from '../../commands/framework/view.ts';
 import { floorSpec } from '../../partition/evaluate/hold-specs.ts';
 import type { KeyspaceCounts } from '../../partition/evaluate/keyspace-stats.ts';
 import { changesSpec, closeSpec, keysAtSpec, revisionsSpec } from '../../partition/evaluate/as-of-specs.ts';
-import { encodeKeysAt, encodeTimestamp } from '../../partition/records/as-of-codec.ts';
+import type { Step } from '../../partition/evaluate/steps/transaction-steps.ts';
+import { KEYS_AT } from '../../partition/records/as-of-codec.ts';
 import type { ChangesPage } from '../../partition/records/past-changes.ts';
 import {
+  CHANGES_PAGE,
   type ChangesSince,
-  decodeChangesPage,
-  decodeRevisionValues,
-  encodeChangesSince,
-  encodeRevisions,
+  REVISION_VALUES,
   type Revisions,
   type RevisionValues,
 } from '../../partition/records/past-changes-codec.ts';
 import { NOT_BUSY } from '../../resp/errors.ts';
 import { ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
+import { answerOf } from '../../txn/step-replies.ts';
 import { EPHEMERAL_DATABASE } from '../../values/value.ts';
 import { type Work, WriteMark } from '../api.ts';
 import { joinKeyspaces, keyspaceOf, keyspaceSpec, killSpec, timestampSpec } from '../metadata/internal-specs.ts';
@@ -108,40 +108,27 @@ export class GroupCalls {
 
   /** Resolves when no partition will commit anything at or below the timestamp. */
   async pass(at: Timestamp, deadlineMs: number): Promise<void> {
-    await this.#each(keysAtSpec, [encodeKeysAt({ at, keys: [] })], { deadlineMs });
+    await this.#each(keysAtSpec, [encode(KEYS_AT, { at, keys: [] })], { deadlineMs });
   }
 
   /** See closeSpec. */
   async close(group: GroupId, at: Timestamp): Promise<Timestamp> {
-    const reply = await this.call(group, closeSpec, [encodeTimestamp(at)]);
+    const reply = await this.call(group, closeSpec, [encode(closeSpec.request, at)]);
     if (reply instanceof ErrorReply) throw new ReplyError(reply);
     return Number(reply);
   }
 
-  /** The answer to an internal command with a payload of its own. Rejects with ReplyError. */
-  async payload<T>(
-    group: GroupId,
-    command: DataCommand,
-    payload: Buffer,
-    decode: (bytes: Uint8Array) => T,
-  ): Promise<T> {
-    const reply = await this.call(group, command, [payload]);
-    if (reply instanceof ErrorReply) throw new ReplyError(reply);
-    try {
-      // From another node, bytes come as a text with one character per byte.
-      return decode(typeof reply === 'string' ? Buffer.from(reply, 'latin1') : mustBeBytes(reply));
-    } catch (error) {
-      if (error instanceof KahunaError) throw new ReplyError(UNREADABLE);
-      throw error;
-    }
+  /** The answer to a step, which has the layout `answer`. Rejects with ReplyError. */
+  async step<T, Answer>(group: GroupId, step: Step<T>, request: NoInfer<T>, answer: Schema<Answer>): Promise<Answer> {
+    return answerOf(answer, await this.call(group, step, [encode(step.request, request)]), UNREADABLE);
   }
 
   changes(group: GroupId, since: ChangesSince): Promise<ChangesPage> {
-    return this.payload(group, changesSpec, encodeChangesSince(since), decodeChangesPage);
+    return this.step(group, changesSpec, since, CHANGES_PAGE);
   }
 
   revisions(group: GroupId, wanted: Revisions): Promise<RevisionValues> {
-    return this.payload(group, revisionsSpec, encodeRevisions(wanted), decodeRevisionValues);
+    return this.step(group, revisionsSpec, wanted, REVISION_VALUES);
   }
 
   async latestTimestamp(deadlineMs: number): Promise<Timestamp> {
@@ -158,9 +145,4 @@ export function mostTelling(replies: readonly Reply[]): Reply {
   const isNotBusy = (reply: Reply): boolean => reply instanceof ErrorReply && reply.text === NOT_BUSY.text;
   const told = replies.filter((reply) => !isNotBusy(reply));
   return told.find((reply) => !(reply instanceof ErrorReply)) ?? told[0] ?? NOT_BUSY;
-}
-
-function mustBeBytes(reply: Reply): Uint8Array {
-  if (reply instanceof Uint8Array) return reply;
-  throw new ReplyError(UNREADABLE);
 }

@@ -1,5 +1,6 @@
 /** Builds the spec of a command from its definition. */
 import { assert } from '../../base/assert.ts';
+import type { Schema } from '../../base/schema.ts';
 import { fail, unknownSubcommand } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { Args } from './args.ts';
@@ -53,6 +54,7 @@ const GROUP_CATEGORIES: Readonly<Record<CommandGroup, string | null>> = {
 export function defineCommand(
   definition: CommandDefinition & {
     readonly run: (view: View, args: Args) => Reply;
+    readonly request?: Schema<unknown>;
     readonly perKey?: PerKey;
     readonly storesArgument?: true;
     readonly allKeys?: DataCommand['allKeys'];
@@ -84,6 +86,7 @@ export function defineCommand(
     mayBlock: flags.includes('blocking'),
     tellsTimeFrom: definition.tellsTimeFrom ?? (isQuickRead ? Infinity : 0),
     countsLookups: countsLookups ?? (flags.includes('readonly') && group !== 'kahuna' && group !== 'server'),
+    request: definition.request ?? null,
     perKey: definition.perKey ?? null,
     allKeys: definition.allKeys ?? null,
     script: definition.script ?? null,

@@ -1,5 +1,6 @@
 /** The spec of a command. Dispatch, arity, key positions, ACL, COMMAND * and the documentation follow from it. */
 import type { Random } from '../../base/platform.ts';
+import type { Schema } from '../../base/schema.ts';
 import type { ErrorReply, Reply } from '../../resp/reply.ts';
 import type { Args } from './args.ts';
 import type { KeyUse, KeyUses } from './key-uses.ts';
@@ -166,6 +167,8 @@ export type CommandOrigin = 'client' | 'node for client' | 'node';
 /** A command that is evaluated at the leader of a partition, over a view. `run` is synchronous. */
 export interface DataCommand extends CommandSpec {
   readonly run: (view: View, args: Args) => Reply;
+  /** The layout of the only argument of a step that nodes send each other; null for other commands. */
+  readonly request: Schema<unknown> | null;
   /** Null if the command needs its keys together. */
   readonly perKey: PerKey | null;
   /** Null if the command names its keys. Otherwise a transaction that contains it involves all partitions. */

@@ -3,29 +3,18 @@
  * call them.
  */
 import { assert } from '../../base/assert.ts';
+import { encode, timestamp } from '../../base/schema.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import { databaseSwapped, NO_HISTORY } from '../../resp/errors.ts';
 import { ReplyError } from '../../resp/reply.ts';
-import {
-  decodeKeysAt,
-  decodePageAt,
-  decodeTimestamp,
-  encodeFound,
-  encodeObjects,
-  type ObjectAt,
-} from '../records/as-of-codec.ts';
-import {
-  decodeChangesSince,
-  decodeRevisions,
-  encodeChangesPage,
-  encodeRevisionValues,
-} from '../records/past-changes-codec.ts';
+import { FOUND_KEYS, KEYS_AT, type ObjectAt, OBJECTS_AT, PAGE_AT } from '../records/as-of-codec.ts';
+import { CHANGES_PAGE, CHANGES_SINCE, REVISION_VALUES, REVISIONS } from '../records/past-changes-codec.ts';
 import type { EvaluationView } from './evaluation-view.ts';
 import { HistoryReads } from './history-reads.ts';
 import { spec } from './steps/transaction-steps.ts';
 
 /** Answers with the objects of the keys as of a timestamp. */
-export const keysAtSpec = spec('%PASTKEYS', 'readonly', decodeKeysAt, (view, { at, keys }) => {
+export const keysAtSpec = spec('%PASTKEYS', 'readonly', KEYS_AT, (view, { at, keys }) => {
   const named = keys.map(({ namespace, key }) => ({ namespace: view.namespaceOf(namespace), key }));
   const found = pastOf(view)
     .keysAt(named, at)
@@ -33,33 +22,28 @@ export const keysAtSpec = spec('%PASTKEYS', 'readonly', decodeKeysAt, (view, { a
       if (key?.value === undefined) return null;
       return { value: key.value, expiresAtMs: key.expiresAtMs, version: key.version };
     });
-  return encodeObjects(found);
+  return encode(OBJECTS_AT, found);
 });
 
 /** Answers with a page of the keys that existed at a timestamp. */
-export const pageAtSpec = spec(
-  '%PASTPAGE',
-  'readonly',
-  decodePageAt,
-  (view, { at, namespace, type, count, cursor }) => {
-    const request = {
-      namespace: view.namespaceOf(namespace),
-      cursor,
-      count,
-      matches: () => true,
-      filter: '*',
-      ...(type === 0 ? {} : { type }),
-    };
-    return encodeFound(pastOf(view).scanAt(request, at, false));
-  },
-);
+export const pageAtSpec = spec('%PASTPAGE', 'readonly', PAGE_AT, (view, { at, namespace, type, count, cursor }) => {
+  const request = {
+    namespace: view.namespaceOf(namespace),
+    cursor,
+    count,
+    matches: () => true,
+    filter: '*',
+    ...(type === 0 ? {} : { type }),
+  };
+  return encode(FOUND_KEYS, pastOf(view).scanAt(request, at, false));
+});
 
 /**
  * Answers with a closed timestamp: everything up to it has committed, and no leader will commit anything else at or
  * below it. It is at least the requested one, unless a transaction that is prepared here may still commit below that.
  * Requires that history is kept.
  */
-export const closeSpec = spec('%CLOSE', 'readonly', decodeTimestamp, (view, at) => {
+export const closeSpec = spec('%CLOSE', 'readonly', timestamp, (view, at) => {
   // Without history, several changes of a collection may be merged into one version.
   if (!pastOf(view).isKept && view.holds.floor === 0) throw new ReplyError(NO_HISTORY);
   view.clock.promise(at);
@@ -68,7 +52,7 @@ export const closeSpec = spec('%CLOSE', 'readonly', decodeTimestamp, (view, at) 
 });
 
 /** Answers with a page of the changes between two timestamps. */
-export const changesSpec = spec('%CHANGES', 'readonly', decodeChangesSince, (view, { database, ...since }) => {
+export const changesSpec = spec('%CHANGES', 'readonly', CHANGES_SINCE, (view, { database, ...since }) => {
   const namespace = view.namespaceOf(database);
   // Before the last swap, the changes of another namespace counted as those of the database.
   const namedAt = view.namespaces.namedAt(namespace);
@@ -77,15 +61,15 @@ export const changesSpec = spec('%CHANGES', 'readonly', decodeChangesSince, (vie
   // do not wait for each other.
   view.clock.promise(since.upTo);
   view.observeEvaluated();
-  return encodeChangesPage(pastOf(view).changes({ ...since, namespace }));
+  return encode(CHANGES_PAGE, pastOf(view).changes({ ...since, namespace }));
 });
 
 /** Answers with the string values of the given revisions. */
-export const revisionsSpec = spec('%REVISIONS', 'readonly', decodeRevisions, (view, { database, names }) => {
+export const revisionsSpec = spec('%REVISIONS', 'readonly', REVISIONS, (view, { database, names }) => {
   const namespace = view.namespaceOf(database);
   const namedAt = view.namespaces.namedAt(namespace);
   if (names.some(({ revision }) => revision < namedAt)) throw new ReplyError(databaseSwapped(database, namedAt));
-  return encodeRevisionValues(pastOf(view).revisions(namespace, names));
+  return encode(REVISION_VALUES, pastOf(view).revisions(namespace, names));
 });
 
 export const asOfSpecs: readonly DataCommand[] = [keysAtSpec, pageAtSpec, closeSpec, changesSpec, revisionsSpec];

@@ -1,34 +1,41 @@
 /** Internal commands that read and load the entries of a backup. Clients cannot call them. */
 import { assert } from '../../base/assert.ts';
+import { encode, rest } from '../../base/schema.ts';
 import type { View } from '../../commands/framework/view.ts';
 import { OK } from '../../resp/reply.ts';
 import { hasFieldExpired, withFieldExpiry } from '../../values/collections/field-ttl.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import { PackedCollection } from '../../values/collections/packed.ts';
 import { append, isStringValue } from '../../values/string.ts';
-import { decodeChangeRequest } from '../records/backup/change-cursor.ts';
+import { CHANGE_REQUEST } from '../records/backup/change-cursor.ts';
 import { readChangePage } from '../records/backup/change-walk.ts';
-import { decodeBackupRequest, encodeBackupPage } from '../records/backup/cursor.ts';
+import { BACKUP_PAGE, BACKUP_REQUEST } from '../records/backup/cursor.ts';
 import { decodeContent, entriesIn, type Head, type Subrecord } from '../records/backup/entries.ts';
 import { shiftedTime, shiftedValue } from '../records/backup/times.ts';
 import { readBackupPage } from '../records/backup/walk.ts';
 import { pastOf } from './as-of-specs.ts';
-import { spec } from './steps/transaction-steps.ts';
+import { mustBeReadable, spec } from './steps/transaction-steps.ts';
 
-export const backupPageSpec = spec('%BACKUP-PAGE', 'readonly', decodeBackupRequest, (view, request) =>
-  encodeBackupPage(pastOf(view).backupPage(request.at, (source) => readBackupPage(source, request))),
+export const backupPageSpec = spec('%BACKUP-PAGE', 'readonly', BACKUP_REQUEST, (view, request) =>
+  encode(
+    BACKUP_PAGE,
+    pastOf(view).backupPage(request.at, (source) => readBackupPage(source, request)),
+  ),
 );
 
-export const backupChangesSpec = spec('%BACKUP-CHANGES', 'readonly', decodeChangeRequest, (view, request) =>
-  encodeBackupPage(pastOf(view).backupPage(request.upTo, (source) => readChangePage(source, request))),
+export const backupChangesSpec = spec('%BACKUP-CHANGES', 'readonly', CHANGE_REQUEST, (view, request) =>
+  encode(
+    BACKUP_PAGE,
+    pastOf(view).backupPage(request.upTo, (source) => readChangePage(source, request)),
+  ),
 );
 
 /**
  * Adds entries to a new cluster. A key's subrecords follow its head entry. If a key takes several requests, each
  * repeats the head.
  */
-export const backupLoadSpec = spec('%BACKUP-LOAD', ['write', 'denyoom'], decodeLoadedKeys, (view, keys) => {
-  for (const key of keys) load(view, key);
+export const backupLoadSpec = spec('%BACKUP-LOAD', ['write', 'denyoom'], rest, (view, entries) => {
+  for (const key of mustBeReadable(decodeLoadedKeys, entries)) load(view, key);
   return OK;
 });
 

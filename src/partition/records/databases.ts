@@ -12,18 +12,18 @@
 import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
 import type { Timestamp } from '../../base/ids.ts';
+import * as s from '../../base/schema.ts';
 import { DATABASE_COUNT, type Namespace } from '../../values/value.ts';
 
 const SWAPS_MAX = 32;
 /** The stored count is one byte. */
 const SWAPS_HELD_MAX = 255;
 
-export interface SwapChange {
-  /** Database numbers, as clients name them. */
-  readonly first: number;
-  readonly second: number;
-  readonly timestamp: Timestamp;
-}
+/** The number of a database, as clients name it. */
+export const DATABASE_NUMBER = s.range(s.u8, 0, DATABASE_COUNT - 1);
+
+const SWAP_CHANGE = s.struct({ first: DATABASE_NUMBER, second: DATABASE_NUMBER, timestamp: s.timestamp });
+export type SwapChange = s.Infer<typeof SWAP_CHANGE>;
 
 /** Immutable: a swap creates a new object. */
 export interface Databases {

@@ -21,27 +21,16 @@
  * ends.
  */
 import { assert } from '../../base/assert.ts';
-import type { NodeId, Timestamp } from '../../base/ids.ts';
+import type { Timestamp } from '../../base/ids.ts';
 import type { LargeCollection } from '../../values/collections/large.ts';
 import { type Namespace, TRANSACTION_NAMESPACE } from '../../values/value.ts';
-import type { Intent } from './transaction-messages.ts';
+import type { Intent, LockMode } from './transaction-messages.ts';
+import type { KeyName, TransactionId } from './transaction-parts.ts';
 
-/** Identifies one attempt of one transaction: the coordinator's node, that node's boot, and a count. */
-export interface TransactionId {
-  readonly node: NodeId;
-  readonly epoch: number;
-  readonly counter: number;
-}
+export type { KeyName, LockMode, TransactionId };
 
 export function transactionName({ node, epoch, counter }: TransactionId): string {
   return `${node}.${epoch}.${counter}`;
-}
-
-export type LockMode = 'read' | 'write';
-
-export interface KeyName {
-  readonly namespace: Namespace;
-  readonly key: string;
 }
 
 /** The queue of requests that concern all keys, and of those that must wait for them: first come, first served. */

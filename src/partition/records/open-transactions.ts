@@ -7,14 +7,14 @@
  */
 import { assert } from '../../base/assert.ts';
 import type { LogIndex, Slot } from '../../base/ids.ts';
+import { decode } from '../../base/schema.ts';
 import { namespaceRange } from '../../storage/data/keys.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import { isStringValue, toBytes } from '../../values/string.ts';
 import { DATABASE_COUNT, TRANSACTION_NAMESPACE } from '../../values/value.ts';
 import { type TransactionId, transactionName } from './key-locks.ts';
 import { keyNameOf, type RecordReader } from './record-reader.ts';
-import { decodeDecision, decodeIntent } from './transaction-codec.ts';
-import type { Decision, Intent } from './transaction-messages.ts';
+import { type Decision, DECISION, type Intent, INTENT } from './transaction-messages.ts';
 
 /** A commit that some participant may not know. */
 export interface OpenDecision extends Decision {
@@ -116,10 +116,10 @@ export async function readOpenTransactions(
     const record = toBytes(found.value);
     const { kind, id } = parseName(name);
     if (kind === 'p') {
-      intents.push(decodeIntent(record));
+      intents.push(decode(INTENT, record));
       continue;
     }
-    const decision = decodeDecision(record);
+    const decision = decode(DECISION, record);
     if (decision.timestamp === 0) aborts.push(id);
     else decisions.push({ ...decision, id });
   }

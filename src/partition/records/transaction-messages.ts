@@ -1,81 +1,137 @@
 /**
- * The messages between a coordinator and the partitions of a distributed transaction, and the records of open
- * transactions. transaction-codec.ts has their bytes.
+ * The messages between a coordinator and the partitions of a distributed transaction. Intents and decisions are also
+ * stored, as the records of open transactions.
+ *
+ * On disk and on the wire: append-only.
  */
-import type { GroupId, Term, Timestamp } from '../../base/ids.ts';
-import type { Protocol } from '../../resp/reply.ts';
-import type { PackedCollection } from '../../values/collections/packed.ts';
-import type { CollectionType } from '../../values/collections/types.ts';
-import type { Namespace } from '../../values/value.ts';
-import type { ValueBlob } from '../../values/blob.ts';
-import type { KeyName, LockMode, TransactionId } from './key-locks.ts';
+import * as s from '../../base/schema.ts';
+import { BLOB } from '../../values/blob.ts';
+import { PackedCollection } from '../../values/collections/packed.ts';
+import { FETCHED_OBJECT, KEY_CHECK, KEY_NAME, KEY_WRITE, NAMESPACE, TRANSACTION_ID } from './transaction-parts.ts';
 
-/** A key and the version that the transaction has read; absent keys have a version too. */
-export interface KeyCheck extends KeyName {
-  readonly version: Timestamp;
-}
+export type { ElementChanges, FetchedObject, KeyCheck, KeyWrite } from './transaction-parts.ts';
+export { changeOf } from './transaction-parts.ts';
 
-/** Elements that are set, or removed (undefined). */
-export type ElementChanges = ReadonlyMap<string, string | undefined>;
+export const TRANSACTION_IDS = s.list(TRANSACTION_ID);
+export const KEY_NAMES = s.list(KEY_NAME);
+const KEY_CHECKS = s.list(KEY_CHECK);
+export const KEY_WRITES = s.list(KEY_WRITE);
 
-/** The new object of a key; null = the key is deleted. */
-export interface KeyWrite extends KeyName {
-  readonly object: ValueBlob | null;
-  /** Readers of the past find no earlier version. */
-  readonly forgetsPast?: true;
+// ---------------------------------------------------------------------------------------------------------------
+// Reading, locking and waiting
+
+const LOCK_MODE = s.enumeration(['read', 'write']);
+export type LockMode = s.Infer<typeof LOCK_MODE>;
+
+export const LOCK_REQUEST = s.merge(
+  s.struct({ id: TRANSACTION_ID }),
+  s.flags({
+    /** False: if a key is locked, answer so at once and lock none. */
+    waits: 1,
+    /** True if a client will see the objects before the transaction ends. */
+    isConfirmed: 2,
+  }),
+  s.struct({ leaseMs: s.u32, keys: s.list(s.struct({ namespace: NAMESPACE, key: s.latin1, mode: LOCK_MODE })) }),
+);
+export type LockRequest = s.Infer<typeof LOCK_REQUEST>;
+
+export const FETCHED = s.struct({
+  /** False if a key was locked; there are no objects then. */
+  isGranted: s.bool,
+  term: s.term,
   /**
-   * The key keeps its large collection, of which only these elements change; `object` has the new head. Without it, the
-   * key gets a value of its own.
+   * This leader and later ones evaluate nothing at or below this timestamp from now on, except prepared participants.
    */
-  readonly elements?: ElementChanges;
-  /** The key gets a large collection that was staged, and of which `object` has the head. */
-  readonly isStaged?: true;
-}
+  settled: s.timestamp,
+  nowMs: s.u64,
+  /** Wall-clock time as the leader knows it. */
+  wallMs: s.u64,
+  objects: s.list(FETCHED_OBJECT),
+  /** Everything that the leader of this term evaluates after its answer has a version above this one. */
+  closed: s.timestamp,
+});
+export type Fetched = s.Infer<typeof FETCHED>;
+
+/** `term` is as in an intent. */
+export const CHECK_REQUEST = s.struct({ term: s.term, checks: KEY_CHECKS });
+
+export const RENEW_REQUEST = s.struct({ id: TRANSACTION_ID, leaseMs: s.u64 });
+
+export const AWAIT_REQUEST = s.struct({
+  id: TRANSACTION_ID,
+  /** The caller wants the grant of the key. */
+  takes: s.bool,
+  /** Null: any change ends the wait. */
+  type: s.enumeration([null, 'list', 'set', 'zset', 'hash', 'stream']),
+  /** The total time that the client may wait; Infinity = no limit. */
+  waitMs: s.map(
+    s.u64,
+    (ms) => (ms === Number.MAX_SAFE_INTEGER ? Number.POSITIVE_INFINITY : ms),
+    (ms) => Math.min(Math.ceil(ms), Number.MAX_SAFE_INTEGER),
+  ),
+  /** The consumer group that waits for new entries; empty: none. */
+  group: s.latin1,
+  /** The keys, with the versions at which they had nothing for the client. */
+  keys: KEY_CHECKS,
+});
+export type AwaitRequest = s.Infer<typeof AWAIT_REQUEST>;
+
+// ---------------------------------------------------------------------------------------------------------------
+// Large collections
 
 /** A command for the partition in which its keys lie. */
-export interface SentCall {
+const SENT_CALL = s.struct({
+  database: NAMESPACE,
   /** The name of its command spec. */
-  readonly name: string;
-  readonly argv: readonly Buffer[];
-  readonly database: Namespace;
-}
+  name: s.latin1,
+  argv: s.list(s.buffer),
+});
+export type SentCall = s.Infer<typeof SENT_CALL>;
 
 /** Commands that a partition evaluates for a transaction, on top of what the transaction has written there. */
-export interface CallRequest {
-  readonly id: TransactionId;
+export const CALL_REQUEST = s.struct({
+  id: TRANSACTION_ID,
   /** True if a client will see the answer before the transaction ends. */
-  readonly isConfirmed: boolean;
-  /** As in Intent. */
-  readonly term: Term;
-  readonly protocol: Protocol;
+  isConfirmed: s.bool,
+  /** As in an intent. */
+  term: s.term,
+  protocol: s.enumeration([2, 3], 2),
   /** The keys of the calls: nothing is evaluated if one has changed. */
-  readonly checks: readonly KeyCheck[];
+  checks: KEY_CHECKS,
   /** The transaction's changes of these keys so far. */
-  readonly writes: readonly KeyWrite[];
+  writes: KEY_WRITES,
   /** Without any, the answer has the fully loaded objects of the keys. */
-  readonly calls: readonly SentCall[];
-}
+  calls: s.list(SENT_CALL),
+});
+export type CallRequest = s.Infer<typeof CALL_REQUEST>;
 
-export interface CallAnswer {
+export const CALL_ANSWER = s.struct({
   /** False if a key has changed; there is nothing else then. */
-  readonly isCurrent: boolean;
+  isCurrent: s.bool,
   /** In RESP, one for each call. */
-  readonly replies: readonly Uint8Array[];
+  replies: s.list<Uint8Array>(s.buffer),
   /** All changes of the transaction to the keys: those of the request, and those that the calls have made. */
-  readonly writes: readonly KeyWrite[];
-}
+  writes: KEY_WRITES,
+});
+
+const ELEMENTS = s.map(
+  BLOB,
+  ({ value }) => (value instanceof PackedCollection ? value : s.refuse('its elements are no collection')),
+  (value) => ({ value, expiresAtMs: 0 }),
+);
 
 /** Asks for elements of a copy that the leader makes with the first request, and keeps under the id for the others. */
-export interface CopyRequest {
-  readonly id: TransactionId;
-  /** As in CallRequest. */
-  readonly isConfirmed: boolean;
-  readonly term: Term;
+export const COPY_REQUEST = s.struct({
+  id: TRANSACTION_ID,
+  /** As in a request with calls. */
+  isConfirmed: s.bool,
+  term: s.term,
   /** The key of a large collection: it is not copied if it has changed. */
-  readonly check: KeyCheck;
+  check: KEY_CHECK,
   /** Position of the first element that is wanted; 0 for a new copy. */
-  readonly position: number;
-}
+  position: s.u64,
+});
+export type CopyRequest = s.Infer<typeof COPY_REQUEST>;
 
 export interface CopyAnswer {
   /** Position after the last of these elements; 0 = there is no other. */
@@ -84,100 +140,79 @@ export interface CopyAnswer {
   readonly elements: PackedCollection | null;
 }
 
-/** Elements of a collection that a transaction will give to a key. */
-export interface StageRequest {
-  readonly id: TransactionId;
-  readonly name: KeyName;
-  /** Elements that were sent before. */
-  readonly position: number;
-  /** Null: only asks for the progress. */
-  readonly elements: PackedCollection | null;
-  readonly isLast: boolean;
-}
+const COPY_OUTCOME = s.enumeration(['noCopy', 'elements', 'noElements']);
 
-export interface LockRequest {
-  readonly id: TransactionId;
-  /** False: if a key is locked, answer so at once and lock none. */
-  readonly waits: boolean;
-  /** True if a client will see the objects before the transaction ends. */
-  readonly isConfirmed: boolean;
-  readonly leaseMs: number;
-  readonly keys: readonly (KeyName & { readonly mode: LockMode })[];
-}
+/** Null: there is no such copy, or the key has changed. */
+export const COPY_ANSWER: s.Schema<CopyAnswer | null> = {
+  write(writer, answer) {
+    COPY_OUTCOME.write(writer, answer === null ? 'noCopy' : answer.elements === null ? 'noElements' : 'elements');
+    if (answer === null) return;
+    writer.u64(answer.next);
+    if (answer.elements !== null) ELEMENTS.write(writer, answer.elements);
+  },
+  read(reader) {
+    const outcome = COPY_OUTCOME.read(reader);
+    if (outcome === 'noCopy') return null;
+    return { next: reader.u64(), elements: outcome === 'elements' ? ELEMENTS.read(reader) : null };
+  },
+};
 
-export interface AwaitRequest {
-  readonly id: TransactionId;
-  /** The caller wants the grant of the key. */
-  readonly takes: boolean;
-  /** Null: any change ends the wait. */
-  readonly type: CollectionType | null;
-  /** The consumer group that waits for new entries; empty: none. */
-  readonly group: string;
-  /** The total time that the client may wait; Infinity = no limit. */
-  readonly waitMs: number;
-  /** The keys, with the versions at which they had nothing for the client. */
-  readonly keys: readonly KeyCheck[];
-}
+const STAGE_FLAGS = s.flags({ hasElements: 1, isLast: 2 });
 
-export interface FetchedObject {
-  /** For an absent key: the time of its deletion, or a later one. */
-  readonly version: Timestamp;
-  readonly object: ValueBlob | null;
-  /** The swap that gave the database its number, if it came after `version`. */
-  readonly namedAt?: Timestamp;
-}
+/** Without elements, a request only asks for the progress. */
+const STAGED_PAGE: s.Schema<{ readonly elements: PackedCollection | null; readonly isLast: boolean }> = {
+  write(writer, { elements, isLast }) {
+    STAGE_FLAGS.write(writer, { hasElements: elements !== null, isLast });
+    if (elements !== null) ELEMENTS.write(writer, elements);
+  },
+  read(reader) {
+    const { hasElements, isLast } = STAGE_FLAGS.read(reader);
+    return { elements: hasElements ? ELEMENTS.read(reader) : null, isLast };
+  },
+};
 
-export interface Fetched {
-  /** False if a key was locked; there are no objects then. */
-  readonly isGranted: boolean;
-  readonly term: Term;
-  /** Everything that the leader of this term evaluates after its answer has a version above this one. */
-  readonly closed: Timestamp;
-  /**
-   * This leader and later ones evaluate nothing at or below this timestamp from now on, except prepared participants.
-   */
-  readonly settled: Timestamp;
-  readonly nowMs: number;
-  /** Wall-clock time as the leader knows it. */
-  readonly wallMs: number;
-  readonly objects: readonly FetchedObject[];
-}
+/** Elements of a collection that a transaction will give to a key; `position` counts those that were sent before. */
+export const STAGE_REQUEST = s.merge(s.struct({ id: TRANSACTION_ID, name: KEY_NAME, position: s.u64 }), STAGED_PAGE);
+export type StageRequest = s.Infer<typeof STAGE_REQUEST>;
+
+// ---------------------------------------------------------------------------------------------------------------
+// Two-phase commit
 
 /** What a participant prepares: keys that must not have changed since they were read, and the changes to make. */
-export interface Intent {
-  readonly id: TransactionId;
-  readonly anchor: GroupId;
+export const INTENT = s.struct({
+  id: TRANSACTION_ID,
+  anchor: s.groupId,
   /** Term of the leader that has returned uncommitted objects. 0 if all had committed: their versions are unique. */
-  readonly term: Term;
+  term: s.term,
   /** Time of the anchor after which it accepts no commit. */
-  readonly decideByMs: number;
-  readonly checks: readonly KeyCheck[];
-  readonly writes: readonly KeyWrite[];
-}
+  decideByMs: s.u64,
+  checks: KEY_CHECKS,
+  writes: KEY_WRITES,
+});
+export type Intent = s.Infer<typeof INTENT>;
 
-export interface CommitRequest {
-  readonly timestampMin: Timestamp;
-  readonly participants: readonly GroupId[];
+export const COMMIT_REQUEST = s.struct({
+  timestampMin: s.timestamp,
+  participants: s.list(s.groupId),
   /** Earlier decisions of the same coordinator that every participant has carried out. */
-  readonly settled: readonly TransactionId[];
-  readonly intent: Intent;
-}
+  settled: TRANSACTION_IDS,
+  intent: INTENT,
+});
+export type CommitRequest = s.Infer<typeof COMMIT_REQUEST>;
 
-export interface Outcome {
-  readonly isDone: boolean;
-  readonly timestamp: Timestamp;
-}
+/** The timestamp is that of the commit; 0 = aborted. */
+export const RESOLVE_REQUEST = s.struct({ id: TRANSACTION_ID, timestamp: s.timestamp });
+export type ResolveRequest = s.Infer<typeof RESOLVE_REQUEST>;
 
-export interface Decision {
+/** `decideByMs` is as in an intent. */
+export const STATUS_REQUEST = s.struct({ id: TRANSACTION_ID, decideByMs: s.u64 });
+
+export const OUTCOME = s.struct({ isDone: s.bool, timestamp: s.timestamp });
+export type Outcome = s.Infer<typeof OUTCOME>;
+
+export const DECISION = s.struct({
   /** 0 = aborted. */
-  readonly timestamp: Timestamp;
-  readonly participants: readonly GroupId[];
-}
-
-/**
- * The later of two timestamps: the last change of the object, and the swap that gave its database the number. Checks
- * compare it.
- */
-export function changeOf({ version, namedAt = 0 }: FetchedObject): Timestamp {
-  return Math.max(version, namedAt);
-}
+  timestamp: s.timestamp,
+  participants: s.list(s.groupId),
+});
+export type Decision = s.Infer<typeof DECISION>;

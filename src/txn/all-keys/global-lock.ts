@@ -7,7 +7,6 @@
 import { mustExist } from '../../base/assert.ts';
 import { type GroupId, SLOT_COUNT, type Slot } from '../../base/ids.ts';
 import { allWhenSettled } from '../../base/when-settled.ts';
-import type { DataCommand } from '../../commands/framework/spec.ts';
 import type { ScanPage, ScanRequest } from '../../commands/framework/view.ts';
 import {
   fetchSpec,
@@ -15,12 +14,11 @@ import {
   listSpec,
   stillSpec,
 } from '../../partition/evaluate/partition-wide/global-lock-specs.ts';
-import { encodeFetch, encodeList } from '../../partition/records/global-lock-codec.ts';
+import type { Step } from '../../partition/evaluate/steps/transaction-steps.ts';
 import type { KeyName } from '../../partition/records/key-locks.ts';
 import { cursorAtSlot, slotOfCursor } from '../../partition/records/scanner.ts';
-import { encodeIds } from '../../partition/records/transaction-codec.ts';
 import { allKeysTooLarge } from '../../resp/errors.ts';
-import { ErrorReply, ReplyError } from '../../resp/reply.ts';
+import { ReplyError } from '../../resp/reply.ts';
 import type { Attempt } from '../attempt.ts';
 import { keysByGroup } from '../keys-by-group.ts';
 import { READ_BYTES_MAX } from '../limits.ts';
@@ -73,7 +71,7 @@ export class GlobalLock {
     const { attempt, groups } = this.#options;
     await allWhenSettled(
       groups.map(async (group, index) => {
-        await this.#ask(index, globalLockSpec, encodeIds([attempt.id]));
+        await this.#ask(index, globalLockSpec, attempt.id);
         attempt.participant(group).heardMs = this.#participants.clock.monotonicMs();
       }),
     );
@@ -82,7 +80,7 @@ export class GlobalLock {
   /** Resolves if every partition has held the global lock without interruption. */
   async confirm(): Promise<void> {
     const { attempt, groups } = this.#options;
-    await allWhenSettled(groups.map((_, index) => this.#ask(index, stillSpec, encodeIds([attempt.id]))));
+    await allWhenSettled(groups.map((_, index) => this.#ask(index, stillSpec, attempt.id)));
   }
 
   /**
@@ -100,8 +98,8 @@ export class GlobalLock {
         const own = neededIn.get(group) ?? [];
         const keys = [...own, ...(prefetchIn.get(group) ?? [])];
         if (!groups.includes(group)) throw new GlobalLockLost();
-        const payload = encodeFetch({ id: attempt.id, keys, neededCount: own.length, bytes });
-        await this.#ask(groups.indexOf(group), fetchSpec, payload, keys);
+        const request = { id: attempt.id, keys, neededCount: own.length, bytes };
+        await this.#ask(groups.indexOf(group), fetchSpec, request, keys);
       }),
     );
   }
@@ -152,11 +150,7 @@ export class GlobalLock {
     let { cursor, count: left } = request;
     while (left > 0) {
       const count = Math.min(left, LISTED_PER_STEP);
-      const page = await this.#ask(
-        index,
-        listSpec,
-        encodeList({ ...request, id: this.#options.attempt.id, cursor, count }),
-      );
+      const page = await this.#ask(index, listSpec, { ...request, id: this.#options.attempt.id, cursor, count });
       this.#count(page.keys.reduce((sum, key) => sum + key.length + LISTED_KEY_BYTES, 0));
       this.#options.view.listings.note(request.namespace, page.keys);
       pages.push(page.keys);
@@ -173,13 +167,12 @@ export class GlobalLock {
   }
 
   /** `keys`: the keys whose objects were requested. */
-  async #ask(index: number, spec: DataCommand, payload: Buffer, keys: readonly KeyName[] = []): Promise<ScanPage> {
+  async #ask<T>(index: number, step: Step<T>, request: T, keys: readonly KeyName[] = []): Promise<ScanPage> {
     const { attempt, view, groups, goesOn } = this.#options;
     goesOn();
     const group = mustExist(groups[index], 'the partition is one of the attempt');
     const { deadlineMs, mark } = attempt;
-    const reply = await this.#participants.step(group, spec, payload, { deadlineMs, mark });
-    if (reply instanceof ErrorReply) throw new ReplyError(reply);
+    const reply = await this.#participants.step(group, step, request, { deadlineMs, mark });
     const answer = globalLockOf(reply, keys.length);
     const names = keys.slice(0, answer?.fetched.objects.length);
     if (answer === null || !attempt.take(group, names, answer.fetched)) throw new GlobalLockLost();

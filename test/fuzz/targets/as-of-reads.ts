@@ -3,18 +3,10 @@
  * timestamp.
  */
 import assert from 'node:assert/strict';
+import { decode, encode } from '../../../src/base/schema.ts';
 import { decodeHolds, encodeHolds } from '../../../src/cluster/holds.ts';
 import { asOfSpecs } from '../../../src/partition/evaluate/as-of-specs.ts';
-import {
-  decodeFound,
-  decodeKeysAt,
-  decodeObjects,
-  decodePageAt,
-  encodeFound,
-  encodeKeysAt,
-  encodeObjects,
-  encodePageAt,
-} from '../../../src/partition/records/as-of-codec.ts';
+import { FOUND_KEYS, KEYS_AT, OBJECTS_AT, PAGE_AT } from '../../../src/partition/records/as-of-codec.ts';
 import { PAGE_BYTES, stringFromBytes } from '../../../src/values/string.ts';
 import { TestLeader } from '../../partition/leader.ts';
 import type { FuzzTarget } from '../target.ts';
@@ -31,29 +23,29 @@ const codecs: readonly FuzzTarget[] = [
   codecTarget({
     name: 'moment-keys',
     about: 'a node asks what keys were at a timestamp',
-    seeds: () => [encodeKeysAt({ at: 7, keys }), encodeKeysAt({ at: 0, keys: [] })],
-    again: (input) => encodeKeysAt(decodeKeysAt(input)),
+    seeds: () => [encode(KEYS_AT, { at: 7, keys }), encode(KEYS_AT, { at: 0, keys: [] })],
+    again: (input) => encode(KEYS_AT, decode(KEYS_AT, input)),
   }),
   codecTarget({
     name: 'moment-objects',
     about: 'what a leader answers to that',
     seeds: () => [
-      encodeObjects([null, object]),
-      encodeObjects([{ ...object, value: stringFromBytes(Buffer.alloc(9)) }]),
+      encode(OBJECTS_AT, [null, object]),
+      encode(OBJECTS_AT, [{ ...object, value: stringFromBytes(Buffer.alloc(9)) }]),
     ],
-    again: (input) => encodeObjects(decodeObjects(input)),
+    again: (input) => encode(OBJECTS_AT, decode(OBJECTS_AT, input)),
   }),
   codecTarget({
     name: 'moment-page',
     about: 'a node asks which keys there were at a timestamp',
-    seeds: () => [encodePageAt(page), encodePageAt({ ...page, type: 1, cursor: 2n ** 63n })],
-    again: (input) => encodePageAt(decodePageAt(input)),
+    seeds: () => [encode(PAGE_AT, page), encode(PAGE_AT, { ...page, type: 1, cursor: 2n ** 63n })],
+    again: (input) => encode(PAGE_AT, decode(PAGE_AT, input)),
   }),
   codecTarget({
     name: 'moment-found',
     about: 'what a leader answers to that',
-    seeds: () => [encodeFound({ keys: [], next: 0n }), encodeFound({ keys: ['k', ''], next: 77n })],
-    again: (input) => encodeFound(decodeFound(input)),
+    seeds: () => [encode(FOUND_KEYS, { keys: [], next: 0n }), encode(FOUND_KEYS, { keys: ['k', ''], next: 77n })],
+    again: (input) => encode(FOUND_KEYS, decode(FOUND_KEYS, input)),
   }),
   codecTarget({
     name: 'holds',
@@ -71,8 +63,8 @@ const leader: FuzzTarget = {
   cost: 40,
   about: 'any request for any timestamp is answered, nothing throws, and the leader goes on',
   seeds: () => [
-    Buffer.concat([Buffer.of(0), encodeKeysAt({ at: 6_963_200_000_000_000, keys })]),
-    Buffer.concat([Buffer.of(1), encodePageAt({ ...page, at: 6_963_200_000_000_000 })]),
+    Buffer.concat([Buffer.of(0), encode(KEYS_AT, { at: 6_963_200_000_000_000, keys })]),
+    Buffer.concat([Buffer.of(1), encode(PAGE_AT, { ...page, at: 6_963_200_000_000_000 })]),
   ],
   bytesMax: 512,
   msMax: 5_000,

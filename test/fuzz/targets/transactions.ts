@@ -3,40 +3,23 @@
  */
 import assert from 'node:assert/strict';
 import { ByteReader, ByteWriter } from '../../../src/base/bytes.ts';
+import { decode, encode } from '../../../src/base/schema.ts';
 import { participantSpecs } from '../../../src/partition/evaluate/steps/participant.ts';
+import { FETCH_REQUEST, GLOBAL_LOCK_ANSWER, LIST_REQUEST } from '../../../src/partition/records/global-lock-codec.ts';
 import {
-  decodeFetch,
-  decodeGlobalLock,
-  decodeList,
-  encodeFetch,
-  encodeGlobalLock,
-  encodeList,
-} from '../../../src/partition/records/global-lock-codec.ts';
-import {
-  decodeAwait,
-  decodeChecks,
-  decodeCommit,
-  decodeDecision,
-  decodeFetched,
-  decodeIds,
-  decodeIntent,
-  decodeKeys,
-  decodeLock,
-  decodeOutcome,
-  decodeResolve,
-  encodeAwait,
-  encodeChecks,
-  encodeCommit,
-  encodeDecision,
-  encodeFetched,
-  encodeIds,
-  encodeIntent,
-  encodeKeys,
-  encodeLock,
-  encodeOutcome,
-  encodeResolve,
-} from '../../../src/partition/records/transaction-codec.ts';
-import type { AwaitRequest } from '../../../src/partition/records/transaction-messages.ts';
+  AWAIT_REQUEST,
+  type AwaitRequest,
+  CHECK_REQUEST,
+  COMMIT_REQUEST,
+  DECISION,
+  FETCHED,
+  INTENT,
+  KEY_NAMES,
+  LOCK_REQUEST,
+  OUTCOME,
+  RESOLVE_REQUEST,
+  TRANSACTION_IDS,
+} from '../../../src/partition/records/transaction-messages.ts';
 import { PAGE_BYTES, stringFromBytes } from '../../../src/values/string.ts';
 import { readBlob, type ValueBlob, writeBlob } from '../../../src/values/blob.ts';
 import { TestLeader } from '../../partition/leader.ts';
@@ -111,27 +94,33 @@ const messages: readonly FuzzTarget[] = [
   codecTarget({
     name: 'transaction-lock',
     about: 'a coordinator takes keys',
-    seeds: () => [encodeLock(lock), encodeLock({ ...lock, waits: true, isConfirmed: true, keys: [] })],
-    again: (input) => encodeLock(decodeLock(input)),
+    seeds: () => [
+      encode(LOCK_REQUEST, lock),
+      encode(LOCK_REQUEST, { ...lock, waits: true, isConfirmed: true, keys: [] }),
+    ],
+    again: (input) => encode(LOCK_REQUEST, decode(LOCK_REQUEST, input)),
   }),
   codecTarget({
     name: 'transaction-await',
     about: 'a coordinator stands in the queues of keys',
-    seeds: () => [encodeAwait(waiting), encodeAwait({ ...waiting, takes: false, group: 'g', waitMs: 1, keys: [] })],
-    again: (input) => encodeAwait(decodeAwait(input)),
+    seeds: () => [
+      encode(AWAIT_REQUEST, waiting),
+      encode(AWAIT_REQUEST, { ...waiting, takes: false, group: 'g', waitMs: 1, keys: [] }),
+    ],
+    again: (input) => encode(AWAIT_REQUEST, decode(AWAIT_REQUEST, input)),
   }),
   codecTarget({
     name: 'transaction-keys',
     about: 'a coordinator reads keys',
-    seeds: () => [encodeKeys(lock.keys), encodeKeys([])],
-    again: (input) => encodeKeys(decodeKeys(input)),
+    seeds: () => [encode(KEY_NAMES, lock.keys), encode(KEY_NAMES, [])],
+    again: (input) => encode(KEY_NAMES, decode(KEY_NAMES, input)),
   }),
   codecTarget({
     name: 'transaction-objects',
     about: 'what a leader answers to both',
     seeds: () => [
-      encodeFetched({ isGranted: false, term: 3, closed: 2, settled: 1, nowMs: 4, wallMs: 1, objects: [] }),
-      encodeFetched({
+      encode(FETCHED, { isGranted: false, term: 3, closed: 2, settled: 1, nowMs: 4, wallMs: 1, objects: [] }),
+      encode(FETCHED, {
         isGranted: true,
         term: 3,
         closed: 2,
@@ -144,81 +133,81 @@ const messages: readonly FuzzTarget[] = [
         ],
       }),
     ],
-    again: (input) => encodeFetched(decodeFetched(input)),
+    again: (input) => encode(FETCHED, decode(FETCHED, input)),
   }),
   codecTarget({
     name: 'transaction-checks',
     about: 'a coordinator asks whether what it read is still so',
-    seeds: () => [encodeChecks(1, intent.checks)],
+    seeds: () => [encode(CHECK_REQUEST, { term: 1, checks: intent.checks })],
     again: (input) => {
-      const { term, checks } = decodeChecks(input);
-      return encodeChecks(term, checks);
+      const { term, checks } = decode(CHECK_REQUEST, input);
+      return encode(CHECK_REQUEST, { term, checks });
     },
   }),
   codecTarget({
     name: 'transaction-intent',
     about: 'what a participant is prepared with, and its record',
-    seeds: () => [encodeIntent(intent), encodeIntent(blind)],
-    again: (input) => encodeIntent(decodeIntent(input)),
+    seeds: () => [encode(INTENT, intent), encode(INTENT, blind)],
+    again: (input) => encode(INTENT, decode(INTENT, input)),
   }),
   codecTarget({
     name: 'transaction-commit',
     about: 'what the anchor decides on',
-    seeds: () => [encodeCommit(commit)],
-    again: (input) => encodeCommit(decodeCommit(input)),
+    seeds: () => [encode(COMMIT_REQUEST, commit)],
+    again: (input) => encode(COMMIT_REQUEST, decode(COMMIT_REQUEST, input)),
   }),
   codecTarget({
     name: 'transaction-resolve',
     about: 'what became of a transaction; also the request for it',
-    seeds: () => [encodeResolve(id, 77), encodeResolve(id, 0)],
+    seeds: () => [encode(RESOLVE_REQUEST, { id, timestamp: 77 }), encode(RESOLVE_REQUEST, { id, timestamp: 0 })],
     again: (input) => {
-      const { id: of, timestamp } = decodeResolve(input);
-      return encodeResolve(of, timestamp);
+      const { id: of, timestamp } = decode(RESOLVE_REQUEST, input);
+      return encode(RESOLVE_REQUEST, { id: of, timestamp });
     },
   }),
   codecTarget({
     name: 'transaction-ids',
     about: 'transactions to be let go or forgotten',
-    seeds: () => [encodeIds([]), encodeIds([id, other])],
-    again: (input) => encodeIds(decodeIds(input)),
+    seeds: () => [encode(TRANSACTION_IDS, []), encode(TRANSACTION_IDS, [id, other])],
+    again: (input) => encode(TRANSACTION_IDS, decode(TRANSACTION_IDS, input)),
   }),
   codecTarget({
     name: 'transaction-outcome',
     about: 'the answer of who prepares and decides',
-    seeds: () => [encodeOutcome({ isDone: true, timestamp: 77 })],
-    again: (input) => encodeOutcome(decodeOutcome(input)),
+    seeds: () => [encode(OUTCOME, { isDone: true, timestamp: 77 })],
+    again: (input) => encode(OUTCOME, decode(OUTCOME, input)),
   }),
   codecTarget({
     name: 'transaction-decision',
     about: 'the record of a decision',
-    seeds: () => [encodeDecision({ timestamp: 77, participants: [2, 3] })],
-    again: (input) => encodeDecision(decodeDecision(input)),
+    seeds: () => [encode(DECISION, { timestamp: 77, participants: [2, 3] })],
+    again: (input) => encode(DECISION, decode(DECISION, input)),
   }),
   codecTarget({
     name: 'transaction-fetch',
     about: 'a coordinator reads keys of a globally locked partition',
-    seeds: () => [encodeFetch(fetching)],
-    again: (input) => encodeFetch(decodeFetch(input)),
+    seeds: () => [encode(FETCH_REQUEST, fetching)],
+    again: (input) => encode(FETCH_REQUEST, decode(FETCH_REQUEST, input)),
   }),
   codecTarget({
     name: 'transaction-list',
     about: 'a coordinator lists keys of a globally locked partition',
-    seeds: () => [encodeList(listing), encodeList({ ...listing, type: 1 })],
-    again: (input) => encodeList(decodeList(input)),
+    seeds: () => [encode(LIST_REQUEST, listing), encode(LIST_REQUEST, { ...listing, type: 1 })],
+    again: (input) => encode(LIST_REQUEST, decode(LIST_REQUEST, input)),
   }),
   codecTarget({
     name: 'transaction-halted',
     about: 'what a globally locked partition answers',
     seeds: () => [
-      encodeGlobalLock(null),
-      encodeGlobalLock({
+      encode(GLOBAL_LOCK_ANSWER, null),
+      encode(GLOBAL_LOCK_ANSWER, {
         lastSlot: 99,
         namespaces: Array.from({ length: 18 }, (_, storedAs) => ({ storedAs, keyCount: 1 })),
         fetched: { isGranted: true, term: 3, closed: 2, settled: 1, nowMs: 4, wallMs: 1, objects: [] },
         page: { keys: ['k'], next: 5n },
       }),
     ],
-    again: (input) => encodeGlobalLock(decodeGlobalLock(input)),
+    again: (input) => encode(GLOBAL_LOCK_ANSWER, decode(GLOBAL_LOCK_ANSWER, input)),
   }),
 ];
 
@@ -257,50 +246,50 @@ const leader: FuzzTarget = {
   about: 'any steps at all: each is answered, nothing throws, and a new leader takes up what they left',
   seeds: () => [
     Buffer.concat([
-      step('%TXLOCK', encodeLock(lock)),
-      step('%TXPREPARE', encodeIntent(intent)),
-      step('%TXRESOLVE', encodeResolve(id, 0)),
+      step('%TXLOCK', encode(LOCK_REQUEST, lock)),
+      step('%TXPREPARE', encode(INTENT, intent)),
+      step('%TXRESOLVE', encode(RESOLVE_REQUEST, { id, timestamp: 0 })),
     ]),
     Buffer.concat([
-      step('%TXGET', encodeKeys(lock.keys)),
-      step('%TXGET', encodeKeys(lock.keys)),
-      step('%TXCHECK', encodeChecks(1, intent.checks)),
-      step('%TXCOMMIT', encodeCommit(commit)),
-      step('%TXSTATUS', encodeResolve(other, 0)),
-      step('%TXFORGET', encodeIds([other])),
+      step('%TXGET', encode(KEY_NAMES, lock.keys)),
+      step('%TXGET', encode(KEY_NAMES, lock.keys)),
+      step('%TXCHECK', encode(CHECK_REQUEST, { term: 1, checks: intent.checks })),
+      step('%TXCOMMIT', encode(COMMIT_REQUEST, commit)),
+      step('%TXSTATUS', encode(RESOLVE_REQUEST, { id: other, timestamp: 0 })),
+      step('%TXFORGET', encode(TRANSACTION_IDS, [other])),
     ]),
     Buffer.concat([
-      step('%TXAWAIT', encodeAwait(waiting)),
-      step('%TXAWAIT', encodeAwait({ ...waiting, id: other, type: null })),
-      step('%TXRELEASE', encodeIds([other])),
+      step('%TXAWAIT', encode(AWAIT_REQUEST, waiting)),
+      step('%TXAWAIT', encode(AWAIT_REQUEST, { ...waiting, id: other, type: null })),
+      step('%TXRELEASE', encode(TRANSACTION_IDS, [other])),
     ]),
     Buffer.concat([
-      step('%TXPREPARE', encodeIntent(blind)),
-      step('%TXLOCK', encodeLock({ ...lock, waits: true })),
-      step('%TXRESOLVE', encodeResolve(other, 6_963_200_000_000_000)),
-      step('%TXRELEASE', encodeIds([id, other])),
+      step('%TXPREPARE', encode(INTENT, blind)),
+      step('%TXLOCK', encode(LOCK_REQUEST, { ...lock, waits: true })),
+      step('%TXRESOLVE', encode(RESOLVE_REQUEST, { id: other, timestamp: 6_963_200_000_000_000 })),
+      step('%TXRELEASE', encode(TRANSACTION_IDS, [id, other])),
     ]),
     Buffer.concat([
-      step('%TXLOCK', encodeLock({ ...lock, keys: [everything] })),
-      step('%TXHALT', encodeIds([id])),
-      step('%TXFETCH', encodeFetch(fetching)),
-      step('%TXLIST', encodeList(listing)),
-      step('%TXSTILL', encodeIds([id])),
+      step('%TXLOCK', encode(LOCK_REQUEST, { ...lock, keys: [everything] })),
+      step('%TXHALT', encode(TRANSACTION_IDS, [id])),
+      step('%TXFETCH', encode(FETCH_REQUEST, fetching)),
+      step('%TXLIST', encode(LIST_REQUEST, listing)),
+      step('%TXSTILL', encode(TRANSACTION_IDS, [id])),
       step(
         '%TXPREPARE',
-        encodeIntent({ ...intent, checks: [everything], writes: [...flush.writes, ...intent.writes] }),
+        encode(INTENT, { ...intent, checks: [everything], writes: [...flush.writes, ...intent.writes] }),
       ),
-      step('%TXRESOLVE', encodeResolve(id, 6_963_200_000_000_000)),
+      step('%TXRESOLVE', encode(RESOLVE_REQUEST, { id, timestamp: 6_963_200_000_000_000 })),
     ]),
     ...[flush, nonsense].map((written) =>
       Buffer.concat([
-        step('%TXPREPARE', encodeIntent(written)),
-        step('%TXRESOLVE', encodeResolve(other, 6_963_200_000_000_000)),
+        step('%TXPREPARE', encode(INTENT, written)),
+        step('%TXRESOLVE', encode(RESOLVE_REQUEST, { id: other, timestamp: 6_963_200_000_000_000 })),
       ]),
     ),
     Buffer.concat([
-      step('%TXSTATUS', encodeResolve(other, 1_700_000_060_000)),
-      step('%TXCOMMIT', encodeCommit({ ...commit, participants: [] })),
+      step('%TXSTATUS', encode(RESOLVE_REQUEST, { id: other, timestamp: 1_700_000_060_000 })),
+      step('%TXCOMMIT', encode(COMMIT_REQUEST, { ...commit, participants: [] })),
     ]),
   ],
   bytesMax: 1_024,
@@ -331,7 +320,10 @@ const leader: FuzzTarget = {
       assert.ok(prepared.every(({ isPrepared }) => isPrepared));
       for (const participant of prepared) {
         const { node, epoch, counter } = participant.id;
-        await world.ask('%TXRESOLVE', encodeResolve({ node, epoch, counter }, 0).toString('latin1'));
+        await world.ask(
+          '%TXRESOLVE',
+          encode(RESOLVE_REQUEST, { id: { node, epoch, counter }, timestamp: 0 }).toString('latin1'),
+        );
       }
       assert.equal(world.leaderState.locks.participantCount, 0);
       assert.equal(await world.ask('SET', 'k', 'x'), '+OK');

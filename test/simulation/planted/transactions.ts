@@ -1,5 +1,6 @@
 /** Bugs in transactions across partitions, at each step of the protocol. */
 import { timestampFromMs } from '../../../src/base/hlc.ts';
+import { decode, encode } from '../../../src/base/schema.ts';
 import { Args } from '../../../src/commands/framework/args.ts';
 import { EvaluationView } from '../../../src/partition/evaluate/evaluation-view.ts';
 import { checkSpec, prepareSpec, resolveSpec, statusSpec } from '../../../src/partition/evaluate/steps/participant.ts';
@@ -9,13 +10,7 @@ import { LocalParticipants } from '../../../src/partition/evaluate/local-partici
 import { LeaderState } from '../../../src/partition/leader/leader-state.ts';
 import { UNSWAPPED } from '../../../src/partition/records/databases.ts';
 import { KeyLock, KeyLocks, Participant } from '../../../src/partition/records/key-locks.ts';
-import {
-  decodeCalls,
-  decodeResolve,
-  encodeCalls,
-  encodeOutcome,
-  encodeResolve,
-} from '../../../src/partition/records/transaction-codec.ts';
+import { CALL_REQUEST, OUTCOME, RESOLVE_REQUEST } from '../../../src/partition/records/transaction-messages.ts';
 import { ClosedTimestamps } from '../../../src/txn/closed-timestamps.ts';
 import { TransactionView } from '../../../src/txn/transaction-view.ts';
 import { TRANSACTION_NAMESPACE } from '../../../src/values/value.ts';
@@ -66,7 +61,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     plant: () =>
       method(callSpec, 'run', (run) => {
         return (view, args) => {
-          const payload = encodeCalls({ ...decodeCalls(args.bytes()), writes: [] });
+          const payload = encode(CALL_REQUEST, { ...decode(CALL_REQUEST, args.bytes()), writes: [] });
           return run(view, new Args().reset([payload, payload], 0));
         };
       }),
@@ -130,7 +125,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
       method(prepareSpec, 'run', (run) => {
         return (view, args) => {
           run(view, args);
-          return encodeOutcome({ isDone: true, timestamp: 1 });
+          return encode(OUTCOME, { isDone: true, timestamp: 1 });
         };
       }),
     options: aimed({ ...across, faults: losses, faultGapMs: 700 }),
@@ -185,7 +180,8 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a transaction that nobody decided is taken for committed',
-    plant: () => method(statusSpec, 'run', () => (view) => encodeOutcome({ isDone: true, timestamp: view.timestamp })),
+    plant: () =>
+      method(statusSpec, 'run', () => (view) => encode(OUTCOME, { isDone: true, timestamp: view.timestamp })),
     options: aimed({ ...across, faults: losses, faultGapMs: 400 }),
     firstSeed: 1,
   },
@@ -194,8 +190,11 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     plant: () =>
       method(resolveSpec, 'run', (run) => {
         return (view, args) => {
-          const { id, timestamp } = decodeResolve(args.bytes());
-          const payload = encodeResolve(id, timestamp === 0 ? timestampFromMs(view.nowMs) : timestamp);
+          const { id, timestamp } = decode(RESOLVE_REQUEST, args.bytes());
+          const payload = encode(RESOLVE_REQUEST, {
+            id,
+            timestamp: timestamp === 0 ? timestampFromMs(view.nowMs) : timestamp,
+          });
           return run(view, new Args().reset([payload, payload], 0));
         };
       }),
@@ -207,8 +206,8 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     plant: () =>
       method(resolveSpec, 'run', (run) => {
         return (view, args) => {
-          const { id } = decodeResolve(args.bytes());
-          const payload = encodeResolve(id, 0);
+          const { id } = decode(RESOLVE_REQUEST, args.bytes());
+          const payload = encode(RESOLVE_REQUEST, { id, timestamp: 0 });
           return run(view, new Args().reset([payload, payload], 0));
         };
       }),

@@ -13,6 +13,7 @@
  *   later leaders.
  */
 import type { InSteps } from '../../../base/in-steps.ts';
+import { encode } from '../../../base/schema.ts';
 import { AnswerSize } from '../../../commands/framework/answer-size.ts';
 import type { DataCommand } from '../../../commands/framework/spec.ts';
 import { globOf } from '../../../commands/keys/scans.ts';
@@ -23,22 +24,22 @@ import { LargeCollection } from '../../../values/collections/large.ts';
 import { TRANSACTION_NAMESPACE } from '../../../values/value.ts';
 import { blobSize } from '../../../values/blob.ts';
 import {
-  decodeFetch,
-  decodeId,
-  decodeList,
-  encodeGlobalLock,
+  FETCH_REQUEST,
   type FetchRequest,
+  GLOBAL_LOCK_ANSWER,
+  LIST_REQUEST,
+  SINGLE_ID,
 } from '../../records/global-lock-codec.ts';
 import type { TransactionId } from '../../records/key-locks.ts';
 import type { FetchedObject } from '../../records/transaction-messages.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
-import { everyFew, located, spec } from '../steps/transaction-steps.ts';
+import { everyFew, fetchedIn, located, spec } from '../steps/transaction-steps.ts';
 
-const LOST = encodeGlobalLock(null);
+const LOST = encode(GLOBAL_LOCK_ANSWER, null);
 const NO_PAGE: ScanPage = { keys: [], next: 0n };
 
 /** Takes the global lock here for a transaction that holds the partition lock. */
-export const globalLockSpec = spec('%TXHALT', 'readonly', decodeId, (view, id) => {
+export const globalLockSpec = spec('%TXHALT', 'readonly', SINGLE_ID, (view, id) => {
   const { locks } = view.participants;
   const participant = locks.participant(id);
   if (participant !== undefined && locks.holdsPartitionLock(participant) && participant.globallyLockedAtMs === 0)
@@ -47,12 +48,12 @@ export const globalLockSpec = spec('%TXHALT', 'readonly', decodeId, (view, id) =
 });
 
 /** Answers with the objects of keys, which need no locks of their own. */
-export const fetchSpec = spec('%TXFETCH', 'readonly', decodeFetch, (view, request) =>
+export const fetchSpec = spec('%TXFETCH', 'readonly', FETCH_REQUEST, (view, request) =>
   enter(view, request.id) ? takeSteps(view, fetch(view, request)) : LOST,
 );
 
 /** Answers with a page of keys, as SCAN does. */
-export const listSpec = spec('%TXLIST', 'readonly', decodeList, (view, { id, namespace, ...request }) => {
+export const listSpec = spec('%TXLIST', 'readonly', LIST_REQUEST, (view, { id, namespace, ...request }) => {
   if (!enter(view, id)) return LOST;
   return answer(view, {
     page: view.scan({ ...request, namespace: view.namespaceOf(namespace), matches: globOf(request.filter) }),
@@ -63,7 +64,7 @@ export const listSpec = spec('%TXLIST', 'readonly', decodeList, (view, { id, nam
  * Answers once it is certain that the global lock is still held here, and that everything the transaction has seen has
  * committed.
  */
-export const stillSpec = spec('%TXSTILL', 'readonly', decodeId, (view, id) => {
+export const stillSpec = spec('%TXSTILL', 'readonly', SINGLE_ID, (view, id) => {
   if (!enter(view, id)) return LOST;
   view.isUnconfirmed = false;
   view.observeEvaluated();
@@ -113,19 +114,10 @@ function answer(
   view: EvaluationView,
   { objects = [], page = NO_PAGE }: { readonly objects?: readonly FetchedObject[]; readonly page?: ScanPage },
 ): Buffer {
-  const { participants, settledTimestamp: settled, nowMs, wallMs } = view;
   const namespaces = Array.from({ length: TRANSACTION_NAMESPACE }, (_, number) => {
     const storedAs = view.namespaceOf(number);
     return { storedAs, keyCount: view.namespaces.keyCount(storedAs) };
   });
-  const fetched = {
-    isGranted: true,
-    term: participants.term,
-    closed: participants.closedTimestamp,
-    settled,
-    nowMs,
-    wallMs,
-    objects,
-  };
-  return encodeGlobalLock({ lastSlot: participants.lastSlot, namespaces, fetched, page });
+  const fetched = fetchedIn(view, true, objects);
+  return encode(GLOBAL_LOCK_ANSWER, { lastSlot: view.participants.lastSlot, namespaces, fetched, page });
 }

@@ -7,6 +7,7 @@
  * A copy belongs to a participant without locks, which ends with the last page, or if its reader is silent or lost.
  * Readers of one version share a copy.
  */
+import { encode } from '../../../base/schema.ts';
 import { ReplyError } from '../../../resp/reply.ts';
 import { stepMalformed } from '../../../resp/errors.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
@@ -14,15 +15,14 @@ import { pack } from '../../../values/collections/packed.ts';
 import { COPIED_ELEMENTS_MAX, COPY_LEASE_MS, PAGE_ELEMENTS_MAX } from '../../limits.ts';
 import { pageAt } from '../../records/element-pages.ts';
 import type { CollectionCopy, KeyLocks, Participant } from '../../records/key-locks.ts';
-import { decodeCopy, encodeCopied } from '../../records/transaction-codec.ts';
-import type { CopyRequest } from '../../records/transaction-messages.ts';
+import { COPY_ANSWER, COPY_REQUEST, type CopyRequest } from '../../records/transaction-messages.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
 import { located, spec } from './transaction-steps.ts';
 
-const GONE = encodeCopied(null);
+const GONE = encode(COPY_ANSWER, null);
 
 /** Answers with a page of a copy, which is made when the first page is requested. */
-export const copySpec = spec('%TXCOPY', 'readonly', decodeCopy, (view, request) => {
+export const copySpec = spec('%TXCOPY', 'readonly', COPY_REQUEST, (view, request) => {
   const { participants } = view;
   const participant = request.position === 0 ? begin(view, request) : participants.locks.participant(request.id);
   const copy = participant?.copy ?? null;
@@ -36,7 +36,7 @@ export const copySpec = spec('%TXCOPY', 'readonly', decodeCopy, (view, request) 
   const isLast = end >= collection.count;
   if (isLast) participants.close(participant);
   const live = pack(collection.type, '', elements, nowMs);
-  return encodeCopied({ next: isLast ? 0 : end, elements: live.count === 0 ? null : live });
+  return encode(COPY_ANSWER, { next: isLast ? 0 : end, elements: live.count === 0 ? null : live });
 });
 
 /** Null if the key has changed, or if there are too many copies. */

@@ -17,8 +17,7 @@ import { isCollection } from '../../../values/codec.ts';
 import { LOCK_NAMESPACE } from '../../../values/value.ts';
 import { GRANT_LEASE_MS } from '../../limits.ts';
 import type { KeyName, TransactionId } from '../../records/key-locks.ts';
-import { decodeAwait, decodeKeys } from '../../records/transaction-codec.ts';
-import type { AwaitRequest, KeyCheck } from '../../records/transaction-messages.ts';
+import { AWAIT_REQUEST, type AwaitRequest, KEY_NAMES, type KeyCheck } from '../../records/transaction-messages.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
 import { located, spec } from './transaction-steps.ts';
 
@@ -26,26 +25,31 @@ import { located, spec } from './transaction-steps.ts';
  * Waits until one of the keys is ready, and answers with its index and version. A caller that wants to take an element
  * also gets the grant. Answers null on timeout.
  */
-export const awaitSpec = spec('%TXAWAIT', ['readonly', 'blocking'], decodeAwait, (view, { id, takes, ...request }) => {
-  view.participants.passExclusiveHolder();
-  const keys = located(view, request.keys);
-  const untilMs = view.firstRunMs + request.waitMs;
-  let nextMs = untilMs;
-  let isTaken = false;
-  // The answer may leave before the change has committed: what is taken next commits after it.
-  view.isUnconfirmed = true;
-  for (const [at, key] of keys.entries()) {
-    const readyMs = readyAt(view, key, request);
-    if (readyMs > view.nowMs) nextMs = Math.min(nextMs, readyMs);
-    else if (!takes || claim(view, id, key)) return [at, view.version(key.namespace, key.key)];
-    // The end of the other request's grant wakes this one, also if the key does not change.
-    else isTaken = true;
-  }
-  return view.nowMs >= untilMs ? null : view.waitForAny(keys, isTaken ? null : request.type, nextMs);
-});
+export const awaitSpec = spec(
+  '%TXAWAIT',
+  ['readonly', 'blocking'],
+  AWAIT_REQUEST,
+  (view, { id, takes, ...request }) => {
+    view.participants.passExclusiveHolder();
+    const keys = located(view, request.keys);
+    const untilMs = view.firstRunMs + request.waitMs;
+    let nextMs = untilMs;
+    let isTaken = false;
+    // The answer may leave before the change has committed: what is taken next commits after it.
+    view.isUnconfirmed = true;
+    for (const [at, key] of keys.entries()) {
+      const readyMs = readyAt(view, key, request);
+      if (readyMs > view.nowMs) nextMs = Math.min(nextMs, readyMs);
+      else if (!takes || claim(view, id, key)) return [at, view.version(key.namespace, key.key)];
+      // The end of the other request's grant wakes this one, also if the key does not change.
+      else isTaken = true;
+    }
+    return view.nowMs >= untilMs ? null : view.waitForAny(keys, isTaken ? null : request.type, nextMs);
+  },
+);
 
 /** Answers with the position of the first key that exists, or -1. */
-export const findSpec = spec('%TXFIND', 'readonly', decodeKeys, (view, keys) => {
+export const findSpec = spec('%TXFIND', 'readonly', KEY_NAMES, (view, keys) => {
   view.participants.passExclusiveHolder();
   return located(view, keys).findIndex(({ namespace, key }) => view.peek(namespace, key) !== undefined);
 });

@@ -22,6 +22,7 @@
 import { assert } from '../../../base/assert.ts';
 import type { Timestamp } from '../../../base/ids.ts';
 import type { InSteps } from '../../../base/in-steps.ts';
+import { decode, encode } from '../../../base/schema.ts';
 import { AnswerSize } from '../../../commands/framework/answer-size.ts';
 import type { DataCommand } from '../../../commands/framework/spec.ts';
 import { takeSteps } from '../../../commands/framework/steps.ts';
@@ -40,47 +41,42 @@ import {
 } from '../../records/key-locks.ts';
 import { decisionKey, preparedKey } from '../../records/open-transactions.ts';
 import {
-  decodeChecks,
-  decodeCommit,
-  decodeDecision,
-  decodeIds,
-  decodeIntent,
-  decodeKeys,
-  decodeLock,
-  decodeRenewal,
-  decodeResolve,
-  decodeStatus,
-  encodeDecision,
-  beginFetched,
-  encodeIntent,
-  encodeOutcome,
-  endFetched,
-  writeFetched,
-} from '../../records/transaction-codec.ts';
-import type {
-  CommitRequest,
-  FetchedObject,
-  Intent,
-  KeyCheck,
-  LockRequest,
+  CHECK_REQUEST,
+  COMMIT_REQUEST,
+  type CommitRequest,
+  DECISION,
+  FETCHED,
+  type FetchedObject,
+  type Intent,
+  INTENT,
+  KEY_NAMES,
+  type KeyCheck,
+  LOCK_REQUEST,
+  type LockRequest,
+  OUTCOME,
+  RENEW_REQUEST,
+  RESOLVE_REQUEST,
+  type ResolveRequest,
+  STATUS_REQUEST,
+  TRANSACTION_IDS,
 } from '../../records/transaction-messages.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
 import { callSpec } from './transaction-calls.ts';
 import { copySpec } from './collection-copies.ts';
 import { stageSpec } from './staged-values.ts';
 import { mustFitOnDisk } from './disk-check.ts';
-import { apply, everyFew, everyOf, located, mustBeWritable, spec } from './transaction-steps.ts';
+import { apply, everyFew, everyOf, fetchedIn, located, mustBeWritable, spec } from './transaction-steps.ts';
 import type { LocalParticipants } from '../local-participants.ts';
 import { awaitSpec, findSpec } from './grants.ts';
 import { globalLockSpecs } from '../partition-wide/global-lock-specs.ts';
 
-const REFUSED = encodeOutcome({ isDone: false, timestamp: 0 });
+const REFUSED = encode(OUTCOME, { isDone: false, timestamp: 0 });
 
 /**
  * Locks keys for a transaction and answers with their objects. The objects may be uncommitted, unless the request asks
  * for committed ones.
  */
-export const lockSpec = spec('%TXLOCK', 'readonly', decodeLock, (view, request) =>
+export const lockSpec = spec('%TXLOCK', 'readonly', LOCK_REQUEST, (view, request) =>
   takeSteps(view, lock(view, request)),
 );
 
@@ -124,13 +120,13 @@ function* lock(view: EvaluationView, request: LockRequest): InSteps<Reply> {
 }
 
 /** Reads committed objects of keys without locking them. */
-export const readSpec = spec('%TXGET', 'readonly', decodeKeys, (view, keys) => {
+export const readSpec = spec('%TXGET', 'readonly', KEY_NAMES, (view, keys) => {
   view.participants.passExclusiveHolder();
   return takeSteps(view, fetch(view, located(view, keys), true));
 });
 
 /** Answers 1 if the objects that were read have not changed and have committed, otherwise 0. */
-export const checkSpec = spec('%TXCHECK', 'readonly', decodeChecks, (view, { term, checks }) => {
+export const checkSpec = spec('%TXCHECK', 'readonly', CHECK_REQUEST, (view, { term, checks }) => {
   // A prepared flush may have been acknowledged, and it locks no single keys.
   view.participants.passExclusiveHolder();
   if (term !== 0 && term !== view.participants.term) return 0;
@@ -145,7 +141,7 @@ function* asNumber(answer: InSteps<boolean>): InSteps<Reply> {
 }
 
 /** Renews the locks of a long evaluation, and suspends the deadlines of the requests that wait for its keys. */
-export const renewSpec = spec('%TXRENEW', 'readonly', decodeRenewal, (view, { id, leaseMs }) => {
+export const renewSpec = spec('%TXRENEW', 'readonly', RENEW_REQUEST, (view, { id, leaseMs }) => {
   const { participants } = view;
   const participant = participants.locks.participant(id);
   if (participant !== undefined && !participant.isPrepared)
@@ -155,7 +151,7 @@ export const renewSpec = spec('%TXRENEW', 'readonly', decodeRenewal, (view, { id
 });
 
 /** Releases the locks of an unprepared participant. */
-export const releaseSpec = spec('%TXRELEASE', 'readonly', decodeIds, (view, ids) => {
+export const releaseSpec = spec('%TXRELEASE', 'readonly', TRANSACTION_IDS, (view, ids) => {
   const { participants } = view;
   for (const id of ids) {
     const participant = participants.locks.participant(id);
@@ -166,7 +162,7 @@ export const releaseSpec = spec('%TXRELEASE', 'readonly', decodeIds, (view, ids)
 });
 
 /** Makes a participant durable, with its locks and its changes. */
-export const prepareSpec = spec('%TXPREPARE', 'write', decodeIntent, (view, named, payload) =>
+export const prepareSpec = spec('%TXPREPARE', 'write', INTENT, (view, named, payload) =>
   takeSteps(view, prepare(view, named, payload)),
 );
 
@@ -180,14 +176,14 @@ function* prepare(view: EvaluationView, named: Intent, payload: Uint8Array): InS
   if (participant === null || !(yield* takeAll(participants, participant, intent))) return REFUSED;
   participants.own = participant;
   // The record is the message, unless a swap has changed the meaning of the numbers in it.
-  const record = view.namespaces.databases === UNSWAPPED ? payload : encodeIntent(intent);
+  const record = view.namespaces.databases === UNSWAPPED ? payload : encode(INTENT, intent);
   putNew(view, preparedKey(participants, intent.id), record);
   participants.prepare(participant, intent);
-  return encodeOutcome({ isDone: true, timestamp: view.timestamp });
+  return encode(OUTCOME, { isDone: true, timestamp: view.timestamp });
 }
 
 /** At the anchor: decides to commit, and makes the anchor's own changes in the same entry. */
-export const commitSpec = spec('%TXCOMMIT', 'write', decodeCommit, (view, request, payload) =>
+export const commitSpec = spec('%TXCOMMIT', 'write', COMMIT_REQUEST, (view, request, payload) =>
   takeSteps(view, commit(view, request, payload.length)),
 );
 
@@ -197,7 +193,7 @@ function* commit(view: EvaluationView, request: CommitRequest, bytes: number): I
   const { participants: parts } = view;
   if (parts.isAnchorGone(intent)) return REFUSED;
   const known = decisionOf(view, intent.id);
-  if (known !== null) return encodeOutcome({ isDone: known.timestamp !== 0, timestamp: known.timestamp });
+  if (known !== null) return encode(OUTCOME, { isDone: known.timestamp !== 0, timestamp: known.timestamp });
   const participant = view.nowMs > intent.decideByMs ? refuse(view, intent.id) : yield* admit(view, intent, bytes);
   if (participant === null) return REFUSED;
   view.clock.advance(request.timestampMin);
@@ -205,23 +201,20 @@ function* commit(view: EvaluationView, request: CommitRequest, bytes: number): I
   const { timestamp } = view;
   yield* apply(view, intent.writes);
   if (participants.length > 0) {
-    putNew(view, decisionKey(parts, intent.id), encodeDecision({ timestamp, participants }));
+    putNew(view, decisionKey(parts, intent.id), encode(DECISION, { timestamp, participants }));
     parts.decided({ id: intent.id, participants, timestamp, sinceMs: view.nowMs });
   }
   for (const id of request.settled) forget(view, id);
   parts.close(participant);
-  return encodeOutcome({ isDone: true, timestamp });
+  return encode(OUTCOME, { isDone: true, timestamp });
 }
 
 /** Applies a decision. If that has happened already, the answer is the same. */
-export const resolveSpec = spec('%TXRESOLVE', 'write', decodeResolve, (view, request) =>
+export const resolveSpec = spec('%TXRESOLVE', 'write', RESOLVE_REQUEST, (view, request) =>
   takeSteps(view, resolve(view, request)),
 );
 
-function* resolve(
-  view: EvaluationView,
-  { id, timestamp }: { readonly id: TransactionId; readonly timestamp: Timestamp },
-): InSteps<Reply> {
+function* resolve(view: EvaluationView, { id, timestamp }: ResolveRequest): InSteps<Reply> {
   const { participants } = view;
   const participant = participants.locks.participant(id);
   if (participant === undefined) {
@@ -243,17 +236,17 @@ function* resolve(
 }
 
 /** At the anchor: answers how the transaction was decided. If it was not, it is aborted now. */
-export const statusSpec = spec('%TXSTATUS', 'write', decodeStatus, (view, { id, decideByMs }) => {
+export const statusSpec = spec('%TXSTATUS', 'write', STATUS_REQUEST, (view, { id, decideByMs }) => {
   const known = decisionOf(view, id);
-  if (known !== null) return encodeOutcome({ isDone: known.timestamp !== 0, timestamp: known.timestamp });
+  if (known !== null) return encode(OUTCOME, { isDone: known.timestamp !== 0, timestamp: known.timestamp });
   const keptUntilMs = Math.max(view.nowMs, decideByMs) + ABORT_KEPT_MS;
-  putNew(view, decisionKey(view.participants, id), encodeDecision({ timestamp: 0, participants: [] }), keptUntilMs);
+  putNew(view, decisionKey(view.participants, id), encode(DECISION, { timestamp: 0, participants: [] }), keptUntilMs);
   view.participants.aborted(id);
   return REFUSED;
 });
 
 /** At the anchor: every participant has applied these decisions, so their records can be deleted. */
-export const forgetSpec = spec('%TXFORGET', 'write', decodeIds, (view, ids) => {
+export const forgetSpec = spec('%TXFORGET', 'write', TRANSACTION_IDS, (view, ids) => {
   for (const id of ids) forget(view, id);
   return 1;
 });
@@ -286,7 +279,7 @@ function locatedIntent(view: EvaluationView, intent: Intent): Intent {
 /** Answers with the objects; large collections are sent without their elements (transaction-calls.ts). */
 function* fetch(view: EvaluationView, keys: readonly KeyName[], isConfirmed: boolean): InSteps<Buffer> {
   const size = new AnswerSize(view);
-  const objects: (Omit<FetchedObject, 'object'> & ValueBlob)[] = [];
+  const present: (ValueBlob & { readonly version: Timestamp })[] = [];
   const isStepDue = everyFew();
   for (const [i, { namespace, key }] of keys.entries()) {
     if (isStepDue()) yield;
@@ -294,26 +287,20 @@ function* fetch(view: EvaluationView, keys: readonly KeyName[], isConfirmed: boo
     if (found === undefined) continue;
     const { version, expiresAtMs, value } = found;
     size.add(isStringValue(value) ? byteLength(value) : 0);
-    objects[i] = { version, expiresAtMs, value };
+    present[i] = { version, expiresAtMs, value };
   }
-  const writer = beginFetched(headOf(view, true), keys.length);
-  keys.forEach(({ namespace, key }, i) => {
-    const found = objects[i];
-    if (found === undefined) writeFetched(writer, view.absentSince(namespace, key), null);
-    else writeFetched(writer, found.version, found, view.namespaces.namedAt(namespace));
+  const objects = keys.map(({ namespace, key }, i): FetchedObject => {
+    const object = present[i];
+    if (object === undefined) return { version: view.absentSince(namespace, key), object: null, namedAt: 0 };
+    return { version: object.version, object, namedAt: view.namespaces.namedAt(namespace) };
   });
   view.isUnconfirmed = !isConfirmed;
-  return endFetched(writer, view.participants.closedTimestamp);
+  return encode(FETCHED, fetchedIn(view, true, objects));
 }
 
 function notGranted(view: EvaluationView): Buffer {
   view.isUnconfirmed = true;
-  return endFetched(beginFetched(headOf(view, false), 0), view.participants.closedTimestamp);
-}
-
-function headOf(view: EvaluationView, isGranted: boolean): Parameters<typeof beginFetched>[0] {
-  const { participants, settledTimestamp: settled, nowMs, wallMs } = view;
-  return { isGranted, term: participants.term, settled, nowMs, wallMs };
+  return encode(FETCHED, fetchedIn(view, false, []));
 }
 
 /**
@@ -395,7 +382,7 @@ function decisionOf(view: EvaluationView, id: TransactionId): { readonly timesta
   const record = view.peek(TRANSACTION_NAMESPACE, decisionKey(view.participants, id))?.value;
   if (record === undefined) return null;
   assert(isStringValue(record), 'a decision is kept as bytes');
-  return decodeDecision(toBytes(record));
+  return decode(DECISION, toBytes(record));
 }
 
 function forget(view: EvaluationView, id: TransactionId): void {

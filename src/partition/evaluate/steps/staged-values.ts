@@ -11,8 +11,7 @@ import type { Reply } from '../../../resp/reply.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
 import { COPY_LEASE_MS, STAGED_VALUES_BYTES_MAX } from '../../limits.ts';
 import type { Participant } from '../../records/key-locks.ts';
-import { decodeStage } from '../../records/transaction-codec.ts';
-import type { StageRequest } from '../../records/transaction-messages.ts';
+import { STAGE_REQUEST, type StageRequest } from '../../records/transaction-messages.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
 import { located, spec } from './transaction-steps.ts';
 
@@ -20,7 +19,7 @@ import { located, spec } from './transaction-steps.ts';
 export const STAGE_STATES = { gone: 0, open: 1, written: 2 } as const;
 
 /** Receives elements of a staged value, or reports its progress. */
-export const stageSpec = spec('%TXDRAFT', 'readonly', decodeStage, (view, request): Reply => {
+export const stageSpec = spec('%TXDRAFT', 'readonly', STAGE_REQUEST, (view, request): Reply => {
   view.isUnconfirmed = true;
   const participant = participantOf(view, request);
   const stagedValue = participant?.stagedValue ?? null;

@@ -8,6 +8,7 @@
  * command, and with the preparation.
  */
 import type { InSteps } from '../../../base/in-steps.ts';
+import { encode } from '../../../base/schema.ts';
 import { AnswerSize } from '../../../commands/framework/answer-size.ts';
 import { Args } from '../../../commands/framework/args.ts';
 import { dataCommandsByName } from '../../../commands/index.ts';
@@ -21,17 +22,22 @@ import { LargeCollection, packAll } from '../../../values/collections/large.ts';
 import type { Value } from '../../../values/value.ts';
 import { blobSize } from '../../../values/blob.ts';
 import type { KeyName } from '../../records/key-locks.ts';
-import { decodeCalls, encodeCalled } from '../../records/transaction-codec.ts';
-import type { CallRequest, KeyWrite, SentCall } from '../../records/transaction-messages.ts';
+import {
+  CALL_ANSWER,
+  CALL_REQUEST,
+  type CallRequest,
+  type KeyWrite,
+  type SentCall,
+} from '../../records/transaction-messages.ts';
 import { withPublications } from '../../records/publications.ts';
 import { WaitForKeys } from '../evaluation-interrupts.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
 import type { ChangedKey } from '../key-changes.ts';
 import { apply, everyOf, located, mustBeWritable, spec } from './transaction-steps.ts';
 
-const CHANGED = encodeCalled({ isCurrent: false, replies: [], writes: [] });
+const CHANGED = encode(CALL_ANSWER, { isCurrent: false, replies: [], writes: [] });
 
-export const callSpec = spec('%TXCALL', 'readonly', decodeCalls, (view, request) =>
+export const callSpec = spec('%TXCALL', 'readonly', CALL_REQUEST, (view, request) =>
   takeSteps(view, steps(view, request)),
 );
 
@@ -66,7 +72,11 @@ function* steps(view: EvaluationView, request: CallRequest): InSteps<Reply> {
   const changes =
     calls.length === 0 ? keys.map((name) => present(view, name)) : [...view.changes.since(start)].map(written);
   for (const { object } of changes) size.add(object === null ? 0 : blobSize(object));
-  const answer = encodeCalled({ isCurrent: true, replies, writes: changes.map((change) => named(view, change)) });
+  const answer = encode(CALL_ANSWER, {
+    isCurrent: true,
+    replies,
+    writes: changes.map((change) => named(view, change)),
+  });
   view.rollback(start);
   view.isUnconfirmed = !request.isConfirmed;
   return answer;

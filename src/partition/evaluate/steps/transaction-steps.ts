@@ -5,6 +5,7 @@
 import { assert, mustExist } from '../../../base/assert.ts';
 import type { InSteps } from '../../../base/in-steps.ts';
 import { KahunaError } from '../../../base/errors.ts';
+import { decode, type Schema } from '../../../base/schema.ts';
 import { defineCommand } from '../../../commands/framework/define.ts';
 import type { CommandFlag, DataCommand } from '../../../commands/framework/spec.ts';
 import type { View } from '../../../commands/framework/view.ts';
@@ -17,9 +18,14 @@ import type { ValueBlob } from '../../../values/blob.ts';
 import { UNSWAPPED } from '../../records/databases.ts';
 import type { KeyName } from '../../records/key-locks.ts';
 import { type PartitionWideChange, partitionWideChangeOf } from '../../records/open-transactions.ts';
-import type { ElementChanges, KeyWrite } from '../../records/transaction-messages.ts';
+import type { ElementChanges, Fetched, FetchedObject, KeyWrite } from '../../records/transaction-messages.ts';
 import { EvaluationView } from '../evaluation-view.ts';
 import { applyFlushes } from '../partition-wide/flushes.ts';
+
+/** An internal command whose only argument is a request of type T. */
+export interface Step<T> extends DataCommand {
+  readonly request: Schema<T>;
+}
 
 /**
  * A payload that cannot be read is answered with an error, because another version of this program may have sent it.
@@ -27,9 +33,10 @@ import { applyFlushes } from '../partition-wide/flushes.ts';
 export function spec<T>(
   name: string,
   flags: 'readonly' | 'write' | readonly CommandFlag[],
-  decode: (payload: Uint8Array) => T,
+  request: Schema<T>,
   run: (view: EvaluationView, request: T, payload: Uint8Array) => Reply,
-): DataCommand {
+): Step<T> {
+  const decodeRequest = (payload: Uint8Array): T => decode(request, payload);
   return defineCommand({
     name,
     group: 'kahuna',
@@ -38,17 +45,18 @@ export function spec<T>(
     complexity: 'O(N)',
     flags: typeof flags === 'string' ? [flags] : flags,
     args: [{ name: 'payload', type: 'string' }],
+    request,
     run: (view: View, args): Reply => {
       assert(view instanceof EvaluationView, 'steps are evaluated at the leader of a partition');
       const payload = args.bytes();
-      return run(view, decoded(decode, payload), payload);
+      return run(view, mustBeReadable(decodeRequest, payload), payload);
     },
-  });
+  }) as Step<T>;
 }
 
-function decoded<T>(decode: (payload: Uint8Array) => T, payload: Uint8Array): T {
+export function mustBeReadable<T>(read: (payload: Uint8Array) => T, payload: Uint8Array): T {
   try {
-    return decode(payload);
+    return read(payload);
   } catch (error) {
     if (error instanceof KahunaError) throw new ReplyError(stepMalformed(error.message));
     throw error;
@@ -83,6 +91,12 @@ export function located<T extends KeyName>(view: EvaluationView, names: readonly
   view.participants.mustBeHere(names);
   if (view.namespaces.databases === UNSWAPPED) return names;
   return names.map((name) => ({ ...name, namespace: view.namespaceOf(name.namespace) }));
+}
+
+/** The answer that has these objects. */
+export function fetchedIn(view: EvaluationView, isGranted: boolean, objects: readonly FetchedObject[]): Fetched {
+  const { participants, settledTimestamp: settled, nowMs, wallMs } = view;
+  return { isGranted, term: participants.term, settled, nowMs, wallMs, objects, closed: participants.closedTimestamp };
 }
 
 /** Clients' transactions write to the namespace of transaction records only to change databases as a whole. */

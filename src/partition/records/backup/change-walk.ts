@@ -17,6 +17,7 @@
 import { ByteWriter } from '../../../base/bytes.ts';
 import { msOfTimestamp } from '../../../base/hlc.ts';
 import type { Timestamp } from '../../../base/ids.ts';
+import { encode } from '../../../base/schema.ts';
 import { u32At, u32Text } from '../../../base/u32-text.ts';
 import {
   afterRecord,
@@ -35,10 +36,10 @@ import { hasFieldExpired } from '../../../values/collections/field-ttl.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
 import { DATABASE_COUNT, SEQUENCE_NAMESPACE, type Namespace } from '../../../values/value.ts';
 import {
+  CHANGE_CURSOR,
   type ChangeCursor,
-  type ChangeRequest,
   changeCursorAt,
-  encodeChangeCursor,
+  type ChangeRequest,
   type Interval,
 } from './change-cursor.ts';
 import { type Change, encodeChange } from './changes.ts';
@@ -78,7 +79,7 @@ export async function readChangePage(source: BackupSource, request: ChangeReques
   const walk = new ChangeWalk(source, request);
   walk.namespaces();
   const next = await walk.keys(request.cursor);
-  return { next: next.slot > METADATA_SLOT ? null : encodeChangeCursor(next), entries: walk.entries.finish() };
+  return { next: next.slot > METADATA_SLOT ? null : encode(CHANGE_CURSOR, next), entries: walk.entries.finish() };
 }
 
 class ChangeWalk {

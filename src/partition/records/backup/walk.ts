@@ -5,6 +5,7 @@
 import { ByteWriter } from '../../../base/bytes.ts';
 import { msOfTimestamp } from '../../../base/hlc.ts';
 import type { Timestamp } from '../../../base/ids.ts';
+import { encode } from '../../../base/schema.ts';
 import { u32At, u32Text } from '../../../base/u32-text.ts';
 import { fail, tryAgain } from '../../../resp/errors.ts';
 import {
@@ -23,7 +24,7 @@ import { hasFieldExpired } from '../../../values/collections/field-ttl.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
 import { DATABASE_COUNT, SEQUENCE_NAMESPACE, type Namespace, type Value } from '../../../values/value.ts';
 import { elementOf, headOf, isInBackup, pieceOf } from './contents.ts';
-import { type BackupCursor, type BackupPage, type BackupRequest, encodeCursor } from './cursor.ts';
+import { BACKUP_CURSOR, type BackupCursor, type BackupPage, type BackupRequest } from './cursor.ts';
 import { type Content, type EntryName, encodeContent, writeEntry } from './entries.ts';
 import { type Databases, namespaceAt } from '../databases.ts';
 import { flushedBefore, flushesOf, type PartitionState } from '../partition-state.ts';
@@ -51,7 +52,7 @@ export async function readBackupPage(source: BackupSource, { at, cursor }: Backu
   const walk = new BackupWalk(source, at);
   let next = cursor;
   while (next.slot <= source.slots.last && !walk.isFull()) next = await walk.keys(next);
-  return { next: next.slot > METADATA_SLOT ? null : encodeCursor(next), entries: walk.entries.finish() };
+  return { next: next.slot > METADATA_SLOT ? null : encode(BACKUP_CURSOR, next), entries: walk.entries.finish() };
 }
 
 /**
