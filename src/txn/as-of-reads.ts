@@ -7,24 +7,20 @@
  * fetched, and the same request gets the same answer as long as the history of that timestamp is retained. There are no
  * locks, no validation and no second round.
  */
-import { mustExist, AssertionFailure } from '../base/assert.ts';
 import type { GroupId, Timestamp } from '../base/ids.ts';
-import { Args } from '../commands/framework/args.ts';
 import type { ScanPage } from '../commands/framework/view.ts';
-import { RequestAborted } from '../partition/evaluate/evaluation-interrupts.ts';
 import { keysAtSpec, pageAtSpec } from '../partition/evaluate/as-of-specs.ts';
-import { runTransaction } from '../partition/evaluate/multi-exec.ts';
+import { Overlay } from '../partition/evaluate/overlay/overlay.ts';
 import type { KeyName } from '../partition/records/key-locks.ts';
 import { FOUND_KEYS, type ObjectAt, OBJECTS_AT } from '../partition/records/as-of-codec.ts';
-import { INTERNAL_ERROR, tryAgain } from '../resp/errors.ts';
+import { tryAgain } from '../resp/errors.ts';
 import { type Reply, ReplyError } from '../resp/reply.ts';
-import { declaredKeys, overTicks } from './evaluate.ts';
+import { declaredKeys, endOf, type Evaluation, runOverTicks } from './evaluate.ts';
 import { keysByGroup } from './keys-by-group.ts';
 import { FETCH_ROUNDS_MAX } from './limits.ts';
-import { AsOfView, PageNotFetched, type PageRequest } from './as-of-view.ts';
+import { PageNotFetched, type PageRequest, PastKeys } from './past-keys.ts';
 import type { Participants, Request, StepOptions } from './participants.ts';
 import { answerOf } from './step-replies.ts';
-import { NotFetched } from './transaction-view.ts';
 
 const LATE = tryAgain('the read at a point in time did not finish before the deadline');
 const UNREADABLE = tryAgain('what a partition answered cannot be read');
@@ -53,18 +49,19 @@ export class AsOfReads {
 
   async #run(request: Request, at: Timestamp): Promise<Reply> {
     const { keyspaceStats } = this.#participants;
-    const view = new AsOfView(at, this.#participants.random);
+    const keys = new PastKeys(at, this.#participants.random);
+    const view = new Overlay(keys);
     const options = { deadlineMs: request.deadlineMs, mark: this.#participants.newMark() };
-    await this.#fetch(view, declaredKeys(request), options);
+    await this.#fetch(keys, declaredKeys(request), options);
     for (let rounds = 0; rounds < FETCH_ROUNDS_MAX; rounds++) {
       const outcome = await this.#evaluate(request, view);
-      if (outcome instanceof NotFetched) await this.#fetch(view, outcome.names, options);
-      else if (outcome instanceof PageNotFetched) {
-        view.fetchedPage(outcome.request, await this.#page(at, outcome.request, options));
-      } else {
+      if (outcome instanceof PageNotFetched)
+        keys.addPage(outcome.request, await this.#page(at, outcome.request, options));
+      else if ('missing' in outcome) await this.#fetch(keys, outcome.missing, options);
+      else {
         keyspaceStats.hits += view.hits;
         keyspaceStats.misses += view.misses;
-        return outcome.reply;
+        return 'reply' in outcome ? outcome.reply : null;
       }
       if (this.#participants.clock.monotonicMs() >= request.deadlineMs) return LATE;
     }
@@ -77,36 +74,22 @@ export class AsOfReads {
     { at, deadlineMs }: { readonly at: Timestamp; readonly deadlineMs: number },
   ): Promise<readonly ObjectAt[]> {
     const found = new Map<KeyName, ObjectAt>();
-    const view = { timestamp: at, fetched: (name: KeyName, object: ObjectAt) => found.set(name, object) };
-    await this.#fetch(view, keys, { deadlineMs, mark: this.#participants.newMark() });
+    const target = { timestamp: at, add: (name: KeyName, object: ObjectAt) => found.set(name, object) };
+    await this.#fetch(target, keys, { deadlineMs, mark: this.#participants.newMark() });
     return keys.map((name) => found.get(name) ?? null);
   }
 
-  async #evaluate(
-    { call, transaction, protocol }: Request,
-    view: AsOfView,
-  ): Promise<{ readonly reply: Reply } | NotFetched | PageNotFetched> {
-    const args = new Args();
-    view.begin(protocol);
-    const run = (): Reply => {
-      if (call === null) return runTransaction(view, args, mustExist(transaction, 'a request has work'));
-      args.reset(call.argv, call.database);
-      view.countsLookups = call.command.countsLookups;
-      return call.command.run(view, args);
-    };
+  async #evaluate(request: Request, view: Overlay): Promise<Evaluation | PageNotFetched> {
+    view.begin(request.protocol);
     try {
-      return { reply: await overTicks(view, { participants: this.#participants, isWanted: () => true }, run) };
+      return { reply: await runOverTicks(request, view, this.#participants) };
     } catch (thrown) {
-      if (thrown instanceof NotFetched || thrown instanceof PageNotFetched) return thrown;
-      if (thrown instanceof ReplyError || thrown instanceof RequestAborted) return { reply: thrown.reply };
-      if (thrown instanceof AssertionFailure) throw thrown;
-      this.#participants.log.error('evaluation failed', { command: call?.command.name ?? 'EXEC', error: thrown });
-      return { reply: INTERNAL_ERROR };
+      return thrown instanceof PageNotFetched ? thrown : endOf(thrown, request, this.#participants.log);
     }
   }
 
   async #fetch(
-    view: { readonly timestamp: Timestamp; fetched(name: KeyName, object: ObjectAt): void },
+    target: Pick<PastKeys, 'timestamp' | 'add'>,
     keys: readonly KeyName[],
     options: StepOptions,
   ): Promise<void> {
@@ -114,19 +97,19 @@ export class AsOfReads {
     const groups = keysByGroup(keys, (key) => this.#participants.groupOf(key));
     const fetched = Promise.all(
       [...groups].map(async ([group, names]) => {
-        const request = { at: view.timestamp, keys: names };
+        const request = { at: target.timestamp, keys: names };
         const reply = await this.#participants.step(group, keysAtSpec, request, options);
         const objects = answerOf(OBJECTS_AT, reply, UNREADABLE);
         if (objects.length !== names.length) throw new ReplyError(UNREADABLE);
         names.forEach((name, i) => {
-          view.fetched(name, objects[i] ?? null);
+          target.add(name, objects[i] ?? null);
         });
       }),
     );
     await fetched.catch((thrown: unknown) => {
       // A partition was split, and its keys are in another partition now.
       if (!(thrown instanceof ReplyError) || present === this.#participants.groups) throw thrown;
-      return this.#fetch(view, keys, options);
+      return this.#fetch(target, keys, options);
     });
   }
 

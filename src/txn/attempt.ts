@@ -3,7 +3,7 @@ import { assert, mustExist } from '../base/assert.ts';
 import type { GroupId, Term, Timestamp } from '../base/ids.ts';
 import { type KeyName, type TransactionId, transactionName } from '../partition/records/key-locks.ts';
 import { changeOf, type Fetched } from '../partition/records/transaction-messages.ts';
-import { KeyMap } from './key-map.ts';
+import { KeyMap } from '../partition/records/key-map.ts';
 import type { Mark } from './participants.ts';
 import type { TransactionView } from './transaction-view.ts';
 
@@ -115,12 +115,12 @@ export class Attempt {
     }
     participant.nowMs = fetched.nowMs;
     if (fetched.term !== participant.closedTerm) this.isOfOneSnapshot = false;
-    this.view.heard(fetched.nowMs, fetched.wallMs);
+    this.view.source.heard(fetched.nowMs, fetched.wallMs);
     assert(fetched.objects.length === names.length, 'a leader answers for each key');
     for (let i = 0; i < names.length; i++) {
       const object = mustExist(fetched.objects[i], 'a leader answers for each key');
       if (changeOf(object) > participant.closed) this.isOfOneSnapshot = false;
-      this.view.fetched(mustExist(names[i], 'a key was asked for'), object, fetched);
+      this.view.source.add(mustExist(names[i], 'a key was asked for'), object, fetched);
     }
     return true;
   }

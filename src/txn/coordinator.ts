@@ -37,7 +37,7 @@
 import { TAKES } from '../commands/framework/key-uses.ts';
 import type { WaitForKeys } from '../partition/evaluate/evaluation-interrupts.ts';
 import type { KeyName } from '../partition/records/key-locks.ts';
-import { partitionLockKey } from '../partition/records/open-transactions.ts';
+import { partitionLockKey, type PartitionWideChange } from '../partition/records/open-transactions.ts';
 import { INTERNAL_ERROR, tryAgain } from '../resp/errors.ts';
 import { isWrongPartition } from '../resp/wrong-partition.ts';
 import { ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';
@@ -45,7 +45,7 @@ import { TRANSACTION_NAMESPACE } from '../values/value.ts';
 import { AllKeysAttempt } from './all-keys/attempt.ts';
 import { AllKeysNeeded } from './all-keys/interrupts.ts';
 import { type Attempt, KeySet } from './attempt.ts';
-import { RemoteCalls } from './remote-calls.ts';
+import { ANY_KEY, FetchedKeys } from './fetched-keys.ts';
 import { callsOf, declaredKeys, evaluate, evaluateAtOnce, type Evaluation, tooManyRounds } from './evaluate.ts';
 import {
   CONFLICT_PAUSE_MAX_MS,
@@ -71,9 +71,6 @@ interface Try {
   /** Holds the grant of a key for which the request has waited; null if there is none. */
   readonly grant: Attempt | null;
 }
-
-/** The partition of this key gives the time to scripts that name no key. */
-const ANY_KEY: KeyName = { namespace: 0, key: '' };
 
 /** What later attempts of a blocking request know about the first attempt. */
 interface FirstAttempt {
@@ -137,10 +134,10 @@ export class Coordinator {
   async #takeFromFirst(request: Request, keys: KeySet, sinceMs: number): Promise<Reply> {
     const { log } = this.#participants;
     // Its arguments are checked as if no key existed.
-    const view = new TransactionView(this.#participants, ANY_KEY);
+    const view = new TransactionView(this.#participants);
     view.mayWait = true;
-    view.heard(1, 1);
-    for (const name of keys.names) view.fetched(name, { version: 0, object: null });
+    view.source.heard(1, 1);
+    for (const name of keys.names) view.source.add(name, { version: 0, object: null });
     view.begin(request.protocol);
     const asked = evaluateAtOnce(request, view, log);
     if ('reply' in asked) return asked.reply;
@@ -176,13 +173,17 @@ export class Coordinator {
 
   /** Runs FLUSHALL, FLUSHDB or SWAPDB in every partition atomically. */
   async changeAllPartitions(request: Request): Promise<Reply> {
-    const view = new TransactionView(this.#participants, ANY_KEY);
+    const view = new TransactionView(this.#participants);
     view.begin(request.protocol);
-    view.mayChangeAllPartitions = true;
+    const changes: PartitionWideChange[] = [];
+    view.source.databases = {
+      flush: (what) => changes.push({ kind: 'flush', what }),
+      swap: (first, second) => changes.push({ kind: 'swap', first, second }),
+    };
     const evaluation = evaluateAtOnce(request, view, this.#participants.log);
-    const { partitionWideChange } = view;
+    const [partitionWideChange] = changes;
     if (!('reply' in evaluation)) return INTERNAL_ERROR;
-    if (partitionWideChange === null) return evaluation.reply;
+    if (partitionWideChange === undefined) return evaluation.reply;
     const sinceMs = this.#participants.clock.monotonicMs();
     const done = await this.#again(request, ({ count }) => {
       const names = this.#participants.lockablePartitions.map((partition) => ({
@@ -224,12 +225,15 @@ export class Coordinator {
         return evaluation === CONFLICT ? CONFLICT : this.#waitAfter(request, keyed, evaluation.waitsFor);
       }
       if (attempt.isConfirmed || !view.hasChanged) {
-        const isCurrent = attempt.isOfOneSnapshot || (await this.#twoPhase.confirm(attempt, view.reads()));
+        const isCurrent = attempt.isOfOneSnapshot || (await this.#twoPhase.confirm(attempt, view.source.reads()));
         this.#twoPhase.release(attempt);
         if (!isCurrent) return CONFLICT;
         this.#count(view);
       } else {
-        const timestamp = await this.#twoPhase.commit(attempt, { reads: view.reads(), writes: view.writes() });
+        const timestamp = await this.#twoPhase.commit(attempt, {
+          reads: view.source.reads(),
+          writes: view.keyWrites(),
+        });
         if (timestamp === CONFLICT) return CONFLICT;
         this.#count(view);
         if (timestamp instanceof ErrorReply) return { reply: timestamp };
@@ -281,7 +285,7 @@ export class Coordinator {
    */
   async #unlockCopied(request: Request, { attempt, isOrdered }: KeyedAttempt): Promise<boolean> {
     if (isReadOnly(request)) {
-      attempt.isOfOneSnapshot ||= await this.#twoPhase.confirm(attempt, attempt.view.allFetched());
+      attempt.isOfOneSnapshot ||= await this.#twoPhase.confirm(attempt, attempt.view.source.allFetched());
       if (!attempt.isOfOneSnapshot) return false;
     } else if (isOrdered) return true;
     this.#twoPhase.release(attempt);
@@ -296,9 +300,8 @@ export class Coordinator {
   ): Attempt {
     const { clock, commandTimeoutMs } = this.#participants;
     const deadlineMs = Math.min(lastMs, clock.monotonicMs() + commandTimeoutMs);
-    const view = new TransactionView(this.#participants, keys.names[0] ?? ANY_KEY);
-    view.partitions = this.#participants;
-    view.remote = new RemoteCalls(view, (key) => this.#participants.groupOf(key));
+    const view = new TransactionView(this.#participants, new FetchedKeys(this.#participants, keys.names[0]));
+    view.source.partitions = this.#participants;
     return this.#twoPhase.begin(view, { sessionMark: mark, sinceMs, deadlineMs, isConfirmed });
   }
 
@@ -314,7 +317,7 @@ export class Coordinator {
     first.ms = view.firstRunMs;
     first.remembered = view.remembered;
     const attempt = this.#begin(request, new KeySet(keys), first);
-    return { waitsFor: { keys: view.checksOf(keys), type, group, sinceMs: first.sinceMs, attempt } };
+    return { waitsFor: { keys: view.source.checksOf(keys), type, group, sinceMs: first.sinceMs, attempt } };
   }
 
   #count(view: TransactionView): void {

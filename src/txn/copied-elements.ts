@@ -18,7 +18,7 @@ import type { Attempt } from './attempt.ts';
 import { yieldTick } from './yield-tick.ts';
 import type { Participants } from './participants.ts';
 import { copiedOf } from './step-replies.ts';
-import type { RemoteRequest } from './remote-evaluator.ts';
+import type { RemoteRequest } from './remote-calls.ts';
 
 /** Number of elements that are processed between two chances to pause. */
 const ELEMENTS_PER_STEP = 500;
@@ -42,11 +42,11 @@ export async function beginCopy(
   const { view, isConfirmed } = attempt;
   const name = mustExist(names[0], 'a remote request is about a key');
   const mark = participants.newMark();
-  const { type, state } = view.headAt(name);
+  const { type, state } = view.remote.headAt(name);
   const collection = new LargeCollection(type, { id: '', seed: participants.random.u32(), count: 0, bytes: 0, state });
   const ask = async (position: number): Promise<CopyAnswer | null> => {
     const group = participants.groupOf(name.key);
-    const check = mustExist(view.checksOf([name])[0], 'the key was fetched');
+    const check = mustExist(view.source.checksOf([name])[0], 'the key was fetched');
     const request = { id, isConfirmed, term: attempt.participant(group).term, check, position };
     const deadlineMs = participants.clock.monotonicMs() + participants.commandTimeoutMs;
     const reply = await participants.step(group, copySpec, request, { deadlineMs, mark });

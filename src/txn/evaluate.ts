@@ -1,23 +1,25 @@
-/** Runs requests over a TransactionView. */
+/** Runs requests on an overlay, at the node that the client called. */
 import { mustExist, AssertionFailure } from '../base/assert.ts';
 import type { Logger } from '../base/log.ts';
 import { isPauseDue } from '../base/pause.ts';
 import { Args } from '../commands/framework/args.ts';
 import { keyIndices, keyNamespace } from '../commands/framework/key-indices.ts';
 import { takeSteps, Unfinished } from '../commands/framework/steps.ts';
-import type { View } from '../commands/framework/view.ts';
+import { NotResident, type View } from '../commands/framework/view.ts';
 import { RequestAborted, WaitForKeys } from '../partition/evaluate/evaluation-interrupts.ts';
 import type { JobCall, JobTransaction } from '../partition/evaluate/job.ts';
 import { runTransaction } from '../partition/evaluate/multi-exec.ts';
+import type { Overlay } from '../partition/evaluate/overlay/overlay.ts';
 import type { KeyName } from '../partition/records/key-locks.ts';
 import { INTERNAL_ERROR, tooManyCalls, tryAgain } from '../resp/errors.ts';
 import { type ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';
-import { AllKeysNeeded, NotListed } from './all-keys/interrupts.ts';
+import type { NotListed } from './all-keys/interrupts.ts';
 import { FETCH_ROUNDS_MAX } from './limits.ts';
 import { yieldTick } from './yield-tick.ts';
 import type { Participants } from './participants.ts';
-import type { RemoteRequest } from './remote-evaluator.ts';
-import { NotFetched, type TransactionView } from './transaction-view.ts';
+import type { RemoteRequest } from './remote-calls.ts';
+import { NotFetched } from './fetched-keys.ts';
+import type { TransactionView } from './transaction-view.ts';
 
 export interface Evaluated {
   readonly call: JobCall | null;
@@ -48,38 +50,29 @@ export async function evaluate(
   isWanted: () => boolean = () => true,
 ): Promise<Evaluation> {
   const start = view.savepoint();
-  const args = new Args();
-  view.remote?.begin(request.transaction?.calls ?? []);
+  view.remote.begin(request.transaction?.calls ?? []);
   try {
-    return { reply: await overTicks(view, { participants, isWanted }, () => run(request, view, args)) };
+    return { reply: await runOverTicks(request, view, participants, isWanted) };
   } catch (thrown) {
-    const remoteRequests = view.remote?.remoteRequestsFor(thrown) ?? [];
+    const remoteRequests = view.remote.remoteRequestsFor(thrown, view.protocol);
     view.rollback(start);
     return remoteRequests.length > 0 ? { remoteRequests } : endOf(thrown, request, participants.log);
   }
 }
 
-/** A view whose evaluations may pause: `pauses` reports whether a pause is due. */
-export interface PausingView extends Pick<View, 'isPauseDue'> {
-  pauses: (() => boolean) | null;
-}
-
-/**
- * Evaluates on the view, over as many ticks of the event loop as it takes. Null if the answer is not wanted any more.
- */
-export async function overTicks(
-  view: PausingView,
-  {
-    participants,
-    isWanted,
-  }: { readonly participants: Pick<Participants, 'clock' | 'after'>; readonly isWanted: () => boolean },
-  begin: () => Reply,
+/** Runs the request over as many ticks of the event loop as it takes. Null if the answer is not wanted any more. */
+export async function runOverTicks(
+  request: Evaluated,
+  view: Overlay,
+  participants: Pick<Participants, 'clock' | 'after'>,
+  isWanted: () => boolean = () => true,
 ): Promise<Reply> {
   const { clock } = participants;
-  let goOn = begin;
+  let goOn = (): Reply => run(request, view);
   for (;;) {
     const sinceMs = clock.monotonicMs();
-    view.pauses = () => isPauseDue(clock, sinceMs);
+    view.isSliceOver = () => isPauseDue(clock, sinceMs);
+    view.mayPause = true;
     try {
       return goOn();
     } catch (thrown) {
@@ -87,7 +80,7 @@ export async function overTicks(
       const { steps } = thrown;
       goOn = () => (isWanted() ? takeSteps(view, steps) : (steps.return(null).value ?? null));
     } finally {
-      view.pauses = null;
+      view.mayPause = false;
     }
     await yieldTick(participants);
   }
@@ -97,24 +90,25 @@ export async function overTicks(
 export function evaluateAtOnce(request: Evaluated, view: TransactionView, log: Logger): Evaluation {
   const start = view.savepoint();
   try {
-    return { reply: run(request, view, new Args()) };
+    return { reply: run(request, view) };
   } catch (thrown) {
     view.rollback(start);
     return endOf(thrown, request, log);
   }
 }
 
-function run({ call, transaction }: Evaluated, view: TransactionView, args: Args): Reply {
+function run({ call, transaction }: Evaluated, view: View): Reply {
+  const args = new Args();
   if (call === null) return runTransaction(view, args, mustExist(transaction, 'a request has work'));
   args.reset(call.argv, call.database);
   view.countsLookups = call.command.countsLookups;
   return view.run(call.command, args);
 }
 
-function endOf(thrown: unknown, { call }: Evaluated, log: Logger): Evaluation {
+/** The outcome of an evaluation that has thrown. Interrupts other than NotFetched are thrown again. */
+export function endOf(thrown: unknown, { call }: Evaluated, log: Logger): Evaluation {
   if (thrown instanceof NotFetched) return { missing: thrown.names };
-  if (thrown instanceof AllKeysNeeded || thrown instanceof NotListed || thrown instanceof AssertionFailure)
-    throw thrown;
+  if (thrown instanceof NotResident || thrown instanceof AssertionFailure) throw thrown;
   if (thrown instanceof WaitForKeys) return { waitsFor: thrown };
   if (thrown instanceof ReplyError) return { reply: thrown.reply };
   if (thrown instanceof RequestAborted) return { reply: thrown.reply, isAborted: true };

@@ -37,7 +37,7 @@ import { isWrongPartition } from '../resp/wrong-partition.ts';
 import { ErrorReply, type Protocol, type Reply, ReplyError } from '../resp/reply.ts';
 import { LOCK_NAMESPACE } from '../values/value.ts';
 import { type Attempt, KeySet } from './attempt.ts';
-import { RemoteCalls } from './remote-calls.ts';
+import { ANY_KEY } from './fetched-keys.ts';
 import { declaredKeys, evaluate } from './evaluate.ts';
 import { Fences } from './fences.ts';
 import { FETCH_ROUNDS_MAX, READ_BYTES_MAX, TRANSACTION_KEYS_MAX, WRITTEN_BYTES_MAX } from './limits.ts';
@@ -66,7 +66,6 @@ export interface TransactionStatus extends TransactionOptions {
 }
 
 const EXPIRED = conflict('the transaction has passed its deadline and was rolled back; begin a new one');
-const ANY_KEY: KeyName = { namespace: 0, key: '' };
 
 export class InteractiveTransaction {
   readonly #participants: Participants;
@@ -97,13 +96,12 @@ export class InteractiveTransaction {
     this.#asOfReads = asOfReads;
     this.#options = options;
     this.#deadlineMs = participants.clock.monotonicMs() + options.timeoutMs;
-    this.#view = new TransactionView(participants, ANY_KEY);
-    this.#view.begin(2);
-    this.#view.remote = new RemoteCalls(this.#view, (key) => participants.groupOf(key));
-    this.#view.fetchesWrites = options.mode === 'pessimistic';
+    this.#view = new TransactionView(participants);
+    // Fetching a key locks it.
+    if (options.mode === 'pessimistic') this.#view.source.changeable = 'present';
     if (options.timestamp !== 0) {
       const timestampMs = msOfTimestamp(options.timestamp);
-      this.#view.heard(timestampMs, timestampMs + steady(participants.clock.wallMs() - timestampMs, 0));
+      this.#view.source.heard(timestampMs, timestampMs + steady(participants.clock.wallMs() - timestampMs, 0));
     }
     this.#attempt = twoPhase.begin(this.#view, {
       sessionMark: mark,
@@ -122,7 +120,7 @@ export class InteractiveTransaction {
 
   /** Memory of the objects that the transaction has read or will write. */
   get memoryBytes(): number {
-    return this.#failure === null ? this.#readBytes + this.#view.elementBytes + this.#view.writtenBytes : 0;
+    return this.#failure === null ? this.#readBytes + this.#view.source.elementBytes + this.#view.writes.bytes : 0;
   }
 
   /** Runs one command. An error undoes this command alone; CONFLICT and FENCED end the transaction. */
@@ -155,10 +153,11 @@ export class InteractiveTransaction {
   async #run(call: JobCall, protocol: Protocol): Promise<Reply> {
     if (this.#options.isReadOnly && this.#options.timestamp !== 0) return this.#runAtTimestamp(call, protocol);
     const view = this.#view;
-    view.remote?.forget();
+    view.remote.forget();
     for (let rounds = 0; rounds < FETCH_ROUNDS_MAX; rounds++) {
       this.#startStep();
-      view.goOn(protocol, this.#participants.clock.monotonicMs());
+      view.next(protocol);
+      view.source.advance(this.#participants.clock.monotonicMs());
       const isWanted = (): boolean => this.#failure === null && !this.#isOver;
       const evaluation = await evaluate({ call, transaction: null }, view, this.#participants, isWanted);
       if (this.#failure !== null) return this.#failure;
@@ -178,7 +177,7 @@ export class InteractiveTransaction {
         if (!(evaluation.reply instanceof ErrorReply)) this.#fences.note(call);
         return this.#checked(evaluation.reply);
       }
-      const names = new KeySet(declaredKeys({ call, transaction: null }).filter((name) => !view.has(name)));
+      const names = new KeySet(declaredKeys({ call, transaction: null }).filter((name) => !view.source.has(name)));
       const [missing] = evaluation.missing;
       if (missing?.namespace !== ANY_KEY.namespace || missing.key !== '' || names.names.length === 0) {
         names.addAll(evaluation.missing);
@@ -186,7 +185,7 @@ export class InteractiveTransaction {
       if (!(await this.#fetch(names.names))) {
         return this.#fail(await this.#fencedOr(this.#options.timestamp === 0 ? CHANGED : TAKEN_LATE));
       }
-      this.#readBytes += view.bytesOf(names.names);
+      this.#readBytes += view.source.bytesOf(names.names);
       // Meanwhile the transaction may have expired, or its client may have gone. Locks granted after that must be
       // released.
       const failure = this.#whyOver();
@@ -220,7 +219,7 @@ export class InteractiveTransaction {
       const objects = await this.#asOfReads.fetch(names, { at: timestamp, deadlineMs: this.#attempt.deadlineMs });
       names.forEach((name, i) => {
         const object = objects[i] ?? null;
-        this.#view.fetched(name, { version: object?.version ?? 0, object });
+        this.#view.source.add(name, { version: object?.version ?? 0, object });
       });
       return true;
     }
@@ -229,37 +228,37 @@ export class InteractiveTransaction {
     await this.#twoPhase.read(this.#attempt, names);
     // Either all reads are current as of the first one, or the transaction is over.
     if (this.#attempt.isOfOneSnapshot || this.#failure !== null) return true;
-    this.#view.forgetUnread(names);
+    this.#view.source.forgetUnread(names);
     // Objects from one leader belong to one snapshot, so only the earlier reads must be checked against it.
-    const earlier = this.#view.reads();
+    const earlier = this.#view.source.reads();
     const isOfOneLeader = this.#twoPhase.groupCount(names) === 1;
-    const reads = isOfOneLeader ? earlier : [...earlier, ...this.#view.checksOf(names)];
+    const reads = isOfOneLeader ? earlier : [...earlier, ...this.#view.source.checksOf(names)];
     return reads.length === 0 || this.#isStillSo(reads);
   }
 
   /** True if no key that was read has changed, except for renewed leases of locks. */
   async #isStillSo(reads: readonly KeyCheck[]): Promise<boolean> {
     if (await this.#twoPhase.confirm(this.#attempt, reads)) return true;
-    const renewable = reads.filter(this.#fences.renewable(this.#view.writes()));
+    const renewable = reads.filter(this.#fences.renewable(this.#view.keyWrites()));
     if (renewable.length === 0) return false;
     await this.#twoPhase.read(this.#attempt, renewable);
     // The transaction may be over by now: then the view is empty, and the result does not matter.
     if (this.#failure !== null) return true;
     if (this.#fences.broken(this.#view, this.#participants.log) !== null) return false;
-    return this.#twoPhase.confirm(this.#attempt, this.#view.checksOf(reads));
+    return this.#twoPhase.confirm(this.#attempt, this.#view.source.checksOf(reads));
   }
 
   /** Locks the keys against changes; false if one has changed since the read timestamp. */
   async #lockForSnapshot(names: readonly KeyName[]): Promise<boolean> {
-    const view = new TransactionView(this.#participants, ANY_KEY);
+    const view = new TransactionView(this.#participants);
     const locked = await this.#twoPhase.lockInOrder(this.#attempt.over(view), names);
-    return locked && !view.hasChangedSince(this.#options.timestamp, names);
+    return locked && !view.source.hasChangedSince(this.#options.timestamp, names);
   }
 
   #checked(reply: Reply): Reply {
-    const { touchedCount, writtenBytes, elementBytes } = this.#view;
-    const isWithin = this.#readBytes + elementBytes <= READ_BYTES_MAX && writtenBytes <= WRITTEN_BYTES_MAX;
-    if (touchedCount <= TRANSACTION_KEYS_MAX && isWithin) return reply;
+    const { source, writes } = this.#view;
+    const isWithin = this.#readBytes + source.elementBytes <= READ_BYTES_MAX && writes.bytes <= WRITTEN_BYTES_MAX;
+    if (Math.max(source.count, writes.keyCount) <= TRANSACTION_KEYS_MAX && isWithin) return reply;
     return this.#fail(
       genericError(
         `a transaction may touch at most ${TRANSACTION_KEYS_MAX} keys, read ${READ_BYTES_MAX} bytes and write ${WRITTEN_BYTES_MAX}; ` +
@@ -294,8 +293,8 @@ export class InteractiveTransaction {
 
   async #commit(): Promise<Reply> {
     const { timestamp } = this.#options;
-    const reads = timestamp === 0 ? this.#view.reads() : [];
-    const writes = this.#view.writes();
+    const reads = timestamp === 0 ? this.#view.source.reads() : [];
+    const writes = this.#view.keyWrites();
     if (writes.length === 0 && timestamp !== 0) return timestamp;
     if (timestamp !== 0) return this.#commitSnapshot(writes);
     if (writes.length === 0) {
@@ -306,7 +305,7 @@ export class InteractiveTransaction {
     if (first !== CONFLICT) return first;
     if (this.#options.mode === 'pessimistic') return CHANGED;
     // Another transaction briefly held a key, or has changed it. Queue behind it and compare again.
-    const view = new TransactionView(this.#participants, ANY_KEY);
+    const view = new TransactionView(this.#participants);
     const { sessionMark, deadlineMs } = this.#attempt;
     const attempt = this.#twoPhase.begin(view, { sessionMark, deadlineMs, isConfirmed: true });
     const isRenewable = this.#fences.renewable(writes);
@@ -317,23 +316,24 @@ export class InteractiveTransaction {
       this.#twoPhase.release(attempt);
       return CHANGED;
     }
-    const second = await this.#twoPhase.commit(attempt, { reads: view.checksOf(reads), writes });
+    const second = await this.#twoPhase.commit(attempt, { reads: view.source.checksOf(reads), writes });
     return second === CONFLICT ? CHANGED : second;
   }
 
   async #commitSnapshot(writes: readonly KeyWrite[]): Promise<Reply> {
     const guards = await this.#guards(writes);
     if (guards instanceof ErrorReply) return guards;
-    const view = new TransactionView(this.#participants, ANY_KEY);
+    const view = new TransactionView(this.#participants);
     const attempt = this.#attempt.over(view);
     const isLocked = await this.#twoPhase.lockInOrder(attempt, writes);
     const isLate = (): boolean =>
-      view.hasChangedSince(this.#options.timestamp, writes) || this.#view.hasSeenEndOf(writes, view);
+      view.source.hasChangedSince(this.#options.timestamp, writes) ||
+      this.#view.source.hasSeenEndOf(writes, view.source);
     if (!isLocked || isLate()) {
       this.#twoPhase.release(attempt);
       return OVERTAKEN;
     }
-    const reads = view.checksOf(writes);
+    const reads = view.source.checksOf(writes);
     const done = await this.#twoPhase.commit(attempt, { reads: [...reads, ...guards], writes });
     return done === CONFLICT ? OVERTAKEN : done;
   }
@@ -344,11 +344,13 @@ export class InteractiveTransaction {
   async #guards(writes: readonly KeyWrite[]): Promise<readonly KeyCheck[] | ErrorReply> {
     const isWritten = (name: string): boolean =>
       writes.some(({ namespace, key }) => namespace === LOCK_NAMESPACE && key === name);
-    const names = this.#view.reads().filter(({ namespace, key }) => namespace === LOCK_NAMESPACE && !isWritten(key));
+    const names = this.#view.source
+      .reads()
+      .filter(({ namespace, key }) => namespace === LOCK_NAMESPACE && !isWritten(key));
     if (names.length === 0) return [];
     const view = await this.#readAgain(names);
     const fenced = new Set(this.#fences.names.map(({ key }) => key));
-    const checks = view.checksOf(names);
+    const checks = view.source.checksOf(names);
     if (checks.some(({ key, version }) => !fenced.has(key) && version > this.#options.timestamp)) return OVERTAKEN;
     return this.#fences.broken(view, this.#participants.log) ?? checks;
   }
@@ -362,8 +364,7 @@ export class InteractiveTransaction {
 
   /** The present state of the keys, independent of the transaction's own view. */
   async #readAgain(names: readonly KeyName[]): Promise<TransactionView> {
-    const view = new TransactionView(this.#participants, ANY_KEY);
-    view.begin(2);
+    const view = new TransactionView(this.#participants);
     await this.#twoPhase.read(this.#attempt.over(view), names);
     return view;
   }
@@ -379,8 +380,8 @@ export class InteractiveTransaction {
       name: this.name,
       state: this.#failure === null ? 'open' : this.#failure === EXPIRED ? 'expired' : 'conflict',
       leftMs: Math.max(0, Math.ceil(this.#deadlineMs - this.#participants.clock.monotonicMs())),
-      reads: this.#view.reads().length,
-      writes: this.#view.writes().length,
+      reads: this.#view.source.reads().length,
+      writes: this.#view.keyWrites().length,
     };
   }
 
@@ -391,7 +392,8 @@ export class InteractiveTransaction {
 
   #fail(failure: ErrorReply): ErrorReply {
     this.#failure ??= failure;
-    this.#view.forgetAll();
+    this.#view.begin(2);
+    this.#view.source.forgetAll();
     this.#timer.cancel();
     this.#twoPhase.release(this.#attempt);
     this.#twoPhase.remoteRequester.free(this.#attempt);

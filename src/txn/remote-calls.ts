@@ -13,27 +13,48 @@
  * A command with keys in several partitions is evaluated here. Where it treats each key by itself, or only takes
  * elements from one key and gives them to another, it is replaced by commands that each have one key (`#runAcross`).
  */
-import { mustExist } from '../base/assert.ts';
+import { assert, mustExist } from '../base/assert.ts';
 import type { GroupId } from '../base/ids.ts';
 import type { InSteps } from '../base/in-steps.ts';
 import { encode } from '../base/schema.ts';
 import { Args } from '../commands/framework/args.ts';
-import type { CommandGroup, DataCommand, PerKey } from '../commands/framework/spec.ts';
+import type { DataCommand, PerKey } from '../commands/framework/spec.ts';
 import { dataCommandsByName } from '../commands/index.ts';
-import { keyIndices, keyNamespace, withOneKey } from '../commands/framework/key-indices.ts';
+import { keyIndices, keyNamespace } from '../commands/framework/key-indices.ts';
 import { isKeyEvent } from '../commands/framework/publication.ts';
 import { takeSteps, Unfinished } from '../commands/framework/steps.ts';
-import { NotResident, type View } from '../commands/framework/view.ts';
+import { NotResident, type Runnable } from '../commands/framework/view.ts';
 import type { JobCall } from '../partition/evaluate/job.ts';
+import { isHead } from '../partition/evaluate/overlay/heads.ts';
+import type { Overlay } from '../partition/evaluate/overlay/overlay.ts';
+import type { WriteSet, Written } from '../partition/evaluate/overlay/write-set.ts';
+import { SENT_COLLECTION_BYTES_MAX } from '../partition/limits.ts';
 import type { KeyName } from '../partition/records/key-locks.ts';
 import { KEY_WRITES, type SentCall } from '../partition/records/transaction-messages.ts';
 import { ErrorReply, type Protocol, type Reply, ReplyError } from '../resp/reply.ts';
+import { LargeCollection } from '../values/collections/large.ts';
+import type { Value } from '../values/value.ts';
 import { keysByGroup } from './keys-by-group.ts';
 import { CALLS_AT_ONCE_MAX, CALLS_BEFORE_ELEMENTS_MAX } from './limits.ts';
 import type { Called, CalledReply } from './step-replies.ts';
-import type { RemoteEvaluator, RemoteRequest, Written } from './remote-evaluator.ts';
-import { ElementsNotFetched, type TransactionView } from './transaction-view.ts';
+import { ElementsNotFetched, type FetchedKeys } from './fetched-keys.ts';
 import { writeOf } from './write-encoding.ts';
+
+/** A request to the partition in which all of the keys lie. */
+export interface RemoteRequest {
+  /**
+   * Asks for the answers to `calls`, or for all elements of the keys. These come in one answer or, if there are many,
+   * from a copy of one key (copied-elements.ts).
+   */
+  readonly kind: 'calls' | 'elements' | 'copy';
+  readonly names: readonly KeyName[];
+  /** For a copy: the order of its elements will be needed. */
+  readonly isIndexed?: boolean;
+  /** The transaction's changes of the keys so far. */
+  readonly written: readonly (Written | null)[];
+  readonly protocol: Protocol;
+  readonly calls: readonly SentCall[];
+}
 
 /** The evaluation needs the answers to these remote requests, in this order. */
 class NotAnswered extends NotResident {
@@ -54,44 +75,9 @@ interface Answered {
   readonly changes: readonly (KeyName & { readonly written: Written })[];
 }
 
-const GROUPS: ReadonlySet<CommandGroup> = new Set<CommandGroup>([
-  'hash',
-  'list',
-  'set',
-  'sorted-set',
-  'stream',
-  'geo',
-  'generic',
-]);
-/** These commands need only the head of a collection. */
-const HEAD_IS_ENOUGH: ReadonlySet<string> = new Set([
-  'DEL',
-  'UNLINK',
-  'EXISTS',
-  'TOUCH',
-  'TYPE',
-  'TTL',
-  'PTTL',
-  'EXPIRETIME',
-  'PEXPIRETIME',
-]);
-/** These commands pop from the first non-empty key. */
-const FROM_FIRST: ReadonlySet<string> = new Set([
-  'LMPOP',
-  'BLMPOP',
-  'BLPOP',
-  'BRPOP',
-  'ZMPOP',
-  'BZMPOP',
-  'BZPOPMIN',
-  'BZPOPMAX',
-]);
-/** `COPY source destination REPLACE`. */
-const COPY_WORDS_WITHOUT_DB_MAX = 4;
-const MOVES: ReadonlySet<string> = new Set(['SMOVE', 'LMOVE', 'BLMOVE', 'RPOPLPUSH', 'BRPOPLPUSH']);
-
-export class RemoteCalls implements RemoteEvaluator {
-  readonly #view: TransactionView;
+export class RemoteCalls {
+  readonly #source: FetchedKeys;
+  readonly #writes: WriteSet;
   readonly #groupOf: (key: string) => GroupId;
   readonly #answers: Answered[] = [];
   /** Number of answers that this evaluation has used. */
@@ -101,10 +87,10 @@ export class RemoteCalls implements RemoteEvaluator {
   /** The commands of EXEC, and the number of those that this evaluation has begun. */
   #calls: readonly JobCall[] = [];
   #begun = 0;
-  isAvoiding = false;
 
-  constructor(view: TransactionView, groupOf: (key: string) => GroupId) {
-    this.#view = view;
+  constructor(source: FetchedKeys, writes: WriteSet, groupOf: (key: string) => GroupId) {
+    this.#source = source;
+    this.#writes = writes;
     this.#groupOf = groupOf;
   }
 
@@ -121,19 +107,25 @@ export class RemoteCalls implements RemoteEvaluator {
     this.#answers.length = 0;
   }
 
-  remoteRequestsFor(thrown: unknown): readonly RemoteRequest[] {
+  /**
+   * The remote requests that must be answered for an evaluation that threw this exception. Call it before the rollback.
+   */
+  remoteRequestsFor(thrown: unknown, protocol: Protocol): readonly RemoteRequest[] {
     if (thrown instanceof NotAnswered) return thrown.remoteRequests;
     if (!(thrown instanceof ElementsNotFetched)) return [];
-    const short = thrown.names.filter((name) => this.#view.isShort(name));
+    const short = thrown.names.filter((name) => this.#isShort(name));
     const long = thrown.names.filter((name) => !short.includes(name));
+    const elementsOf = (kind: 'elements' | 'copy', names: readonly KeyName[]): RemoteRequest => ({
+      kind,
+      names,
+      written: this.#readWritten(names),
+      protocol,
+      calls: [],
+    });
     return [
-      ...[...keysByGroup(short, this.#groupOf).values()].map((names) => this.#elementsOf('elements', names)),
-      ...long.map((name) => ({ ...this.#elementsOf('copy', [name]), isIndexed: thrown.isIndexed })),
+      ...[...keysByGroup(short, this.#groupOf).values()].map((names) => elementsOf('elements', names)),
+      ...long.map((name) => ({ ...elementsOf('copy', [name]), isIndexed: thrown.isIndexed })),
     ];
-  }
-
-  #elementsOf(kind: 'elements' | 'copy', names: readonly KeyName[]): RemoteRequest {
-    return { kind, names, written: this.#view.readWritten(names), protocol: this.#view.protocol, calls: [] };
   }
 
   /** Stores the answer to a remote request. */
@@ -142,7 +134,7 @@ export class RemoteCalls implements RemoteEvaluator {
     if (kind === 'elements') {
       names.forEach((name, i) => {
         const found = writes.find((write) => isSameName(write, name));
-        this.#view.fetchedBlob(name, written[i] ?? null, found?.object ?? null);
+        this.#source.addElements(name, written[i] ?? null, found?.object ?? null);
       });
       return;
     }
@@ -165,29 +157,30 @@ export class RemoteCalls implements RemoteEvaluator {
     });
   }
 
-  run(command: DataCommand, args: Args, through: View): Reply {
-    const at = through === this.#view ? this.#begun++ : -1;
-    const sent = { name: command.name, argv: args.argv, database: args.database };
-    const names = this.#elementKeys(command, sent);
-    if (names.length === 0) return command.run(through, args);
-    if (!this.#isOfOnePartition(names)) return this.#runAcross(command, { args, sent, names }, through);
+  /** Runs a command on the view, or in the partition of its elements. */
+  run(view: Overlay, runnable: Runnable, args: Args): Reply {
+    // The commands of a script are not among those of EXEC.
+    const at = this.#calls[this.#begun]?.argv === args.argv ? this.#begun++ : -1;
+    const command = dataCommandsByName.get(runnable.name);
+    const sent = { name: runnable.name, argv: args.argv, database: args.database };
+    const names = command === undefined ? [] : this.#elementKeys(command, sent);
+    if (command === undefined || names.length === 0) return runnable.run(view, args);
+    if (!this.#isOfOnePartition(names)) return this.#runAcross(command, { args, sent, names }, view);
     const mayCallAgain = this.#remoteRequestCount < CALLS_BEFORE_ELEMENTS_MAX;
-    if (!mayCallAgain && names.every((name) => this.#view.isShort(name))) return command.run(through, args);
-    return this.#send(sent, names, { through, at });
+    if (!mayCallAgain && names.every((name) => this.#isShort(name))) return command.run(view, args);
+    return this.#send(sent, names, { view, at });
   }
 
   /** The keys of the command if it needs elements from another partition; otherwise none. */
   #elementKeys(command: DataCommand, { argv, database }: SentCall): readonly KeyName[] {
-    if (!GROUPS.has(command.group) || HEAD_IS_ENOUGH.has(command.name) || command.hiddenKeys.length > 0) return [];
-    // The key in the other database is not among those that are sent along, and a swap may have changed its number.
-    if (command.name === 'MOVE' || (command.name === 'COPY' && argv.length > COPY_WORDS_WITHOUT_DB_MAX)) return [];
+    if (!command.runsAtElements(argv)) return [];
     const namespace = keyNamespace(command, database);
     const names: KeyName[] = [];
     for (const i of keyIndices(command, argv)) {
       const key = mustExist(argv[i], 'a key is an argument').toString('latin1');
       if (!names.some((name) => name.key === key)) names.push({ namespace, key });
     }
-    return names.some((name) => this.#view.holdsHead(name.namespace, name.key)) ? names : [];
+    return names.some((name) => this.#holdsHead(name)) ? names : [];
   }
 
   #isOfOnePartition(names: readonly KeyName[]): boolean {
@@ -199,19 +192,19 @@ export class RemoteCalls implements RemoteEvaluator {
   #send(
     sent: SentCall,
     names: readonly KeyName[],
-    { through, at }: { readonly through: View; readonly at: number },
+    { view, at }: { readonly view: Overlay; readonly at: number },
   ): Reply {
-    this.#view.readWritten(names);
+    this.#readWritten(names);
     const answer = this.#answers[this.#used];
-    if (answer === undefined || !this.#isAnswerTo(answer, sent, through.protocol)) {
+    if (answer === undefined || !this.#isAnswerTo(answer, sent, view.protocol)) {
       this.#answers.length = this.#used;
-      throw new NotAnswered(this.#remoteRequest(sent, names, { protocol: through.protocol, at }));
+      throw new NotAnswered(this.#remoteRequest(sent, names, { view, at }));
     }
     this.#used++;
     if (answer.at === 0) this.#remoteRequestCount++;
-    for (const change of answer.changes) this.#view.changed(change, change.written);
+    for (const change of answer.changes) this.#writes.extend(change, change.written);
     for (const event of answer.events) {
-      this.#view.outbox.add(isKeyEvent(event) ? { ...event, database: this.#view.databaseOf(event.database) } : event);
+      view.outbox.add(isKeyEvent(event) ? { ...event, database: view.databaseOf(event.database) } : event);
     }
     if (answer.reply instanceof ErrorReply) throw new ReplyError(answer.reply);
     return answer.reply;
@@ -227,7 +220,7 @@ export class RemoteCalls implements RemoteEvaluator {
       asked.argv.every((word, i) => word.equals(argv[i] as Buffer));
     if (!isSameCall || at > 0) return isSameCall;
     // The commands after the first one were evaluated on top of it.
-    const written = this.#view.readWritten(remoteRequest.names);
+    const written = this.#readWritten(remoteRequest.names);
     return remoteRequest.names.every((key, i) => isSameChange(key, written[i], remoteRequest.written[i]));
   }
 
@@ -235,46 +228,47 @@ export class RemoteCalls implements RemoteEvaluator {
   #remoteRequest(
     first: SentCall,
     names: readonly KeyName[],
-    { protocol, at }: { readonly protocol: Protocol; readonly at: number },
+    { view, at }: { readonly view: Overlay; readonly at: number },
   ): RemoteRequest {
     const all = [...names];
     const calls = [copied(first)];
     for (let next = at + 1; at !== -1 && next < this.#calls.length && calls.length < CALLS_AT_ONCE_MAX; next++) {
       const { command, argv, database } = mustExist(this.#calls[next], 'a command is left');
-      const sent = { name: command.name, argv, database: this.#view.namespaceOf(database) };
+      const sent = { name: command.name, argv, database: view.namespaceOf(database) };
       const own = this.#elementKeys(command, sent);
       const isAlong =
-        own.length > 0 && this.#isOfOnePartition([...names, ...own]) && own.every((name) => this.#view.has(name));
+        own.length > 0 && this.#isOfOnePartition([...names, ...own]) && own.every((name) => this.#source.has(name));
       if (!isAlong) break;
       for (const name of own) if (!all.some((known) => isSameName(known, name))) all.push(name);
       calls.push(sent);
     }
-    return { kind: 'calls', names: all, written: this.#view.readWritten(all), protocol, calls };
+    return { kind: 'calls', names: all, written: this.#readWritten(all), protocol: view.protocol, calls };
   }
 
   /** Keys in several partitions, and at least one holds a large collection. */
   #runAcross(
     command: DataCommand,
     { args, sent, names }: { readonly args: Args; readonly sent: SentCall; readonly names: readonly KeyName[] },
-    through: View,
+    view: Overlay,
   ): Reply {
-    const { perKey } = command;
-    if (perKey !== null) return takeSteps(through, this.#keySteps(perKey, { args, sent }, through));
-    const isMove = MOVES.has(command.name);
-    if (!isMove && !FROM_FIRST.has(command.name)) return this.#runOverElements(command, { args, names }, through);
-    const start = this.#view.savepoint();
-    this.isAvoiding = true;
+    const { perKey, byKey } = command;
+    if (perKey !== null) return takeSteps(view, this.#keySteps(perKey, { args, sent }, view));
+    if (byKey === null) return this.#runOverElements(command, { args, names }, view);
+    const start = view.savepoint();
+    this.#source.hidesElements = true;
     try {
       // This validates the request, and blocks if there is nothing to pop.
-      return command.run(through, args);
+      return command.run(view, args);
     } catch (thrown) {
       if (!(thrown instanceof ElementsNotFetched)) throw thrown;
-      this.#view.rollback(start);
-      const key = mustExist(thrown.names[0], 'a key holds the elements').key;
-      this.isAvoiding = false;
-      return isMove ? this.#move(sent, through) : this.#runAt(withKeyAlone(command, sent, key), through);
+      view.rollback(start);
+      const { key } = mustExist(thrown.names[0], 'a key holds the elements');
+      const at = keyIndices(command, sent.argv).find((i) => sent.argv[i]?.toString('latin1') === key);
+      this.#source.hidesElements = false;
+      const call = (name: string, argv: readonly Buffer[]): Reply => this.#runAt({ ...sent, name, argv }, view);
+      return byKey(sent.argv, call, mustExist(at, 'the request names the key'));
     } finally {
-      this.isAvoiding = false;
+      this.#source.hidesElements = false;
     }
   }
 
@@ -285,13 +279,13 @@ export class RemoteCalls implements RemoteEvaluator {
   *#keySteps(
     { requests, join }: PerKey,
     { args, sent: { name, argv: all, database } }: { readonly args: Args; readonly sent: SentCall },
-    through: View,
+    view: Overlay,
   ): InSteps<Reply> {
     const replies: Reply[] = [];
     const remoteRequests: RemoteRequest[] = [];
-    for (const argv of requests(through, args)) {
+    for (const argv of requests(view, args)) {
       try {
-        replies.push(this.#runAt({ name, argv, database }, through));
+        replies.push(this.#runAt({ name, argv, database }, view));
       } catch (thrown) {
         if (thrown instanceof NotAnswered) remoteRequests.push(...thrown.remoteRequests);
         else if (thrown instanceof Unfinished) replies.push(yield* thrown.steps);
@@ -300,7 +294,7 @@ export class RemoteCalls implements RemoteEvaluator {
       }
     }
     if (remoteRequests.length > 0) throw new NotAnswered(...remoteRequests);
-    return join(through, new Args().reset(all, database), replies);
+    return join(view, new Args().reset(all, database), replies);
   }
 
   /**
@@ -310,54 +304,59 @@ export class RemoteCalls implements RemoteEvaluator {
   #runOverElements(
     command: DataCommand,
     { args, names }: { readonly args: Args; readonly names: readonly KeyName[] },
-    through: View,
+    view: Overlay,
   ): Reply {
     try {
-      return command.run(through, args);
+      return command.run(view, args);
     } catch (thrown) {
       if (!(thrown instanceof ElementsNotFetched)) throw thrown;
       const from = names.findIndex((name) => thrown.names.some((needed) => isSameName(name, needed)));
-      const missing = new ElementsNotFetched(...names.slice(from).filter((name) => this.#view.needsElements(name)));
-      missing.isIndexed = thrown.isIndexed;
-      throw missing;
+      const isMissing = (name: KeyName): boolean =>
+        this.#holdsHead(name) && this.#source.loadedAt(name, this.#writtenAt(name)) === null;
+      throw new ElementsNotFetched(names.slice(from).filter(isMissing), thrown.isIndexed);
     }
-  }
-
-  /** Takes an element out of one collection, and puts it into another. */
-  #move({ name, argv, database }: SentCall, through: View): Reply {
-    const [, from, to, third, fourth] = argv as readonly [Buffer, Buffer, Buffer, Buffer, Buffer];
-    const call = (command: string, ...words: readonly Buffer[]): Reply =>
-      this.#runAt({ name: command, argv: [Buffer.from(command), ...words], database }, through);
-    if (name === 'SMOVE') {
-      if (call('SREM', from, third) !== 1) return 0;
-      call('SADD', to, third);
-      return 1;
-    }
-    const isEnds = name === 'LMOVE' || name === 'BLMOVE';
-    const takesFirst = isEnds && isLeft(third);
-    const value = call(takesFirst ? 'LPOP' : 'RPOP', from);
-    const element = typeof value === 'string' ? Buffer.from(value, 'latin1') : (value as Buffer);
-    call(!isEnds || isLeft(fourth) ? 'LPUSH' : 'RPUSH', to, element);
-    return value;
   }
 
   /** Evaluates a single-key command remotely or locally, depending on where its elements are. */
-  #runAt(sent: SentCall, through: View): Reply {
+  #runAt(sent: SentCall, view: Overlay): Reply {
     const command = mustExist(dataCommandsByName.get(sent.name), 'the command exists');
     const names = this.#elementKeys(command, sent);
-    if (names.length > 0) return this.#send(sent, names, { through, at: -1 });
-    return command.run(through, new Args().reset(sent.argv, sent.database));
+    if (names.length > 0) return this.#send(sent, names, { view, at: -1 });
+    return command.run(view, new Args().reset(sent.argv, sent.database));
   }
-}
 
-function isLeft(word: Buffer): boolean {
-  return word.toString('latin1').toUpperCase() === 'LEFT';
-}
+  /** The large collection of a key as the transaction has left it, perhaps without its elements. */
+  headAt(name: KeyName): LargeCollection {
+    const value = this.#valueAt(name);
+    assert(value instanceof LargeCollection, 'the key holds a large collection');
+    return value;
+  }
 
-/** The same request, restricted to one of its keys. */
-function withKeyAlone(command: DataCommand, { name, argv, database }: SentCall, key: string): SentCall {
-  const at = keyIndices(command, argv).find((i) => argv[i]?.toString('latin1') === key);
-  return { name, argv: withOneKey(command, argv, mustExist(at, 'the request names the key')), database };
+  #holdsHead(name: KeyName): boolean {
+    return isHead(this.#valueAt(name));
+  }
+
+  /** True if all that the key holds can be sent at once. */
+  #isShort(name: KeyName): boolean {
+    return !this.#holdsHead(name) || this.headAt(name).bytes <= SENT_COLLECTION_BYTES_MAX;
+  }
+
+  #valueAt(name: KeyName): Value | undefined {
+    const written = this.#writtenAt(name);
+    return (written === null ? this.#source.objectAt(name) : written.object)?.value;
+  }
+
+  #writtenAt({ namespace, key }: KeyName): Written | null {
+    return this.#writes.at(namespace, key);
+  }
+
+  /** The transaction's changes of these keys, which count as read. */
+  #readWritten(names: readonly KeyName[]): readonly (Written | null)[] {
+    const missing = names.filter((name) => !this.#source.has(name));
+    if (missing.length > 0) this.#source.miss(missing);
+    for (const { namespace, key } of names) this.#source.read(namespace, key);
+    return names.map((name) => this.#writtenAt(name));
+  }
 }
 
 /** A local change is made again in each evaluation. */

@@ -14,7 +14,7 @@ import { beginCopy } from './copied-elements.ts';
 import { FETCHED_ELEMENT_BYTES_MAX } from './limits.ts';
 import type { Participants } from './participants.ts';
 import { type Called, calledOf } from './step-replies.ts';
-import type { RemoteRequest } from './remote-evaluator.ts';
+import type { RemoteRequest } from './remote-calls.ts';
 import { writeOf } from './write-encoding.ts';
 
 export class RemoteRequester {
@@ -47,14 +47,15 @@ export class RemoteRequester {
   ): Promise<boolean> {
     const short = remoteRequests.filter(({ kind }) => kind !== 'copy');
     const long = remoteRequests.filter(({ kind }) => kind === 'copy');
-    for (const remoteRequest of long) this.#hold(attempt, attempt.view.headAt(keyOf(remoteRequest)).fullyLoadedBytes);
+    for (const remoteRequest of long)
+      this.#hold(attempt, attempt.view.remote.headAt(keyOf(remoteRequest)).fullyLoadedBytes);
     const [answers, copies] = await Promise.all([
       Promise.all(short.map((remoteRequest) => this.#ask(attempt, remoteRequest))),
       Promise.all(long.map((remoteRequest) => beginCopy(this.#participants, attempt, remoteRequest, this.#newId()))),
     ]);
     if (answers.includes(null) || copies.includes(null)) return false;
     short.forEach((remoteRequest, i) => {
-      attempt.view.remote?.answered(remoteRequest, mustExist(answers[i], 'each remote request has an answer'));
+      attempt.view.remote.answered(remoteRequest, mustExist(answers[i], 'each remote request has an answer'));
     });
     if (copies.length === 0) return true;
     if (!(await copied())) return false;
@@ -65,7 +66,7 @@ export class RemoteRequester {
     long.forEach((remoteRequest, i) => {
       const value = collections[i] ?? null;
       const [written = null] = remoteRequest.written;
-      if (value !== null) attempt.view.fetchedBlob(keyOf(remoteRequest), written, { value, expiresAtMs: 0 });
+      if (value !== null) attempt.view.source.addElements(keyOf(remoteRequest), written, { value, expiresAtMs: 0 });
     });
     return !collections.includes(null);
   }
@@ -80,7 +81,7 @@ export class RemoteRequester {
       const change = written[i] ?? null;
       return change === null ? [] : [writeOf(name, change)];
     });
-    const request = { id, isConfirmed, term, protocol, checks: view.checksOf(names), writes, calls };
+    const request = { id, isConfirmed, term, protocol, checks: view.source.checksOf(names), writes, calls };
     const reply = await this.#participants.step(group, callSpec, request, { deadlineMs, mark });
     if (reply instanceof ErrorReply) throw new ReplyError(reply);
     return calledOf(reply, calls.length);

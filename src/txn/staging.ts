@@ -12,7 +12,7 @@ import { LargeCollection } from '../values/collections/large.ts';
 import { pack, type PackedCollection } from '../values/collections/packed.ts';
 import type { Attempt } from './attempt.ts';
 import type { Participants } from './participants.ts';
-import { headOf } from './write-encoding.ts';
+import { headOf } from '../partition/evaluate/overlay/heads.ts';
 
 /** A collection with more elements, or more bytes, is sent before the commit. */
 const COMMITTED_ELEMENTS_MAX = 4_000;

@@ -40,7 +40,7 @@ import { withStagedValue } from './staging.ts';
 import { RemoteRequester } from './remote-requester.ts';
 import { fetchedOf, outcomeOf } from './step-replies.ts';
 import type { TransactionView } from './transaction-view.ts';
-import { elementsSize } from './write-encoding.ts';
+import { elementsSize } from '../partition/evaluate/overlay/write-set.ts';
 
 /** A write of more bytes than this determines which partition is the anchor. */
 const LONG_WRITE_BYTES = 64 * 1024;

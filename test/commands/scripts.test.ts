@@ -200,7 +200,7 @@ describe('script commands', () => {
         args: [key()],
         run: (view, args) => {
           const name = args.key();
-          if (view.mayWait) return view.waitFor(args.database, name, view.nowMs + 1_000);
+          if (view.mayWait) return view.waitFor([{ namespace: args.database, key: name }], view.nowMs + 1_000);
           return NULL_ARRAY;
         },
       }),

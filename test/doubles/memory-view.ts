@@ -11,13 +11,13 @@ import { msOfTimestamp, nextTimestamp } from '../../src/base/hlc.ts';
 import type { Timestamp } from '../../src/base/ids.ts';
 import type { Random } from '../../src/base/platform.ts';
 import type { Args } from '../../src/commands/framework/args.ts';
-import type { DataCommand } from '../../src/commands/framework/spec.ts';
 import type { KeyEventName } from '../../src/commands/framework/key-events.ts';
 import type { Publication } from '../../src/commands/framework/publication.ts';
 import type {
   KeyObject,
   PastKey,
   PastView,
+  Runnable,
   RunningScript,
   Savepoint,
   ScanPage,
@@ -28,7 +28,6 @@ import { fail, futureTimestamp, historyGone } from '../../src/resp/errors.ts';
 import type { ErrorReply, Protocol, Reply } from '../../src/resp/reply.ts';
 import { typeOf } from '../../src/values/codec.ts';
 import { fitted, LargeCollection, packAll, unpack, withoutEnded } from '../../src/values/collections/large.ts';
-import type { CollectionType } from '../../src/values/collections/types.ts';
 import { residentBytes } from '../../src/values/memory.ts';
 import { STRING_INLINE_BYTES_MAX } from '../../src/values/string.ts';
 import { DATABASE_COUNT, NAMESPACE_COUNT, type Namespace, VALUE_TYPES, type Value } from '../../src/values/value.ts';
@@ -147,7 +146,11 @@ export class MemoryView implements View {
   protocol: Protocol = 2;
   mayWait = true;
   mayPause = false;
-  isPauseDue = false;
+  /** If set, an evaluation that may pause does so at every chance. */
+  isSliceOver = false;
+  readonly endedUntilMs = 0;
+  readonly keyspace = this;
+  readonly databases = this;
   countsLookups = false;
   script: RunningScript | null = null;
   waits = 0;
@@ -163,6 +166,10 @@ export class MemoryView implements View {
   readonly past = new Log(this);
   /** Last key of each page that was returned; the cursor is the index plus one. */
   readonly #pages: string[] = [];
+
+  get isPauseDue(): boolean {
+    return this.mayPause && this.isSliceOver;
+  }
 
   get wallMs(): number {
     return this.nowMs + this.wallAheadMs;
@@ -200,10 +207,6 @@ export class MemoryView implements View {
   peek(namespace: Namespace, key: string): KeyObject | undefined {
     const stored = this.#live(namespace, key);
     return stored === undefined ? undefined : this.#track(namespace, key, new StoredKey(stored));
-  }
-
-  expect(): void {
-    // All keys are here.
   }
 
   version(namespace: Namespace, key: string): Timestamp {
@@ -257,10 +260,6 @@ export class MemoryView implements View {
       this.past.entries.push({ namespace, key, version: this.#lastTimestamp, value: undefined, expiresAtMs: 0 });
     }
     return isLive;
-  }
-
-  endedUntil(): number {
-    return 0;
   }
 
   element(namespace: Namespace, key: string, name: string): string | undefined {
@@ -336,8 +335,8 @@ export class MemoryView implements View {
     this.#namespaces = this.#namespaces.map((_, namespace) => this.#namespace(exchanged[namespace] ?? namespace));
   }
 
-  run(command: DataCommand, args: Args, through: View = this): Reply {
-    return command.run(through, args);
+  run(command: Runnable, args: Args): Reply {
+    return command.run(this, args);
   }
 
   flush(namespace: Namespace | 'all'): void {
@@ -381,15 +380,10 @@ export class MemoryView implements View {
     throw new Aborted(reply);
   }
 
-  waitFor(namespace: Namespace, key: string, deadlineMs: number): never {
+  waitFor([first]: Parameters<View['waitFor']>[0], deadlineMs: number): never {
     assert(this.mayWait, 'nothing may wait here');
-    throw new Parked(namespace, key, deadlineMs);
-  }
-
-  waitForAny(keys: Parameters<View['waitForAny']>[0], _type: CollectionType | null, deadlineMs: number): never {
-    const [first] = keys;
     assert(first !== undefined, 'a command waits for some key');
-    return this.waitFor(first.namespace, first.key, deadlineMs);
+    throw new Parked(first.namespace, first.key, deadlineMs);
   }
 
   waiterCount(_namespace: Namespace, key: string): number {

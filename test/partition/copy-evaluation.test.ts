@@ -1,11 +1,11 @@
 /** Errors within long reads and writes, which are evaluated on copies. Here all long work pauses wherever it may. */
 import { strict as assert } from 'node:assert';
 import { AssertionFailure } from '../../src/base/assert.ts';
-import { WriteSetView } from '../../src/partition/evaluate/write-set-view.ts';
+import { CopyChanges } from '../../src/partition/evaluate/overlay/copy-changes.ts';
 import { ElementsNotResident } from '../../src/partition/evaluate/evaluation-interrupts.ts';
 import { INTERNAL_ERROR } from '../../src/resp/errors.ts';
 import { LargeCollection } from '../../src/values/collections/large.ts';
-import { FrozenView } from '../../src/partition/evaluate/frozen-view.ts';
+import { Overlay } from '../../src/partition/evaluate/overlay/overlay.ts';
 import { drainPromises } from '../doubles/stepping.ts';
 import { method, type Undo } from '../simulation/planted/patch.ts';
 import { TestLeader } from './leader.ts';
@@ -49,9 +49,9 @@ function throwing(thrown: unknown): () => () => never {
 
 /** Throws after the first step, when only some of the changes are encoded. */
 function breakPreparation(thrown: unknown): Undo {
-  return method(WriteSetView.prototype, 'prepare', (prepare) => {
-    return function* (this: WriteSetView, slotOf) {
-      assert.equal(prepare.call(this, slotOf).next().done, false);
+  return method(CopyChanges.prototype, 'prepare', (prepare) => {
+    return function* (this: CopyChanges, view, slotOf) {
+      assert.equal(prepare.call(this, view, slotOf).next().done, false);
       yield;
       throw thrown;
     };
@@ -68,9 +68,9 @@ describe('an evaluation on copies', () => {
   const write = ['SPOP', 'set', String(POPPED)];
   const places: readonly (readonly [string, readonly string[], (thrown: unknown) => Undo])[] = [
     ['a read copies its keys', read, (thrown) => method(LargeCollection.prototype, 'copy', throwing(thrown))],
-    ['a read runs', read, (thrown) => method(FrozenView.prototype, 'find', throwing(thrown))],
+    ['a read runs', read, (thrown) => method(Overlay.prototype, 'find', throwing(thrown))],
     ['a write copies its keys', write, (thrown) => method(LargeCollection.prototype, 'copy', throwing(thrown))],
-    ['a write runs', write, (thrown) => method(FrozenView.prototype, 'find', throwing(thrown))],
+    ['a write runs', write, (thrown) => method(Overlay.prototype, 'find', throwing(thrown))],
     ['a write encodes its changes', write, breakPreparation],
   ];
   for (const [place, argv, plant] of places) {

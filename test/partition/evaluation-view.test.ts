@@ -142,11 +142,11 @@ class Bench implements EvaluationContext {
         if (held !== undefined) count++;
         if (held !== undefined && held.expiresAtMs !== 0) expiring++;
       }
-      assert.equal(view.keyCount(namespace), count, `keys of namespace ${namespace}`);
+      assert.equal(view.keyspace.keyCount(namespace), count, `keys of namespace ${namespace}`);
       if (namespace >= DATABASE_COUNT) continue;
       const averageTtlMs = expiring === 0 ? 0 : 7;
       assert.deepEqual(
-        view.expiring(namespace),
+        view.keyspace.expiring(namespace),
         { count: expiring, averageTtlMs },
         `keys of namespace ${namespace} that expire`,
       );
@@ -205,7 +205,7 @@ function run(bench: Bench, model: Model, ops: readonly Op[]): void {
       view.rollback(mark.savepoint);
       restore(model, mark.model);
     } else if (one.kind === 'flush') {
-      view.flush(one.namespace);
+      view.databases.flush(one.namespace);
       for (const name of [...model.keys()]) {
         const namespace = Number(name.split(' ', 1)[0]);
         if (one.namespace === 'all' ? namespace < 16 : namespace === one.namespace) model.delete(name);

@@ -75,7 +75,9 @@ describe('leader state', () => {
     for (const key of ['other', 'absent']) {
       leader.submitOwn(key, (view, args) => {
         const found = view.find(args.database, key);
-        return found === undefined ? view.waitFor(args.database, key, view.firstRunMs + 60_000) : 'found';
+        return found === undefined
+          ? view.waitFor([{ namespace: args.database, key: key }], view.firstRunMs + 60_000)
+          : 'found';
       });
     }
     await leader.settle();
@@ -940,7 +942,9 @@ describe('leader state', () => {
     await leader.ask('MSET', 'a', '1', 'b', '1', 'switch', '1');
     leader.submitOwn('keys', (view) => {
       const filter = view.find(0, 'switch') === undefined ? 'a' : 'b';
-      return [...view.scan({ namespace: 0, cursor: 0n, count: 99, filter, matches: (key) => key === filter }).keys];
+      return [
+        ...view.keyspace.scan({ namespace: 0, cursor: 0n, count: 99, filter, matches: (key) => key === filter }).keys,
+      ];
     });
     // Before the page has been read.
     leader.submit('del', ['DEL', 'switch']);

@@ -39,7 +39,7 @@ describe('a key that is not in memory', () => {
     leader.begin();
     leader.submitOwn('undone', (view) => {
       const savepoint = view.savepoint();
-      view.flush(0);
+      view.databases.flush(0);
       view.find(0, 'other');
       view.rollback(savepoint);
       return null;

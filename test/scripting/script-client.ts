@@ -116,7 +116,7 @@ export class ScriptClient {
   /** Commands pause wherever they can, and go on at once. */
   pauseOften(): void {
     this.view.mayPause = true;
-    this.view.isPauseDue = true;
+    this.view.isSliceOver = true;
   }
 }
 

@@ -26,8 +26,8 @@ export const keyspaceSpec: DataCommand = defineCommand({
   args: [],
   arity: -1,
   run: (view, args): Reply => {
-    const { count, averageTtlMs } = view.expiring(args.database);
-    return [view.keyCount(args.database), count, averageTtlMs];
+    const { count, averageTtlMs } = evaluationOf(view).keyspace.expiring(args.database);
+    return [view.keyspace.keyCount(args.database), count, averageTtlMs];
   },
 });
 

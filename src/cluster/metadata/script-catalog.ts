@@ -45,7 +45,7 @@ export const scriptSpecs = {
       const sha = args.text();
       const body = args.value();
       const isNew = view.peek(NAMESPACE, sha) === undefined;
-      if (isNew && view.keyCount(NAMESPACE) >= SCRIPTS_MAX) throw new ReplyError(SCRIPTS_FULL);
+      if (isNew && view.keyspace.keyCount(NAMESPACE) >= SCRIPTS_MAX) throw new ReplyError(SCRIPTS_FULL);
       // Written even if the script exists: every node that has applied this entry certainly has the script.
       view.put(NAMESPACE, sha, body, 0);
       return OK;
@@ -71,7 +71,7 @@ export const scriptSpecs = {
     summary: 'Forgets all scripts; internal',
     flags: ['write', 'no_mandatory_keys'],
     run: (view): Reply => {
-      view.flush(NAMESPACE);
+      view.databases.flush(NAMESPACE);
       return OK;
     },
   }),

@@ -89,7 +89,7 @@ export class Elements {
   /** Elements that expired up to this time may still be in the large collection; 0: there are none. */
   #endedUntil(value: LargeCollection): number {
     if (value.nextFieldExpiryMs === 0) return 0;
-    const nowMs = this.#view.endedUntil(this.#keyRef.namespace, this.#keyRef.key);
+    const nowMs = this.#view.endedUntilMs;
     return value.nextFieldExpiryMs <= nowMs ? nowMs : 0;
   }
 
@@ -395,7 +395,7 @@ function* copySteps(
   end: () => Reply,
 ): InSteps<Reply> {
   const source = view.allElements(from.namespace, from.key);
-  const nowMs = view.endedUntil(from.namespace, from.key);
+  const nowMs = view.endedUntilMs;
   const { type, seed, state } = source;
   view.put(to.namespace, to.key, new LargeCollection(type, { id: '', seed, count: 0, bytes: 0, state }), expiresAtMs);
   for (let at = 0; at < source.count; at++) {

@@ -24,7 +24,7 @@ export interface Wait {
 export function waitForElements(view: View, { keys, type, group, timeoutMs, atOnce = NULL_ARRAY }: Wait): Reply {
   const untilMs = view.firstRunMs + timeoutMs;
   if (view.nowMs >= untilMs) return NULL_ARRAY;
-  return view.mayWait ? view.waitForAny(distinct(keys), type, untilMs, group) : atOnce;
+  return view.mayWait ? view.waitFor(distinct(keys), untilMs, type, group) : atOnce;
 }
 
 function distinct(keyRefs: readonly KeyRef[]): readonly KeyRef[] {

@@ -8,6 +8,7 @@ import { withOneKey } from './key-indices.ts';
 import { NO_KEY, usualKeyUses } from './key-uses.ts';
 import { countedKeys, deriveArity, fixedKeys, keysBehindWords, NO_KEYS, numkeysIndex } from './positions.ts';
 import type {
+  ByKey,
   ArgSpec,
   CommandDefinition,
   CommandFlag,
@@ -60,6 +61,10 @@ export function defineCommand(
     readonly allKeys?: DataCommand['allKeys'];
     readonly script?: DataCommand['script'];
     readonly patternDenial?: DataCommand['patternDenial'];
+    /** 'one key': the same request without the other keys. */
+    readonly byKey?: 'one key' | ByKey;
+    /** Only for exceptions: commands of the groups that work on collections do, unless they have hidden keys. */
+    readonly runsAtElements?: false | ((argv: readonly Buffer[]) => boolean);
     readonly asksEphemeral?: (argv: readonly Buffer[]) => boolean;
     /** Only for exceptions: commands that read keys count, those that change them do not. */
     readonly countsLookups?: boolean;
@@ -75,8 +80,11 @@ export function defineCommand(
   const isSubcommand = name.includes('|');
   const mayRunLongFrom = definition.mayRunLongFrom ?? (complexity === 'O(1)' ? Infinity : 0);
   const isQuickRead = definition.isQuickRead ?? (flags.includes('readonly') && mayRunLongFrom === Infinity);
+  const spec = deriveSpec(definition);
+  const { byKey = null, runsAtElements = COLLECTION_GROUPS.includes(group) && spec.hiddenKeys.length === 0 } =
+    definition;
   return {
-    ...deriveSpec(definition),
+    ...spec,
     mayRunLongFrom,
     isQuickRead,
     mayDetach: COLLECTION_GROUPS.includes(group) && !flags.includes('blocking') && !name.startsWith('%'),
@@ -91,6 +99,8 @@ export function defineCommand(
     allKeys: definition.allKeys ?? null,
     script: definition.script ?? null,
     patternDenial: definition.patternDenial ?? null,
+    byKey: byKey === 'one key' ? (argv, call, at) => call(name, withOneKey(spec, argv, at)) : byKey,
+    runsAtElements: typeof runsAtElements === 'boolean' ? () => runsAtElements : runsAtElements,
     asksEphemeral: definition.asksEphemeral ?? null,
     subcommands: [],
     run: isSubcommand

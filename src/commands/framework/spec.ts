@@ -159,6 +159,16 @@ export type AllKeys =
   | { readonly kind: 'changed' };
 
 /**
+ * Carries out a valid request that takes elements from the key at index `at`, and perhaps gives them to another key, by
+ * requests with one key each. No collection then has to leave its partition.
+ */
+export type ByKey = (
+  argv: readonly Buffer[],
+  call: (name: string, argv: readonly Buffer[]) => Reply,
+  at: number,
+) => Reply;
+
+/**
  * The sender of a command's requests: a client; a node that passes on a script of its client with that client's rights
  * (`%EVAL`, `%FCALL`); or a node for itself.
  */
@@ -180,6 +190,13 @@ export interface DataCommand extends CommandSpec {
    * keys, or null if this request names no such keys.
    */
   readonly patternDenial: ((argv: readonly Buffer[]) => ErrorReply | null) | null;
+  /** Null if the command needs the elements of several keys together. */
+  readonly byKey: ByKey | null;
+  /**
+   * True if a cross-partition transaction may have the request evaluated in the partition of its large collections:
+   * it uses their elements, and no keys that it does not name.
+   */
+  readonly runsAtElements: (argv: readonly Buffer[]) => boolean;
   /** The command's look-ups of keys count as hits and misses in INFO. */
   readonly countsLookups: boolean;
   /**

@@ -1,5 +1,6 @@
 /**
- * The view through which a command reads and changes the keys of one replica, at the leader, synchronously.
+ * The view through which a command reads and changes keys, synchronously. It has two implementations: the leader's own
+ * (partition/evaluate/evaluation-view.ts), and the overlay for all other evaluations (partition/evaluate/overlay/).
  *
  * Any method may throw `NotResident`: the leader then undoes the evaluation, loads the missing keys, and runs the
  * command again from the start. So command code holds no state of its own and never catches `NotResident`.
@@ -12,7 +13,6 @@ import type { WantedRange } from '../../values/collections/name-ranges.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
 import type { Namespace, Value } from '../../values/value.ts';
 import type { Args } from './args.ts';
-import type { DataCommand } from './spec.ts';
 import type { EncodingLimits } from './encoding-limits.ts';
 import type { KeyEventName } from './key-events.ts';
 import type { Publication } from './publication.ts';
@@ -47,7 +47,7 @@ export interface WantedMembers {
   readonly members: WantedRange;
 }
 
-export interface View {
+export interface Time {
   /** Partition time: milliseconds since 1970, decided by the leader, never falls. */
   readonly nowMs: number;
   /**
@@ -61,21 +61,21 @@ export interface View {
   wallAheadOf(namespace: Namespace, key: string): number;
   /** Commit timestamp that a change made now will carry; in a transaction across partitions it is only approximate. */
   readonly timestamp: Timestamp;
-  /** The same, exactly; 0 if it is not known before the commit. */
-  readonly revision: Timestamp;
-  /** Earlier versions of keys. */
-  readonly past: PastView;
-  readonly random: Random;
-  readonly encodingLimits: EncodingLimits;
-  /** Set if the view shows the ephemeral keys and locks (ephemeral.ts). */
-  readonly ephemeral?: EphemeralView | undefined;
-  /** Set if changes go to the disks of one partition. Those of other views are checked when they are prepared. */
-  readonly disks?: DiskView | undefined;
-  /** Protocol of the session that will read the reply. */
-  readonly protocol: Protocol;
+  /** Elements that expire at or before this time may still be in a large collection, and count as absent. 0: none. */
+  readonly endedUntilMs: number;
+}
+
+interface KeyRef {
+  readonly namespace: Namespace;
+  readonly key: string;
+}
+
+/** Keys that the command names. */
+interface Keys {
   /** True while `find` and `peek` count as hits and misses (INFO); set for each command from its spec. */
   countsLookups: boolean;
-
+  /** The version that a change made now will have; 0 if it is not known before the commit. */
+  readonly revision: Timestamp;
   /**
    * The live key, or undefined if absent or expired (an expired one is deleted by this call). Counts as an access,
    * unless the client asked for CLIENT NO-TOUCH.
@@ -88,10 +88,8 @@ export interface View {
    * key.
    */
   touch(namespace: Namespace, key: string, secondsAgo?: number): boolean;
-  /**
-   * These keys, all different, will be looked up: if they must be fetched from other nodes, they are fetched together.
-   */
-  expect(keys: () => readonly { readonly namespace: Namespace; readonly key: string }[]): void;
+  /** Set if keys are fetched from other nodes: these keys, all different, will be looked up, and come together. */
+  expect?(keys: () => readonly KeyRef[]): void;
   /**
    * The version that WATCH remembers, for `isUnchanged`: the last change of a live key, or a timestamp since which the
    * key is absent.
@@ -107,10 +105,10 @@ export interface View {
   put(namespace: Namespace, key: string, value: Value, expiresAtMs: number, forgetsPast?: boolean): void;
   /** Deletes the key; false if there was none. */
   remove(namespace: Namespace, key: string): boolean;
+}
 
-  // Large collections: commands use Elements (elements.ts), which treats small ones alike. The key must hold a large
-  // one.
-
+/** The key must hold a large collection. Commands use Elements (collections/elements.ts), which treats all alike. */
+interface LargeElements {
   /** The payload of an element; undefined if there is none, or if it has expired. */
   element(namespace: Namespace, key: string, name: string): string | undefined;
   /**
@@ -118,85 +116,58 @@ export interface View {
    */
   allElements(namespace: Namespace, key: string, wanted?: WantedElements): LargeCollection;
   /**
-   * Elements that expire at or before this time may still be in a large collection, and count as absent. 0: there are
-   * none. Nothing expires in the course of a cross-partition transaction.
-   */
-  endedUntil(namespace: Namespace, key: string): number;
-  /**
    * Sets an element, or removes it (undefined). Returns the collection as it is now. It may be left empty: then the
    * caller removes the key.
    */
   setElement(namespace: Namespace, key: string, name: string, payload: string | undefined): LargeCollection;
   /** Sets the state of the collection. */
   setElementState(namespace: Namespace, key: string, state: string): LargeCollection;
+}
 
-  /**
-   * Scripts and EXEC call it before a command that reads or changes all keys. It aborts the evaluation if the view does
-   * not cover all partitions.
-   */
-  beforeAllKeys(): void;
-  /** Some live key of the namespace, each about as likely as any other; undefined if there is none. */
-  randomKey(namespace: Namespace): string | undefined;
-
-  /** Live and not yet collected keys in the database, as DBSIZE counts. */
-  keyCount(namespace: Namespace): number;
-  /** The number of keys with an expiry, and their average time to live in ms, from a sample. */
-  expiring(database: Namespace): { readonly count: number; readonly averageTtlMs: number };
-  /** Keys of a namespace in scan order; see ScanRequest. */
-  scan(request: ScanRequest): ScanPage;
-  /**
-   * The namespace that holds the keys of a database, by the database's number. It stays the same during an evaluation
-   * until `swap`.
-   */
+export interface DatabaseNames {
+  /** The namespace that holds the keys of a database, by the database's number. Only a swap changes it. */
   namespaceOf(database: number): Namespace;
   /** The number of the database whose keys the namespace holds. */
   databaseOf(namespace: Namespace): number;
-  /** Exchanges what two database numbers mean. O(1). */
+}
+
+/** Reads of keys that the command does not name. */
+export interface Keyspace {
+  /** Live and not yet collected keys in the database, as DBSIZE counts. */
+  keyCount(namespace: Namespace): number;
+  /** Keys of a namespace in scan order; see ScanRequest. */
+  scan(request: ScanRequest): ScanPage;
+  /** Some live key of the namespace, each about as likely as any other; undefined if there is none. */
+  randomKey(namespace: Namespace): string | undefined;
+  /** Set at a leader: the number of keys with an expiry, and their average time to live in ms, from a sample. */
+  expiring?(database: Namespace): { readonly count: number; readonly averageTtlMs: number };
+}
+
+/** Changes of whole databases, in O(1). */
+export interface Databases {
+  /** Exchanges what two database numbers mean. */
   swap(first: number, second: number): void;
-  /** Deletes all keys of one database, or of all sixteen. O(1). Locks and sequences stay. */
+  /** Deletes all keys of one database, or of all sixteen. Locks and sequences stay. */
   flush(namespace: Namespace | 'all'): void;
+}
 
-  /**
-   * Runs a command of EXEC or of a script; `through`: the view that the command sees. In a transaction across
-   * partitions, it may be carried out where its keys lie.
-   */
-  run(command: DataCommand, args: Args, through?: View): Reply;
+/** Not every view has these. Asking for one that it lacks ends the command, usually with a ReplyError. */
+export interface Capabilities {
+  readonly keyspace: Keyspace;
+  readonly databases: Databases;
+  /** Earlier versions of keys. */
+  readonly past: PastView;
+}
 
-  /** The script in the middle of which the evaluation has paused; null if it is not within a script. */
-  script: RunningScript | null;
-
-  /** False if the evaluation must finish without pausing. */
-  readonly mayPause: boolean;
-  /** The evaluation has held the thread for long enough: it continues in a later tick (steps.ts). */
-  readonly isPauseDue: boolean;
-
-  /** Marks the present state; `rollback` returns to it. Used around the commands inside EXEC and scripts. */
-  savepoint(): Savepoint;
-  rollback(savepoint: Savepoint): void;
-  /** The message is sent once the changes of the request have committed; never if they are undone. */
-  publish(publication: Publication): void;
-  /**
-   * Notifies subscribers of what has happened to a key (key-events.ts), as `publish` does. Costs one comparison while
-   * nobody wants such events. The view itself emits `new`, `expired` and `keymiss`.
-   */
-  notify(event: KeyEventName, namespace: Namespace, key: string): void;
-  /** Aborts the whole request with this error, EXEC and scripts included: nothing of it is applied. */
-  abort(reply: ErrorReply): never;
-
-  /** Parks the command until `key` changes or `deadlineMs` (partition time) passes, then evaluates it again. */
-  waitFor(namespace: Namespace, key: string, deadlineMs: number): never;
-  /**
-   * The same until one of these keys, which are all different, holds a collection of this type; null: until any change.
-   * `group`: see Wait. A view that evaluates the command again at each change needs no such hint.
-   */
-  waitForAny(
-    keys: readonly { readonly namespace: Namespace; readonly key: string }[],
-    type: CollectionType | null,
-    deadlineMs: number,
-    group?: string,
-  ): never;
+/** What blocking commands need. */
+interface Waiting {
   /** False inside EXEC and scripts: a command that would wait replies there as if it had timed out. */
-  readonly mayWait: boolean;
+  mayWait: boolean;
+  /**
+   * Parks the command until one of these keys, which are all different, changes or `deadlineMs` (partition time)
+   * passes, then evaluates it again. `type`: only a collection of this type ends the wait. `group`: see Wait.
+   */
+  waitFor(keys: readonly KeyRef[], deadlineMs: number, type?: CollectionType | null, group?: string): never;
   /** Evaluations of this request that ended in `waitFor` before this one; 0 on the first run. */
   readonly waits: number;
   /**
@@ -212,9 +183,56 @@ export interface View {
   waiterCount(namespace: Namespace, key: string): number;
 }
 
+/** A command, as far as a view needs to know it. */
+export interface Runnable {
+  readonly name: string;
+  readonly run: (view: View, args: Args) => Reply;
+}
+
+/** What EXEC and scripts need to run commands of their own. */
+interface Nesting {
+  /** In a transaction across partitions, the command may be carried out where its keys lie. */
+  run(command: Runnable, args: Args): Reply;
+  /** Call it before a command that concerns all keys. It aborts the evaluation if the view lacks some partitions. */
+  beforeAllKeys(): void;
+  /** Marks the present state; `rollback` returns to it. */
+  savepoint(): Savepoint;
+  rollback(savepoint: Savepoint): void;
+  /** The script in the middle of which the evaluation has paused; null if it is not within a script. */
+  script: RunningScript | null;
+}
+
+/** The request that is being evaluated. */
+interface Request {
+  /** Protocol of whoever will read the reply. */
+  protocol: Protocol;
+  /** False if the command must finish without pausing. */
+  mayPause: boolean;
+  /** The evaluation has held the thread for long enough: it continues in a later tick (steps.ts). */
+  readonly isPauseDue: boolean;
+  /** The message is sent once the changes of the request have committed; never if they are undone. */
+  publish(publication: Publication): void;
+  /**
+   * Notifies subscribers of what has happened to a key (key-events.ts), as `publish` does. Costs one comparison while
+   * nobody wants such events. The view itself emits `new`, `expired` and `keymiss`.
+   */
+  notify(event: KeyEventName, namespace: Namespace, key: string): void;
+  /** Aborts the whole request with this error, EXEC and scripts included: nothing of it is applied. */
+  abort(reply: ErrorReply): never;
+}
+
+export interface View extends Time, Keys, LargeElements, DatabaseNames, Capabilities, Waiting, Nesting, Request {
+  readonly random: Random;
+  readonly encodingLimits: EncodingLimits;
+  /** Set if the view shows the ephemeral keys and locks (ephemeral.ts). */
+  readonly ephemeral?: EphemeralView | undefined;
+  /** Set if changes go to the disks of one partition. Those of other views are checked when they are prepared. */
+  readonly disks?: DiskView | undefined;
+}
+
 export interface DiskView {
   /** The error for a command that the free space does not allow; null if it may run. */
-  refusalOf(command: DataCommand): ErrorReply | null;
+  refusalOf(command: { readonly name: string; readonly flags: readonly string[] }): ErrorReply | null;
   /** Aborts the whole request with this error, and rolls back all its changes. */
   abort(refusal: ErrorReply): never;
 }
@@ -270,7 +288,7 @@ export interface PastView {
   revision(namespace: Namespace, key: string, revision: Timestamp): PastKey | undefined;
   /** Versions of the key that are kept, the newest first, deletions among them; at most `count`. */
   history(namespace: Namespace, key: string, count: number): readonly PastKey[];
-  /** As `View.scan`, for the keys that existed at a timestamp. */
+  /** As `Keyspace.scan`, for the keys that existed at a timestamp. */
   scanAt(request: ScanRequest, at: Timestamp): ScanPage;
   /** The oldest timestamp at which every key can be read. */
   readonly floor: Timestamp;

@@ -142,6 +142,7 @@ function defineTtl(form: TtlForm): DataCommand {
     flags: ['readonly', 'fast'],
     tellsTimeFrom: 0,
     args: [key()],
+    runsAtElements: false,
     run: (view, args): Reply => {
       const name = args.key();
       const object = view.peek(args.database, name);

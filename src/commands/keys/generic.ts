@@ -45,6 +45,7 @@ function defineDelete(spec: {
     flags: spec.isFast ? ['write', 'fast'] : ['write'],
     keyUses: [REMOVES],
     args: [many(key())],
+    runsAtElements: false,
     run: (view, args): Reply => {
       let count = 0;
       const take = (): void => {
@@ -75,6 +76,7 @@ const exists = defineCommand({
   flags: ['readonly', 'fast'],
   keyUses: [INSPECTS],
   args: [many(key())],
+  runsAtElements: false,
   run: (view, args): Reply => {
     let count = 0;
     const take = (): void => {
@@ -93,6 +95,7 @@ const touch = defineCommand({
   flags: ['readonly', 'fast'],
   keyUses: [INSPECTS],
   args: [many(key())],
+  runsAtElements: false,
   run: (view, args): Reply => {
     let count = 0;
     const take = (): void => {
@@ -113,6 +116,7 @@ const type = defineCommand({
   flags: ['readonly', 'fast'],
   keyUses: [INSPECTS],
   args: [key()],
+  runsAtElements: false,
   run: (view, args): Reply => {
     const object = view.peek(args.database, args.key());
     return object === undefined ? NONE : new Status(typeOf(object.value));
@@ -173,6 +177,8 @@ const copy = defineCommand({
     optional(after('DB', integer('destination-db'))),
     optional(token('REPLACE')),
   ],
+  // A key in another database is not named: `COPY source destination REPLACE` is the longest form without one.
+  runsAtElements: (argv) => argv.length <= 4,
   run: (view, args): Reply => {
     const from = args.key();
     const to = args.key();
@@ -219,6 +225,8 @@ const moveCommand = defineCommand({
   complexity: 'O(1)',
   flags: ['write', 'fast'],
   args: [key(), integer('db')],
+  // The key in the other database is not named.
+  runsAtElements: false,
   run: (view, args): Reply => {
     const name = args.key();
     const database = readNamespace(view, args);
@@ -247,7 +255,7 @@ const dbsize = defineCommand({
   flags: ['readonly', 'fast'],
   args: [],
   allKeys: { kind: 'joined', join: (replies) => replies.reduce<number>((sum, reply) => sum + Number(reply), 0) },
-  run: (view, args): Reply => view.keyCount(args.database),
+  run: (view, args): Reply => view.keyspace.keyCount(args.database),
 });
 
 const flushType = optional(oneOf('flush-type', token('ASYNC'), token('SYNC')));
@@ -299,7 +307,7 @@ const swapdb = defineCommand({
     const second = readSwapped(args, INVALID_SECOND_DB);
     if (view.ephemeral !== undefined || [first, second].includes(EPHEMERAL_DATABASE)) return fail(CROSS_CLASS);
     if (![first, second].every((number) => number >= 0 && number < DATABASE_COUNT)) return fail(DB_OUT_OF_RANGE);
-    if (first !== second) view.swap(first, second);
+    if (first !== second) view.databases.swap(first, second);
     return OK;
   },
 });
@@ -312,7 +320,7 @@ function readSwapped(args: Args, error: ErrorReply): number {
 function flush(view: View, args: Args, target: Namespace | 'all'): Reply {
   if (args.remaining > 1) fail(SYNTAX_ERROR);
   if (args.remaining === 1 && !args.maybeToken('ASYNC') && !args.maybeToken('SYNC')) fail(SYNTAX_ERROR);
-  view.flush(target);
+  view.databases.flush(target);
   return OK;
 }
 

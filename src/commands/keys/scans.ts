@@ -110,7 +110,7 @@ const scan = defineCommand({
   allKeys: { kind: 'paged', cursorAt: 1, isPerMaster: true },
   run: (view, args): Reply => {
     const { type, ...options } = readScanOptions(args, true);
-    const page = view.scan({ namespace: args.database, ...options, ...(type === undefined ? {} : { type }) });
+    const page = view.keyspace.scan({ namespace: args.database, ...options, ...(type === undefined ? {} : { type }) });
     return [String(page.next), page.keys];
   },
 });
@@ -130,8 +130,13 @@ const keys = defineCommand({
   },
   run: (view, args): Reply => {
     const glob = args.text();
-    return view.scan({ namespace: args.database, cursor: 0n, count: Infinity, matches: globOf(glob), filter: glob })
-      .keys;
+    return view.keyspace.scan({
+      namespace: args.database,
+      cursor: 0n,
+      count: Infinity,
+      matches: globOf(glob),
+      filter: glob,
+    }).keys;
   },
 });
 
@@ -151,7 +156,7 @@ const randomkey = defineCommand({
       return found[random.u32() % found.length] ?? null;
     },
   },
-  run: (view, args): Reply => view.randomKey(args.database) ?? null,
+  run: (view, args): Reply => view.keyspace.randomKey(args.database) ?? null,
 });
 
 export const scanCommands = [scan, keys, randomkey];

@@ -207,7 +207,7 @@ const scan = defineCommand({
     const matches = (name: string): boolean => name.startsWith(start);
     const filter = `${start.replace(/[*?[\\]/g, '\\$&')}*`;
     const request = { namespace: args.database, cursor, count: count ?? HISTORY_COUNT_DEFAULT, matches, filter };
-    const page = at === null ? view.scan(request) : view.past.scanAt(request, at);
+    const page = at === null ? view.keyspace.scan(request) : view.past.scanAt(request, at);
     return [String(page.next), page.keys];
   },
 });

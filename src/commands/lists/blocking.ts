@@ -10,7 +10,7 @@ import type { View } from '../framework/view.ts';
 import { blockedMsOf, readTimeoutMs } from '../framework/waiting-time.ts';
 import { popOne } from './push-pop.ts';
 import { findList, type Side } from './list.ts';
-import { type Move, moveElement, popFromFirst, readMove, readListPop, side } from './moves.ts';
+import { type Move, moveByKey, moveElement, popFromFirst, readMove, readRotation, readListPop, side } from './moves.ts';
 
 function definePop(name: string, summary: string, from: Side): DataCommand {
   return defineCommand({
@@ -25,6 +25,7 @@ function definePop(name: string, summary: string, from: Side): DataCommand {
     args: [many(key()), double('timeout')],
     waitMsOf: blockedMsOf(-1),
     aboutOne: 'one key',
+    byKey: 'one key',
     run: (view, args): Reply => {
       const keys: KeyRef[] = [];
       while (args.remaining > 1) keys.push(readKeyRef(args));
@@ -64,6 +65,7 @@ const blmove = defineCommand({
   keyUses: [TAKES, EXTENDS],
   args: [key('source'), key('destination'), side('wherefrom'), side('whereto'), double('timeout')],
   waitMsOf: blockedMsOf(-1),
+  byKey: moveByKey(readMove),
   run: (view, args): Reply => {
     const move = readMove(args);
     return moveOrWait(view, move, readTimeoutMs(args.bytes()));
@@ -80,8 +82,9 @@ const brpoplpush = defineCommand({
   keyUses: [TAKES, EXTENDS],
   args: [key('source'), key('destination'), double('timeout')],
   waitMsOf: blockedMsOf(-1),
+  byKey: moveByKey(readRotation),
   run: (view, args): Reply => {
-    const move: Move = { from: readKeyRef(args), to: readKeyRef(args), fromSide: 'RIGHT', toSide: 'LEFT' };
+    const move = readRotation(args);
     return moveOrWait(view, move, readTimeoutMs(args.bytes()));
   },
 });
@@ -97,6 +100,7 @@ const blmpop = defineCommand({
   args: [double('timeout'), integer('numkeys'), many(key()), side('where'), optional(after('COUNT', integer('count')))],
   waitMsOf: blockedMsOf(1),
   aboutOne: 'one key',
+  byKey: 'one key',
   run: (view, args): Reply => {
     const timeout = args.bytes();
     const pop = readListPop(args);

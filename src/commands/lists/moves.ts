@@ -1,9 +1,9 @@
 /** LMOVE, RPOPLPUSH and LMPOP (t_list.c, Redis 7.2). */
 import { fail, SYNTAX_ERROR } from '../../resp/errors.ts';
 import { NULL_ARRAY, type Reply } from '../../resp/reply.ts';
-import type { Args } from '../framework/args.ts';
+import { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
-import type { ArgSpec } from '../framework/spec.ts';
+import type { ArgSpec, ByKey } from '../framework/spec.ts';
 import { type KeyRef, readKeyRef } from '../collections/elements.ts';
 import { after, integer, key, many, oneOf, optional, token } from '../framework/grammar.ts';
 import { EXTENDS, TAKES } from '../framework/key-uses.ts';
@@ -53,6 +53,24 @@ export function readMove(args: Args): Move {
   return { from: readKeyRef(args), to: readKeyRef(args), fromSide: readSide(args), toSide: readSide(args) };
 }
 
+/** `source destination` */
+export function readRotation(args: Args): Move {
+  return { from: readKeyRef(args), to: readKeyRef(args), fromSide: 'RIGHT', toSide: 'LEFT' };
+}
+
+/** A move as a pop followed by a push. */
+export function moveByKey(read: (args: Args) => Move): ByKey {
+  return (argv, call) => {
+    const { fromSide, toSide } = read(new Args().reset(argv, 0));
+    const [, from, to] = argv as readonly [Buffer, Buffer, Buffer];
+    const pop = fromSide === 'LEFT' ? 'LPOP' : 'RPOP';
+    const push = toSide === 'LEFT' ? 'LPUSH' : 'RPUSH';
+    const value = call(pop, [Buffer.from(pop), from]);
+    call(push, [Buffer.from(push), to, typeof value === 'string' ? Buffer.from(value, 'latin1') : (value as Buffer)]);
+    return value;
+  };
+}
+
 const lmove = defineCommand({
   name: 'LMOVE',
   group: 'list',
@@ -62,6 +80,7 @@ const lmove = defineCommand({
   flags: ['write', 'denyoom'],
   keyUses: [TAKES, EXTENDS],
   args: [key('source'), key('destination'), side('wherefrom'), side('whereto')],
+  byKey: moveByKey(readMove),
   run: (view, args): Reply => moveElement(view, readMove(args)) ?? null,
 });
 
@@ -74,8 +93,8 @@ const rpoplpush = defineCommand({
   flags: ['write', 'denyoom'],
   keyUses: [TAKES, EXTENDS],
   args: [key('source'), key('destination')],
-  run: (view, args): Reply =>
-    moveElement(view, { from: readKeyRef(args), to: readKeyRef(args), fromSide: 'RIGHT', toSide: 'LEFT' }) ?? null,
+  byKey: moveByKey(readRotation),
+  run: (view, args): Reply => moveElement(view, readRotation(args)) ?? null,
 });
 
 export function readListPop(args: Args): MultiPop<Side> {
@@ -100,6 +119,7 @@ const lmpop = defineCommand({
   flags: ['write'],
   keyUses: [TAKES],
   args: [integer('numkeys'), many(key()), side('where'), optional(after('COUNT', integer('count')))],
+  byKey: 'one key',
   run: (view, args): Reply => popFromFirst(view, readListPop(args)) ?? NULL_ARRAY,
 });
 

@@ -69,7 +69,7 @@ const acquire = defineCommand({
     const claim = readClaim(args, 'KAHUNA.LOCK|ACQUIRE', view.nowMs);
     const obstacleUntilMs = obstacle(view, resource, claim.owner);
     if (obstacleUntilMs === null) return grant(view, resource, claim);
-    if (mayStillWait(view, claim)) view.waitFor(LOCK_NAMESPACE, resource, wakeTime(view, claim, obstacleUntilMs));
+    if (mayStillWait(view, claim)) waitForLock(view, resource, wakeTime(view, claim, obstacleUntilMs));
     return null;
   },
 });
@@ -97,7 +97,7 @@ const macquire = defineCommand({
     for (const resource of resources) {
       const obstacleUntilMs = obstacle(view, resource, claim.owner);
       if (obstacleUntilMs === null) continue;
-      if (mayStillWait(view, claim)) view.waitFor(LOCK_NAMESPACE, resource, wakeTime(view, claim, obstacleUntilMs));
+      if (mayStillWait(view, claim)) waitForLock(view, resource, wakeTime(view, claim, obstacleUntilMs));
       return NULL_ARRAY;
     }
     return resources.map((resource) => grant(view, resource, claim));
@@ -195,7 +195,7 @@ const list = defineCommand({
   run: (view, args): Reply => {
     if (view.ephemeral !== undefined) args.reset(args.argv.slice(0, -1), args.database).skip(1);
     const { cursor, count, matches, filter } = readScanOptions(args, false);
-    const page = view.scan({ namespace: LOCK_NAMESPACE, cursor, count, matches, filter });
+    const page = view.keyspace.scan({ namespace: LOCK_NAMESPACE, cursor, count, matches, filter });
     const held = page.keys.filter((resource) => {
       const lock = findLock(view, resource);
       return lock !== undefined && isHeld(view, resource, lock);
@@ -327,6 +327,10 @@ function obstacle(view: View, resource: string, owner: string): number | null {
   }
   const wouldOvertake = view.waits === 0 && view.waiterCount(LOCK_NAMESPACE, resource) > 0;
   return wouldOvertake ? view.nowMs + QUEUE_RECHECK_MS : null;
+}
+
+function waitForLock(view: View, key: string, deadlineMs: number): never {
+  return view.waitFor([{ namespace: LOCK_NAMESPACE, key }], deadlineMs);
 }
 
 function mayStillWait(view: View, claim: Claim): boolean {

@@ -2,10 +2,10 @@
  * Runs scripts and functions at the leader, over the same view as any command. Hot path: EVALSHA (benchmark:
  * compat/bench).
  *
- * Scripts run their commands through a view of their own, in which nothing waits and replies take the protocol that the
- * script chose. A script that runs long pauses between two instructions, and continues in a later tick of the event
- * loop (steps.ts). A command that fails is undone by itself and the script continues; a key that is not resident aborts
- * the whole run, which is evaluated again from the start. A script that exceeds a limit is undone as a whole.
+ * The commands of a script neither wait nor pause, and their replies take the protocol that the script chose. A script
+ * that runs long pauses between two instructions, and continues in a later tick of the event loop (steps.ts). A command
+ * that fails is undone by itself and the script continues; a key that is not resident aborts the whole run, which is
+ * evaluated again from the start. A script that exceeds a limit is undone as a whole.
  *
  * Scripts may touch keys that they did not declare. Each call is checked against the rights of the user who sent the
  * request, unless that user is unrestricted.
@@ -40,7 +40,6 @@ import { mustHaveHeadroom, mustHaveHeadroomToGoOn } from '../framework/capacity.
 import { isOfOtherClass } from '../framework/ephemeral.ts';
 import type { ScriptCaller } from '../framework/script-caller.ts';
 import { CommandLookup, type NodeCommand, type ScriptEntry } from './script-lookup.ts';
-import { ScriptView } from './script-view.ts';
 import { type Steps, Unfinished } from '../framework/steps.ts';
 import { NotResident, type RunningScript, type ScriptKind, type View } from '../framework/view.ts';
 
@@ -125,7 +124,6 @@ export interface Script {
 
 class ScriptRunner implements ScriptRun, Steps, RunningScript {
   readonly #options: ScriptRunnerOptions;
-  readonly #view = new ScriptView();
   readonly #args = new Args();
   readonly #entries: CommandLookup;
   #request: View | null = null;
@@ -156,6 +154,10 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
     this.#entries = entries;
   }
 
+  get #view(): View {
+    return mustExist(this.#request, 'a script uses its view only while it runs');
+  }
+
   run(view: View, database: Namespace, script: Script): Reply {
     const { argv, keyCount } = script;
     this.name = script.name;
@@ -170,7 +172,6 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
     this.#hasWritten = false;
     this.#database = view.databaseOf(database);
     this.#request = view;
-    this.#view.attach(view);
     const outcome = this.#guarded(() => this.#options.host.run(this, this.#tookPause));
     if (outcome !== PAUSED) return outcome;
     this.#startedMs = this.#options.slow?.clock.monotonicMs() ?? 0;
@@ -202,7 +203,6 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
     this.#request = null;
     this.#paused = null;
     if (this.#lines.length > 0) this.#lines = [];
-    this.#view.detach();
     this.keys = NO_VALUES;
     this.args = NO_VALUES;
   }
@@ -294,14 +294,24 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
   }
 
   #callEntry(entry: ScriptEntry, argv: Buffer[], mode: CallMode): Reply {
-    this.#view.protocol = mode.protocol;
-    if (entry.node !== null) return entry.node.run(this.#view, argv);
-    if (entry.spec === null) return this.#callOwn(entry.name, argv);
-    if (isOfOtherClass(this.#view, entry.spec, argv)) return CROSS_CLASS;
-    this.#view.countsLookups = entry.spec.countsLookups;
-    if (!entry.isWrite)
-      return this.#view.run(entry.spec, this.#args.reset(argv, this.#view.namespaceOf(this.#database)));
-    return this.#callWrite(entry.spec, argv);
+    const view = this.#view;
+    const { protocol, mayWait, mayPause } = view;
+    view.protocol = mode.protocol;
+    view.mayWait = false;
+    view.mayPause = false;
+    try {
+      if (entry.node !== null) return entry.node.run(view, argv);
+      if (entry.spec === null) return this.#callOwn(entry.name, argv);
+      if (isOfOtherClass(view, entry.spec, argv)) return CROSS_CLASS;
+      if (entry.spec.allKeys !== null) view.beforeAllKeys();
+      view.countsLookups = entry.spec.countsLookups;
+      if (entry.isWrite) return this.#callWrite(entry.spec, argv);
+      return view.run(entry.spec, this.#args.reset(argv, view.namespaceOf(this.#database)));
+    } finally {
+      view.protocol = protocol;
+      view.mayWait = mayWait;
+      view.mayPause = mayPause;
+    }
   }
 
   checkCommand(argv: Buffer[]): boolean | undefined {

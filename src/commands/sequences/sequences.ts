@@ -180,7 +180,7 @@ const list = defineCommand({
   allKeys: { kind: 'paged', cursorAt: 2 },
   run: (view, args): Reply => {
     const { cursor, count, matches, filter } = readScanOptions(args, false);
-    const page = view.scan({ namespace: SEQUENCE_NAMESPACE, cursor, count, matches, filter });
+    const page = view.keyspace.scan({ namespace: SEQUENCE_NAMESPACE, cursor, count, matches, filter });
     return [String(page.next), page.keys];
   },
 });

@@ -64,6 +64,12 @@ const smove = defineCommand({
   flags: ['write', 'fast'],
   keyUses: [TAKES, EXTENDS],
   args: [key('source'), key('destination'), text('member')],
+  byKey: (argv, call): Reply => {
+    const [, from, to, member] = argv as readonly [Buffer, Buffer, Buffer, Buffer];
+    if (call('SREM', [Buffer.from('SREM'), from, member]) !== 1) return 0;
+    call('SADD', [Buffer.from('SADD'), to, member]);
+    return 1;
+  },
   run: (view, args): Reply => {
     const from = readKeyRef(args);
     const to = readKeyRef(args);

@@ -25,6 +25,7 @@ function definePop(name: string, summary: string, isMax: boolean): DataCommand {
     args: [many(key()), double('timeout')],
     waitMsOf: blockedMsOf(-1),
     aboutOne: 'one key',
+    byKey: 'one key',
     run: (view, args): Reply => {
       const keys: KeyRef[] = [];
       while (args.remaining > 1) keys.push(readKeyRef(args));
@@ -73,6 +74,7 @@ const bzmpop = defineCommand({
   ],
   waitMsOf: blockedMsOf(1),
   aboutOne: 'one key',
+  byKey: 'one key',
   run: (view, args): Reply => {
     const timeout = args.bytes();
     const { keyRefs, pop } = readPopFromFirst(args);

@@ -93,6 +93,7 @@ const zmpop = defineCommand({
     oneOf('where', token('MIN'), token('MAX')),
     optional(after('COUNT', integer('count'))),
   ],
+  byKey: 'one key',
   run: (view, args): Reply => {
     const { keyRefs, pop } = readPopFromFirst(args);
     return takeSteps(view, popFromFirst(view, keyRefs, pop));

@@ -211,7 +211,7 @@ function* expectKeys(
     if (!each.hasWildcard) continue;
     for (let at = 0; at < elements.length; at += KEYS_PER_FETCH) {
       if (at > 0) yield;
-      view.expect(() => {
+      view.expect?.(() => {
         different ??= [...new Set(elements)];
         return different.slice(at, at + KEYS_PER_FETCH).flatMap((element) => each.keyFor(namespace, element) ?? []);
       });

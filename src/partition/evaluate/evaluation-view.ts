@@ -17,13 +17,13 @@ import { type LogIndex, SLOT_COUNT, type Timestamp } from '../../base/ids.ts';
 import { isPauseDue } from '../../base/pause.ts';
 import type { Random } from '../../base/platform.ts';
 import type { Args } from '../../commands/framework/args.ts';
-import type { DataCommand } from '../../commands/framework/spec.ts';
 import type { EncodingLimits } from '../../commands/framework/encoding-limits.ts';
 import { KEY_EVENTS, type KeyEventName } from '../../commands/framework/key-events.ts';
 import type { Publication } from '../../commands/framework/publication.ts';
 import type {
   KeyObject,
   PastView,
+  Runnable,
   RunningScript,
   Savepoint,
   ScanPage,
@@ -98,6 +98,8 @@ export class EvaluationView implements View {
   readonly stored: StoredKeys;
   readonly #elements: StoredElements;
   readonly participants: LocalParticipants;
+  readonly keyspace = this;
+  readonly databases = this;
   readonly #context: EvaluationContext;
   readonly #batch: Batch;
   #holds: HoldState = NO_HOLDS;
@@ -274,10 +276,6 @@ export class EvaluationView implements View {
     this.#accessed(resident);
     resident.accessedAtSeconds -= secondsAgo;
     return true;
-  }
-
-  expect(): void {
-    // Keys of this partition are read when they are looked up.
   }
 
   #accessed(resident: ResidentKey): void {
@@ -506,7 +504,7 @@ export class EvaluationView implements View {
     return undefined;
   }
 
-  endedUntil(): number {
+  get endedUntilMs(): number {
     return this.nowMs;
   }
 
@@ -580,8 +578,8 @@ export class EvaluationView implements View {
     this.changes.flush(namespace);
   }
 
-  run(command: DataCommand, args: Args, through: View = this): Reply {
-    return command.run(through, args);
+  run(command: Runnable, args: Args): Reply {
+    return command.run(this, args);
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -655,11 +653,7 @@ export class EvaluationView implements View {
   // -------------------------------------------------------------------------------------------------------------
   // Waiting
 
-  waitFor(namespace: Namespace, key: string, deadlineMs: number): never {
-    throw new WaitForKeys([{ namespace, key }], deadlineMs);
-  }
-
-  waitForAny(keys: readonly KeyName[], type: CollectionType | null, deadlineMs: number): never {
+  waitFor(keys: readonly KeyName[], deadlineMs: number, type: CollectionType | null = null): never {
     throw new WaitForKeys(keys, deadlineMs, type);
   }
 

@@ -13,8 +13,8 @@ import { ReplyBuffer } from '../../resp/encode.ts';
 import { EncodedReply, type Protocol, type Reply, ReplyError } from '../../resp/reply.ts';
 import { ReplicaDamaged } from '../damage.ts';
 import { RequestAborted } from '../evaluate/evaluation-interrupts.ts';
-import type { EvaluationView } from '../evaluate/evaluation-view.ts';
-import type { FrozenView } from '../evaluate/frozen-view.ts';
+import { CopiedKeys } from '../evaluate/overlay/copied-keys.ts';
+import { Overlay } from '../evaluate/overlay/overlay.ts';
 import type { Job, JobCall } from '../evaluate/job.ts';
 import type { LeaderState } from './leader-state.ts';
 
@@ -23,12 +23,10 @@ const ITEMS_PER_STEP = 500;
 /** A shorter answer is encoded by its session, in a few ms at most. */
 const LONG_COUNT = 5_000;
 
-export interface CopyEvaluation<T extends FrozenView> {
+export interface CopyEvaluation {
   readonly call: JobCall;
-  /** Copies the command's keys from the leader's view. */
-  readonly copy: (present: EvaluationView) => T;
   /** Further work on the copies after the command has run. */
-  readonly prepare?: (view: T) => InSteps<void>;
+  readonly prepare?: (view: Overlay<CopiedKeys>) => InSteps<void>;
 }
 
 /**
@@ -37,16 +35,22 @@ export interface CopyEvaluation<T extends FrozenView> {
  * - `unfit`: the command needs more than the copies, or ended late with an error. An ordinary evaluation answers it.
  * - `failed`: it threw an unexpected error, which was logged. The request must fail.
  */
-export type CopyOutcome<T> = { readonly view: T; readonly reply: Reply } | 'unavailable' | 'unfit' | 'failed';
+export type CopyOutcome =
+  | { readonly view: Overlay<CopiedKeys>; readonly reply: Reply }
+  | 'unavailable'
+  | 'unfit'
+  | 'failed';
 
-export function* evaluateOnCopies<T extends FrozenView>(
+export function* evaluateOnCopies(
   leaderState: LeaderState,
   job: Job,
-  { call, copy, prepare }: CopyEvaluation<T>,
-): InSteps<CopyOutcome<T>> {
-  let view: T | null = null;
+  { call, prepare }: CopyEvaluation,
+): InSteps<CopyOutcome> {
+  let view: Overlay<CopiedKeys> | null = null;
   try {
-    view = copyKeys(leaderState, job, copy);
+    view = new Overlay(copyKeys(leaderState, job, call));
+    view.protocol = job.protocol;
+    view.mayPause = true;
     yield;
     const reply = yield* encoded(yield* evaluated(view, call), job.protocol);
     if (prepare !== undefined) yield* prepare(view);
@@ -65,13 +69,13 @@ function isExpected(thrown: unknown): boolean {
   return [NotResident, ReplyError, RequestAborted, ReplicaDamaged].some((kind) => thrown instanceof kind);
 }
 
-function copyKeys<T extends FrozenView>(leaderState: LeaderState, job: Job, copy: (present: EvaluationView) => T): T {
+function copyKeys(leaderState: LeaderState, job: Job, call: JobCall): CopiedKeys {
   const { view } = leaderState;
   leaderState.beginInBackground();
   view.isNoTouch = job.isNoTouch;
-  let copies: T;
+  let copies: CopiedKeys;
   try {
-    copies = copy(view);
+    copies = new CopiedKeys(view, call);
   } catch (thrown) {
     view.undoAll();
     throw thrown;
@@ -82,10 +86,10 @@ function copyKeys<T extends FrozenView>(leaderState: LeaderState, job: Job, copy
   return copies;
 }
 
-function* evaluated(view: FrozenView, call: JobCall): InSteps<Reply> {
+function* evaluated(view: Overlay<CopiedKeys>, call: JobCall): InSteps<Reply> {
   view.countsLookups = call.command.countsLookups;
   try {
-    return call.command.run(view, new Args().reset(call.argv, view.namespace));
+    return call.command.run(view, new Args().reset(call.argv, view.source.namespace));
   } catch (thrown) {
     if (thrown instanceof ReplyError || thrown instanceof RequestAborted) return thrown.reply;
     if (!(thrown instanceof Unfinished)) throw thrown;

@@ -83,7 +83,13 @@ export class JobScans {
     const { random, scanner } = this.#host;
     let cursor = this.#drawCursor();
     for (let hasWrapped = false; ; ) {
-      const page = this.#view.scan({ namespace, cursor, count: RANDOM_PAGE_KEYS, matches: () => true, filter: '*' });
+      const page = this.#view.keyspace.scan({
+        namespace,
+        cursor,
+        count: RANDOM_PAGE_KEYS,
+        matches: () => true,
+        filter: '*',
+      });
       const key = page.keys[random.u32() % Math.max(1, page.keys.length)];
       if (key !== undefined) return key;
       cursor = page.next;

@@ -1,5 +1,5 @@
 /**
- * Reads that take long: they are evaluated on copies of their collections (evaluate/frozen-view.ts), while other
+ * Reads that take long: they are evaluated on copies of their collections (evaluate/overlay/copied-keys.ts), while other
  * requests of the partition go on. An answer reflects the point in time at which the copies were made.
  */
 import type { InSteps } from '../../base/in-steps.ts';
@@ -7,7 +7,6 @@ import { keyIndices, keyNamespace, keyUse } from '../../commands/framework/key-i
 import { INTERNAL_ERROR } from '../../resp/errors.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import { ElementsNotResident } from '../evaluate/evaluation-interrupts.ts';
-import { FrozenView } from '../evaluate/frozen-view.ts';
 import type { Job, JobCall } from '../evaluate/job.ts';
 import type { ResidentKey } from '../evaluate/resident.ts';
 import type { BackgroundTasks } from './background-tasks.ts';
@@ -52,10 +51,7 @@ export class LongReads {
   }
 
   *#read(job: Job, call: JobCall): InSteps<void> {
-    const outcome = yield* evaluateOnCopies(this.#leaderState, job, {
-      call,
-      copy: (present) => new FrozenView(present, call, job.protocol),
-    });
+    const outcome = yield* evaluateOnCopies(this.#leaderState, job, { call });
     if (!this.#diskReads.isLoading(job)) return;
     if (outcome === 'failed') {
       this.#leaderState.refuse(job, INTERNAL_ERROR);

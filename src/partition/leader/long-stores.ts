@@ -1,6 +1,6 @@
 /**
  * Writes of collections that take long, such as SUNIONSTORE, or SPOP with a large count. They are evaluated on copies
- * of their keys (evaluate/write-set-view.ts), and the elements of new collections are staged (staged-writes.ts),
+ * of their keys (evaluate/overlay/copied-keys.ts), and the elements of new collections are staged (staged-writes.ts),
  * while other requests of the partition go on. Then one evaluation makes the changes, if no key of the command has
  * changed since the copies were made. If one has, the write starts over. After a few tries it falls back to an ordinary
  * evaluation, which blocks other requests.
@@ -12,7 +12,8 @@ import type { InSteps } from '../../base/in-steps.ts';
 import { keyIndices } from '../../commands/framework/key-indices.ts';
 import { changesTooLarge, INTERNAL_ERROR } from '../../resp/errors.ts';
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
-import { WriteSetView } from '../evaluate/write-set-view.ts';
+import { CopyChanges } from '../evaluate/overlay/copy-changes.ts';
+import type { Overlay } from '../evaluate/overlay/overlay.ts';
 import { ElementsNotResident } from '../evaluate/evaluation-interrupts.ts';
 import type { Job, JobCall } from '../evaluate/job.ts';
 import { elementRecords } from '../evaluate/record-writer.ts';
@@ -43,7 +44,8 @@ const TOO_LARGE = changesTooLarge(STAGED_WRITES_BYTES_MAX);
 /** A write after its evaluation on copies; the view holds its changes. */
 interface WriteSet {
   readonly job: Job;
-  readonly view: WriteSetView;
+  readonly view: Overlay;
+  readonly changes: CopyChanges;
   readonly reply: Reply;
 }
 
@@ -113,10 +115,10 @@ export class LongStores {
       this.#next();
       return;
     }
+    const changes = new CopyChanges();
     const outcome = yield* evaluateOnCopies(this.#leaderState, job, {
       call,
-      copy: (present) => new WriteSetView(present, call, job.protocol),
-      prepare: (view) => view.prepare((key) => this.#host.slotOf(key)),
+      prepare: (view) => changes.prepare(view, (key) => this.#host.slotOf(key)),
     });
     if (!this.#diskReads.isLoading(job)) this.#next();
     else if (typeof outcome === 'string') {
@@ -127,17 +129,17 @@ export class LongStores {
     } else {
       const { view, reply } = outcome;
       if (!view.hasChanged || reply instanceof ErrorReply) this.#answer(job, view, reply);
-      else if (view.changedBytes > STAGED_WRITES_BYTES_MAX) this.#answer(job, view, TOO_LARGE);
+      else if (changes.changedBytes > STAGED_WRITES_BYTES_MAX) this.#answer(job, view, TOO_LARGE);
       else {
-        const refusal = this.#host.disks?.refusalOfSize(view.changedBytes) ?? null;
-        if (refusal === null) this.#store({ job, view, reply });
+        const refusal = this.#host.disks?.refusalOfSize(changes.changedBytes) ?? null;
+        if (refusal === null) this.#store({ job, view, changes, reply });
         else this.#answer(job, view, refusal);
       }
     }
   }
 
   /** Answers the job without changing anything. */
-  #answer(job: Job, { hits, misses }: WriteSetView, reply: Reply): void {
+  #answer(job: Job, { hits, misses }: Overlay, reply: Reply): void {
     const { clock, commandTimeoutMs, keyspaceStats } = this.#host;
     keyspaceStats.hits += hits;
     keyspaceStats.misses += misses;
@@ -149,9 +151,9 @@ export class LongStores {
 
   /** Stages the elements. Then the job is evaluated again. */
   #store(writeSet: WriteSet): void {
-    const { job, view } = writeSet;
+    const { job, changes } = writeSet;
     const isWanted = (): boolean => this.#diskReads.isLoading(job);
-    const writes = view.collections.map(async ({ key, collection }) => {
+    const writes = changes.collections.map(async ({ key, collection }) => {
       const slot = this.#host.slotOf(key);
       collection.id = (await this.#staged.write({ slot, next: elementRecords(collection), isWanted })) ?? '';
     });
@@ -172,7 +174,7 @@ export class LongStores {
     const writeSet = mustExist(this.#writeSet, 'the job is ready');
     const { view } = this.#leaderState;
     try {
-      if (!writeSet.view.makeIn(view)) return undefined;
+      if (!writeSet.changes.makeIn(view)) return undefined;
       view.hits = writeSet.view.hits;
       view.misses = writeSet.view.misses;
       return writeSet.reply;
@@ -184,7 +186,7 @@ export class LongStores {
   /** The job was evaluated, or will not be: the sweeper deletes the staged records that no key owns. */
   finish(job: Job): void {
     if (this.#writeSet === null || this.#writeSet.job !== job) return;
-    for (const { key, collection } of this.#writeSet.view.collections) {
+    for (const { key, collection } of this.#writeSet.changes.collections) {
       if (collection.id !== '') this.#staged.release(this.#host.slotOf(key), collection.id);
     }
     this.#writeSet = null;

@@ -77,10 +77,11 @@ async function countKeys(
 /** A script sees the keys of all partitions only if there is one. */
 function countKeysSeen({ context, view }: AskingScript): readonly KeyspaceCounts[] {
   if (context.cluster.partitions().length > 1 || view.ephemeral !== undefined) return [];
+  view.beforeAllKeys();
   return databases.map((database) => {
     const namespace = view.namespaceOf(database);
-    const { count, averageTtlMs } = view.expiring(namespace);
-    return { keys: view.keyCount(namespace), expiring: count, averageTtlMs };
+    const { count, averageTtlMs } = view.keyspace.expiring?.(namespace) ?? { count: 0, averageTtlMs: 0 };
+    return { keys: view.keyspace.keyCount(namespace), expiring: count, averageTtlMs };
   });
 }
 

@@ -9,7 +9,7 @@
  *      out other cross-partition transactions. Other requests continue.
  *   2. Take the global lock in all partitions, in parallel (partition/evaluate/partition-wide/global-lock-specs.ts).
  *      Now all other requests wait.
- *   3. Evaluate (view.ts). Missing keys are listed or fetched, and the evaluation restarts.
+ *   3. Evaluate (locked-keyspace.ts). Missing keys are listed or fetched, and the evaluation restarts.
  *   4. Without writes: ask each partition whether the global lock is still held, and release it. With writes: run
  *      two-phase commit in all partitions, each of which checks the global lock instead of key versions.
  *
@@ -20,6 +20,7 @@
  * Bounds: READ_BYTES_MAX for listed and fetched keys, GLOBAL_LOCK_TIMEOUTS_MAX for the time. Only one such attempt gets
  * past step 1 at a time, in the whole cluster.
  */
+import { WriteSet } from '../../partition/evaluate/overlay/write-set.ts';
 import type { KeyName } from '../../partition/records/key-locks.ts';
 import {
   globalLockKey,
@@ -32,20 +33,21 @@ import { allKeysTooLong } from '../../resp/errors.ts';
 import { ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
 import { TRANSACTION_NAMESPACE } from '../../values/value.ts';
 import type { Attempt } from '../attempt.ts';
-import { RemoteCalls } from '../remote-calls.ts';
+import { TransactionView } from '../transaction-view.ts';
 import { declaredKeys, evaluate, type Evaluation, tooManyRounds } from '../evaluate.ts';
 import { FETCH_ROUNDS_MAX, GLOBAL_LOCK_TIMEOUTS_MAX } from '../limits.ts';
 import type { Participants, Request } from '../participants.ts';
 import { CONFLICT, type TwoPhaseClient } from '../two-phase-client.ts';
 import { NotListed } from './interrupts.ts';
 import { GlobalLock, GlobalLockLost } from './global-lock.ts';
-import { AllKeysView } from './view.ts';
+import { LockedKeyspace } from './locked-keyspace.ts';
 
 export class AllKeysAttempt {
   readonly #participants: Participants;
   readonly #twoPhase: TwoPhaseClient;
   readonly #request: Request;
-  readonly #view: AllKeysView;
+  readonly #source: LockedKeyspace;
+  readonly #view: TransactionView;
   readonly #attempt: Attempt;
   readonly #lockablePartitions: readonly LockablePartition[];
   /** The partition locks. */
@@ -63,8 +65,9 @@ export class AllKeysAttempt {
     this.#participants = participants;
     this.#twoPhase = twoPhase;
     this.#request = request;
-    const view = new AllKeysView(participants, { namespace: 0, key: '' });
-    view.remote = new RemoteCalls(view, (key) => participants.groupOf(key));
+    const writes = new WriteSet();
+    this.#source = new LockedKeyspace(participants, writes);
+    const view = new TransactionView(participants, this.#source, writes);
     this.#view = view;
     const deadlineMs = Math.min(request.deadlineMs, participants.clock.monotonicMs() + participants.commandTimeoutMs);
     const attempt = twoPhase.begin(view, { sessionMark: request.mark, sinceMs, deadlineMs, isConfirmed: false });
@@ -76,7 +79,7 @@ export class AllKeysAttempt {
     }));
     this.#partitions = new GlobalLock(participants, {
       attempt,
-      view,
+      source: this.#source,
       groups: this.#locks.map(({ key }) => participants.groupOf(key)),
       goesOn: () => {
         this.#goOn();
@@ -139,11 +142,14 @@ export class AllKeysAttempt {
 
   async #finish(reply: Reply): Promise<{ readonly reply: Reply } | typeof CONFLICT> {
     const view = this.#view;
-    const writes = [
-      ...this.#everywhere(view.databases.flushes),
-      ...view.writes(),
-      ...this.#everywhere(view.databases.swaps),
-    ];
+    const { changed } = this.#source;
+    // The flushes have made the other deletions.
+    const left = view
+      .keyWrites()
+      .filter(
+        ({ namespace, object, forgetsPast = false }) => object !== null || forgetsPast || !changed.isFlushed(namespace),
+      );
+    const writes = [...this.#everywhere(changed.flushes), ...left, ...this.#everywhere(changed.swaps)];
     if (writes.length === 0) {
       await this.#partitions.confirm();
       this.#twoPhase.release(this.#attempt);

@@ -25,7 +25,7 @@ export class ChangedDatabases {
     return this.#namespaces[number] ?? number;
   }
 
-  numberOf(namespace: Namespace): number {
+  databaseOf(namespace: Namespace): number {
     return namespace < DATABASE_COUNT ? this.#namespaces.indexOf(namespace) : namespace;
   }
 

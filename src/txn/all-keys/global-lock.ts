@@ -1,6 +1,6 @@
 /**
  * Sends the steps of one attempt to the partitions in which it holds the global lock
- * (partition/evaluate/partition-wide/global-lock-specs.ts), and passes their answers to its view. All methods throw
+ * (partition/evaluate/partition-wide/global-lock-specs.ts), and passes their answers to its source. All methods throw
  * GlobalLockLost, or ReplyError if a partition does not answer or a limit is exceeded. They wait for all of their
  * steps, even if one fails: no step may be sent once the attempt has ended.
  */
@@ -24,7 +24,7 @@ import { keysByGroup } from '../keys-by-group.ts';
 import { READ_BYTES_MAX } from '../limits.ts';
 import type { Participants } from '../participants.ts';
 import { globalLockOf } from '../step-replies.ts';
-import type { AllKeysView } from './view.ts';
+import type { LockedKeyspace } from './locked-keyspace.ts';
 
 /** Keys that a partition looks at for one answer. */
 const LISTED_PER_STEP = 20_000;
@@ -47,7 +47,7 @@ export class GlobalLockLost extends Error {
 
 export interface GlobalLockOptions {
   readonly attempt: Attempt;
-  readonly view: AllKeysView;
+  readonly source: LockedKeyspace;
   /** In order of their slots. The attempt has locked them. */
   readonly groups: readonly GroupId[];
   /** Called before each step; may throw. */
@@ -105,12 +105,12 @@ export class GlobalLock {
   }
 
   #prefetch([first]: readonly KeyName[]): readonly KeyName[] {
-    const { view } = this.#options;
+    const { source } = this.#options;
     const countMax = Math.min(this.#prefetchCount, (READ_BYTES_MAX - this.#bytes) / 4 / FETCHED_KEY_BYTES);
     const names: KeyName[] = [];
-    for (const name of first === undefined ? [] : view.listings.following(first)) {
+    for (const name of first === undefined ? [] : source.listings.following(first)) {
       if (names.length >= countMax) break;
-      if (!view.has(name)) names.push(name);
+      if (!source.has(name)) names.push(name);
     }
     if (names.length > 0) this.#prefetchCount = Math.min(PREFETCH_KEYS_MAX, this.#prefetchCount * PREFETCH_GROWTH);
     return names;
@@ -133,7 +133,7 @@ export class GlobalLock {
     for (const [index, lastSlot] of this.#lastSlots.entries()) {
       if (left <= 0) break;
       if (lastSlot < slotOfCursor(cursor)) continue;
-      const keyCount = this.#options.view.listings.censuses[index]?.[namespace]?.keyCount ?? 0;
+      const keyCount = this.#options.source.listings.censuses[index]?.[namespace]?.keyCount ?? 0;
       shares.push({ index, cursor, count: keyCount === 0 ? 0 : left });
       left -= keyCount;
     }
@@ -152,7 +152,7 @@ export class GlobalLock {
       const count = Math.min(left, LISTED_PER_STEP);
       const page = await this.#ask(index, listSpec, { ...request, id: this.#options.attempt.id, cursor, count });
       this.#count(page.keys.reduce((sum, key) => sum + key.length + LISTED_KEY_BYTES, 0));
-      this.#options.view.listings.note(request.namespace, page.keys);
+      this.#options.source.listings.note(request.namespace, page.keys);
       pages.push(page.keys);
       cursor = page.next;
       left -= count;
@@ -168,7 +168,7 @@ export class GlobalLock {
 
   /** `keys`: the keys whose objects were requested. */
   async #ask<T>(index: number, step: Step<T>, request: T, keys: readonly KeyName[] = []): Promise<ScanPage> {
-    const { attempt, view, groups, goesOn } = this.#options;
+    const { attempt, source, groups, goesOn } = this.#options;
     goesOn();
     const group = mustExist(groups[index], 'the partition is one of the attempt');
     const { deadlineMs, mark } = attempt;
@@ -177,8 +177,8 @@ export class GlobalLock {
     const names = keys.slice(0, answer?.fetched.objects.length);
     if (answer === null || !attempt.take(group, names, answer.fetched)) throw new GlobalLockLost();
     this.#lastSlots[index] = answer.lastSlot;
-    view.listings.censuses[index] = answer.namespaces;
-    this.#count(names.reduce((sum, { key }) => sum + key.length + FETCHED_KEY_BYTES, view.bytesOf(names)));
+    source.listings.censuses[index] = answer.namespaces;
+    this.#count(names.reduce((sum, { key }) => sum + key.length + FETCHED_KEY_BYTES, source.bytesOf(names)));
     return answer.page;
   }
 

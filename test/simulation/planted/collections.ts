@@ -1,7 +1,7 @@
 /** Bugs in collections whose elements are records of their own. */
 import { List } from '../../../src/commands/lists/list.ts';
 import { Group } from '../../../src/commands/streams/group.ts';
-import { WriteSetView } from '../../../src/partition/evaluate/write-set-view.ts';
+import { CopyChanges } from '../../../src/partition/evaluate/overlay/copy-changes.ts';
 import { EvaluationView } from '../../../src/partition/evaluate/evaluation-view.ts';
 import { KeyChanges } from '../../../src/partition/evaluate/key-changes.ts';
 import { ResidentTable } from '../../../src/partition/evaluate/resident.ts';
@@ -48,8 +48,8 @@ function keepsUndoneElements(): Undo {
 function overlooksChanges(): Undo {
   let isLong = false;
   return all(
-    method(WriteSetView.prototype, 'makeIn', (makeIn) => {
-      return function (this: WriteSetView, view) {
+    method(CopyChanges.prototype, 'makeIn', (makeIn) => {
+      return function (this: CopyChanges, view) {
         isLong = true;
         const isMade = makeIn.call(this, view);
         isLong = false;

@@ -12,7 +12,7 @@ import { UNSWAPPED } from '../../../src/partition/records/databases.ts';
 import { KeyLock, KeyLocks, Participant } from '../../../src/partition/records/key-locks.ts';
 import { CALL_REQUEST, OUTCOME, RESOLVE_REQUEST } from '../../../src/partition/records/transaction-messages.ts';
 import { ClosedTimestamps } from '../../../src/txn/closed-timestamps.ts';
-import { TransactionView } from '../../../src/txn/transaction-view.ts';
+import { FetchedKeys } from '../../../src/txn/fetched-keys.ts';
 import { TRANSACTION_NAMESPACE } from '../../../src/values/value.ts';
 import { aimed, type PlantedBug } from './bug.ts';
 import { all, getter, method } from './patch.ts';
@@ -52,7 +52,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'what a transaction read is not compared',
-    plant: () => method(TransactionView.prototype, 'reads', () => () => []),
+    plant: () => method(FetchedKeys.prototype, 'reads', () => () => []),
     options: aimed({ ...across, faults: losses, faultGapMs: 700 }),
     firstSeed: 1,
   },
@@ -216,7 +216,7 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a snapshot transaction overwrites what it has not seen',
-    plant: () => method(TransactionView.prototype, 'hasChangedSince', () => () => false),
+    plant: () => method(FetchedKeys.prototype, 'hasChangedSince', () => () => false),
     options: aimed({ ...across, workloads: ['snapshot'], faults: ['transfer'], retentionMs: 3_000 }),
     firstSeed: 1,
   },

@@ -21,7 +21,7 @@ export function applyFlushes(view: EvaluationView, writes: readonly KeyWrite[]):
   if (flushed.length === 0) return writes;
   const { timestamp } = view;
   flushed.forEach((what, i) => {
-    view.flush(what === 'all' ? what : view.namespaceOf(what));
+    view.databases.flush(what === 'all' ? what : view.namespaceOf(what));
     if (i + 1 < writes.length) view.clock.commitAt(i + 1 < flushed.length ? timestamp : timestamp + 1);
   });
   return writes.slice(flushed.length);

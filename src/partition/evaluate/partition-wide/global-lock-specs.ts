@@ -56,7 +56,7 @@ export const fetchSpec = spec('%TXFETCH', 'readonly', FETCH_REQUEST, (view, requ
 export const listSpec = spec('%TXLIST', 'readonly', LIST_REQUEST, (view, { id, namespace, ...request }) => {
   if (!enter(view, id)) return LOST;
   return answer(view, {
-    page: view.scan({ ...request, namespace: view.namespaceOf(namespace), matches: globOf(request.filter) }),
+    page: view.keyspace.scan({ ...request, namespace: view.namespaceOf(namespace), matches: globOf(request.filter) }),
   });
 });
 

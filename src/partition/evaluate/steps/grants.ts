@@ -44,7 +44,7 @@ export const awaitSpec = spec(
       // The end of the other request's grant wakes this one, also if the key does not change.
       else isTaken = true;
     }
-    return view.nowMs >= untilMs ? null : view.waitForAny(keys, isTaken ? null : request.type, nextMs);
+    return view.nowMs >= untilMs ? null : view.waitFor(keys, nextMs, isTaken ? null : request.type);
   },
 );
 

@@ -181,5 +181,5 @@ function* applyElements(
 
 function applySwap(view: EvaluationView, change: PartitionWideChange): void {
   assert(change.kind === 'swap', 'flushes stand first');
-  view.swap(change.first, change.second);
+  view.databases.swap(change.first, change.second);
 }

@@ -1,5 +1,5 @@
 /** A map by key. Each namespace has a map of its own, so a lookup does not have to build a combined name. */
-import type { Namespace } from '../values/value.ts';
+import type { Namespace } from '../../values/value.ts';
 
 export class KeyMap<T> {
   readonly #namespaces: (Map<string, T> | undefined)[] = [];
@@ -15,5 +15,9 @@ export class KeyMap<T> {
       this.#namespaces[namespace] = own;
     }
     own.set(key, value);
+  }
+
+  delete(namespace: Namespace, key: string): void {
+    this.#namespaces[namespace]?.delete(key);
   }
 }

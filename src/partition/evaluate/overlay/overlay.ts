@@ -1,0 +1,345 @@
+/**
+ * The view of every evaluation that does not run on a leader's own keys: a write set on top of a source of keys.
+ *
+ * Invariant: no evaluation changes what the source has returned. So a request can be evaluated again on the same source
+ * once a missing key has arrived, and a rollback concerns only the write set and the outbox. Several requests may be
+ * evaluated one after the other, each seeing the changes of those before it.
+ */
+import { assert, mustExist } from '../../../base/assert.ts';
+import type { Timestamp } from '../../../base/ids.ts';
+import type { Random } from '../../../base/platform.ts';
+import type { Args } from '../../../commands/framework/args.ts';
+import type { EncodingLimits } from '../../../commands/framework/encoding-limits.ts';
+import { KEY_EVENTS, type KeyEventName } from '../../../commands/framework/key-events.ts';
+import type { Publication } from '../../../commands/framework/publication.ts';
+import type {
+  KeyObject,
+  Runnable,
+  RunningScript,
+  Savepoint,
+  View,
+  WantedElements,
+} from '../../../commands/framework/view.ts';
+import type { ErrorReply, Protocol, Reply } from '../../../resp/reply.ts';
+import type { ValueBlob } from '../../../values/blob.ts';
+import { fitted, LargeCollection } from '../../../values/collections/large.ts';
+import type { CollectionType } from '../../../values/collections/types.ts';
+import { residentBytes } from '../../../values/memory.ts';
+import { DATABASE_COUNT, type Namespace, type Value } from '../../../values/value.ts';
+import type { KeyName } from '../../records/key-locks.ts';
+import { RequestAborted, WaitForKeys } from '../evaluation-interrupts.ts';
+import { Outbox } from '../outbox.ts';
+import { headOf, isHead } from './heads.ts';
+import type { KeySource } from './key-source.ts';
+import { DELETED, WriteSet, type Written } from './write-set.ts';
+
+class Mark {
+  readonly opaque = 'savepoint' as const;
+  readonly position: number;
+  readonly publicationCount: number;
+  constructor(position: number, publicationCount: number) {
+    this.position = position;
+    this.publicationCount = publicationCount;
+  }
+}
+
+const ALWAYS = (): boolean => true;
+
+export class Overlay<Source extends KeySource = KeySource> implements View {
+  readonly source: Source;
+  readonly writes: WriteSet;
+  /** Whoever commits the changes publishes these messages. */
+  readonly outbox = new Outbox();
+  readonly random: Random;
+  readonly encodingLimits: EncodingLimits;
+  readonly ephemeral: View['ephemeral'];
+  /** The commit timestamp is chosen at the commit. */
+  readonly revision = 0;
+  protocol: Protocol = 2;
+  countsLookups = false;
+  /** Counted look-ups of this request that found a key, and that did not. */
+  hits = 0;
+  misses = 0;
+  script: RunningScript | null = null;
+  mayPause = false;
+  /** Is asked between two steps of an evaluation that may pause. */
+  isSliceOver: () => boolean = ALWAYS;
+  mayWait = false;
+  readonly waits = 0;
+  remembered = '';
+  /** Time of the first attempt of the request; 0 = this is the first. */
+  firstAttemptMs = 0;
+
+  constructor(source: Source, writes = new WriteSet()) {
+    this.source = source;
+    this.writes = writes;
+    this.random = source.random;
+    this.encodingLimits = source.encodingLimits;
+    this.ephemeral = source.ephemeral;
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // The evaluation
+
+  /** Starts an evaluation on top of the changes so far. */
+  next(protocol: Protocol): void {
+    this.protocol = protocol;
+    this.countsLookups = false;
+    this.hits = 0;
+    this.misses = 0;
+  }
+
+  /** Starts an evaluation without changes. */
+  begin(protocol: Protocol): void {
+    this.next(protocol);
+    this.writes.clear();
+    this.outbox.clear();
+  }
+
+  get hasChanged(): boolean {
+    return this.writes.keyCount > 0;
+  }
+
+  get isPauseDue(): boolean {
+    return this.mayPause && this.isSliceOver();
+  }
+
+  run(command: Runnable, args: Args): Reply {
+    return command.run(this, args);
+  }
+
+  savepoint(): Savepoint {
+    return new Mark(this.writes.position, this.outbox.count);
+  }
+
+  rollback(savepoint: Savepoint): void {
+    assert(savepoint instanceof Mark, 'a savepoint comes from the view that made it');
+    this.writes.rollback(savepoint.position);
+    this.outbox.truncate(savepoint.publicationCount);
+  }
+
+  publish(publication: Publication): void {
+    if (this.source.changeable === 'none') this.source.refuse('changes');
+    this.outbox.add(publication);
+  }
+
+  notify(name: KeyEventName, namespace: Namespace, key: string): void {
+    const eventClass = KEY_EVENTS[name];
+    if ((this.source.events.classes & eventClass) === 0 || namespace >= DATABASE_COUNT) return;
+    this.outbox.addEvent({ eventClass, name, database: this.databaseOf(namespace), key });
+  }
+
+  abort(reply: ErrorReply): never {
+    throw new RequestAborted(reply);
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // Keys
+
+  find(namespace: Namespace, key: string): KeyObject | undefined {
+    const found = this.#live(namespace, key);
+    if (!this.countsLookups) return found;
+    if (found !== undefined) this.hits++;
+    else {
+      this.misses++;
+      this.notify('keymiss', namespace, key);
+    }
+    return found;
+  }
+
+  peek(namespace: Namespace, key: string): KeyObject | undefined {
+    return this.find(namespace, key);
+  }
+
+  touch(namespace: Namespace, key: string): boolean {
+    return this.find(namespace, key) !== undefined;
+  }
+
+  expect(keys: () => readonly KeyName[]): void {
+    const missing = keys().filter((name) => !this.source.has(name) && !this.#isWritten(name.namespace, name.key));
+    if (missing.length > 0) this.source.miss(missing);
+  }
+
+  version(namespace: Namespace, key: string): Timestamp {
+    return this.#isWritten(namespace, key) ? this.timestamp : this.source.version(namespace, key);
+  }
+
+  isUnchanged(namespace: Namespace, key: string, version: Timestamp): boolean {
+    return !this.#isWritten(namespace, key) && this.source.isUnchanged(namespace, key, version);
+  }
+
+  put(namespace: Namespace, key: string, value: Value, expiresAtMs: number, forgetsPast = false): void {
+    if (isHead(value)) this.source.refuse('elements');
+    const isOver = expiresAtMs !== 0 && expiresAtMs <= this.nowOf(namespace, key);
+    const elements = isOver || forgetsPast ? null : this.#changedElements(namespace, key, value);
+    if (this.source.events.hasNew && this.#live(namespace, key) === undefined) this.notify('new', namespace, key);
+    const object = isOver ? null : { value: fitted(value, this.random), expiresAtMs };
+    this.#change(namespace, key, { object, forgetsPast, elements });
+  }
+
+  remove(namespace: Namespace, key: string): boolean {
+    const isListed = this.source.isListed?.({ namespace, key }) === true && !this.#isWritten(namespace, key);
+    if (!isListed && this.#live(namespace, key) === undefined) return false;
+    this.#change(namespace, key, DELETED);
+    return true;
+  }
+
+  #isWritten(namespace: Namespace, key: string): boolean {
+    return this.writes.at(namespace, key) !== null;
+  }
+
+  #live(namespace: Namespace, key: string): KeyObject | undefined {
+    const written = this.writes.at(namespace, key);
+    if (written === null) {
+      const { object, version } = this.source.read(namespace, key);
+      return this.#shown(key, object, version);
+    }
+    const { object } = written;
+    // In an interactive transaction, the key may have expired since it was written.
+    const isOver = object !== null && object.expiresAtMs !== 0 && object.expiresAtMs <= this.nowOf(namespace, key);
+    if (!isOver) return this.#shown(key, object, this.revision);
+    this.#change(namespace, key, DELETED);
+    this.notify('expired', namespace, key);
+    return undefined;
+  }
+
+  #shown(key: string, object: ValueBlob | null, version: Timestamp): KeyObject | undefined {
+    if (object === null) return undefined;
+    const { value, expiresAtMs } = object;
+    return {
+      // Commands may record in a head what they know about its elements.
+      value: isHead(value) ? headOf(value) : value,
+      expiresAtMs,
+      version,
+      memoryBytes: residentBytes(key, value),
+      accessedAtSeconds: Math.floor(this.nowMs / 1_000),
+    };
+  }
+
+  #change(namespace: Namespace, key: string, written: Written): void {
+    const { source } = this;
+    if (source.changeable === 'none') source.refuse('changes');
+    if (source.changeable === 'present' && !source.has({ namespace, key })) source.miss([{ namespace, key }]);
+    // NOHISTORY stays in force for the key until the commit.
+    const hasForgotten = this.writes.at(namespace, key)?.forgetsPast === true;
+    this.writes.set(namespace, key, hasForgotten ? { ...written, forgetsPast: true } : written);
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // Elements
+
+  element(namespace: Namespace, key: string, name: string): string | undefined {
+    return this.allElements(namespace, key).find(name) ?? undefined;
+  }
+
+  allElements(namespace: Namespace, key: string, wanted?: WantedElements): LargeCollection {
+    const value = this.#live(namespace, key)?.value;
+    assert(value instanceof LargeCollection, 'only large collections have elements of their own');
+    if (value.isFullyLoaded) return value;
+    const written = this.writes.at(namespace, key);
+    return this.source.elementsOf?.({ namespace, key }, written, wanted) ?? this.source.refuse('elements');
+  }
+
+  setElement(namespace: Namespace, key: string, name: string, payload: string | undefined): LargeCollection {
+    const collection = this.#ownCollection(namespace, key);
+    this.writes.setElement({ namespace, key }, collection, name, payload);
+    return collection;
+  }
+
+  setElementState(namespace: Namespace, key: string, state: string): LargeCollection {
+    const collection = this.#ownCollection(namespace, key);
+    const before = collection.state;
+    collection.state = state;
+    this.writes.onRollback(() => {
+      collection.state = before;
+    });
+    return collection;
+  }
+
+  /** The collection at a key, as a value of the write set. */
+  #ownCollection(namespace: Namespace, key: string): LargeCollection {
+    const collection = this.allElements(namespace, key);
+    if (!this.source.holds({ namespace, key }, collection)) return collection;
+    const { expiresAtMs } = mustExist(this.#live(namespace, key), 'the key was found');
+    const elements = this.#changedElements(namespace, key, collection);
+    const value = this.source.toChange(collection);
+    this.#change(namespace, key, { object: { value, expiresAtMs }, forgetsPast: false, elements });
+    return value;
+  }
+
+  /** A copy of `Written.elements` if the value is the collection that the key's partition stores; otherwise null. */
+  #changedElements(namespace: Namespace, key: string, value: Value): Written['elements'] {
+    if (!(value instanceof LargeCollection)) return null;
+    const written = this.writes.at(namespace, key);
+    if (written?.elements === null) return null;
+    const isStored = value === written?.object?.value || this.source.holds({ namespace, key }, value);
+    return isStored ? new Map(written?.elements) : null;
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // What the source decides
+
+  get nowMs(): number {
+    return this.source.nowMs;
+  }
+
+  nowOf(namespace: Namespace, key: string): number {
+    return this.source.nowOf(namespace, key);
+  }
+
+  get wallMs(): number {
+    return this.source.wallMs;
+  }
+
+  wallAheadOf(namespace: Namespace, key: string): number {
+    return this.source.wallAheadOf(namespace, key);
+  }
+
+  get timestamp(): Timestamp {
+    return this.source.timestamp;
+  }
+
+  get endedUntilMs(): number {
+    return this.source.endedUntilMs;
+  }
+
+  get keyspace(): View['keyspace'] {
+    return this.source.keyspace ?? this.source.refuse('keyspace');
+  }
+
+  get databases(): View['databases'] {
+    return this.source.databases ?? this.source.refuse('databases');
+  }
+
+  get past(): View['past'] {
+    return this.source.past ?? this.source.refuse('past');
+  }
+
+  beforeAllKeys(): void {
+    this.source.beforeAllKeys?.();
+  }
+
+  namespaceOf(database: number): Namespace {
+    return this.source.names?.namespaceOf(database) ?? database;
+  }
+
+  databaseOf(namespace: Namespace): number {
+    return this.source.names?.databaseOf(namespace) ?? namespace;
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // Waiting
+
+  get firstRunMs(): number {
+    return this.firstAttemptMs === 0 ? this.nowMs : this.firstAttemptMs;
+  }
+
+  waitFor(keys: readonly KeyName[], deadlineMs: number, type: CollectionType | null = null, group?: string): never {
+    throw new WaitForKeys(keys, deadlineMs, type, group);
+  }
+
+  /** Only leaders know who waits. */
+  waiterCount(): number {
+    return 0;
+  }
+}
