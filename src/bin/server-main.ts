@@ -9,6 +9,7 @@ import { Settings } from '../config/live.ts';
 import { readStartRequest, type StartRequest } from '../config/parse.ts';
 import { openAuditFile, reopenAuditFile } from '../node/audit-file.ts';
 import { type RunningNode, startNode } from '../node/compose.ts';
+import { readConsoleFiles } from '../node/console-files.ts';
 import { boundHeapGrowth } from '../node/heap-growth.ts';
 import { watchMemory } from '../node/memory-ceiling.ts';
 import { waitForOwnName } from '../node/own-name.ts';
@@ -98,6 +99,7 @@ async function serve(request: StartRequest & { readonly kind: 'start' }): Promis
     backupRunner: orRefuse(() =>
       createThreadRunner(new URL('backup-thread.js', import.meta.url), values['backup-place']),
     ),
+    consoleFiles: readConsoleFiles(),
     log: internals,
     scriptLog: logger,
     version: readVersion(),

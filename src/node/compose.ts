@@ -66,6 +66,8 @@ export interface NodeOptions {
   readonly auditOutput?: AuditOutput | null;
   /** Absent = the node stores no backups. */
   readonly backupRunner?: BackupRunner;
+  /** The files of the console's page by name; absent = the page is not served. */
+  readonly consoleFiles?: ReadonlyMap<string, string> | undefined;
   readonly log: Logger;
   /** Receives the output of redis.log; absent = `log`. */
   readonly scriptLog?: Logger;
@@ -189,6 +191,7 @@ async function buildNode(options: NodeOptions): Promise<RunningNode> {
     tls,
     auditOutput: options.auditOutput ?? null,
     backupRunner: options.backupRunner ?? null,
+    consoleFiles: options.consoleFiles,
     settings,
     cluster,
     dataCommands: cluster.dataCommands,

@@ -91,6 +91,8 @@ export interface ServerContext {
   readonly log: Logger;
   /** Kahuna's own version. */
   readonly version: string;
+  /** The files of the console's page by name. */
+  readonly consoleFiles: ReadonlyMap<string, string>;
   /** Monotonic and wall ms when the server was built. */
   readonly startedMs: number;
   readonly startedWallMs: number;

@@ -67,6 +67,8 @@ export interface ServerOptions {
   readonly auditOutput?: AuditOutput | null;
   /** Absent or null = the node stores no backups. */
   readonly backupRunner?: BackupRunner | null;
+  /** The files of the console's page by name; absent = the page is not served. */
+  readonly consoleFiles?: ReadonlyMap<string, string> | undefined;
   readonly log: Logger;
   /** Kahuna's own version. */
   readonly version: string;
@@ -247,6 +249,7 @@ function buildComponents(
     rewriteConfiguration: rewriterOf(options),
     log: options.log,
     version: options.version,
+    consoleFiles: options.consoleFiles ?? new Map(),
     startedMs: platform.clock.monotonicMs(),
     startedWallMs: platform.clock.wallMs(),
     ...listening,

@@ -9,6 +9,7 @@ import type { KnownVersions } from '../../src/cluster/versions.ts';
 import { defaultValues, Settings } from '../../src/config/live.ts';
 import type { SettingValues } from '../../src/config/settings.ts';
 import { type RunningNode, startNode } from '../../src/node/compose.ts';
+import { readConsoleFiles } from '../../src/node/console-files.ts';
 import { ReplyDecoder } from '../../src/resp/decode.ts';
 import type { Reply } from '../../src/resp/reply.ts';
 import { createScriptHost, type ScriptHost } from '../../src/scripting/host.ts';
@@ -145,6 +146,7 @@ export class SmallCluster {
       settings,
       log: this.#logger(name),
       version: '0.0.0',
+      consoleFiles: readConsoleFiles(),
       versions: this.builds.get(name),
       facts: unknownProcess,
       configPath: '',

@@ -1,5 +1,6 @@
 /** The console's server side, over HTTP against whole nodes. compat/console tries its page in a browser. */
 import assert from 'node:assert/strict';
+import { readConsoleFiles } from '../../src/node/console-files.ts';
 import { shown } from '../../src/server/console/cells.ts';
 import type { ConsoleView } from '../../src/server/console/view.ts';
 import { type WatchedCluster, watchedCluster } from './watched-cluster.ts';
@@ -63,6 +64,19 @@ describe('the console', () => {
       assert.equal(status, 200, Host);
       assert.match(head, /Content-Security-Policy: default-src 'none'; script-src 'self';/);
     }
+  });
+
+  it('serves each file of its page under one path, and nothing else', async () => {
+    await start();
+    const types = { html: 'text/html', svg: 'image/svg+xml', css: 'text/css', js: 'text/javascript' };
+    const files = readConsoleFiles();
+    assert.equal(files.size, 5);
+    for (const [name, text] of files) {
+      const { status, head, body } = await cluster.get(name === 'index.html' ? '/' : `/${name}`);
+      assert.deepEqual([status, body], [200, text], name);
+      assert.ok(head.includes(`Content-Type: ${types[name.split('.')[1] as keyof typeof types]};`), head);
+    }
+    for (const path of ['/index.html', '/routes.ts']) assert.equal((await cluster.get(path)).status, 404, path);
   });
 
   it('shows only what the rights allow, and leaves ACL LOG empty', async () => {

@@ -1,5 +1,5 @@
 /** Bundles the programs as `npm run build` does it: each then starts in a fraction of the time. */
-import { copyFileSync, mkdirSync, mkdtempSync } from 'node:fs';
+import { copyFileSync, cpSync, mkdirSync, mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
@@ -12,6 +12,7 @@ export async function bundlePrograms(): Promise<string> {
   mkdirSync(CACHE, { recursive: true });
   const folder = mkdtempSync(join(CACHE, 'programs-'));
   copyFileSync(join(ROOT, 'package.json'), join(folder, 'package.json'));
+  cpSync(join(ROOT, 'src/server/console/page'), join(folder, 'dist/server/console/page'), { recursive: true });
   await build({
     entryPoints: ['server', 'cli', 'cluster'].map((name) => join(ROOT, `src/bin/kahuna-${name}.ts`)),
     bundle: true,

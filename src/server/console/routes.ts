@@ -1,8 +1,6 @@
 /**
  * The console's paths: the files of its page, and one path under /api/ for each view. A request chooses a view and never
  * a command, so the console only reads, whatever its user may do.
- *
- * The files are strings in modules. So they are in every build of the server, and nothing reads them from a disk.
  */
 import { type Answer, type HttpRequest, plain } from '../observe/http-messages.ts';
 import type { ServerComponents } from '../server-components.ts';
@@ -10,19 +8,18 @@ import { isForThisNode, logIn } from './admission.ts';
 import { ConsoleClient, type Visitor } from './console-client.ts';
 import { keys, locks, sequences } from './listings.ts';
 import { overview } from './overview.ts';
-import { CHARTS_SCRIPT } from './page/charts-script.ts';
-import { MAIN_SCRIPT } from './page/main-script.ts';
-import { ICON, MARKUP } from './page/markup.ts';
-import { STYLE } from './page/style.ts';
 import { slowCommands } from './slow-commands.ts';
 import type { ReadView } from './view.ts';
 
-const ROUTES: ReadonlyMap<string, Answer | ReadView> = new Map<string, Answer | ReadView>([
-  ['/', ok('text/html', MARKUP)],
-  ['/icon.svg', ok('image/svg+xml', ICON)],
-  ['/style.css', ok('text/css', STYLE)],
-  ['/main.js', ok('text/javascript', MAIN_SCRIPT)],
-  ['/charts.js', ok('text/javascript', CHARTS_SCRIPT)],
+const FILES: ReadonlyMap<string, { readonly name: string; readonly type: string }> = new Map([
+  ['/', { name: 'index.html', type: 'text/html' }],
+  ['/icon.svg', { name: 'icon.svg', type: 'image/svg+xml' }],
+  ['/style.css', { name: 'style.css', type: 'text/css' }],
+  ['/main.js', { name: 'main.js', type: 'text/javascript' }],
+  ['/charts.js', { name: 'charts.js', type: 'text/javascript' }],
+]);
+
+const VIEWS: ReadonlyMap<string, ReadView> = new Map([
   ['/api/overview', overview],
   ['/api/slow', slowCommands],
   ['/api/keys', keys],
@@ -56,7 +53,7 @@ export async function answerConsole(
   request: HttpRequest,
   visitor: Visitor,
 ): Promise<Answer | null> {
-  const route = ROUTES.get(request.path);
+  const route = VIEWS.get(request.path) ?? fileAt(request.path, server.consoleFiles);
   if (route === undefined) return null;
   if (!isForThisNode(server, request)) return guarded(plain(403, FOREIGN_HOST));
   if (typeof route !== 'function') return guarded(route);
@@ -64,6 +61,12 @@ export async function answerConsole(
   if (!(client instanceof ConsoleClient)) return guarded(client);
   const view = await route({ client, query: request.query, table: server.table, clock: server.platform.clock });
   return guarded(ok('application/json', JSON.stringify(view)));
+}
+
+function fileAt(path: string, files: ReadonlyMap<string, string>): Answer | undefined {
+  const { name = '', type = '' } = FILES.get(path) ?? {};
+  const text = files.get(name);
+  return text === undefined ? undefined : ok(type, text);
 }
 
 function ok(type: string, body: string): Answer {

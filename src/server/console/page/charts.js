@@ -1,5 +1,4 @@
 /** Runs in the browser: keeps five minutes of the node's Counters (view.ts), and draws their differences. */
-export const CHARTS_SCRIPT = /* js */ `
 const SPAN_MS_MIN = 30_000;
 const SPAN_MS_MAX = 300_000;
 const DIGITS = new Intl.NumberFormat('en', { maximumSignificantDigits: 3 });
@@ -15,7 +14,7 @@ export function drawCharts(counters) {
   previous = counters;
   document.getElementById('latencies').hidden = counters.latencies === null;
   draw('rates', { first: 'all', second: 'errors' }, DIGITS.format);
-  draw('latencies', { first: 'median', second: 'p99' }, (usec) => DIGITS.format(usec / 1000) + ' ms');
+  draw('latencies', { first: 'median', second: 'p99' }, (usec) => `${DIGITS.format(usec / 1000)} ms`);
 }
 
 function pointBetween(before, after) {
@@ -23,14 +22,24 @@ function pointBetween(before, after) {
   // CONFIG RESETSTAT leaves a gap.
   if (after.commands < before.commands || after.errors < before.errors) return { atMs };
   const rate = (name) => ((after[name] - before[name]) * 1000) / (atMs - before.atMs);
-  const counts = before.latencies && after.latencies ? after.latencies.map((count, i) => count - before.latencies[i]) : [];
-  return { atMs, all: rate('commands'), errors: rate('errors'), median: quantile(counts, 0.5), p99: quantile(counts, 0.99) };
+  const counts =
+    before.latencies && after.latencies ? after.latencies.map((count, i) => count - before.latencies[i]) : [];
+  return {
+    atMs,
+    all: rate('commands'),
+    errors: rate('errors'),
+    median: quantile(counts, 0.5),
+    p99: quantile(counts, 0.99),
+  };
 }
 
 /** The upper bound of the bucket in microseconds; undefined if no command was answered. */
 function quantile(counts, share) {
   let left = share * counts.reduce((sum, count) => sum + count, 0);
-  return left > 0 ? 2 ** counts.findIndex((count) => (left -= count) <= 0) : undefined;
+  if (!(left > 0)) return undefined;
+  let bucket = 0;
+  for (; left > counts[bucket]; bucket++) left -= counts[bucket];
+  return 2 ** bucket;
 }
 
 function draw(id, lines, format) {
@@ -40,21 +49,22 @@ function draw(id, lines, format) {
   const top = Math.ceil(highest / step) * step;
   const spanMs = Math.max(SPAN_MS_MIN, previous.atMs - (points[0] ?? previous).atMs);
   part('.top').textContent = format(top);
-  part('.since').textContent = Math.round(spanMs / 1000) + ' s ago';
+  part('.since').textContent = `${Math.round(spanMs / 1000)} s ago`;
   for (const [line, name] of Object.entries(lines)) {
     const latest = points.at(-1)?.[name];
-    part('span.' + line).textContent = name + ' ' + (latest === undefined ? '–' : format(latest));
-    part('path.' + line).setAttribute('d', pathOf(name, { top, spanMs }));
+    part(`span.${line}`).textContent = `${name} ${latest === undefined ? '–' : format(latest)}`;
+    part(`path.${line}`).setAttribute('d', pathOf(name, { top, spanMs }));
   }
 }
 
 function pathOf(name, { top, spanMs }) {
   const steps = points.map((point, i) => {
     if (point[name] === undefined) return '';
-    const place = [(previous.atMs - point.atMs) / spanMs, point[name] / top].map((share) => 100 - 100 * share).join(' ');
+    const place = [(previous.atMs - point.atMs) / spanMs, point[name] / top]
+      .map((share) => 100 - 100 * share)
+      .join(' ');
     // A line of no length shows a lone point as a dot.
-    return points[i - 1]?.[name] === undefined ? 'M' + place + 'h0' : 'L' + place;
+    return points[i - 1]?.[name] === undefined ? `M${place}h0` : `L${place}`;
   });
   return steps.join('');
 }
-`;

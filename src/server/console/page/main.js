@@ -1,5 +1,4 @@
 /** Runs in the browser: logs in, fetches a View (view.ts), and shows it. Text reaches the page only as text nodes. */
-export const MAIN_SCRIPT = /* js */ `
 import { drawCharts } from './charts.js';
 
 const REFRESH_MS = 2000;
@@ -15,7 +14,7 @@ let nextCursor;
 
 byId('login').addEventListener('submit', (event) => {
   event.preventDefault();
-  authorization = 'Kahuna ' + base64(byId('user').value) + ':' + base64(byId('password').value);
+  authorization = `Kahuna ${base64(byId('user').value)}:${base64(byId('password').value)}`;
   byId('password').value = '';
   openView();
 });
@@ -64,7 +63,7 @@ async function load(request) {
 async function fetchView({ name, query }) {
   try {
     const options = { headers: { authorization }, signal: AbortSignal.timeout(REQUEST_MS_MAX) };
-    const response = await fetch('api/' + name + '?' + new URLSearchParams(query), options);
+    const response = await fetch(`api/${name}?${new URLSearchParams(query)}`, options);
     return { status: response.status, text: await response.text() };
   } catch {
     return { status: 0, text: 'The node does not answer. Trying again…' };
@@ -96,8 +95,16 @@ function sectionOf({ title, columns, rows, note }) {
   const section = element('section', [element('h2', [title]), element('p', [note], { class: 'note' })]);
   if (rows.length === 0) return section;
   const cellOf = (cell, i) => element('td', [cell.text ?? cell], { class: cell.tone ?? '', 'data-column': columns[i] });
-  const head = element('thead', [element('tr', columns.map((column) => element('th', [column])))]);
-  const body = element('tbody', rows.map((row) => element('tr', row.map(cellOf))));
+  const head = element('thead', [
+    element(
+      'tr',
+      columns.map((column) => element('th', [column])),
+    ),
+  ]);
+  const body = element(
+    'tbody',
+    rows.map((row) => element('tr', row.map(cellOf))),
+  );
   section.append(element('table', [head, body], { 'aria-label': title }));
   return section;
 }
@@ -112,4 +119,3 @@ function element(tag, children, attributes = {}) {
 function base64(text) {
   return btoa(String.fromCharCode(...new TextEncoder().encode(text)));
 }
-`;
