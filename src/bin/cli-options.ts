@@ -38,27 +38,44 @@ export const DEFAULT_OPTIONS: CliOptions = {
   command: [],
 };
 
+/** The options so far. A flag about TLS may stand before the one that turns TLS on. */
+type Given = CliOptions & { readonly isTls?: boolean };
+
+/** The flag with a word for its value if it takes one, its help (empty = not shown), and the options that it changes. */
+type Flag = readonly [usage: string, help: string, read: (value: string, given: Given) => Partial<Given>];
+
+// Commander cannot read these flags: it takes `-help` for `-h elp`, and would connect to that host.
+const FLAGS: readonly Flag[] = [
+  ['-h host', 'server host (default: 127.0.0.1)', (host) => ({ host })],
+  ['-p port', 'server port (default: 6379)', (text) => ({ port: readNumber('-p', text, 65_535) })],
+  ['-a password', 'password (or set KAHUNA_CLI_PASSWORD in the environment)', (password) => ({ password })],
+  ['--pass password', '', (password) => ({ password })],
+  ['--user name', 'user name (default: default)', (user) => ({ user })],
+  ['-n db', 'database (default: 0)', (text) => ({ database: readNumber('-n', text, DATABASE_MAX) })],
+  ['-u url', 'redis://user:password@host:port/db, or rediss://… for TLS', readUrl],
+  ['-2', 'use RESP2', () => ({ protocol: 2 })],
+  ['-3', 'use RESP3 (the default)', () => ({ protocol: 3 })],
+  ['-r count', 'run the command this many times (-1: until Ctrl-C)', readRepeat],
+  ['-i seconds', 'wait this long between repetitions', readInterval],
+  ['-x', 'read the last argument from standard input', () => ({ isLastFromInput: true })],
+  ['--raw', 'print raw replies (the default in a pipe)', () => ({ output: 'raw' })],
+  ['--no-raw', 'print formatted replies (the default on a terminal)', () => ({ output: 'people' })],
+  ['--json', 'print each reply as one line of JSON', () => ({ output: 'json' })],
+  ['--tls', 'encrypt the connection', () => ({ isTls: true })],
+  ['--cacert file', 'certificate authorities to trust', (cacert, { tls }) => ({ tls: { ...tls, cacert } })],
+  ['--cert file', 'client certificate', (cert, { tls }) => ({ tls: { ...tls, cert } })],
+  ['--key file', 'private key of the client certificate', (key, { tls }) => ({ tls: { ...tls, key } })],
+  ['--sni name', 'server name for TLS', (sni, { tls }) => ({ tls: { ...tls, sni } })],
+  ['--insecure', "do not verify the server's certificate", (_, { tls }) => ({ tls: { ...tls, insecure: true } })],
+  // Accepted without effect: any node takes any command, and errors always affect the exit code.
+  ['-c', '', () => ({})],
+  ['-e', '', () => ({})],
+  ['--no-auth-warning', '', () => ({})],
+];
+
 export const CLI_HELP = `kahuna-cli [options] [command [argument…]]
 
-  -h host         server host (default: 127.0.0.1)
-  -p port         server port (default: 6379)
-  -a password     password (or set KAHUNA_CLI_PASSWORD in the environment)
-  --user name     user name (default: default)
-  -n db           database (default: 0)
-  -u url          redis://user:password@host:port/db, or rediss://… for TLS
-  -2, -3          use RESP2 or RESP3 (default: RESP3)
-  -r count        run the command this many times (-1: until Ctrl-C)
-  -i seconds      wait this long between repetitions
-  -x              read the last argument from standard input
-  --raw           print raw replies (the default in a pipe)
-  --no-raw        print formatted replies (the default on a terminal)
-  --json          print each reply as one line of JSON
-  --tls           encrypt the connection
-  --cacert file   certificate authorities to trust
-  --cert file     client certificate
-  --key file      private key of the client certificate
-  --sni name      server name for TLS
-  --insecure      do not verify the server's certificate
+${FLAGS.flatMap(([usage, help]) => (help === '' ? [] : `  ${usage.padEnd(15)} ${help}`)).join('\n')}
   --help          show this text
   --version       show the version
 
@@ -81,115 +98,38 @@ export function readCliOptions(
   argv: readonly string[],
   environment: Readonly<Record<string, string | undefined>>,
 ): CliRequest {
-  const options = {
+  let given: Given = {
     ...DEFAULT_OPTIONS,
     password: environment['KAHUNA_CLI_PASSWORD'] ?? environment['REDISCLI_AUTH'] ?? '',
   };
-  let i = 0;
-  let isTls = false;
-  let tls: TlsFlags = {};
-  const request = (): CliRequest => {
-    checkTlsFlags(tls, isTls);
-    return { kind: 'run', options: { ...options, ...(isTls ? { tls } : {}), command: argv.slice(i) } };
-  };
-  const value = (): string => {
-    const text = argv[++i];
-    if (text === undefined) throw new Error(`${argv[i - 1] ?? ''} needs a value`);
-    return text;
-  };
-  const number = (max: number, pattern = /^\d+$/): number => {
-    const option = argv[i];
-    const text = value();
-    const read = Number(text);
-    if (!pattern.test(text) || read > max) throw new Error(`${option ?? ''} needs a number of at most ${max}`);
-    return read;
-  };
-  for (; i < argv.length; i++) {
-    switch (argv[i]) {
-      case '-h':
-        options.host = value();
-        break;
-      case '-p':
-        options.port = number(65_535);
-        break;
-      case '-a':
-      case '--pass':
-        options.password = value();
-        break;
-      case '--user':
-        options.user = value();
-        break;
-      case '-u': {
-        const url = value();
-        Object.assign(options, readUrl(url));
-        isTls ||= url.startsWith('rediss:');
-        break;
-      }
-      case '--tls':
-        isTls = true;
-        break;
-      case '--cacert':
-        tls = { ...tls, cacert: value() };
-        break;
-      case '--cert':
-        tls = { ...tls, cert: value() };
-        break;
-      case '--key':
-        tls = { ...tls, key: value() };
-        break;
-      case '--sni':
-        tls = { ...tls, sni: value() };
-        break;
-      case '--insecure':
-        tls = { ...tls, insecure: true };
-        break;
-      case '-n':
-        options.database = number(DATABASE_MAX);
-        break;
-      case '-2':
-        options.protocol = 2;
-        break;
-      case '-3':
-        options.protocol = 3;
-        break;
-      case '-r':
-        if (argv[i + 1] === '-1') {
-          i++;
-          options.repeat = REPEAT_MAX;
-        } else {
-          options.repeat = number(REPEAT_MAX);
-        }
-        break;
-      case '-i':
-        options.intervalMs = number(1e6, /^\d+(\.\d+)?$/) * 1000;
-        break;
-      case '-x':
-        options.isLastFromInput = true;
-        break;
-      // Accepted without effect: any node takes any command, and errors always affect the exit code.
-      case '-c':
-      case '-e':
-      case '--no-auth-warning':
-        break;
-      case '--raw':
-        options.output = 'raw';
-        break;
-      case '--json':
-        options.output = 'json';
-        break;
-      case '--no-raw':
-        options.output = 'people';
-        break;
-      case '--help':
-        return { kind: 'help' };
-      case '--version':
-        return { kind: 'version' };
-      default:
-        if (argv[i]?.startsWith('-') === true) throw new Error(`unknown option ${argv[i] ?? ''}`);
-        return request();
-    }
+  const command = [...argv];
+  while (command[0]?.startsWith('-') === true) {
+    const name = command.shift();
+    if (name === '--help') return { kind: 'help' };
+    if (name === '--version') return { kind: 'version' };
+    const flag = FLAGS.find(([usage]) => usage.split(' ')[0] === name);
+    if (flag === undefined) throw new Error(`unknown option ${name ?? ''}`);
+    const [usage, , read] = flag;
+    const value = usage === name ? '' : command.shift();
+    if (value === undefined) throw new Error(`${name ?? ''} needs a value`);
+    given = { ...given, ...read(value, given) };
   }
-  return request();
+  const { isTls = false, tls = {}, ...options } = given;
+  checkTlsFlags(tls, isTls);
+  return { kind: 'run', options: { ...options, ...(isTls ? { tls } : {}), command } };
+}
+
+function readNumber(flag: string, text: string, max: number, pattern = /^\d+$/): number {
+  if (!pattern.test(text) || Number(text) > max) throw new Error(`${flag} needs a number of at most ${max}`);
+  return Number(text);
+}
+
+function readRepeat(text: string): Partial<Given> {
+  return { repeat: text === '-1' ? REPEAT_MAX : readNumber('-r', text, REPEAT_MAX) };
+}
+
+function readInterval(text: string): Partial<Given> {
+  return { intervalMs: readNumber('-i', text, 1e6, /^\d+(\.\d+)?$/) * 1000 };
 }
 
 function checkTlsFlags(flags: TlsFlags, isTls: boolean): void {
@@ -199,19 +139,18 @@ function checkTlsFlags(flags: TlsFlags, isTls: boolean): void {
   if ((flags.cert === undefined) !== (flags.key === undefined)) throw new Error('--cert and --key need each other');
 }
 
-type Address = Partial<Pick<CliOptions, 'host' | 'port' | 'user' | 'password' | 'database'>>;
-
 /**
  * Parses the address like redis-cli: all parts except the scheme are optional, and a single name without a colon is the
  * password.
  */
-function readUrl(text: string): Address {
+function readUrl(text: string): Partial<Given> {
   const [, login = '', host = '', port = '', database = ''] =
     /^rediss?:\/\/(?:([^@/]*)@)?(\[[^\]]*\]|[^:/@[\]]*)(?::(\d{1,5}))?(?:\/(\d{0,4}))?$/.exec(text) ??
     refuseUrl('must look like redis://user:password@host:port/db');
   if (Number(port) > 65_535 || Number(database) > DATABASE_MAX) return refuseUrl('has a port or database out of range');
   const colon = login.indexOf(':');
   return {
+    ...(text.startsWith('rediss:') ? { isTls: true } : {}),
     ...(host === '' ? {} : { host: host.replace(/^\[|\]$/g, '') }),
     ...(port === '' ? {} : { port: Number(port) }),
     ...(database === '' ? {} : { database: Number(database) }),

@@ -109,6 +109,15 @@ describe('kahuna-cli', () => {
     assert.equal(readCliOptions(['--help'], {}).kind, 'help');
   });
 
+  it('takes a flag only by its whole name, and the next word as its value', () => {
+    for (const word of ['-help', '-auth', '-p7000', '--user=ann', '-2x', '--', '-', '-h host'])
+      assert.throws(() => readCliOptions([word, 'PING'], {}), { message: `unknown option ${word}` });
+    assert.throws(() => readCliOptions(['--user'], {}), { message: '--user needs a value' });
+    const request = readCliOptions(['-c', '-e', '--no-auth-warning', '--pass', '--help', '--json', '--no-raw'], {});
+    assert.equal(request.kind, 'run');
+    assert.deepEqual([request.options.password, request.options.output], ['--help', 'people']);
+  });
+
   it('repeats a command without end for -r -1', () => {
     const request = readCliOptions(['-r', '-1', '-i', '1', 'PING'], {});
     assert.equal(request.kind, 'run');
