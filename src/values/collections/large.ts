@@ -12,8 +12,8 @@ import { assert } from '../../base/assert.ts';
 import type { LogIndex } from '../../base/ids.ts';
 import type { Random } from '../../base/platform.ts';
 import { u32At, u32Text } from '../../base/u32-text.ts';
-import { CountedTree } from './counted-tree.ts';
 import { ElementTable, ORDER_END } from './element-table.ts';
+import { type EndingElements, FieldExpiries } from './field-expiries.ts';
 import { fieldExpiryOf, hasFieldExpired, payloadBytes } from './field-ttl.ts';
 import { type NameRange, PartialTable, type IndexRange, type WantedRange } from './name-ranges.ts';
 import { PackedCollection, pack } from './packed.ts';
@@ -58,14 +58,6 @@ export interface CollectionHead {
   /** Null or left out: none of the elements expires. */
   readonly ending?: EndingElements | null;
   readonly storedOrder?: StoredOrder | null;
-}
-
-/** The elements that have a TTL (field-ttl.ts). */
-export interface EndingElements {
-  readonly count: number;
-  /** No element expires before this time, and none after the other one. */
-  readonly nextMs: number;
-  readonly lastMs: number;
 }
 
 /** Length of an id. */
@@ -117,10 +109,8 @@ export class LargeCollection implements CollectionHead {
   #earlierAbsent: Set<string> | null = null;
   #earlierIndex: LogIndex = 0;
   #heldBytes = 0;
-  /** The elements in memory that have a TTL, by time and name; null until there is one. */
-  #fieldExpiries: CountedTree | null = null;
-  /** Describes all elements. While the collection is fully loaded, only the count matters. */
-  #ending: EndingElements | null;
+  /** Null until an element has a TTL. */
+  #expiries: FieldExpiries | null;
   /** All elements with orders in this range are in memory, and others may happen to be. */
   #scanned: OrderRange = { start: 0, end: 0 };
   /** The same by name, for a sorted type; null until it is first needed. */
@@ -133,7 +123,7 @@ export class LargeCollection implements CollectionHead {
     this.count = head.count;
     this.bytes = head.bytes;
     this.state = head.state;
-    this.#ending = head.ending ?? null;
+    this.#expiries = head.ending ? new FieldExpiries(head.ending) : null;
     this.storedOrder = head.storedOrder?.isComplete === true ? head.storedOrder : null;
     this.isFullyLoaded = head.id === '' || head.count === 0;
     this.#table = table ?? (isSorted(type) ? new SortedTable() : new ElementTable(head.seed));
@@ -222,7 +212,7 @@ export class LargeCollection implements CollectionHead {
     copy.isFullyLoaded = true;
     copy.#heldBytes = this.#heldBytes;
     copy.index = this.index?.copyFor(copy) ?? null;
-    copy.#fieldExpiries = this.#fieldExpiries?.copy() ?? null;
+    copy.#expiries = this.#expiries && new FieldExpiries(this.ending, this.#expiries.held.copy());
     return copy;
   }
 
@@ -272,13 +262,13 @@ export class LargeCollection implements CollectionHead {
 
   /** Estimated memory of the loaded elements. */
   get memoryBytes(): number {
-    const indexBytes = (this.#fieldExpiries?.size ?? 0) * INDEXED_BYTES + (this.index?.memoryBytes ?? 0);
+    const indexBytes = (this.#expiries?.held.size ?? 0) * INDEXED_BYTES + (this.index?.memoryBytes ?? 0);
     return this.#heldBytes + this.#table.size * this.#elementBytes + indexBytes;
   }
 
   /** Estimated memory of the collection if it were fully loaded. */
   get fullyLoadedBytes(): number {
-    return this.bytes + this.count * this.#elementBytes + (this.#ending?.count ?? 0) * INDEXED_BYTES;
+    return this.bytes + this.count * this.#elementBytes + (this.#expiries?.bounds?.count ?? 0) * INDEXED_BYTES;
   }
 
   get #elementBytes(): number {
@@ -292,40 +282,33 @@ export class LargeCollection implements CollectionHead {
   }
 
   // -------------------------------------------------------------------------------------------------------------
-  // Elements that end
+  // Elements that expire
 
   get ending(): EndingElements | null {
-    const fieldExpiries = this.#fieldExpiries;
-    if (!this.isFullyLoaded || fieldExpiries === null || fieldExpiries.size === 0) return this.#ending;
-    return {
-      count: fieldExpiries.size,
-      nextMs: fieldExpiries.numberAt(0),
-      lastMs: fieldExpiries.numberAt(fieldExpiries.size - 1),
-    };
+    return (this.isFullyLoaded ? this.#expiries?.exact : this.#expiries?.bounds) ?? null;
   }
 
   /** When the first element may expire; 0 = never. */
   get nextFieldExpiryMs(): number {
-    if (this.#ending === null) return 0;
-    return this.isFullyLoaded && this.#fieldExpiries !== null ? this.#fieldExpiries.numberAt(0) : this.#ending.nextMs;
+    if (this.isFullyLoaded) return this.nextDueMs;
+    return this.#expiries?.bounds?.nextMs ?? 0;
   }
 
   /** When the next element in memory expires, or the last of all; 0 = never. */
   get nextDueMs(): number {
-    if (this.#ending === null) return 0;
-    if (this.#fieldExpiries !== null && this.#fieldExpiries.size > 0) return this.#fieldExpiries.numberAt(0);
-    return this.lastFieldExpiryMs;
+    const held = this.#expiries?.held;
+    return held !== undefined && held.size > 0 ? held.numberAt(0) : this.lastFieldExpiryMs;
   }
 
   /** Elements in memory that have expired and were not deleted yet. */
   endedCount(nowMs: number): number {
-    return this.#fieldExpiries?.countWhile((fieldExpiresAtMs) => fieldExpiresAtMs <= nowMs) ?? 0;
+    return this.#expiries?.held.countWhile((fieldExpiresAtMs) => fieldExpiresAtMs <= nowMs) ?? 0;
   }
 
   /** The first of them, at most `countMax`. */
   ended(nowMs: number, countMax: number): readonly string[] {
     const count = Math.min(countMax, this.endedCount(nowMs));
-    return Array.from({ length: count }, (_, index) => this.#fieldExpiries?.textAt(index) ?? '');
+    return Array.from({ length: count }, (_, index) => this.#expiries?.held.textAt(index) ?? '');
   }
 
   /**
@@ -333,23 +316,14 @@ export class LargeCollection implements CollectionHead {
    * are not in memory.
    */
   get lastFieldExpiryMs(): number {
-    return this.#ending?.count === this.count ? (this.ending?.lastMs ?? 0) : 0;
+    return this.#expiries?.bounds?.count === this.count ? (this.ending?.lastMs ?? 0) : 0;
   }
 
-  /** Records that an element's expiry has changed; 0 = never, or there is no element. */
-  #changeEnd(name: string, before: number, after: number): void {
-    if (before === after) return;
-    const count = (this.#ending?.count ?? 0) - (before === 0 ? 0 : 1) + (after === 0 ? 0 : 1);
-    if (before !== 0) this.#fieldExpiries?.remove(before, name);
-    if (after !== 0) this.#indexEnd(name, after);
-    const { nextMs, lastMs } = this.#ending ?? { nextMs: after, lastMs: after };
-    const [next, last] = after === 0 ? [nextMs, lastMs] : [Math.min(nextMs, after), Math.max(lastMs, after)];
-    this.#ending = count === 0 ? null : { count, nextMs: next, lastMs: last };
-  }
-
-  #indexEnd(name: string, fieldExpiresAtMs: number): void {
-    this.#fieldExpiries ??= new CountedTree();
-    this.#fieldExpiries.add(fieldExpiresAtMs, name);
+  /** The payloads are undefined if there is no element. */
+  #changeExpiry(name: string, before: string | undefined, after: string | undefined): void {
+    const beforeMs = before === undefined ? 0 : fieldExpiryOf(before);
+    const afterMs = after === undefined ? 0 : fieldExpiryOf(after);
+    if (beforeMs !== afterMs) (this.#expiries ??= new FieldExpiries(null)).change(name, beforeMs, afterMs);
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -377,12 +351,7 @@ export class LargeCollection implements CollectionHead {
       this.#absent?.delete(name);
       this.#earlierAbsent?.delete(name);
     }
-    if (COLLECTIONS[this.type].hasFieldTtls)
-      this.#changeEnd(
-        name,
-        before === undefined ? 0 : fieldExpiryOf(before),
-        payload === undefined ? 0 : fieldExpiryOf(payload),
-      );
+    if (COLLECTIONS[this.type].hasFieldTtls) this.#changeExpiry(name, before, payload);
     this.index?.changed(kept, before, payload);
     return before;
   }
@@ -393,7 +362,7 @@ export class LargeCollection implements CollectionHead {
     this.#table.set(name, payload);
     this.#heldBytes += sizeOf(name, payload);
     const fieldExpiresAtMs = fieldExpiryOf(payload);
-    if (fieldExpiresAtMs !== 0) this.#indexEnd(name, fieldExpiresAtMs);
+    if (fieldExpiresAtMs !== 0) (this.#expiries ??= new FieldExpiries(null)).held.add(fieldExpiresAtMs, name);
     this.index?.admitted(name, payload);
   }
 
