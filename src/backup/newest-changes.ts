@@ -81,7 +81,7 @@ export class NewestChanges {
 
 export function keyChangeOf({ body }: Entry): KeyChange {
   const change = decodeChange(body);
-  assert(change.kind === 'entry' || change.kind === 'sequence', 'changes of namespaces are kept apart');
+  assert(change.kind === 'entry' || change.kind === 'paged', 'changes of namespaces are kept apart');
   return change;
 }
 

@@ -54,32 +54,32 @@ async function* replayed(pairs: AsyncIterable<Pair>, namespaces: NamespaceChange
    * Subkeys of the current key count from this timestamp on, 0 = those of the backup too; null if the key is absent.
    */
   let begun: Timestamp | null = null;
-  let sequence: PagedSequence | null = null;
+  let paged: PagedValue | null = null;
   for await (const pair of pairs) {
     const { name, change } = pair;
     const body = change?.body ?? name.body;
     const timestamp = change?.timestamp ?? 0;
     if (name.subkey !== '') {
       if (begun === null || timestamp < begun || body.length === 0) continue;
-      if (sequence === null) yield { ...name, body };
-      else sequence.add(name.subkey, body);
+      if (paged === null) yield { ...name, body };
+      else paged.add(name.subkey, body);
       continue;
     }
-    if (sequence !== null) yield sequence.finish();
-    sequence = null;
+    if (paged !== null) yield paged.finish();
+    paged = null;
     const flushedAt = namespaces.flushedAt(name);
     begun = body.length === 0 || (flushedAt !== 0 && timestamp <= flushedAt) ? null : (change?.begun ?? 0);
     if (begun === null) continue;
     if (begun === 0 && pair.old === null) throw misfit(name);
     const database = namespaces.databaseOf(name);
-    if (change?.kind === 'sequence') sequence = new PagedSequence({ ...name, body }, begun === 0 ? pair.old : null);
+    if (change?.kind === 'paged') paged = new PagedValue({ ...name, body }, begun === 0 ? pair.old : null);
     else yield { ...name, body: database === null ? body : withDatabase(body, database) };
   }
-  if (sequence !== null) yield sequence.finish();
+  if (paged !== null) yield paged.finish();
 }
 
-/** Joins the key record and the pages of a sequence into the one entry that it has in a backup. */
-class PagedSequence {
+/** Joins the key record and the pages of a value into the one entry that it has in a backup. */
+class PagedValue {
   readonly #head: Entry;
   readonly #record: DecodedKey;
   readonly #pages = new Map<number, Uint8Array | null>();

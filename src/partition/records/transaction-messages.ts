@@ -5,6 +5,7 @@
  * On disk and on the wire: append-only.
  */
 import * as s from '../../base/schema.ts';
+import { COLLECTION_TYPES } from '../../values/collections/types.ts';
 import { BLOB } from '../../values/blob.ts';
 import { PackedCollection } from '../../values/collections/packed.ts';
 import { FETCHED_OBJECT, KEY_CHECK, KEY_NAME, KEY_WRITE, NAMESPACE, TRANSACTION_ID } from './transaction-parts.ts';
@@ -62,7 +63,7 @@ export const AWAIT_REQUEST = s.struct({
   /** The caller wants the grant of the key. */
   takes: s.bool,
   /** Null: any change ends the wait. */
-  type: s.enumeration([null, 'list', 'set', 'zset', 'hash', 'stream']),
+  type: s.enumeration([null, ...COLLECTION_TYPES]),
   /** The total time that the client may wait; Infinity = no limit. */
   waitMs: s.map(
     s.u64,

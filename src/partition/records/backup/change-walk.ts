@@ -188,8 +188,8 @@ class ChangeWalk {
 
   #addHead(name: EntryName, { timestamp, payload, decoded }: Version, isBegun: boolean): void {
     const begun = isBegun ? timestamp : 0;
-    if (decoded === null || (decoded.type === 'sequence' && decoded.value === undefined)) {
-      this.#add(name, { kind: decoded === null ? 'entry' : 'sequence', timestamp, begun, body: payload ?? GONE });
+    if (decoded === null || (decoded.type !== 'string' && decoded.value === undefined)) {
+      this.#add(name, { kind: decoded === null ? 'entry' : 'paged', timestamp, begun, body: payload ?? GONE });
       return;
     }
     const number =

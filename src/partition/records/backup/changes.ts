@@ -12,11 +12,10 @@ import type { Slot, Timestamp } from '../../../base/ids.ts';
 
 export interface KeyChange {
   /**
-   * `sequence`: the body is the key record of a sequence (values/codec.ts), whose pages of remembered ids are its
-   * subrecords. A backup has such a sequence in one entry, which is too long to repeat with each value that is given
-   * out.
+   * `paged`: the body is the key record (values/codec.ts) of a value with pages that is not a string, and the pages are
+   * its subrecords. A backup has such a value in one entry, which is too long to repeat with each change.
    */
-  readonly kind: 'entry' | 'sequence';
+  readonly kind: 'entry' | 'paged';
   readonly timestamp: Timestamp;
   /** For a head: the subrecords from before this timestamp are gone. 0 = they stay. */
   readonly begun: Timestamp;
@@ -32,7 +31,7 @@ export type NamespaceChange = { readonly timestamp: Timestamp; readonly lastSlot
 
 export type Change = KeyChange | NamespaceChange;
 
-const KINDS = { entry: 1, sequence: 2, flush: 3, swap: 4 } as const;
+const KINDS = { entry: 1, paged: 2, flush: 3, swap: 4 } as const;
 
 /** The result is valid until `writer` is used again. */
 export function encodeChange(change: Change, writer = new ByteWriter()): Uint8Array {
@@ -41,7 +40,7 @@ export function encodeChange(change: Change, writer = new ByteWriter()): Uint8Ar
   writer.u64(change.timestamp);
   switch (change.kind) {
     case 'entry':
-    case 'sequence':
+    case 'paged':
       writer.u64(change.begun);
       writer.bytes(change.body);
       break;
@@ -72,8 +71,8 @@ function readChange(reader: ByteReader): Change {
   switch (kind) {
     case KINDS.entry:
       return { kind: 'entry', timestamp, begun: reader.u64(), body: reader.rest() };
-    case KINDS.sequence:
-      return { kind: 'sequence', timestamp, begun: reader.u64(), body: reader.rest() };
+    case KINDS.paged:
+      return { kind: 'paged', timestamp, begun: reader.u64(), body: reader.rest() };
     case KINDS.flush:
       return { kind: 'flush', timestamp, lastSlot: reader.u16() };
     case KINDS.swap:
