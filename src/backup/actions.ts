@@ -6,6 +6,7 @@ import { resolve } from 'node:path';
 import Table from 'cli-table3';
 import type { RedisOptions } from 'ioredis';
 import { unreachable } from '../base/assert.ts';
+import { quoteForShell } from '../base/quoted-words.ts';
 import { type ArchiveEvent, Archiver } from './archiver.ts';
 import { type Archive, describeHole, listArchives, pruneArchives, type Span } from './archives.ts';
 import { completeBackups, deleteBackup, listBackups, manifestsOf } from './catalog.ts';
@@ -127,7 +128,7 @@ export async function restore(call: Invocation, path: string, flags: RestoreFlag
       ? 'Fencing tokens and sequence values given out since then will be given out again; see --advance.'
       : `The fencing counters and sequences that existed then have skipped ${flags.advance} values.`,
     'Settings, such as requirepass, are not in a backup. Start the node with yours, and with these:',
-    `  kahuna-server --dir ${forShell(directory)} ${shape}`,
+    `  kahuna-server --dir ${quoteForShell(directory)} ${shape}`,
   ];
   call.print(lines.join('\n'), { ...facts, directory });
 }
@@ -168,8 +169,4 @@ function kindOf({ base }: Facts): string {
 function sizeOf({ bytes }: Facts): string {
   if (bytes < 1e3) return `${bytes} bytes`;
   return bytes < 1e6 ? `${(bytes / 1e3).toFixed(1)} kB` : `${(bytes / 1e6).toFixed(1)} MB`;
-}
-
-function forShell(word: string): string {
-  return /^[\w./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }

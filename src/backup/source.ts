@@ -1,4 +1,5 @@
 /** Sends requests to a running cluster, and reads its data page by page. */
+import { TRANSIENT_REPLY } from '../base/errors.ts';
 import type { Timestamp } from '../base/ids.ts';
 import type { Platform } from '../base/platform.ts';
 import { entriesIn } from '../partition/records/backup/entries.ts';
@@ -7,7 +8,6 @@ import type { Entries } from './chunks.ts';
 /** A request is repeated for this long while a leader or the connection is missing. */
 const GRACE_MS = 60_000;
 const PAUSE_MS = 250;
-const PASSING_ERRORS = /^(TRYAGAIN|CLUSTERDOWN|UNCERTAIN|LOADING|BUSY) /;
 
 export class ConnectionLost extends Error {}
 
@@ -46,7 +46,8 @@ export async function ask(source: Source, command: string, ...args: readonly str
     try {
       return await source.call(command, ...args);
     } catch (error) {
-      const mayPass = error instanceof ConnectionLost || (error instanceof Error && PASSING_ERRORS.test(error.message));
+      const mayPass =
+        error instanceof ConnectionLost || (error instanceof Error && TRANSIENT_REPLY.test(error.message));
       if (!mayPass || source.clock.monotonicMs() >= untilMs) throw error;
     }
     await pause(source, PAUSE_MS);

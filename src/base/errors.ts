@@ -17,3 +17,6 @@ export function messageOf(error: unknown): string {
   if (error instanceof AggregateError) return messageOf(error.errors[0]);
   return error instanceof Error ? error.message : String(error);
 }
+
+/** Error replies after which the backup and migration tools try again. */
+export const TRANSIENT_REPLY = /^(TRYAGAIN|CLUSTERDOWN|UNCERTAIN|LOADING|BUSY) /;

@@ -110,3 +110,8 @@ export function quoteWord(word: string): string {
   }
   return `${text}"`;
 }
+
+/** The word as a POSIX shell reads it. */
+export function quoteForShell(word: string): string {
+  return /^[\w./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+}

@@ -2,7 +2,7 @@
 import { messageOf } from '../base/errors.ts';
 import type { CommandClient } from '../node/command-client.ts';
 import { ErrorReply, type Reply } from '../resp/reply.ts';
-import { connectCli, LoginRefused, latin1 } from './cli-connection.ts';
+import { connectCli, LoginRefused, latin1, utf8 } from './cli-connection.ts';
 import { CommandDocs } from './cli-docs.ts';
 import { formatForPeople, formatJson, formatRaw } from './cli-format.ts';
 import { CLI_HELP, type CliOptions } from './cli-options.ts';
@@ -156,9 +156,7 @@ export class CommandRunner {
 
   /** Keeps the login for the next connection. */
   #rememberLogin(words: readonly string[]): void {
-    const [password = '', user = 'default'] = words
-      .map((word) => Buffer.from(word, 'latin1').toString('utf8'))
-      .reverse();
+    const [password = '', user = 'default'] = words.map(utf8).reverse();
     this.#options = { ...this.#options, user, password };
   }
 

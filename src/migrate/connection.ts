@@ -3,7 +3,7 @@
  * twice.
  */
 import { Redis, type RedisOptions } from 'ioredis';
-import { messageOf } from '../base/errors.ts';
+import { messageOf, TRANSIENT_REPLY } from '../base/errors.ts';
 import { printable } from './words.ts';
 
 export type Argument = Buffer | string | number;
@@ -12,7 +12,6 @@ export type Request = readonly [name: string, ...args: Argument[]];
 /** Long enough for RESTORE of the largest value. */
 const SILENCE_MS_MAX = 600_000;
 const SCAN_COUNT = 1000;
-const PASSING_ERRORS = /^(TRYAGAIN|CLUSTERDOWN|LOADING|UNCERTAIN|BUSY) /;
 
 export class RequestFailed extends Error {
   /** The connection was lost, or the server is temporarily unable to answer. The request may have been applied. */
@@ -21,7 +20,7 @@ export class RequestFailed extends Error {
   constructor(what: string, error: unknown) {
     // Without a cause: the errors of ioredis carry arguments, including passwords.
     super(`${what}: ${printable(messageOf(error)).replace(/\.$/, '')}`);
-    this.isPassing = !(error instanceof Error && error.name === 'ReplyError') || PASSING_ERRORS.test(error.message);
+    this.isPassing = !(error instanceof Error && error.name === 'ReplyError') || TRANSIENT_REPLY.test(error.message);
   }
 }
 

@@ -1,6 +1,7 @@
 /** `recover`: its arguments, and its report for people. The code behind it is loaded when it runs. */
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
+import { quoteForShell } from '../../base/quoted-words.ts';
 import { SETTINGS } from '../../config/settings.ts';
 import type { Listing, RangeReport, Report } from '../../recovery/report.ts';
 import { utf8 } from '../cli-connection.ts';
@@ -70,8 +71,7 @@ function startCommand(directory: string, { nodeId, partitions, replicationFactor
   const changed = (['node-id', 'partitions', 'replication-factor'] as const).flatMap((name) =>
     settings[name] === SETTINGS[name].default ? [] : `--${name} ${settings[name]}`,
   );
-  const path = /^[\w./-]+$/.test(directory) ? directory : `'${directory.replaceAll("'", "'\\''")}'`;
-  return ['kahuna-server --dir', path, ...changed].join(' ');
+  return ['kahuna-server --dir', quoteForShell(directory), ...changed].join(' ');
 }
 
 function asText(report: Report, start: string): string {
