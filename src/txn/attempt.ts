@@ -25,6 +25,8 @@ export interface ParticipantProgress {
   closed: Timestamp;
 }
 
+type Given = 'id' | 'sessionMark' | 'mark' | 'groups' | 'sinceMs' | 'deadlineMs' | 'isConfirmed' | 'leaseUntilMs';
+
 export class Attempt {
   readonly id: TransactionId;
   readonly view: TransactionView;
@@ -53,20 +55,13 @@ export class Attempt {
   /** Memory for the elements of large collections that it has fetched in pages, in bytes. */
   elementBytes = 0;
 
-  constructor(fields: {
-    readonly id: TransactionId;
-    readonly view: TransactionView;
-    readonly sessionMark: Mark;
-    readonly mark: Mark;
-    readonly groups: readonly GroupId[];
-    readonly sinceMs: number;
-    readonly deadlineMs: number;
-    readonly isConfirmed: boolean;
-    readonly leaseUntilMs: number;
-    readonly participants?: Map<GroupId, ParticipantProgress>;
-  }) {
+  constructor(
+    view: TransactionView,
+    fields: Pick<Attempt, Given>,
+    participants = new Map<GroupId, ParticipantProgress>(),
+  ) {
     this.id = fields.id;
-    this.view = fields.view;
+    this.view = view;
     this.sessionMark = fields.sessionMark;
     this.mark = fields.mark;
     this.groups = fields.groups;
@@ -74,7 +69,7 @@ export class Attempt {
     this.deadlineMs = fields.deadlineMs;
     this.isConfirmed = fields.isConfirmed;
     this.leaseUntilMs = fields.leaseUntilMs;
-    this.participants = fields.participants ?? new Map<GroupId, ParticipantProgress>();
+    this.participants = participants;
   }
 
   get name(): string {
@@ -83,19 +78,7 @@ export class Attempt {
 
   /** The same attempt with another view, which receives the objects that leaders return. */
   over(view: TransactionView): Attempt {
-    const { id, sessionMark, mark, participants, groups, sinceMs, deadlineMs, isConfirmed, leaseUntilMs } = this;
-    return new Attempt({
-      id,
-      view,
-      sessionMark,
-      mark,
-      participants,
-      groups,
-      sinceMs,
-      deadlineMs,
-      isConfirmed,
-      leaseUntilMs,
-    });
+    return new Attempt(view, this, this.participants);
   }
 
   participant(group: GroupId): ParticipantProgress {

@@ -97,7 +97,7 @@ export class TwoPhaseClient {
     const leaseUntilMs = fields.leaseUntilMs ?? deadlineMs + this.#participants.commandTimeoutMs;
     const mark = this.#participants.newMark();
     const { groups } = this.#participants;
-    return new Attempt({ id, view, sessionMark, mark, groups, sinceMs, deadlineMs, isConfirmed, leaseUntilMs });
+    return new Attempt(view, { id, sessionMark, mark, groups, sinceMs, deadlineMs, isConfirmed, leaseUntilMs });
   }
 
   #newId(): TransactionId {

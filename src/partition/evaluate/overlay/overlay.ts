@@ -109,7 +109,7 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
   }
 
   savepoint(): Savepoint {
-    return new Mark(this.writes.position, this.outbox.count);
+    return new Mark(this.writes.savepoint(), this.outbox.count);
   }
 
   rollback(savepoint: Savepoint): void {
@@ -233,10 +233,10 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
   }
 
   allElements(namespace: Namespace, key: string, wanted?: WantedElements): LargeCollection {
-    const value = this.#live(namespace, key)?.value;
+    const written = this.writes.at(namespace, key);
+    const value = (written ?? this.source.read(namespace, key)).object?.value;
     assert(value instanceof LargeCollection, 'only large collections have elements of their own');
     if (value.isFullyLoaded) return value;
-    const written = this.writes.at(namespace, key);
     return this.source.elementsOf?.({ namespace, key }, written, wanted) ?? this.source.refuse('elements');
   }
 

@@ -54,6 +54,7 @@ export class WriteSet {
   /** The entries that hold a change, in the order of their first change. */
   readonly #changed: Entry[] = [];
   readonly #log: Change[] = [];
+  #hasSavepoint = false;
 
   /** The change of the key; null if there is none. */
   at(namespace: Namespace, key: string): Written | null {
@@ -111,7 +112,8 @@ export class WriteSet {
     const isFirst = elements !== null && !elements.has(name);
     const before = collection.set(name, payload);
     elements?.set(name, payload);
-    this.#log.push({ kind: 'element', collection, name, before, elements, isFirst });
+    // A long command takes no savepoint, and may add millions of elements to a new collection.
+    if (isFirst || this.#hasSavepoint) this.#log.push({ kind: 'element', collection, name, before, elements, isFirst });
     this.bytes += name.length + (payload?.length ?? 0);
   }
 
@@ -120,8 +122,9 @@ export class WriteSet {
     this.#log.push({ kind: 'other', undo });
   }
 
-  /** For `rollback`. */
-  get position(): number {
+  /** The position for `rollback`. */
+  savepoint(): number {
+    this.#hasSavepoint = true;
     return this.#log.length;
   }
 
