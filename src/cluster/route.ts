@@ -7,7 +7,7 @@
  * than its own. While it hands leadership over, it keeps new requests until it knows whether it stays leader
  * (forwarder.ts). So if it refuses a request, it cannot accept a later one.
  */
-import type { GroupId, NodeId, Term } from '../base/ids.ts';
+import { EPHEMERAL_GROUP, type GroupId, type NodeId, type Term } from '../base/ids.ts';
 import { NumberMap } from '../base/number-map.ts';
 import { Job, type JobOwner } from '../partition/evaluate/job.ts';
 import type { Work } from './api.ts';
@@ -53,6 +53,7 @@ export class EntryJob extends Job {
 
 export class Route {
   readonly group: GroupId;
+  readonly isDurable: boolean;
   /** 0 = none known. */
   leader: NodeId = 0;
   /** Greatest term of a known leader. */
@@ -68,6 +69,12 @@ export class Route {
 
   constructor(group: GroupId) {
     this.group = group;
+    this.isDurable = group !== EPHEMERAL_GROUP;
+  }
+
+  /** For error messages. */
+  get name(): string {
+    return this.isDurable ? `partition ${this.group}` : 'the ephemeral class';
   }
 
   hold(job: EntryJob, nowMs: number): void {

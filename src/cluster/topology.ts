@@ -11,6 +11,7 @@ import { createHash } from 'node:crypto';
 import { mustExist } from '../base/assert.ts';
 import { KahunaError } from '../base/errors.ts';
 import { type GroupId, METADATA_GROUP, type NodeId, SLOT_COUNT, type Slot } from '../base/ids.ts';
+import { slotOfKey } from '../base/slots.ts';
 import type { SlotSpan } from '../partition/records/splits.ts';
 
 export interface Member {
@@ -205,6 +206,17 @@ function slotChanges({ splits = [], merges = [] }: MemberList): (ListedSplit | L
   return [...splits, ...merges];
 }
 
+/** The partitions that have given up keys, some or all, between two lists. */
+export function repartitionedBetween(
+  earlier: MemberList,
+  { splits = [], merges = [] }: MemberList,
+): readonly GroupId[] {
+  return [
+    ...splits.slice(earlier.splits?.length ?? 0).map(({ from }) => from),
+    ...merges.slice(earlier.merges?.length ?? 0).flatMap(({ left, right }) => [left, right]),
+  ];
+}
+
 /** The topology as this node knows it now. */
 export class LiveTopology implements Topology {
   /** The list is that of the settings, and the cluster may never have started. */
@@ -260,6 +272,16 @@ export class LiveTopology implements Topology {
     return this.#groups;
   }
 
+  /** A slot beyond the last one counts as the last. */
+  groupOfSlot(slot: Slot): GroupId {
+    return partitionOfSlot(this.#now.partitions, slot).id;
+  }
+
+  /** The key has one character per byte. */
+  groupOf(key: string): GroupId {
+    return this.groupOfSlot(slotOfKey(key));
+  }
+
   /** The voters with which a group has started, if this node was one of them; otherwise none. */
   firstVoters(group: GroupId): readonly NodeId[] {
     const { founderCount, replicationFactor } = this.#list;
@@ -280,6 +302,11 @@ export class LiveTopology implements Topology {
   /** The nodes that should have a replica of a group. Each leader asks several times a second. */
   replicasOf(group: GroupId): readonly NodeId[] {
     return (group === METADATA_GROUP ? this.metadata.replicas : this.#list.replicas[group - 1]) ?? [];
+  }
+
+  /** The node was a member once. */
+  isRemoved(node: NodeId): boolean {
+    return node < this.#list.nextId && !this.nodes.some(({ id }) => id === node);
   }
 
   /** The numbers of the other nodes. */

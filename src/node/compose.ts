@@ -10,6 +10,8 @@ import type { ScriptCatalog } from '../cluster/api.ts';
 import { awaitUpgradedMajority, type BuildCheck } from '../cluster/members/build-check.ts';
 import type { StartingVersion } from '../cluster/members/cluster-version.ts';
 import { ClusterNode } from '../cluster/node/cluster-node.ts';
+import { NodeLifecycle } from '../cluster/node/node-lifecycle.ts';
+import type { ClusterNodeOptions } from '../cluster/node/node-options.ts';
 import type { LiveTopology, Topology } from '../cluster/topology.ts';
 import { type KnownVersions, newestOf, versionNumbered, VERSIONS } from '../cluster/versions.ts';
 import type { DataCommand } from '../commands/framework/spec.ts';
@@ -29,6 +31,7 @@ import {
 } from '../config/settings.ts';
 import { hasTlsBetweenNodes } from '../config/tls-settings.ts';
 import { MemoryBudget } from '../partition/evaluate/resident.ts';
+import type { Engine } from '../partition/replica/engine.ts';
 import { createScriptHost, type ScriptHost, type ScriptHostOptions } from '../scripting/host.ts';
 import { isLoopback } from '../server/addresses.ts';
 import type { AuditOutput } from '../server/audit/audit-log.ts';
@@ -97,6 +100,7 @@ export interface NodeOptions {
 
 export interface RunningNode {
   readonly cluster: ClusterNode;
+  readonly components: NodeLifecycle['components'];
   readonly server: Server;
   /** Once the cluster is ready: prepares for the first requests (warm-up.ts). */
   warmUp(): void;
@@ -158,7 +162,7 @@ async function buildNode(options: NodeOptions): Promise<RunningNode> {
   const budget = new MemoryBudget(residentBytesGoal(values));
   const pausedScripts = new Set<RunningScript>();
   const scriptLog = new ScriptLog(options.scriptLog ?? log, platform.clock);
-  const cluster = createCluster(options, {
+  const clusterOptions = clusterOptionsOf(options, {
     platform: amongNodes,
     scriptLog,
     pausedScripts,
@@ -175,17 +179,20 @@ async function buildNode(options: NodeOptions): Promise<RunningNode> {
     scriptCallers,
     commandsInScripts,
   });
-  limitValues(cluster, options);
+  const lifecycle = new NodeLifecycle(clusterOptions);
+  const { components } = lifecycle;
+  const cluster = new ClusterNode(clusterOptions, components);
+  limitValues(budget, components.engine, options);
   for (const name of ['version-retention', 'version-retention-count'] as const) {
     settings.onChange(name, () => {
-      cluster.engine.historyChanged();
+      components.engine.durable.collector.settingsChanged();
     });
   }
   const announce = (port: number): void => {
-    cluster.announceClientAddress(clientAddressOf(settings.values, port));
+    components.peers.announce(clientAddressOf(settings.values, port));
   };
   announce(values.port);
-  await listening(cluster.start());
+  await listening(lifecycle.start());
   const server = createServer({
     platform,
     tls,
@@ -194,7 +201,7 @@ async function buildNode(options: NodeOptions): Promise<RunningNode> {
     consoleFiles: options.consoleFiles,
     settings,
     cluster,
-    dataCommands: cluster.dataCommands,
+    dataCommands: components.dataCommands,
     watchVersions,
     compileScript: (sha, body) => host.compile(sha, body),
     loadLibrary: (code) =>
@@ -222,16 +229,17 @@ async function buildNode(options: NodeOptions): Promise<RunningNode> {
   space.start();
   return {
     cluster,
+    components,
     server,
     warmUp: () => {
-      const spec = cluster.dataCommands.find(({ name }) => name === WARM_UP);
+      const spec = components.dataCommands.find(({ name }) => name === WARM_UP);
       warmUp(cluster, mustExist(spec, 'every node has the warm-up command'), platform);
     },
     close: async (handOverMs) => {
-      await Promise.all([cluster.leaderships.handOver(handOverMs), server.finish(handOverMs)]);
+      await Promise.all([components.leaderships.handOver(handOverMs), server.finish(handOverMs)]);
       await server.close();
       await space.close();
-      await cluster.close();
+      await lifecycle.close();
       await raftLog.close();
       await data.close();
       await lock.release();
@@ -240,7 +248,7 @@ async function buildNode(options: NodeOptions): Promise<RunningNode> {
 }
 
 /** Keeps the budget of resident values at `maxmemory`, or at the ceiling if that is lower. */
-function limitValues({ budget, engine }: ClusterNode, { settings, memoryCeiling }: NodeOptions): void {
+function limitValues(budget: MemoryBudget, engine: Engine, { settings, memoryCeiling }: NodeOptions): void {
   let ceilingBytes = Number.POSITIVE_INFINITY;
   const apply = (): void => {
     budget.limitBytes = Math.min(residentBytesGoal(settings.values), ceilingBytes);
@@ -376,12 +384,12 @@ interface ClusterComponents {
   readonly commandsInScripts: CommandsInScripts;
 }
 
-function createCluster(options: NodeOptions, components: ClusterComponents): ClusterNode {
+function clusterOptionsOf(options: NodeOptions, components: ClusterComponents): ClusterNodeOptions {
   const { log } = options;
   const { values } = options.settings;
   const { platform, topology } = components;
   const { random } = platform;
-  return new ClusterNode({
+  return {
     platform,
     topology,
     mayGrow: components.mayGrow,
@@ -426,7 +434,7 @@ function createCluster(options: NodeOptions, components: ClusterComponents): Clu
       zone: () => options.settings.values.zone,
     },
     snapshotBytesPerSecond: () => options.settings.values['snapshot-rate'],
-  });
+  };
 }
 
 function withScripts(

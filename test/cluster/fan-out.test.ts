@@ -5,13 +5,13 @@
 import { strict as assert } from 'node:assert';
 import { type Work, WriteMark } from '../../src/cluster/api.ts';
 import { fanOut, type FanOutHost } from '../../src/cluster/requests/fan-out.ts';
-import { Route } from '../../src/cluster/route.ts';
 import type { DataCommand } from '../../src/commands/framework/spec.ts';
 import { dataCommands } from '../../src/commands/index.ts';
 import { cursorAtSlot } from '../../src/partition/records/scanner.ts';
 import { encodeReply } from '../../src/resp/encode.ts';
 import { EncodedReply, ErrorReply, type Reply } from '../../src/resp/reply.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
+import { topologyWith } from './routers.ts';
 
 function spec(name: string): DataCommand {
   for (const one of dataCommands) for (const found of [one, ...one.subcommands]) if (found.name === name) return found;
@@ -24,6 +24,8 @@ interface Asked {
 }
 
 /** Four partitions of 4096 slots. */
+const TOPOLOGY = topologyWith(['a'], 4);
+
 function bench(
   argv: readonly string[],
   name = argv[0] ?? '',
@@ -32,12 +34,10 @@ function bench(
 ): { asked: Asked[]; replies: Reply[]; isHandled: boolean } {
   const asked: Asked[] = [];
   const replies: Reply[] = [];
-  const routes = [1, 2, 3, 4].map((id) => new Route(id));
   const host: FanOutHost = {
-    routes,
-    routeOfSlot: (slot) => routes[Math.floor(slot / 4096)] ?? assert.fail('no such slot'),
-    submitTo: (route, work) => asked.push({ group: route.group, work }),
-    changeAllPartitions: () => replies.push('flushed'),
+    topology: TOPOLOGY,
+    router: { submitToGroup: (group, work) => asked.push({ group, work }) },
+    transactions: { changeAllPartitions: () => replies.push('flushed'), submitOverAll: () => assert.fail() },
     random,
   };
   const work = workOf([{ name, argv }], (reply) => replies.push(reply));
@@ -185,11 +185,9 @@ describe('fan-out', () => {
     );
     assert.ok(
       fanOut(work, {
-        routes: [],
-        routeOfSlot: () => assert.fail(),
-        submitTo: () => assert.fail(),
-        changeAllPartitions: () => assert.fail(),
-        submitOverAll: () => replies.push('over all'),
+        topology: TOPOLOGY,
+        router: { submitToGroup: () => assert.fail() },
+        transactions: { changeAllPartitions: () => assert.fail(), submitOverAll: () => replies.push('over all') },
         random: new SeededRandom(1),
       }),
     );
@@ -201,10 +199,9 @@ describe('fan-out', () => {
     const work = workOf([{ name: 'SET', argv: ['SET', 'k', 'v'] }], () => assert.fail());
     assert.equal(
       fanOut(work, {
-        routes: [],
-        routeOfSlot: () => assert.fail(),
-        submitTo: () => assert.fail(),
-        changeAllPartitions: () => assert.fail(),
+        topology: TOPOLOGY,
+        router: { submitToGroup: () => assert.fail() },
+        transactions: { changeAllPartitions: () => assert.fail(), submitOverAll: () => assert.fail() },
         random: new SeededRandom(1),
       }),
       false,

@@ -9,8 +9,7 @@ import { Peers } from '../../src/cluster/members/peers.ts';
 import { MESSAGE_KINDS } from '../../src/cluster/message-kinds.ts';
 import { Forwarder } from '../../src/cluster/requests/forwarder.ts';
 import { readAnswer, readUnblock, readUnblockAnswer } from '../../src/cluster/requests/request-codec.ts';
-import { Router } from '../../src/cluster/requests/router.ts';
-import { buildTopology } from '../../src/cluster/topology.ts';
+import type { Router } from '../../src/cluster/requests/router.ts';
 import type { DataCommand } from '../../src/commands/framework/spec.ts';
 import { dataCommands } from '../../src/commands/index.ts';
 import type { Replica } from '../../src/partition/replica/replica.ts';
@@ -20,6 +19,7 @@ import type { Transport } from '../../src/transport/transport.ts';
 import { VirtualTime } from '../doubles/virtual-time.ts';
 import { TestLeader } from '../partition/leader.ts';
 import { TwoNodes } from './two-nodes.ts';
+import { routerOf, topologyWith } from './routers.ts';
 
 const GROUP = 1;
 const TERM = 1;
@@ -110,8 +110,7 @@ class Bench {
   }
 
   #createRouter(): Router {
-    const members = ['a', 'b', 'c'].map((name) => ({ name, host: name, port: 1 }));
-    const topology = buildTopology({ members, selfName: 'a', partitions: 1, replicationFactor: 3 });
+    const topology = topologyWith(['a', 'b', 'c'], 1);
     const peers = new Peers({
       platform: { clock: this.time, timers: this.time },
       transport: this.#entry,
@@ -120,32 +119,7 @@ class Bench {
       bootEpoch: 7,
       supports: () => this.isSupported,
     });
-    return new Router(topology, {
-      clock: this.time,
-      node: 1,
-      bootEpoch: 7,
-      commandTimeoutMs: 1_000,
-      graceUntilMs: () => Number.NEGATIVE_INFINITY,
-      submitHere: () => assert.fail('nothing is led here'),
-      cancelHere: () => assert.fail('nothing is led here'),
-      giveBack: () => undefined,
-      unblockHere: () => assert.fail('nothing is led here'),
-      isServingHere: () => false,
-      submitAcross: () => assert.fail('there is one partition'),
-      sessionIsIdle: () => assert.fail('there is one partition'),
-      sendRequest: (...request) => peers.sendRequest(...request),
-      sendCancel: (...cancel) => {
-        peers.sendCancel(...cancel);
-      },
-      sendUnblock: (...unblock) => {
-        peers.sendUnblock(...unblock);
-      },
-      endOfTick: (callback) => {
-        this.time.endOfTick(callback);
-      },
-      leaderChanged: () => undefined,
-      wakeAt: () => undefined,
-    });
+    return routerOf(topology, { clock: this.time, timers: this.time, bootEpoch: 7, commandTimeoutMs: 1_000, peers });
   }
 
   submit(name: string, argv: readonly string[], { isNoTouch = false, mark = new WriteMark() } = {}): Work {

@@ -2,11 +2,12 @@
  * A node's own calls to partitions. The test plays the leaders and chooses their answers.
  */
 import { strict as assert } from 'node:assert';
-import type { GroupId } from '../../src/base/ids.ts';
+import { EPHEMERAL_GROUP, type GroupId } from '../../src/base/ids.ts';
 import { decode } from '../../src/base/schema.ts';
 import type { Work } from '../../src/cluster/api.ts';
 import { timestampSpec } from '../../src/cluster/metadata/internal-specs.ts';
 import { GroupCalls } from '../../src/cluster/requests/group-calls.ts';
+import { Route } from '../../src/cluster/route.ts';
 import { KEYS_AT } from '../../src/partition/records/as-of-codec.ts';
 import { encodeReply } from '../../src/resp/encode.ts';
 import { EncodedReply, ErrorReply, type Reply } from '../../src/resp/reply.ts';
@@ -18,11 +19,9 @@ function callsTo(answer: (group: GroupId, work: Work) => Reply, isEphemeralServe
   return new GroupCalls({
     clock: { monotonicMs: () => NOW_MS, wallMs: () => 0 },
     commandTimeoutMs: 5_000,
-    groups: GROUPS,
-    isEphemeralServed: () => isEphemeralServed,
-    submitTo: (group, work) => {
-      work.complete(answer(group, work));
-    },
+    topology: { groups: GROUPS },
+    routes: { ephemeral: Object.assign(new Route(EPHEMERAL_GROUP), { leader: isEphemeralServed ? 1 : 0 }) },
+    router: { submitToGroup: (group, work) => work.complete(answer(group, work)) },
   });
 }
 

@@ -3,13 +3,13 @@
  */
 import { strict as assert } from 'node:assert';
 import type { NodeId } from '../../src/base/ids.ts';
-import { type Work, WriteMark } from '../../src/cluster/api.ts';
-import { Router } from '../../src/cluster/requests/router.ts';
+import { type QuickRead, type Work, WriteMark } from '../../src/cluster/api.ts';
+import type { Router } from '../../src/cluster/requests/router.ts';
 import type { EntryJob } from '../../src/cluster/route.ts';
-import { buildTopology } from '../../src/cluster/topology.ts';
 import type { DataCommand } from '../../src/commands/framework/spec.ts';
 import { dataCommands } from '../../src/commands/index.ts';
 import { EncodedReply, ErrorReply, type Reply } from '../../src/resp/reply.ts';
+import { replicasOf, routerOf, topologyWith } from './routers.ts';
 
 const SELF = 1;
 const GROUP = 1;
@@ -52,38 +52,41 @@ class World {
   graceUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(partitions = 1) {
-    const members = ['a', 'b', 'c'].map((name) => ({ name, host: name, port: 1 }));
-    const topology = buildTopology({ members, selfName: 'a', partitions, replicationFactor: 3 });
-    this.router = new Router(topology, {
+    const topology = topologyWith(['a', 'b', 'c'], partitions);
+    const isServing = (): boolean => this.isServingHere;
+    const replica = {
+      get isServing() {
+        return isServing();
+      },
+      term: 0,
+      core: { resign: () => undefined },
+      runDue: () => this.giveBack(),
+      submit: (job: EntryJob) => this.here.push(job),
+      readAtOnce: ({ argv }: QuickRead) => `read ${String(argv[1])}`,
+      cancel: (job: EntryJob) => this.cancelled.push(`here ${job.counter}`),
+      unblock: (job: EntryJob, how: string) => this.unblocked.push(`here ${job.counter} ${how}`) > 0,
+    };
+    this.router = routerOf(topology, {
       clock: { monotonicMs: () => this.nowMs, wallMs: () => this.nowMs + this.suspendedMs },
+      timers: { endOfTick: (callback) => this.#due.push(callback) },
       node: SELF,
       bootEpoch: 5,
       commandTimeoutMs: TIMEOUT_MS,
-      graceUntilMs: () => this.graceUntilMs,
-      submitHere: (_, job) => this.here.push(job as EntryJob),
-      giveBack: () => {
-        this.giveBack();
+      progress: { lastProgressTo: () => this.graceUntilMs - TIMEOUT_MS },
+      replicas: replicasOf(topology, () => replica),
+      peers: {
+        sendRequest: (to, _, job) => {
+          if (!this.reachable.has(to)) return false;
+          this.sent.push({ to, job, isRetry: job.isRetry });
+          return true;
+        },
+        sendCancel: (to, counter) => this.cancelled.push(`${to} ${counter}`),
+        sendUnblock: (to, { counter, how }) => this.unblocked.push(`${to} ${counter} ${how}`),
       },
-      readHere: (_, { argv }) => `read ${String(argv[1])}`,
-      cancelHere: (_, job) => this.cancelled.push(`here ${job.counter}`),
-      sendRequest: (to, _, job) => {
-        if (!this.reachable.has(to)) return false;
-        this.sent.push({ to, job, isRetry: job.isRetry });
-        return true;
-      },
-      sendCancel: (to, counter) => this.cancelled.push(`${to} ${counter}`),
-      unblockHere: (_, job, how) => {
-        this.unblocked.push(`here ${job.counter} ${how}`);
-        return true;
-      },
-      sendUnblock: (to, { counter, how }) => this.unblocked.push(`${to} ${counter} ${how}`),
-      isServingHere: () => this.isServingHere,
-      submitAcross: () => assert.fail('there is one partition'),
-      sessionIsIdle: () => assert.fail('there is one partition'),
-      endOfTick: (callback) => this.#due.push(callback),
-      leaderChanged: () => undefined,
-      wakeAt: (atMs) => {
-        this.#wakeAtMs = Math.min(this.#wakeAtMs, atMs);
+      alarm: {
+        at: (atMs) => {
+          this.#wakeAtMs = Math.min(this.#wakeAtMs, atMs);
+        },
       },
     });
   }
@@ -462,28 +465,12 @@ describe('router', () => {
   });
 
   it('has keys of several partitions coordinated', () => {
-    const members = [{ name: 'a', host: 'a', port: 1 }];
-    const topology = buildTopology({ members, selfName: 'a', partitions: 4, replicationFactor: 1 });
+    const topology = topologyWith(['a'], 4);
     const across: Work[] = [];
-    const router = new Router(topology, {
+    const router = routerOf(topology, {
       clock: { monotonicMs: () => 0, wallMs: () => 0 },
-      node: SELF,
-      bootEpoch: 1,
-      commandTimeoutMs: TIMEOUT_MS,
-      graceUntilMs: () => Number.NEGATIVE_INFINITY,
-      submitHere: () => assert.fail('it is sent nowhere'),
-      giveBack: () => undefined,
-      cancelHere: () => undefined,
-      sendRequest: () => assert.fail('it is sent nowhere'),
-      sendCancel: () => undefined,
-      unblockHere: () => false,
-      sendUnblock: () => undefined,
-      isServingHere: () => true,
+      replicas: replicasOf(topology, () => ({ isServing: true, submit: () => assert.fail('it is sent nowhere') })),
       submitAcross: (work) => across.push(work),
-      sessionIsIdle: () => assert.fail('there is one partition'),
-      endOfTick: () => undefined,
-      leaderChanged: () => undefined,
-      wakeAt: () => undefined,
     });
     const argv = ['MGET', 'a', 'b', 'c'].map((word) => Buffer.from(word));
     const work: Work = {

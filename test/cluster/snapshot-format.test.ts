@@ -66,7 +66,10 @@ describe('snapshot header', () => {
       assert.deepEqual([group, floor, sources.length], [3, 8, 0], 'what is held is held before anything is installed');
       return Promise.resolve();
     };
-    const installer = new SnapshotInstaller({ data, hold, log: silentLogger } as unknown as SnapshotInstallerOptions);
+    const installer = new SnapshotInstaller({
+      engine: { durable: { data, history: { holds: hold } } },
+      log: silentLogger,
+    } as unknown as SnapshotInstallerOptions);
     const writer = new WireWriter();
     encodeMessage(
       { ...draftMessage(MESSAGE_TYPES.snapshot, 1, 2, 4), snapshot: { index: 9, term: 4, confState: CONF } },
@@ -78,8 +81,7 @@ describe('snapshot header', () => {
       answers: encodeCarriedAnswers([]),
     });
     const installed = await installer.installStaged(
-      3,
-      { first: 0, last: 9 },
+      { group: 3, slots: { first: 0, last: 9 } },
       { header: staged, end: { chunkCount: 0, recordCount: 0 }, read: () => Promise.resolve([]) },
     );
     assert.equal(installed.index, 9);

@@ -102,9 +102,14 @@ class Bench {
       ...silentLogger,
       warn: (event, fields) => this.warnings.push(`${event}: ${String(fields?.['error'])}`),
     };
+    const { raftLog, memory: files } = this;
+    const durable = { isDurable: true, data, raftLog, files, history: { holds: () => Promise.resolve() } };
+    const replicas = new Map([[GROUP, this.replica]]);
+    const addressee = (group: number): Replica | undefined => replicas.get(group);
+    const engine = { replicas, durable, addressee, storageOf: () => durable } as unknown as Engine;
     this.snapshotSender = new SnapshotSender({
       platform,
-      data,
+      engine,
       dataDirectory: '/d',
       log,
       transport: () => this.#receiver,
@@ -113,13 +118,10 @@ class Bench {
     this.installer = new SnapshotInstaller({
       isFrozen: () => this.isFrozen,
       platform,
-      data,
-      hold: () => Promise.resolve(),
-      raftLog: this.raftLog,
       dataDirectory: '/d',
       firstSpan: () => undefined,
       log,
-      engine: () => ({ replicas: new Map([[GROUP, this.replica]]) }) as unknown as Engine,
+      engine,
     });
   }
 

@@ -8,11 +8,9 @@ import { strict as assert } from 'node:assert';
 import type { GroupId } from '../../src/base/ids.ts';
 import type { LogFields } from '../../src/base/log.ts';
 import { silentLogger } from '../../src/base/log.ts';
-import { slotOfKey } from '../../src/base/slots.ts';
 import { type Work, WriteMark } from '../../src/cluster/api.ts';
 import { DistributedTransactions } from '../../src/cluster/requests/distributed-transactions.ts';
-import { Router } from '../../src/cluster/requests/router.ts';
-import { buildTopology, partitionOfSlot } from '../../src/cluster/topology.ts';
+import type { Router } from '../../src/cluster/requests/router.ts';
 import type { View } from '../../src/commands/framework/view.ts';
 import { WrongPartition } from '../../src/partition/evaluate/evaluation-interrupts.ts';
 import type { Job, JobCall } from '../../src/partition/evaluate/job.ts';
@@ -25,16 +23,12 @@ import { SeededRandom } from '../doubles/seeded-random.ts';
 import { drainPromises } from '../doubles/stepping.ts';
 import { TestLeader } from '../partition/leader.ts';
 import { callOf, shown } from '../txn/partitions.ts';
+import { replicasOf, routerOf, topologyWith } from './routers.ts';
 
-const TOPOLOGY = buildTopology({
-  members: [{ name: 'n1', host: 'n1', port: 1 }],
-  selfName: 'n1',
-  partitions: 2,
-  replicationFactor: 1,
-});
+const TOPOLOGY = topologyWith(['n1'], 2);
 
 function groupOf(key: string): GroupId {
-  return partitionOfSlot(TOPOLOGY.partitions, slotOfKey(key)).id;
+  return TOPOLOGY.groupOf(key);
 }
 
 /** Keys of the first and of the second partition. */
@@ -72,37 +66,23 @@ class World {
   private constructor(leaders: ReadonlyMap<GroupId, TestLeader>) {
     this.leaders = leaders;
     const clock = { monotonicMs: () => this.leader(1).nowMs, wallMs: () => 1_700_000_000_000 };
-    this.router = new Router(TOPOLOGY, {
+    this.router = routerOf(TOPOLOGY, {
       clock,
-      node: 1,
-      bootEpoch: 1,
-      commandTimeoutMs: 5_000,
-      graceUntilMs: () => Number.NEGATIVE_INFINITY,
-      submitHere: (group, job) => {
-        const held = this.held.get(group);
-        const answer = this.answer(job);
-        if (held !== undefined) held.push(job);
-        else if (answer === undefined) this.leader(group).leaderState.submit(job);
-        else job.owner.complete(job, answer, 0);
-      },
-      cancelHere: (group, job) => {
-        this.leader(group).leaderState.cancel(job);
-      },
-      giveBack: () => undefined,
-      unblockHere: () => false,
-      sendRequest: () => assert.fail('there is one node'),
-      sendCancel: () => undefined,
-      sendUnblock: () => undefined,
-      isServingHere: () => true,
-      submitAcross: (...work) => {
-        this.transactions.submit(...work);
-      },
-      sessionIsIdle: (mark) => {
-        this.transactions.mayBegin(mark);
-      },
-      endOfTick: (callback) => void setImmediate(callback),
-      leaderChanged: () => undefined,
-      wakeAt: () => undefined,
+      timers: { endOfTick: (callback) => void setImmediate(callback) },
+      replicas: replicasOf(TOPOLOGY, (group) => ({
+        isServing: true,
+        submit: (job: Job) => {
+          const held = this.held.get(group);
+          const answer = this.answer(job);
+          if (held !== undefined) held.push(job);
+          else if (answer === undefined) this.leader(group).leaderState.submit(job);
+          else job.owner.complete(job, answer, 0);
+        },
+        cancel: (job: Job) => this.leader(group).leaderState.cancel(job),
+        unblock: () => false,
+      })),
+      submitAcross: (...work) => this.transactions.submit(...work),
+      sessionIsIdle: (mark) => this.transactions.mayBegin(mark),
     });
     this.transactions = new DistributedTransactions({
       node: 1,
@@ -114,22 +94,19 @@ class World {
         ...silentLogger,
         error: (event: string, fields?: LogFields) => this.failures.push(`${event} ${String(fields?.['error'])}`),
       },
-      groupOfCursor: () => 1,
-      mayLockGlobally: () => true,
       keyspaceStats: new KeyspaceStats(),
       eventDemand: new EventDemand(),
       encodingLimits: () => DEFAULT_ENCODING_LIMITS,
       commandTimeoutMs: 5_000,
-      tags: [],
-      groupOf,
-      replicas: () => [],
-      isConnected: () => true,
-      silenceMs: () => 0,
+      topology: TOPOLOGY,
+      version: { has: () => true },
+      replicas: new Map(),
+      transport: { isUp: () => true, silenceMs: () => 0 },
+      peers: { bootEpochOf: () => 1 },
+      router: this.router,
+      pubsub: { publishAll: () => undefined },
       submit: (work) => {
         this.submit(work);
-      },
-      submitTo: (group, work) => {
-        this.router.submitTo(this.router.route(group), work);
       },
       readEach: async (command, parts, deadlineMs, take) => {
         await Promise.all(

@@ -275,13 +275,17 @@ async function sideExamples(): Promise<void> {
   peers.announce({ host: '', port: 0, hostname: '', tlsPort: 6380 });
   peers.sendAddress(2);
   link.sent.shift();
-  new WorkProgress({ ...host, router: { route: () => ({ leader: 2 }) } } as never).noteProgress(3);
+  new WorkProgress({
+    ...host,
+    topology: { self: { id: 1 } },
+    routes: { route: () => ({ leader: 2 }) },
+  } as never).noteProgress(3);
   const disk = { list: async () => ['3'], readFile: async () => bytes('why') };
   const engine = { replicas: new Map([[3, { isQuarantined: true, leader: 2 }]]) };
   const quarantine = new Quarantine({ ...host, disk, engine, isReceiving: () => false } as never);
   await quarantine.load();
   quarantine.tick();
-  const leaderships = new Leaderships({ ...host, replicas: new Map(), otherReplicas: () => [] } as never);
+  const leaderships = new Leaderships({ ...host, replicas: new Map() } as never);
   leaderships.linkUp(2);
   await leaderships.handOver(0);
   const requests = { takeCount: () => 40, samplesIn: ({ first, last }) => last - first + 1 };

@@ -80,7 +80,9 @@ describe('clients of Redis Cluster', () => {
     ][];
     const leaders = (): string => String(nodes[0]?.cluster.partitions().map(({ leader }) => leader));
     const before = leaders();
-    await world.finished(nodes[2]?.cluster.leaderships.handOver(5_000) ?? Promise.reject(new Error('no third node')));
+    await world.finished(
+      nodes[2]?.components.leaderships.handOver(5_000) ?? Promise.reject(new Error('no third node')),
+    );
     await world.time.until(() => leaders() !== before && !leaders().includes('0'));
     const keys: string[] = [];
     for (const [i, client] of clients.entries()) {

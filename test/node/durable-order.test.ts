@@ -75,7 +75,7 @@ describe('data that a node makes durable', () => {
     const client = await world.client('n1');
     for (let i = 0; i < 20; i++) await client.call('SET', `k${i}`, 'x'.repeat(4_000));
     lines.length = 0;
-    const checkpoint = node.cluster.engine.checkpoint().then(() => lines.push('checkpoint'));
+    const checkpoint = node.cluster.engine.durable.checkpoint().then(() => lines.push('checkpoint'));
     await world.finished(checkpoint);
     await world.time.pass(5_000);
     const order = lines.filter((line, i) => line !== lines[i - 1]);

@@ -41,7 +41,7 @@ describe('a leader', () => {
       await time.pass(200);
       const goOn = scene.cluster.machine(to).device.stall();
       for (let i = 0; i < 5; i++) await takeToken();
-      scene.replicaAt(from, 1).transferLeadership(scene.nodes.get(to).cluster.node);
+      scene.replicaAt(from, 1).transferLeadership(scene.nodes.get(to).cluster.self.id);
       await time.until(() => scene.replicaAt(to, 1).role === 'leader');
       time.after(300, goOn);
       await takeToken();

@@ -100,7 +100,7 @@ describe('nodes with many partitions', () => {
     assertSums();
     const [first] = nodes;
     assert.ok(first !== undefined && first.cluster.residentBytes > 0);
-    await world.finished(first.cluster.leaderships.handOver(1_000));
+    await world.finished(first.components.leaderships.handOver(1_000));
     assertSums();
     await close(world, nodes);
   });

@@ -201,9 +201,11 @@ describe('a merge', () => {
 
   it('rebuilds the new replica on a node where one of the partitions turns out damaged after the node has prepared', async () => {
     const scene = await Scene.start({ members: THREE, latencyMs: 1 });
-    const { cluster } = scene.nodes.get('n3');
+    const { cluster, components } = scene.nodes.get('n3');
     await scene.ask('KAHUNA.CLUSTER MERGE 1 2');
-    await scene.cluster.time.until(() => cluster.mergeStageOf({ left: 1, right: 2, to: 3 }) === MERGE_STAGES.prepared);
+    await scene.cluster.time.until(
+      () => components.replicas.mergeIn.stageOf({ left: 1, right: 2, to: 3 }) === MERGE_STAGES.prepared,
+    );
     cluster.engine.replicas.get(2).quarantine('by the test');
     await scene.until('3: 0-16383');
     await scene.untilLogged('n3 info this replica was rebuilt');
@@ -215,10 +217,12 @@ describe('a merge', () => {
 
   it('keeps the records at a node that has prepared, however late that node replaces its replicas', async () => {
     const scene = await Scene.start({ members: THREE, latencyMs: 1 });
-    const { cluster } = scene.nodes.get('n3');
+    const { cluster, components } = scene.nodes.get('n3');
     await scene.ask(`MSET ${LEFT}k a ${RIGHT}k b`);
     await scene.ask('KAHUNA.CLUSTER MERGE 1 2');
-    await scene.cluster.time.until(() => cluster.mergeStageOf({ left: 1, right: 2, to: 3 }) === MERGE_STAGES.prepared);
+    await scene.cluster.time.until(
+      () => components.replicas.mergeIn.stageOf({ left: 1, right: 2, to: 3 }) === MERGE_STAGES.prepared,
+    );
     const goOn = method(MergeIn.prototype, 'look', () => () => undefined);
     await scene.cluster.time.pass(5_000).finally(goOn);
     assert.deepEqual([...cluster.engine.replicas.keys()], [0, 1, 2]);

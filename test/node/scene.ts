@@ -50,7 +50,7 @@ export class Scene {
 
   /** Makes a node the leader of groups, without changing the list of members. */
   async lead(name: string, ...groups: readonly number[]): Promise<void> {
-    const { node } = this.nodes.get(name).cluster;
+    const node = this.nodes.get(name).cluster.self.id;
     await this.cluster.time.until(() => {
       const others = groups.filter((group) => this.leadersOf(group).join() !== name);
       for (const group of others) this.replicaAt(this.leadersOf(group)[0], group)?.transferLeadership(node);

@@ -17,10 +17,8 @@ function hasTurn(stagedBytes: number, unstagedBytes: number): boolean {
   } as unknown as Platform;
   const engine = new Engine({
     platform,
-    raftLog: { stagedBytes, isFlushing: true },
-    data: { recovered: new Map(), setHistory: () => undefined },
+    durable: { isDurable: true, raftLog: { stagedBytes, isFlushing: true }, replicas: new Map() },
     events: { flushMessages: () => undefined, moved: () => undefined },
-    history: { retentionMs: () => 0, versionsMax: () => 0 },
   } as unknown as EngineOptions);
   let turns = 0;
   const handleReady = (): null => {

@@ -254,7 +254,7 @@ class Theatre {
   /** Number of records of transactions; only aborts of unknown transactions are kept for a while. */
   get recordCount(): number {
     return this.world.machines.reduce((sum, machine) => {
-      const replicas = [...(this.world.running(machine)?.cluster.engine.replicas.values() ?? [])];
+      const replicas = [...(this.world.running(machine)?.cluster.engine.durable.replicas.values() ?? [])];
       return (
         sum + replicas.reduce((own, { applier }) => own + (applier.state.keyCounts[TRANSACTION_NAMESPACE] ?? 0), 0)
       );

@@ -52,7 +52,7 @@ export class Ghost {
   }
 
   look(node: string, cluster: ClusterNode): void {
-    const { replicas } = cluster.engine;
+    const { replicas } = cluster.engine.durable;
     let all = this.#seen.get(cluster);
     if (all === undefined) {
       all = new Map();
@@ -203,7 +203,8 @@ export class Ghost {
   }
 }
 
-function wasMerged(group: number, { groups }: ClusterNode): boolean {
+function wasMerged(group: number, cluster: ClusterNode): boolean {
+  const groups = cluster.partitions().map(({ id }) => id);
   return group !== 0 && !groups.includes(group) && groups.some((other) => other > group);
 }
 

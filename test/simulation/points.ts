@@ -20,7 +20,7 @@ import { LocalParticipants } from '../../src/partition/evaluate/local-participan
 import { LeaderState } from '../../src/partition/leader/leader-state.ts';
 import { Applier } from '../../src/partition/replica/applier.ts';
 import { DataReplacement } from '../../src/partition/replica/data-replacement.ts';
-import { Engine } from '../../src/partition/replica/engine.ts';
+import { StorageClass } from '../../src/partition/replica/storage-class.ts';
 import { HistoryKeeper } from '../../src/partition/replica/history-keeper.ts';
 import { LogWindow } from '../../src/partition/replica/log-window.ts';
 import { Replica } from '../../src/partition/replica/replica.ts';
@@ -75,7 +75,7 @@ const POINTS = {
   'the members of a group change': before(RaftCore.prototype, 'proposeConfChange'),
   'the log of a moved replica is deleted': before(SegmentedLog.prototype, 'stageRemoval'),
   'the data of a moved replica is gone': before(HistoryKeeper.prototype, 'forget'),
-  'a checkpoint begins': before(Engine.prototype, 'checkpoint'),
+  'a checkpoint begins': before(StorageClass.prototype, 'checkpoint'),
   'the data of a checkpoint is durable': before(LogWindow.prototype, 'checkpointed'),
   'old versions are looked for': before(Sweep.prototype, 'next'),
   'what is kept of the past changes': before(HistoryKeeper.prototype, 'holds'),

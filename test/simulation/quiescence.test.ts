@@ -49,7 +49,9 @@ class Scene {
   }
 
   replicasOn(machines = this.world.machines): readonly Replica[] {
-    return machines.flatMap((machine) => [...(this.world.running(machine)?.cluster.engine.replicas.values() ?? [])]);
+    return machines.flatMap((machine) => [
+      ...(this.world.running(machine)?.cluster.engine.durable.replicas.values() ?? []),
+    ]);
   }
 
   get awakeGroups(): readonly number[] {

@@ -53,7 +53,7 @@ export function watchSleepers(world: World): void {
     aloneMs = new Map();
     for (const machine of world.machines) {
       if (machine.boot?.isPaused !== false) continue;
-      for (const replica of world.running(machine)?.cluster.engine.replicas.values() ?? []) {
+      for (const replica of world.running(machine)?.cluster.engine.durable.replicas.values() ?? []) {
         if (!sleepsAlone(world, replica)) continue;
         const ms = (before.get(replica) ?? 0) + gapMs;
         aloneMs.set(replica, ms);

@@ -23,5 +23,5 @@ export async function rebuild(world: World, machine: SimMachine, afterMs: number
 function votesAgain(world: World, machine: SimMachine): boolean {
   const running = world.running(machine);
   if (running === undefined) return false;
-  return [...running.cluster.engine.replicas.values()].every(({ role }) => role !== 'learner');
+  return [...running.cluster.engine.durable.replicas.values()].every(({ role }) => role !== 'learner');
 }

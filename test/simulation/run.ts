@@ -281,7 +281,7 @@ class Run {
     const world = this.#world;
     for (const group of world.groups) {
       const replica = world.replicaOn(machine, group);
-      const data = world.running(machine)?.cluster.data;
+      const data = world.running(machine)?.cluster.engine.durable.data;
       if (replica === undefined || data === undefined) continue;
       let found: 'sound' | 'damaged' | undefined;
       machine.boot?.enter(() => {
@@ -382,7 +382,7 @@ class Run {
     // Read all at the same instant, because leaders write the time into their logs at intervals.
     for (const { machine, running, replica } of replicas) {
       machine.boot?.enter(() => {
-        const { data } = running.cluster;
+        const { data } = running.cluster.engine.durable;
         const snapshot = data.snapshot();
         indices.add(replica.applier.index);
         data.hashRange(snapshot, partitionRange(replica.slots)).then(

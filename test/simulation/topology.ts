@@ -94,7 +94,9 @@ export function isAtRest(world: World): boolean {
     return state === 'steady' && areEnough && isOn(id, replicas);
   });
   const hasMergedOne = (machine: SimMachine): boolean =>
-    [...(world.running(machine)?.cluster.engine.replicas.keys() ?? [])].some((id) => !world.groups.includes(id));
+    [...(world.running(machine)?.cluster.engine.durable.replicas.keys() ?? [])].some(
+      (id) => !world.groups.includes(id),
+    );
   return (
     areSteady &&
     !(world.profile.faults.includes('merge') && world.machines.some(hasMergedOne)) &&

@@ -195,7 +195,7 @@ export class World {
         this.upgrades.look(machine, running.cluster);
         this.recounts.afterStep();
         if (profile.workloads.includes('ephemeral'))
-          this.#losses.look(machine, running.cluster.ephemeral, running.cluster.node);
+          this.#losses.look(machine, running.cluster.ephemeral, running.cluster.self.id);
       },
       onEnded: (machine, end) => {
         if (end.reason === 'removed' && this.removed.has(machine)) {
@@ -363,7 +363,7 @@ export class World {
   /** True if some replica knows that its data is damaged and waits for a copy; its disk has a mark, or will get one. */
   get hasQuarantine(): boolean {
     return this.machines.some((machine) => {
-      const replicas = [...(this.running(machine)?.cluster.engine.replicas.values() ?? [])];
+      const replicas = [...(this.running(machine)?.cluster.engine.durable.replicas.values() ?? [])];
       const isMarked = machine.disk.paths().some((path) => path.includes('/quarantine/'));
       return isMarked || replicas.some((replica) => replica.isQuarantined);
     });
@@ -461,9 +461,10 @@ export class World {
 
   /** All groups; each split or merge makes one with a greater number. */
   get groups(): readonly number[] {
-    for (const { cluster } of this.#running.values())
-      if (Math.max(...cluster.groups) > Math.max(...this.#partitions))
-        this.#partitions = cluster.groups.toSorted((a, b) => a - b);
+    for (const { cluster } of this.#running.values()) {
+      const groups = cluster.partitions().map(({ id }) => id);
+      if (Math.max(...groups) > Math.max(...this.#partitions)) this.#partitions = groups.toSorted((a, b) => a - b);
+    }
     return [0, ...this.#partitions];
   }
 

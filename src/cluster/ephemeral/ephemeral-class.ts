@@ -7,18 +7,20 @@
  * node that restarts comes back like one that has lost its disk (raft/amnesia.ts). A cluster that never uses the class
  * has no such group, and sends no message about it.
  */
+import type { Alarm } from '../../base/alarm.ts';
 import type { NodeId } from '../../base/ids.ts';
 import type { EphemeralView } from '../../commands/framework/view.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
-import type { Message } from '../../raft/types.ts';
-import { fail, tryAgain } from '../../resp/errors.ts';
-import type { Channel } from '../../transport/channel.ts';
+import { EPHEMERAL_OFF, EPHEMERAL_TOO_EARLY, fail, tryAgain } from '../../resp/errors.ts';
+import type { ErrorReply } from '../../resp/reply.ts';
 import type { EphemeralStatus } from '../api.ts';
+import type { ClusterVersion } from '../members/cluster-version.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
 import { SingleBackgroundTask } from '../rebalancing/single-background-task.ts';
 import { awaitedOf, TRANSFER_AGAIN_MS } from '../rebalancing/replica-reconciler.ts';
+import { EphemeralReplica, type EphemeralReplicaHost } from './ephemeral-replica.ts';
 import { VoterProbe, type VoterProbeHost } from './voter-probe.ts';
-import { decodeGeneration, firstTermOf, type Generation, holdersOf, isTermOf, TOKEN_BLOCK } from './generation.ts';
+import { decodeGeneration, firstTermOf, type Generation, holdersOf, TOKEN_BLOCK } from './generation.ts';
 import { GenerationChange, type GenerationChangeHost, wantedVoters } from './generation-change.ts';
 import { areSame, nextVoterStep } from './voter-steps.ts';
 
@@ -30,34 +32,12 @@ const LOOK_MS = 50;
  */
 const RESTORING_MS_MAX = 60_000;
 
-/** This node's replica in one generation, with its stores. */
-export interface OpenedReplica {
-  /** Null while it is being opened. */
-  readonly replica: Replica | null;
-  /** True unless it waits for a leader to restore it. */
-  readonly hasMemory: boolean;
-  readonly usedBytes: number;
-  receiveSnapshot(from: NodeId, channel: Channel): void;
-  /** The replica stops participating with this call. */
-  close(): Promise<void>;
-}
-
-export interface Opening {
-  readonly generation: Generation;
-  readonly isInitialMember: boolean;
-  readonly view: EphemeralView;
-  /** Its data must not be used any more. */
-  readonly damaged: () => void;
-}
-
-export interface EphemeralHost extends GenerationChangeHost, VoterProbeHost {
+export interface EphemeralHost extends GenerationChangeHost, VoterProbeHost, EphemeralReplicaHost {
   readonly text: SharedText;
+  readonly version: Pick<ClusterVersion, 'has'>;
   readonly bytesMax: () => number;
-  open(opening: Opening): OpenedReplica;
-  /** The serving leader that this node knows; 0 = none. */
-  leader(): NodeId;
-  /** Asks for `look` soon. */
-  lookSoon(): void;
+  /** Runs `look`. */
+  readonly alarm: Pick<Alarm, 'at'>;
 }
 
 export class EphemeralClass implements EphemeralView {
@@ -66,7 +46,7 @@ export class EphemeralClass implements EphemeralView {
   readonly #generationChange: GenerationChange;
   readonly #startedMs: number;
   #generation = decodeGeneration('');
-  #here: OpenedReplica | null = null;
+  #here: EphemeralReplica | null = null;
   /** The last generation in which this process has had a replica. */
   #openedNumber = 0;
   readonly #closing = new Set<Promise<void>>();
@@ -88,19 +68,19 @@ export class EphemeralClass implements EphemeralView {
     host.text.onChange = () => {
       this.#generation = decodeGeneration(host.text.text);
       this.#place();
-      host.lookSoon();
+      host.alarm.at(0);
     };
   }
 
   get replica(): Replica | undefined {
-    return this.#here?.replica ?? undefined;
+    return this.#here?.replica;
   }
 
   get status(): EphemeralStatus {
     const { node, clock, text } = this.#host;
     const { number, isEnded, voters } = this.#generation;
     const isEmpty = !isEnded && (!text.isCurrent || (voters.includes(node) && this.#here?.hasMemory !== true));
-    const leader = isEnded ? 0 : this.#host.leader();
+    const leader = isEnded ? 0 : this.#host.route.leader;
     return {
       generation: number,
       voters: isEnded ? [] : voters,
@@ -117,13 +97,12 @@ export class EphemeralClass implements EphemeralView {
     return !this.#generation.isEnded && holdersOf(this.#generation).includes(node) && this.#host.isUp(node);
   }
 
-  step(message: Message): void {
-    if (isTermOf(this.#generation, message.term)) this.replica?.step(message);
-  }
-
-  receiveSnapshot(from: NodeId, channel: Channel): void {
-    if (this.#here === null) channel.close();
-    else this.#here.receiveSnapshot(from, channel);
+  /** Why the class takes no requests; undefined if it runs, or may begin. */
+  refusal(): ErrorReply | undefined {
+    const { route, version } = this.#host;
+    if (route.leader !== 0 || !this.#generation.isEnded) return undefined;
+    if (this.#host.bytesMax() === 0) return EPHEMERAL_OFF;
+    return version.has('ephemeral') ? undefined : EPHEMERAL_TOO_EARLY;
   }
 
   /** Does the work that is due. Returns the time until the next check in ms, or Infinity. */
@@ -134,12 +113,13 @@ export class EphemeralClass implements EphemeralView {
     if (replica?.isServing === true) return this.#lead(replica) ? LOOK_MS : Number.POSITIVE_INFINITY;
     if (replica !== undefined) this.#maybeStand(replica);
     const { isEnded } = this.#generation;
+    const isAwaited = host.route.held.length > 0;
     if (!isEnded && !host.text.isCurrent) this.#examining.run(() => host.text.refresh());
-    else if ((isEnded || host.leader() === 0) && (host.isAwaited() || this.needs(host.node)))
+    else if ((isEnded || host.route.leader === 0) && (isAwaited || this.needs(host.node)))
       this.#examining.run(() => this.#generationChange.examine());
     else return Number.POSITIVE_INFINITY;
     // Unless a request is waiting, this is not urgent.
-    return host.isAwaited() || this.#isFirstCandidate ? LOOK_MS : Number.POSITIVE_INFINITY;
+    return isAwaited || this.#isFirstCandidate ? LOOK_MS : Number.POSITIVE_INFINITY;
   }
 
   async close(): Promise<void> {
@@ -175,7 +155,8 @@ export class EphemeralClass implements EphemeralView {
     const { node, text, topology } = this.#host;
     const generation = this.#generation;
     const belongs = !generation.isEnded && [...holdersOf(generation), ...wantedVoters(topology)].includes(node);
-    if (!belongs || generation.number !== this.#openedNumber) this.#drop();
+    // A damaged replica is not rebuilt: an empty one takes its place.
+    if (!belongs || generation.number !== this.#openedNumber || this.replica?.isQuarantined === true) this.#drop();
     if (!belongs || this.#here !== null || this.#isClosed) return;
     const bootEpoch = this.#host.bootEpochOf(node);
     const isInitialMember =
@@ -183,16 +164,13 @@ export class EphemeralClass implements EphemeralView {
       generation.founders.some(([id, epoch]) => id === node && epoch === bootEpoch);
     // Before its restart, this node may have said that it knows of the generation's end.
     if (!isInitialMember && !text.isCurrent) return;
+    this.open(generation, isInitialMember);
+  }
+
+  /** Opens this node's replica. Only an initial member may begin with the generation's first log. */
+  open(generation: Generation, isInitialMember: boolean): void {
     this.#openedNumber = generation.number;
-    const here = this.#host.open({
-      generation,
-      isInitialMember,
-      view: this,
-      damaged: () => {
-        if (this.#here === here) this.#drop();
-      },
-    });
-    this.#here = here;
+    this.#here = new EphemeralReplica(this.#host, generation, isInitialMember);
   }
 
   #drop(): void {

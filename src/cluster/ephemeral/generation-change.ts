@@ -6,6 +6,7 @@ import type { NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
+import type { Route } from '../route.ts';
 import type { LiveTopology } from '../topology.ts';
 import type { VoterProbe } from './voter-probe.ts';
 import {
@@ -37,8 +38,8 @@ export interface GenerationChangeHost {
   isUp(node: NodeId): boolean;
   /** Of this node, or of a connected one; 0 if it is unknown. */
   bootEpochOf(node: NodeId): number;
-  /** True if a request of this node waits for a leader of the class. */
-  isAwaited(): boolean;
+  /** Requests of this node wait in it while the class has no leader. */
+  readonly route: Pick<Route, 'leader' | 'held'>;
 }
 
 /** The class is placed on the nodes of the first partition, so it follows moves, drains and repairs. */
@@ -62,7 +63,7 @@ export class GenerationChange {
     await text.refresh();
     if (!decodeGeneration(text.text).isEnded) await this.#maybeEnd(decodeGeneration(text.text), text.revision);
     const present = decodeGeneration(text.text);
-    if (present.isEnded && this.#host.isAwaited()) await this.#maybeBegin(present, text.revision);
+    if (present.isEnded && this.#host.route.held.length > 0) await this.#maybeBegin(present, text.revision);
   }
 
   /**
@@ -120,8 +121,7 @@ export class GenerationChange {
   }
 
   #removedOf(generation: Generation): readonly NodeId[] {
-    const { nodes, nextId } = this.#host.topology.list;
-    return holdersOf(generation).filter((holder) => holder < nextId && !nodes.some(({ id }) => id === holder));
+    return holdersOf(generation).filter((holder) => this.#host.topology.isRemoved(holder));
   }
 
   close(): void {

@@ -30,8 +30,6 @@ export interface LeadershipsHost {
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   /** False if the node's disk is below its reserve. */
   hasSpace(node: NodeId): boolean;
-  /** The replicas of in-memory groups. */
-  otherReplicas(): readonly Replica[];
 }
 
 export class Leaderships {
@@ -98,7 +96,7 @@ export class Leaderships {
     const handedOverIn = new Map<GroupId, Term>();
     const hasComeBack = ({ group, term }: Replica): boolean => term > (handedOverIn.get(group) ?? term);
     for (;;) {
-      const led = [...replicas.values(), ...this.#host.otherReplicas()].filter(
+      const led = [...replicas.values()].filter(
         (replica) => replica.role === 'leader' && replica.core.confState.voters.length > 1 && !hasComeBack(replica),
       );
       if (led.length === 0 || this.#nowMs >= deadline || this.#upSinceMs.size === 0) return;

@@ -5,7 +5,7 @@
  */
 import { ByteReader } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
-import type { NodeId } from '../../base/ids.ts';
+import type { GroupId, NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Disk, ProcessControl, TimerHandle, Timers } from '../../base/platform.ts';
 import { tryAgain } from '../../resp/errors.ts';
@@ -15,7 +15,7 @@ import type { Channel } from '../../transport/channel.ts';
 import { MESSAGE_KINDS } from '../message-kinds.ts';
 import { decodeMembers, encodeMembers, NODES_MAX, withNode, withReplacement } from '../metadata/member-list.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
-import type { LiveTopology, Member, MemberList } from '../topology.ts';
+import { type LiveTopology, type Member, type MemberList, repartitionedBetween } from '../topology.ts';
 import type { ClusterVersion } from './cluster-version.ts';
 import {
   impliedVersion,
@@ -50,10 +50,10 @@ export interface MembersHost {
   readonly log: Logger;
   readonly dataDirectory: string;
   readonly isConnected: (node: NodeId) => boolean;
-  /** The topology is about to change. */
-  readonly changing: (list: MemberList) => void;
+  /** The topology is about to change; these partitions give up keys. */
+  readonly changing: (repartitioned: readonly GroupId[]) => void;
   /** It has changed. */
-  readonly changed: () => void;
+  readonly changed: (repartitioned: readonly GroupId[]) => void;
   /** The file has the change. */
   readonly stored: () => void;
 }
@@ -92,10 +92,11 @@ export class Members {
     if (!list.nodes.some(({ id }) => id === topology.self.id)) this.removed();
     this.#host.version.follow(list);
     log.info('the members of the cluster', { epoch: text.revision, members: list.nodes.map(({ name }) => name) });
-    changing(list);
+    const repartitioned = repartitionedBetween(topology.list, list);
+    changing(repartitioned);
     topology.adopt(list);
     this.#store();
-    changed();
+    changed(repartitioned);
   }
 
   /** Without the file, the next start has to ask the members of an earlier list. */

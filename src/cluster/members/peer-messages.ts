@@ -4,11 +4,10 @@
  */
 import { ByteReader } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
-import { EPHEMERAL_GROUP, type NodeId } from '../../base/ids.ts';
+import type { NodeId } from '../../base/ids.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
-import type { Replica } from '../../partition/replica/replica.ts';
 import { decodeMessage } from '../../raft/codec.ts';
-import { MESSAGE_TYPES, type Message } from '../../raft/types.ts';
+import { MESSAGE_TYPES } from '../../raft/types.ts';
 import type { ClusterChanges } from '../changes/changes.ts';
 import { MESSAGE_KINDS } from '../message-kinds.ts';
 import type { ClusterPubSub } from '../pubsub/pubsub.ts';
@@ -51,9 +50,7 @@ export interface Listeners {
     readonly merges: { received(from: NodeId, payload: Uint8Array): void };
   };
   readonly ephemeral: {
-    readonly replica: Replica | undefined;
     readonly voterProbe: { queried(from: NodeId, payload: Uint8Array): void; answered(payload: Uint8Array): void };
-    step(message: Message): void;
   };
   readonly leaderships: Leaderships;
   readonly quiescer: Quiescer;
@@ -81,10 +78,6 @@ export class PeerMessages {
         // A snapshot message would make the core install data that is not here. Snapshots come with their data, over a
         // separate connection.
         if (message.type === MESSAGE_TYPES.snapshot) throw malformed(`node ${from} sent a snapshot without its data`);
-        if (group === EPHEMERAL_GROUP) {
-          this.#components.ephemeral.step(message);
-          return;
-        }
         if (message.type === MESSAGE_TYPES.preVote && !this.#components.engine.replicas.has(group))
           this.#components.earlyPreVote.keep(group, message);
         this.#components.engine.step(group, message);
@@ -115,7 +108,7 @@ export class PeerMessages {
         const reader = new ByteReader(payload);
         const group = reader.u32();
         this.#components.router.leaderServes(group, from, reader.u64());
-        if (group !== EPHEMERAL_GROUP) this.#components.changes.leaderServes(group);
+        this.#components.changes.leaderServes(group);
         return;
       }
       case MESSAGE_KINDS.waitQuery:
@@ -192,10 +185,7 @@ export class PeerMessages {
     this.#components.pubsub.linkUp(node);
     for (const replica of this.#components.engine.replicas.values())
       if (replica.isServing) this.#components.peers.sendServing(node, replica);
-    const { replica: ephemeral } = this.#components.ephemeral;
-    if (ephemeral?.isServing === true) this.#components.peers.sendServing(node, ephemeral);
     this.#components.engine.nodeFound(node);
-    ephemeral?.nodeFound(node);
     this.#components.peers.wake();
     this.#components.version.disconnectIfOutdated(node);
   }
@@ -207,7 +197,6 @@ export class PeerMessages {
     this.#components.router.nodeLost(node);
     this.#components.groupReads.nodeLost(node);
     this.#components.engine.nodeLost(node);
-    this.#components.ephemeral.replica?.nodeLost(node);
     this.#components.transactions.nodeLost(node);
     this.#components.disks.linkDown(node);
     this.#components.pubsub.linkDown(node);

@@ -7,12 +7,15 @@ import { ByteReader } from '../../base/bytes.ts';
 import type { GroupId, NodeId, Term } from '../../base/ids.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
+import { encodeMessage } from '../../raft/codec.ts';
+import { MESSAGE_TYPES, type Message } from '../../raft/types.ts';
 import type { Transport } from '../../transport/transport.ts';
-import { requestStream } from '../message-streams.ts';
+import { entryStream, requestStream } from '../message-streams.ts';
 import { MESSAGE_KINDS } from '../message-kinds.ts';
 import { type DecodedUnblock, writeRequest, writeUnblock } from '../requests/request-codec.ts';
 import type { EntryJob, Route } from '../route.ts';
 import type { TopologyNode } from '../topology.ts';
+import { RaftWriter } from './raft-writer.ts';
 
 /** The address at which clients reach a node. */
 export interface ClientAddress {
@@ -43,6 +46,7 @@ export class Peers {
   readonly #host: PeersHost;
   readonly #bootEpochs = new Map<NodeId, number>();
   readonly #addresses = new Map<NodeId, ClientAddress>();
+  readonly #raftWriter = new RaftWriter();
   #isFlushScheduled = false;
 
   constructor(host: PeersHost) {
@@ -111,6 +115,20 @@ export class Peers {
     writer.u32(replica.group);
     writer.u64(replica.term);
     transport.end(to);
+  }
+
+  /** u32 group | Raft message. */
+  sendRaft(group: GroupId, message: Message): void {
+    const { transport } = this.#host;
+    const stream = message.type === MESSAGE_TYPES.append ? entryStream(group) : 0;
+    // The heartbeat would ask for entries again that are still being sent.
+    if (stream !== 0 && message.entries.length === 0 && transport.isBusy(message.to, stream)) return;
+    const writer = transport.begin(message.to, MESSAGE_KINDS.raft, true, stream);
+    if (writer === null) return;
+    writer.u32(group);
+    encodeMessage(message, this.#raftWriter);
+    this.#raftWriter.moveTo(writer);
+    transport.end(message.to);
   }
 
   /** False if there is no connection to the node. */

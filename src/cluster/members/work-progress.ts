@@ -13,7 +13,9 @@ import type { Engine } from '../../partition/replica/engine.ts';
 import type { Transport } from '../../transport/transport.ts';
 import { entryStream } from '../message-streams.ts';
 import { MESSAGE_KINDS } from '../message-kinds.ts';
-import type { Router } from '../requests/router.ts';
+import type { RouteTable } from '../requests/route-table.ts';
+import type { Route } from '../route.ts';
+import type { LiveTopology } from '../topology.ts';
 import type { Peers } from './peers.ts';
 
 /** Minimum time between two checks of the links, and between two messages about one group, in ms. */
@@ -22,12 +24,10 @@ const TELL_GAP_MS = 500;
 
 export interface WorkProgressOptions {
   readonly clock: Clock;
-  readonly node: NodeId;
-  /** The other nodes. */
-  readonly nodes: readonly NodeId[];
+  readonly topology: Pick<LiveTopology, 'self' | 'others'>;
   readonly transport: Transport;
   readonly engine: Engine;
-  readonly router: Router;
+  readonly routes: RouteTable;
   readonly peers: Peers;
 }
 
@@ -50,6 +50,11 @@ export class WorkProgress {
     return this.#seen.get(group)?.progressMs ?? Number.NEGATIVE_INFINITY;
   }
 
+  /** The same, or the last progress on the link to the group's leader if that is later. */
+  lastProgressTo({ group, leader }: Route): number {
+    return Math.max(this.lastProgressMs(group), this.#options.transport.lastProgressMs(leader));
+  }
+
   /** Pieces of a long message have arrived from this node, or at it. */
   linkProgressed(node: NodeId): void {
     const now = this.#options.clock.monotonicMs();
@@ -62,13 +67,13 @@ export class WorkProgress {
 
   /** There is progress on this node: tells the leader, or all nodes if this one leads. */
   noteProgress(group: GroupId): void {
-    const { clock, node, nodes } = this.#options;
+    const { clock, topology } = this.#options;
     const now = clock.monotonicMs();
     const seen = this.#note(group, now);
     if (now - seen.toldMs < TELL_GAP_MS) return;
     seen.toldMs = now;
-    const leader = this.#options.router.route(group).leader;
-    for (const other of leader === node ? nodes : [leader]) this.#tell(other, group);
+    const leader = this.#options.routes.route(group).leader;
+    for (const other of leader === topology.self.id ? topology.others : [leader]) this.#tell(other, group);
     this.#options.peers.wake();
   }
 
@@ -77,7 +82,7 @@ export class WorkProgress {
     const reader = new ByteReader(payload);
     const group = reader.u32();
     reader.expectEnd();
-    if (this.#options.router.route(group).leader === this.#options.node) this.noteProgress(group);
+    if (this.#options.routes.route(group).leader === this.#options.topology.self.id) this.noteProgress(group);
     else this.#note(group, this.#options.clock.monotonicMs());
   }
 
@@ -94,7 +99,7 @@ export class WorkProgress {
 
   /** u32 group. */
   #tell(to: NodeId, group: GroupId): void {
-    if (to === this.#options.node || to === 0) return;
+    if (to === this.#options.topology.self.id || to === 0) return;
     const writer = this.#options.transport.begin(to, MESSAGE_KINDS.progress, true);
     if (writer === null) return;
     writer.u32(group);

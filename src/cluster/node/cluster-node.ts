@@ -1,198 +1,72 @@
 /**
- * This folder builds the cluster layer of a node. `ClusterNode` is its entry point, used by node/compose.ts; the server
- * reaches it through cluster/api.ts. It connects replicas, links and requests, and contains no algorithm of its own.
+ * This folder builds the cluster layer of a node. node/compose.ts runs its components through `NodeLifecycle`, and gives
+ * the server `ClusterNode`, which presents them as cluster/api.ts describes.
  */
-import { EPHEMERAL_GROUP, type GroupId, type NodeId, type Slot, type Timestamp } from '../../base/ids.ts';
-import type { Clock, Random } from '../../base/platform.ts';
-import type { DataCommand } from '../../commands/framework/spec.ts';
+import type { Slot, Timestamp } from '../../base/ids.ts';
 import type { ScriptKind } from '../../commands/framework/view.ts';
 import type { Unblocking } from '../../partition/evaluate/job.ts';
-import type { KeyspaceCounts, KeyspaceStats } from '../../partition/evaluate/keyspace-stats.ts';
-import type { MemoryBudget } from '../../partition/evaluate/resident.ts';
+import type { KeyspaceCounts } from '../../partition/evaluate/keyspace-stats.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
-import { CROSS_CLASS, EPHEMERAL_OFF, EPHEMERAL_TOO_EARLY, notEphemeral } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
-import type { DataStore } from '../../storage/data/types.ts';
 import type { TransactionOptions } from '../../txn/interactive.ts';
-import type { TransactionStats } from '../../txn/transaction-stats.ts';
 import type {
-  ChangeFeed,
   Cluster,
   EphemeralStatus,
   HistoryReport,
-  KeyChanges,
   NodeDescription,
   OpenTransaction,
   PartitionDescription,
-  PubSub,
   QuickRead,
   ReplicaStatus,
   Work,
   WriteMark,
 } from '../api.ts';
-import type { OpenedReplica, Opening } from '../ephemeral/ephemeral-class.ts';
-import type { Holds } from '../holds.ts';
-import type { Leaderships } from '../members/leaderships.ts';
-import type { ClientAddress } from '../members/peers.ts';
 import { statusOf } from '../members/replica-status.ts';
-import type { ReplicatedFunctions } from '../metadata/function-catalog.ts';
-import type { ReplicatedScripts } from '../metadata/script-catalog.ts';
-import type { SharedText } from '../metadata/shared-text.ts';
 import { BackupRequests } from '../requests/backup-requests.ts';
-import { classOf } from '../requests/ephemeral-requests.ts';
-import { answerOfNoKeys, fanOut } from '../requests/fan-out.ts';
-import type { Route } from '../route.ts';
-import type { Scrub } from '../scrub/scrub.ts';
-import type { MergeStage } from '../rebalancing/merge-stages.ts';
-import type { RebalancingApi } from '../rebalancing-api.ts';
-import {
-  type ListedMerge,
-  type LiveTopology,
-  partitionOfSlot,
-  type TopologyNode,
-  type TopologyPartition,
-} from '../topology.ts';
-import { EphemeralReplica } from './ephemeral-replica.ts';
+import { type LiveTopology, partitionOfSlot, type TopologyNode, type TopologyPartition } from '../topology.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
-import { NodeComponents, type NodeCallbacks } from './node-components.ts';
-import { NodeReplicas } from './node-replicas.ts';
+import type { NodeComponents } from './node-components.ts';
 
-/** Longest time between two runs of the node's periodic work (preferred leaders, quarantine, first start), in ms. */
-const PERIODIC_MS = 500;
-
-export class ClusterNode implements Cluster, NodeCallbacks {
+export class ClusterNode implements Cluster {
   readonly clusterId: string;
-  readonly node: NodeId;
-  readonly data: DataStore;
-  readonly budget: MemoryBudget;
   readonly engine: Engine;
-  readonly dataCommands: readonly DataCommand[];
-  readonly scripts: ReplicatedScripts;
-  readonly users: SharedText;
-  readonly functions: ReplicatedFunctions;
-  readonly holds: Holds;
+  readonly budget: ClusterNodeOptions['budget'];
+  readonly disk: Cluster['disk'];
+  readonly scripts: Cluster['scripts'];
+  readonly users: Cluster['users'];
+  readonly functions: Cluster['functions'];
+  readonly holds: Cluster['holds'];
   readonly backups: BackupRequests;
-  readonly keyspaceStats: KeyspaceStats;
-  readonly leaderships: Leaderships;
-  readonly scrub: Scrub;
-  readonly pubsub: PubSub;
-  readonly changes: KeyChanges;
-  readonly feed: ChangeFeed;
-  readonly rebalancing: RebalancingApi;
-  readonly random: Random;
-  readonly #clock: Clock;
+  readonly keyspaceStats: Cluster['keyspaceStats'];
+  readonly transactionStats: Cluster['transactionStats'];
+  readonly scrub: NodeComponents['scrub'];
+  readonly pubsub: Cluster['pubsub'];
+  readonly changes: Cluster['changes'];
+  readonly feed: Cluster['feed'];
+  readonly rebalancing: Cluster['rebalancing'];
   readonly #topology: LiveTopology;
-  readonly #options: ClusterNodeOptions;
   readonly #components: NodeComponents;
-  readonly #replicas: NodeReplicas;
 
-  constructor(options: ClusterNodeOptions) {
+  constructor(options: ClusterNodeOptions, components: NodeComponents) {
     this.clusterId = options.topology.clusterId;
-    this.node = options.topology.self.id;
-    this.data = options.data;
-    this.budget = options.budget;
-    this.random = options.platform.random;
-    this.#clock = options.platform.clock;
-    this.#topology = options.topology;
-    const components = new NodeComponents(options, this);
     this.engine = components.engine;
-    this.dataCommands = components.dataCommands;
-    this.scripts = components.scripts;
-    this.users = components.users;
-    this.functions = components.functions;
+    this.budget = options.budget;
+    this.disk = options.space;
+    this.scripts = components.metadata.scripts;
+    this.users = components.metadata.users;
+    this.functions = components.metadata.functions;
     this.holds = components.holds;
     this.backups = new BackupRequests(components.calls, options.topology);
     this.keyspaceStats = components.keyspaceStats;
-    this.leaderships = components.leaderships;
+    this.transactionStats = components.transactions.stats;
     this.scrub = components.scrub;
     this.pubsub = components.pubsub;
     this.feed = components.feed;
     this.changes = components.changes.subscriptions;
     this.rebalancing = components.rebalancing.operations;
-    this.#options = options;
+    this.#topology = options.topology;
     this.#components = components;
-    this.#replicas = new NodeReplicas(options, components);
   }
-
-  // -------------------------------------------------------------------------------------------------------------
-  // Start and end
-
-  async start(): Promise<void> {
-    await this.#replicas.openAll();
-    await this.#components.transport.start();
-    this.#components.version.start();
-    this.engine.start();
-    this.#options.space.onChange = () => {
-      this.engine.spaceChanged();
-      this.#components.diskRelief.look();
-    };
-    this.scrub.start();
-    this.users.start();
-    this.#components.functionText.start();
-    this.#components.memberText.start();
-    this.#components.generationText.applied();
-    this.runDue();
-  }
-
-  async close(): Promise<void> {
-    this.#components.alarm.close();
-    this.users.close();
-    this.#components.functionText.close();
-    this.#components.memberText.close();
-    this.#components.replicaWait.close();
-    this.#components.pubsub.close();
-    this.#components.feed.close();
-    this.#components.changes.close();
-    this.#components.transactions.close();
-    this.#components.snapshotSender.close();
-    await Promise.all([
-      this.#components.snapshotInstaller.close(),
-      this.#replicas.close(),
-      this.#components.ephemeral.close(),
-    ]);
-    await Promise.all([this.scrub.close(), this.engine.close()]);
-    await this.#components.quarantine.close();
-    await this.#components.timeLag.close();
-    await this.#components.members.close();
-    await this.#components.version.close();
-    await this.#components.transport.close();
-  }
-
-  /** Does the node's own due work; the engine does that of the replicas. */
-  runDue(): void {
-    const nextMs = Math.min(this.#components.router.runDue(), this.#components.groupReads.runDue());
-    this.#components.bootstrap.tick();
-    this.#components.version.tick();
-    this.#components.quarantine.tick();
-    this.#components.diskRelief.look();
-    this.leaderships.moveToPreferred();
-    this.#components.clockCheck.compare();
-    this.#components.timeLag.update();
-    this.holds.runDue();
-    this.#replicas.look();
-    this.#components.rebalancing.balancer.tick();
-    this.#components.rebalancing.splits.look();
-    const { rebalancing, ephemeral } = this.#components;
-    const againMs = Math.min(PERIODIC_MS, rebalancing.reconciler.look(), rebalancing.merges.look(), ephemeral.look());
-    this.#components.alarm.at(Math.min(nextMs, this.#clock.monotonicMs() + againMs));
-  }
-
-  membersChanged(): void {
-    this.#replicas.openNew();
-    this.#replicas.mergeIn.look();
-  }
-
-  mergeStageOf(merge: ListedMerge): MergeStage {
-    return this.#replicas.mergeIn.stageOf(merge);
-  }
-
-  openEphemeral(opening: Opening): OpenedReplica {
-    const send = this.#replicas.send.bind(this.#replicas);
-    return new EphemeralReplica({ options: this.#options, components: this.#components, send }, opening);
-  }
-
-  // -------------------------------------------------------------------------------------------------------------
-  // Cluster
 
   get self(): NodeDescription {
     return this.#describe(this.#topology.self);
@@ -203,9 +77,9 @@ export class ClusterNode implements Cluster, NodeCallbacks {
   }
 
   get isReady(): boolean {
-    if (!this.users.isCurrent) return false;
+    if (!this.#components.metadata.users.isCurrent) return false;
     return [this.#topology.metadata, ...this.#topology.partitions].every(
-      ({ id }) => this.#components.router.route(id).leader !== 0,
+      ({ id }) => this.#components.routes.route(id).leader !== 0,
     );
   }
 
@@ -219,7 +93,7 @@ export class ClusterNode implements Cluster, NodeCallbacks {
   }
 
   #describe(node: TopologyNode): NodeDescription {
-    const isSelf = node.id === this.node;
+    const isSelf = node.id === this.#topology.self.id;
     const isDraining =
       node.state === 'drained' && this.#components.rebalancing.reconciler.isNeeded(node.id, this.#topology.list);
     const { host, port, hostname, tlsPort = 0 } = this.#components.peers.addressOf(node.id);
@@ -241,11 +115,6 @@ export class ClusterNode implements Cluster, NodeCallbacks {
     };
   }
 
-  /** Tells other nodes how clients reach this one, once its port is bound and whenever that changes. */
-  announceClientAddress(address: ClientAddress): void {
-    this.#components.peers.announce(address);
-  }
-
   partitions(): readonly PartitionDescription[] {
     return this.#topology.partitions.map((partition) => this.#describePartition(partition));
   }
@@ -255,21 +124,17 @@ export class ClusterNode implements Cluster, NodeCallbacks {
   }
 
   #describePartition(partition: TopologyPartition): PartitionDescription {
-    const { leader, term } = this.#components.router.route(partition.id);
+    const { leader, term } = this.#components.routes.route(partition.id);
     const { id, firstSlot, lastSlot, replicas } = partition;
     return { id, firstSlot, lastSlot, replicas, leader, term };
   }
 
   replicaStatus(): readonly ReplicaStatus[] {
-    return [...this.engine.replicas.values()].map(statusOf);
+    return [...this.engine.durable.replicas.values()].map(statusOf);
   }
 
   get residentBytes(): number {
     return this.budget.usedBytes;
-  }
-
-  get disk(): Cluster['disk'] {
-    return this.#options.space;
   }
 
   get ephemeral(): EphemeralStatus {
@@ -277,53 +142,11 @@ export class ClusterNode implements Cluster, NodeCallbacks {
   }
 
   submit(work: Work): void {
-    const dataClass = classOf(work);
-    if (dataClass !== 'durable') {
-      if (dataClass === 'both') work.complete(CROSS_CLASS);
-      else this.#submitEphemeral(work);
-      return;
-    }
-    if (work.asOf !== undefined && work.asOf !== 0) {
-      this.#components.asOfRequests.submit(work, work.asOf);
-      return;
-    }
-    if (work.mark.isHeld) {
-      work.mark.waitBehind(work);
-      return;
-    }
-    if (this.#topology.partitions.length > 1 && fanOut(work, this)) return;
-    this.#components.router.submit(work);
-  }
-
-  #submitEphemeral(work: Work): void {
-    const { router } = this.#components;
-    const answer = this.#ephemeralRefusal(work) ?? this.#answerForOtherMaster(work);
-    if (answer !== undefined) work.complete(answer);
-    else if (work.mark.isHeld) work.mark.waitBehind(work);
-    else router.submitTo(router.route(EPHEMERAL_GROUP), work);
-  }
-
-  #ephemeralRefusal({ asOf = 0 }: Work): Reply | undefined {
-    const { router, version } = this.#components;
-    if (asOf !== 0) return notEphemeral('KAHUNA.ASOF');
-    if (router.route(EPHEMERAL_GROUP).leader !== 0 || this.ephemeral.voters.length > 0) return undefined;
-    if (this.#options.ephemeralBytesMax() === 0) return EPHEMERAL_OFF;
-    return version.has('ephemeral') ? undefined : EPHEMERAL_TOO_EARLY;
-  }
-
-  /** Cluster clients add up the keys of all masters. The ephemeral ones count at the master of the first partition. */
-  #answerForOtherMaster(work: Work): Reply | undefined {
-    const answer = work.call === null ? undefined : answerOfNoKeys(work.call, this.random);
-    if (answer === undefined || this.#topology.partitions.length === 1) return undefined;
-    return work.partitions?.some(({ firstSlot }) => firstSlot === 0) === false ? answer : undefined;
+    this.#components.requests.submit(work);
   }
 
   answerAtOnce(read: QuickRead): Reply | undefined {
     return this.#components.router.answerAtOnce(read);
-  }
-
-  get transactionStats(): TransactionStats {
-    return this.#components.transactions.stats;
   }
 
   beginTransaction(options: TransactionOptions, mark: WriteMark): OpenTransaction {
@@ -331,37 +154,11 @@ export class ClusterNode implements Cluster, NodeCallbacks {
   }
 
   cancel(work: Work): void {
-    if (!this.#components.transactions.cancel(work)) this.#components.router.cancel(work);
+    this.#components.requests.cancel(work);
   }
 
   unblock(work: Work, how: Unblocking): Promise<boolean> {
-    return this.#components.transactions.unblock(work, how)
-      ? Promise.resolve(true)
-      : this.#components.router.unblock(work, how);
-  }
-
-  get groups(): readonly GroupId[] {
-    return this.#topology.groups;
-  }
-
-  get routes(): readonly Route[] {
-    return this.#topology.partitions.map(({ id }) => this.#components.router.route(id));
-  }
-
-  routeOfSlot(slot: Slot): Route {
-    return this.#components.router.route(partitionOfSlot(this.#topology.partitions, slot).id);
-  }
-
-  submitTo(route: Route, work: Work): void {
-    this.#components.router.submitTo(route, work);
-  }
-
-  changeAllPartitions(work: Work): void {
-    this.#components.transactions.changeAllPartitions(work);
-  }
-
-  submitOverAll(work: Work): void {
-    this.#components.transactions.submitOverAll(work);
+    return this.#components.requests.unblock(work, how);
   }
 
   keyspaceCounts(
@@ -395,8 +192,8 @@ export class ClusterNode implements Cluster, NodeCallbacks {
   }
 
   get historyReport(): HistoryReport {
-    const { keepsHistory, historyFloor } = this.data;
-    return { isKept: keepsHistory, floor: historyFloor, heldFloor: this.engine.history.heldFloor };
+    const { data, history } = this.engine.durable;
+    return { isKept: data.keepsHistory, floor: data.historyFloor, heldFloor: history.heldFloor };
   }
 
   waitForReplicas(mark: WriteMark, count: number, timeoutMs: number): Promise<number> {

@@ -23,13 +23,14 @@ import type { Replica } from '../../partition/replica/replica.ts';
 import type { RecoveredGroup } from '../../storage/log/types.ts';
 import { mergeOf, standingOf } from '../metadata/merge-list.ts';
 import { MERGE_STAGES, type MergeStage } from '../rebalancing/merge-stages.ts';
+import type { Merges } from '../rebalancing/merges.ts';
 import { SnapshotStage } from '../snapshots/snapshot-stage.ts';
 import type { ListedMerge } from '../topology.ts';
 import { answersToHandOn, type InheritedState } from './inherited-state.ts';
-import type { ClusterNodeOptions } from './node-options.ts';
-import type { NodeComponents } from './node-components.ts';
+import type { ClusterNodeOptions, ReplicaComponents } from './node-options.ts';
 
 export interface MergeInEvents {
+  readonly merges: Pick<Merges, 'look' | 'opened'>;
   /** Opens the replica of a new group. */
   open(group: GroupId, beginning: InheritedState): void;
 }
@@ -40,7 +41,7 @@ export class MergeIn {
   /** The slots that are being handed from the two replicas to the new one; null if there are none. */
   slots: SlotSpan | null = null;
   readonly #options: ClusterNodeOptions;
-  readonly #components: NodeComponents;
+  readonly #components: ReplicaComponents;
   readonly #events: MergeInEvents;
   /** New groups of which something is on the disk, and that are not open; each with its log once it is prepared. */
   readonly #begun = new Map<GroupId, RecoveredGroup | null>();
@@ -51,7 +52,7 @@ export class MergeIn {
   #working: Promise<void> | null = null;
   #isClosed = false;
 
-  constructor(options: ClusterNodeOptions, components: NodeComponents, events: MergeInEvents) {
+  constructor(options: ClusterNodeOptions, components: ReplicaComponents, events: MergeInEvents) {
     this.#options = options;
     this.#components = components;
     this.#events = events;
@@ -99,7 +100,7 @@ export class MergeIn {
         this.#working = null;
         if (this.#isClosed) return;
         this.look();
-        this.#components.rebalancing.merges.look();
+        this.#events.merges.look();
       },
       (error: unknown) => this.#options.platform.process.fatal('dataWrite', 'partitions could not be merged', error),
     );
@@ -127,7 +128,7 @@ export class MergeIn {
     const [left, right] = [engine.replicas.get(merge.left), engine.replicas.get(merge.right)];
     if (left === undefined || right === undefined || !memberText.isCurrent) return null;
     // A damaged replica makes no checkpoint, and one of the two may have been split off from it.
-    if ([...engine.replicas.values()].some(({ isQuarantined }) => isQuarantined)) return null;
+    if ([...engine.durable.replicas.values()].some(({ isQuarantined }) => isQuarantined)) return null;
     const isFit = ({ group, core, isMuted }: Replica): boolean =>
       core.isVoter && !core.isAmnesiac && !isMuted && !snapshotInstaller.isReceiving(group);
     const areExact = [left, right].every(({ group }) => this.#options.data.isExact(group));
@@ -147,11 +148,11 @@ export class MergeIn {
     this.#handed = { group, generations: handed.generations };
     const checkpoint = { index: MERGED_AT_INDEX, term, state: encodePartitionState(first) };
     this.#begun.set(group, null);
-    await engine.history.holds(group, first.holds.floor);
+    await engine.durable.history.holds(group, first.holds.floor);
     await new Promise<void>((resolve) => {
       data.apply(group, [carriedAnswersRecord(group, handed.answers, first.lastTimestamp)], checkpoint, resolve);
     });
-    const applied = [...engine.replicas.values()].map((replica) => ({ replica, index: replica.appliedIndex }));
+    const applied = [...engine.durable.replicas.values()].map((replica) => ({ replica, index: replica.appliedIndex }));
     await engine.checkpointAll();
     // A replica may have turned out damaged meanwhile.
     if (applied.some(({ replica, index }) => replica.window.checkpointIndex < index)) return;
@@ -163,7 +164,7 @@ export class MergeIn {
   }
 
   async #absorb({ left, right, to }: ListedMerge, log: RecoveredGroup): Promise<void> {
-    const { engine, rebalancing } = this.#components;
+    const { engine } = this.#components;
     const pair = [left, right].flatMap((group) => engine.replicas.get(group) ?? []);
     this.slots = spanOf(pair);
     await Promise.all(pair.map((replica) => engine.remove(replica)));
@@ -176,7 +177,7 @@ export class MergeIn {
     const generations = this.#handed?.group === to ? this.#handed.generations : [];
     this.#events.open(to, { log, timesBefore: pair.map(({ time }) => time), generations });
     if (reason !== null) engine.replicas.get(to)?.quarantine(reason);
-    rebalancing.merges.opened(to);
+    this.#events.merges.opened(to);
     await this.#drop([left, right]);
   }
 
@@ -199,7 +200,7 @@ export class MergeIn {
       const answers = carriedAnswersKey(group);
       await new SnapshotStage(platform.disk, dataDirectory, group).clear();
       await data.removeGroup(group, [{ start: answers, end: startAfter(answers) }]);
-      this.#components.engine.history.forget(group);
+      this.#components.engine.durable.history.forget(group);
     }
   }
 

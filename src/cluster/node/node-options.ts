@@ -2,11 +2,13 @@
  * The inputs from which a node of the cluster is built: platform, stores, topology and settings.
  */
 import type { EncodingLimits } from '../../commands/framework/encoding-limits.ts';
+import type { Alarm } from '../../base/alarm.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Platform } from '../../base/platform.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import type { FunctionSource } from '../../commands/scripts/functions.ts';
 import type { MemoryBudget } from '../../partition/evaluate/resident.ts';
+import type { Engine } from '../../partition/replica/engine.ts';
 import type { HistorySettings } from '../../partition/replica/history-keeper.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import type { RaftLog } from '../../storage/log/types.ts';
@@ -14,6 +16,10 @@ import type { DiskSpace } from '../../storage/space/disk-space.ts';
 import type { Identity } from '../../transport/handshake.ts';
 import type { ScriptCatalog } from '../api.ts';
 import type { StartingVersion } from '../members/cluster-version.ts';
+import type { Members } from '../members/members.ts';
+import type { Quarantine } from '../members/quarantine.ts';
+import type { SharedText } from '../metadata/shared-text.ts';
+import type { SnapshotInstaller } from '../snapshots/snapshot-installer.ts';
 import type { ScrubSettings } from '../scrub/scrub-rounds.ts';
 import type { BalanceSettings } from '../rebalancing/balancer.ts';
 import type { LiveTopology } from '../topology.ts';
@@ -48,4 +54,15 @@ export interface ClusterNodeOptions {
   readonly balance: BalanceSettings;
   /** For all snapshots that this node sends; 0 = no limit. */
   readonly snapshotBytesPerSecond: () => number;
+}
+
+/** The components that opening, merging and removing replicas need. */
+export interface ReplicaComponents {
+  readonly engine: Engine;
+  readonly members: Pick<Members, 'isStored'>;
+  readonly memberText: Pick<SharedText, 'revision' | 'isCurrent' | 'refresh'>;
+  readonly snapshotInstaller: SnapshotInstaller;
+  readonly quarantine: Quarantine;
+  /** Runs the node's due work. */
+  readonly alarm: Pick<Alarm, 'at'>;
 }

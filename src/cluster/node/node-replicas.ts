@@ -1,37 +1,24 @@
-/**
- * Opens the replicas of a node, and gives them access to the node around them.
- */
-import type { EncodingLimits } from '../../commands/framework/encoding-limits.ts';
-import { type GroupId, METADATA_GROUP, type NodeId, SLOT_COUNT, type Slot, type Timestamp } from '../../base/ids.ts';
-import type { Logger } from '../../base/log.ts';
-import type { Clock, Random } from '../../base/platform.ts';
+/** Opens the replicas that the member list, a split or a merge places on this node. */
+import { EPHEMERAL_GROUP, type GroupId, METADATA_GROUP, SLOT_COUNT, type Slot } from '../../base/ids.ts';
 import { slotOfKey } from '../../base/slots.ts';
+import type { EphemeralView } from '../../commands/framework/view.ts';
 import { WrongPartition } from '../../partition/evaluate/evaluation-interrupts.ts';
-import type { KeyspaceStats } from '../../partition/evaluate/keyspace-stats.ts';
-import type { MemoryBudget } from '../../partition/evaluate/resident.ts';
 import { LOG_FILES_PER_MEMORY } from '../../partition/limits.ts';
 import { RecordReader } from '../../partition/records/record-reader.ts';
 import { Scanner } from '../../partition/records/scanner.ts';
-import { hasSlot, type SlotSpan, type Split, type SplitEntry } from '../../partition/records/splits.ts';
-import type { Announcement } from '../../commands/framework/publication.ts';
-import type { EventDemand } from '../../partition/evaluate/event-demand.ts';
-import { ApplyPace } from '../../partition/replica/apply-pace.ts';
+import { hasSlot, type SlotSpan } from '../../partition/records/splits.ts';
 import type { ReplicaHost } from '../../partition/replica/replica-host.ts';
 import { Replica } from '../../partition/replica/replica.ts';
-import { encodeMessage } from '../../raft/codec.ts';
-import { type FirstTimeout, MESSAGE_TYPES, type Message } from '../../raft/types.ts';
+import type { StorageClass } from '../../partition/replica/storage-class.ts';
+import type { FirstTimeout } from '../../raft/types.ts';
 import { METADATA_SLOT } from '../../storage/data/keys.ts';
-import type { DataStore } from '../../storage/data/types.ts';
-import type { LogCheckpoint, RaftLog, RecoveredGroup } from '../../storage/log/types.ts';
-import { entryStream } from '../message-streams.ts';
-import { RaftWriter } from '../members/raft-writer.ts';
-import { MESSAGE_KINDS } from '../message-kinds.ts';
+import type { LogCheckpoint, RecoveredGroup } from '../../storage/log/types.ts';
+import type { EarlyPreVote } from '../members/early-pre-vote.ts';
 import type { InheritedState } from './inherited-state.ts';
-import { MergeIn } from './merge-in.ts';
-import type { ClusterNodeOptions } from './node-options.ts';
-import type { NodeComponents } from './node-components.ts';
+import { isFrozen, type LocalPlacement, localPlacements, overlap } from './local-placements.ts';
+import { MergeIn, type MergeInEvents } from './merge-in.ts';
+import type { ClusterNodeOptions, ReplicaComponents } from './node-options.ts';
 import { hasTakenPart, openGroup } from './open-replica.ts';
-import { isFrozen, overlap, type LocalPlacement, localPlacements } from './local-placements.ts';
 import { electionTicksOf } from './raft-ticks.ts';
 import { ReplicaRemoval } from './replica-removal.ts';
 import { replicaSettings } from './replica-settings.ts';
@@ -40,24 +27,31 @@ import { SplitOff } from './split-off.ts';
 /** A node with more replicas than this takes measures so that its startup time does not grow with their number. */
 const FEW_REPLICAS_MAX = 32;
 
-export class NodeReplicas implements ReplicaHost {
-  readonly node: NodeId;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Logger;
-  readonly raftLog: RaftLog;
-  readonly data: DataStore;
-  readonly disks: NodeComponents['disks'];
-  readonly budget: MemoryBudget;
-  readonly applyPace: ApplyPace;
-  readonly keyspaceStats: KeyspaceStats;
-  readonly eventDemand: EventDemand;
-  readonly encodingLimits: () => EncodingLimits;
+const ALL_SLOTS: SlotSpan = { first: 0, last: SLOT_COUNT - 1 };
+
+export interface NodeReplicasHost extends ReplicaComponents, Pick<MergeInEvents, 'merges'> {
+  readonly earlyPreVote: EarlyPreVote;
+  /** The node, as the replicas of a storage class see it. */
+  hostOf(storage: StorageClass): ReplicaHost;
+}
+
+interface Opening {
+  /** Absent: the durable class. */
+  readonly host?: ReplicaHost;
+  readonly ephemeral?: EphemeralView;
+  readonly installed?: LogCheckpoint | undefined;
+  readonly begun?: RecoveredGroup | undefined;
+  /** At startup, the replica was not assigned to this node, or another partition had its slots. */
+  readonly isLate?: boolean;
+  readonly firstTimeout?: FirstTimeout | undefined;
+}
+
+export class NodeReplicas {
+  readonly splitOff: SplitOff;
   readonly mergeIn: MergeIn;
   readonly #options: ClusterNodeOptions;
-  readonly #components: NodeComponents;
-  readonly #raftWriter = new RaftWriter();
-  readonly #splitOff: SplitOff;
+  readonly #components: NodeReplicasHost;
+  readonly #durableHost: ReplicaHost;
   /** Groups that have begun, or begun again, and are not open yet. */
   readonly #begun = new Map<GroupId, InheritedState>();
   /** Number of the groups that have a replica here. */
@@ -67,30 +61,15 @@ export class NodeReplicas implements ReplicaHost {
   readonly #postponed = new Set<GroupId>();
   #isClosed = false;
 
-  constructor(options: ClusterNodeOptions, components: NodeComponents) {
-    const { clock, timers, random } = options.platform;
-    this.node = options.topology.self.id;
-    this.clock = clock;
-    this.random = random;
-    this.log = options.log;
-    this.raftLog = options.raftLog;
-    this.data = options.data;
-    this.disks = components.disks;
-    this.budget = options.budget;
-    this.applyPace = new ApplyPace(clock, timers);
-    this.keyspaceStats = components.keyspaceStats;
-    this.eventDemand = components.eventDemand;
-    this.encodingLimits = options.encodingLimits;
+  constructor(options: ClusterNodeOptions, components: NodeReplicasHost) {
+    const { engine, merges } = components;
     this.#options = options;
     this.#components = components;
-    this.#splitOff = new SplitOff({
-      raftLog: options.raftLog,
-      data: options.data,
-      engine: components.engine,
-      begun: this.#begun,
-    });
+    this.#durableHost = components.hostOf(engine.durable);
+    this.splitOff = new SplitOff(engine, this.#begun);
     this.#removal = new ReplicaRemoval(options, components, this);
     this.mergeIn = new MergeIn(options, components, {
+      merges,
       open: (group, beginning) => {
         this.#begun.set(group, beginning);
         this.openNew();
@@ -98,17 +77,12 @@ export class NodeReplicas implements ReplicaHost {
     });
   }
 
-  // -------------------------------------------------------------------------------------------------------------
-  // Opening
-
   /**
    * Opens the replicas that the topology assigns to this node. Finishes installations first that a crash has
    * interrupted.
    */
   async openAll(): Promise<void> {
-    const { quarantine, timeLag, snapshotInstaller, engine } = this.#components;
-    await quarantine.load();
-    await timeLag.load();
+    const { quarantine, snapshotInstaller, engine } = this.#components;
     await this.#removal.resume();
     await this.mergeIn.resume();
     const placements = this.#placements;
@@ -136,7 +110,7 @@ export class NodeReplicas implements ReplicaHost {
    * leadership transfer.
    */
   #firstTimeoutOf({ id }: LocalPlacement): FirstTimeout {
-    return this.#options.topology.replicasOf(id)[0] === this.node ? 'early' : 'late';
+    return this.#options.topology.replicasOf(id)[0] === this.#options.identity.node ? 'early' : 'late';
   }
 
   /** Opens the replicas that this node has got since, by the list of members, a split or a merge. */
@@ -157,11 +131,29 @@ export class NodeReplicas implements ReplicaHost {
       begun.delete(placement.id);
       engine.add(replica);
       // Its log is applied again, as those of the others were at the start.
-      if (!this.data.isSameBoot) engine.rebuilt(replica);
+      if (!this.#options.data.isSameBoot) engine.durable.collector.rebuilt(replica);
       if (beginning !== undefined) this.#components.earlyPreVote.opened(replica);
       engine.wake(replica);
     }
     this.#mayReleaseLog();
+  }
+
+  /** The member list has changed, or its file has the change. */
+  listChanged(): void {
+    this.openNew();
+    this.mergeIn.look();
+  }
+
+  /** Opens the replica of the ephemeral class. Its generation, not the member list, says when it belongs here. */
+  openEphemeral(storage: StorageClass, begun: RecoveredGroup | undefined, ephemeral: EphemeralView): Replica {
+    const { engine, alarm } = this.#components;
+    const placement = { id: EPHEMERAL_GROUP, slots: ALL_SLOTS, hasOthers: true };
+    const replica = this.#open(placement, { host: this.#components.hostOf(storage), begun, ephemeral });
+    engine.add(replica, storage);
+    if (replica.isSoleMember) replica.core.campaign();
+    engine.wake(replica);
+    alarm.at(0);
+    return replica;
   }
 
   /** Does the work that is due: opens replicas that waited for the list, and removes those that have moved away. */
@@ -187,7 +179,7 @@ export class NodeReplicas implements ReplicaHost {
    */
   #mayHaveSpread({ id, hasOthers }: LocalPlacement): boolean {
     const { isFirst, nodes } = this.#options.topology;
-    return isFirst && nodes.length > 1 && !hasOthers && !this.raftLog.recovered.has(id);
+    return isFirst && nodes.length > 1 && !hasOthers && !this.#options.raftLog.recovered.has(id);
   }
 
   absorbs(group: GroupId): boolean {
@@ -196,20 +188,20 @@ export class NodeReplicas implements ReplicaHost {
 
   abandonWithin(slots: SlotSpan): readonly GroupId[] {
     const within = this.#placements.filter((placement) => overlap(placement.slots, slots)).map(({ id }) => id);
-    return within.filter((id) => this.#begun.delete(id) || this.raftLog.recovered.has(id));
+    return within.filter((id) => this.#begun.delete(id) || this.#options.raftLog.recovered.has(id));
   }
 
   get #placements(): readonly LocalPlacement[] {
-    const { node, data, raftLog } = this;
+    const { topology, data, raftLog } = this.#options;
     const logs = new Map(raftLog.recovered);
     for (const [group, { log }] of this.#begun) logs.set(group, log);
-    return localPlacements({ node, data, logs, topology: this.#options.topology });
+    return localPlacements({ node: topology.self.id, data, logs, topology });
   }
 
   /** Another replica here still has slots of this group: it has not applied the entry that splits them off. */
   #isOccupied({ id, slots }: LocalPlacement): boolean {
     if ([this.#removal.slots, this.mergeIn.slots].some((taken) => taken !== null && overlap(slots, taken))) return true;
-    for (const { group, slots: other } of this.#components.engine.replicas.values())
+    for (const { group, slots: other } of this.#components.engine.durable.replicas.values())
       if (group !== id && overlap(slots, other)) return true;
     return false;
   }
@@ -217,27 +209,17 @@ export class NodeReplicas implements ReplicaHost {
   /** Groups that wait for another one find their log as the disk held it. */
   #mayReleaseLog(): void {
     const { replicas } = this.#components.engine;
-    const { recovered } = this.raftLog;
+    const { recovered } = this.#options.raftLog;
     if (recovered.size > 0 && [...recovered.keys()].every((group) => replicas.has(group)))
-      this.raftLog.releaseRecovered();
+      this.#options.raftLog.releaseRecovered();
   }
 
-  /** `isLate`: at startup, the replica was not assigned to this node, or another partition had its slots. */
   #open(
     { id: group, slots: placed, hasOthers }: LocalPlacement,
-    {
-      installed,
-      begun,
-      isLate = false,
-      firstTimeout,
-    }: {
-      readonly installed?: LogCheckpoint | undefined;
-      readonly begun?: RecoveredGroup | undefined;
-      readonly isLate?: boolean;
-      readonly firstTimeout?: FirstTimeout | undefined;
-    },
+    { host = this.#durableHost, ephemeral, installed, begun, isLate = false, firstTimeout }: Opening,
   ): Replica {
-    const { platform, data, raftLog, topology } = this.#options;
+    const { platform, topology } = this.#options;
+    const { node, data, raftLog, random } = host;
     const isMetadata = group === METADATA_GROUP;
     const hasLog = hasTakenPart(raftLog.recovered.get(group));
     // Its records were deleted with those of the other partition, unless that one was split here.
@@ -247,14 +229,14 @@ export class NodeReplicas implements ReplicaHost {
       : this.#components.quarantine.reasonOf(group);
     const stored = openGroup({
       group,
-      node: this.node,
+      node,
       voters: topology.firstVoters(group),
       mayBeFirst: topology.isFirst && !isLate,
       hasOthers,
       raftLog,
       data,
       process: platform.process,
-      random: platform.random,
+      random,
       installed,
       begun,
       quarantine: installed === undefined ? quarantine : null,
@@ -266,7 +248,7 @@ export class NodeReplicas implements ReplicaHost {
     const slots = { ...(stored.applied.state.slots ?? (hasLog ? topology.firstSpan(group) : undefined) ?? placed) };
     const slotOf = isMetadata ? (): Slot => METADATA_SLOT : slotWithin(slots);
     return new Replica(
-      this,
+      host,
       {
         group,
         core: stored.core,
@@ -279,125 +261,19 @@ export class NodeReplicas implements ReplicaHost {
         applied: stored.applied,
         earlier: stored.earlier,
         damage: stored.damage,
+        ephemeral,
       },
       stored.checkpoint,
     );
   }
 
-  // -------------------------------------------------------------------------------------------------------------
-  // ReplicaHost
-
-  get timeLagMs(): number {
-    return this.#components.timeLag.ms;
-  }
-
-  wake(replica: Replica): void {
-    this.#components.engine.wake(replica);
-  }
-
-  wakeAt(atMs: number): void {
-    this.#components.engine.wakeAt(atMs);
-  }
-
-  publish(announcements: readonly Announcement[]): void {
-    this.#components.pubsub.publishAll(announcements);
-  }
-
-  send(group: GroupId, message: Message): void {
-    const { transport } = this.#components;
-    const stream = message.type === MESSAGE_TYPES.append ? entryStream(group) : 0;
-    // The heartbeat would ask for entries again that are still being sent.
-    if (stream !== 0 && message.entries.length === 0 && transport.isBusy(message.to, stream)) return;
-    const writer = transport.begin(message.to, MESSAGE_KINDS.raft, true, stream);
-    if (writer === null) return;
-    writer.u32(group);
-    encodeMessage(message, this.#raftWriter);
-    this.#raftWriter.moveTo(writer);
-    this.#components.transport.end(message.to);
-  }
-
-  get readsNewFormat(): boolean {
-    return this.#components.version.has('indirectRecords');
-  }
-
-  lastProgressMs(group: GroupId): number {
-    return this.#components.progress.lastProgressMs(group);
-  }
-
-  noteProgress(group: GroupId): void {
-    this.#components.progress.noteProgress(group);
-  }
-
-  sendSnapshot(replica: Replica, message: Message): void {
-    this.#components.snapshotSender.send(replica, message);
-  }
-
-  installSnapshot(replica: Replica): void {
-    this.#components.snapshotInstaller.install(replica);
-  }
-
-  quarantined(replica: Replica, reason: string): void {
-    this.#components.quarantine.begin(replica.group, reason);
-    this.#components.engine.quarantined(replica);
-    this.#components.alarm.at(0);
-  }
-
-  rebuilt(replica: Replica): void {
-    this.#components.quarantine.end(replica.group);
-    this.#components.engine.rebuilt(replica);
-  }
-
-  flushed(done: () => void): void {
-    this.#components.engine.flushed(done);
-  }
-
-  servingChanged(replica: Replica, isServing: boolean): void {
-    this.#components.servingChanged(replica, isServing);
-    if (isServing) this.#components.changes.leaderServes(replica.group);
-    else this.#components.changes.ceasedHere(replica.group);
-  }
-
+  /** See ReplicaHost.isListed. */
   isListed(replica: Replica): boolean {
     const { group, slots } = replica;
-    if (group === METADATA_GROUP) return true;
+    if (group === METADATA_GROUP || group === EPHEMERAL_GROUP) return true;
     if (isFrozen(replica, this.#options.topology.list)) return false;
     const partition = this.#options.topology.partitions.find(({ id }) => id === group);
     return partition?.firstSlot === slots.first && partition.lastSlot === slots.last;
-  }
-
-  splitting(replica: Replica, entry: SplitEntry): Promise<boolean> {
-    return this.#splitOff.begin(replica, entry);
-  }
-
-  hasSplit(_replica: Replica, { group }: Split, hasLed: boolean): void {
-    if (hasLed) this.#components.rebalancing.splits.completed(group);
-  }
-
-  hasFrozen(): void {
-    this.mergeIn.look();
-  }
-
-  slotsChanged(): void {
-    this.openNew();
-  }
-
-  transactionOpened(): void {
-    this.#components.transactions.mayBeOpen();
-  }
-
-  holdsChanged(replica: Replica, holds: { readonly floor: Timestamp }): Promise<void> {
-    return this.#components.engine.history.holds(replica.group, holds.floor);
-  }
-
-  appliedTo(replica: Replica): void {
-    this.#components.engine.appliedTo(replica);
-    if (replica.group !== METADATA_GROUP) return;
-    this.#components.scripts.applied();
-    this.#components.users.applied();
-    this.#components.functionText.applied();
-    this.#components.memberText.applied();
-    this.#components.generationText.applied();
-    this.#components.appliedBarrier.applied();
   }
 }
 

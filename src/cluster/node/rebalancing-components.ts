@@ -7,10 +7,10 @@ import type { ClusterVersion } from '../members/cluster-version.ts';
 import type { Members } from '../members/members.ts';
 import type { Peers } from '../members/peers.ts';
 import { confirmSpec, mergeFactsOf, mergeFactsSpec } from '../metadata/internal-specs.ts';
-import type { SharedText } from '../metadata/shared-text.ts';
+import type { ClusterMetadata } from '../metadata/cluster-metadata.ts';
 import type { DistributedTransactions } from '../requests/distributed-transactions.ts';
 import type { GroupCalls } from '../requests/group-calls.ts';
-import type { Router } from '../requests/router.ts';
+import type { RouteTable } from '../requests/route-table.ts';
 import { Balancer } from '../rebalancing/balancer.ts';
 import { LoadMetrics } from '../rebalancing/load-metrics.ts';
 import { requestMerge } from '../rebalancing/merge-request.ts';
@@ -26,11 +26,11 @@ interface OtherComponents {
   readonly engine: Engine;
   readonly ephemeral: { needs(node: NodeId): boolean };
   readonly transport: Transport;
-  readonly router: Router;
+  readonly routes: RouteTable;
   readonly calls: GroupCalls;
   readonly version: ClusterVersion;
   readonly members: Members;
-  readonly memberText: SharedText;
+  readonly metadata: ClusterMetadata;
   readonly peers: Peers;
   readonly transactions: DistributedTransactions;
 }
@@ -48,7 +48,7 @@ export class RebalancingComponents {
     components: OtherComponents,
     stageOf: MergesHost['stageOf'],
   ) {
-    const { transport, router, version } = components;
+    const { transport, routes, version } = components;
     const isUp = (node: NodeId): boolean => node === topology.self.id || transport.isUp(node);
     const host = {
       clock: platform.clock,
@@ -57,15 +57,15 @@ export class RebalancingComponents {
       topology,
       isUp,
       members: components.members,
-      text: components.memberText,
-      replicas: components.engine.replicas,
-      leaderOf: (group: GroupId) => router.route(group).leader,
+      text: components.metadata.members,
+      replicas: components.engine.durable.replicas,
+      leaderOf: (group: GroupId) => routes.route(group).leader,
       areAllUpgraded: () => version.has('moves'),
     };
     this.reconciler = new ReplicaReconciler({
       ...host,
       holdsEphemeral: (node) => components.ephemeral.needs(node),
-      termOf: (group) => router.route(group).term,
+      termOf: (group) => routes.route(group).term,
       read: async (group) => {
         const reply = await components.calls.call(group, confirmSpec, []);
         if (reply instanceof ErrorReply) throw new ReplyError(reply);

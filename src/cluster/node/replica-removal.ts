@@ -19,8 +19,7 @@ import { ReplyError } from '../../resp/reply.ts';
 import { standingOf } from '../metadata/merge-list.ts';
 import { holdersOf } from '../metadata/placement.ts';
 import { SnapshotStage } from '../snapshots/snapshot-stage.ts';
-import type { ClusterNodeOptions } from './node-options.ts';
-import type { NodeComponents } from './node-components.ts';
+import type { ClusterNodeOptions, ReplicaComponents } from './node-options.ts';
 
 const FILE = 'removal';
 
@@ -42,7 +41,7 @@ export class ReplicaRemoval {
   /** The slots whose records are being deleted; null if there are none. */
   slots: SlotSpan | null = null;
   readonly #options: ClusterNodeOptions;
-  readonly #components: NodeComponents;
+  readonly #components: ReplicaComponents;
   readonly #events: RemovalEvents;
   readonly #path: string;
   #isBusy = false;
@@ -50,7 +49,7 @@ export class ReplicaRemoval {
   /** The part of the work that uses the stores. */
   #removing: Promise<void> = Promise.resolve();
 
-  constructor(options: ClusterNodeOptions, components: NodeComponents, events: RemovalEvents) {
+  constructor(options: ClusterNodeOptions, components: ReplicaComponents, events: RemovalEvents) {
     this.#options = options;
     this.#components = components;
     this.#events = events;
@@ -74,7 +73,7 @@ export class ReplicaRemoval {
   /** Begins to remove a replica, if there is one that has moved away. */
   look(): void {
     if (this.#isBusy || this.#components.memberText.revision === 0) return;
-    const replica = [...this.#components.engine.replicas.values()].find((one) => this.#mayGo(one));
+    const replica = [...this.#components.engine.durable.replicas.values()].find((one) => this.#mayGo(one));
     if (replica === undefined) return;
     this.#isBusy = true;
     replica.isMuted = true;
@@ -103,7 +102,7 @@ export class ReplicaRemoval {
     if (replica.appliedIndex < replica.commitIndex && !replica.isQuarantined) return false;
     // A damaged replica makes no checkpoint, and this group may come from it.
     const mayBeParent = (other: Replica): boolean => other.group !== METADATA_GROUP && other.group < group;
-    return ![...engine.replicas.values()].some((other) => other.isQuarantined && mayBeParent(other));
+    return ![...engine.durable.replicas.values()].some((other) => other.isQuarantined && mayBeParent(other));
   }
 
   async #removeIfSure(replica: Replica): Promise<void> {
@@ -139,7 +138,7 @@ export class ReplicaRemoval {
       await data.removeGroup(group, [partitionRange(slots), { start: answers, end: startAfter(answers) }]);
       await new SnapshotStage(platform.disk, dataDirectory, group).clear();
       await quarantine.forget(group);
-      engine.history.forget(group);
+      engine.durable.history.forget(group);
     }
     await new Promise<void>((resolve) => {
       engine.flushed(resolve);

@@ -15,23 +15,17 @@ import { encodePartitionState } from '../../partition/records/partition-state.ts
 import { SPLIT_OFF_AT, type SplitEntry } from '../../partition/records/splits.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
-import type { DataStore } from '../../storage/data/types.ts';
-import type { RaftLog, RecoveredGroup } from '../../storage/log/types.ts';
+import type { RecoveredGroup } from '../../storage/log/types.ts';
 import { answersToHandOn, type InheritedState } from './inherited-state.ts';
 
-export interface SplitOffHost {
-  readonly raftLog: RaftLog;
-  readonly data: DataStore;
-  readonly engine: Engine;
-  /** Groups that have begun, or begun again, and are not open yet. */
-  readonly begun: Map<GroupId, InheritedState>;
-}
-
 export class SplitOff {
-  readonly #host: SplitOffHost;
+  readonly #engine: Engine;
+  /** Groups that have begun, or begun again, and are not open yet. */
+  readonly #begun: Map<GroupId, InheritedState>;
 
-  constructor(host: SplitOffHost) {
-    this.#host = host;
+  constructor(engine: Engine, begun: Map<GroupId, InheritedState>) {
+    this.#engine = engine;
+    this.#begun = begun;
   }
 
   /**
@@ -39,8 +33,8 @@ export class SplitOff {
    * answers damaged and has stopped serving: then nothing was written, and both partitions are rebuilt from copies.
    */
   async begin(replica: Replica, { split: { group }, first, index }: SplitEntry): Promise<boolean> {
-    const { raftLog, data, engine, begun } = this.#host;
-    if (engine.replicas.has(group) || begun.has(group)) return true;
+    const { raftLog, data, history, replicas } = this.#engine.durable;
+    if (replicas.has(group) || this.#begun.has(group)) return true;
     const handed = answersToHandOn([[replica, index]]);
     if (handed === null) return false;
     const state = encodePartitionState(first);
@@ -50,15 +44,15 @@ export class SplitOff {
       raftLog.stageReset(group, log.checkpoint);
       raftLog.stageHardState(group, log.hardState);
       await new Promise<void>((resolve) => {
-        engine.flushed(resolve);
+        this.#engine.flushed(resolve);
       });
     }
-    await engine.history.holds(group, first.holds.floor);
+    await history.holds(group, first.holds.floor);
     const change = carriedAnswersRecord(group, handed.answers, first.lastTimestamp);
     await new Promise<void>((resolve) => {
       data.apply(group, [change], { ...SPLIT_OFF_AT, state }, resolve);
     });
-    begun.set(group, { log, timesBefore: [replica.time], generations: handed.generations });
+    this.#begun.set(group, { log, timesBefore: [replica.time], generations: handed.generations });
     return true;
   }
 }

@@ -14,7 +14,7 @@ import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import { METADATA_SLOT } from '../../storage/data/keys.ts';
 import type { Backups } from '../api.ts';
 import { timestampSpec } from '../metadata/internal-specs.ts';
-import { type LiveTopology, partitionOfSlot } from '../topology.ts';
+import type { LiveTopology } from '../topology.ts';
 import type { GroupCalls } from './group-calls.ts';
 
 export class BackupRequests implements Backups {
@@ -49,7 +49,7 @@ export class BackupRequests implements Backups {
   }
 
   groupOf(slot: Slot): GroupId {
-    return slot === METADATA_SLOT ? METADATA_GROUP : partitionOfSlot(this.#topology.partitions, slot).id;
+    return slot === METADATA_SLOT ? METADATA_GROUP : this.#topology.groupOfSlot(slot);
   }
 
   /** See backupLoadSpec. Keeps `entries`. Rejects with ReplyError. */

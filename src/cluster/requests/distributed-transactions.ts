@@ -12,6 +12,7 @@ import { assert } from '../../base/assert.ts';
 import type { GroupId, NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Clock, Random, TimerHandle, Timers } from '../../base/platform.ts';
+import { tagOfSlot } from '../../base/slots.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import type { Announcement } from '../../commands/framework/publication.ts';
 import type { JobCall, Unblocking } from '../../partition/evaluate/job.ts';
@@ -20,9 +21,11 @@ import type { KeyspaceStats } from '../../partition/evaluate/keyspace-stats.ts';
 import type { Step } from '../../partition/evaluate/steps/transaction-steps.ts';
 import type { TransactionId } from '../../partition/records/key-locks.ts';
 import type { LockablePartition } from '../../partition/records/open-transactions.ts';
+import { slotOfCursor } from '../../partition/records/scanner.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { notAcrossPartitions, uncertain } from '../../resp/errors.ts';
 import { EncodedReply, type Reply } from '../../resp/reply.ts';
+import type { Transport } from '../../transport/transport.ts';
 import { Coordinator } from '../../txn/coordinator.ts';
 import { InteractiveTransaction, type TransactionOptions } from '../../txn/interactive.ts';
 import { SETTLED_KEPT_MS } from '../../txn/limits.ts';
@@ -32,8 +35,11 @@ import { type LedPartition, Recovery } from '../../txn/recovery.ts';
 import { TwoPhaseClient } from '../../txn/two-phase-client.ts';
 import { TransactionStats } from '../../txn/transaction-stats.ts';
 import { type QueuedWork, type Work, WriteMark } from '../api.ts';
+import type { LiveTopology } from '../topology.ts';
+import type { Feature } from '../versions.ts';
 import { decodedReply, UNREADABLE } from './decoded-reply.ts';
 import { changesDatabases } from './fan-out.ts';
+import type { Router } from './router.ts';
 
 /** Time between two attempts to settle open transactions, in ms, while there are any. */
 const SETTLE_GAP_MS = 250;
@@ -56,24 +62,15 @@ export interface DistributedTransactionsHost {
   readonly eventDemand: EventDemand;
   readonly encodingLimits: () => EncodingLimits;
   readonly commandTimeoutMs: number;
-  /** See Participants. */
-  readonly groups: readonly GroupId[];
-  readonly lockablePartitions: readonly LockablePartition[];
-  mayLockGlobally(): boolean;
-  groupOf(key: string): GroupId;
-  /** The partition in which a cursor of SCAN continues. */
-  groupOfCursor(cursor: bigint): GroupId;
-  replicas(): Iterable<Replica>;
-  /** True if the node is connected, and still has this boot epoch. */
-  isConnected(node: NodeId, bootEpoch: number): boolean;
-  /** Time since the last message of a connected node, in ms. */
-  silenceMs(node: NodeId): number;
+  readonly topology: LiveTopology;
+  readonly version: { has(feature: Feature): boolean };
+  readonly replicas: ReadonlyMap<GroupId, Replica>;
+  readonly transport: Pick<Transport, 'isUp' | 'silenceMs'>;
+  readonly peers: { bootEpochOf(node: NodeId): number };
+  readonly router: Pick<Router, 'submitToGroup' | 'cancel'>;
+  readonly pubsub: { publishAll(publications: readonly Announcement[]): void };
   /** Submits the work as a session does, behind the session's running requests. */
   submit(work: Work): void;
-  submitTo(group: GroupId, work: Work): void;
-  readonly publish: (publications: readonly Announcement[]) => void;
-  /** Withdraws work that was given to `submitTo` and may wait. */
-  withdraw(work: Work): void;
   /** See Participants.readEach. */
   readonly readEach: Participants['readEach'];
 }
@@ -111,7 +108,7 @@ export class DistributedTransactions implements Participants {
     this.eventDemand = host.eventDemand;
     this.encodingLimits = host.encodingLimits;
     this.commandTimeoutMs = host.commandTimeoutMs;
-    this.asOfReads = new AsOfReads(this, (cursor) => host.groupOfCursor(cursor));
+    this.asOfReads = new AsOfReads(this, (cursor) => host.topology.groupOfSlot(slotOfCursor(cursor)));
     this.#twoPhase = new TwoPhaseClient(this);
     this.#coordinator = new Coordinator(this, this.#twoPhase);
     this.#recovery = new Recovery(this, (id) => this.#isLost(id));
@@ -200,19 +197,25 @@ export class DistributedTransactions implements Participants {
   // Participants
 
   groupOf(key: string): GroupId {
-    return this.#host.groupOf(key);
+    return this.#host.topology.groupOf(key);
   }
 
   get groups(): readonly GroupId[] {
-    return this.#host.groups;
+    return this.#host.topology.groups;
   }
 
   get lockablePartitions(): readonly LockablePartition[] {
-    return this.#host.lockablePartitions;
+    const { partitions, list } = this.#host.topology;
+    const { splits = [], merges = [] } = list;
+    const repartitioned = new Set([...splits.flatMap(({ from, to }) => [from, to]), ...merges.map(({ to }) => to)]);
+    return partitions.map(({ id, firstSlot, lastSlot }) => ({
+      transactionTag: tagOfSlot(firstSlot),
+      lastSlot: repartitioned.has(id) ? lastSlot : null,
+    }));
   }
 
   get mayLockGlobally(): boolean {
-    return this.#host.mayLockGlobally();
+    return this.#host.version.has('globalLocks');
   }
 
   newMark(): WriteMark {
@@ -237,7 +240,7 @@ export class DistributedTransactions implements Participants {
   ): () => void {
     const work = this.#submitStep(step, { group, payload: encode(step.request, request) }, options, complete);
     return () => {
-      this.#host.withdraw(work);
+      this.#host.router.cancel(work);
     };
   }
 
@@ -245,7 +248,7 @@ export class DistributedTransactions implements Participants {
     const own = this.newMark();
     const [call = null] = calls;
     return new Promise((resolve) => {
-      this.#host.submitTo(group, {
+      this.#host.router.submitToGroup(group, {
         ...(calls.length === 1
           ? { call, transaction: null, isUnblocked: true }
           : { call: null, transaction: { calls, watched: [] } }),
@@ -267,7 +270,7 @@ export class DistributedTransactions implements Participants {
   }
 
   publish(publications: readonly Announcement[]): void {
-    if (publications.length > 0) this.#host.publish(publications);
+    if (publications.length > 0) this.#host.pubsub.publishAll(publications);
   }
 
   settledLater(): void {
@@ -320,7 +323,7 @@ export class DistributedTransactions implements Participants {
       },
       ...(sinceMs === undefined ? {} : { sinceMs }),
     };
-    this.#host.submitTo(group, work);
+    this.#host.router.submitToGroup(group, work);
     return work;
   }
 
@@ -343,14 +346,14 @@ export class DistributedTransactions implements Participants {
   }
 
   nodeLost(node: NodeId): void {
-    for (const replica of this.#host.replicas()) replica.dropParticipants(({ id }) => id.node === node);
+    for (const replica of this.#host.replicas.values()) replica.dropParticipants(({ id }) => id.node === node);
     this.#settleDue();
   }
 
   #settleDue(): void {
     const led: LedPartition[] = [];
     let areKeysTaken = false;
-    for (const replica of this.#host.replicas()) {
+    for (const replica of this.#host.replicas.values()) {
       if (replica.dropParticipants(({ id }) => this.#isLost(id))) areKeysTaken = true;
       const { group, commitIndex, preparedParticipants, openDecisions } = replica;
       if (preparedParticipants.length === 0 && openDecisions.length === 0) continue;
@@ -362,7 +365,10 @@ export class DistributedTransactions implements Participants {
 
   #isLost({ node, epoch }: TransactionId): boolean {
     if (node === this.node) return epoch !== this.bootEpoch;
-    return !this.#host.isConnected(node, epoch) || this.#host.silenceMs(node) > COORDINATOR_SILENCE_MS;
+    const { transport, peers } = this.#host;
+    return (
+      !transport.isUp(node) || peers.bootEpochOf(node) !== epoch || transport.silenceMs(node) > COORDINATOR_SILENCE_MS
+    );
   }
 
   close(): void {

@@ -11,7 +11,7 @@ import type { AllKeys } from '../../commands/framework/spec.ts';
 import { cursorAtSlot, slotOfCursor } from '../../partition/records/scanner.ts';
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import type { Call, PartitionDescription, Work } from '../api.ts';
-import type { Route } from '../route.ts';
+import type { LiveTopology } from '../topology.ts';
 import { decodedReply } from './decoded-reply.ts';
 
 /** True for a read that every partition must answer. */
@@ -25,17 +25,15 @@ export function changesDatabases({ call }: Pick<Work, 'call'>): boolean {
 }
 
 export interface FanOutHost {
-  /** A different array instance means that partitions were split or merged. */
-  readonly groups: readonly GroupId[];
-  /** One route per partition, in order of their slots. */
-  readonly routes: readonly Route[];
+  readonly topology: Pick<LiveTopology, 'groups' | 'groupOfSlot'>;
   readonly random: Random;
-  routeOfSlot(slot: number): Route;
-  submitTo(route: Route, work: Work): void;
-  /** Flushes or swaps databases atomically in all partitions. */
-  changeAllPartitions(work: Work): void;
-  /** Runs EXEC with a command about all keys. */
-  submitOverAll(work: Work): void;
+  readonly router: { submitToGroup(group: GroupId, work: Work): void };
+  readonly transactions: {
+    /** Flushes or swaps databases atomically in all partitions. */
+    changeAllPartitions(work: Work): void;
+    /** Runs EXEC with a command about all keys. */
+    submitOverAll(work: Work): void;
+  };
 }
 
 /** The answer to a command about all keys that covers no partition; undefined for other commands. */
@@ -60,22 +58,23 @@ export function fanOut(work: Work, host: FanOutHost): boolean {
   const { allKeys } = call.command;
   if (allKeys === null) return false;
   const partitions = work.partitions ?? null;
-  if (allKeys.kind === 'changed') host.changeAllPartitions(work);
+  if (allKeys.kind === 'changed') host.transactions.changeAllPartitions(work);
   else if (allKeys.kind === 'joined') askAll(work, allKeys, host);
   else if (allKeys.isPerMaster === true && partitions !== null) scanWithin(work, call, { partitions, host });
-  else host.submitTo(host.routeOfSlot(slotWithoutKeys(call) ?? 0), work);
+  else host.router.submitToGroup(host.topology.groupOfSlot(slotWithoutKeys(call) ?? 0), work);
   return true;
 }
 
 function askAll(work: Work, { join }: Extract<AllKeys, { kind: 'joined' }>, host: FanOutHost): void {
-  const { groups: present } = host;
-  const groups = work.partitions?.map(({ firstSlot }) => host.routeOfSlot(firstSlot).group);
-  const routes = groups === undefined ? host.routes : host.routes.filter(({ group }) => groups.includes(group));
+  const { topology, router } = host;
+  const present = topology.groups;
+  const groups = work.partitions?.map(({ firstSlot }) => topology.groupOfSlot(firstSlot));
+  const asked = present.filter((group) => groups?.includes(group) ?? true);
   const replies: Reply[] = [];
-  let left = routes.length;
+  let left = asked.length;
   if (left === 0) work.complete(join([], host.random));
-  routes.forEach((route, i) => {
-    host.submitTo(route, {
+  asked.forEach((group, i) => {
+    router.submitToGroup(group, {
       call: work.call,
       transaction: null,
       isPart: true,
@@ -89,7 +88,7 @@ function askAll(work: Work, { join }: Extract<AllKeys, { kind: 'joined' }>, host
         if (left > 0) return;
         // The answer of a partition may lack the keys that it has given up, and two that were merged may return the
         // same key.
-        if (present !== host.groups && (groups?.some((group) => !host.groups.includes(group)) ?? true))
+        if (present !== topology.groups && (groups?.some((one) => !topology.groups.includes(one)) ?? true))
           fanOut(work, host);
         else work.complete(replies.find((one) => one instanceof ErrorReply) ?? join(replies, host.random));
       },
@@ -122,7 +121,7 @@ function scanWithin(
     start === asked || !isNumber
       ? call.argv
       : call.argv.map((word, i) => (i === 1 ? Buffer.from(String(start)) : word));
-  host.submitTo(host.routeOfSlot(slotOfCursor(start)), {
+  host.router.submitToGroup(host.topology.groupOfSlot(slotOfCursor(start)), {
     call: { command: call.command, database: call.database, argv },
     transaction: null,
     protocol: work.protocol,
@@ -144,7 +143,7 @@ function scanWithin(
 
 function fanOutTransaction(work: Work, host: FanOutHost): boolean {
   if (work.transaction?.calls.some(({ command }) => command.allKeys !== null) !== true) return false;
-  host.submitOverAll(work);
+  host.transactions.submitOverAll(work);
   return true;
 }
 

@@ -23,17 +23,19 @@ import { NOT_BUSY } from '../../resp/errors.ts';
 import { ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
 import { answerOf } from '../../txn/step-replies.ts';
 import { EPHEMERAL_DATABASE } from '../../values/value.ts';
-import { type Work, WriteMark } from '../api.ts';
+import { WriteMark } from '../api.ts';
 import { joinKeyspaces, keyspaceOf, keyspaceSpec, killSpec, timestampSpec } from '../metadata/internal-specs.ts';
+import type { LiveTopology } from '../topology.ts';
 import { decodedReply, UNREADABLE } from './decoded-reply.ts';
+import type { RouteTable } from './route-table.ts';
+import type { Router } from './router.ts';
 
 export interface GroupCallsHost {
   readonly clock: Clock;
   readonly commandTimeoutMs: number;
-  /** All partitions. A different array instance means that they were split or merged. */
-  readonly groups: readonly GroupId[];
-  isEphemeralServed(): boolean;
-  submitTo(group: GroupId, work: Work): void;
+  readonly topology: Pick<LiveTopology, 'groups'>;
+  readonly routes: Pick<RouteTable, 'ephemeral'>;
+  readonly router: Pick<Router, 'submitToGroup'>;
 }
 
 export interface CallOptions {
@@ -56,7 +58,7 @@ export class GroupCalls {
   call(group: GroupId, command: DataCommand, args: readonly Buffer[], options: CallOptions = {}): Promise<Reply> {
     const { clock, commandTimeoutMs } = this.#host;
     return new Promise<Reply>((resolve) => {
-      this.#host.submitTo(group, {
+      this.#host.router.submitToGroup(group, {
         call: { command, argv: [Buffer.from(command.name), ...args], database: options.database ?? 0 },
         transaction: null,
         isPart: true,
@@ -73,20 +75,22 @@ export class GroupCalls {
 
   /** Resolves with the answers of all partitions. Rejects with ReplyError if one answers with an error. */
   async #each(command: DataCommand, args: readonly Buffer[], options: CallOptions): Promise<readonly Reply[]> {
-    const { groups: all } = this.#host;
+    const all = this.#host.topology.groups;
     const groups = options.groups ?? all;
     const replies = await Promise.all(groups.map((group) => this.call(group, command, args, options)));
     for (const reply of replies) if (reply instanceof ErrorReply) throw new ReplyError(reply);
     // The partition that was split off must answer, too.
-    return options.groups === undefined && all !== this.#host.groups ? this.#each(command, args, options) : replies;
+    return options.groups === undefined && all !== this.#host.topology.groups
+      ? this.#each(command, args, options)
+      : replies;
   }
 
   /** SCRIPT KILL or FUNCTION KILL at every leader: OK if it kills a script anywhere, otherwise the reason why not. */
   async killScripts(kind: ScriptKind, deadlineMs: number): Promise<Reply> {
     const args = [Buffer.from(kind)];
-    const replies = this.#host.groups.map((group) => this.call(group, killSpec, args, { deadlineMs }));
+    const replies = this.#host.topology.groups.map((group) => this.call(group, killSpec, args, { deadlineMs }));
     // A request would start the ephemeral class if it is not running.
-    if (this.#host.isEphemeralServed())
+    if (this.#host.routes.ephemeral.leader !== 0)
       replies.push(this.call(EPHEMERAL_GROUP, killSpec, args, { deadlineMs, database: EPHEMERAL_DATABASE }));
     return mostTelling(await Promise.all(replies));
   }

@@ -3,8 +3,7 @@
  * entry point, for node/ only. It sends the requests of this node's clients to the leaders, here or on other nodes, and
  * repeats them at the next leader until they are answered or their deadline has passed.
  *
- * Hot path (bench: compat/bench, GET and SET): one job per request, no promise and no closure; with one partition not
- * even a slot is computed.
+ * Hot path (bench: compat/bench, GET and SET): one job per request, no promise and no closure.
  *
  * A request that may have been applied is repeated under its old id, so it is applied only once (request-ledger.ts).
  * The error of a refused request says whether it may have been applied.
@@ -12,54 +11,50 @@
  * Leaders keep answers for longer than any deadline. But if this machine was suspended, deadlines come too late here,
  * and leaders may have dropped the answers. So writes from before the suspension are not repeated.
  */
-import { assert, mustExist } from '../../base/assert.ts';
-import { EPHEMERAL_GROUP, type GroupId, type LogIndex, type NodeId, type Term } from '../../base/ids.ts';
-import type { Clock } from '../../base/platform.ts';
+import type { Alarm } from '../../base/alarm.ts';
+import { assert } from '../../base/assert.ts';
+import type { GroupId, LogIndex, NodeId, Term } from '../../base/ids.ts';
+import type { Clock, Timers } from '../../base/platform.ts';
 import { SuspendWatch } from '../../base/suspend-watch.ts';
-import { slotOfKey } from '../../base/slots.ts';
-import { keyIndices } from '../../commands/framework/key-indices.ts';
 import type { Job, JobOwner, Unblocking } from '../../partition/evaluate/job.ts';
 import { hasPublications } from '../../partition/records/publications.ts';
+import type { Replica } from '../../partition/replica/replica.ts';
 import { clusterDown, WRONG_PARTITION, tryAgain, uncertain } from '../../resp/errors.ts';
 import { isWrongPartition } from '../../resp/wrong-partition.ts';
-import { type ErrorReply, EncodedReply, type Reply, ReplyError } from '../../resp/reply.ts';
-import { EPHEMERAL_DATABASE } from '../../values/value.ts';
+import { EncodedReply, type Reply } from '../../resp/reply.ts';
 import type { QuickRead, Work, WriteMark } from '../api.ts';
 import { EntryJob, Route } from '../route.ts';
-import { partitionOfSlot, type Topology } from '../topology.ts';
 import { isAboutAllKeys } from './fan-out.ts';
 import type { DecodedAnswer, DecodedUnblock, DecodedUnblockAnswer } from './request-codec.ts';
+import type { RouteTable } from './route-table.ts';
 
-export interface RouterHost {
-  readonly clock: Clock;
-  readonly node: NodeId;
-  readonly bootEpoch: number;
-  readonly commandTimeoutMs: number;
-  /**
-   * No deadline expires before this monotonic time (ms): long messages or entries of the group have made progress, here
-   * or on the way to its leader.
-   */
-  graceUntilMs(group: GroupId, leader: NodeId): number;
-  /** Gives a job to the replica on this node, which serves. */
-  submitHere(group: GroupId, job: Job): void;
-  /** The answer to a read, if the replica on this node can give it at once. */
-  readHere(group: GroupId, read: QuickRead): Reply | undefined;
-  cancelHere(group: GroupId, job: Job): void;
-  /** Sends a request; false if there is no connection to the node. */
+/** Writes the messages to leaders on other nodes. */
+interface RequestSender {
+  /** False if there is no connection to the node. */
   sendRequest(to: NodeId, route: Route, job: EntryJob): boolean;
   /** Must arrive after the request itself, so it uses the request's session order. */
   sendCancel(to: NodeId, counter: number, sessionOrder: number): void;
-  /** Another node leads in a later term: this node's replica returns all its jobs by `retry`, within this call. */
-  giveBack(group: GroupId, term: Term): void;
-  /** Ends the wait of a job on this node; false if it waits for no key. */
-  unblockHere(group: GroupId, job: Job, how: Unblocking): boolean;
   /** Asks another node to end the wait of a job; `unblockAnswered` gets the answer. */
   sendUnblock(to: NodeId, what: DecodedUnblock, sessionOrder: number): void;
-  /** Publishes the messages that an answer carries, and returns the answer itself. */
-  released(reply: Reply): Reply;
-  /** True if this node leads the group and takes requests. */
-  isServingHere(group: GroupId): boolean;
-  endOfTick(callback: () => void): void;
+}
+
+export interface RouterHost {
+  readonly clock: Clock;
+  readonly timers: Pick<Timers, 'endOfTick'>;
+  readonly node: NodeId;
+  readonly bootEpoch: number;
+  readonly commandTimeoutMs: number;
+  readonly replicas: ReadonlyMap<GroupId, Replica>;
+  readonly peers: RequestSender;
+  /** `released` publishes the messages that an answer carries, and returns the answer itself. */
+  readonly pubsub: { released(reply: Reply): Reply };
+  /**
+   * Monotonic ms at which long messages or entries of the group last made progress, here or on the way to its leader.
+   * No deadline expires within a command timeout after that.
+   */
+  readonly progress: { lastProgressTo(route: Route): number };
+  /** Runs `runDue`. */
+  readonly alarm: Pick<Alarm, 'at'>;
   /**
    * Runs work whose keys are in several partitions. `count`: its request counter, if it was first routed to a single
    * partition; otherwise Infinity.
@@ -67,14 +62,10 @@ export interface RouterHost {
   submitAcross(work: Work, count: number): void;
   /** The answer to this work covered only one partition: resubmits the work as a session does. */
   submitAgain(work: Work): void;
-  /** The group that answers for a partition that was merged. */
-  successorOf(group: GroupId): GroupId;
   /** No request of this session is running in one partition, and one across partitions may wait for that. */
   sessionIsIdle(mark: WriteMark): void;
   /** There is a new leader, and unanswered requests are sent to it. */
   leaderChanged(group: GroupId): void;
-  /** Asks for `runDue` at this monotonic time (ms), or soon after. */
-  wakeAt(atMs: number): void;
 }
 
 /**
@@ -94,11 +85,9 @@ interface PendingUnblock {
 
 export class Router implements JobOwner {
   readonly #host: RouterHost;
-  readonly #topology: Topology;
-  readonly #routes = new Map<GroupId, Route>();
-  #onlyRoute: Route | null = null;
+  readonly #routes: RouteTable;
   /** There has been only one partition since the start, so no request concerns several. */
-  #wasAlwaysAlone = true;
+  #wasAlwaysAlone: boolean;
   /** Count of the last request that was made while there was only one partition. */
   #aloneUpTo = 0;
   #counter = 0;
@@ -113,19 +102,11 @@ export class Router implements JobOwner {
   /** Greatest count of a request from before the last suspension of the machine. */
   #countBeforeSuspend = 0;
 
-  constructor(topology: Topology, host: RouterHost) {
+  constructor(routes: RouteTable, host: RouterHost) {
     this.#suspend = new SuspendWatch(host.clock);
     this.#host = host;
-    this.#topology = topology;
-    this.#routes.set(EPHEMERAL_GROUP, new Route(EPHEMERAL_GROUP));
-    this.#addRoutes();
-  }
-
-  #addRoutes(): void {
-    const { metadata, partitions } = this.#topology;
-    for (const { id } of [metadata, ...partitions]) if (!this.#routes.has(id)) this.#routes.set(id, new Route(id));
-    this.#onlyRoute = partitions.length === 1 ? this.route(partitions[0]?.id ?? 1) : null;
-    if (this.#onlyRoute === null) this.#wasAlwaysAlone = false;
+    this.#routes = routes;
+    this.#wasAlwaysAlone = routes.only !== null;
   }
 
   /**
@@ -133,16 +114,20 @@ export class Router implements JobOwner {
    * knows the answers to those that were applied before.
    */
   partitionsRepartitioned(groups: readonly GroupId[]): void {
-    if (this.#onlyRoute !== null) this.#aloneUpTo = this.#counter;
-    this.#addRoutes();
+    for (const group of groups) {
+      const replica = this.#host.replicas.get(group);
+      // The replica has not noticed yet that there is a later leader: its requests are retried there.
+      if (replica?.isListed === false && replica.core.role === 'leader') resign(replica);
+    }
+    if (this.#routes.only !== null) this.#aloneUpTo = this.#counter;
     const nowMs = this.#host.clock.monotonicMs();
-    const routes = groups.flatMap((group) => this.#routes.get(group) ?? []);
-    const merged = groups.filter((group) => this.#host.successorOf(group) !== group);
-    for (const group of merged) this.#routes.delete(group);
+    const routes = groups.flatMap((group) => this.#routes.byGroup.get(group) ?? []);
+    const merged = this.#routes.follow(groups);
+    if (this.#routes.only === null) this.#wasAlwaysAlone = false;
     for (const route of routes) {
       route.splitAfter = this.#counter;
       for (const job of route.inflight.values()) {
-        if (this.#placeOf(job) === route || !route.inflight.delete(job.counter)) continue;
+        if (this.#routes.currentRouteOf(job) === route || !route.inflight.delete(job.counter)) continue;
         job.isRetry = true;
         this.#hold(job, nowMs);
       }
@@ -151,22 +136,6 @@ export class Router implements JobOwner {
       for (const job of held) this.#hold(job, job.heldSinceMs);
     }
     for (const group of merged) this.#host.leaderChanged(group);
-  }
-
-  /**
-   * The side of a split partition that has the keys of a request. A request with keys on both sides may have been
-   * applied here.
-   */
-  #placeOf({ work, route, counter }: EntryJob): Route {
-    if (counter > route.splitAfter) return route;
-    const group = this.#groupOf(work);
-    return typeof group === 'number' && group !== NO_KEYS ? this.route(group) : this.route(route.group);
-  }
-
-  /** For a partition that was merged: the route to the group that has got its slots. */
-  route(group: GroupId): Route {
-    const route = this.#routes.get(group) ?? this.#routes.get(this.#host.successorOf(group));
-    return mustExist(route, `group ${group} has no route`);
   }
 
   /** A new number for a request of this node; none is used twice. */
@@ -178,40 +147,26 @@ export class Router implements JobOwner {
   // -------------------------------------------------------------------------------------------------------------
   // Work
 
-  /** Routes by keys; work without keys goes to the first partition. */
   submit(work: Work): void {
-    let route = this.#onlyRoute;
-    if (route === null) {
-      const found = this.#routeOf(work);
-      if (found instanceof Route) route = found;
-      else if (found === 'several') {
-        this.#host.submitAcross(work, Number.POSITIVE_INFINITY);
-        return;
-      } else {
-        work.complete(found);
-        return;
-      }
-    }
-    this.submitTo(route, work);
+    const route = this.#routes.routeOf(work);
+    if (route instanceof Route) this.#submitTo(route, work);
+    else if (route === 'several') this.#host.submitAcross(work, Number.POSITIVE_INFINITY);
+    else work.complete(route);
   }
 
   /** See Cluster.answerAtOnce. A read behind an unanswered request of its session must keep the order, so it waits. */
   answerAtOnce(read: QuickRead): Reply | undefined {
     if (read.mark.underWay > 0 || read.mark.isHeld) return undefined;
-    const isEphemeral = read.database === EPHEMERAL_DATABASE;
-    const route = isEphemeral ? this.route(EPHEMERAL_GROUP) : (this.#onlyRoute ?? this.#routeOfOnlyKey(read));
+    const route = this.#routes.routeOfRead(read);
     if (route === null || route.leader !== this.#host.node || route.held.length > 0) return undefined;
-    return this.#host.readHere(route.group, read);
+    return this.#host.replicas.get(route.group)?.readAtOnce(read);
   }
 
-  /** Null unless the command takes exactly one key. */
-  #routeOfOnlyKey({ command: { keys, keysOf }, argv }: QuickRead): Route | null {
-    const key = keysOf === null && keys.first !== 0 && keys.first === keys.last ? argv[keys.first] : undefined;
-    if (key === undefined) return null;
-    return this.route(partitionOfSlot(this.#topology.partitions, slotOfKey(key.toString('latin1'))).id);
+  submitToGroup(group: GroupId, work: Work): void {
+    this.#submitTo(this.#routes.route(group), work);
   }
 
-  submitTo(route: Route, work: Work): void {
+  #submitTo(route: Route, work: Work): void {
     const { mark } = work;
     if (mark.sessionOrder === 0) {
       this.#sessionOrder = (this.#sessionOrder + 1) >>> 0 || 1;
@@ -238,8 +193,8 @@ export class Router implements JobOwner {
     this.#blocking.delete(work);
     job.isCancelled = true;
     const { route } = job;
-    if (route.inflight.delete(job.counter)) this.#host.sendCancel(job.sentTo, job.counter, job.sessionOrder);
-    else this.#host.cancelHere(route.group, job);
+    if (route.inflight.delete(job.counter)) this.#host.peers.sendCancel(job.sentTo, job.counter, job.sessionOrder);
+    else this.#host.replicas.get(route.group)?.cancel(job);
   }
 
   /** See Cluster.unblock. A request that waits for a leader, not for a key, continues to wait: it ends by itself. */
@@ -247,12 +202,13 @@ export class Router implements JobOwner {
     const job = this.#blocking.get(work);
     if (job === undefined || this.#unblocks.has(job.counter)) return Promise.resolve(false);
     const { route, counter } = job;
-    if (!route.inflight.has(counter)) return Promise.resolve(this.#host.unblockHere(route.group, job, how));
+    if (!route.inflight.has(counter))
+      return Promise.resolve(this.#host.replicas.get(route.group)?.unblock(job, how) ?? false);
     return new Promise((resolve) => {
       const untilMs = this.#host.clock.monotonicMs() + this.#host.commandTimeoutMs;
       this.#unblocks.set(counter, { job, sentTo: job.sentTo, sentTerm: job.sentTerm, untilMs, resolve });
       this.#wakeAt(untilMs);
-      this.#host.sendUnblock(job.sentTo, { counter, how }, job.sessionOrder);
+      this.#host.peers.sendUnblock(job.sentTo, { counter, how }, job.sessionOrder);
     });
   }
 
@@ -276,11 +232,11 @@ export class Router implements JobOwner {
   #hold(job: EntryJob, sinceMs: number): void {
     // A client that waits in several partitions must be queued only once in the merged partition, with all its keys
     // there.
-    if (isWaitingPart(job) && !this.#routes.has(job.route.group)) {
+    if (isWaitingPart(job) && !this.#routes.byGroup.has(job.route.group)) {
       this.#finish(job, WRONG_PARTITION, 0);
       return;
     }
-    job.route = this.#placeOf(job);
+    job.route = this.#routes.currentRouteOf(job);
     job.route.hold(job, sinceMs);
     this.#wakeAt(this.#host.clock.monotonicMs() + HELD_AGAIN_MS);
   }
@@ -297,12 +253,13 @@ export class Router implements JobOwner {
       if (job.takenMs >= 0) job.waitedMs = now - job.takenMs;
     }
     if (route.leader === this.#host.node) {
-      if (!this.#host.isServingHere(route.group)) return false;
+      const replica = this.#host.replicas.get(route.group);
+      if (replica?.isServing !== true) return false;
       job.heldSinceMs = 0;
-      this.#host.submitHere(route.group, job);
+      replica.submit(job);
       return true;
     }
-    if (!this.#host.sendRequest(route.leader, route, job)) return false;
+    if (!this.#host.peers.sendRequest(route.leader, route, job)) return false;
     job.heldSinceMs = 0;
     job.sentTo = route.leader;
     job.sentTerm = route.term;
@@ -322,7 +279,7 @@ export class Router implements JobOwner {
     const { route } = job;
     if (route.isDrainDue) return;
     route.isDrainDue = true;
-    this.#host.endOfTick(() => {
+    this.#host.timers.endOfTick(() => {
       route.isDrainDue = false;
       this.#drain(route);
     });
@@ -336,36 +293,6 @@ export class Router implements JobOwner {
       if (job.isCancelled || (route.held.length === 0 && this.#send(job))) continue;
       this.#hold(job, job.heldSinceMs === 0 ? this.#host.clock.monotonicMs() : job.heldSinceMs);
     }
-  }
-
-  #routeOf(work: Work): Route | ErrorReply | 'several' {
-    const group = this.#groupOf(work);
-    if (typeof group !== 'number') return group;
-    return this.route(group === NO_KEYS ? (this.#topology.partitions[0]?.id ?? 1) : group);
-  }
-
-  #groupOf(work: Work): GroupId | ErrorReply | 'several' {
-    let group: GroupId = NO_KEYS;
-    const calls = work.call === null ? (work.transaction?.calls ?? []) : [work.call];
-    try {
-      for (const call of calls) {
-        for (const i of keyIndices(call.command, call.argv)) {
-          const key = mustExist(call.argv[i], 'a key is an argument').toString('latin1');
-          const partition = partitionOfSlot(this.#topology.partitions, slotOfKey(key));
-          if (group !== NO_KEYS && group !== partition.id) return 'several';
-          group = partition.id;
-        }
-      }
-    } catch (thrown) {
-      if (thrown instanceof ReplyError) return thrown.reply;
-      throw thrown;
-    }
-    for (const watched of work.transaction?.watched ?? []) {
-      const partition = partitionOfSlot(this.#topology.partitions, slotOfKey(watched.key.toString('latin1')));
-      if (group !== NO_KEYS && group !== partition.id) return 'several';
-      group = partition.id;
-    }
-    return group;
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -384,11 +311,11 @@ export class Router implements JobOwner {
 
   #finish(job: EntryJob, answer: Reply, index: LogIndex): void {
     const { work } = job;
-    const reply = hasPublications(answer) ? this.#host.released(answer) : answer;
+    const reply = hasPublications(answer) ? this.#host.pubsub.released(answer) : answer;
     if (this.#blocking.size !== 0) this.#blocking.delete(work);
     if (job.isCancelled) return;
     const { mark } = work;
-    const isDurable = job.route.group !== EPHEMERAL_GROUP;
+    const { isDurable } = job.route;
     if (index > 0 && isDurable) mark.wrote(job.route.group, index);
     mark.end();
     if (this.#wasAlwaysAlone) {
@@ -410,7 +337,7 @@ export class Router implements JobOwner {
    * next leader. The reply is valid only during the call, unless `isOwned`.
    */
   answered(from: NodeId, answer: DecodedAnswer, isOwned = false): void {
-    const route = this.#routes.get(answer.group);
+    const route = this.#routes.byGroup.get(answer.group);
     const job = route?.inflight.get(answer.counter);
     if (route === undefined || job === undefined) return;
     // The request was sent again since then. Only the answer to the later copy counts.
@@ -427,12 +354,14 @@ export class Router implements JobOwner {
 
   /** A node leads a group and serves. */
   leaderServes(group: GroupId, node: NodeId, term: Term): void {
-    const route = this.#routes.get(group);
+    const route = this.#routes.byGroup.get(group);
     if (route === undefined || term < route.term || (term === route.term && route.leader === node)) return;
     const isNew = term > route.term;
     if (isNew) {
-      // All earlier requests must go to the new leader before any later one.
-      if (node !== this.#host.node) this.#host.giveBack(group, term);
+      // All earlier requests must go to the new leader before any later one. The replica here would notice that leader by
+      // itself, but perhaps not in this tick.
+      const replica = this.#host.replicas.get(group);
+      if (node !== this.#host.node && replica !== undefined && replica.term <= term) resign(replica);
       route.recallInflight(this.#host.clock.monotonicMs());
     }
     route.leader = node;
@@ -443,12 +372,12 @@ export class Router implements JobOwner {
 
   /** This node no longer serves a group. */
   ceasedHere(group: GroupId): void {
-    const route = this.#routes.get(group);
+    const route = this.#routes.byGroup.get(group);
     if (route?.leader === this.#host.node) route.leader = 0;
   }
 
   nodeLost(node: NodeId): void {
-    for (const route of this.#routes.values()) {
+    for (const route of this.#routes.byGroup.values()) {
       if (route.leader === node) route.leader = 0;
       route.recallInflight(this.#host.clock.monotonicMs(), node);
       if (route.held.length > 0) this.#wakeAt(this.#host.clock.monotonicMs() + HELD_AGAIN_MS);
@@ -461,7 +390,7 @@ export class Router implements JobOwner {
   #wakeAt(atMs: number): void {
     if (atMs >= this.#wakeAtMs) return;
     this.#wakeAtMs = atMs;
-    this.#host.wakeAt(atMs);
+    this.#host.alarm.at(atMs);
   }
 
   /** Sends waiting requests, and refuses those past their deadline. Returns when it must run next (monotonic ms). */
@@ -469,7 +398,7 @@ export class Router implements JobOwner {
     if (this.#suspend.wasSuspended()) this.#countBeforeSuspend = this.#counter;
     const now = this.#host.clock.monotonicMs();
     this.#wakeAtMs = Number.POSITIVE_INFINITY;
-    for (const route of this.#routes.values()) {
+    for (const route of this.#routes.byGroup.values()) {
       if (route.held.length > 0) {
         this.#drain(route);
         this.#refuseHeld(route, now);
@@ -477,7 +406,7 @@ export class Router implements JobOwner {
       if (route.inflight.size > 0) this.#refuseInflight(route, now);
       if (route.held.length > 0) this.#wakeAt(now + HELD_AGAIN_MS);
       if (route.inflight.size > 0) {
-        const graceMs = this.#host.graceUntilMs(route.group, route.leader);
+        const graceMs = this.#graceUntilMs(route);
         for (const job of route.inflight.values()) this.#wakeAt(Math.max(job.deadlineMs, graceMs));
       }
     }
@@ -492,6 +421,10 @@ export class Router implements JobOwner {
     return this.#wakeAtMs;
   }
 
+  #graceUntilMs(route: Route): number {
+    return this.#host.progress.lastProgressTo(route) + this.#host.commandTimeoutMs;
+  }
+
   #refuseHeld(route: Route, now: number): void {
     const late = (job: EntryJob): boolean =>
       job.deadlineMs <= now || now - job.heldSinceMs > this.#host.commandTimeoutMs;
@@ -504,14 +437,14 @@ export class Router implements JobOwner {
         job,
         isUncertain
           ? uncertain('the leader was lost before the outcome was known; the command may have been applied')
-          : clusterDown(`${nameOf(route)} has no leader; nothing was applied`),
+          : clusterDown(`${route.name} has no leader; nothing was applied`),
         0,
       );
     }
   }
 
   #refuseInflight(route: Route, now: number): void {
-    if (this.#host.graceUntilMs(route.group, route.leader) > now) return;
+    if (this.#graceUntilMs(route) > now) return;
     for (const job of route.inflight.values()) {
       if (job.deadlineMs > now || !route.inflight.delete(job.counter)) continue;
       this.#finish(
@@ -525,11 +458,10 @@ export class Router implements JobOwner {
   }
 }
 
-/** Stands for the group of a request without keys. */
-const NO_KEYS = -1;
-
-function nameOf({ group }: Route): string {
-  return group === EPHEMERAL_GROUP ? 'the ephemeral class' : `partition ${group}`;
+/** The replica returns all its jobs by `retry`, within this call. */
+function resign(replica: Replica): void {
+  replica.core.resign();
+  replica.runDue();
 }
 
 function isWaitingPart(job: EntryJob): boolean {

@@ -88,8 +88,9 @@ export class Backlog {
 
   /** Undefined once this node does not lead it in the term of the snapshot, or the backlog has ended. */
   get #follower(): FollowerProgress | undefined {
-    const { core } = this.#host.replica;
-    return this.#isOver || core.term !== this.#term ? undefined : core.followers().find(({ id }) => id === this.#to);
+    const { core, isMuted } = this.#host.replica;
+    if (this.#isOver || isMuted || core.term !== this.#term) return undefined;
+    return core.followers().find(({ id }) => id === this.#to);
   }
 
   // -------------------------------------------------------------------------------------------------------------

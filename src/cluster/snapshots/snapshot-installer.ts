@@ -8,8 +8,9 @@
  */
 import { assert } from '../../base/assert.ts';
 import { KahunaError } from '../../base/errors.ts';
-import type { GroupId, NodeId, Timestamp } from '../../base/ids.ts';
+import type { GroupId, NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
+import type { Platform } from '../../base/platform.ts';
 import {
   carriedAnswersKey,
   decodeCarriedAnswers,
@@ -19,16 +20,16 @@ import { decodePartitionState } from '../../partition/records/partition-state.ts
 import { partitionRange } from '../../partition/records/ranges.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
+import type { StorageClass } from '../../partition/replica/storage-class.ts';
 import { decodeMessage } from '../../raft/codec.ts';
 import type { Message } from '../../raft/types.ts';
 import { sealRecord } from '../../storage/data/records.ts';
-import type { DataStore } from '../../storage/data/types.ts';
-import type { LogCheckpoint, RaftLog } from '../../storage/log/types.ts';
+import type { LogCheckpoint } from '../../storage/log/types.ts';
 import type { Channel } from '../../transport/channel.ts';
 import { KeepAlive } from '../members/keep-alive.ts';
 import { SNAPSHOT_PURPOSES, type SnapshotPurpose } from './snapshot-format.ts';
 import { type CheckedHeader, SnapshotReception } from './snapshot-reception.ts';
-import { SnapshotStage, type StagedSnapshot, type StagePlatform } from './snapshot-stage.ts';
+import { SnapshotStage, type StagedSnapshot } from './snapshot-stage.ts';
 
 /**
  * Longest time that a staged copy waits until the local log is committed up to its index, and the time between two
@@ -43,31 +44,22 @@ const DECISION_MS = 1_000;
 const INSTALLED_PER_STAGED = 1.25;
 
 export interface SnapshotInstallerOptions {
-  readonly platform: StagePlatform;
-  readonly data: DataStore;
-  readonly raftLog: RaftLog;
+  readonly platform: Platform;
   readonly dataDirectory: string;
   readonly log: Logger;
-  readonly engine: () => Engine;
+  readonly engine: Pick<Engine, 'replicas' | 'durable' | 'storageOf' | 'addressee'>;
   /** The slots of a partition that was never split. */
   readonly firstSpan: (group: GroupId) => Replica['slots'] | undefined;
   /** A merge counts on the records of the replica as they are (node/merge-in.ts). */
   readonly isFrozen: (replica: Replica) => boolean;
-  /** True if the snapshot is of another group with the same number (ephemeral/generation.ts). */
-  readonly isForeign?: (message: Message) => boolean;
-  /**
-   * Keeps all versions of a group that are needed to read it as of `floor` or later, 0 = none. Resolves when that is in
-   * effect.
-   */
-  readonly hold: (group: GroupId, floor: Timestamp) => Promise<void>;
 }
 
 export class SnapshotInstaller {
   readonly #options: SnapshotInstallerOptions;
   /** Staged snapshots that wait for the decision of Raft's core, by group. */
   readonly #offered = new Map<GroupId, (isInstalled: boolean) => void>();
-  /** Groups whose stage is being written by a reception. */
-  readonly #receiving = new Set<GroupId>();
+  /** The replicas whose stage is being written by a reception. */
+  readonly #receiving = new Map<GroupId, Replica>();
   readonly #installing = new Set<GroupId>();
   /** Installations under way, which use the data store. */
   readonly #installations = new Set<Promise<unknown>>();
@@ -117,14 +109,14 @@ export class SnapshotInstaller {
     readonly stage: SnapshotStage;
     readonly slots: Replica['slots'];
   } | null {
-    const replica = this.#options.engine().replicas.get(group);
-    if (replica === undefined || this.isReceiving(group) || this.#options.isForeign?.(message) === true) return null;
+    const replica = this.#options.engine.addressee(group, message);
+    if (replica === undefined || this.isReceiving(group)) return null;
     if (purpose === SNAPSHOT_PURPOSES.rebuild && !replica.isQuarantined) return null;
     // A snapshot from before a split would reach into the slots of another replica here.
     const slots = decodePartitionState(state).slots ?? this.#options.firstSpan(group) ?? replica.slots;
     if (replica.isMuted || this.#options.isFrozen(replica) || slots.last > replica.slots.last) return null;
-    this.#receiving.add(group);
-    return { stage: this.#stage(group), slots: replica.slots };
+    this.#receiving.set(group, replica);
+    return { stage: this.#stage(group, this.#options.engine.storageOf(replica)), slots: replica.slots };
   }
 
   /**
@@ -135,7 +127,7 @@ export class SnapshotInstaller {
     group: GroupId,
     { chunkBytes, stagedBytes }: { readonly chunkBytes: number; readonly stagedBytes: number },
   ): Promise<void> {
-    const replica = this.#options.engine().replicas.get(group);
+    const replica = this.#options.engine.replicas.get(group);
     const disks = replica?.disks;
     if (replica === undefined || disks === undefined) return;
     const { space } = disks;
@@ -144,7 +136,7 @@ export class SnapshotInstaller {
     const installedBytes = INSTALLED_PER_STAGED * (stagedBytes + chunkBytes);
     if (chunkBytes + installedBytes <= space.usableBytes) return;
     // The space of the old data is freed before the new data is written.
-    const oldBytes = await this.#options.data.sizeOf(replica.range);
+    const oldBytes = await this.#options.engine.durable.data.sizeOf(replica.range);
     if (2 * chunkBytes + Math.max(0, installedBytes - oldBytes) <= space.usableBytes) return;
     disks.pause();
     await this.#stage(group).clear();
@@ -173,8 +165,9 @@ export class SnapshotInstaller {
    * has refused it.
    */
   #offerToCore(group: GroupId, message: Message): Promise<boolean> {
-    const replica = this.#options.engine().replicas.get(group);
-    if (replica === undefined) return Promise.resolve(false);
+    const replica = this.#options.engine.replicas.get(group);
+    // A replica that was opened since the snapshot began may have other files.
+    if (replica === undefined || replica !== this.#receiving.get(group)) return Promise.resolve(false);
     return new Promise<boolean>((resolve) => {
       this.#offered.set(group, resolve);
       replica.step(message);
@@ -198,7 +191,7 @@ export class SnapshotInstaller {
   async #rebuild(group: GroupId, message: Message): Promise<boolean> {
     const { engine, platform } = this.#options;
     const { clock, timers } = platform;
-    const replica = engine().replicas.get(group);
+    const replica = engine.replicas.get(group);
     const at = message.snapshot;
     if (replica === undefined || at === null) return false;
     if (replica.replacement.canRebuildFrom(at) === 'later' && (await this.#offerToCore(group, message))) return true;
@@ -225,7 +218,7 @@ export class SnapshotInstaller {
     const staged = await stage.open();
     assert(staged !== undefined, 'a copy is installed from its staged files');
     await replica.applier.suspend();
-    const installed = await this.installStaged(replica.group, replica.slots, staged);
+    const installed = await this.installStaged(replica, staged);
     replica.replacement.rebuildFrom(installed, decodePartitionState(installed.state));
     await stage.clear();
     return installed;
@@ -265,32 +258,33 @@ export class SnapshotInstaller {
   }
 
   async #install(replica: Replica): Promise<void> {
-    const staged = await this.#stage(replica.group).open();
+    const storage = this.#options.engine.storageOf(replica);
+    const stage = this.#stage(replica.group, storage);
+    const staged = await stage.open();
     assert(staged !== undefined, 'a snapshot is installed from its staged files');
     await replica.applier.suspend();
-    const checkpoint = await this.installStaged(replica.group, replica.slots, staged);
+    const checkpoint = await this.installStaged(replica, staged, storage);
     const state = decodePartitionState(checkpoint.state);
     await new Promise<void>((resolve) => {
       replica.replacement.installed(checkpoint, state, resolve);
     });
-    await this.#stage(replica.group).clear();
+    await stage.clear();
     this.#options.log.info('installed a snapshot', { group: replica.group, index: checkpoint.index });
   }
 
   /** Puts a staged snapshot into the data store, durably. Also called at start, before there is a replica. */
   async installStaged(
-    group: GroupId,
-    slots: { readonly first: number; readonly last: number },
+    { group, slots }: Pick<Replica, 'group' | 'slots'>,
     staged: StagedSnapshot,
+    { data, history }: StorageClass = this.#options.engine.durable,
   ): Promise<LogCheckpoint> {
-    const { data } = this.#options;
     const metadata = decodeMessage(staged.header.message).snapshot;
     assert(metadata !== null, 'a staged snapshot has metadata');
     const { index, term } = metadata;
     const state = Uint8Array.from(staged.header.state);
     const { historyFloor } = staged.header;
     // The snapshot contains versions that a hold protects: the hold must be in effect here before they arrive.
-    await this.#options.hold(group, decodePartitionState(state).holds.floor);
+    await history.holds(group, decodePartitionState(state).holds.floor);
     const install = await data.beginInstall(group, [partitionRange(slots)], { historyFloor });
     for (let chunk = 0; chunk < staged.end.chunkCount; chunk++) {
       // The same as a crash here: the next start finishes the installation, or asks for another copy.
@@ -322,7 +316,7 @@ export class SnapshotInstaller {
     group: GroupId,
     slots: { readonly first: number; readonly last: number },
   ): Promise<LogCheckpoint | undefined> {
-    const { data, raftLog } = this.#options;
+    const { data, raftLog } = this.#options.engine.durable;
     const stage = this.#stage(group);
     const staged = await this.#openIntact(stage, group);
     const index = staged === undefined ? 0 : (decodeMessage(staged.header.message).snapshot?.index ?? 0);
@@ -335,7 +329,7 @@ export class SnapshotInstaller {
     const wasCutOff = lastIndex < index && (inData === index || (inData === 0 && isCatchUp));
     let installed: LogCheckpoint | undefined;
     if (staged !== undefined && wasCutOff && stored !== undefined) {
-      const checkpoint = await this.installStaged(group, slots, staged);
+      const checkpoint = await this.installStaged({ group, slots }, staged);
       raftLog.stageReset(group, checkpoint);
       await new Promise<void>((resolve) => {
         raftLog.flush(resolve);
@@ -360,8 +354,8 @@ export class SnapshotInstaller {
     }
   }
 
-  #stage(group: GroupId): SnapshotStage {
-    return new SnapshotStage(this.#options.platform.disk, this.#options.dataDirectory, group);
+  #stage(group: GroupId, { files }: StorageClass = this.#options.engine.durable): SnapshotStage {
+    return new SnapshotStage(files, this.#options.dataDirectory, group);
   }
 
   /** For use after an await, which may have changed it. */

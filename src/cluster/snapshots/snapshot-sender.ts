@@ -8,18 +8,20 @@
  */
 import type { NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
+import type { Platform } from '../../base/platform.ts';
 import { isDamage } from '../../partition/damage.ts';
 import { encodeCarriedAnswers } from '../../partition/records/carried-answers.ts';
 import { encodePartitionState } from '../../partition/records/partition-state.ts';
 import { partitionRange } from '../../partition/records/ranges.ts';
+import type { Engine } from '../../partition/replica/engine.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { draftMessage } from '../../raft/messages.ts';
 import { MESSAGE_TYPES, type Message } from '../../raft/types.ts';
 import { recordKeyLength } from '../../storage/data/keys.ts';
-import type { DataStore, RecordIterator } from '../../storage/data/types.ts';
+import type { RecordIterator } from '../../storage/data/types.ts';
 import { checkRawRecord } from '../../storage/data/versions.ts';
 import type { Channel } from '../../transport/channel.ts';
-import type { Purpose } from '../../transport/handshake.ts';
+import { PURPOSES } from '../../transport/handshake.ts';
 import type { Transport } from '../../transport/transport.ts';
 import { KeepAlive } from '../members/keep-alive.ts';
 import { MESSAGE_KINDS } from '../message-kinds.ts';
@@ -33,7 +35,7 @@ import {
   type SnapshotPurpose,
   writeRecords,
 } from './snapshot-format.ts';
-import { SnapshotStage, type StagePlatform } from './snapshot-stage.ts';
+import { SnapshotStage } from './snapshot-stage.ts';
 import { Throttle } from './throttle.ts';
 
 const RECORDS_PER_MESSAGE = 2_000;
@@ -44,13 +46,11 @@ const UNSENT_BYTES_MAX = 4 * 1024 * 1024;
 const STREAMS_MAX = 16;
 
 export interface SnapshotSenderOptions {
-  readonly platform: StagePlatform;
-  readonly data: DataStore;
+  readonly platform: Platform;
+  readonly engine: Pick<Engine, 'storageOf'>;
   readonly dataDirectory: string;
   readonly log: Logger;
   readonly transport: () => Transport;
-  /** Tells the receiver which of its installers gets a connection. Default: that of the partitions. */
-  readonly connectionPurpose?: Purpose;
   /** For all streams together; 0 = no limit. */
   readonly bytesPerSecond: () => number;
 }
@@ -120,8 +120,8 @@ export class SnapshotSender {
 
   /** Sends the snapshot and its backlog. Resolves with whether the snapshot was installed. */
   async #catchUp(replica: Replica, message: Message, name: string): Promise<boolean> {
-    const { platform, log, transport, dataDirectory } = this.#options;
-    const stage = new SnapshotStage(platform.disk, dataDirectory, replica.group);
+    const { platform, log, transport, dataDirectory, engine } = this.#options;
+    const stage = new SnapshotStage(engine.storageOf(replica).files, dataDirectory, replica.group);
     const backlog = new Backlog(
       { platform, log, transport: transport(), stage, replica },
       message,
@@ -147,7 +147,7 @@ export class SnapshotSender {
     const purpose = backlog === null ? SNAPSHOT_PURPOSES.rebuild : SNAPSHOT_PURPOSES.catchUp;
     if (replica.isQuarantined) throw new Error('the data of this replica is damaged');
     // Taken in the same tick as the header: the records must be those of the index that the header names.
-    const { data } = this.#options;
+    const { data, isDurable } = this.#options.engine.storageOf(replica);
     const iterator = data.iterate(partitionRange(replica.slots), { withVersions: true });
     try {
       const { index, term, state } = replica.applier;
@@ -162,7 +162,7 @@ export class SnapshotSender {
       });
       const channel = await this.#options
         .transport()
-        .openSnapshotConnection(message.to, this.#options.connectionPurpose);
+        .openSnapshotConnection(message.to, isDurable ? PURPOSES.snapshot : PURPOSES.ephemeralSnapshot);
       if (this.#wasClosed()) {
         channel.close();
         throw new Error('the node is being closed');
@@ -236,7 +236,7 @@ class SnapshotStream {
   #result: boolean | null = null;
   #error: Error | null = null;
 
-  constructor(channel: Channel, platform: StagePlatform) {
+  constructor(channel: Channel, platform: Platform) {
     this.#channel = channel;
     this.#keepAlive = new KeepAlive(channel, platform);
     channel.attach({

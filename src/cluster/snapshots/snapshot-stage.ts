@@ -17,8 +17,8 @@ import { ByteReader, ByteWriter, getU32, putU32 } from '../../base/bytes.ts';
 import { crc32 } from '../../base/checksum.ts';
 import { KahunaError } from '../../base/errors.ts';
 import type { GroupId } from '../../base/ids.ts';
-import type { Disk, Platform } from '../../base/platform.ts';
 import type { RawRecord } from '../../storage/data/types.ts';
+import type { WholeFiles } from '../../storage/memory/memory-files.ts';
 import {
   decodeEnd,
   decodeHeader,
@@ -31,15 +31,11 @@ import {
 const WHOLE = 'whole';
 const CHECKSUM_BYTES = 4;
 
-type StageDisk = Omit<Disk, 'openForWriting' | 'lock' | 'space' | 'fileBytes' | 'removeNow'>;
-/** The files of the ephemeral class are in memory. */
-export type StagePlatform = Omit<Platform, 'disk'> & { readonly disk: StageDisk };
-
 export class SnapshotStage {
-  readonly #disk: StageDisk;
+  readonly #disk: WholeFiles;
   readonly #directory: string;
 
-  constructor(disk: StageDisk, dataDirectory: string, group: GroupId) {
+  constructor(disk: WholeFiles, dataDirectory: string, group: GroupId) {
     this.#disk = disk;
     this.#directory = `${dataDirectory}/snapshots/${group}`;
   }

@@ -1,33 +1,21 @@
 /**
- * All replicas of a node, and the log that they share.
+ * The registry of the Raft groups on a node. It drives their replicas, whatever their storage class (storage-class.ts).
  *
- * In each event-loop tick, every replica with new events hands out its Raft work. Messages are sent, and all replicas
- * share one flush of the log. Further work collects during a flush, so under load one flush carries everything that
- * arrived during the one before (group commit without a timer).
+ * In each event-loop tick, every replica with new events hands out its Raft work. Messages are sent, and all durable
+ * replicas share one flush of the log. Further work collects during a flush, so under load one flush carries everything
+ * that arrived during the one before (group commit without a timer).
  *
  * There are also two timers for all replicas: one for Raft ticks, and one for all work that falls due with time (waits,
  * expiry, deadlines, checkpoints, old versions). The second one is only set when something asks for it.
  */
 import { Alarm } from '../../base/alarm.ts';
 import { assert } from '../../base/assert.ts';
-import type { GroupId, LogIndex, NodeId } from '../../base/ids.ts';
-import type { Logger } from '../../base/log.ts';
+import type { GroupId, NodeId } from '../../base/ids.ts';
 import type { Platform, TimerHandle } from '../../base/platform.ts';
 import type { Message, Ready } from '../../raft/types.ts';
-import { StoredDamage } from '../../storage/data/damage.ts';
-import type { DataStore } from '../../storage/data/types.ts';
-import type { LogCheckpoint, RaftLog } from '../../storage/log/types.ts';
-import type { DiskSpace } from '../../storage/space/disk-space.ts';
-import { isDamage } from '../damage.ts';
-import {
-  CHECKPOINT_LOG_BYTES,
-  STAGED_BYTES_MAX,
-  STAGED_WITH_SHORT_BYTES_MAX,
-  UNCOUNTED_ENTRY_BYTES,
-} from '../limits.ts';
-import { hasSlot } from '../records/splits.ts';
-import { HistoryKeeper, type HistorySettings } from './history-keeper.ts';
+import { STAGED_BYTES_MAX, STAGED_WITH_SHORT_BYTES_MAX, UNCOUNTED_ENTRY_BYTES } from '../limits.ts';
 import type { Replica } from './replica.ts';
+import type { StorageClass } from './storage-class.ts';
 
 /** Events that the engine reports to the cluster. */
 export interface EngineEvents {
@@ -41,37 +29,14 @@ export interface EngineEvents {
 
 export interface EngineOptions {
   readonly platform: Platform;
-  readonly raftLog: RaftLog;
-  readonly data: DataStore;
-  /** Absent if nothing is stored on a disk. */
-  readonly space?: DiskSpace;
-  readonly log: Logger;
+  readonly durable: StorageClass;
   readonly events: EngineEvents;
   /** Length of one Raft tick in ms. */
   readonly tickMs: number;
-  /** Longest time between checkpoints while entries arrive, in ms. */
-  readonly checkpointIntervalMs: number;
-  readonly history: HistorySettings;
 }
 
-/** Maximum number of records that one round of collecting old versions reads. */
-const COLLECT_STEPS_MAX = 1_000;
 /** Least time between two runs of due work, in ms. */
 const WAKE_GAP_MS = 20;
-/** Time between two attempts to drop entries that only their age protects, in ms. */
-const COMPACT_AGAIN_MS = 1_000;
-/** An index that is never reached. */
-const NOWHERE = { index: Number.POSITIVE_INFINITY, term: Number.POSITIVE_INFINITY };
-/** Least time between two rounds of collecting old versions, in ms, if the last one has finished its work. */
-const COLLECT_GAP_MS = 250;
-
-/** Longest time between two checkpoints on a tight disk, in ms. Only a checkpoint lets the log free its files. */
-const TIGHT_CHECKPOINT_MS = 1_000;
-/**
- * While older versions are kept, deleting a key frees nothing. So a disk that has been low for `afterMs` keeps them
- * only for `retentionMs`. A compaction that briefly takes disk space does not last that long.
- */
-const LOW_DISK_HISTORY = { afterMs: 10_000, retentionMs: 1_000 } as const;
 
 interface Pending {
   readonly replica: Replica;
@@ -79,9 +44,13 @@ interface Pending {
 }
 
 export class Engine {
+  /** The replicas of all storage classes. */
   readonly replicas = new Map<GroupId, Replica>();
-  readonly history: HistoryKeeper;
+  readonly durable: StorageClass;
   readonly #options: EngineOptions;
+  readonly #storages = new Map<Replica, StorageClass>();
+  /** The storage classes that have a replica. */
+  readonly #classes = new Set<StorageClass>();
   readonly #ticking = new Set<Replica>();
   /** Replicas that have asked for a call of `handleReady`. */
   readonly #awake = new Set<Replica>();
@@ -97,19 +66,11 @@ export class Engine {
   #ticker: TimerHandle | null = null;
   /** Number of chunks that the log had written at the last Raft tick. */
   #writtenChunks = 0;
-  #lastCheckpointMs = 0;
-  /** Earliest time at which the logs of quiesced replicas are looked at again. */
-  #compactQuiescedAtMs = 0;
-  #checkpointing: Promise<void> | null = null;
-  #isCollecting = false;
-  /** Time of the next collection of old versions; Infinity if no version can have become old. */
-  #collectAtMs = Number.POSITIVE_INFINITY;
   #isClosed = false;
 
   constructor(options: EngineOptions) {
     this.#options = options;
-    this.history = new HistoryKeeper(options.data, options.history);
-    this.#lastCheckpointMs = options.platform.clock.monotonicMs();
+    this.durable = options.durable;
     this.#alarm = new Alarm(options.platform, {
       gapMs: WAKE_GAP_MS,
       ring: () => {
@@ -118,17 +79,35 @@ export class Engine {
     });
   }
 
-  add(replica: Replica): void {
+  add(replica: Replica, storage = this.durable): void {
     assert(!this.replicas.has(replica.group), `group ${replica.group} is on this node once`);
     this.replicas.set(replica.group, replica);
+    storage.replicas.set(replica.group, replica);
+    this.#storages.set(replica, storage);
+    this.#classes.add(storage);
     this.#ticking.add(replica);
   }
 
   /** The engine stops driving the replica. Resolves when it no longer uses the data. */
   remove(replica: Replica): Promise<void> {
+    const storage = this.storageOf(replica);
     this.replicas.delete(replica.group);
+    storage.replicas.delete(replica.group);
+    this.#storages.delete(replica);
+    if (storage.replicas.size === 0) this.#classes.delete(storage);
     this.#ticking.delete(replica);
     return replica.close();
+  }
+
+  /** For a replica that was added, and not removed. */
+  storageOf(replica: Replica): StorageClass {
+    return this.#storages.get(replica) ?? this.durable;
+  }
+
+  /** The replica that a message of this term is meant for, if it is here. */
+  addressee(group: GroupId, { term }: Message): Replica | undefined {
+    const replica = this.replicas.get(group);
+    return replica !== undefined && this.storageOf(replica).hasTerm(term) ? replica : undefined;
   }
 
   /** The replicas that are not quiesced. */
@@ -139,44 +118,21 @@ export class Engine {
   /** The replica was unquiesced or quiesced. */
   setTicking(replica: Replica, isTicking: boolean): void {
     if (!isTicking) this.#ticking.delete(replica);
-    else if (this.#has(replica)) {
+    else if (this.#storages.has(replica)) {
       this.#ticking.add(replica);
       this.wake(replica);
     }
   }
 
-  #has(replica: Replica): boolean {
-    return this.replicas.get(replica.group) === replica;
-  }
-
   start(): void {
     this.#tickLater();
-    this.#collectLater(0);
+    this.durable.collector.start();
     this.#alarm.at(0);
     for (const replica of this.replicas.values()) {
-      if (!this.#options.data.isSameBoot && !replica.isQuarantined) this.#reachAgain(replica, replica.core.lastIndex);
       // A single voter need not wait for an election time-out.
       if (replica.isSoleMember) replica.core.campaign();
       this.wake(replica);
     }
-    this.history.opened();
-  }
-
-  /** The replica's data is damaged and must not be used. */
-  quarantined(replica: Replica): void {
-    this.history.mustReach(replica.group, NOWHERE);
-  }
-
-  /** The data was replaced by a copy, which may be older. */
-  rebuilt(replica: Replica): void {
-    this.#reachAgain(replica, replica.core.commitIndex);
-  }
-
-  /** The holds of the group are known for certain once it has been applied to `index` (history-keeper.ts). */
-  #reachAgain(replica: Replica, index: LogIndex): void {
-    const { core, group, applier } = replica;
-    this.history.mustReach(group, { index, term: core.termAt(index) });
-    this.history.applied(group, applier.index, applier.term);
   }
 
   /** Schedules this replica's `handleReady` for the end of the current event-loop tick. */
@@ -195,39 +151,15 @@ export class Engine {
     this.#alarm.at(atMs);
   }
 
-  /** LevelDB holds more of a replica's entries: a checkpoint may be due, and versions may have become old. */
-  appliedTo(replica: Replica): void {
-    this.history.applied(replica.group, replica.applier.index, replica.applier.term);
-    const isLong = replica.window.uncheckpointedBytes > this.#checkpointBytes;
-    this.#alarm.at(isLong ? 0 : this.#checkpointDueMs);
-    this.#collectLater(COLLECT_GAP_MS);
-  }
-
-  get #checkpointBytes(): number {
-    const { space } = this.#options;
-    return space?.isTight === true ? Math.min(CHECKPOINT_LOG_BYTES, space.sizes.segmentBytes) : CHECKPOINT_LOG_BYTES;
-  }
-
-  get #checkpointDueMs(): number {
-    const { space, checkpointIntervalMs } = this.#options;
-    return this.#lastCheckpointMs + (space?.isTight === true ? TIGHT_CHECKPOINT_MS : checkpointIntervalMs);
-  }
-
   /** Size of the entries that LevelDB does not hold yet. A quiesced replica has none. */
   get unappliedBytes(): number {
     let bytes = 0;
-    for (const replica of this.#ticking) bytes += replica.unappliedBytes;
+    for (const replica of this.#ticking) if (this.storageOf(replica).isDurable) bytes += replica.unappliedBytes;
     return bytes;
   }
 
-  /** The disk has become fuller or emptier, which changes what the log and the history may keep. */
-  spaceChanged(): void {
-    this.#alarm.at(0);
-    this.#collectLater(0);
-  }
-
   step(group: GroupId, message: Message): void {
-    this.replicas.get(group)?.step(message);
+    this.addressee(group, message)?.step(message);
   }
 
   nodeFound(node: NodeId): void {
@@ -240,12 +172,20 @@ export class Engine {
 
   #handleReady(): void {
     if (this.#isClosed) return;
-    const { raftLog, events } = this.#options;
+    const { raftLog } = this.durable;
+    const { events } = this.#options;
     const isLogBusy = raftLog.isFlushing;
     const awake = [...this.#awake];
     this.#awake.clear();
     for (const replica of awake) {
-      if (!this.#has(replica)) continue;
+      const storage = this.#storages.get(replica);
+      if (storage === undefined) continue;
+      if (!storage.isDurable) {
+        // It does not wait for the log, even if the disk hangs.
+        const ready = replica.handleReady(false);
+        if (ready !== null) replica.persisted(ready);
+        continue;
+      }
       const isLogFull = raftLog.stagedBytes > STAGED_BYTES_MAX;
       if (isLogBusy || isLogFull) this.#held.add(replica);
       if (isLogFull && this.#mustWait(replica)) continue;
@@ -262,7 +202,7 @@ export class Engine {
   /** True if the replica's new entries are too large to add to a flush that is already full. */
   #mustWait({ core }: Replica): boolean {
     const bytes = core.unstagedBytes;
-    const headroom = STAGED_WITH_SHORT_BYTES_MAX - this.#options.raftLog.stagedBytes;
+    const headroom = STAGED_WITH_SHORT_BYTES_MAX - this.durable.raftLog.stagedBytes;
     return bytes > 0 && bytes > Math.min(UNCOUNTED_ENTRY_BYTES, headroom);
   }
 
@@ -272,8 +212,17 @@ export class Engine {
     this.#maybeFlush();
   }
 
+  /** Resolves when no entry that is applied now will be applied again after a crash, except by damaged replicas. */
+  async checkpointAll(): Promise<void> {
+    await this.durable.nextCheckpoint();
+    await new Promise<void>((resolve) => {
+      this.flushed(resolve);
+    });
+  }
+
   #maybeFlush(): void {
-    const { raftLog, events } = this.#options;
+    const { raftLog } = this.durable;
+    const { events } = this.#options;
     if (raftLog.isFlushing) return;
     const waiting = this.#waiting;
     this.#waiting = [];
@@ -323,7 +272,7 @@ export class Engine {
   }
 
   #noteChunks(): void {
-    const { writtenChunks } = this.#options.raftLog;
+    const { writtenChunks } = this.durable.raftLog;
     if (writtenChunks === this.#writtenChunks) return;
     this.#writtenChunks = writtenChunks;
     const waiting = [...this.#flushing, ...this.#staged].map(({ replica }) => replica.group);
@@ -342,154 +291,14 @@ export class Engine {
       }
       nextMs = Math.min(nextMs, quiescence.dueMs);
     }
-    nextMs = Math.min(nextMs, this.#maybeCheckpoint(), this.#maybeCollect());
+    for (const storage of this.#classes) nextMs = Math.min(nextMs, storage.runDue());
     this.#alarm.at(nextMs);
   }
-
-  /** Returns when it must run next (monotonic ms). */
-  #maybeCheckpoint(): number {
-    const now = this.#options.platform.clock.monotonicMs();
-    const dueMs = this.#checkpointDueMs;
-    let nextMs = Number.POSITIVE_INFINITY;
-    let isDue = false;
-    // One busy partition asks for due work fifty times a second.
-    const areQuiescedDue = now >= this.#compactQuiescedAtMs;
-    if (areQuiescedDue) this.#compactQuiescedAtMs = now + COMPACT_AGAIN_MS;
-    for (const replica of this.replicas.values()) {
-      if (replica.isQuarantined) continue;
-      if (replica.applier.index === replica.window.checkpointIndex) {
-        if (replica.quiescence.isQuiesced && !areQuiescedDue) {
-          nextMs = Math.min(nextMs, this.#compactQuiescedAtMs);
-          continue;
-        }
-        if (replica.window.compact()) this.wake(replica);
-        if (replica.window.awaitsCompaction) nextMs = Math.min(nextMs, now + COMPACT_AGAIN_MS);
-      } else {
-        nextMs = Math.min(nextMs, dueMs);
-        if (now >= dueMs || replica.window.uncheckpointedBytes > this.#checkpointBytes) isDue = true;
-      }
-    }
-    if (!isDue) return nextMs;
-    this.checkpoint().catch((error: unknown) => {
-      this.#options.platform.process.fatal('dataWrite', 'a checkpoint failed', error);
-    });
-    // The end of the checkpoint asks for the next run.
-    return Number.POSITIVE_INFINITY;
-  }
-
-  /** A setting of the history has changed. */
-  historyChanged(): void {
-    this.history.settingsChanged();
-    this.#collectLater(0);
-  }
-
-  #collectLater(afterMs: number): void {
-    if (!this.#options.data.hasHistory) return;
-    const atMs = this.#options.platform.clock.monotonicMs() + afterMs;
-    if (atMs < this.#collectAtMs) this.#collectAtMs = atMs;
-    this.#alarm.at(this.#collectAtMs);
-  }
-
-  /**
-   * Collects old versions that are not kept any more (history-keeper.ts). Returns when it must run next (monotonic ms).
-   */
-  #maybeCollect(): number {
-    if (this.#isCollecting || this.replicas.size === 0) return Number.POSITIVE_INFINITY;
-    const nowMs = this.#options.platform.clock.monotonicMs();
-    if (nowMs < this.#collectAtMs) return this.#collectAtMs;
-    const { space } = this.#options;
-    const { afterMs, retentionMs } = LOW_DISK_HISTORY;
-    const isLow = space !== undefined && space.level !== 'ok';
-    const lagMs = isLow ? Math.min(this.history.lagMs, retentionMs) : this.history.lagMs;
-    for (const replica of this.replicas.values()) replica.writeTime(lagMs);
-    this.#collectAtMs = nowMs + lagMs;
-    const times = [...this.replicas.values()].map((replica) => replica.applier.state.timeMs).filter((time) => time > 0);
-    const floor = this.history.collectFloor(times, isLow && space.lowForMs >= afterMs ? retentionMs : undefined);
-    if (floor === null) return Number.POSITIVE_INFINITY;
-    this.#isCollecting = true;
-    this.#options.data.collect(floor, COLLECT_STEPS_MAX).then(
-      (isDone) => {
-        this.#isCollecting = false;
-        if (!isDone) this.#collectLater(0);
-        // Entries that were applied meanwhile have already set the next time.
-        this.#alarm.at(this.#collectAtMs);
-      },
-      (error: unknown) => {
-        this.#isCollecting = false;
-        if (!this.#isClosed) this.#collectingFailed(error);
-      },
-    );
-    return Number.POSITIVE_INFINITY;
-  }
-
-  /** The replica with damaged data leaves service. Its garbage is found after the rebuild. Other replicas continue. */
-  #collectingFailed(error: unknown): void {
-    const { process } = this.#options.platform;
-    if (!isDamage(error)) {
-      process.fatal('dataWrite', 'collecting old versions failed', error);
-      return;
-    }
-    const replica = error instanceof StoredDamage ? this.#replicaOf(error.slot) : undefined;
-    if (replica === undefined) {
-      process.fatal('dataDamaged', 'old versions cannot be read', error);
-      return;
-    }
-    replica.reader.fail(error);
-    this.#collectLater(COLLECT_GAP_MS);
-  }
-
-  #replicaOf(slot: number): Replica | undefined {
-    return [...this.replicas.values()].find(({ slots }) => hasSlot(slots, slot));
-  }
-
-  // -------------------------------------------------------------------------------------------------------------
-  // Checkpoints
-
-  /** Makes the data durable and drops entries that the log need not keep. Only one checkpoint runs at a time. */
-  checkpoint(): Promise<void> {
-    this.#checkpointing ??= this.#checkpoint().finally(() => {
-      this.#checkpointing = null;
-      this.#lastCheckpointMs = this.#options.platform.clock.monotonicMs();
-      // The sync allows marks of deleted records to be collected, and the checkpoint allows entries to be dropped.
-      this.#collectLater(0);
-      this.#alarm.at(this.#lastCheckpointMs);
-    });
-    return this.#checkpointing;
-  }
-
-  /** Resolves when no entry that is applied now will be applied again after a crash, except by damaged replicas. */
-  async checkpointAll(): Promise<void> {
-    await this.#checkpointing;
-    await this.checkpoint();
-    await new Promise<void>((resolve) => {
-      this.flushed(resolve);
-    });
-  }
-
-  async #checkpoint(): Promise<void> {
-    const candidates = new Map<Replica, LogCheckpoint>();
-    for (const replica of this.replicas.values()) {
-      if (!replica.isQuarantined) candidates.set(replica, replica.checkpointCandidate());
-    }
-    await this.#options.data.sync();
-    if (this.#isClosed) return;
-    for (const [replica, checkpoint] of candidates) {
-      // A snapshot may have moved the replica further during the sync.
-      if (checkpoint.index <= replica.window.checkpointIndex || replica.isQuarantined || !this.#has(replica)) continue;
-      replica.window.checkpointed(checkpoint);
-      this.wake(replica);
-    }
-    this.#maybeFlush();
-  }
-
-  // -------------------------------------------------------------------------------------------------------------
 
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#ticker?.cancel();
     this.#alarm.close();
-    const closed = [...this.replicas.values()].map((replica) => replica.close());
-    if (this.#checkpointing !== null) await this.#checkpointing;
-    await Promise.all(closed);
+    await Promise.all([...this.replicas.values(), ...this.#classes].map((one) => one.close()));
   }
 }

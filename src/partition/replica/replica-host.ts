@@ -27,7 +27,7 @@ export interface ReplicaHost {
   readonly raftLog: RaftLog;
   readonly data: DataStore;
   /** Absent for the group of the ephemeral class. */
-  readonly disks?: ClusterDisks;
+  readonly disks?: ClusterDisks | undefined;
   readonly budget: MemoryBudget;
   readonly applyPace: ApplyPace;
   readonly keyspaceStats: KeyspaceStats;
@@ -110,5 +110,5 @@ export interface ReplicaOptions {
   /** Why the data cannot be used from the start on; null if it is intact. */
   readonly damage: string | null;
   /** Set for the group of the ephemeral class. */
-  readonly ephemeral?: EphemeralView;
+  readonly ephemeral?: EphemeralView | undefined;
 }

@@ -1,8 +1,11 @@
 import { mustExist } from '../../base/assert.ts';
 import type { Disk, Timers } from '../../base/platform.ts';
 
+/** The operations of a disk that read and write files as a whole. */
+export type WholeFiles = Omit<Disk, 'openForWriting' | 'lock' | 'space' | 'fileBytes' | 'removeNow'>;
+
 /** Whole files in memory, for the snapshots that a replica of the ephemeral class receives. */
-export class MemoryFiles implements Omit<Disk, 'openForWriting' | 'lock' | 'space' | 'fileBytes' | 'removeNow'> {
+export class MemoryFiles implements WholeFiles {
   readonly #files = new Map<string, Buffer>();
   readonly #timers: Pick<Timers, 'endOfTick'>;
 

@@ -34,7 +34,7 @@ export const MERGE_FAULTS = [
     strike: (strike) => {
       const { random } = strike;
       const merge = async (cluster: ClusterNode): Promise<void> => {
-        const { groups } = cluster;
+        const groups = cluster.partitions().map(({ id }) => id);
         const at = random.below(Math.max(1, groups.length - 1));
         const [left = 0, right = 0] = groups.slice(at);
         await (random.chance(0.5) ? cluster.rebalancing.merge(left, right) : cluster.rebalancing.merge(right, left));

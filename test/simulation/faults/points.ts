@@ -23,7 +23,7 @@ type Deed = (strike: Strike, machine: SimMachine) => void;
 function loseOffice(strike: Strike, machine: SimMachine): void {
   strike.later(0, 0, () => {
     machine.boot?.enter(() => {
-      for (const replica of strike.world.running(machine)?.cluster.engine.replicas.values() ?? []) {
+      for (const replica of strike.world.running(machine)?.cluster.engine.durable.replicas.values() ?? []) {
         const { voters } = replica.core.confState;
         // A node that has just joined does not know the members yet.
         if (voters.length === 0) continue;

@@ -200,7 +200,7 @@ export const PROCESS_FAULTS = [
       const machine = strike.any();
       const running = strike.world.running(machine);
       machine.boot?.enter(() => {
-        running?.cluster.engine.checkpoint().then(strike.did, () => undefined);
+        running?.cluster.engine.durable.checkpoint().then(strike.did, () => undefined);
       });
     },
   },

@@ -1,7 +1,6 @@
 /** Bugs in the ephemeral class. */
 import { VoterProbe } from '../../../src/cluster/ephemeral/voter-probe.ts';
 import { EphemeralClass } from '../../../src/cluster/ephemeral/ephemeral-class.ts';
-import { ClusterNode } from '../../../src/cluster/node/cluster-node.ts';
 import { aimed, type PlantedBug } from './bug.ts';
 import { method } from './patch.ts';
 
@@ -34,9 +33,9 @@ export const EPHEMERAL_BUGS: readonly PlantedBug[] = [
   {
     name: 'a restarted node founds the ephemeral class a second time',
     plant: () =>
-      method(ClusterNode.prototype, 'openEphemeral', (open) => {
-        return function (this: ClusterNode, opening) {
-          return open.call(this, { ...opening, isInitialMember: true });
+      method(EphemeralClass.prototype, 'open', (open) => {
+        return function (this: EphemeralClass, generation) {
+          open.call(this, generation, true);
         };
       }),
     options: aimed({ ...ephemeral, faults: ['killAll'] }),

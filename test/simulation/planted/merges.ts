@@ -64,7 +64,7 @@ export const MERGE_BUGS: readonly PlantedBug[] = [
     plant: () =>
       method(Engine.prototype, 'checkpointAll', () => {
         return async function (this: Engine) {
-          for (const replica of this.replicas.values())
+          for (const replica of this.durable.replicas.values())
             if (replica.appliedIndex > replica.window.checkpointIndex)
               replica.window.checkpointed(replica.checkpointCandidate());
         };

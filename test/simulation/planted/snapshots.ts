@@ -22,7 +22,8 @@ export const SNAPSHOT_BUGS: readonly PlantedBug[] = [
     name: 'a snapshot is installed over the old records, and leaves those that were deleted',
     options: {
       ...aimed({ ...absent, workloads: ['queue', 'expiry'] }),
-      onBoot: ({ cluster: { data } }) => {
+      onBoot: ({ cluster }) => {
+        const { data } = cluster.engine.durable;
         const beginInstall = data.beginInstall.bind(data);
         data.beginInstall = async (group, ranges, source) => {
           const before = data.snapshot();

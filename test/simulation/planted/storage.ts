@@ -10,9 +10,11 @@ import { method } from './patch.ts';
 const slowDisks = { ...counting, diskMs: { min: 0.1, max: 20 }, electionTimeoutMs: 400, heartbeatMs: 40 };
 
 /** Changes the input of one node's store. */
-function atOneNode(change: (data: RunningNode['cluster']['data']) => void): (node: RunningNode) => void {
+function atOneNode(
+  change: (data: RunningNode['cluster']['engine']['durable']['data']) => void,
+): (node: RunningNode) => void {
   return (node) => {
-    if (node.cluster.node === 2) change(node.cluster.data);
+    if (node.cluster.self.id === 2) change(node.cluster.engine.durable.data);
   };
 }
 
@@ -101,7 +103,8 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     name: 'the changes of an entry are applied in another order',
     options: {
       ...aimed({ ...counting, faults: ['killLeader'], residentBytes: 1 }),
-      onBoot: ({ cluster: { data } }) => {
+      onBoot: ({ cluster }) => {
+        const { data } = cluster.engine.durable;
         const apply = data.apply.bind(data);
         data.apply = (group, changes, applied, done) => {
           apply(group, changes.toReversed(), applied, done);
@@ -114,7 +117,8 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     name: 'entries are applied in pieces: the records, and later how far they go',
     options: {
       ...aimed({ ...counting, faults: ['kill', 'killAll'], faultGapMs: 500, storeMs: { min: 0, max: 40 } }),
-      onBoot: ({ cluster: { data } }) => {
+      onBoot: ({ cluster }) => {
+        const { data } = cluster.engine.durable;
         const apply = data.apply.bind(data);
         data.apply = (group, changes, applied, done) => {
           apply(group, [], applied, () => {
@@ -137,7 +141,8 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
         faultGapMs: 700,
         storeMs: { min: 0, max: 40 },
       }),
-      onBoot: ({ cluster: { data } }) => {
+      onBoot: ({ cluster }) => {
+        const { data } = cluster.engine.durable;
         const applyLong = data.applyLong.bind(data);
         data.applyLong = (group, { pieces, ...entry }, applied, done) => {
           const all = [...{ [Symbol.iterator]: () => pieces }].flat();
@@ -162,7 +167,8 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
         logMemoryBytes: 1_500,
         checkpointIntervalMs: 200,
       }),
-      onBoot: ({ cluster: { data } }) => {
+      onBoot: ({ cluster }) => {
+        const { data } = cluster.engine.durable;
         const iterate = data.iterate.bind(data);
         data.iterate = (range, options) => {
           const iterator = iterate(range, options);

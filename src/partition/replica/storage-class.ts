@@ -1,0 +1,167 @@
+/**
+ * Where groups keep their state: a Raft log, a data store, and files for snapshots. The *durable* class has them on
+ * disk, and all partitions of the node share it. The *ephemeral* class has them in memory, for one group.
+ *
+ * The groups of a class share its store, so they take their checkpoints together.
+ */
+import type { GroupId, Term } from '../../base/ids.ts';
+import type { Platform } from '../../base/platform.ts';
+import type { DataStore } from '../../storage/data/types.ts';
+import type { LogCheckpoint, RaftLog } from '../../storage/log/types.ts';
+import type { WholeFiles } from '../../storage/memory/memory-files.ts';
+import type { DiskSpace } from '../../storage/space/disk-space.ts';
+import { CHECKPOINT_LOG_BYTES } from '../limits.ts';
+import { HistoryKeeper, type HistorySettings } from './history-keeper.ts';
+import type { Replica } from './replica.ts';
+import { VersionCollector } from './version-collector.ts';
+
+export interface StorageClassOptions {
+  readonly platform: Pick<Platform, 'clock' | 'process'>;
+  readonly raftLog: RaftLog;
+  readonly data: DataStore;
+  readonly files: WholeFiles;
+  /** Absent if nothing is stored on a disk. */
+  readonly space?: DiskSpace;
+  /** Longest time between checkpoints while entries arrive, in ms. */
+  readonly checkpointIntervalMs: number;
+  readonly history: HistorySettings;
+  /** False for the terms of other groups with the same number (cluster/ephemeral/generation.ts). Absent: there are none. */
+  readonly hasTerm?: (term: Term) => boolean;
+  /** Asks for `runDue` at this monotonic time (ms), or soon after. */
+  readonly wakeAt: (atMs: number) => void;
+}
+
+/** Time between two attempts to drop entries that only their age protects, in ms. */
+const COMPACT_AGAIN_MS = 1_000;
+/** Longest time between two checkpoints on a tight disk, in ms. Only a checkpoint lets the log free its files. */
+const TIGHT_CHECKPOINT_MS = 1_000;
+
+export class StorageClass {
+  readonly isDurable: boolean;
+  readonly raftLog: RaftLog;
+  readonly data: DataStore;
+  readonly files: WholeFiles;
+  /** The replicas of this class. Only the engine adds and removes them. */
+  readonly replicas = new Map<GroupId, Replica>();
+  readonly history: HistoryKeeper;
+  readonly collector: VersionCollector;
+  readonly #options: StorageClassOptions;
+  #lastCheckpointMs: number;
+  /** Earliest time at which the logs of quiesced replicas are looked at again. */
+  #compactQuiescedAtMs = 0;
+  #checkpointing: Promise<void> | null = null;
+  #isClosed = false;
+
+  constructor(options: StorageClassOptions) {
+    this.#options = options;
+    this.isDurable = options.space !== undefined;
+    this.raftLog = options.raftLog;
+    this.data = options.data;
+    this.files = options.files;
+    this.history = new HistoryKeeper(options.data, options.history);
+    this.collector = new VersionCollector(options, this.history, this.replicas);
+    this.#lastCheckpointMs = options.platform.clock.monotonicMs();
+  }
+
+  hasTerm(term: Term): boolean {
+    return this.#options.hasTerm?.(term) ?? true;
+  }
+
+  /** The store holds more of a replica's entries: a checkpoint may be due, and versions may have become old. */
+  appliedTo(replica: Replica): void {
+    const isLong = replica.window.uncheckpointedBytes > this.#checkpointBytes;
+    this.#options.wakeAt(isLong ? 0 : this.#checkpointDueMs);
+    this.collector.appliedTo(replica);
+  }
+
+  /** The disk has become fuller or emptier, which changes what the log and the history may keep. */
+  spaceChanged(): void {
+    this.#options.wakeAt(0);
+    this.collector.runAfter(0);
+  }
+
+  /** Returns when it must run next (monotonic ms). */
+  runDue(): number {
+    return Math.min(this.#maybeCheckpoint(), this.collector.runDue());
+  }
+
+  get #checkpointBytes(): number {
+    const { space } = this.#options;
+    return space?.isTight === true ? Math.min(CHECKPOINT_LOG_BYTES, space.sizes.segmentBytes) : CHECKPOINT_LOG_BYTES;
+  }
+
+  get #checkpointDueMs(): number {
+    const { space, checkpointIntervalMs } = this.#options;
+    return this.#lastCheckpointMs + (space?.isTight === true ? TIGHT_CHECKPOINT_MS : checkpointIntervalMs);
+  }
+
+  #maybeCheckpoint(): number {
+    const now = this.#options.platform.clock.monotonicMs();
+    const dueMs = this.#checkpointDueMs;
+    let nextMs = Number.POSITIVE_INFINITY;
+    let isDue = false;
+    // One busy partition asks for due work fifty times a second.
+    const areQuiescedDue = now >= this.#compactQuiescedAtMs;
+    if (areQuiescedDue) this.#compactQuiescedAtMs = now + COMPACT_AGAIN_MS;
+    for (const replica of this.replicas.values()) {
+      if (replica.isQuarantined) continue;
+      if (replica.applier.index === replica.window.checkpointIndex) {
+        if (replica.quiescence.isQuiesced && !areQuiescedDue) {
+          nextMs = Math.min(nextMs, this.#compactQuiescedAtMs);
+          continue;
+        }
+        if (replica.window.compact()) replica.wake();
+        if (replica.window.awaitsCompaction) nextMs = Math.min(nextMs, now + COMPACT_AGAIN_MS);
+      } else {
+        nextMs = Math.min(nextMs, dueMs);
+        if (now >= dueMs || replica.window.uncheckpointedBytes > this.#checkpointBytes) isDue = true;
+      }
+    }
+    if (!isDue) return nextMs;
+    this.checkpoint().catch((error: unknown) => {
+      this.#options.platform.process.fatal('dataWrite', 'a checkpoint failed', error);
+    });
+    // The end of the checkpoint asks for the next run.
+    return Number.POSITIVE_INFINITY;
+  }
+
+  /** Makes the data durable and drops entries that the log need not keep. Only one checkpoint runs at a time. */
+  checkpoint(): Promise<void> {
+    this.#checkpointing ??= this.#checkpoint().finally(() => {
+      this.#checkpointing = null;
+      this.#lastCheckpointMs = this.#options.platform.clock.monotonicMs();
+      // The sync allows marks of deleted records to be collected, and the checkpoint allows entries to be dropped.
+      this.collector.runAfter(0);
+      this.#options.wakeAt(this.#lastCheckpointMs);
+    });
+    return this.#checkpointing;
+  }
+
+  /** A checkpoint that begins after this call, and so covers everything that is applied now. */
+  async nextCheckpoint(): Promise<void> {
+    await this.#checkpointing;
+    await this.checkpoint();
+  }
+
+  async #checkpoint(): Promise<void> {
+    const candidates = new Map<Replica, LogCheckpoint>();
+    for (const replica of this.replicas.values()) {
+      if (!replica.isQuarantined) candidates.set(replica, replica.checkpointCandidate());
+    }
+    await this.data.sync();
+    if (this.#isClosed) return;
+    for (const [replica, checkpoint] of candidates) {
+      if (this.replicas.get(replica.group) !== replica) continue;
+      // A snapshot may have moved the replica further during the sync.
+      if (checkpoint.index <= replica.window.checkpointIndex || replica.isQuarantined) continue;
+      replica.window.checkpointed(checkpoint);
+      replica.wake();
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.collector.close();
+    await this.#checkpointing;
+  }
+}
