@@ -4,10 +4,13 @@
  */
 import type { Clock } from './platform.ts';
 
-/** Length of a slice in ms: roughly the longest delay that a piece of long work causes for others. */
-const PAUSE_AFTER_MS = 10;
+/**
+ * Length of a slice in ms: roughly the longest delay that a piece of long work causes for others. Well below the
+ * interval of heartbeats, which leave between slices.
+ */
+export const SLICE_MS = 10;
 
 /** True if work whose slice began at the monotonic time `sinceMs` should continue in a later tick. */
-export function isPauseDue(clock: Clock, sinceMs: number, sliceMs = PAUSE_AFTER_MS): boolean {
+export function isPauseDue(clock: Clock, sinceMs: number, sliceMs = SLICE_MS): boolean {
   return clock.isPauseDue === undefined ? clock.monotonicMs() - sinceMs >= sliceMs : clock.isPauseDue();
 }

@@ -16,9 +16,8 @@ export const UNCOUNTED_ENTRY_BYTES = 1024 * 1024;
  */
 export const LONG_WRITE_BYTES = 64 * 1024;
 export const LONG_UNCOMMITTED_BYTES = 1_000_000;
-/** Memory for a write of this size and more is prepared before its evaluation, in slices of this many ms. */
+/** Memory for a write of this size and more is prepared before its evaluation, in slices. */
 export const PREPARED_BYTES_MIN = 4 * 1024 * 1024;
-export const PREPARE_SLICE_MS = 5;
 /**
  * Bytes of staged writes (leader/staged-writes.ts) that may be uncommitted. Other requests' changes wait behind them,
  * and may share an entry with the next ones. So the limit falls if a commit takes longer than `slowMs`, and rises if it
@@ -29,7 +28,7 @@ export const STAGED_WRITES_UNCOMMITTED = { bytesMin: 256 * 1024, bytesMax: 1024 
 export const STAGED_WRITES_UNAPPLIED_BYTES = 8 * 1024 * 1024;
 /** Bytes that may be staged for one request. */
 export const STAGED_WRITES_BYTES_MAX = 512 * 1024 * 1024;
-/** Interval at which a long write checks whether there is headroom, in ms. */
+/** Interval at which a stalled task checks whether there is headroom, in ms. */
 export const HEADROOM_RETRY_MS = 20;
 /** Committed entries that LevelDB has not taken yet, at a leader. Beyond it writes are refused with TRYAGAIN. */
 export const UNAPPLIED_BYTES_MAX = 96 * 1024 * 1024;
@@ -79,11 +78,10 @@ export const APPLY_EARLY_BYTES = 256 * 1024;
 /** Requests waiting for a key, a load or a range scan in one partition. */
 export const PARKED_REQUESTS_MAX = 100_000;
 /**
- * Time that potentially long evaluations may take together within one tick of the event loop, in ms; later ones wait
- * for the next tick. Well below the interval of heartbeats, which leave between ticks. (base/pause.ts limits a single
- * evaluation.)
+ * Length of a background task's slice in ms. It is shorter than that of requests (base/pause.ts), because another
+ * client's write takes several ticks until its reply, and is delayed by a slice in each.
  */
-export const SLICE_MS = 20;
+export const BACKGROUND_SLICE_MS = 3;
 /**
  * Answers from this length on count towards the slice by their length, even if the command is not measured, because
  * composing and sending them takes time. Otherwise a thousand GETs of a megabyte would be one tick.

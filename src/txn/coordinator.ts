@@ -35,7 +35,7 @@
  * A request that turns out to concern all keys restarts under the global lock (all-keys/attempt.ts).
  */
 import { TAKES } from '../commands/framework/key-uses.ts';
-import type { WaitForKeys } from '../partition/evaluate/evaluation-interrupts.ts';
+import type { ChangeNeed } from '../partition/evaluate/evaluation-interrupts.ts';
 import type { KeyName } from '../partition/records/key-locks.ts';
 import { partitionLockKey, type PartitionWideChange } from '../partition/records/open-transactions.ts';
 import { INTERNAL_ERROR, tryAgain } from '../resp/errors.ts';
@@ -91,7 +91,7 @@ interface KeyedAttempt {
 }
 
 /** An evaluation that lacks nothing. */
-type CompleteEvaluation = Extract<Evaluation, { readonly reply: Reply } | { readonly waitsFor: WaitForKeys }>;
+type CompleteEvaluation = Extract<Evaluation, { readonly reply: Reply } | { readonly waitsFor: ChangeNeed }>;
 
 export class Coordinator {
   readonly #participants: Participants;
@@ -313,7 +313,7 @@ export class Coordinator {
     });
   }
 
-  #waitAfter(request: Request, { attempt: { view }, first }: KeyedAttempt, { keys, type, group }: WaitForKeys): Result {
+  #waitAfter(request: Request, { attempt: { view }, first }: KeyedAttempt, { keys, type, group }: ChangeNeed): Result {
     first.ms = view.firstRunMs;
     first.remembered = view.remembered;
     const attempt = this.#begin(request, new KeySet(keys), first);

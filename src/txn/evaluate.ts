@@ -6,7 +6,7 @@ import { Args } from '../commands/framework/args.ts';
 import { keyIndices, keyNamespace } from '../commands/framework/key-indices.ts';
 import { takeSteps, Unfinished } from '../commands/framework/steps.ts';
 import { NotResident, type View } from '../commands/framework/view.ts';
-import { RequestAborted, WaitForKeys } from '../partition/evaluate/evaluation-interrupts.ts';
+import { type ChangeNeed, isSuspend, RequestAborted } from '../partition/evaluate/evaluation-interrupts.ts';
 import type { JobCall, JobTransaction } from '../partition/evaluate/job.ts';
 import { runTransaction } from '../partition/evaluate/multi-exec.ts';
 import type { Overlay } from '../partition/evaluate/overlay/overlay.ts';
@@ -35,7 +35,7 @@ export type Evaluation =
   | { readonly reply: Reply; readonly isAborted?: true }
   | { readonly missing: readonly KeyName[] }
   | { readonly remoteRequests: readonly RemoteRequest[] }
-  | { readonly waitsFor: WaitForKeys };
+  | { readonly waitsFor: ChangeNeed };
 
 /**
  * Evaluates on top of the view's earlier changes; a failed evaluation changes nothing. `begin` of the view must have
@@ -108,8 +108,8 @@ function run({ call, transaction }: Evaluated, view: View): Reply {
 /** The outcome of an evaluation that has thrown. Interrupts other than NotFetched are thrown again. */
 export function endOf(thrown: unknown, { call }: Evaluated, log: Logger): Evaluation {
   if (thrown instanceof NotFetched) return { missing: thrown.names };
+  if (isSuspend(thrown, 'change')) return { waitsFor: thrown.need };
   if (thrown instanceof NotResident || thrown instanceof AssertionFailure) throw thrown;
-  if (thrown instanceof WaitForKeys) return { waitsFor: thrown };
   if (thrown instanceof ReplyError) return { reply: thrown.reply };
   if (thrown instanceof RequestAborted) return { reply: thrown.reply, isAborted: true };
   log.error('evaluation failed', { command: call?.command.name ?? 'EXEC', error: thrown });

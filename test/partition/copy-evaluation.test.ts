@@ -2,7 +2,7 @@
 import { strict as assert } from 'node:assert';
 import { AssertionFailure } from '../../src/base/assert.ts';
 import { CopyChanges } from '../../src/partition/evaluate/overlay/copy-changes.ts';
-import { ElementsNotResident } from '../../src/partition/evaluate/evaluation-interrupts.ts';
+import { Suspend } from '../../src/partition/evaluate/evaluation-interrupts.ts';
 import { INTERNAL_ERROR } from '../../src/resp/errors.ts';
 import { LargeCollection } from '../../src/values/collections/large.ts';
 import { Overlay } from '../../src/partition/evaluate/overlay/overlay.ts';
@@ -91,7 +91,7 @@ describe('an evaluation on copies', () => {
 
   it('drops changes that are partly encoded, and leaves the write to an ordinary evaluation', async () => {
     const leader = await filled();
-    mend = breakPreparation(new ElementsNotResident({ namespace: 0, key: 'set' }));
+    mend = breakPreparation(new Suspend({ kind: 'elements', name: { namespace: 0, key: 'set' }, wanted: null }));
     await run(leader, write);
     assert.equal(await storedCount(leader), COUNT - POPPED);
   });

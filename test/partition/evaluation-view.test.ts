@@ -12,7 +12,7 @@ import { slotOfKey } from '../../src/base/slots.ts';
 import type { Savepoint } from '../../src/commands/framework/view.ts';
 import { Batch } from '../../src/partition/evaluate/batch.ts';
 import type { EvaluationContext, EvaluationHost } from '../../src/partition/evaluate/evaluation-context.ts';
-import { KeyNotResident } from '../../src/partition/evaluate/evaluation-interrupts.ts';
+import { isSuspend } from '../../src/partition/evaluate/evaluation-interrupts.ts';
 import { EvaluationView } from '../../src/partition/evaluate/evaluation-view.ts';
 import { EventDemand } from '../../src/partition/evaluate/event-demand.ts';
 import { KeyspaceStats } from '../../src/partition/evaluate/keyspace-stats.ts';
@@ -283,7 +283,10 @@ describe('evaluation view', () => {
     bench.view.reset(leader.appliedState);
     const view = bench.begin();
     view.put(0, 'other', 'v', 0);
-    assert.throws(() => view.find(0, 'long'), KeyNotResident);
+    assert.throws(
+      () => view.find(0, 'long'),
+      (thrown) => isSuspend(thrown, 'key'),
+    );
     view.undoAll();
     assert.ok(!view.hasChanged && bench.batch.isEmpty);
   });

@@ -98,12 +98,12 @@ describe('the grant of a client that waits in several partitions', () => {
     const others = Array.from({ length: 20 }, () => world.plain('BLPOP', 'k', '0'));
     await world.ask('RPUSH', 'k', 'x');
     assert.equal(await called(), 0);
-    const { leaderState } = world.leader;
-    const evaluate = leaderState.evaluate.bind(leaderState);
+    const { waits } = world.leader.leaderState;
+    const begin = waits.begin.bind(waits);
     let count = 0;
-    leaderState.evaluate = (job) => {
-      count++;
-      evaluate(job);
+    waits.begin = (job) => {
+      if (job !== null) count++;
+      begin(job);
     };
     for (const value of ['1', '2', '3']) await world.ask('RPUSH', 'k', value);
     assert.equal(count, 3);

@@ -52,6 +52,7 @@ class Twin {
 
 async function settle(leader: TestLeader, name: string): Promise<string> {
   for (let rounds = 0; rounds < 400; rounds++) {
+    leader.leaderState.nextSlice();
     leader.endTurn();
     leader.commit();
     await new Promise<void>((resolve) => void setImmediate(resolve));

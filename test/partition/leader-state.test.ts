@@ -5,6 +5,7 @@
 import { strict as assert } from 'node:assert';
 import { slotOfKey } from '../../src/base/slots.ts';
 import { ReplicaDamaged } from '../../src/partition/damage.ts';
+import type { Job } from '../../src/partition/evaluate/job.ts';
 import { CHANGES_BYTES_MAX, ENTRY_BYTES_MAX, BATCH_BYTES_MAX } from '../../src/partition/limits.ts';
 import type { ScannedRecord } from '../../src/partition/records/record-reader.ts';
 import { encodeRecordKey } from '../../src/storage/data/keys.ts';
@@ -441,7 +442,7 @@ describe('leader state', () => {
     });
 
     it('evaluates what comes later in the next ticks, in order, and wakes for them', async () => {
-      const leader = await slow(8);
+      const leader = await slow(4);
       leader.submit('a', ['MSET', 'k', '1']);
       leader.submit('b', ['MSET', 'k', '2']);
       leader.submit('c', ['GET', 'k']);
@@ -922,19 +923,19 @@ describe('leader state', () => {
     });
   });
 
-  it('whose answer is due when an answer to another has ended the leader state is repeated', async () => {
+  it('hands over a request whose turn has come when the answer to the one before it ends the leader state', async () => {
     const leader = await TestLeader.create();
     leader.isLeaseValid = true;
     await leader.ask(...HOLD);
     const waiter = leader.submit('waits', wait('waiter', 50_000), { sessionOrder: 7 });
-    leader.submit('behind', ['GET', 'k'], { sessionOrder: 7 });
-    leader.onAnswer = (name) => {
-      if (name !== 'behind') return;
+    const behind = leader.submit('behind', ['GET', 'k'], { sessionOrder: 7 });
+    let left: readonly Job[] = [];
+    leader.onAnswer = () => {
       leader.isLeaseValid = false;
-      leader.leaderState.end();
+      left = leader.leaderState.end();
     };
     leader.leaderState.unblock(waiter, 'timeout');
-    assert.deepEqual(leader.retried, [waiter]);
+    assert.deepEqual([leader.answers, left], [['waits: $-1'], [behind]]);
   });
 
   it('a script that asks for other keys when it runs again gets a page of those', async () => {

@@ -111,7 +111,11 @@ describe('a write of a long value', () => {
   it('is refused once, also if it was woken while it waited', async () => {
     const leader = await TestLeader.create();
     leader.isBackedUp = true;
-    leader.leaderState.evaluate(leader.submit('long', ['SET', 'k', LONG]));
+    const { waits } = leader.leaderState;
+    const name = { namespace: 0, key: 'k' };
+    waits.parked.park(leader.submit('long', ['SET', 'k', LONG]), [name]);
+    waits.touched(name);
+    leader.leaderState.nextSlice();
     leader.pass(2 * leader.commandTimeoutMs);
     assert.equal(leader.answers.length, 1);
   });

@@ -17,27 +17,25 @@ describe('parked requests', () => {
   it('are queued in order of arrival, and keep their position if they wait again', () => {
     const parked = new Parked();
     const [a, b, c] = [job('a'), job('b'), job('c')] as [Job, Job, Job];
-    for (const one of [a, b, c]) parked.park(one, [{ namespace: 1, key: 'k' }], 10);
-    parked.park(a, [{ namespace: 1, key: 'k' }], 99);
+    for (const one of [a, b, c]) parked.park(one, [{ namespace: 1, key: 'k' }]);
+    parked.park(a, [{ namespace: 1, key: 'k' }]);
     assert.deepEqual(told(parked.jobsOf(1, 'k')), ['a', 'b', 'c']);
-    assert.deepEqual(told(parked.due(10)), ['b', 'c']);
-    assert.deepEqual(told(parked.due(99)), ['a', 'b', 'c']);
   });
 
   it('go to the end of another queue when they wait for another key', () => {
     const parked = new Parked();
     const [a, b] = [job('a'), job('b')] as [Job, Job];
-    parked.park(a, [{ namespace: 1, key: 'k' }], 10);
-    parked.park(b, [{ namespace: 1, key: 'other' }], 10);
-    parked.park(a, [{ namespace: 1, key: 'other' }], 10);
+    parked.park(a, [{ namespace: 1, key: 'k' }]);
+    parked.park(b, [{ namespace: 1, key: 'other' }]);
+    parked.park(a, [{ namespace: 1, key: 'other' }]);
     assert.deepEqual([told(parked.jobsOf(1, 'k')), told(parked.jobsOf(1, 'other'))], [[], ['b', 'a']]);
     assert.equal(parked.hasWaiters(1, 'k'), false);
   });
 
   it('do not mix namespaces', () => {
     const parked = new Parked();
-    parked.park(job('a'), [{ namespace: 1, key: '2:k' }], 10);
-    parked.park(job('b'), [{ namespace: 12, key: ':k' }], 10);
+    parked.park(job('a'), [{ namespace: 1, key: '2:k' }]);
+    parked.park(job('b'), [{ namespace: 12, key: ':k' }]);
     assert.deepEqual(
       [parked.waitersBefore(null, 1, '2:k'), parked.waitersBefore(null, 12, ':k'), parked.waitersBefore(null, 1, 'k')],
       [1, 1, 0],
@@ -47,7 +45,7 @@ describe('parked requests', () => {
   it('are counted as far as they came before who asks', () => {
     const parked = new Parked();
     const [a, b, c] = [job('a'), job('b'), job('c')] as [Job, Job, Job];
-    for (const one of [a, b]) parked.park(one, [{ namespace: 1, key: 'k' }], 10);
+    for (const one of [a, b]) parked.park(one, [{ namespace: 1, key: 'k' }]);
     assert.deepEqual(
       [a, b, c, null].map((one) => parked.waitersBefore(one, 1, 'k')),
       [0, 1, 2, 2],
@@ -57,24 +55,17 @@ describe('parked requests', () => {
   it('leave their queue once', () => {
     const parked = new Parked();
     const a = job('a');
-    parked.park(a, [{ namespace: 1, key: 'k' }], 10);
+    parked.park(a, [{ namespace: 1, key: 'k' }]);
     assert.deepEqual([parked.unpark(a), parked.unpark(a), parked.count], [true, false, 0]);
-  });
-
-  it('are all returned at the end', () => {
-    const parked = new Parked();
-    for (const name of ['a', 'b']) parked.park(job(name), [{ namespace: 1, key: name }], 10);
-    assert.deepEqual(told(parked.clear()), ['a', 'b']);
-    assert.deepEqual([parked.count, parked.hasWaiters(1, 'a')], [0, false]);
   });
 
   it('stand in the queues of several keys, and leave all of them', () => {
     const parked = new Parked();
     const [a, b] = [job('a'), job('b')] as [Job, Job];
     const keys = ['k', 'l'].map((key) => ({ namespace: 1, key }));
-    parked.park(a, keys, 10, 'list');
-    parked.park(b, keys, 10, 'list');
-    parked.park(a, keys.slice(1), 20);
+    parked.park(a, keys, 'list');
+    parked.park(b, keys, 'list');
+    parked.park(a, keys.slice(1));
     assert.deepEqual(
       [told(parked.jobsOf(1, 'k')), told(parked.jobsOf(1, 'l'))],
       [
@@ -95,9 +86,9 @@ describe('parked requests', () => {
       { namespace: 1, key: 'k' },
       { namespace: 1, key: 'l' },
     ];
-    parked.park(a, [k], 10);
-    parked.park(b, [l, k], 10);
-    parked.park(a, [l, k], 10);
+    parked.park(a, [k]);
+    parked.park(b, [l, k]);
+    parked.park(a, [l, k]);
     assert.deepEqual(
       [told(parked.jobsOf(1, 'k')), told(parked.jobsOf(1, 'l')), parked.entryCount],
       [['a', 'b'], ['b', 'a'], 4],
@@ -109,18 +100,18 @@ describe('parked requests', () => {
     const parked = new Parked();
     const [a, b] = [job('a'), job('b')] as [Job, Job];
     const keys = [{ namespace: 1, key: 'k' }];
-    parked.park(a, keys, 10, 'list');
+    parked.park(a, keys, 'list');
     assert.deepEqual(
       [parked.isAwaited(a, 'list'), parked.isAwaited(a, 'zset'), parked.isAwaited(a, null)],
       [true, false, false],
     );
     assert.deepEqual([parked.isAnyAwaited('list'), parked.isAnyAwaited(null)], [true, false]);
-    parked.park(b, keys, 10);
+    parked.park(b, keys);
     assert.deepEqual(
       [parked.isAwaited(b, 'zset'), parked.isAwaited(b, null), parked.isAnyAwaited(null)],
       [true, true, true],
     );
-    parked.park(b, keys, 10, 'zset');
+    parked.park(b, keys, 'zset');
     assert.equal(parked.isAnyAwaited(null), false);
   });
 });

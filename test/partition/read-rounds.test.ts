@@ -6,7 +6,7 @@ import type { Job } from '../../src/partition/evaluate/job.ts';
 import { ReadRounds } from '../../src/partition/leader/read-rounds.ts';
 
 function job(name: string, observedIndex = 0): Job {
-  return { name, observedIndex } as unknown as Job;
+  return { name, observedIndex, state: 'answered' } as unknown as Job;
 }
 
 function released(rounds: ReadRounds, commitIndex = 0): string[] {
@@ -65,18 +65,24 @@ describe('read rounds', () => {
     rounds.addConfirmed(job('leased', 4));
     assert.deepEqual(released(rounds, 4), ['early', 'leased']);
     assert.deepEqual(released(rounds, 5), ['late']);
-    assert.ok(rounds.isEmpty);
+    assert.deepEqual(rounds.jobs(), []);
   });
 
-  it('give up single reads in every state, and all of them at the end', () => {
+  it('drop a read that was refused, also if the entry that it saw never commits', () => {
+    const rounds = new ReadRounds();
+    rounds.addConfirmed(Object.assign(job('refused', 9), { state: 'outside' }));
+    assert.deepEqual([released(rounds), rounds.jobs()], [[], []]);
+  });
+
+  it('list the reads in every state, and give up all of them at the end', () => {
     const rounds = new ReadRounds();
     rounds.add(job('in a round'));
     rounds.startRound(0, false);
     rounds.add(job('waiting'));
     rounds.addConfirmed(job('observing', 9));
     const nameOf = (one: Job): string => (one as unknown as { name: string }).name;
-    assert.deepEqual(rounds.remove((one) => nameOf(one) === 'in a round').map(nameOf), ['in a round']);
-    assert.deepEqual(rounds.clear().map(nameOf), ['observing', 'waiting']);
-    assert.ok(rounds.isEmpty);
+    assert.deepEqual(rounds.jobs().map(nameOf), ['observing', 'in a round', 'waiting']);
+    rounds.clear();
+    assert.deepEqual(rounds.jobs(), []);
   });
 });

@@ -235,10 +235,10 @@ describe('a request that waits for keys of several partitions', () => {
   });
 
   it('is refused, and waits nowhere, if one partition has no room for it', async () => {
-    const { waits } = world.leader(2).leaderState;
+    const { waits, waitTable } = world.leader(2).leaderState;
     Object.defineProperty(waits, 'isFull', { get: () => true });
     const waiter = await wait('BLPOP', '1a', '2b', '0');
     assert.match(waiter.reply, /^-TRYAGAIN .*too many requests are waiting/);
-    assert.deepEqual([world.leader(1).leaderState.waits.isEmpty, waits.isEmpty], [true, true]);
+    assert.deepEqual([world.leader(1).leaderState.waitTable.isEmpty, waitTable.isEmpty], [true, true]);
   });
 });

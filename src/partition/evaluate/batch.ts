@@ -269,15 +269,6 @@ export class Batch {
     this.#mustLeave = true;
   }
 
-  /** Removes and returns the jobs that match `isDue`. Their changes stay and become an entry even if no job is left. */
-  removeJobs(isDue: (job: Job) => boolean): readonly Job[] {
-    const removed = this.jobs.filter(isDue);
-    if (removed.length === 0) return removed;
-    this.jobs = this.jobs.filter((job) => !isDue(job));
-    this.#mustLeave = true;
-    return removed;
-  }
-
   countChange(namespace: Namespace, change: number): void {
     this.#countChanges[namespace] = (this.#countChanges[namespace] ?? 0) + change;
   }

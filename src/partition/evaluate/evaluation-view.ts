@@ -45,7 +45,7 @@ import { hasAllSlots } from '../records/splits.ts';
 import type { Batch } from './batch.ts';
 import { CommitClock } from './commit-clock.ts';
 import type { EvaluationContext } from './evaluation-context.ts';
-import { WrongPartition, RangeNotResident, RequestAborted, WaitForKeys } from './evaluation-interrupts.ts';
+import { WrongPartition, Suspend, RequestAborted, untilChanged } from './evaluation-interrupts.ts';
 import { KeyChanges } from './key-changes.ts';
 import { Outbox } from './outbox.ts';
 import type { PreparedChanges } from './prepared-changes.ts';
@@ -428,7 +428,7 @@ export class EvaluationView implements View {
     this.countsLookups = false;
     const page = this.#context.scans.next(request, this.nowMs);
     this.countsLookups = countsLookups;
-    if (page === undefined) throw new RangeNotResident(request);
+    if (page === undefined) throw new Suspend({ kind: 'range', request });
     this.#observeAll();
     return page;
   }
@@ -654,7 +654,7 @@ export class EvaluationView implements View {
   // Waiting
 
   waitFor(keys: readonly KeyName[], deadlineMs: number, type: CollectionType | null = null): never {
-    throw new WaitForKeys(keys, deadlineMs, type);
+    throw untilChanged(keys, deadlineMs, type);
   }
 
   waiterCount(namespace: Namespace, key: string): number {

@@ -27,13 +27,7 @@ import { msOfTimestamp } from '../../base/hlc.ts';
 import type { LogIndex, Timestamp } from '../../base/ids.ts';
 import type { Clock } from '../../base/platform.ts';
 import { slotOfKey, slotOfPrefix } from '../../base/slots.ts';
-import {
-  NotResident,
-  type PastKey,
-  type PastView,
-  type ScanPage,
-  type ScanRequest,
-} from '../../commands/framework/view.ts';
+import { type PastKey, type PastView, type ScanPage, type ScanRequest } from '../../commands/framework/view.ts';
 import { fail, historyGone, historyTooLong } from '../../resp/errors.ts';
 import { ErrorReply, ReplyError } from '../../resp/reply.ts';
 import type { DataSnapshot, DataStore } from '../../storage/data/types.ts';
@@ -53,6 +47,7 @@ import type { KeyRevision, RevisionValues } from '../records/past-changes-codec.
 import { flushedBefore, flushesOf, type PartitionState } from '../records/partition-state.ts';
 import type { RecordReader } from '../records/record-reader.ts';
 import { isSameRequest } from '../records/scanner.ts';
+import { Suspend } from './evaluation-interrupts.ts';
 import type { EvaluationView } from './evaluation-view.ts';
 import type { Job } from './job.ts';
 import type { NewestKey } from './stored-keys.ts';
@@ -86,19 +81,6 @@ type BackupRead = (source: BackupSource) => Promise<BackupPage>;
 
 /** By `revisionName`. */
 type RevisionsRead = Map<string, string | null>;
-
-/** The evaluation must wait until earlier versions were read. */
-export class PastNotRead extends NotResident {
-  override readonly kind = 'past';
-  readonly request: PastRequest;
-  /** LevelDB must hold this entry before the read. */
-  readonly settledIndex: LogIndex;
-  constructor(request: PastRequest, settledIndex: LogIndex) {
-    super();
-    this.request = request;
-    this.settledIndex = settledIndex;
-  }
-}
 
 export interface HistoryHost {
   readonly clock: Clock;
@@ -166,7 +148,7 @@ export class HistoryReads implements PastView {
   }
 
   /** Reads the versions that the job's last evaluation lacked. Rejects if the data is damaged. */
-  async load(job: Job, { request, settledIndex }: PastNotRead): Promise<void> {
+  async #load(job: Job, request: PastRequest, settledIndex: LogIndex): Promise<void> {
     const answers = this.#answersOf(job);
     // `settledIndex` may include changes of the evaluation itself. They were undone, and no entry may come for them.
     await this.reached(Math.min(settledIndex, this.#view.evaluatedIndex));
@@ -373,8 +355,9 @@ export class HistoryReads implements PastView {
     return namespaceAt(databases, namespace, at) ?? fail(historyGone(at, databases.earlierSwap));
   }
 
-  #missing(request: PastRequest, at: Timestamp = Number.MAX_SAFE_INTEGER): PastNotRead {
-    return new PastNotRead(request, this.#view.settledIndex(at));
+  #missing(request: PastRequest, at: Timestamp = Number.MAX_SAFE_INTEGER): Suspend {
+    const settledIndex = this.#view.settledIndex(at);
+    return new Suspend({ kind: 'read', read: (job) => this.#load(job, request, settledIndex) });
   }
 
   #answersOf(job: Job): Answers {

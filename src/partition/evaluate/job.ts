@@ -2,12 +2,14 @@
  * One request to a partition. The entry node creates it for local work, the link for forwarded work. The same object
  * passes through evaluation, the batch and the answer.
  */
+import { AssertionFailure } from '../../base/assert.ts';
 import type { LogIndex, NodeId, Timestamp } from '../../base/ids.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import { TAKES } from '../../commands/framework/key-uses.ts';
 import type { Protocol, Reply } from '../../resp/reply.ts';
 import type { Namespace } from '../../values/value.ts';
 import type { RequestId } from '../records/entry-format.ts';
+import { type JobState, mayFollow } from './job-state.ts';
 
 export interface JobCall {
   readonly command: DataCommand;
@@ -84,14 +86,13 @@ export class Job implements RequestId {
   waits = 0;
   /** Data that those evaluations have left for the next one: see View. */
   remembered = '';
-  /** Evaluations that ended in waiting for a transaction. */
-  lockWaits = 0;
-  /** True if it waits until no transaction is prepared: see KeyLocked. */
+  /** True if it waits until no transaction is prepared: see ReleaseNeed. */
   waitsForAll = false;
   /** Partition time of the first evaluation, at any leader; 0 before the first one here. */
   firstRunMs = 0;
   /** Evaluations that ended because data had to be loaded. */
   loads = 0;
+  #state: JobState = 'outside';
 
   constructor(fields: {
     readonly owner: JobOwner;
@@ -113,6 +114,21 @@ export class Job implements RequestId {
     this.node = fields.node;
     this.epoch = fields.epoch;
     this.counter = fields.counter;
+  }
+
+  get state(): JobState {
+    return this.#state;
+  }
+
+  enter(state: JobState): void {
+    if (!mayFollow(state, this.#state)) throw new AssertionFailure(`a job that is ${this.#state} becomes ${state}`);
+    this.#state = state;
+  }
+
+  /** The leader is done with the job: see JobOwner. */
+  complete(reply: Reply, index: LogIndex): void {
+    this.enter('outside');
+    this.owner.complete(this, reply, index);
   }
 
   /** Size of the arguments of all its commands. */

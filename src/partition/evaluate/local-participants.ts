@@ -27,7 +27,7 @@ import { decisionKey, lastSlotIn, type OpenDecision, type StoredTransactions } f
 import type { Intent } from '../records/transaction-messages.ts';
 import type { CommitClock } from './commit-clock.ts';
 import type { EvaluationContext } from './evaluation-context.ts';
-import { WrongPartition, KeyLocked } from './evaluation-interrupts.ts';
+import { type Suspend, untilReleased, WrongPartition } from './evaluation-interrupts.ts';
 import { elementRecords } from './record-writer.ts';
 import type { ResidentKey, ResidentTable } from './resident.ts';
 
@@ -89,11 +89,11 @@ export class LocalParticipants {
   }
 
   // -------------------------------------------------------------------------------------------------------------
-  // Waiting for others: all of these throw KeyLocked
+  // Waiting for others: all of these throw Suspend
 
   pass(lock: KeyLock, isWrite: boolean): void {
-    if (!lock.admits(this.own, isWrite)) throw new KeyLocked(lock);
-    if (!lock.mayTake(this.own) && this.#context.waits.isTaking) throw new KeyLocked(lock);
+    if (!lock.admits(this.own, isWrite)) throw untilReleased(lock);
+    if (!lock.mayTake(this.own) && this.#context.waits.isTaking) throw untilReleased(lock);
   }
 
   /** Checks the lock of a key that is not in memory. */
@@ -111,7 +111,7 @@ export class LocalParticipants {
 
   /** Waits while a transaction holds the partition exclusively. */
   passExclusiveHolder(): void {
-    if (this.locks.exclusiveHolder !== null) throw new KeyLocked(ALL_PARTICIPANTS);
+    if (this.locks.exclusiveHolder !== null) throw untilReleased(ALL_PARTICIPANTS);
   }
 
   /**
@@ -120,21 +120,21 @@ export class LocalParticipants {
    */
   passAll(): void {
     const own = this.own?.isPrepared === true ? 1 : 0;
-    if (this.locks.preparedCount > own) throw new KeyLocked(ALL_PARTICIPANTS, true);
+    if (this.locks.preparedCount > own) throw untilReleased(ALL_PARTICIPANTS, true);
   }
 
   /**
    * A new participant must not overtake requests that wait until none is prepared. Returns how to wait for them, or
    * null.
    */
-  obstacleOfNew(): KeyLocked | null {
-    return this.isClosed || this.#context.waits.isAllAwaited() ? new KeyLocked(ALL_PARTICIPANTS) : null;
+  obstacleOfNew(): Suspend | null {
+    return this.isClosed || this.#context.waits.isAllAwaited() ? untilReleased(ALL_PARTICIPANTS) : null;
   }
 
   /** The wait for a key that is not free: for its lock, or for all participants that may hold it. */
-  obstacleOf(name: KeyName): KeyLocked {
+  obstacleOf(name: KeyName): Suspend {
     const isKey = this.locks.find(name.namespace, name.key)?.isHeld === true;
-    return isKey ? new KeyLocked(name) : new KeyLocked(ALL_PARTICIPANTS, isPartitionLock(name));
+    return isKey ? untilReleased(name) : untilReleased(ALL_PARTICIPANTS, isPartitionLock(name));
   }
 
   // -------------------------------------------------------------------------------------------------------------

@@ -8,7 +8,7 @@ import { mustHaveHeadroom } from '../../commands/framework/capacity.ts';
 import { takeSteps, Unfinished } from '../../commands/framework/steps.ts';
 import type { Savepoint, View } from '../../commands/framework/view.ts';
 import { NULL_ARRAY, type Reply, ReplyError, bulkBytes } from '../../resp/reply.ts';
-import { WaitForKeys } from './evaluation-interrupts.ts';
+import { isSuspend } from './evaluation-interrupts.ts';
 import type { JobCall, JobTransaction } from './job.ts';
 
 /** Answers as EXEC does. A command that fails changes nothing and does not undo the others. May throw Unfinished. */
@@ -56,7 +56,7 @@ function failed(view: View, savepoint: Savepoint, thrown: unknown): Reply {
     return thrown.reply;
   }
   // Within EXEC, a blocking command answers as if it had timed out.
-  if (thrown instanceof WaitForKeys) {
+  if (isSuspend(thrown, 'change')) {
     view.rollback(savepoint);
     return null;
   }

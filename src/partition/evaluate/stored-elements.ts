@@ -11,7 +11,7 @@ import { LargeCollection } from '../../values/collections/large.ts';
 import { scoreIndexOf } from '../../values/collections/score-index.ts';
 import { countsOf, mayOrderPart, partialOrderOf } from '../../values/collections/stored-order.ts';
 import type { EvaluationContext, EvaluationHost } from './evaluation-context.ts';
-import { ElementsNotResident } from './evaluation-interrupts.ts';
+import { Suspend } from './evaluation-interrupts.ts';
 import type { ResidentKey, ResidentTable } from './resident.ts';
 
 /** Maximum number of elements whose index is built within the evaluation: about 5 ms. */
@@ -48,13 +48,13 @@ export class StoredElements {
     // A load under way may have read elements that were removed since: their absence must be remembered.
     const mayForget = collection.isForgetful && resident.pinCount === 0;
     const forgets = mayForget && collection.forgetAbsent(resident.changedIndex, this.#host.appliedIndex);
-    if (collection.isForgetful && !forgets) throw new ElementsNotResident(resident);
+    if (collection.isForgetful && !forgets) throw new Suspend({ kind: 'elements', name: resident, wanted: null });
     if (this.get(resident, name) === undefined) collection.admitAbsence(name);
     return collection;
   }
 
   /**
-   * The collection with all of its elements, or with the subset that is wanted. Throws ElementsNotResident if that
+   * The collection with all of its elements, or with the subset that is wanted. Throws Suspend if that
    * takes long: some must be read, or the index of many must be built.
    */
   all(resident: ResidentKey, wanted?: WantedElements): LargeCollection {
@@ -70,7 +70,7 @@ export class StoredElements {
     else if (wanted !== undefined) isReady = collection.page(wanted.cursor, wanted.count) !== undefined;
     // A new index is charged in full, although the command has yet to build it.
     if (collection.index !== index) this.#residents.charge(resident);
-    if (!isReady) throw new ElementsNotResident(resident, wanted);
+    if (!isReady) throw new Suspend({ kind: 'elements', name: resident, wanted: wanted ?? null });
     return collection;
   }
 }

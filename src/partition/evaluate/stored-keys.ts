@@ -9,7 +9,7 @@ import type { Namespace, Value } from '../../values/value.ts';
 import type { LoadedKey, RecordReader } from '../records/record-reader.ts';
 import type { CommitClock } from './commit-clock.ts';
 import type { EvaluationContext } from './evaluation-context.ts';
-import { KeyNotResident } from './evaluation-interrupts.ts';
+import { Suspend } from './evaluation-interrupts.ts';
 import type { ChangedState } from './key-changes.ts';
 import type { ResidentKey, ResidentTable } from './resident.ts';
 import type { Namespaces } from './namespaces.ts';
@@ -57,14 +57,14 @@ export class StoredKeys {
     this.#absentKey = key;
   }
 
-  /** Loads the key if it exists. Throws KeyNotResident if it is too long to be read at once. */
+  /** Loads the key if it exists. Throws Suspend if it is too long to be read at once. */
   load(namespace: Namespace, key: string): ResidentKey | undefined {
     const loaded = this.#read(namespace, key);
     if (loaded === undefined || loaded.timestamp <= this.#namespaces.flushedAt(namespace)) {
       this.knownAbsent(namespace, key);
       return undefined;
     }
-    if (loaded.value === null) throw new KeyNotResident(namespace, key);
+    if (loaded.value === null) throw new Suspend({ kind: 'key', name: { namespace, key } });
     return this.admit(namespace, key, loaded.value, loaded);
   }
 

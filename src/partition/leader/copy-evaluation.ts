@@ -16,7 +16,8 @@ import { RequestAborted } from '../evaluate/evaluation-interrupts.ts';
 import { CopiedKeys } from '../evaluate/overlay/copied-keys.ts';
 import { Overlay } from '../evaluate/overlay/overlay.ts';
 import type { Job, JobCall } from '../evaluate/job.ts';
-import type { LeaderState } from './leader-state.ts';
+import type { Evaluator } from './evaluator.ts';
+import type { LeaderHost } from './leader-host.ts';
 
 /** Items of an answer that are encoded between two points at which the work may pause. */
 const ITEMS_PER_STEP = 500;
@@ -24,6 +25,7 @@ const ITEMS_PER_STEP = 500;
 const LONG_COUNT = 5_000;
 
 export interface CopyEvaluation {
+  readonly host: Pick<LeaderHost, 'log' | 'group'>;
   readonly call: JobCall;
   /** Further work on the copies after the command has run. */
   readonly prepare?: (view: Overlay<CopiedKeys>) => InSteps<void>;
@@ -42,13 +44,13 @@ export type CopyOutcome =
   | 'failed';
 
 export function* evaluateOnCopies(
-  leaderState: LeaderState,
+  evaluator: Evaluator,
   job: Job,
-  { call, prepare }: CopyEvaluation,
+  { host, call, prepare }: CopyEvaluation,
 ): InSteps<CopyOutcome> {
   let view: Overlay<CopiedKeys> | null = null;
   try {
-    view = new Overlay(copyKeys(leaderState, job, call));
+    view = new Overlay(copyKeys(evaluator, job, call));
     view.protocol = job.protocol;
     view.mayPause = true;
     yield;
@@ -58,7 +60,7 @@ export function* evaluateOnCopies(
   } catch (thrown) {
     if (isExpected(thrown)) return view === null ? 'unavailable' : 'unfit';
     if (thrown instanceof AssertionFailure) throw thrown;
-    const { log, group } = leaderState.host;
+    const { log, group } = host;
     log.error('evaluation failed', { group, command: call.command.name, error: thrown });
     return 'failed';
   }
@@ -69,9 +71,9 @@ function isExpected(thrown: unknown): boolean {
   return [NotResident, ReplyError, RequestAborted, ReplicaDamaged].some((kind) => thrown instanceof kind);
 }
 
-function copyKeys(leaderState: LeaderState, job: Job, call: JobCall): CopiedKeys {
-  const { view } = leaderState;
-  leaderState.beginInBackground();
+function copyKeys(evaluator: Evaluator, job: Job, call: JobCall): CopiedKeys {
+  const { view } = evaluator;
+  evaluator.beginInBackground();
   view.isNoTouch = job.isNoTouch;
   let copies: CopiedKeys;
   try {
@@ -82,7 +84,7 @@ function copyKeys(leaderState: LeaderState, job: Job, call: JobCall): CopiedKeys
   }
   job.observedIndex = view.observedIndex;
   // The look-ups have deleted keys that had expired.
-  if (view.hasChanged) leaderState.keepChanges();
+  if (view.hasChanged) evaluator.keepChanges();
   return copies;
 }
 

@@ -12,28 +12,26 @@ import type { Namespace } from '../../values/value.ts';
 import type { EvaluationView } from '../evaluate/evaluation-view.ts';
 import type { ResidentKey } from '../evaluate/resident.ts';
 import { EXPIRED_PER_CYCLE_MAX } from '../limits.ts';
+import type { Evaluator } from './evaluator.ts';
 import { ExpiryHeap } from './expiry-heap.ts';
+import type { LeaderHost } from './leader-host.ts';
 import type { LeaderTime } from './leader-time.ts';
-import type { LeaderState } from './leader-state.ts';
 
 /** Pause before elements of a key are looked at again, in ms. */
 const BACKED_UP_PAUSE_MS = 100;
 
 export class Expiries {
-  readonly #leaderState: LeaderState;
+  readonly #host: LeaderHost;
+  readonly #evaluator: Evaluator;
   readonly #time: LeaderTime;
   readonly #heap: ExpiryHeap;
 
-  constructor(leaderState: LeaderState, time: LeaderTime) {
-    this.#leaderState = leaderState;
+  constructor(host: LeaderHost, evaluator: Evaluator, time: LeaderTime) {
+    this.#host = host;
+    this.#evaluator = evaluator;
     this.#time = time;
-    const { residents } = leaderState.view;
+    const { residents } = evaluator.view;
     this.#heap = new ExpiryHeap((resident) => residents.get(resident.namespace, resident.key) === resident);
-  }
-
-  /** Earliest time at which a key may expire, on the partition's clock; Infinity if none does. */
-  get nextMs(): number {
-    return this.#heap.nextMs;
   }
 
   /** The key was given an expiry earlier than its scheduled one. */
@@ -53,7 +51,7 @@ export class Expiries {
    * deletes them again.
    */
   deleteAgain(): void {
-    const { view } = this.#leaderState;
+    const { view } = this.#evaluator;
     view.countsLookups = false;
     this.#deleteEach([...view.expired]);
   }
@@ -64,7 +62,7 @@ export class Expiries {
    * no expired key.
    */
   deleteSeen(): LogIndex {
-    const { view } = this.#leaderState;
+    const { view } = this.#evaluator;
     const { expired } = view;
     const { own } = view.participants;
     if (expired.length === 0) return 0;
@@ -73,7 +71,7 @@ export class Expiries {
     view.participants.own = own;
     this.#deleteEach(expired);
     const index = view.evaluatedIndex;
-    if (view.hasChanged) this.#leaderState.keepChanges();
+    if (view.hasChanged) this.#evaluator.keepChanges();
     return index;
   }
 
@@ -82,20 +80,26 @@ export class Expiries {
    * order, those changes must go into an earlier entry.
    */
   #begin(): void {
-    const { batch, host } = this.#leaderState;
-    if (host.eventDemand.classes !== 0 && batch.jobs.length > 0) this.#leaderState.closeBatch();
-    this.#leaderState.beginInBackground();
+    const { batch } = this.#evaluator;
+    if (this.#host.eventDemand.classes !== 0 && batch.jobs.length > 0) this.#evaluator.closeBatch();
+    this.#evaluator.beginInBackground();
   }
 
   #deleteEach(expired: EvaluationView['expired']): void {
-    const { view } = this.#leaderState;
+    const { view } = this.#evaluator;
     for (const { namespace, key } of expired)
       if (view.residents.get(namespace, key) !== undefined) view.peek(namespace, key);
   }
 
-  /** Deletes the keys and elements that have expired. */
-  deleteDue(): void {
-    const { view, host, locks } = this.#leaderState;
+  /** Deletes the keys and elements that have expired, and asks to be woken for the next. */
+  runDue(): void {
+    if (this.#heap.nextMs <= this.#host.time.now()) this.#deleteDue();
+    this.#time.wakeAtTime(this.#heap.nextMs);
+  }
+
+  #deleteDue(): void {
+    const { view } = this.#evaluator;
+    const { locks } = view.participants;
     this.#begin();
     for (let count = 0; count < EXPIRED_PER_CYCLE_MAX; ) {
       const resident = this.#heap.takeDue(view.nowMs);
@@ -103,11 +107,11 @@ export class Expiries {
       const before = elementCount(resident);
       if (locks.exclusiveHolder !== null || resident.lock?.admits(null, true) === false) this.#heap.hold(resident);
       // Any number of elements may have expired at once: while the log is full, they wait.
-      else if (host.isBackedUp && before > 0) this.#heap.add(resident, view.nowMs + BACKED_UP_PAUSE_MS);
+      else if (this.#host.isBackedUp && before > 0) this.#heap.add(resident, view.nowMs + BACKED_UP_PAUSE_MS);
       else view.peek(resident.namespace, resident.key);
       count += resident.value === undefined ? 1 : Math.max(1, before - elementCount(resident));
     }
-    if (view.hasChanged) this.#leaderState.keepChanges();
+    if (view.hasChanged) this.#evaluator.keepChanges();
   }
 
   /** Average time to live of a namespace's keys, in ms, from an even sample of those in memory. */

@@ -7,7 +7,7 @@ import { INFLIGHT_BATCHES_MAX, INFLIGHT_LARGE_BATCHES_MAX, LARGE_BATCH_BYTES } f
 
 interface InflightBatch {
   readonly index: LogIndex;
-  jobs: Job[];
+  readonly jobs: readonly Job[];
   readonly bytes: number;
 }
 
@@ -40,26 +40,12 @@ export class Inflight {
     while (this.#batches.length > 0 && (this.#batches[0] as InflightBatch).index <= index) {
       const batch = this.#batches.shift() as InflightBatch;
       this.#bytes -= batch.bytes;
-      for (const job of batch.jobs) job.owner.complete(job, job.reply, batch.index);
+      for (const job of batch.jobs) if (job.state === 'answered') job.complete(job.reply, batch.index);
     }
   }
 
-  /** Removes and returns the jobs that match `isDue`; their changes stay. */
-  remove(isDue: (job: Job) => boolean): readonly Job[] {
-    const removed: Job[] = [];
-    for (const batch of this.#batches) {
-      if (!batch.jobs.some(isDue)) continue;
-      removed.push(...batch.jobs.filter(isDue));
-      batch.jobs = batch.jobs.filter((job) => !isDue(job));
-    }
-    return removed;
-  }
-
-  /** Removes all jobs and returns them; their outcome is unknown. */
-  clear(): readonly Job[] {
-    const jobs = [...this.jobs()];
+  clear(): void {
     this.#batches = [];
     this.#bytes = 0;
-    return jobs;
   }
 }

@@ -11,6 +11,8 @@ import type { Job, JobCall } from '../evaluate/job.ts';
 import type { EventDemand } from '../evaluate/event-demand.ts';
 import { callSpec } from '../evaluate/steps/transaction-calls.ts';
 
+export const TOO_MANY_WAITING = 'too many requests are waiting';
+
 /**
  * A write that is repeated may have been applied by an earlier attempt, so its refusal must not say that nothing was
  * applied.
@@ -48,10 +50,6 @@ export function eventsOf(job: Job | null, demand: EventDemand): number {
   if (job === null) return classes;
   if (isInternal(job) && nameOf(job) !== callSpec.name) return classes & KEY_EVENTS.expired;
   return demand.takesEvents(job.node) ? classes : 0;
-}
-
-export function completeRead(job: Job): void {
-  job.owner.complete(job, job.reply, job.appliedAt);
 }
 
 export function nameOf(job: Job): string {

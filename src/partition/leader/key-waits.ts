@@ -1,54 +1,51 @@
 /**
- * Requests that wait for keys at a partition's leader: for a key to change (blocking commands, lock queues), or for a
- * distributed transaction to release it. They are evaluated again when that happens, or when they time out.
+ * Decides which blocked request is woken next. A request is blocked until a key changes (blocking commands, lock
+ * queues), or until a cross-partition transaction releases it.
  *
- * Invariants:
- * - Waiting requests are woken between evaluations only, one after the other, in the order of the queue: an earlier one
- *   may change the key so that the next must go on waiting.
- * - Evaluating any of them may end the leader state, or the wait of later ones.
+ * Requests are woken one at a time, between evaluations, in the order of the key's queue: an earlier one may change the
+ * key so that the next must go on waiting.
  */
+import { Queue } from '../../base/queue.ts';
 import { isCollection } from '../../values/codec.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
 import { DATABASE_COUNT, type Namespace } from '../../values/value.ts';
-import type { KeyLocked, WaitForKeys } from '../evaluate/evaluation-interrupts.ts';
+import type { ChangeNeed, ReleaseNeed } from '../evaluate/evaluation-interrupts.ts';
 import type { Job } from '../evaluate/job.ts';
+import type { ResidentTable } from '../evaluate/resident.ts';
 import { LOCK_GRACE_TIMEOUTS, PARKED_REQUESTS_MAX } from '../limits.ts';
-import { ALL_PARTICIPANTS, type KeyName } from '../records/key-locks.ts';
-import type { Expiries } from './expiries.ts';
-import { refusalOf } from './job-refusals.ts';
-import { Parked } from './parked.ts';
-import type { SessionOrders } from './session-orders.ts';
-import type { LeaderTime } from './leader-time.ts';
-import type { LeaderState } from './leader-state.ts';
+import { ALL_PARTICIPANTS, type KeyLocks, type KeyName } from '../records/key-locks.ts';
+import { refusalOf, TOO_MANY_WAITING } from './job-refusals.ts';
 import type { LeaderHost } from './leader-host.ts';
+import { Parked } from './parked.ts';
+import type { JobHolder, WaitTable } from './wait-table.ts';
 
-interface Woken extends KeyName {
+interface ChangedKey extends KeyName {
   /** The name may stand for another key now: its waiters must check again. */
   readonly isMoved?: true;
 }
 
-export class KeyWaits {
+interface KeyWaitsParts {
+  readonly waitTable: WaitTable;
+  readonly residents: ResidentTable;
+  readonly locks: KeyLocks;
+  /** Called when a transaction has released a key. */
+  readonly onRelease: () => void;
+}
+
+export class KeyWaits implements JobHolder {
   readonly parked = new Parked();
   readonly #host: LeaderHost;
-  readonly #leaderState: LeaderState;
-  readonly #time: LeaderTime;
-  readonly #sessionOrders: SessionOrders;
-  readonly #expiries: Expiries;
-  readonly #toWake: Woken[] = [];
-  #isWaking = false;
+  readonly #parts: KeyWaitsParts;
+  /** The waiters of the first key are being woken. */
+  readonly #changed = new Queue<ChangedKey>();
+  /** Those of its waiters that are left; null before the first is woken. */
+  #waking: Iterator<Job, undefined> | null = null;
   /** The job that is being evaluated, or was evaluated last. */
   #job: Job | null = null;
 
-  constructor(
-    host: LeaderHost,
-    leaderState: LeaderState,
-    around: { readonly time: LeaderTime; readonly sessionOrders: SessionOrders; readonly expiries: Expiries },
-  ) {
+  constructor(host: LeaderHost, parts: KeyWaitsParts) {
     this.#host = host;
-    this.#leaderState = leaderState;
-    this.#time = around.time;
-    this.#sessionOrders = around.sessionOrders;
-    this.#expiries = around.expiries;
+    this.#parts = parts;
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -73,132 +70,114 @@ export class KeyWaits {
   // -------------------------------------------------------------------------------------------------------------
   // Waking
 
-  /** The next `wake` wakes the requests that wait for the key. */
-  touched(name: Woken): void {
-    if (this.parked.count !== 0 && this.parked.hasWaiters(name.namespace, name.key)) this.#toWake.push(name);
+  /** The requests that wait for the key will be woken. */
+  touched(name: ChangedKey): void {
+    if (this.parked.count === 0 || !this.parked.hasWaiters(name.namespace, name.key)) return;
+    this.#changed.push(name);
+    this.#host.wake();
   }
 
-  /** The next `wake` wakes all requests that wait for a key of a database, because the key may be another one now. */
+  /** All requests that wait for a key of a database will be woken, because the key may be another one now. */
   databasesSwapped(): void {
     for (const { namespace, key } of this.parked.keyNames()) {
-      if (namespace < DATABASE_COUNT) this.#toWake.push({ namespace, key, isMoved: true });
+      if (namespace < DATABASE_COUNT) this.touched({ namespace, key, isMoved: true });
     }
   }
 
-  /** A transaction has released the key. The deletion of expired keys may have waited for that, too. */
+  /** A transaction has released the key. */
   released(name: KeyName, isGrant = false): void {
-    const { residents } = this.#leaderState.view;
     // Its type is not known if it has left memory since.
-    if (isGrant && residents.get(name.namespace, name.key) === undefined) this.touched({ ...name, isMoved: true });
-    else this.touched(name);
-    this.#expiries.takeUpHeld();
+    const isUnknown = isGrant && this.#parts.residents.get(name.namespace, name.key) === undefined;
+    this.touched(isUnknown ? { ...name, isMoved: true } : name);
+    this.#parts.onRelease();
   }
 
-  wake(): void {
-    if (this.#isWaking || this.#toWake.length === 0) return;
-    this.#isWaking = true;
-    for (let next = this.#toWake.shift(); next !== undefined; next = this.#toWake.shift()) {
-      for (const job of this.parked.jobsOf(next.namespace, next.key)) {
-        // An earlier request of the queue may have ended the leader state or, through its session order, this job.
-        if (this.#leaderState.isOver) break;
-        // An earlier request may have taken what this one waits for, and there may be very many waiters.
-        const type = this.#typeOf(next);
-        if (next.isMoved !== true && !this.parked.isAnyAwaited(type)) break;
-        // Requests that only read a stream need not wait for those that take from it.
-        if (type !== 'stream' && this.#isGrant(next)) break;
-        const isAwaited = next.isMoved === true || this.parked.isAwaited(job, type);
-        if (isAwaited && this.parked.isParked(job) && !job.isCancelled) this.#leaderState.evaluate(job);
-      }
+  get hasWoken(): boolean {
+    return this.#changed.length !== 0;
+  }
+
+  /** The next request to evaluate because its key has changed; undefined if there is none. */
+  takeWoken(): Job | undefined {
+    for (let name = this.#changed.first; name !== undefined; name = this.#changed.first) {
+      this.#waking ??= this.parked.jobsOf(name.namespace, name.key).values();
+      const job = this.#nextWaiter(name, this.#waking);
+      if (job !== undefined) return job;
+      this.#changed.shift();
+      this.#waking = null;
     }
-    this.#isWaking = false;
+    return undefined;
+  }
+
+  #nextWaiter(name: ChangedKey, waiters: Iterator<Job, undefined>): Job | undefined {
+    // An earlier request may have taken what the others wait for, and there may be very many of them.
+    const type = this.#typeOf(name);
+    if (name.isMoved !== true && !this.parked.isAnyAwaited(type)) return undefined;
+    // Requests that only read a stream need not wait for those that take from it.
+    if (type !== 'stream' && this.#isGranted(name)) return undefined;
+    for (let job = waiters.next().value; job !== undefined; job = waiters.next().value) {
+      // A suspended request keeps its position, but only the end of its suspension continues it.
+      if (job.state !== 'blocked' && job.state !== 'ready') continue;
+      if (name.isMoved === true || this.parked.isAwaited(job, type)) return job;
+    }
+    return undefined;
   }
 
   /**
    * True if a request holds the key's grant. The others are woken when it has taken its element or released the grant.
    */
-  #isGrant({ namespace, key }: KeyName): boolean {
-    const { locks } = this.#leaderState;
+  #isGranted({ namespace, key }: KeyName): boolean {
+    const { locks } = this.#parts;
     return !locks.isEmpty && (locks.find(namespace, key)?.taker ?? null) !== null;
   }
 
   /** Type of the collection at a key that has just changed. */
   #typeOf({ namespace, key }: KeyName): CollectionType | null {
-    const value = this.#leaderState.view.residents.get(namespace, key)?.value;
+    const value = this.#parts.residents.get(namespace, key)?.value;
     return value !== undefined && isCollection(value) ? value.type : null;
-  }
-
-  /** Evaluates the requests that have timed out. */
-  endDue(): void {
-    if (this.parked.count === 0) return;
-    for (const job of this.parked.due(this.#host.time.now())) {
-      if (this.#leaderState.isOver) return;
-      // An earlier request may have woken this one.
-      if (this.parked.isParked(job)) this.#leaderState.evaluate(job);
-    }
   }
 
   // -------------------------------------------------------------------------------------------------------------
   // Waiting
 
   /**
-   * A distributed transaction holds a key: the job waits in the key's queue until its own deadline, and longer while
-   * long work makes progress. The grace period is limited, because the work may be unrelated, and two transactions may
-   * wait for each other.
+   * The job waits in the key's queue until its own deadline, and longer while long work makes progress. The grace
+   * period is limited, because the work may be unrelated, and two transactions may wait for each other.
    */
-  awaitRelease(job: Job, wait: KeyLocked): void {
-    const { clock, graceUntilMs, commandTimeoutMs } = this.#host;
+  awaitRelease(job: Job, { name, isForAll }: ReleaseNeed): void {
+    const { clock, graceUntilMs, commandTimeoutMs, time } = this.#host;
     const latestMs = job.deadlineMs + LOCK_GRACE_TIMEOUTS * commandTimeoutMs;
     const leftMs = Math.max(job.deadlineMs, Math.min(graceUntilMs, latestMs)) - clock.monotonicMs();
     if (leftMs <= 0) {
-      this.#leaderState.refuse(job, refusalOf(job, 'a transaction holds its keys'));
-      this.wake();
+      this.#parts.waitTable.refuse(job, refusalOf(job, 'a transaction holds its keys'));
       return;
     }
-    job.lockWaits++;
-    if (job.waitsForAll && !wait.isForAll) this.leave(job);
-    job.waitsForAll = wait.isForAll;
-    this.park(job, { keys: [wait], deadlineMs: this.#host.time.now() + Math.ceil(leftMs), type: null });
+    if (job.waitsForAll && !isForAll) this.finish(job);
+    job.waitsForAll = isForAll;
+    this.awaitChange(job, { keys: [name], deadlineMs: time.now() + Math.ceil(leftMs), type: null });
   }
 
-  /** `deadlineMs`: partition time at which it is evaluated again even if no key changes. */
-  park(job: Job, { keys, deadlineMs, type }: Pick<WaitForKeys, 'keys' | 'deadlineMs' | 'type'>): void {
-    if (job.isCancelled) {
-      this.#leaderState.finish(job);
-      return;
-    }
+  awaitChange(job: Job, { keys, deadlineMs, type }: Pick<ChangeNeed, 'keys' | 'deadlineMs' | 'type'>): void {
+    const { waitTable } = this.#parts;
     if (!this.parked.isParked(job) && this.isFull) {
-      this.#leaderState.refuse(job, refusalOf(job, 'too many requests are waiting'));
+      waitTable.refuse(job, refusalOf(job, TOO_MANY_WAITING));
       return;
     }
-    this.parked.park(job, keys, deadlineMs, type);
-    this.#time.wakeAtTime(deadlineMs);
-    this.#sessionOrders.hold(job.sessionOrder);
+    this.parked.park(job, keys, type);
+    waitTable.block(job, deadlineMs);
+    waitTable.addHolder(job, this);
   }
 
-  /** True if no request waits, for a key or behind others. */
-  get isEmpty(): boolean {
-    return this.parked.count + this.#sessionOrders.jobCount === 0;
-  }
-
-  /** True if no more requests may wait. */
+  /** True if no more requests may wait, for a key or behind others. */
   get isFull(): boolean {
-    return this.parked.entryCount + this.#sessionOrders.jobCount >= PARKED_REQUESTS_MAX;
+    return this.parked.entryCount + this.#parts.waitTable.behindCount >= PARKED_REQUESTS_MAX;
   }
 
-  /** Ends the job's wait for a key, or for all prepared participants. False if it did not wait. */
-  leave(job: Job): boolean {
-    if (job.waitsForAll) {
-      // Requests behind it may continue.
-      job.waitsForAll = false;
-      this.released(ALL_PARTICIPANTS);
-      this.#host.wake();
-    }
-    return this.parked.unpark(job);
-  }
-
-  /** Removes all waiting requests and returns them. */
-  clear(): readonly Job[] {
-    this.#toWake.length = 0;
-    return this.parked.clear();
+  /** Removes the job from its queues. */
+  finish(job: Job): void {
+    this.parked.unpark(job);
+    if (!job.waitsForAll) return;
+    // Requests behind it may continue.
+    job.waitsForAll = false;
+    this.released(ALL_PARTICIPANTS);
   }
 }

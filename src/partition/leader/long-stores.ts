@@ -14,18 +14,18 @@ import { changesTooLarge, INTERNAL_ERROR } from '../../resp/errors.ts';
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import { CopyChanges } from '../evaluate/overlay/copy-changes.ts';
 import type { Overlay } from '../evaluate/overlay/overlay.ts';
-import { ElementsNotResident } from '../evaluate/evaluation-interrupts.ts';
 import type { Job, JobCall } from '../evaluate/job.ts';
 import { elementRecords } from '../evaluate/record-writer.ts';
 import { STAGED_WRITES_BYTES_MAX } from '../limits.ts';
 import type { StagedWrites } from './staged-writes.ts';
-import type { BackgroundTasks } from './background-tasks.ts';
+import type { Scheduler } from './scheduler.ts';
 import { evaluateOnCopies } from './copy-evaluation.ts';
 import { isStep } from './job-refusals.ts';
 import type { DiskReads } from './disk-reads.ts';
 import { largeOf } from './long-reads.ts';
 import type { LeaderHost } from './leader-host.ts';
-import type { LeaderState } from './leader-state.ts';
+import type { Evaluator } from './evaluator.ts';
+import type { WaitTable } from './wait-table.ts';
 
 /** Attempts on copies before the request falls back to an ordinary evaluation. */
 const TRIES_MAX = 3;
@@ -50,16 +50,19 @@ interface WriteSet {
 }
 
 export interface LongStoresSurroundings {
+  readonly evaluator: Evaluator;
+  readonly waitTable: WaitTable;
   readonly diskReads: DiskReads;
-  readonly backgroundTasks: BackgroundTasks;
+  readonly scheduler: Scheduler;
   readonly staged: StagedWrites;
 }
 
 export class LongStores {
   readonly #host: LeaderHost;
-  readonly #leaderState: LeaderState;
+  readonly #evaluator: Evaluator;
+  readonly #waitTable: WaitTable;
   readonly #diskReads: DiskReads;
-  readonly #backgroundTasks: BackgroundTasks;
+  readonly #scheduler: Scheduler;
   readonly #staged: StagedWrites;
   /** The first one is being processed. */
   readonly #jobs: Job[] = [];
@@ -67,15 +70,12 @@ export class LongStores {
   /** The write set of the first job, once all of it is staged. */
   #writeSet: WriteSet | null = null;
 
-  constructor(
-    host: LeaderHost,
-    leaderState: LeaderState,
-    { diskReads, backgroundTasks, staged }: LongStoresSurroundings,
-  ) {
+  constructor(host: LeaderHost, { evaluator, waitTable, diskReads, scheduler, staged }: LongStoresSurroundings) {
     this.#host = host;
-    this.#leaderState = leaderState;
+    this.#evaluator = evaluator;
+    this.#waitTable = waitTable;
     this.#diskReads = diskReads;
-    this.#backgroundTasks = backgroundTasks;
+    this.#scheduler = scheduler;
     this.#staged = staged;
   }
 
@@ -90,16 +90,17 @@ export class LongStores {
     if (call === null || isStep(job) || !isStore(call)) return false;
     const tries = (this.#tries.get(job) ?? 0) + 1;
     if (tries > TRIES_MAX) return false;
-    const large = largeOf(this.#leaderState, call);
+    const large = largeOf(this.#evaluator, call);
     const partial = large.find(({ isWhole }) => !isWhole);
     if (partial !== undefined) {
       // With a single collection, the command does not need the elements that are not loaded.
       if (large.length === 1) return false;
-      this.#diskReads.load(job, new ElementsNotResident(partial.resident));
+      this.#diskReads.load(job, { kind: 'elements', name: partial.resident, wanted: null });
       return true;
     }
     this.#tries.set(job, tries);
-    this.#diskReads.hold(job);
+    this.#waitTable.suspend(job);
+    this.#waitTable.addHolder(job, this);
     this.#jobs.push(job);
     if (this.#jobs.length === 1) this.#begin();
     return true;
@@ -107,25 +108,26 @@ export class LongStores {
 
   #begin(): void {
     const [job] = this.#jobs;
-    if (job !== undefined && job.call !== null) this.#backgroundTasks.add(this.#evaluate(job, job.call));
+    if (job !== undefined && job.call !== null) this.#scheduler.add(this.#evaluate(job, job.call));
   }
 
   *#evaluate(job: Job, call: JobCall): InSteps<void> {
-    if (!this.#diskReads.isLoading(job)) {
+    if (!this.#waitTable.isSuspended(job)) {
       this.#next();
       return;
     }
     const changes = new CopyChanges();
-    const outcome = yield* evaluateOnCopies(this.#leaderState, job, {
+    const outcome = yield* evaluateOnCopies(this.#evaluator, job, {
+      host: this.#host,
       call,
       prepare: (view) => changes.prepare(view, (key) => this.#host.slotOf(key)),
     });
-    if (!this.#diskReads.isLoading(job)) this.#next();
+    if (!this.#waitTable.isSuspended(job)) this.#next();
     else if (typeof outcome === 'string') {
       if (outcome === 'unfit') this.#tries.set(job, TRIES_MAX);
       this.#next();
-      if (outcome === 'failed') this.#leaderState.refuse(job, INTERNAL_ERROR);
-      else this.#diskReads.resume(job);
+      if (outcome === 'failed') this.#waitTable.refuse(job, INTERNAL_ERROR);
+      else this.#waitTable.resume(job);
     } else {
       const { view, reply } = outcome;
       if (!view.hasChanged || reply instanceof ErrorReply) this.#answer(job, view, reply);
@@ -145,14 +147,13 @@ export class LongStores {
     keyspaceStats.misses += misses;
     job.deadlineMs = Math.max(job.deadlineMs, clock.monotonicMs() + commandTimeoutMs);
     this.#next();
-    this.#leaderState.finish(job);
-    this.#leaderState.answerRead(job, reply);
+    this.#waitTable.answer(job, reply);
   }
 
   /** Stages the elements. Then the job is evaluated again. */
   #store(writeSet: WriteSet): void {
     const { job, changes } = writeSet;
-    const isWanted = (): boolean => this.#diskReads.isLoading(job);
+    const isWanted = (): boolean => this.#waitTable.isSuspended(job);
     const writes = changes.collections.map(async ({ key, collection }) => {
       const slot = this.#host.slotOf(key);
       collection.id = (await this.#staged.write({ slot, next: elementRecords(collection), isWanted })) ?? '';
@@ -160,7 +161,7 @@ export class LongStores {
     Promise.all(writes).then(
       () => {
         this.#writeSet = writeSet;
-        if (isWanted()) this.#diskReads.resume(job);
+        if (isWanted()) this.#waitTable.resume(job);
         else this.finish(job);
       },
       (error: unknown) => {
@@ -172,7 +173,7 @@ export class LongStores {
   /** Applies the changes of the ready job. Undefined: a key has changed, and the job must be evaluated anew. */
   attach(job: Job): Reply | undefined {
     const writeSet = mustExist(this.#writeSet, 'the job is ready');
-    const { view } = this.#leaderState;
+    const { view } = this.#evaluator;
     try {
       if (!writeSet.changes.makeIn(view)) return undefined;
       view.hits = writeSet.view.hits;

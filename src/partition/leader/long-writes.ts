@@ -16,17 +16,17 @@ import { recordBytes } from '../evaluate/record-writer.ts';
 import {
   LONG_UNCOMMITTED_BYTES,
   LONG_WRITE_BYTES,
-  PREPARE_SLICE_MS,
+  BACKGROUND_SLICE_MS,
   PREPARED_BYTES_MIN,
   HEADROOM_RETRY_MS,
 } from '../limits.ts';
 import type { StagedWrites } from './staged-writes.ts';
 import { isStep } from './job-refusals.ts';
-import type { DiskReads } from './disk-reads.ts';
 import { LongStrings } from './long-strings.ts';
 import type { PendingAnswers } from './pending-answers.ts';
 import type { LeaderHost } from './leader-host.ts';
-import type { LeaderState } from './leader-state.ts';
+import type { Evaluator } from './evaluator.ts';
+import type { WaitTable } from './wait-table.ts';
 import type { LeaderTime } from './leader-time.ts';
 
 const LOG_FULL = tryAgain('the log is full of writes that wait; nothing was applied');
@@ -42,18 +42,19 @@ interface Preparation {
 }
 
 export interface LongWritesSurroundings {
+  readonly evaluator: Evaluator;
+  readonly waitTable: WaitTable;
   readonly time: LeaderTime;
-  readonly diskReads: DiskReads;
   readonly answers: PendingAnswers;
-  readonly batch: Batch;
   readonly staged: StagedWrites;
 }
 
 export class LongWrites {
   readonly #host: LeaderHost;
-  readonly #leaderState: LeaderState;
+  readonly #evaluator: Evaluator;
+  readonly #waitTable: WaitTable;
   readonly #time: LeaderTime;
-  readonly #diskReads: DiskReads;
+  readonly #evaluateAgain: (job: Job) => void;
   readonly #answers: PendingAnswers;
   readonly #batch: Batch;
   #waiting: Job[] = [];
@@ -69,15 +70,16 @@ export class LongWrites {
 
   constructor(
     host: LeaderHost,
-    leaderState: LeaderState,
-    { time, diskReads, answers, batch, staged }: LongWritesSurroundings,
+    { evaluator, waitTable, time, answers, staged }: LongWritesSurroundings,
+    evaluateAgain: (job: Job) => void,
   ) {
     this.#host = host;
-    this.#leaderState = leaderState;
+    this.#evaluator = evaluator;
+    this.#waitTable = waitTable;
     this.#time = time;
-    this.#diskReads = diskReads;
+    this.#evaluateAgain = evaluateAgain;
     this.#answers = answers;
-    this.#batch = batch;
+    this.#batch = evaluator.batch;
     this.#strings = new LongStrings(host, staged);
   }
 
@@ -89,13 +91,14 @@ export class LongWrites {
     const bytes = job.argumentBytes;
     const isFull = answers.isLogFull;
     if (bytes >= LONG_WRITE_BYTES) {
-      this.#diskReads.hold(job);
+      this.#waitTable.suspend(job, LOG_FULL);
+      this.#waitTable.addHolder(job, this);
       this.#waiting.push(job);
       this.#host.wake();
       return false;
     }
     if (!isFull || !answers.isLogFullOfShort) return true;
-    this.#leaderState.refuse(job, LOG_FULL);
+    this.#waitTable.refuse(job, LOG_FULL);
     return false;
   }
 
@@ -104,7 +107,7 @@ export class LongWrites {
     if (this.#waiting.length === 0) return;
     const startedMs = this.#host.clock.monotonicMs();
     while (this.#stepFirst(startedMs)) {
-      if (this.#leaderState.isOpen || this.#host.clock.monotonicMs() - startedMs >= PREPARE_SLICE_MS) return;
+      if (this.#evaluator.isOpen || this.#host.clock.monotonicMs() - startedMs >= BACKGROUND_SLICE_MS) return;
     }
   }
 
@@ -112,14 +115,14 @@ export class LongWrites {
   #stepFirst(startedMs: number): boolean {
     const job = this.#waiting[0];
     if (job === undefined || this.#isWriting) return false;
-    if (!this.#diskReads.isLoading(job)) {
+    if (!this.#waitTable.isSuspended(job)) {
       this.#next();
       return true;
     }
     const refusal = this.#diskRefusalOf(job);
     if (refusal !== null) {
       this.#next();
-      this.#leaderState.refuse(job, refusal);
+      this.#waitTable.refuse(job, refusal);
       return true;
     }
     if (this.#answers.isLogFull) return this.#retryLater(startedMs);
@@ -169,7 +172,7 @@ export class LongWrites {
     this.#preparation ??= preparationOf(job);
     const { memory, steps } = this.#preparation;
     while (steps.next().done !== true) {
-      if (this.#host.clock.monotonicMs() - startedMs < PREPARE_SLICE_MS) continue;
+      if (this.#host.clock.monotonicMs() - startedMs < BACKGROUND_SLICE_MS) continue;
       this.#host.wake();
       return false;
     }
@@ -180,12 +183,12 @@ export class LongWrites {
   #evaluate(job: Job, startedMs: number): void {
     // The time spent waiting for headroom and memory does not count.
     job.deadlineMs = Math.max(job.deadlineMs, startedMs + this.#host.commandTimeoutMs);
-    this.#diskReads.resume(job);
+    this.#evaluateAgain(job);
   }
 
   /** True if the job sets strings whose pages are written first: others pass meanwhile. */
   #stage(job: Job): boolean {
-    const isWanted = (): boolean => this.#diskReads.isLoading(job);
+    const isWanted = (): boolean => this.#waitTable.isSuspended(job);
     this.#isWriting = this.#strings.write(job, isWanted, () => {
       this.#isWriting = false;
       this.#host.wake();
@@ -205,15 +208,9 @@ export class LongWrites {
     if (this.#waiting.length > 0) this.#host.wake();
   }
 
-  /** Refuses jobs past their deadline. */
-  runDue(nowMs: number): void {
-    if (this.#waiting.length === 0) return;
-    if (this.#host.graceUntilMs <= nowMs) {
-      // A job that was woken while it waited here is in the list twice.
-      const late = this.#waiting.filter((job) => job.deadlineMs <= nowMs);
-      for (const job of late) if (this.#diskReads.isLoading(job)) this.#leaderState.refuse(job, LOG_FULL);
-    }
-    this.#host.wake();
+  /** Asks for the tick in which waiting jobs are tried again. */
+  runDue(): void {
+    if (this.#waiting.length > 0) this.#host.wake();
   }
 }
 

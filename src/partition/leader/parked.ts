@@ -14,8 +14,6 @@ interface Waiter {
   readonly job: Job;
   /** The job is in the queue of each of these keys. */
   keys: readonly KeyName[];
-  /** Partition time in ms. */
-  deadlineMs: number;
   /** Only a value of this type ends the wait; null: any change does. */
   type: CollectionType | null;
 }
@@ -52,10 +50,6 @@ export class Parked {
     return this.#byJob.has(job);
   }
 
-  get jobs(): readonly Job[] {
-    return [...this.#byJob.keys()];
-  }
-
   #waitersOf(namespace: Namespace, key: string): readonly Waiter[] {
     return this.#byKey.get(nameOf(namespace, key))?.waiters ?? [];
   }
@@ -65,12 +59,11 @@ export class Parked {
    * more keys now; one that has waited at an earlier leader, or in several partitions, goes before those that began to
    * wait later.
    */
-  park(job: Job, keys: readonly KeyName[], deadlineMs: number, type: CollectionType | null = null): void {
+  park(job: Job, keys: readonly KeyName[], type: CollectionType | null = null): void {
     const present = this.#byJob.get(job);
     if (present !== undefined) {
       const more = without(keys, present.keys);
       if (more.length === 0 || without(present.keys, keys).length === 0) {
-        present.deadlineMs = deadlineMs;
         this.#anyTypeCount += Number(type === null) - Number(present.type === null);
         present.type = type;
         if (more.length > 0) present.keys = [...present.keys, ...more];
@@ -79,7 +72,7 @@ export class Parked {
       }
       this.unpark(job);
     }
-    const waiter: Waiter = { job, keys, deadlineMs, type };
+    const waiter: Waiter = { job, keys, type };
     this.#byJob.set(job, waiter);
     if (type === null) this.#anyTypeCount++;
     this.#enqueue(waiter, keys);
@@ -139,30 +132,6 @@ export class Parked {
       if (waiter.job.waitsForAll) return true;
     }
     return false;
-  }
-
-  /** Jobs whose deadline has come, in the order of their queues. */
-  due(nowMs: number): readonly Job[] {
-    const due: Job[] = [];
-    for (const waiter of this.#byJob.values()) if (waiter.deadlineMs <= nowMs) due.push(waiter.job);
-    return due;
-  }
-
-  /** Partition time of the earliest deadline; Infinity if no job waits. */
-  nextDeadlineMs(): number {
-    let next = Number.POSITIVE_INFINITY;
-    for (const waiter of this.#byJob.values()) if (waiter.deadlineMs < next) next = waiter.deadlineMs;
-    return next;
-  }
-
-  /** Removes all jobs and returns them, in no particular order. */
-  clear(): readonly Job[] {
-    const { jobs } = this;
-    this.#byKey.clear();
-    this.#byJob.clear();
-    this.entryCount = 0;
-    this.#anyTypeCount = 0;
-    return jobs;
   }
 }
 

@@ -5,18 +5,20 @@
  * a confirmation of leadership that began after the evaluation. Changes are collected in the open batch, which becomes
  * one log entry; its answers leave together.
  *
+ * A request that is refused at its deadline stays in its batch or round, and is skipped there because of its state.
+ *
  * Hot path (bench: compat/bench, GET and SET).
  */
 import { assert } from '../../base/assert.ts';
 import type { LogIndex, NodeId } from '../../base/ids.ts';
 import { encodeReply } from '../../resp/encode.ts';
 import { uncertain } from '../../resp/errors.ts';
-import { EncodedReply, OK, type Reply } from '../../resp/reply.ts';
+import { EncodedReply, type ErrorReply, OK, type Reply } from '../../resp/reply.ts';
 import type { Batch } from '../evaluate/batch.ts';
 import type { Job } from '../evaluate/job.ts';
 import { UNCOUNTED_ENTRY_BYTES, UNCOMMITTED_BYTES_MAX } from '../limits.ts';
 import { Inflight } from './inflight.ts';
-import { completeRead, refusalOf } from './job-refusals.ts';
+import { refusalOf } from './job-refusals.ts';
 import { ReadRounds } from './read-rounds.ts';
 import { Repetitions } from './repetitions.ts';
 import type { LeaderHost } from './leader-host.ts';
@@ -62,6 +64,7 @@ export class PendingAnswers {
 
   /** The job has changed something: its answer leaves when the open batch has committed. */
   addWrite(job: Job, reply: Reply): void {
+    job.enter('answered');
     job.reply = reply;
     this.#batch.jobs.push(job);
     if (!this.#host.isSoleMember || job.node !== this.#host.node) {
@@ -115,6 +118,7 @@ export class PendingAnswers {
   // Answers of what changed nothing
 
   addRead(job: Job, reply: Reply): void {
+    job.enter('answered');
     job.reply = reply;
     if (this.isConfirmed(job.supporter)) {
       if (job.observedIndex <= this.#host.commitIndex) {
@@ -146,35 +150,36 @@ export class PendingAnswers {
   /** Refuses requests past their deadline, and forgets recorded answers that no node will ask for again. */
   runDue(nowMs: number): void {
     if (this.#firstDeadlineMs <= nowMs && this.#host.graceUntilMs <= nowMs) this.#refuseLate(nowMs);
+    this.#time.wakeAt(Math.max(this.#firstDeadlineMs, this.#host.graceUntilMs));
     this.#time.wakeAt(this.#repetitions.runDue(nowMs));
   }
 
   #refuseLate(nowMs: number): void {
-    const isLate = (job: Job): boolean => job.deadlineMs <= nowMs;
-    for (const job of [...this.#inflight.remove(isLate), ...this.#batch.removeJobs(isLate)]) {
-      job.owner.complete(job, uncertain('no majority confirmed the write in time'), 0);
-    }
-    if (!this.reads.isEmpty) {
-      for (const job of this.reads.remove(isLate)) {
-        job.owner.complete(job, refusalOf(job, 'no majority confirmed the read in time'), 0);
-      }
-    }
-    let nextMs = this.reads.nextDeadlineMs();
-    for (const job of this.#inflight.jobs()) nextMs = Math.min(nextMs, job.deadlineMs);
-    for (const job of this.#batch.jobs) nextMs = Math.min(nextMs, job.deadlineMs);
-    this.#firstDeadlineMs = nextMs;
+    this.#firstDeadlineMs = Number.POSITIVE_INFINITY;
+    const refuseIfLate = (job: Job, error: ErrorReply): void => {
+      if (job.state !== 'answered') return;
+      if (job.deadlineMs <= nowMs) job.complete(error, 0);
+      else this.#awaitDeadline(job);
+    };
+    for (const job of this.#writes()) refuseIfLate(job, uncertain('no majority confirmed the write in time'));
+    for (const job of this.reads.jobs()) refuseIfLate(job, refusalOf(job, 'no majority confirmed the read in time'));
   }
 
-  /** Asks to be woken at the next deadline. */
-  wakeForRest(): void {
-    this.#time.wakeAt(Math.max(this.#firstDeadlineMs, this.#host.graceUntilMs));
+  #writes(): readonly Job[] {
+    return [...this.#inflight.jobs(), ...this.#batch.jobs];
   }
 
   /** Removes all requests and returns them unanswered. */
   clear(): readonly Job[] {
-    const jobs = [...this.#inflight.clear(), ...this.#batch.jobs, ...this.reads.clear()];
+    const jobs = [...this.#writes(), ...this.reads.jobs()];
+    this.#inflight.clear();
+    this.reads.clear();
     this.#batch.reset();
     this.#firstDeadlineMs = Number.POSITIVE_INFINITY;
-    return jobs;
+    return jobs.filter((job) => job.state === 'answered');
   }
+}
+
+function completeRead(job: Job): void {
+  if (job.state === 'answered') job.complete(job.reply, job.appliedAt);
 }

@@ -23,10 +23,6 @@ export class ReadRounds {
   #observing: Job[] = [];
   #lastContext = 0;
 
-  get isEmpty(): boolean {
-    return this.#waiting.length === 0 && this.#rounds.length === 0 && this.#observing.length === 0;
-  }
-
   /** True if a read waits for a round that has not started. */
   get hasWaiting(): boolean {
     return this.#waiting.length > 0;
@@ -69,44 +65,18 @@ export class ReadRounds {
     this.#observing = [];
     for (const job of jobs) {
       if (job.observedIndex <= commitIndex) complete(job);
-      else this.#observing.push(job);
+      else if (job.state === 'answered') this.#observing.push(job);
     }
   }
 
-  /** Monotonic ms of the earliest deadline; Infinity if nothing waits. */
-  nextDeadlineMs(): number {
-    let next = Number.POSITIVE_INFINITY;
-    const consider = (jobs: readonly Job[]): void => {
-      for (const job of jobs) if (job.deadlineMs < next) next = job.deadlineMs;
-    };
-    consider(this.#waiting);
-    consider(this.#observing);
-    for (const round of this.#rounds) consider(round.jobs);
-    return next;
+  /** In order of evaluation, as far as they have waited for rounds. */
+  jobs(): readonly Job[] {
+    return [...this.#observing, ...this.#rounds.flatMap((round) => round.jobs), ...this.#waiting];
   }
 
-  /** Removes and returns the jobs that match `isDue`. */
-  remove(isDue: (job: Job) => boolean): readonly Job[] {
-    const removed: Job[] = [];
-    const keep = (job: Job): boolean => {
-      if (!isDue(job)) return true;
-      removed.push(job);
-      return false;
-    };
-    this.#waiting = this.#waiting.filter(keep);
-    this.#observing = this.#observing.filter(keep);
-    for (const round of this.#rounds) {
-      const kept = round.jobs.filter(keep);
-      round.jobs.splice(0, round.jobs.length, ...kept);
-    }
-    return removed;
-  }
-
-  clear(): readonly Job[] {
-    const jobs = [...this.#observing, ...this.#rounds.flatMap((round) => round.jobs), ...this.#waiting];
+  clear(): void {
     this.#waiting = [];
     this.#rounds = [];
     this.#observing = [];
-    return jobs;
   }
 }

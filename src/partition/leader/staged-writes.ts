@@ -22,13 +22,17 @@ import type { LogIndex, Slot, Timestamp } from '../../base/ids.ts';
 import { isPauseDue } from '../../base/pause.ts';
 import { newCollectionId } from '../../values/collections/large.ts';
 import type { Batch } from '../evaluate/batch.ts';
-import { STAGED_WRITES_UNAPPLIED_BYTES, STAGED_WRITES_UNCOMMITTED, HEADROOM_RETRY_MS } from '../limits.ts';
+import {
+  BACKGROUND_SLICE_MS,
+  STAGED_WRITES_UNAPPLIED_BYTES,
+  STAGED_WRITES_UNCOMMITTED,
+  HEADROOM_RETRY_MS,
+} from '../limits.ts';
 import type { LeaderHost } from './leader-host.ts';
-import type { LeaderState } from './leader-state.ts';
+import type { Evaluator } from './evaluator.ts';
 import type { LeaderTime } from './leader-time.ts';
+import type { Sweeper } from './sweeper.ts';
 
-/** Length of a slice in ms, as that of other work between evaluations. */
-const SLICE_MS = 3;
 /** A slice that no request waits for is followed by a pause of this many times its length. */
 const REST = 4;
 /** Bytes that are written between two readings of the clock. */
@@ -58,8 +62,9 @@ interface StagedWrite extends StagedContent {
 
 export class StagedWrites {
   readonly #host: LeaderHost;
-  readonly #leaderState: LeaderState;
+  readonly #evaluator: Evaluator;
   readonly #time: LeaderTime;
+  readonly #sweeper: () => Pick<Sweeper, 'reclaim'>;
   /** The first one is being written. */
   readonly #writes: StagedWrite[] = [];
   /** Ids that the sweeper must leave alone until LevelDB holds the entry; Infinity: before `release`. */
@@ -75,10 +80,15 @@ export class StagedWrites {
   /** Bytes written since the last wait for LevelDB. */
   #bytes = 0;
 
-  constructor(host: LeaderHost, leaderState: LeaderState, time: LeaderTime) {
+  constructor(
+    host: LeaderHost,
+    evaluator: Evaluator,
+    { time, sweeper }: { readonly time: LeaderTime; readonly sweeper: () => Pick<Sweeper, 'reclaim'> },
+  ) {
     this.#host = host;
-    this.#leaderState = leaderState;
+    this.#evaluator = evaluator;
     this.#time = time;
+    this.#sweeper = sweeper;
   }
 
   /**
@@ -98,12 +108,12 @@ export class StagedWrites {
 
   /** The id was attached by the present evaluation or an earlier one, or will never be. */
   release(slot: Slot, id: string): void {
-    const { batch, sweeper } = this.#leaderState;
+    const { batch } = this.#evaluator;
     const index = batch.isEmpty ? this.#host.lastIndex : batch.index;
     for (const kept of this.#kept.keys()) this.keeps(kept);
     this.#kept.set(id, index);
     // If a key owns the id by then, the sweeper notices that.
-    sweeper.reclaim({ slot, id, index }, this.#host.clock.monotonicMs());
+    this.#sweeper().reclaim({ slot, id, index }, this.#host.clock.monotonicMs());
   }
 
   /** True if the records of this id may belong to no key and must stay. */
@@ -160,10 +170,10 @@ export class StagedWrites {
 
   /** Writes `headroom` bytes or a little more. True if all is written. */
   #writeSlice({ slot, id, next, isLowPriority = false }: StagedWrite, headroom: number): boolean {
-    const { batch, view } = this.#leaderState;
+    const { batch, view } = this.#evaluator;
     const { clock } = this.#host;
     if (!isLowPriority) this.#host.noteProgress();
-    this.#leaderState.beginInBackground();
+    this.#evaluator.beginInBackground();
     const target: StagingTarget = { slot, id, timestamp: view.timestamp };
     const sinceMs = clock.monotonicMs();
     const start = batch.position;
@@ -172,7 +182,7 @@ export class StagedWrites {
     while (isMore && batch.position - start < headroom) {
       isMore = next(batch, target);
       if (batch.position < lookAt) continue;
-      if (isPauseDue(clock, sinceMs, SLICE_MS)) break;
+      if (isPauseDue(clock, sinceMs, BACKGROUND_SLICE_MS)) break;
       lookAt = batch.position + STEP_BYTES;
     }
     const bytes = batch.position - start;
@@ -180,7 +190,7 @@ export class StagedWrites {
       this.#bytes += bytes;
       this.#lastIndex = batch.index;
       this.#open.push({ index: batch.index, bytes, sinceMs });
-      this.#leaderState.keepChanges();
+      this.#evaluator.keepChanges();
     }
     return !isMore;
   }

@@ -10,9 +10,9 @@ import type { Batch } from '../evaluate/batch.ts';
 import { moveMember } from '../evaluate/record-writer.ts';
 import type { ResidentKey } from '../evaluate/resident.ts';
 import type { StagingTarget, StagedWrites } from './staged-writes.ts';
-import type { BackgroundTasks } from './background-tasks.ts';
+import type { Scheduler } from './scheduler.ts';
 import type { LeaderHost } from './leader-host.ts';
-import type { LeaderState } from './leader-state.ts';
+import type { Evaluator } from './evaluator.ts';
 
 /**
  * Minimum size for a stored order, as a multiple of `zset-max-listpack-entries`: 16,384 members by default. Smaller
@@ -23,9 +23,9 @@ const MEMBERS_PER_STEP = 16;
 
 export class StoredOrders {
   readonly #host: LeaderHost;
-  readonly #leaderState: LeaderState;
+  readonly #evaluator: Evaluator;
   readonly #staged: StagedWrites;
-  readonly #backgroundTasks: BackgroundTasks;
+  readonly #scheduler: Scheduler;
   /**
    * Only one order is stored at a time, since its sorted set stays in memory. The next command that needs another order
    * starts storing it.
@@ -34,13 +34,16 @@ export class StoredOrders {
 
   constructor(
     host: LeaderHost,
-    leaderState: LeaderState,
-    { staged, backgroundTasks }: { readonly staged: StagedWrites; readonly backgroundTasks: BackgroundTasks },
+    {
+      evaluator,
+      staged,
+      scheduler,
+    }: { readonly evaluator: Evaluator; readonly staged: StagedWrites; readonly scheduler: Scheduler },
   ) {
     this.#host = host;
-    this.#leaderState = leaderState;
+    this.#evaluator = evaluator;
     this.#staged = staged;
-    this.#backgroundTasks = backgroundTasks;
+    this.#scheduler = scheduler;
   }
 
   want(resident: ResidentKey, zset: LargeCollection): void {
@@ -54,7 +57,7 @@ export class StoredOrders {
     zset.storedOrder = { id: '', reached: 0, isComplete: false };
     resident.pinCount++;
     this.#store(resident, zset).catch((error: unknown) => {
-      this.#leaderState.storeFailed(error);
+      if (!this.#evaluator.isOver) this.#host.reader.fail(error);
     });
   }
 
@@ -68,7 +71,7 @@ export class StoredOrders {
       isWanted,
       isLowPriority: true,
     });
-    await this.#backgroundTasks.run(this.#attach(resident, zset, () => id !== null && isWanted()));
+    await this.#scheduler.run(this.#attach(resident, zset, () => id !== null && isWanted()));
     resident.pinCount--;
     this.#isStoring = false;
     if (id !== null) this.#staged.release(slot, id);
@@ -83,9 +86,9 @@ export class StoredOrders {
     const order = zset.storedOrder;
     zset.storedOrder = null;
     if (order === null || !isWanted()) return;
-    this.#leaderState.beginInBackground();
-    this.#leaderState.view.changes.keepOrder(resident, zset, order);
-    this.#leaderState.keepChanges();
+    this.#evaluator.beginInBackground();
+    this.#evaluator.view.changes.keepOrder(resident, zset, order);
+    this.#evaluator.keepChanges();
   }
 }
 

@@ -8,13 +8,13 @@ import { hasFieldExpired } from '../../values/collections/field-ttl.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import { pagesIdOf } from '../../values/string.ts';
 import type { Namespace } from '../../values/value.ts';
-import { KeyLocked, KeyNotResident } from '../evaluate/evaluation-interrupts.ts';
+import { isSuspend } from '../evaluate/evaluation-interrupts.ts';
 import type { KeyName } from '../records/key-locks.ts';
 import { isElement, type ScannedRecord } from '../records/record-reader.ts';
 import type { DiskReads } from './disk-reads.ts';
 import type { Swept, SweepTarget } from './sweeper.ts';
 import type { LeaderHost } from './leader-host.ts';
-import type { LeaderState } from './leader-state.ts';
+import type { Evaluator } from './evaluator.ts';
 import type { LeaderTime } from './leader-time.ts';
 
 interface Owner extends KeyName {
@@ -31,27 +31,34 @@ interface FoundCollection {
 
 export class SweptKeys implements SweepTarget {
   readonly #host: Pick<LeaderHost, 'appliedIndex' | 'isActive' | 'isBackedUp' | 'reader'>;
-  readonly #leaderState: LeaderState;
+  readonly #evaluator: Evaluator;
   readonly #time: LeaderTime;
+  readonly #staged: { keeps(id: string): boolean };
   readonly #diskReads: DiskReads;
 
   constructor(
     host: Pick<LeaderHost, 'appliedIndex' | 'isActive' | 'isBackedUp' | 'reader'>,
-    leaderState: LeaderState,
-    { time, diskReads }: { readonly time: LeaderTime; readonly diskReads: DiskReads },
+    evaluator: Evaluator,
+    {
+      time,
+      diskReads,
+      staged,
+    }: { readonly staged: { keeps(id: string): boolean }; readonly time: LeaderTime; readonly diskReads: DiskReads },
   ) {
     this.#host = host;
-    this.#leaderState = leaderState;
+    this.#evaluator = evaluator;
     this.#time = time;
+    this.#staged = staged;
     this.#diskReads = diskReads;
   }
 
   get isOver(): boolean {
-    return this.#leaderState.isOver;
+    return this.#evaluator.isOver;
   }
 
   get isBusy(): boolean {
-    const { isOpen, locks } = this.#leaderState;
+    const { isOpen, view } = this.#evaluator;
+    const { locks } = view.participants;
     return this.#host.isBackedUp || !this.#host.isActive || isOpen || locks.exclusiveHolder !== null;
   }
 
@@ -64,8 +71,8 @@ export class SweptKeys implements SweepTarget {
   }
 
   sweep(records: readonly ScannedRecord[]): Swept {
-    const { view } = this.#leaderState;
-    this.#leaderState.beginInBackground();
+    const { view } = this.#evaluator;
+    this.#evaluator.beginInBackground();
     let swept = 0;
     let areLasting = true;
     let collection: FoundCollection = { id: '', owner: null };
@@ -73,7 +80,7 @@ export class SweptKeys implements SweepTarget {
       const { namespace, key } = record;
       if (record.dueAtMs !== 0) areLasting = false;
       if (isElement(record.recordKey)) {
-        if (this.#leaderState.staged.keeps(key)) {
+        if (this.#staged.keeps(key)) {
           areLasting = false;
           continue;
         }
@@ -102,7 +109,7 @@ export class SweptKeys implements SweepTarget {
         swept++;
       }
     }
-    if (view.hasChanged) this.#leaderState.keepChanges();
+    if (view.hasChanged) this.#evaluator.keepChanges();
     return {
       count: swept,
       mayHoldExpired: collection.owner?.mayHoldExpired === true,
@@ -120,7 +127,7 @@ export class SweptKeys implements SweepTarget {
     if (owner === undefined) return null;
     const namespace = owner.charCodeAt(0);
     const key = owner.slice(1);
-    const { residents, namespaces, nowMs } = this.#leaderState.view;
+    const { residents, namespaces, nowMs } = this.#evaluator.view;
     const resident = residents.get(namespace, key);
     const stored = resident === undefined ? reader.readKey(namespace, key) : undefined;
     const value =
@@ -144,7 +151,7 @@ export class SweptKeys implements SweepTarget {
   /** Deletes an element that has expired; false if that is impossible now, or if the element was changed since. */
   #endStored({ namespace, key, mayHoldExpired }: Owner, { recordKey }: ScannedRecord): boolean {
     if (!mayHoldExpired) return false;
-    const { view } = this.#leaderState;
+    const { view } = this.#evaluator;
     this.#forgetAbsent(namespace, key);
     const before = view.expired.length;
     try {
@@ -155,14 +162,14 @@ export class SweptKeys implements SweepTarget {
       if (isEnded && view.expired.length > before) view.peek(namespace, key);
       return isEnded;
     } catch (thrown) {
-      if (thrown instanceof KeyLocked) return false;
+      if (isSuspend(thrown, 'release')) return false;
       throw thrown;
     }
   }
 
   /** A collection that remembers many absent elements leaves memory, if the store knows them too. */
   #forgetAbsent(namespace: Namespace, key: string): void {
-    const { residents } = this.#leaderState.view;
+    const { residents } = this.#evaluator.view;
     const resident = residents.get(namespace, key);
     if (resident === undefined || !(resident.value instanceof LargeCollection) || !resident.value.isForgetful) return;
     if (resident.changedIndex <= this.#host.appliedIndex && resident.pinCount === 0) residents.drop(resident);
@@ -170,13 +177,13 @@ export class SweptKeys implements SweepTarget {
 
   #expireStored(namespace: Namespace, key: string): void {
     try {
-      this.#leaderState.view.peek(namespace, key);
+      this.#evaluator.view.peek(namespace, key);
     } catch (thrown) {
       // A transaction holds the key. It is in memory, so the expiry heap deletes it when it is released.
-      if (thrown instanceof KeyLocked) return;
-      if (!(thrown instanceof KeyNotResident)) throw thrown;
+      if (isSuspend(thrown, 'release')) return;
+      if (!isSuspend(thrown, 'key')) throw thrown;
       // A long value: once it is in memory, the expiry heap deletes it.
-      this.#diskReads.loadInBackground(thrown);
+      this.#diskReads.loadInBackground(thrown.need.name);
     }
   }
 }

@@ -307,8 +307,8 @@ const leader: FuzzTarget = {
       world.pass(LONG_MS);
       await world.settle();
       // Some may wait without end.
-      const waiting = world.leaderState.waits.parked.jobs.filter(
-        ({ call }) => call?.command.name === '%TXAWAIT',
+      const waiting = [...world.leaderState.waitTable.jobs()].filter(
+        ({ call, state }) => state === 'blocked' && call?.command.name === '%TXAWAIT',
       ).length;
       assert.equal(
         world.answers.length + waiting,

@@ -6,7 +6,7 @@ import { EvaluationView } from '../../../src/partition/evaluate/evaluation-view.
 import { KeyChanges } from '../../../src/partition/evaluate/key-changes.ts';
 import { ResidentTable } from '../../../src/partition/evaluate/resident.ts';
 import { LocalParticipants } from '../../../src/partition/evaluate/local-participants.ts';
-import { LeaderState } from '../../../src/partition/leader/leader-state.ts';
+import { RequestRunner } from '../../../src/partition/leader/request-runner.ts';
 import type { Participant } from '../../../src/partition/records/key-locks.ts';
 import { ElementTable, ORDER_END } from '../../../src/values/collections/element-table.ts';
 import { LargeCollection } from '../../../src/values/collections/large.ts';
@@ -130,8 +130,8 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
   {
     name: 'a request that has waited is not looked up in the log when it is repeated',
     plant: () =>
-      method(LeaderState.prototype, 'answerRecorded', (answerRecorded) => {
-        return function (this: LeaderState, job) {
+      method(RequestRunner.prototype, 'answerRecorded', (answerRecorded) => {
+        return function (this: RequestRunner, job) {
           return job.waitedMs === 0 && answerRecorded.call(this, job);
         };
       }),

@@ -27,7 +27,7 @@ import type { CollectionType } from '../../../values/collections/types.ts';
 import { residentBytes } from '../../../values/memory.ts';
 import { DATABASE_COUNT, type Namespace, type Value } from '../../../values/value.ts';
 import type { KeyName } from '../../records/key-locks.ts';
-import { RequestAborted, WaitForKeys } from '../evaluation-interrupts.ts';
+import { RequestAborted, untilChanged } from '../evaluation-interrupts.ts';
 import { Outbox } from '../outbox.ts';
 import { headOf, isHead } from './heads.ts';
 import type { KeySource } from './key-source.ts';
@@ -335,7 +335,7 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
   }
 
   waitFor(keys: readonly KeyName[], deadlineMs: number, type: CollectionType | null = null, group?: string): never {
-    throw new WaitForKeys(keys, deadlineMs, type, group);
+    throw untilChanged(keys, deadlineMs, type, group);
   }
 
   /** Only leaders know who waits. */

@@ -30,7 +30,7 @@ import {
   type SentCall,
 } from '../../records/transaction-messages.ts';
 import { withPublications } from '../../records/publications.ts';
-import { WaitForKeys } from '../evaluation-interrupts.ts';
+import { isSuspend } from '../evaluation-interrupts.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
 import type { ChangedKey } from '../key-changes.ts';
 import { apply, everyOf, located, mustBeWritable, spec } from './transaction-steps.ts';
@@ -105,7 +105,7 @@ function* replyOf(view: EvaluationView, { name, argv, database }: SentCall): InS
       if (thrown instanceof Unfinished) return yield* thrown.steps;
       throw thrown;
     } catch (failure) {
-      if (!(failure instanceof ReplyError || failure instanceof WaitForKeys)) throw failure;
+      if (!(failure instanceof ReplyError || isSuspend(failure, 'change'))) throw failure;
       view.rollback(savepoint);
       return failure instanceof ReplyError ? failure.reply : null;
     }

@@ -1,0 +1,221 @@
+/**
+ * Runs evaluations on the leader's view, one at a time, and keeps their changes in the open batch.
+ *
+ * An evaluation that blocks the event loop for too long is *open*: it continues in the next tick
+ * (commands/framework/steps.ts), and nothing else uses the view or the batch meanwhile. Its changes are alone in their
+ * batch, so they become one log entry. If it is abandoned, its changes are undone, and no other request has seen them.
+ *
+ * Hot path (bench: compat/bench, GET and SET).
+ *
+ * Invariant: while the batch is open, its index is the next one of the log, because nothing else is proposed before the
+ * batch is closed.
+ */
+import { AssertionFailure, assert, mustExist } from '../../base/assert.ts';
+import { Args } from '../../commands/framework/args.ts';
+import { mustHaveHeadroom } from '../../commands/framework/capacity.ts';
+import { type Steps, Unfinished } from '../../commands/framework/steps.ts';
+import { encodeReply } from '../../resp/encode.ts';
+import { bulkBytes, type Reply } from '../../resp/reply.ts';
+import type { Batch } from '../evaluate/batch.ts';
+import { RequestAborted } from '../evaluate/evaluation-interrupts.ts';
+import type { EvaluationView } from '../evaluate/evaluation-view.ts';
+import type { HistoryReads } from '../evaluate/history-reads.ts';
+import type { Job, JobCall } from '../evaluate/job.ts';
+import { runTransaction } from '../evaluate/multi-exec.ts';
+import { ANSWER_BYTES_PER_MS, BATCH_BYTES_MAX, LONG_ANSWER_BYTES } from '../limits.ts';
+import { withPublications } from '../records/publications.ts';
+import { authorOf, ChangeAuthors } from './change-authors.ts';
+import { distinctKeys, eventsOf, isInternal, isStep } from './job-refusals.ts';
+import type { JobScans } from './job-scans.ts';
+import type { KeyWaits } from './key-waits.ts';
+import type { LeaderHost } from './leader-host.ts';
+import type { LeaderTime } from './leader-time.ts';
+import type { PendingAnswers } from './pending-answers.ts';
+import type { Scheduler } from './scheduler.ts';
+
+/** An evaluation that spans ticks of the event loop. */
+export interface OpenEvaluation {
+  readonly job: Job;
+  readonly steps: Steps;
+}
+
+interface EvaluatorParts {
+  readonly view: EvaluationView;
+  readonly batch: Batch;
+  readonly time: LeaderTime;
+  readonly scheduler: Scheduler;
+  readonly answers: PendingAnswers;
+  readonly waits: KeyWaits;
+  readonly scans: JobScans;
+  readonly past: HistoryReads;
+}
+
+export class Evaluator {
+  readonly view: EvaluationView;
+  readonly batch: Batch;
+  readonly authors = new ChangeAuthors();
+  /** Null if no evaluation is open. Only request-runner.ts sets it. */
+  open: OpenEvaluation | null = null;
+  /** True when leadership has ended. Asynchronous work must check it before it uses the view. */
+  isOver = false;
+  readonly #host: LeaderHost;
+  readonly #parts: EvaluatorParts;
+  readonly #args = new Args();
+
+  constructor(host: LeaderHost, parts: EvaluatorParts) {
+    this.#host = host;
+    this.#parts = parts;
+    this.view = parts.view;
+    this.batch = parts.batch;
+  }
+
+  get isOpen(): boolean {
+    return this.open !== null;
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // Beginning
+
+  /** Begins an evaluation that belongs to no request. It ends with `keepChanges` if it has changed anything. */
+  beginInBackground(): void {
+    this.#begin(null, false);
+  }
+
+  /** Begins the evaluation of a read that has no job. */
+  beginRead(call: JobCall): void {
+    this.#begin(null, tellsTime(call));
+  }
+
+  beginJob(job: Job): void {
+    this.#begin(job, job.call === null || tellsTime(job.call));
+    const { view } = this;
+    view.mayPause = true;
+    view.mayWait = job.call !== null && !job.isUnblocked;
+    view.isNoTouch = job.isNoTouch;
+    if (job.firstRunMs === 0) job.firstRunMs = view.nowMs - Math.floor(job.waitedMs);
+    view.firstRunMs = job.firstRunMs;
+    view.waits = job.waits;
+    view.remembered = job.remembered;
+  }
+
+  #begin(job: Job | null, tellsTime: boolean): void {
+    assert(this.open === null, 'an evaluation that spans ticks has exclusive use of the view');
+    const { view, batch, time, waits, scans, past } = this.#parts;
+    const { eventDemand } = this.#host;
+    if (batch.isEmpty) batch.index = this.#host.lastIndex + 1;
+    waits.begin(job);
+    scans.begin(job);
+    past.begin(job);
+    view.begin(tellsTime ? time.renewed() : time.now(), job?.protocol ?? 2);
+    view.eventClasses = eventDemand.classes === 0 ? 0 : eventsOf(job, eventDemand);
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // Running
+
+  /** Runs the commands of the job, and throws whatever they throw. */
+  run({ call, transaction }: Job): Reply {
+    if (call !== null) return this.#runCall(call);
+    return runTransaction(this.view, this.#args, mustExist(transaction, 'a job holds a call or a transaction'));
+  }
+
+  /** Runs a read. Undoes it and returns undefined if the answer cannot leave now. */
+  tryRead(call: JobCall): Reply | undefined {
+    const { view } = this;
+    try {
+      const reply = this.#runCall(call);
+      if (!view.hasChanged && view.outbox.count === 0 && view.observedIndex <= this.#host.commitIndex) {
+        this.#countAnswer(reply);
+        this.countLookups();
+        return reply;
+      }
+    } catch (thrown) {
+      if (thrown instanceof AssertionFailure) throw thrown;
+      if (thrown instanceof Unfinished) thrown.steps.return(null);
+    }
+    view.undoAll();
+    return undefined;
+  }
+
+  #runCall(call: JobCall): Reply {
+    mustHaveHeadroom(this.view, call.command);
+    this.#args.reset(call.argv, this.view.namespaceOf(call.database));
+    this.view.countsLookups = call.command.countsLookups;
+    return call.command.run(this.view, this.#args);
+  }
+
+  /** The reply together with the messages that it carries. Throws RequestAborted if it or the changes are too large. */
+  answerOf(job: Job, reply: Reply): Reply {
+    const { outbox } = this.view;
+    const isCarrying = outbox.count !== 0 && !isInternal(job);
+    const answer = isCarrying ? withPublications(outbox.takeAll(), encodeReply(reply, job.protocol)) : reply;
+    this.#countAnswer(answer);
+    this.#mustFitOnDisk(job);
+    return answer;
+  }
+
+  /** The reply is logged together with the changes, or may have to reach another node as one message. */
+  #countAnswer(reply: Reply): void {
+    const bytes = bulkBytes(reply);
+    this.batch.mustTakeAnswer(bytes);
+    if (bytes > LONG_ANSWER_BYTES) this.#parts.scheduler.spend(bytes / ANSWER_BYTES_PER_MS);
+  }
+
+  /** A short request may make long changes. Steps of transactions are checked before they are decided. */
+  #mustFitOnDisk(job: Job): void {
+    if (!job.mayWrite || !this.view.hasChanged) return;
+    const refusal = this.#host.disks?.refusalOfSize(this.batch.sizeBytes + this.view.changes.unsavedBytes) ?? null;
+    if (refusal !== null && !isStep(job)) throw new RequestAborted(refusal);
+  }
+
+  countLookups(): void {
+    const { keyspaceStats } = this.#host;
+    keyspaceStats.hits += this.view.hits;
+    keyspaceStats.misses += this.view.misses;
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // Keeping changes
+
+  /**
+   * The evaluation is valid: its changes stay in the batch, and requests that wait for the changed keys will be woken.
+   * If it has a `job`, that is answered with `reply` when the batch has committed.
+   */
+  keepChanges(job: Job | null = null, reply: Reply = null): void {
+    const { view, batch, answers, scans, waits } = this.#parts;
+    // The events of a client's request have already been moved into its answer.
+    if (view.outbox.count !== 0) batch.announce(view.outbox.takeAll());
+    if (job !== null) answers.addWrite(job, reply);
+    if (this.#host.isReported) this.#noteAuthor(job);
+    batch.timeMs = view.clock.nowMs;
+    if (view.expired.length !== 0) this.#host.keyspaceStats.expiredKeys += distinctKeys(view.expired);
+    for (const resident of view.changes.touched) {
+      scans.touched(resident);
+      waits.touched(resident);
+    }
+    if (view.changes.hasSwapped) waits.databasesSwapped();
+    view.commit();
+    this.#host.wake();
+    if (batch.sizeBytes + view.changes.unsavedBytes > BATCH_BYTES_MAX) this.closeBatch();
+  }
+
+  #noteAuthor(job: Job | null): void {
+    const { changes, expired } = this.view;
+    // No client is the author of an expiry.
+    const author = job === null || expired.length !== 0 ? 0 : authorOf(job);
+    this.authors.note(this.batch.index, changes.keys(), author);
+  }
+
+  /** Proposes the collected changes. Called at the end of a tick, or earlier if there are many. */
+  closeBatch(): void {
+    if (this.open !== null) return;
+    const { time, answers, scans } = this.#parts;
+    time.pass();
+    this.view.changes.saveAll();
+    if (!this.batch.isEmpty) scans.batchClosed(answers.closeBatch());
+  }
+}
+
+function tellsTime({ command, argv }: JobCall): boolean {
+  return argv.length >= command.tellsTimeFrom;
+}

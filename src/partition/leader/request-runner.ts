@@ -1,0 +1,375 @@
+/**
+ * Takes each request through its states (evaluate/job-state.ts). A request is evaluated, and is then answered or waits
+ * (wait-table.ts) until it is evaluated again, from the start.
+ *
+ * Hot path (bench: compat/bench, GET and SET): submit → evaluate → batch or answer, without a promise or a closure.
+ *
+ * Invariants:
+ * - Requests whose wait has ended are evaluated before any new one, so that none overtakes a waiter.
+ * - Completing a job may submit others, or end the leader state. So it is the last thing that is done for a job.
+ */
+import { AssertionFailure, assert } from '../../base/assert.ts';
+import type { NodeId } from '../../base/ids.ts';
+import { type Steps, takeSteps, Unfinished } from '../../commands/framework/steps.ts';
+import { NotResident } from '../../commands/framework/view.ts';
+import { INTERNAL_ERROR, SCRIPT_LEFT, UNBLOCKED, WRONG_PARTITION } from '../../resp/errors.ts';
+import { type ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
+import { ReplicaDamaged } from '../damage.ts';
+import { isSuspend, type Need, RequestAborted, WrongPartition } from '../evaluate/evaluation-interrupts.ts';
+import type { DirectCall, Job, JobCall, Unblocking } from '../evaluate/job.ts';
+import type { DiskReads } from './disk-reads.ts';
+import type { Evaluator, OpenEvaluation } from './evaluator.ts';
+import type { Expiries } from './expiries.ts';
+import { isStep, KILL_NAME, killedKind, mayRefuse, nameOf, refusalOf, TOO_MANY_WAITING } from './job-refusals.ts';
+import type { KeyWaits } from './key-waits.ts';
+import type { LeaderHost } from './leader-host.ts';
+import type { LeaderTime } from './leader-time.ts';
+import type { LongReads } from './long-reads.ts';
+import type { LongStores } from './long-stores.ts';
+import type { LongWrites } from './long-writes.ts';
+import type { PendingAnswers } from './pending-answers.ts';
+import type { Scheduler } from './scheduler.ts';
+import type { WaitTable } from './wait-table.ts';
+
+interface RunnerParts {
+  readonly evaluator: Evaluator;
+  readonly scheduler: Scheduler;
+  readonly waitTable: WaitTable;
+  readonly waits: KeyWaits;
+  readonly diskReads: DiskReads;
+  readonly answers: PendingAnswers;
+  readonly expiries: Expiries;
+  readonly time: LeaderTime;
+  readonly longReads: LongReads;
+  readonly longStores: LongStores;
+  readonly longWrites: LongWrites;
+}
+
+export class RequestRunner {
+  readonly #host: LeaderHost;
+  readonly #parts: RunnerParts;
+  #isRunningReady = false;
+
+  constructor(host: LeaderHost, parts: RunnerParts) {
+    this.#host = host;
+    this.#parts = parts;
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // New requests
+
+  submit(job: Job): void {
+    const { evaluator, waitTable } = this.#parts;
+    assert(!evaluator.isOver, 'a leader state that has ended takes no requests');
+    assert(job.state === 'outside', 'a job is submitted only while no leader has it');
+    if (evaluator.isOpen && this.#answerMeanwhile(job)) return;
+    this.runReady();
+    if (this.#isOver) job.owner.retry(job);
+    else if (this.#isBusy) waitTable.defer(job);
+    else this.#start(job);
+    // If the answer is delayed, a new round must confirm it.
+    job.supporter = 0;
+    this.runReady();
+  }
+
+  /**
+   * Answers a read at once, if it need not keep order with others. Returns undefined if that is not possible: nothing
+   * has happened then, and the caller submits the call as a job, which can wait. `supporter`: as in Job.
+   */
+  answerAtOnce(call: JobCall, supporter: NodeId): Reply | undefined {
+    const { evaluator, answers, scheduler } = this.#parts;
+    if (this.#isBusy || !answers.isConfirmed(supporter)) return undefined;
+    const startedMs = this.#host.clock.monotonicMs();
+    evaluator.beginRead(call);
+    const reply = evaluator.tryRead(call);
+    scheduler.spend(this.#host.clock.monotonicMs() - startedMs);
+    return reply;
+  }
+
+  /** The same for a client's quick read, whose session has no unanswered request. */
+  readAtOnce(call: DirectCall): Reply | undefined {
+    const { evaluator, answers } = this.#parts;
+    const { view } = evaluator;
+    if (this.#isBusy || view.participants.locks.exclusiveHolder !== null || !answers.isConfirmed(0)) return undefined;
+    evaluator.beginRead(call);
+    view.protocol = call.protocol;
+    view.isNoTouch = call.isNoTouch;
+    view.hasPriority = true;
+    return evaluator.tryRead(call);
+  }
+
+  /** True if new requests must wait for a later slice. */
+  get #isBusy(): boolean {
+    return this.#parts.evaluator.isOpen || this.#parts.scheduler.isUsedUp;
+  }
+
+  get #isOver(): boolean {
+    return this.#parts.evaluator.isOver;
+  }
+
+  /** Takes up a job that this leader has not evaluated yet. */
+  #start(job: Job): void {
+    const { waitTable, waits, scheduler } = this.#parts;
+    job.enter('running');
+    if (waitTable.hasEarlier(job)) {
+      if (waits.isFull) waitTable.refuse(job, refusalOf(job, TOO_MANY_WAITING));
+      else waitTable.putBehind(job);
+      return;
+    }
+    if (job.isRetry && this.answerRecorded(job)) return;
+    if (job.call !== null && job.call.argv.length < job.call.command.mayRunLongFrom) {
+      this.#evaluate(job);
+      return;
+    }
+    const startedMs = this.#host.clock.monotonicMs();
+    this.#evaluate(job);
+    scheduler.spend(this.#host.clock.monotonicMs() - startedMs);
+  }
+
+  /** Answers a repeated request from the log. False if the log has no answer: the request must be evaluated. */
+  answerRecorded(job: Job): boolean {
+    const { evaluator, answers, waitTable } = this.#parts;
+    let recorded: Reply | undefined;
+    try {
+      evaluator.closeBatch();
+      recorded = answers.recorded(job);
+    } catch (thrown) {
+      this.#interrupted(job, thrown);
+      return true;
+    }
+    if (recorded !== undefined) waitTable.answer(job, recorded);
+    return recorded !== undefined;
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // Requests that have waited
+
+  /** Evaluates the requests whose wait has ended, including those that these evaluations wake. */
+  runReady(): void {
+    const { evaluator, scheduler, waits } = this.#parts;
+    if ((!scheduler.hasReady && !waits.hasWoken) || this.#isRunningReady) return;
+    this.#isRunningReady = true;
+    while (!evaluator.isOpen && !evaluator.isOver && this.#host.isActive) {
+      const job = waits.takeWoken() ?? scheduler.takeReady();
+      if (job === undefined) break;
+      this.#takeUp(job);
+    }
+    this.#isRunningReady = false;
+  }
+
+  /** Continues the open evaluation, and then starts deferred requests while the new slice lasts. */
+  nextSlice(): void {
+    const { evaluator, scheduler } = this.#parts;
+    if (evaluator.open !== null) this.#continue(evaluator.open);
+    this.runReady();
+    if (!evaluator.isOpen) scheduler.nextSlice(this.#startDeferred);
+  }
+
+  readonly #startDeferred = (job: Job): boolean => {
+    this.#takeUp(job);
+    this.runReady();
+    return !this.#parts.evaluator.isOpen;
+  };
+
+  #takeUp(job: Job): void {
+    if (job.isCancelled) this.#parts.waitTable.cancel(job);
+    else if (job.state === 'deferred' || job.state === 'released') this.#start(job);
+    else this.evaluateAgain(job);
+  }
+
+  /** Evaluates a job whose wait has ended. No evaluation may be open. */
+  evaluateAgain(job: Job): void {
+    job.enter('running');
+    this.#evaluate(job);
+  }
+
+  /**
+   * Ends the wait of a job for a key; false if it does not wait for one. A waiting job has changed nothing at any
+   * leader: this leader knows what earlier ones did with it, and later ones get it only if it is repeated.
+   */
+  unblock(job: Job, how: Unblocking): boolean {
+    const { waits, waitTable } = this.#parts;
+    if (!waits.parked.isParked(job) || job.state === 'paused') return false;
+    if (how === 'error') waitTable.refuse(job, UNBLOCKED);
+    else job.isUnblocked = true;
+    if (job.state === 'blocked') waitTable.resume(job);
+    this.runReady();
+    return true;
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // Evaluation
+
+  #evaluate(job: Job): void {
+    const { evaluator, longStores, longWrites } = this.#parts;
+    const isReady = job === longStores.ready;
+    if (job.mayWrite && !isReady && !longWrites.admits(job)) return;
+    const { participants } = evaluator.view;
+    evaluator.beginJob(job);
+    let answer: Reply;
+    try {
+      if (participants.locks.exclusiveHolder !== null && !isStep(job)) participants.passExclusiveHolder();
+      answer = evaluator.answerOf(job, (isReady ? longStores.attach(job) : undefined) ?? evaluator.run(job));
+    } catch (thrown) {
+      if (thrown instanceof Unfinished) this.#pause(job, thrown.steps);
+      else this.#undo(job, thrown);
+      return;
+    }
+    this.#conclude(job, answer);
+  }
+
+  #conclude(job: Job, answer: Reply): void {
+    const { evaluator, expiries, waitTable } = this.#parts;
+    const { view } = evaluator;
+    evaluator.countLookups();
+    if (view.expired.length !== 0) expiries.deleteAgain();
+    job.observedIndex = view.observedIndex;
+    if (view.hasChanged) {
+      evaluator.keepChanges(job, answer);
+      waitTable.remove(job);
+    } else if (view.isUnconfirmed) {
+      waitTable.remove(job);
+      job.complete(answer, 0);
+    } else {
+      waitTable.answer(job, answer);
+    }
+  }
+
+  #undo(job: Job, thrown: unknown): void {
+    const { view } = this.#parts.evaluator;
+    view.undoAll();
+    job.observedIndex = view.observedIndex;
+    this.#interrupted(job, thrown);
+  }
+
+  #interrupted(job: Job, thrown: unknown): void {
+    const { evaluator, expiries, waitTable } = this.#parts;
+    if (isSuspend(thrown)) {
+      this.#await(job, thrown.need);
+    } else if (thrown instanceof ReplyError || thrown instanceof RequestAborted) {
+      evaluator.countLookups();
+      job.observedIndex = Math.max(job.observedIndex, expiries.deleteSeen());
+      waitTable.answer(job, thrown.reply);
+    } else if (thrown instanceof WrongPartition) {
+      waitTable.refuse(job, WRONG_PARTITION);
+    } else if (thrown instanceof ReplicaDamaged) {
+      // This leader state is about to end; the next leader gets the request.
+      waitTable.defer(job);
+    } else if (thrown instanceof AssertionFailure || thrown instanceof NotResident) {
+      throw thrown;
+    } else {
+      // A command that throws an unexpected error has changed nothing. Only this request fails, and the log has the
+      // cause.
+      this.#host.log.error('evaluation failed', { group: this.#host.group, command: nameOf(job), error: thrown });
+      waitTable.refuse(job, INTERNAL_ERROR);
+    }
+  }
+
+  #await(job: Job, need: Need): void {
+    const { evaluator, waits, diskReads, waitTable } = this.#parts;
+    if (need.kind === 'change') {
+      job.waits++;
+      job.remembered = evaluator.view.remembered;
+      waits.awaitChange(job, need);
+    } else if (need.kind === 'release') waits.awaitRelease(job, need);
+    else diskReads.load(job, need);
+    if (job.isCancelled) waitTable.cancel(job);
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // Evaluations that span ticks
+
+  /** The evaluation has used up its time and must continue in the next tick. */
+  #pause(job: Job, steps: Steps): void {
+    const { evaluator, waitTable, longReads, longStores } = this.#parts;
+    const isDetached = longReads.takes(job) || longStores.takes(job);
+    if (!isDetached && evaluator.view.changes.isAlone) {
+      waitTable.pause(job);
+      evaluator.open = { job, steps };
+      this.#continueLater();
+      return;
+    }
+    steps.return(null);
+    evaluator.view.undoAll();
+    if (isDetached) return;
+    // The batch holds changes of others, whose answers would have to wait: the evaluation starts again, in a batch of
+    // its own.
+    evaluator.closeBatch();
+    this.#evaluate(job);
+  }
+
+  #continue({ job, steps }: OpenEvaluation): void {
+    const { evaluator } = this.#parts;
+    const { view } = evaluator;
+    if (job.isCancelled) {
+      this.interrupt();
+      return;
+    }
+    view.beginSlice();
+    let answer: Reply;
+    try {
+      answer = evaluator.answerOf(job, takeSteps(view, steps));
+    } catch (thrown) {
+      if (thrown instanceof Unfinished) {
+        if (view.script?.isSlow === true) this.#refuseQueued(view.script.busyReply);
+        this.#continueLater();
+        return;
+      }
+      this.#close(job);
+      job.enter('running');
+      this.#undo(job, thrown);
+      return;
+    }
+    this.#close(job);
+    job.enter('running');
+    this.#conclude(job, answer);
+  }
+
+  /** The evaluation makes progress, so its deadline and those of waiting requests are suspended meanwhile. */
+  #continueLater(): void {
+    this.#host.noteProgress();
+    this.#host.wake();
+  }
+
+  /** True if the request was answered without waiting for the end of the open evaluation. */
+  #answerMeanwhile(job: Job): boolean {
+    const { script } = this.#parts.evaluator.view;
+    if (script === null) return false;
+    if (job.call?.command.name === KILL_NAME) job.owner.complete(job, script.kill(killedKind(job.call)), 0);
+    else if (script.isSlow && mayRefuse(job)) job.owner.complete(job, script.busyReply, 0);
+    else return false;
+    return true;
+  }
+
+  /** Refuses the requests that wait only for their first evaluation, except those that must not be refused. */
+  #refuseQueued(error: ErrorReply): void {
+    const { waitTable } = this.#parts;
+    for (const job of waitTable.jobs()) {
+      if ((job.state === 'deferred' || job.state === 'released') && mayRefuse(job)) waitTable.refuse(job, error);
+    }
+  }
+
+  /** The open evaluation has ended: other requests continue. */
+  #close(job: Job): void {
+    const { evaluator, waitTable, time } = this.#parts;
+    evaluator.open = null;
+    waitTable.extendDeadline(job);
+    evaluator.view.applied(this.#host.appliedIndex);
+    time.wakeAt(0);
+    this.#host.wake();
+  }
+
+  /** Undoes the open evaluation, if there is one. Its request starts again, at the next leader or here. */
+  interrupt(): void {
+    const { evaluator, waitTable } = this.#parts;
+    if (evaluator.open === null) return;
+    const { job, steps } = evaluator.open;
+    const isSlow = evaluator.view.script?.isSlow === true;
+    steps.return(null);
+    evaluator.view.undoAll();
+    this.#close(job);
+    // An administrator who shuts the node down to stop a script does not want the next leader to run it.
+    if (isSlow && mayRefuse(job) && !job.isCancelled) waitTable.refuse(job, SCRIPT_LEFT);
+    else waitTable.resume(job);
+  }
+}

@@ -1,0 +1,233 @@
+/**
+ * The requests that wait at a partition's leader, for whatever reason (evaluate/job-state.ts). A request enters the
+ * table with its first wait, and stays until it is answered, refused or cancelled, or until leadership ends. A request
+ * that never waits never enters.
+ *
+ * The requests of a session are linked in order of arrival, and only the first of them is evaluated.
+ *
+ * Invariant: nothing is evaluated here. A request that may continue is handed to the scheduler, so any code may end a
+ * wait, also within an evaluation or a background task.
+ */
+import type { ErrorReply, Reply } from '../../resp/reply.ts';
+import type { Job } from '../evaluate/job.ts';
+import { refusalOf, TOO_MANY_WAITING } from './job-refusals.ts';
+import type { LeaderHost } from './leader-host.ts';
+import type { LeaderTime } from './leader-time.ts';
+import type { PendingAnswers } from './pending-answers.ts';
+import type { Scheduler } from './scheduler.ts';
+
+/** Holds something for jobs, such as pinned keys or positions in queues. */
+export interface JobHolder {
+  /** The job has left the table. Not called when leadership ends. */
+  finish(job: Job): void;
+}
+
+interface Wait {
+  readonly job: Job;
+  /** Its neighbours in the session. */
+  earlier: Wait | null;
+  later: Wait | null;
+  /** While the job is blocked: the partition time at which it is evaluated again. */
+  untilMs: number;
+  /** While it is deferred or suspended: its answer if its deadline passes. Null if it may wait longer. */
+  lateReply: ErrorReply | null;
+  readonly holders: JobHolder[];
+}
+
+type WaitHost = Pick<LeaderHost, 'clock' | 'time' | 'graceUntilMs' | 'commandTimeoutMs'>;
+
+interface WaitTableParts {
+  readonly time: Pick<LeaderTime, 'wakeAt'>;
+  readonly scheduler: Pick<Scheduler, 'addReady' | 'defer'>;
+  readonly answers: Pick<PendingAnswers, 'addRead'>;
+}
+
+export class WaitTable {
+  readonly #host: WaitHost;
+  readonly #parts: WaitTableParts;
+  /** In order of arrival. */
+  readonly #waits = new Map<Job, Wait>();
+  readonly #lastOfSession = new Map<number, Wait>();
+  #behindCount = 0;
+
+  constructor(host: WaitHost, parts: WaitTableParts) {
+    this.#host = host;
+    this.#parts = parts;
+  }
+
+  get isEmpty(): boolean {
+    return this.#waits.size === 0;
+  }
+
+  /** Number of requests that wait behind others of their session. */
+  get behindCount(): number {
+    return this.#behindCount;
+  }
+
+  /** In order of arrival. Jobs may leave during the iteration. */
+  jobs(): Iterable<Job> {
+    return this.#waits.keys();
+  }
+
+  /** True if an earlier request of the job's session is in the table. */
+  hasEarlier(job: Job): boolean {
+    if (this.isEmpty) return false;
+    const wait = this.#waits.get(job);
+    return wait === undefined ? this.#lastOfSession.has(job.sessionOrder) : wait.earlier !== null;
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // Beginning a wait
+
+  /** The job starts in a later slice, or is refused if too many do. */
+  defer(job: Job): void {
+    job.enter('deferred');
+    if (!this.#parts.scheduler.defer(job)) this.refuse(job, refusalOf(job, TOO_MANY_WAITING));
+    else this.#refuseIfLate(job, refusalOf(job, 'the request timed out in the queue'));
+  }
+
+  /** The job starts when the earlier requests of its session have left the table. */
+  putBehind(job: Job): void {
+    job.enter('behind');
+    this.#waitOf(job);
+    this.#behindCount++;
+  }
+
+  pause(job: Job): void {
+    job.enter('paused');
+    this.#waitOf(job);
+  }
+
+  /** The job is evaluated again when it is woken (key-waits.ts), or at this partition time. */
+  block(job: Job, untilMs: number): void {
+    job.enter('blocked');
+    const wait = this.#waitOf(job);
+    wait.untilMs = untilMs;
+    this.#parts.time.wakeAt(this.#dueMs(wait));
+  }
+
+  /**
+   * The job waits until the caller resumes, answers or refuses it. With a `lateReply`, it is refused when its deadline
+   * passes. It may also be cancelled, so the caller must check `isSuspended` after each pause of its own.
+   */
+  suspend(job: Job, lateReply: ErrorReply | null = null): void {
+    job.enter('suspended');
+    this.#refuseIfLate(job, lateReply);
+  }
+
+  /** False once the job's client is gone, its deadline has passed, or leadership has ended. */
+  isSuspended(job: Job): boolean {
+    return job.state === 'suspended' && this.#waits.has(job);
+  }
+
+  /** The holder is told once when the job, which waits, leaves the table. */
+  addHolder(job: Job, holder: JobHolder): void {
+    const { holders } = this.#waitOf(job);
+    if (!holders.includes(holder)) holders.push(holder);
+  }
+
+  #refuseIfLate(job: Job, lateReply: ErrorReply | null): void {
+    this.#waitOf(job).lateReply = lateReply;
+    if (lateReply !== null) this.#parts.time.wakeAt(job.deadlineMs);
+  }
+
+  #waitOf(job: Job): Wait {
+    const present = this.#waits.get(job);
+    if (present !== undefined) return present;
+    const earlier = this.#lastOfSession.get(job.sessionOrder) ?? null;
+    const wait: Wait = { job, earlier, later: null, untilMs: 0, lateReply: null, holders: [] };
+    if (earlier !== null) earlier.later = wait;
+    this.#lastOfSession.set(job.sessionOrder, wait);
+    this.#waits.set(job, wait);
+    return wait;
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // Ending a wait
+
+  /** The job is evaluated again, from the start, in this tick if no evaluation is paused. */
+  resume(job: Job): void {
+    job.enter('ready');
+    this.#parts.scheduler.addReady(job);
+  }
+
+  /** Answers a request that has changed nothing. */
+  answer(job: Job, reply: Reply): void {
+    this.remove(job);
+    this.#parts.answers.addRead(job, reply);
+  }
+
+  /** Answers the request at once, with an error that says nothing about its keys. */
+  refuse(job: Job, error: ErrorReply): void {
+    this.remove(job);
+    job.complete(error, 0);
+  }
+
+  /** The job's client is gone, so it gets no answer. An evaluation that has begun must end first. */
+  cancel(job: Job): void {
+    if (!this.#waits.has(job) || job.state === 'running' || job.state === 'paused') return;
+    this.remove(job);
+    job.enter('outside');
+  }
+
+  /** Releases what is held for the job, and lets the next request of its session start. The caller ends the job. */
+  remove(job: Job): void {
+    const wait = this.isEmpty ? undefined : this.#waits.get(job);
+    if (wait === undefined) return;
+    this.#waits.delete(job);
+    if (job.state === 'behind') this.#behindCount--;
+    for (const holder of wait.holders) holder.finish(job);
+    const { earlier, later } = wait;
+    if (earlier !== null) earlier.later = later;
+    if (later !== null) later.earlier = earlier;
+    else if (earlier !== null) this.#lastOfSession.set(job.sessionOrder, earlier);
+    else this.#lastOfSession.delete(job.sessionOrder);
+    if (earlier !== null || later?.job.state !== 'behind') return;
+    this.#behindCount--;
+    later.job.enter('released');
+    this.#parts.scheduler.addReady(later.job);
+  }
+
+  /** Removes all jobs and returns them, in order of arrival. */
+  clear(): readonly Job[] {
+    const jobs = [...this.jobs()];
+    this.#waits.clear();
+    this.#lastOfSession.clear();
+    this.#behindCount = 0;
+    return jobs;
+  }
+
+  // -------------------------------------------------------------------------------------------------------------
+  // Deadlines
+
+  /** The job has made progress: it gets as much time for the rest as a new request. */
+  extendDeadline(job: Job): void {
+    const { clock, commandTimeoutMs } = this.#host;
+    job.deadlineMs = Math.max(job.deadlineMs, clock.monotonicMs() + commandTimeoutMs);
+  }
+
+  /** Ends the waits whose time has come, and asks to be woken for the others. */
+  runDue(): void {
+    if (this.isEmpty) return;
+    const nowMs = this.#host.clock.monotonicMs();
+    const timeMs = this.#host.time.now();
+    for (const wait of this.#waits.values()) {
+      const { job, lateReply } = wait;
+      const dueMs = this.#dueMs(wait, nowMs, timeMs);
+      if (dueMs > nowMs) this.#parts.time.wakeAt(dueMs);
+      else if (job.state === 'blocked') this.resume(job);
+      else if (lateReply !== null) this.refuse(job, lateReply);
+    }
+  }
+
+  /** Monotonic ms at which the wait ends by itself; Infinity if it does not. */
+  #dueMs(
+    { job, untilMs, lateReply }: Wait,
+    nowMs = this.#host.clock.monotonicMs(),
+    timeMs = this.#host.time.now(),
+  ): number {
+    if (job.state === 'blocked') return nowMs + Math.max(0, untilMs - timeMs);
+    const mayBeLate = lateReply !== null && (job.state === 'deferred' || job.state === 'suspended');
+    return mayBeLate ? Math.max(job.deadlineMs, this.#host.graceUntilMs) : Number.POSITIVE_INFINITY;
+  }
+}
