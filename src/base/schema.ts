@@ -13,6 +13,7 @@
  * KahunaError 'BYTES_MALFORMED'. A count reserves no memory, so a false one fails at the end of the input. Writers do
  * not check what readers refuse.
  */
+import { isUtf8 } from 'node:buffer';
 import { assert } from './assert.ts';
 import { ByteReader, ByteWriter } from './bytes.ts';
 import { KahunaError } from './errors.ts';
@@ -191,10 +192,26 @@ export const rest: Schema<Uint8Array> = {
 export const bytes = bytesAfter(varint);
 export const buffer = copied(bytes);
 export const utf8 = text(bytes, 'utf8');
+/** As `utf8`, but refuses bytes that are not valid UTF-8. */
+export const validUtf8 = text(refine(bytes, isUtf8, 'it holds bytes that are no text'), 'utf8');
 export const latin1: Schema<string> = {
   write: (writer, value) => writer.latin1(value),
   read: (reader) => reader.latin1(),
 };
+
+/** The number of the format in one byte, then the value. Other formats are refused. */
+export function versioned<T>(format: number, schema: Schema<T>): Schema<T> {
+  return {
+    write(writer, value) {
+      writer.u8(format);
+      schema.write(writer, value);
+    },
+    read(reader) {
+      const found = reader.u8();
+      return found === format ? schema.read(reader) : refuse(`its format is ${found}, this version knows ${format}`);
+    },
+  };
+}
 
 /** A whole message inside the bytes of `outer`. */
 export function nested<T>(schema: Schema<T>, outer = bytes): Schema<T> {
@@ -332,15 +349,23 @@ export function merge<Parts extends Schema<object>[]>(...parts: Parts): Schema<M
   };
 }
 
-type Variants = Readonly<Record<string, readonly [tag: number, fields: Fields]>>;
+type Variants = Readonly<Record<string, readonly [tag: number, content: Fields | Schema<object>]>>;
+type ContentOf<C> = C extends Schema<object> ? Infer<C> : StructOf<C>;
 type UnionOf<Key extends string, V extends Variants> = {
-  [Name in keyof V]: Flat<{ readonly [_ in Key]: Name } & StructOf<V[Name][1]>>;
+  [Name in keyof V]: Flat<{ readonly [_ in Key]: Name } & ContentOf<V[Name][1]>>;
 }[keyof V];
 
-/** The tag of a variant in one byte, then its fields. The property `key` of a value holds the name of its variant. */
+/**
+ * The tag of a variant in one byte, then its content: fields as in `struct`, or the schema of an object. The property
+ * `key` of a value holds the name of its variant.
+ */
 export function union<Key extends string, V extends Variants>(key: Key, variants: V): Schema<UnionOf<Key, V>> {
-  const all = Object.entries(variants).map(([name, [tag, fields]]) => {
-    return { name, tag, schema: struct({ [key]: constant(name), ...fields }) as Schema<unknown> };
+  const all = Object.entries(variants).map(([name, [tag, content]]) => {
+    const named = { [key]: constant(name) };
+    const schema: Schema<unknown> = isSchema(content)
+      ? merge(struct(named), content)
+      : struct({ ...named, ...content });
+    return { name, tag, schema };
   });
   const byName = new Map(all.map((variant) => [variant.name, variant]));
   const byTag = new Map(all.map((variant) => [variant.tag, variant.schema]));
@@ -357,4 +382,8 @@ export function union<Key extends string, V extends Variants>(key: Key, variants
       return (byTag.get(tag) ?? refuse(`there is no kind ${tag}`)).read(reader) as UnionOf<Key, V>;
     },
   };
+}
+
+function isSchema(content: Fields | Schema<object>): content is Schema<object> {
+  return typeof content.read === 'function';
 }

@@ -39,10 +39,10 @@
  * seconds longer than its lease, but never less.
  */
 import { rethrowIfBug } from '../base/assert.ts';
-import { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { type GroupId, METADATA_GROUP, type Timestamp } from '../base/ids.ts';
 import type { Logger } from '../base/log.ts';
 import type { Clock } from '../base/platform.ts';
+import * as s from '../base/schema.ts';
 import type { Args } from '../commands/framework/args.ts';
 import { defineCommand } from '../commands/framework/define.ts';
 import type { DataCommand } from '../commands/framework/spec.ts';
@@ -64,14 +64,18 @@ const NO_HOLD: readonly number[] = [0, 0, 0, 0, 0, 0];
 /** Time between two attempts to inform a partition, in ms. */
 const AGAIN_MS = 1_000;
 
-export interface Hold {
-  readonly id: number;
-  /** Name of the holder, one character per byte. */
-  readonly holder: string;
-  readonly at: Timestamp;
+const HOLD = s.struct({
+  id: s.u64,
+  at: s.timestamp,
   /** Time of the metadata group at which the lease ends, in ms. */
-  readonly expiresAtMs: number;
-}
+  expiresAtMs: s.u64,
+  /** Name of the holder, one character per byte. */
+  holder: s.latin1,
+});
+export type Hold = s.Infer<typeof HOLD>;
+
+/** On disk: append-only. */
+export const HOLDS = s.list(HOLD);
 
 /** The result of a change of the list. */
 interface Changed {
@@ -175,7 +179,7 @@ function spec(name: string, flag: 'readonly' | 'write', run: (view: View, args: 
 
 function storedHolds(view: View): readonly Hold[] {
   const value = view.peek(NAMESPACE, KEY)?.value;
-  return value === undefined || !isStringValue(value) ? [] : decodeHolds(toBytes(value));
+  return value === undefined || !isStringValue(value) ? [] : s.decode(HOLDS, toBytes(value));
 }
 
 function liveHolds(view: View): readonly Hold[] {
@@ -189,7 +193,7 @@ function liveHolds(view: View): readonly Hold[] {
 function store(view: View, holds: readonly Hold[], { id, at, expiresAtMs }: Omit<Hold, 'holder'>): Reply {
   const revision = view.timestamp;
   const floor = holds.length === 0 ? 0 : Math.min(...holds.map((one) => one.at));
-  view.put(NAMESPACE, KEY, stringFromBytes(encodeHolds(holds)), 0);
+  view.put(NAMESPACE, KEY, stringFromBytes(s.encode(HOLDS, holds)), 0);
   const passed = hold(evaluationOf(view), { revision, floor, retentionMs: 0 });
   return [id, at, revision, floor, expiresAtMs, passed];
 }
@@ -198,39 +202,11 @@ function store(view: View, holds: readonly Hold[], { id, at, expiresAtMs }: Omit
 export function readHolds(reader: RecordReader): readonly Hold[] {
   try {
     const value = reader.readKey(NAMESPACE, KEY)?.value;
-    return value === undefined || value === null || !isStringValue(value) ? [] : decodeHolds(toBytes(value));
+    return value === undefined || value === null || !isStringValue(value) ? [] : s.decode(HOLDS, toBytes(value));
   } catch (error) {
     if (error instanceof ReplicaDamaged) return [];
     throw error;
   }
-}
-
-/** varint n, each: u64 id | u64 timestamp | u64 end of the lease, ms | varint bytes, holder. On disk: append-only. */
-export function encodeHolds(holds: readonly Hold[]): Uint8Array {
-  const writer = new ByteWriter(256);
-  writer.varint(holds.length);
-  for (const { id, holder, at, expiresAtMs } of holds) {
-    writer.u64(id);
-    writer.u64(at);
-    writer.u64(expiresAtMs);
-    writer.latin1(holder);
-  }
-  return writer.finish();
-}
-
-/** Throws KahunaError 'BYTES_MALFORMED'. */
-export function decodeHolds(bytes: Uint8Array): readonly Hold[] {
-  const reader = new ByteReader(bytes);
-  const holds: Hold[] = [];
-  for (let left = reader.varint(); left > 0; left--) {
-    const id = reader.u64();
-    const at = reader.u64();
-    const expiresAtMs = reader.u64();
-    const holder = reader.latin1();
-    holds.push({ id, at, expiresAtMs, holder });
-  }
-  reader.expectEnd();
-  return holds;
 }
 
 function numberOf(args: Args): number {

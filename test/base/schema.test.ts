@@ -56,7 +56,7 @@ describe('schemas', () => {
 
   it('bytes and texts follow their length', () => {
     assertLayout(s.latin1, 'é', '01 e9');
-    assertLayout(s.utf8, 'é', '02 c3a9');
+    for (const schema of [s.utf8, s.validUtf8]) assertLayout(schema, 'é', '02 c3a9');
     assertLayout(s.bytesAfter(s.u32), bytesOf('07'), '01000000 07');
     assertLayout(s.text(s.bytesAfter(s.constant(2)), 'hex'), 'abcd', 'abcd');
     assertLayout(s.rest, bytesOf('0708'), '0708');
@@ -73,6 +73,8 @@ describe('schemas', () => {
     assertLayout(s.struct({ b: s.u8, a: s.bool }), { a: true, b: 2 }, '02 01');
     assertLayout(s.merge(s.struct({ b: s.u8 }), s.struct({ a: s.u8 })), { a: 1, b: 2 }, '02 01');
     assertLayout(s.flags({ a: 1, b: 4 }), { a: false, b: true }, '04');
+    assertLayout(s.versioned(3, s.u8), 1, '03 01');
+    assertLayout(s.union('is', { a: [2, s.flags({ b: 1 })] }), { is: 'a', b: true }, '02 01');
     assertLayout(s.list(s.u8), [5, 6], '02 05 06');
     assertLayout(s.list(s.u8, s.constant(2)), [5, 6], '05 06');
     assertLayout(s.repeated(SHAPE), [{ kind: 'line', length: 9 }, { kind: 'point' }], '04 09 01');
@@ -99,6 +101,8 @@ describe('schemas', () => {
     assertRefused(s.nullable(s.u8), '02 00');
     for (const hex of ['01', '04']) assertRefused(s.enumeration(['a', 'b'], 2), hex);
     assertRefused(SHAPE, '02');
+    assertRefused(s.versioned(3, s.u8), '04 01');
+    assertRefused(s.validUtf8, '01 e9');
     assertRefused(s.flags({ a: 1, b: 4 }), '02');
     assertRefused(s.list(s.u8, s.range(s.u8, 0, 1)), '02 00 00');
     assertRefused(s.list(s.u8), 'ffffffffffffff0f 00');

@@ -1,5 +1,6 @@
 import { strict as assert } from 'node:assert';
 import { silentLogger } from '../../src/base/log.ts';
+import { encode } from '../../src/base/schema.ts';
 import {
   decodeHeader,
   encodeHeader,
@@ -7,7 +8,7 @@ import {
   type SnapshotHeader,
 } from '../../src/cluster/snapshots/snapshot-format.ts';
 import { SnapshotInstaller, type SnapshotInstallerOptions } from '../../src/cluster/snapshots/snapshot-installer.ts';
-import { encodeCarriedAnswers } from '../../src/partition/records/carried-answers.ts';
+import { CARRIED_ANSWERS } from '../../src/partition/records/carried-answers.ts';
 import { emptyPartitionState, encodePartitionState } from '../../src/partition/records/partition-state.ts';
 import { encodeMessage } from '../../src/raft/codec.ts';
 import { draftMessage } from '../../src/raft/messages.ts';
@@ -78,7 +79,7 @@ describe('snapshot header', () => {
     const staged = header({
       message: writer.take(),
       state: encodePartitionState({ ...emptyPartitionState(CONF), holds: { floor: 8, passed: 0, revision: 9 } }),
-      answers: encodeCarriedAnswers([]),
+      answers: encode(CARRIED_ANSWERS, []),
     });
     const installed = await installer.installStaged(
       { group: 3, slots: { first: 0, last: 9 } },

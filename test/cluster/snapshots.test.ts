@@ -6,6 +6,7 @@
 import { strict as assert } from 'node:assert';
 import { ByteWriter } from '../../src/base/bytes.ts';
 import { type Logger, silentLogger } from '../../src/base/log.ts';
+import { encode } from '../../src/base/schema.ts';
 import { MESSAGE_KINDS } from '../../src/cluster/message-kinds.ts';
 import {
   decodeRecords,
@@ -18,7 +19,7 @@ import {
 import { SnapshotInstaller } from '../../src/cluster/snapshots/snapshot-installer.ts';
 import { SnapshotSender } from '../../src/cluster/snapshots/snapshot-sender.ts';
 import { SnapshotStage } from '../../src/cluster/snapshots/snapshot-stage.ts';
-import { encodeCarriedAnswers } from '../../src/partition/records/carried-answers.ts';
+import { CARRIED_ANSWERS } from '../../src/partition/records/carried-answers.ts';
 import { emptyPartitionState, encodePartitionState } from '../../src/partition/records/partition-state.ts';
 import type { Engine } from '../../src/partition/replica/engine.ts';
 import type { Replica } from '../../src/partition/replica/replica.ts';
@@ -287,7 +288,7 @@ function header(
     group: GROUP,
     message: writer.take(),
     state: change.state ?? encodePartitionState(emptyPartitionState(CONF)),
-    answers: encodeCarriedAnswers([]),
+    answers: encode(CARRIED_ANSWERS, []),
   });
 }
 

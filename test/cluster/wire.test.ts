@@ -7,6 +7,7 @@ import { strict as assert } from 'node:assert';
 import { createHash } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { ByteWriter } from '../../src/base/bytes.ts';
+import { encode } from '../../src/base/schema.ts';
 import { writeContent, writeFence, writeReport, writeWanted } from '../../src/cluster/changes/changes-codec.ts';
 import { ClusterChanges } from '../../src/cluster/changes/changes.ts';
 import { holdSpecs } from '../../src/cluster/holds.ts';
@@ -47,7 +48,7 @@ import { dataCommands } from '../../src/commands/index.ts';
 import { floorSpec, holdSpec } from '../../src/partition/evaluate/hold-specs.ts';
 import { asOfSpecs } from '../../src/partition/evaluate/as-of-specs.ts';
 import { participantSpecs } from '../../src/partition/evaluate/steps/participant.ts';
-import { encodeCarriedAnswers } from '../../src/partition/records/carried-answers.ts';
+import { CARRIED_ANSWERS } from '../../src/partition/records/carried-answers.ts';
 import { emptyPartitionState, encodePartitionState } from '../../src/partition/records/partition-state.ts';
 import { encodeMessage } from '../../src/raft/codec.ts';
 import { encodeConfChange } from '../../src/raft/conf-codec.ts';
@@ -319,7 +320,7 @@ async function sideExamples(): Promise<void> {
     group: 2,
     historyFloor: 0,
     state: encodePartitionState(emptyPartitionState(snapshot.confState)),
-    answers: encodeCarriedAnswers([]),
+    answers: encode(CARRIED_ANSWERS, []),
   } as const;
   const channel = Object.assign(channelOver(link), { resume: wake });
   new SnapshotReception(2, channel, {} as never, { claim: () => null } as never).message(

@@ -9,7 +9,7 @@ import {
   type Version,
   VERSIONS,
 } from '../../src/cluster/versions.ts';
-import { decodeIdentity, IDENTITY_KEY } from '../../src/storage/data/metadata.ts';
+import { IDENTITY_KEY, openMetadata, STORED_IDENTITY } from '../../src/storage/data/metadata.ts';
 import type { MemoryDevice } from './memory-store.ts';
 
 const FOUR: Version = {
@@ -41,5 +41,5 @@ export const BUILD_5: KnownVersions = [THREE, FOUR, FIVE];
 
 /** The data format with which a store is marked. */
 export function formatOn(device: MemoryDevice): number {
-  return decodeIdentity(device.read(IDENTITY_KEY)).format;
+  return openMetadata(IDENTITY_KEY, STORED_IDENTITY, device.read(IDENTITY_KEY)).format;
 }

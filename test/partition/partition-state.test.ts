@@ -4,7 +4,8 @@
 import { strict as assert } from 'node:assert';
 import fc from 'fast-check';
 import { KahunaError } from '../../src/base/errors.ts';
-import { decodeCarriedAnswers, encodeCarriedAnswers } from '../../src/partition/records/carried-answers.ts';
+import { decode, encode } from '../../src/base/schema.ts';
+import { CARRIED_ANSWERS } from '../../src/partition/records/carried-answers.ts';
 import { afterSwap, UNSWAPPED } from '../../src/partition/records/databases.ts';
 import type { DecodedEntry } from '../../src/partition/records/entry-format.ts';
 import {
@@ -252,21 +253,21 @@ describe('partition state', () => {
 describe('carried answers', () => {
   it('have these bytes', () => {
     const answers = [{ node: 3, epoch: 0x66, counter: 0x77, reply: Buffer.from('+OK') }];
-    const bytes = encodeCarriedAnswers(answers);
+    const bytes = encode(CARRIED_ANSWERS, answers);
     assert.equal(
       Buffer.from(bytes).toString('hex'),
       '01010000000300000066000000000000007700000000000000030000002b4f4b',
     );
     assert.deepEqual(
-      decodeCarriedAnswers(bytes).map(({ reply, ...id }) => ({ ...id, reply: Buffer.from(reply) })),
+      decode(CARRIED_ANSWERS, bytes).map(({ reply, ...id }) => ({ ...id, reply: Buffer.from(reply) })),
       answers,
     );
   });
 
   it('are refused by name wherever they are cut', () => {
-    const bytes = encodeCarriedAnswers([{ node: 3, epoch: 1, counter: 2, reply: Buffer.from('+OK') }]);
+    const bytes = encode(CARRIED_ANSWERS, [{ node: 3, epoch: 1, counter: 2, reply: Buffer.from('+OK') }]);
     for (let length = 0; length < bytes.length; length++) {
-      assert.throws(() => decodeCarriedAnswers(bytes.slice(0, length)), KahunaError);
+      assert.throws(() => decode(CARRIED_ANSWERS, bytes.slice(0, length)), KahunaError);
     }
   });
 });

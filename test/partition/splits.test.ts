@@ -1,13 +1,14 @@
 /** What a split leaves to a partition, and what the new one gets. */
 import { strict as assert } from 'node:assert';
-import { encode } from '../../src/base/schema.ts';
+import { decode, encode } from '../../src/base/schema.ts';
 import { slotOfKey } from '../../src/base/slots.ts';
 import { WrongPartition } from '../../src/partition/evaluate/evaluation-interrupts.ts';
 import { PREPARED_BYTES_MIN } from '../../src/partition/limits.ts';
+import { SPLIT } from '../../src/partition/records/entry-format.ts';
 import { countKeys } from '../../src/partition/records/key-count.ts';
 import { emptyPartitionState } from '../../src/partition/records/partition-state.ts';
 import { REVISIONS } from '../../src/partition/records/past-changes-codec.ts';
-import { afterSplit, decodeSplit, encodeSplit, type Split, splitOff } from '../../src/partition/records/splits.ts';
+import { afterSplit, type Split, splitOff } from '../../src/partition/records/splits.ts';
 import { WRONG_PARTITION } from '../../src/resp/errors.ts';
 import { DATABASE_COUNT, NAMESPACE_COUNT } from '../../src/values/value.ts';
 import { TestLeader } from './leader.ts';
@@ -19,7 +20,7 @@ const MIDDLE = 8_192;
 const numbers = (count: number, ...first: readonly number[]): number[] =>
   Array.from({ length: count }, (_, i) => first[i] ?? 0);
 
-const SPLIT: Split = {
+const SAMPLE: Split = {
   first: 0,
   at: MIDDLE,
   last: 16_383,
@@ -29,9 +30,9 @@ const SPLIT: Split = {
 
 describe('a split', () => {
   it('comes out of its bytes, and an impossible one is refused', () => {
-    assert.deepEqual(decodeSplit(encodeSplit(SPLIT)), SPLIT);
+    assert.deepEqual(decode(SPLIT, encode(SPLIT, SAMPLE)), SAMPLE);
     for (const at of [0, 16_384]) {
-      assert.throws(() => decodeSplit(encodeSplit({ ...SPLIT, at })), { code: 'ENTRY_MALFORMED' });
+      assert.throws(() => decode(SPLIT, encode(SPLIT, { ...SAMPLE, at })), { code: 'ENTRY_MALFORMED' });
     }
   });
 
@@ -44,21 +45,21 @@ describe('a split', () => {
       keyCounts: numbers(NAMESPACE_COUNT, 10, 1),
       expiringCounts: numbers(DATABASE_COUNT, 2),
     };
-    const stays = afterSplit(before, SPLIT);
+    const stays = afterSplit(before, SAMPLE);
     assert.deepEqual(stays, {
       ...before,
       slots: { first: 0, last: MIDDLE - 1 },
       keyCounts: numbers(NAMESPACE_COUNT, 7),
       expiringCounts: numbers(DATABASE_COUNT),
     });
-    assert.deepEqual(splitOff(before, SPLIT), {
+    assert.deepEqual(splitOff(before, SAMPLE), {
       ...before,
       rollingHash: 0,
       slots: { first: MIDDLE, last: 16_383 },
-      keyCounts: SPLIT.counts.keys,
-      expiringCounts: SPLIT.counts.expiring,
+      keyCounts: SAMPLE.counts.keys,
+      expiringCounts: SAMPLE.counts.expiring,
     });
-    assert.throws(() => afterSplit(emptyPartitionState(MEMBERS), SPLIT), { code: 'STATE_DIVERGED' });
+    assert.throws(() => afterSplit(emptyPartitionState(MEMBERS), SAMPLE), { code: 'STATE_DIVERGED' });
   });
 });
 

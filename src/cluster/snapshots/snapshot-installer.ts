@@ -11,11 +11,8 @@ import { KahunaError } from '../../base/errors.ts';
 import type { GroupId, NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Platform } from '../../base/platform.ts';
-import {
-  carriedAnswersKey,
-  decodeCarriedAnswers,
-  encodeCarriedAnswers,
-} from '../../partition/records/carried-answers.ts';
+import { decode, encode } from '../../base/schema.ts';
+import { CARRIED_ANSWERS, carriedAnswersKey } from '../../partition/records/carried-answers.ts';
 import { decodePartitionState } from '../../partition/records/partition-state.ts';
 import { partitionRange } from '../../partition/records/ranges.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
@@ -292,7 +289,7 @@ export class SnapshotInstaller {
       await install.write(await staged.read(chunk));
     }
     await install.finish({ index, term, state });
-    const answers = encodeCarriedAnswers(decodeCarriedAnswers(staged.header.answers));
+    const answers = encode(CARRIED_ANSWERS, decode(CARRIED_ANSWERS, staged.header.answers));
     const key = carriedAnswersKey(group);
     const timestamp = decodePartitionState(state).lastTimestamp;
     const change = { key, sealed: sealRecord(key, timestamp, answers), timestamp, replaces: 0 };

@@ -10,7 +10,8 @@
  */
 import { KahunaError } from '../../base/errors.ts';
 import type { GroupId, NodeId, Slot } from '../../base/ids.ts';
-import { decodeCarriedAnswers } from '../../partition/records/carried-answers.ts';
+import { decode } from '../../base/schema.ts';
+import { CARRIED_ANSWERS } from '../../partition/records/carried-answers.ts';
 import { decodePartitionState } from '../../partition/records/partition-state.ts';
 import { partitionRange } from '../../partition/records/ranges.ts';
 import { decodeMessage } from '../../raft/codec.ts';
@@ -166,7 +167,7 @@ function checkedHeader(encoded: Uint8Array, from: NodeId): CheckedHeader {
   if (message.snapshot === null) throw malformed('its header announces no snapshot');
   if (message.from !== from) throw malformed(`node ${from} sends the snapshot of node ${message.from}`);
   decodePartitionState(header.state);
-  decodeCarriedAnswers(header.answers);
+  decode(CARRIED_ANSWERS, header.answers);
   return { purpose: header.purpose, group: header.group, message, state: header.state, encoded };
 }
 

@@ -9,8 +9,9 @@
 import type { NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Platform } from '../../base/platform.ts';
+import { encode } from '../../base/schema.ts';
 import { isDamage } from '../../partition/damage.ts';
-import { encodeCarriedAnswers } from '../../partition/records/carried-answers.ts';
+import { CARRIED_ANSWERS } from '../../partition/records/carried-answers.ts';
 import { encodePartitionState } from '../../partition/records/partition-state.ts';
 import { partitionRange } from '../../partition/records/ranges.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
@@ -158,7 +159,7 @@ export class SnapshotSender {
         group: replica.group,
         message: encodedMessage({ ...message, snapshot: metadata }),
         state: encodePartitionState(state),
-        answers: encodeCarriedAnswers(replica.window.answersUpTo(index)),
+        answers: encode(CARRIED_ANSWERS, replica.window.answersUpTo(index)),
       });
       const channel = await this.#options
         .transport()

@@ -9,6 +9,7 @@
  * Start with request-runner.ts, which takes a request from its arrival to its answer.
  */
 import type { LogIndex, NodeId, Slot } from '../../base/ids.ts';
+import { encode } from '../../base/schema.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { DATABASE_COUNT } from '../../values/value.ts';
 import { Batch } from '../evaluate/batch.ts';
@@ -18,10 +19,11 @@ import { HistoryReads } from '../evaluate/history-reads.ts';
 import type { DirectCall, Job, JobCall, Unblocking } from '../evaluate/job.ts';
 import { LeavingKeys } from '../evaluate/leaving-keys.ts';
 import { EVICTION_STEPS_PER_TICK } from '../limits.ts';
+import { SPLIT } from '../records/entry-format.ts';
 import { ALL_PARTICIPANTS, KeyLocks, type Participant } from '../records/key-locks.ts';
 import type { OpenDecision, StoredTransactions } from '../records/open-transactions.ts';
 import type { PartitionState } from '../records/partition-state.ts';
-import { encodeSplit, type Split } from '../records/splits.ts';
+import type { Split } from '../records/splits.ts';
 import type { ChangeAuthors } from './change-authors.ts';
 import { DiskReads } from './disk-reads.ts';
 import { Evaluator } from './evaluator.ts';
@@ -255,7 +257,7 @@ export class LeaderState implements EvaluationContext {
     const wanted = this.locks.preparedCount === 0 ? split() : null;
     if (wanted === null) return false;
     this.beginInBackground();
-    this.batch.split(encodeSplit(wanted));
+    this.batch.split(encode(SPLIT, wanted));
     this.view.clock.writeTime();
     this.closeBatch();
     return true;

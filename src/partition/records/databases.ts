@@ -5,12 +5,7 @@
  * Readers of the past need the mapping as of their timestamp, so the last swaps are stored, as flushes are
  * (partition-state.ts). Earlier timestamps cannot be read. A partition without swaps has UNSWAPPED, and stores none of
  * this.
- *
- * In the state: for each number: u8 its namespace | for each namespace: u64 since when it has its number | u8 stored
- * swaps, then each: u8 number | u8 number | u64 timestamp | u64 the last swap that is not stored
  */
-import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
-import { KahunaError } from '../../base/errors.ts';
 import type { Timestamp } from '../../base/ids.ts';
 import * as s from '../../base/schema.ts';
 import { DATABASE_COUNT, type Namespace } from '../../values/value.ts';
@@ -25,17 +20,26 @@ export const DATABASE_NUMBER = s.range(s.u8, 0, DATABASE_COUNT - 1);
 const SWAP_CHANGE = s.struct({ first: DATABASE_NUMBER, second: DATABASE_NUMBER, timestamp: s.timestamp });
 export type SwapChange = s.Infer<typeof SWAP_CHANGE>;
 
-/** Immutable: a swap creates a new object. */
-export interface Databases {
-  /** By number. */
-  readonly namespaces: readonly Namespace[];
-  /** By namespace: timestamp of the swap that gave it its number; 0 = it has always had it. */
-  readonly namedAt: readonly Timestamp[];
-  /** The last swaps, oldest first. */
-  readonly swaps: readonly SwapChange[];
-  /** Timestamp of the last swap that is not in `swaps`; 0 = all are. */
-  readonly earlierSwap: Timestamp;
-}
+/** A part of the partition's state. Immutable: a swap creates a new object. */
+export const DATABASES = s.refusing(
+  'STATE_FORMAT',
+  'the databases of a partition',
+  s.struct({
+    /** By number. */
+    namespaces: s.refine(
+      s.list(DATABASE_NUMBER, s.constant(DATABASE_COUNT)),
+      (namespaces) => new Set(namespaces).size === DATABASE_COUNT,
+      'two are in the same namespace',
+    ),
+    /** By namespace: timestamp of the swap that gave it its number; 0 = it has always had it. */
+    namedAt: s.list(s.timestamp, s.constant(DATABASE_COUNT)),
+    /** The last swaps, oldest first. */
+    swaps: s.list(SWAP_CHANGE, s.u8),
+    /** Timestamp of the last swap that is not in `swaps`; 0 = all are. */
+    earlierSwap: s.timestamp,
+  }),
+);
+export type Databases = s.Infer<typeof DATABASES>;
 
 export const UNSWAPPED: Databases = {
   namespaces: Array.from({ length: DATABASE_COUNT }, (_, number) => number),
@@ -98,33 +102,4 @@ export function exchanged(
   changed[first] = namespaces[second] ?? second;
   changed[second] = namespaces[first] ?? first;
   return changed;
-}
-
-export function writeDatabases(writer: ByteWriter, { namespaces, namedAt, swaps, earlierSwap }: Databases): void {
-  for (const namespace of namespaces) writer.u8(namespace);
-  for (const timestamp of namedAt) writer.u64(timestamp);
-  writer.u8(swaps.length);
-  for (const { first, second, timestamp } of swaps) {
-    writer.u8(first);
-    writer.u8(second);
-    writer.u64(timestamp);
-  }
-  writer.u64(earlierSwap);
-}
-
-export function readDatabases(reader: ByteReader): Databases {
-  const namespaces = Array.from({ length: DATABASE_COUNT }, () => reader.u8());
-  if (new Set(namespaces).size !== DATABASE_COUNT || namespaces.some((namespace) => namespace >= DATABASE_COUNT)) {
-    throw new KahunaError('STATE_FORMAT', `databases cannot be in the namespaces ${namespaces.join(' ')}`);
-  }
-  const namedAt = Array.from({ length: DATABASE_COUNT }, () => reader.u64());
-  const swaps: SwapChange[] = [];
-  for (let left = reader.u8(); left > 0; left--) {
-    const swap = { first: reader.u8(), second: reader.u8(), timestamp: reader.u64() };
-    if (swap.first >= DATABASE_COUNT || swap.second >= DATABASE_COUNT) {
-      throw new KahunaError('STATE_FORMAT', `databases ${swap.first} and ${swap.second} cannot have been swapped`);
-    }
-    swaps.push(swap);
-  }
-  return { namespaces, namedAt, swaps, earlierSwap: reader.u64() };
 }

@@ -14,7 +14,7 @@
  *                  or before, if anything
  *         5 holds  u64 oldest timestamp that is held, 0 if none | u64 oldest timestamp that need be kept | u64 revision
  *         6 swap   u8 database number | u8 database number | u64 timestamp
- *         7 split  u32 bytes | what leaves the partition (splits.ts)
+ *         7 split  u32 bytes | SPLIT
  *         8 freeze u32 the group that is to get the slots | u64 term (merges.ts)
  *   u32 number of answers, then each: u32 node | u64 boot epoch | u64 counter | u32 bytes | encoded reply
  *
@@ -24,12 +24,11 @@
 import { pieceOf } from '../../base/buffer-piece.ts';
 import { ByteReader, getU32, getU64 } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
-import type { NodeId, Timestamp } from '../../base/ids.ts';
+import type { GroupId, NodeId, Term, Timestamp } from '../../base/ids.ts';
+import * as s from '../../base/schema.ts';
 import type { RecordChange } from '../../storage/data/types.ts';
-import { DATABASE_COUNT } from '../../values/value.ts';
+import { DATABASE_COUNT, NAMESPACE_COUNT } from '../../values/value.ts';
 import type { SwapChange } from './databases.ts';
-import type { Freeze } from './merges.ts';
-import { decodeSplit, type Split } from './splits.ts';
 
 export const ENTRY_FORMAT = 1;
 export const CHANGE_OPS = {
@@ -59,6 +58,11 @@ export interface RecordedAnswer extends RequestId {
   readonly reply: Uint8Array;
 }
 
+export const RECORDED_ANSWERS: s.Schema<readonly RecordedAnswer[]> = s.list(
+  s.struct({ node: s.nodeId, epoch: s.u64, counter: s.u64, reply: s.bytesAfter(s.u32) }),
+  s.u32,
+);
+
 export interface FlushChange {
   /** A namespace, or ALL_DATABASES. */
   readonly namespace: number;
@@ -78,6 +82,35 @@ export interface HoldState {
   readonly passed: Timestamp;
   /** Revision of the list of holds in the metadata group from which this follows. It only rises. */
   readonly revision: Timestamp;
+}
+
+/** Keys in some slots. */
+const KEY_COUNTS = s.struct({
+  /** By namespace. */
+  keys: s.list(s.u64, s.range(s.u8, NAMESPACE_COUNT, NAMESPACE_COUNT)),
+  /** By database: those that have an expiry. */
+  expiring: s.list(s.u64, s.range(s.u8, DATABASE_COUNT, DATABASE_COUNT)),
+});
+export type KeyCounts = s.Infer<typeof KEY_COUNTS>;
+
+/** The slots of the partition before a split; those from `at` on go to the new group, with their keys (splits.ts). */
+export const SPLIT = s.refusing(
+  'ENTRY_MALFORMED',
+  'a log entry',
+  s.refine(
+    s.struct({ first: s.slot, at: s.slot, last: s.slot, group: s.groupId, counts: KEY_COUNTS }),
+    ({ first, at, last }) => first < at && at <= last,
+    'its split leaves a partition without slots',
+  ),
+);
+export type Split = s.Infer<typeof SPLIT>;
+
+/** See merges.ts. */
+export interface Freeze {
+  /** The group that is to get the slots. */
+  readonly into: GroupId;
+  /** The term of the leader that has written the entry: no later one has served. */
+  readonly term: Term;
 }
 
 /** The effects of an entry. The views share memory with the entry. */
@@ -186,19 +219,7 @@ export function isLastOfTerm(data: Uint8Array): boolean {
 
 /** The answers in an entry; their bytes share memory with it. */
 export function decodeAnswers(data: Uint8Array): readonly RecordedAnswer[] {
-  const reader = new ByteReader(data);
-  readHeader(reader);
-  reader.skip(reader.u8() * 5);
-  reader.skip(reader.u32());
-  const answers: RecordedAnswer[] = [];
-  for (let left = reader.u32(); left > 0; left--) {
-    const node = reader.u32();
-    const epoch = reader.u64();
-    const counter = reader.u64();
-    answers.push({ node, epoch, counter, reply: reader.bytes(reader.u32()) });
-  }
-  reader.expectEnd();
-  return answers;
+  return s.decode(RECORDED_ANSWERS, data.subarray(answersOf(data).offset - 4));
 }
 
 /** Size of an answer before its reply; request-ledger.ts parses it without creating objects. */
@@ -305,7 +326,7 @@ class ChangeReader {
       } else if (op === CHANGE_OPS.split) {
         const splitEnd = at + 5 + getU32(data, at + 1);
         if (splitEnd > end) throw malformed('a split passes its end');
-        this.split = decodeSplit(data.subarray(at + 5, splitEnd));
+        this.split = s.decode(SPLIT, data.subarray(at + 5, splitEnd));
         at = splitEnd;
       } else if (op === CHANGE_OPS.freeze) {
         if (at + 13 > end) throw malformed('a freeze passes its end');

@@ -8,14 +8,9 @@ import { DATABASE_COUNT } from '../../values/value.ts';
 import { type Databases, UNSWAPPED } from './databases.ts';
 import { ALL_DATABASES, type HoldState } from './entry-format.ts';
 import type { PartitionState } from './partition-state.ts';
-import type { SlotSpan } from './splits.ts';
+import type { SlotSpan } from './slot-spans.ts';
 
-export interface Freeze {
-  /** The group that is to get the slots. */
-  readonly into: GroupId;
-  /** The term of the leader that has written the entry: no later one has served. */
-  readonly term: Term;
-}
+export type { Freeze } from './entry-format.ts';
 
 /** The log of the new group continues from this index. */
 export const MERGED_AT_INDEX = 1;

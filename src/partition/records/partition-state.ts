@@ -29,16 +29,16 @@ import type { Timestamp } from '../../base/ids.ts';
 import { decodeConfState, encodeConfState } from '../../raft/conf-codec.ts';
 import type { ConfState } from '../../raft/types.ts';
 import { DATABASE_COUNT, NAMESPACE_COUNT, type Namespace } from '../../values/value.ts';
-import { afterSwap, type Databases, readDatabases, UNSWAPPED, writeDatabases } from './databases.ts';
+import { afterSwap, type Databases, DATABASES, UNSWAPPED } from './databases.ts';
 import {
   ALL_DATABASES,
   type DecodedEntry,
   EXPIRING_COUNTER,
   type FlushChange,
+  type Freeze,
   type HoldState,
 } from './entry-format.ts';
-import type { Freeze } from './merges.ts';
-import type { SlotSpan } from './splits.ts';
+import type { SlotSpan } from './slot-spans.ts';
 
 export type { HoldState };
 
@@ -280,7 +280,7 @@ function writeState(writer: ByteWriter, state: PartitionState): Uint8Array {
     writer.u16(state.slots.last);
     writer.u8(state.databases === UNSWAPPED ? 0 : 1);
   }
-  if (state.databases !== UNSWAPPED) writeDatabases(writer, state.databases);
+  if (state.databases !== UNSWAPPED) DATABASES.write(writer, state.databases);
   return writer.finish();
 }
 
@@ -317,7 +317,7 @@ export function decodePartitionState(bytes: Uint8Array): PartitionState {
   const format = frozen === null ? outer : readFormat(reader, STATE_FORMAT);
   const slots = format === STATE_FORMAT ? { first: reader.u16(), last: reader.u16() } : null;
   const hasSwapped = format === STATE_FORMAT ? reader.u8() === 1 : format === UNSPLIT_FORMAT;
-  const databases = hasSwapped ? readDatabases(reader) : UNSWAPPED;
+  const databases = hasSwapped ? DATABASES.read(reader) : UNSWAPPED;
   reader.expectEnd();
   return {
     timeMs,

@@ -33,7 +33,7 @@ import { assert } from '../../base/assert.ts';
 import type { Timestamp } from '../../base/ids.ts';
 import { encodeVersionKey, isKeyRecord } from './keys.ts';
 import type { KeyValueStore, StoreBatch } from './key-value-store.ts';
-import { encodeHistory, HISTORY_KEY, type HistoryMode, type StoredHistory } from './metadata.ts';
+import { HISTORY_KEY, type HistoryMode, sealMetadata, STORED_HISTORY, type StoredHistory } from './metadata.ts';
 import { sealedTimestamp, sealTombstone, startsHistory } from './records.ts';
 import { ReplacedCopies } from './replaced-copies.ts';
 import type { HistoryPolicy, RecordChange } from './types.ts';
@@ -203,7 +203,10 @@ export class History {
 
   /** Adds the history metadata; returns the revision to pass to `saved`. Only `BatchWriter` calls this. */
   addTo(batch: StoreBatch): number {
-    batch.put(HISTORY_KEY, encodeHistory({ mode: this.#mode, since: this.#since, floor: this.#floor }));
+    batch.put(
+      HISTORY_KEY,
+      sealMetadata(HISTORY_KEY, STORED_HISTORY, { mode: this.#mode, since: this.#since, floor: this.#floor }),
+    );
     return this.#revision;
   }
 

@@ -15,7 +15,7 @@ import { KahunaError } from '../../base/errors.ts';
 import type { GroupId, Timestamp } from '../../base/ids.ts';
 import { encodeVersionKey, isWithin, recordKeyLength } from './keys.ts';
 import type { KeyValueStore, StoreBatch } from './key-value-store.ts';
-import { decodeReplacement, groupOfKey, REPLACEMENT_RANGE, type StoredReplacement } from './metadata.ts';
+import { groupOfKey, openMetadata, REPLACEMENT_RANGE, STORED_REPLACEMENT, type StoredReplacement } from './metadata.ts';
 import type { AppliedState, RawRecord, RecordRange, SnapshotInstall } from './types.ts';
 import { checkRawRecord } from './versions.ts';
 
@@ -97,7 +97,7 @@ export async function readReplacements(store: KeyValueStore): Promise<Map<GroupI
   const marks = new Map<GroupId, StoredReplacement>();
   const iterator = store.iterator(REPLACEMENT_RANGE);
   for (let entries = await iterator.nextv(64); entries.length > 0; entries = await iterator.nextv(64)) {
-    for (const [key, value] of entries) marks.set(groupOfKey(key), decodeReplacement(key, value));
+    for (const [key, value] of entries) marks.set(groupOfKey(key), openMetadata(key, STORED_REPLACEMENT, value));
   }
   await iterator.close();
   return marks;

@@ -5,21 +5,25 @@
  * (db/version_edit.cc): a series of fields, each with a varint tag. A table's smallest and largest key are internal
  * keys, which end with eight bytes for the sequence number and the kind of the entry.
  */
-import { ByteReader, compareBytes, equalBytes } from '../../base/bytes.ts';
-import { KahunaError } from '../../base/errors.ts';
+import { compareBytes, equalBytes } from '../../base/bytes.ts';
+import * as s from '../../base/schema.ts';
 import { batchesFrom } from './wal-records.ts';
 
-const TAGS = {
-  comparator: 1,
-  logNumber: 2,
-  nextFileNumber: 3,
-  lastSequence: 4,
-  compactPointer: 5,
-  deletedTable: 6,
-  newTable: 7,
-  previousLogNumber: 9,
-} as const;
 const INTERNAL_SUFFIX_BYTES = 8;
+
+/** All tags are below 128, so each has one byte. */
+const EDIT = s.repeated(
+  s.union('kind', {
+    comparator: [1, { name: s.bytes }],
+    logNumber: [2, { number: s.varint }],
+    nextFileNumber: [3, { number: s.varint }],
+    lastSequence: [4, { number: s.varint }],
+    compactPointer: [5, { level: s.varint, key: s.bytes }],
+    deletedTable: [6, { level: s.varint, number: s.varint }],
+    newTable: [7, { level: s.varint, number: s.varint, size: s.varint, smallest: s.bytes, largest: s.bytes }],
+    previousLogNumber: [9, { number: s.varint }],
+  }),
+);
 
 export interface Table {
   readonly level: number;
@@ -31,8 +35,12 @@ export interface Table {
 export function tablesOf(manifest: Uint8Array): readonly Table[] {
   const tables = new Map<string, Table>();
   for (const edit of batchesFrom(manifest, 0)) {
-    const reader = new ByteReader(edit);
-    while (reader.remaining > 0) readField(reader, tables);
+    for (const field of s.decode(EDIT, edit)) {
+      if (field.kind === 'deletedTable') tables.delete(`${field.level} ${field.number}`);
+      if (field.kind !== 'newTable') continue;
+      const { level, number, smallest, largest } = field;
+      tables.set(`${level} ${number}`, { level, smallest: userKey(smallest), largest: userKey(largest) });
+    }
   }
   return [...tables.values()];
 }
@@ -48,37 +56,6 @@ export function splitKeysOf(tables: readonly Table[]): readonly Uint8Array[] {
   });
 }
 
-function readField(reader: ByteReader, tables: Map<string, Table>): void {
-  const tag = reader.varint();
-  switch (tag) {
-    case TAGS.comparator:
-      reader.lengthPrefixed();
-      return;
-    case TAGS.logNumber:
-    case TAGS.nextFileNumber:
-    case TAGS.lastSequence:
-    case TAGS.previousLogNumber:
-      reader.varint();
-      return;
-    case TAGS.compactPointer:
-      reader.varint();
-      reader.lengthPrefixed();
-      return;
-    case TAGS.deletedTable:
-      tables.delete(`${reader.varint()} ${reader.varint()}`);
-      return;
-    case TAGS.newTable: {
-      const [level, number] = [reader.varint(), reader.varint()];
-      // The size of the file.
-      reader.varint();
-      tables.set(`${level} ${number}`, { level, smallest: readKey(reader), largest: readKey(reader) });
-      return;
-    }
-    default:
-      throw new KahunaError('BYTES_MALFORMED', `the manifest has a field with the unknown tag ${tag}`);
-  }
-}
-
-function readKey(reader: ByteReader): Uint8Array {
-  return reader.lengthPrefixed().subarray(0, -INTERNAL_SUFFIX_BYTES);
+function userKey(internal: Uint8Array): Uint8Array {
+  return internal.subarray(0, -INTERNAL_SUFFIX_BYTES);
 }

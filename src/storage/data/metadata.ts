@@ -9,13 +9,13 @@
  *     0x82 group (u64, big-endian) ranges of a group that are being replaced or removed
  *     0x83 group (u64, big-endian) index of a long entry of which only some chunks are in the store
  *
- * Each value begins with a CRC-32 (u32) over its key and the rest, so that damage is noticed at start. Integers are
- * varints unless said otherwise; byte strings carry a varint length before them.
+ * Each value begins with a CRC-32 (u32) over its key and the rest, so that damage is noticed at start.
  */
 import { ByteReader, ByteWriter, getU32 } from '../../base/bytes.ts';
 import { crc32 } from '../../base/checksum.ts';
 import { KahunaError } from '../../base/errors.ts';
-import type { GroupId, LogIndex, NodeId, Term, Timestamp } from '../../base/ids.ts';
+import type { GroupId, LogIndex, Term, Timestamp } from '../../base/ids.ts';
+import * as s from '../../base/schema.ts';
 import type { RecordRange } from './types.ts';
 
 /**
@@ -42,21 +42,29 @@ export const REPLACEMENT_RANGE: RecordRange = {
 };
 export const CHUNK_RANGE: RecordRange = { start: Buffer.from([CHUNK_PREFIX]), end: Buffer.from([CHUNK_PREFIX + 1]) };
 
-export interface StoredIdentity {
-  readonly format: number;
-  readonly clusterId: string;
-  readonly nodeId: NodeId;
-}
+const IDENTITY_FIELDS = s.struct({ format: s.varint, nodeId: s.varint, clusterId: s.validUtf8 });
+export type StoredIdentity = s.Infer<typeof IDENTITY_FIELDS>;
+
+export const STORED_IDENTITY: s.Schema<StoredIdentity> = {
+  write: IDENTITY_FIELDS.write,
+  read(reader) {
+    const identity = IDENTITY_FIELDS.read(reader);
+    // A newer format may have more fields: it is refused because of its number, not as damage.
+    if (identity.format > DATA_FORMAT) reader.skip(reader.remaining);
+    return identity;
+  },
+};
+
+export const STORED_BOOT = s.validUtf8;
 
 /** See history.ts. */
-export const HISTORY_MODES = ['off', 'on', 'draining'] as const;
-export type HistoryMode = (typeof HISTORY_MODES)[number];
-
-export interface StoredHistory {
-  readonly mode: HistoryMode;
-  readonly since: Timestamp;
-  readonly floor: Timestamp;
-}
+export const STORED_HISTORY = s.struct({
+  mode: s.enumeration(['off', 'on', 'draining']),
+  since: s.varint,
+  floor: s.varint,
+});
+export type StoredHistory = s.Infer<typeof STORED_HISTORY>;
+export type HistoryMode = StoredHistory['mode'];
 
 export interface StoredGroup {
   readonly index: LogIndex;
@@ -83,11 +91,14 @@ export const EMPTY_GROUP: StoredGroup = {
   state: new Uint8Array(0),
 };
 
-export interface StoredReplacement {
+export const STORED_REPLACEMENT = s.struct({
   /** False: the ranges are only to be emptied, and the group removed. */
-  readonly isInstall: boolean;
-  readonly ranges: readonly RecordRange[];
-}
+  isInstall: s.bool,
+  ranges: s.list(s.struct({ start: s.bytes, end: s.bytes })),
+});
+export type StoredReplacement = s.Infer<typeof STORED_REPLACEMENT>;
+
+export const STORED_CHUNK: s.Schema<LogIndex> = s.varint;
 
 export function groupKey(group: GroupId): Uint8Array {
   return prefixedKey(GROUP_PREFIX, group);
@@ -107,51 +118,22 @@ export function groupOfKey(key: Uint8Array): GroupId {
   return Number(Buffer.from(key).readBigUInt64BE(1));
 }
 
-export function encodeIdentity(identity: StoredIdentity): Uint8Array {
-  return seal(IDENTITY_KEY, (body) => {
-    body.varint(identity.format);
-    body.varint(identity.nodeId);
-    body.lengthPrefixed(Buffer.from(identity.clusterId));
-  });
+/** The value to store under `key`; the caller owns it. */
+export function sealMetadata<T>(key: Uint8Array, schema: s.Schema<T>, content: NoInfer<T>): Uint8Array {
+  const writer = new ByteWriter(SMALL_BYTES);
+  beginSeal(writer);
+  schema.write(writer, content);
+  return endSeal(key, writer);
 }
 
-export function decodeIdentity(value: Uint8Array): StoredIdentity {
-  const body = open(IDENTITY_KEY, value);
-  const format = body.varint();
-  const nodeId = body.varint();
-  // A newer format may have more fields: it is refused because of its number, not as damage.
-  const clusterId = readText(IDENTITY_KEY, body);
-  if (format <= DATA_FORMAT) body.expectEnd();
-  return { format, nodeId, clusterId };
-}
-
-export function encodeBoot(machineBootId: string): Uint8Array {
-  return seal(BOOT_KEY, (body) => body.lengthPrefixed(Buffer.from(machineBootId)));
-}
-
-export function decodeBoot(value: Uint8Array): string {
-  const body = open(BOOT_KEY, value);
-  const bootId = readText(BOOT_KEY, body);
-  body.expectEnd();
-  return bootId;
-}
-
-export function encodeHistory(history: StoredHistory): Uint8Array {
-  return seal(HISTORY_KEY, (body) => {
-    body.u8(HISTORY_MODES.indexOf(history.mode));
-    body.varint(history.since);
-    body.varint(history.floor);
-  });
-}
-
-export function decodeHistory(value: Uint8Array): StoredHistory {
-  const body = open(HISTORY_KEY, value);
-  const mode = HISTORY_MODES[body.u8()];
-  if (mode === undefined) throw damagedMetadata(HISTORY_KEY, 'its mode is unknown');
-  const since = body.varint();
-  const floor = body.varint();
-  body.expectEnd();
-  return { mode, since, floor };
+/** Throws KahunaError 'DATA_DAMAGED'. */
+export function openMetadata<T>(key: Uint8Array, schema: s.Schema<T>, value: Uint8Array): T {
+  const body = open(key, value).rest();
+  try {
+    return s.decode(schema, body);
+  } catch (error) {
+    throw error instanceof KahunaError ? damagedMetadata(key, error.message) : error;
+  }
 }
 
 /**
@@ -180,54 +162,11 @@ export function decodeGroup(key: Uint8Array, value: Uint8Array): StoredGroup {
   return { index, term, timestampMax, suspectUpTo, installedIndex, state: body.rest() };
 }
 
-export function encodeReplacement(group: GroupId, replacement: StoredReplacement): Uint8Array {
-  return seal(replacementKey(group), (body) => {
-    body.u8(replacement.isInstall ? 1 : 0);
-    body.varint(replacement.ranges.length);
-    for (const range of replacement.ranges) {
-      body.lengthPrefixed(range.start);
-      body.lengthPrefixed(range.end);
-    }
-  });
-}
-
-export function decodeReplacement(key: Uint8Array, value: Uint8Array): StoredReplacement {
-  const body = open(key, value);
-  const what = body.u8();
-  if (what > 1) throw damagedMetadata(key, `it is a replacement of unknown kind ${what}`);
-  const ranges: RecordRange[] = [];
-  for (let left = body.varint(); left > 0; left--) {
-    const start = body.lengthPrefixed();
-    ranges.push({ start, end: body.lengthPrefixed() });
-  }
-  body.expectEnd();
-  return { isInstall: what === 1, ranges };
-}
-
-export function encodeChunk(group: GroupId, index: LogIndex): Uint8Array {
-  return seal(chunkKey(group), (body) => body.varint(index));
-}
-
-export function decodeChunk(key: Uint8Array, value: Uint8Array): LogIndex {
-  const body = open(key, value);
-  const index = body.varint();
-  body.expectEnd();
-  return index;
-}
-
 function prefixedKey(prefix: number, group: GroupId): Uint8Array {
   const key = Buffer.allocUnsafe(9);
   key[0] = prefix;
   key.writeBigUInt64BE(BigInt(group), 1);
   return key;
-}
-
-/** Returns a new array per value; the caller owns it. */
-function seal(key: Uint8Array, writeBody: (body: ByteWriter) => void): Uint8Array {
-  const writer = new ByteWriter(SMALL_BYTES);
-  beginSeal(writer);
-  writeBody(writer);
-  return endSeal(key, writer);
 }
 
 function beginSeal(writer: ByteWriter): void {
@@ -245,13 +184,6 @@ function open(key: Uint8Array, value: Uint8Array): ByteReader {
   if (crc32(value.subarray(4), crc32(key)) !== getU32(value, 0))
     throw damagedMetadata(key, 'its checksum does not fit');
   return new ByteReader(value, 4);
-}
-
-function readText(key: Uint8Array, body: ByteReader): string {
-  const bytes = body.lengthPrefixed();
-  const text = Buffer.from(bytes).toString();
-  if (!Buffer.from(text).equals(bytes)) throw damagedMetadata(key, 'it holds bytes that are no text');
-  return text;
 }
 
 function damagedMetadata(key: Uint8Array, why: string): KahunaError<'DATA_DAMAGED'> {

@@ -6,24 +6,24 @@ import { readReplacements } from './install.ts';
 import { type KeyValueStore, writeBatch } from './key-value-store.ts';
 import {
   BOOT_KEY,
+  CHUNK_RANGE,
+  chunkKey,
   DATA_FORMAT,
-  decodeBoot,
   decodeGroup,
-  decodeHistory,
-  decodeIdentity,
-  decodeChunk,
   EMPTY_GROUP,
-  encodeBoot,
   encodeGroup,
-  encodeIdentity,
   GROUP_RANGE,
   groupKey,
   groupOfKey,
   HISTORY_KEY,
   IDENTITY_KEY,
-  CHUNK_RANGE,
-  chunkKey,
+  openMetadata,
   replacementKey,
+  sealMetadata,
+  STORED_BOOT,
+  STORED_CHUNK,
+  STORED_HISTORY,
+  STORED_IDENTITY,
   type StoredGroup,
   type StoredHistory,
   type StoredReplacement,
@@ -48,7 +48,7 @@ export async function recoverStore(options: DataStoreOptions): Promise<Recovered
   const groups = withDoubts(stored, options, isSameBoot);
   if (!isSameBoot) await noteBoot(options, groups);
   const historyValue = store.getSync(HISTORY_KEY);
-  const history = historyValue === undefined ? NO_HISTORY : decodeHistory(historyValue);
+  const history = historyValue === undefined ? NO_HISTORY : openMetadata(HISTORY_KEY, STORED_HISTORY, historyValue);
   let timestampMax: Timestamp = 0;
   for (const group of groups.values()) timestampMax = Math.max(timestampMax, group.timestampMax);
   options.log.info('the database was opened', {
@@ -68,7 +68,7 @@ const NO_HISTORY: StoredHistory = { mode: 'off', since: 0, floor: 0 };
 export function storedFormat(store: KeyValueStore): number | null {
   try {
     const value = store.getSync(IDENTITY_KEY);
-    return value === undefined ? null : decodeIdentity(value).format;
+    return value === undefined ? null : openMetadata(IDENTITY_KEY, STORED_IDENTITY, value).format;
   } catch (error) {
     if (error instanceof KahunaError) return null;
     throw error;
@@ -84,7 +84,7 @@ async function checkIdentity(options: DataStoreOptions): Promise<boolean> {
     await writeIdentity(options, formats.current);
     return true;
   }
-  const found = decodeIdentity(value);
+  const found = openMetadata(IDENTITY_KEY, STORED_IDENTITY, value);
   if (found.format > formats.newest) {
     throw wrongDirectory(`${directory} has data format ${found.format}; this version reads up to ${formats.newest}`);
   }
@@ -107,7 +107,7 @@ async function checkIdentity(options: DataStoreOptions): Promise<boolean> {
 
 async function writeIdentity({ store, identity, disk, directory }: DataStoreOptions, format: number): Promise<void> {
   const batch = store.batch();
-  batch.put(IDENTITY_KEY, encodeIdentity({ ...identity, format }));
+  batch.put(IDENTITY_KEY, sealMetadata(IDENTITY_KEY, STORED_IDENTITY, { ...identity, format }));
   await written(writeBatch(batch));
   await written(syncWriteAhead(disk, directory));
 }
@@ -174,7 +174,10 @@ async function addChunks(store: KeyValueStore, groups: Map<GroupId, StoredGroup>
     for (const [key, value] of entries) {
       const group = groupOfKey(key);
       const stored = groups.get(group) ?? EMPTY_GROUP;
-      groups.set(group, { ...stored, suspectUpTo: Math.max(stored.suspectUpTo, decodeChunk(key, value)) });
+      groups.set(group, {
+        ...stored,
+        suspectUpTo: Math.max(stored.suspectUpTo, openMetadata(key, STORED_CHUNK, value)),
+      });
     }
   }
   await iterator.close();
@@ -183,7 +186,7 @@ async function addChunks(store: KeyValueStore, groups: Map<GroupId, StoredGroup>
 function isBootUnchanged(options: DataStoreOptions): boolean {
   const value = options.store.getSync(BOOT_KEY);
   if (value === undefined || options.machineBootId === '' || options.isTailTorn === true) return false;
-  return decodeBoot(value) === options.machineBootId;
+  return openMetadata(BOOT_KEY, STORED_BOOT, value) === options.machineBootId;
 }
 
 /** True if a group was suspect before, and neither the log nor an install has confirmed its data since. */
@@ -218,7 +221,7 @@ function durableIndex(options: DataStoreOptions, group: GroupId, stored: StoredG
 async function noteBoot(options: DataStoreOptions, groups: ReadonlyMap<GroupId, StoredGroup>): Promise<void> {
   const batch = options.store.batch();
   // This comes first: wal-holes.ts recognises the batch by it.
-  batch.put(BOOT_KEY, encodeBoot(options.machineBootId));
+  batch.put(BOOT_KEY, sealMetadata(BOOT_KEY, STORED_BOOT, options.machineBootId));
   for (const [group, stored] of groups) {
     const key = groupKey(group);
     batch.put(key, encodeGroup(key, stored));

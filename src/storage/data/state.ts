@@ -37,16 +37,17 @@ import { overlaps, RangeInstall } from './install.ts';
 import { JointBatch } from './joint-batch.ts';
 import type { KeyValueStore, StoreBatch } from './key-value-store.ts';
 import {
+  chunkKey,
   EMPTY_GROUP,
   encodeGroup,
-  encodeIdentity,
-  encodeChunk,
-  encodeReplacement,
   groupKey,
   IDENTITY_KEY,
   NODE_PREFIX,
-  chunkKey,
   replacementKey,
+  sealMetadata,
+  STORED_CHUNK,
+  STORED_IDENTITY,
+  STORED_REPLACEMENT,
   type StoredGroup,
   type StoredReplacement,
 } from './metadata.ts';
@@ -217,7 +218,7 @@ class KeyValueDataStore implements DataStore {
           bytes += change.key.length + (change.sealed?.length ?? 0);
         }
         if (bytes >= chunkBytes) {
-          if (chunkCount++ === 0) batch.put(chunkKey(group), encodeChunk(group, index));
+          if (chunkCount++ === 0) batch.put(chunkKey(group), sealMetadata(chunkKey(group), STORED_CHUNK, index));
           state.suspectUpTo = Math.max(state.suspectUpTo, index);
           this.#writer.write(batch, goOn);
           batch = this.#store.batch();
@@ -389,7 +390,7 @@ class KeyValueDataStore implements DataStore {
     this.#assertOpen();
     if (format <= (storedFormat(this.#store) ?? 0)) return;
     const batch = this.#store.batch();
-    batch.put(IDENTITY_KEY, encodeIdentity({ ...this.#options.identity, format }));
+    batch.put(IDENTITY_KEY, sealMetadata(IDENTITY_KEY, STORED_IDENTITY, { ...this.#options.identity, format }));
     await this.#writer.writeAsync(batch);
     await this.sync();
   }
@@ -483,7 +484,7 @@ class KeyValueDataStore implements DataStore {
     this.#marks.set(group, mark);
     const state = mustExist(this.#groups.get(group), 'the group was taken before');
     const batch = this.#store.batch();
-    batch.put(replacementKey(group), encodeReplacement(group, mark));
+    batch.put(replacementKey(group), sealMetadata(replacementKey(group), STORED_REPLACEMENT, mark));
     if (replacement.isInstall) batch.put(state.key, encodeGroup(state.key, EMPTY_GROUP));
     else batch.delete(state.key);
     await this.#writer.writeAsync(batch);

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { decode, encode } from '../../../src/base/schema.ts';
-import { decodeHolds, encodeHolds } from '../../../src/cluster/holds.ts';
+import { HOLDS } from '../../../src/cluster/holds.ts';
 import { asOfSpecs } from '../../../src/partition/evaluate/as-of-specs.ts';
 import { FOUND_KEYS, KEYS_AT, OBJECTS_AT, PAGE_AT } from '../../../src/partition/records/as-of-codec.ts';
 import { PAGE_BYTES, stringFromBytes } from '../../../src/values/string.ts';
@@ -50,8 +50,8 @@ const codecs: readonly FuzzTarget[] = [
   codecTarget({
     name: 'holds',
     about: 'the record of what is held',
-    seeds: () => [encodeHolds([]), encodeHolds([{ id: 1, holder: 'me', at: 2, expiresAtMs: 3 }])],
-    again: (input) => encodeHolds(decodeHolds(input)),
+    seeds: () => [encode(HOLDS, []), encode(HOLDS, [{ id: 1, holder: 'me', at: 2, expiresAtMs: 3 }])],
+    again: (input) => encode(HOLDS, decode(HOLDS, input)),
   }),
 ];
 

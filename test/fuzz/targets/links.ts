@@ -4,10 +4,11 @@
  */
 import assert from 'node:assert/strict';
 import { silentLogger } from '../../../src/base/log.ts';
+import { encode } from '../../../src/base/schema.ts';
 import { MESSAGE_KINDS } from '../../../src/cluster/message-kinds.ts';
 import { encodeEnd, encodeHeader, SNAPSHOT_PURPOSES } from '../../../src/cluster/snapshots/snapshot-format.ts';
 import { buildTopology } from '../../../src/cluster/topology.ts';
-import { encodeCarriedAnswers } from '../../../src/partition/records/carried-answers.ts';
+import { CARRIED_ANSWERS } from '../../../src/partition/records/carried-answers.ts';
 import { emptyPartitionState, encodePartitionState } from '../../../src/partition/records/partition-state.ts';
 import { decodeMessage } from '../../../src/raft/codec.ts';
 import { draftMessage, isFromLeader } from '../../../src/raft/messages.ts';
@@ -240,7 +241,7 @@ function snapshotParts(): Buffer {
     historyFloor: 0,
     message: raftBytes(raft),
     state: encodePartitionState(emptyPartitionState(conf)),
-    answers: encodeCarriedAnswers([]),
+    answers: encode(CARRIED_ANSWERS, []),
   });
   return Buffer.concat([
     part(TO_SNAPSHOT, Buffer.alloc(0)),

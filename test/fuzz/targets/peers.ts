@@ -2,6 +2,7 @@
  * Payloads from other nodes: Raft's messages, requests and answers, snapshots, the handshake's parts.
  */
 import { ByteWriter } from '../../../src/base/bytes.ts';
+import { decode, encode } from '../../../src/base/schema.ts';
 import {
   readQuiesced,
   readAwake,
@@ -47,7 +48,7 @@ import {
 import type { DataCommand } from '../../../src/commands/framework/spec.ts';
 import { dataCommands } from '../../../src/commands/index.ts';
 import { Job } from '../../../src/partition/evaluate/job.ts';
-import { decodeCarriedAnswers, encodeCarriedAnswers } from '../../../src/partition/records/carried-answers.ts';
+import { CARRIED_ANSWERS } from '../../../src/partition/records/carried-answers.ts';
 import {
   decodePartitionState,
   emptyPartitionState,
@@ -375,7 +376,7 @@ export const peerTargets = [
         group: 1,
         message: raftBytes(raftMessages().at(-1) ?? message(MESSAGE_TYPES.heartbeat)),
         state: encodePartitionState(emptyPartitionState(CONF)),
-        answers: encodeCarriedAnswers([]),
+        answers: encode(CARRIED_ANSWERS, []),
       }),
     ],
     again: (input) => encodeHeader(decodeHeader(input)),
@@ -396,10 +397,10 @@ export const peerTargets = [
     name: 'carried-answers',
     about: 'answers that a snapshot brings along',
     seeds: () => [
-      encodeCarriedAnswers([{ node: 1, epoch: 2, counter: 3, reply: Buffer.from(':1\r\n') }]),
-      encodeCarriedAnswers([]),
+      encode(CARRIED_ANSWERS, [{ node: 1, epoch: 2, counter: 3, reply: Buffer.from(':1\r\n') }]),
+      encode(CARRIED_ANSWERS, []),
     ],
-    again: (input) => encodeCarriedAnswers(decodeCarriedAnswers(input)),
+    again: (input) => encode(CARRIED_ANSWERS, decode(CARRIED_ANSWERS, input)),
   }),
   codecTarget({
     name: 'partition-state',

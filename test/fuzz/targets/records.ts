@@ -15,19 +15,20 @@ import {
   recordKeyLength,
 } from '../../../src/storage/data/keys.ts';
 import {
+  BOOT_KEY,
   DATA_FORMAT,
-  decodeBoot,
   decodeGroup,
-  decodeHistory,
-  decodeIdentity,
-  decodeReplacement,
-  encodeBoot,
   encodeGroup,
-  encodeHistory,
-  encodeIdentity,
-  encodeReplacement,
   groupKey,
+  HISTORY_KEY,
+  IDENTITY_KEY,
+  openMetadata,
   replacementKey,
+  sealMetadata,
+  STORED_BOOT,
+  STORED_HISTORY,
+  STORED_IDENTITY,
+  STORED_REPLACEMENT,
 } from '../../../src/storage/data/metadata.ts';
 import { openVersion, sealRecord, sealTombstone } from '../../../src/storage/data/records.ts';
 import {
@@ -83,15 +84,25 @@ const METADATA: readonly { readonly key: Uint8Array; readonly again: (value: Uin
   {
     key: Buffer.from([0x80, 1]),
     again: (value) => {
-      const identity = decodeIdentity(value);
+      const identity = openMetadata(IDENTITY_KEY, STORED_IDENTITY, value);
       // Other fields of a newer format are skipped: its number alone is enough to refuse it.
-      return identity.format > DATA_FORMAT ? null : encodeIdentity(identity);
+      return identity.format > DATA_FORMAT ? null : sealMetadata(IDENTITY_KEY, STORED_IDENTITY, identity);
     },
   },
-  { key: Buffer.from([0x80, 2]), again: (value) => encodeBoot(decodeBoot(value)) },
-  { key: Buffer.from([0x80, 3]), again: (value) => encodeHistory(decodeHistory(value)) },
+  {
+    key: Buffer.from([0x80, 2]),
+    again: (value) => sealMetadata(BOOT_KEY, STORED_BOOT, openMetadata(BOOT_KEY, STORED_BOOT, value)),
+  },
+  {
+    key: Buffer.from([0x80, 3]),
+    again: (value) => sealMetadata(HISTORY_KEY, STORED_HISTORY, openMetadata(HISTORY_KEY, STORED_HISTORY, value)),
+  },
   { key: groupKey(7), again: (value) => encodeGroup(groupKey(7), decodeGroup(groupKey(7), value)) },
-  { key: replacementKey(7), again: (value) => encodeReplacement(7, decodeReplacement(replacementKey(7), value)) },
+  {
+    key: replacementKey(7),
+    again: (value) =>
+      sealMetadata(replacementKey(7), STORED_REPLACEMENT, openMetadata(replacementKey(7), STORED_REPLACEMENT, value)),
+  },
 ];
 
 function metadataAgain(input: Buffer): Uint8Array | null {
@@ -251,9 +262,9 @@ export const recordTargets: readonly FuzzTarget[] = [
     name: 'metadata',
     about: "the data store's own records, under a right checksum",
     seeds: () => [
-      metadataSeed(0, encodeIdentity({ format: 1, clusterId: 'c', nodeId: 1 })),
-      metadataSeed(1, encodeBoot('boot')),
-      metadataSeed(2, encodeHistory({ mode: 'on', since: 1, floor: 2 })),
+      metadataSeed(0, sealMetadata(IDENTITY_KEY, STORED_IDENTITY, { format: 1, clusterId: 'c', nodeId: 1 })),
+      metadataSeed(1, sealMetadata(BOOT_KEY, STORED_BOOT, 'boot')),
+      metadataSeed(2, sealMetadata(HISTORY_KEY, STORED_HISTORY, { mode: 'on', since: 1, floor: 2 })),
       metadataSeed(
         3,
         encodeGroup(groupKey(7), {
@@ -267,7 +278,10 @@ export const recordTargets: readonly FuzzTarget[] = [
       ),
       metadataSeed(
         4,
-        encodeReplacement(7, { isInstall: true, ranges: [{ start: Buffer.from('a'), end: Buffer.from('b') }] }),
+        sealMetadata(replacementKey(7), STORED_REPLACEMENT, {
+          isInstall: true,
+          ranges: [{ start: Buffer.from('a'), end: Buffer.from('b') }],
+        }),
       ),
     ],
     again: metadataAgain,

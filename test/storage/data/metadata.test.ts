@@ -4,19 +4,20 @@
 import { strict as assert } from 'node:assert';
 import { KahunaError } from '../../../src/base/errors.ts';
 import {
-  decodeBoot,
+  BOOT_KEY,
   decodeGroup,
-  decodeHistory,
-  decodeIdentity,
-  decodeReplacement,
-  encodeBoot,
   encodeGroup,
-  encodeHistory,
-  encodeIdentity,
-  encodeReplacement,
   groupKey,
   groupOfKey,
+  HISTORY_KEY,
+  IDENTITY_KEY,
+  openMetadata,
   replacementKey,
+  sealMetadata,
+  STORED_BOOT,
+  STORED_HISTORY,
+  STORED_IDENTITY,
+  STORED_REPLACEMENT,
 } from '../../../src/storage/data/metadata.ts';
 
 const IDENTITY = { format: 1, clusterId: 'cluster', nodeId: 3 };
@@ -34,14 +35,14 @@ describe("data store: the store's own records", () => {
   it('keep these bytes for ever', () => {
     assert.deepEqual(
       {
-        identity: hex(encodeIdentity(IDENTITY)),
-        boot: hex(encodeBoot('boot')),
-        history: hex(encodeHistory({ mode: 'draining', since: 200, floor: 300 })),
+        identity: hex(sealMetadata(IDENTITY_KEY, STORED_IDENTITY, IDENTITY)),
+        boot: hex(sealMetadata(BOOT_KEY, STORED_BOOT, 'boot')),
+        history: hex(sealMetadata(HISTORY_KEY, STORED_HISTORY, { mode: 'draining', since: 200, floor: 300 })),
         groupKey: hex(groupKey(258)),
         group: hex(encodeGroup(groupKey(258), GROUP)),
         replacementKey: hex(replacementKey(258)),
-        install: hex(encodeReplacement(258, { isInstall: true, ranges: RANGES })),
-        removal: hex(encodeReplacement(258, { isInstall: false, ranges: [] })),
+        install: hex(sealMetadata(replacementKey(258), STORED_REPLACEMENT, { isInstall: true, ranges: RANGES })),
+        removal: hex(sealMetadata(replacementKey(258), STORED_REPLACEMENT, { isInstall: false, ranges: [] })),
       },
       {
         identity: '479ebf7e010307636c7573746572',
@@ -57,16 +58,26 @@ describe("data store: the store's own records", () => {
   });
 
   it('are decoded into the parts that were encoded', () => {
-    assert.deepEqual(decodeIdentity(encodeIdentity(IDENTITY)), IDENTITY);
-    assert.equal(decodeBoot(encodeBoot('boot')), 'boot');
+    assert.deepEqual(
+      openMetadata(IDENTITY_KEY, STORED_IDENTITY, sealMetadata(IDENTITY_KEY, STORED_IDENTITY, IDENTITY)),
+      IDENTITY,
+    );
+    assert.equal(openMetadata(BOOT_KEY, STORED_BOOT, sealMetadata(BOOT_KEY, STORED_BOOT, 'boot')), 'boot');
     for (const mode of ['off', 'on', 'draining'] as const) {
       const history = { mode, since: 2 ** 52, floor: 7 };
-      assert.deepEqual(decodeHistory(encodeHistory(history)), history);
+      assert.deepEqual(
+        openMetadata(HISTORY_KEY, STORED_HISTORY, sealMetadata(HISTORY_KEY, STORED_HISTORY, history)),
+        history,
+      );
     }
     const group = decodeGroup(groupKey(1), encodeGroup(groupKey(1), GROUP));
     assert.deepEqual({ ...group, state: Buffer.from(group.state) }, GROUP);
     assert.equal(groupOfKey(groupKey(2 ** 52 + 1)), 2 ** 52 + 1);
-    const replacement = decodeReplacement(replacementKey(9), encodeReplacement(9, { isInstall: true, ranges: RANGES }));
+    const replacement = openMetadata(
+      replacementKey(9),
+      STORED_REPLACEMENT,
+      sealMetadata(replacementKey(9), STORED_REPLACEMENT, { isInstall: true, ranges: RANGES }),
+    );
     assert.equal(replacement.isInstall, true);
     assert.deepEqual(
       replacement.ranges.map(({ start, end }) => [hex(start), hex(end)]),
@@ -76,13 +87,19 @@ describe("data store: the store's own records", () => {
 
   it('are refused with any bit changed or any byte cut, and under the key of another', () => {
     const cases: [value: Uint8Array, decode: (value: Uint8Array) => unknown][] = [
-      [encodeIdentity(IDENTITY), decodeIdentity],
-      [encodeBoot('boot'), decodeBoot],
-      [encodeHistory({ mode: 'on', since: 200, floor: 300 }), decodeHistory],
+      [
+        sealMetadata(IDENTITY_KEY, STORED_IDENTITY, IDENTITY),
+        (value) => openMetadata(IDENTITY_KEY, STORED_IDENTITY, value),
+      ],
+      [sealMetadata(BOOT_KEY, STORED_BOOT, 'boot'), (value) => openMetadata(BOOT_KEY, STORED_BOOT, value)],
+      [
+        sealMetadata(HISTORY_KEY, STORED_HISTORY, { mode: 'on', since: 200, floor: 300 }),
+        (value) => openMetadata(HISTORY_KEY, STORED_HISTORY, value),
+      ],
       [encodeGroup(groupKey(1), GROUP), (value) => decodeGroup(groupKey(1), value)],
       [
-        encodeReplacement(1, { isInstall: true, ranges: RANGES }),
-        (value) => decodeReplacement(replacementKey(1), value),
+        sealMetadata(replacementKey(1), STORED_REPLACEMENT, { isInstall: true, ranges: RANGES }),
+        (value) => openMetadata(replacementKey(1), STORED_REPLACEMENT, value),
       ],
     ];
     for (const [value, decode] of cases) {

@@ -5,7 +5,14 @@ import { strict as assert } from 'node:assert';
 import { silentLogger } from '../../../src/base/log.ts';
 import type { FatalReason } from '../../../src/base/platform.ts';
 import { unreadableStore } from '../../../src/storage/data/damage.ts';
-import { BOOT_KEY, DATA_FORMAT, encodeIdentity, groupKey, IDENTITY_KEY } from '../../../src/storage/data/metadata.ts';
+import {
+  BOOT_KEY,
+  DATA_FORMAT,
+  groupKey,
+  IDENTITY_KEY,
+  sealMetadata,
+  STORED_IDENTITY,
+} from '../../../src/storage/data/metadata.ts';
 import { ProcessEnded } from '../../doubles/memory-process.ts';
 import { drainPromises, StepScheduler } from '../../doubles/stepping.ts';
 import { Model } from './model.ts';
@@ -240,7 +247,10 @@ describe('data store: identity of the directory', () => {
     node.device.crash('process');
     await assert.rejects(node.open({ identity: { clusterId: 'd', nodeId: 1 } }), isFatal('wrongDirectory'));
     node.device.crash('process');
-    node.device.overwrite(IDENTITY_KEY, encodeIdentity({ format: DATA_FORMAT + 1, clusterId: 'c', nodeId: 1 }));
+    node.device.overwrite(
+      IDENTITY_KEY,
+      sealMetadata(IDENTITY_KEY, STORED_IDENTITY, { format: DATA_FORMAT + 1, clusterId: 'c', nodeId: 1 }),
+    );
     await assert.rejects(node.open(), isFatal('wrongDirectory'));
   });
 
@@ -248,7 +258,10 @@ describe('data store: identity of the directory', () => {
     const node = new Node(1);
     await apply(await node.open(), 1, [put('a', '1', 10)], 1);
     node.device.crash('process');
-    node.device.overwrite(IDENTITY_KEY, encodeIdentity({ format: 1, clusterId: 'c', nodeId: 1 }));
+    node.device.overwrite(
+      IDENTITY_KEY,
+      sealMetadata(IDENTITY_KEY, STORED_IDENTITY, { format: 1, clusterId: 'c', nodeId: 1 }),
+    );
     const marked: unknown[] = [];
     const log = { ...silentLogger, info: (_event, fields) => fields?.to === undefined || marked.push(fields) };
     assert.equal(text((await node.open({ log })).get(key('a'))), '1');

@@ -10,7 +10,14 @@ import { silentLogger } from '../../../src/base/log.ts';
 import { nodeDisk } from '../../../src/node/platform-disk.ts';
 import { openPlatformStore } from '../../../src/node/platform-store.ts';
 import { type KeyValueStore, type StoreBatch, writeBatch } from '../../../src/storage/data/key-value-store.ts';
-import { BOOT_KEY, decodeGroup, encodeBoot, encodeGroup, groupKey } from '../../../src/storage/data/metadata.ts';
+import {
+  BOOT_KEY,
+  decodeGroup,
+  encodeGroup,
+  groupKey,
+  sealMetadata,
+  STORED_BOOT,
+} from '../../../src/storage/data/metadata.ts';
 import { checkWriteAhead } from '../../../src/storage/data/wal-scanner.ts';
 import { MemoryProcess, ProcessEnded } from '../../doubles/memory-process.ts';
 import { SeededRandom } from '../../doubles/seeded-random.ts';
@@ -75,7 +82,7 @@ describe('pages of a write-ahead file that were never written', () => {
     const idle = GROUP + 1;
     const second = await fileOf((store) => {
       const batch = store.batch();
-      batch.put(BOOT_KEY, encodeBoot('the second boot'));
+      batch.put(BOOT_KEY, sealMetadata(BOOT_KEY, STORED_BOOT, 'the second boot'));
       putGroup(batch, idle, 5);
       return writeBatch(batch);
     });
