@@ -130,7 +130,7 @@ function* restoreSteps(view: View, keyRef: KeyRef, { dump, expiresAtMs, idleSeco
 }
 
 function fill<Type extends CollectionType>(view: View, keyRef: KeyRef, dumped: Dumped<Type>): InSteps<void> {
-  return REDIS_FORMS[dumped.type as Type].restore(view, keyRef, dumped);
+  return REDIS_FORMS[dumped.type].restore(view, keyRef, dumped);
 }
 
 export const restoreCommands = [restore];
