@@ -41,7 +41,7 @@ export const DEFAULT_OPTIONS: CliOptions = {
 /** The options so far. A flag about TLS may stand before the one that turns TLS on. */
 type Given = CliOptions & { readonly isTls?: boolean };
 
-/** The flag with a word for its value if it takes one, its help (empty = not shown), and the options that it changes. */
+/** The flag with a word for its value if it has one, its help (empty = not shown), and the options that it sets. */
 type Flag = readonly [usage: string, help: string, read: (value: string, given: Given) => Partial<Given>];
 
 // Commander cannot read these flags: it takes `-help` for `-h elp`, and would connect to that host.

@@ -1,4 +1,4 @@
-/** How a collection type appears to Redis's tools. Each type defines its form beside its commands; forms.ts lists them. */
+/** How a collection type appears to Redis's tools. Each type has its form beside its commands; forms.ts lists them. */
 import type { InSteps } from '../../base/in-steps.ts';
 import { BAD_DUMPED_VALUE, fail } from '../../resp/errors.ts';
 import type { CollectionType } from '../../values/collections/types.ts';

@@ -5,7 +5,7 @@
  *
  * and that of a large one, which has the flag `subrecords`, is
  *
- *   10 bytes id | u32 seed | varint number of elements ≥ 1 | varint bytes of them | varint length and bytes of its state
+ *   10 bytes id | u32 seed | varint number of elements ≥ 1 | varint their bytes | varint length and bytes of its state
  *   with `fieldTtls`:   varint number of elements that expire ≥ 1 | u64, u64 times between which they do
  *   with `storedOrder`: 10 bytes id of the order (stored-order.ts)
  */
