@@ -2,9 +2,10 @@
  * Byte arrays: comparing, building and reading them. All are plain `Uint8Array`, so that layers without Node's API may
  * use them.
  *
- * Integers are little-endian. Those wider than 32 bits are exact JavaScript integers (at most 2^53 - 1): a writer
- * asserts it, a reader refuses larger ones. `ByteWriter` and `ByteReader` are on hot paths (log flushes, frames between
- * nodes): they allocate nothing except when the buffer grows.
+ * Numbers are little-endian, except in the methods that end in `be`, which Raft's formats use. Integers wider than 32
+ * bits are exact JavaScript integers (at most 2^53 - 1): a writer asserts it, a reader refuses larger ones.
+ * `ByteWriter` and `ByteReader` are on hot paths (log flushes, frames between nodes): they allocate nothing except when
+ * the buffer grows.
  */
 import { AssertionFailure, assert } from './assert.ts';
 import { KahunaError } from './errors.ts';
@@ -12,6 +13,8 @@ import { VARINT_BYTES_MAX, varintSize } from './varint.ts';
 
 const TWO_32 = 0x1_0000_0000;
 const EMPTY = new Uint8Array(0);
+/** Converts floating-point numbers: a DataView for each message would cost more than reading it. */
+const SCRATCH = new DataView(new ArrayBuffer(8));
 
 /** Compares as unsigned bytes; a proper prefix comes first. Negative, 0 or positive. */
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
@@ -103,6 +106,34 @@ export class ByteWriter {
     this.#length += 8;
   }
 
+  u16be(value: number): void {
+    this.u8(value >>> 8);
+    this.u8(value);
+  }
+
+  u32be(value: number): void {
+    this.#ensure(4);
+    const bytes = this.#bytes;
+    const at = this.#length;
+    bytes[at] = value >>> 24;
+    bytes[at + 1] = value >>> 16;
+    bytes[at + 2] = value >>> 8;
+    bytes[at + 3] = value;
+    this.#length = at + 4;
+  }
+
+  u64be(value: number): void {
+    if (!(Number.isSafeInteger(value) && value >= 0)) throw inexact(value);
+    this.u32be(Math.floor(value / TWO_32));
+    this.u32be(value >>> 0);
+  }
+
+  f64be(value: number): void {
+    SCRATCH.setFloat64(0, value);
+    this.u32be(SCRATCH.getInt32(0));
+    this.u32be(SCRATCH.getInt32(4));
+  }
+
   varint(value: number): void {
     if (!isExact(value)) throw inexact(value);
     this.#ensure(VARINT_BYTES_MAX);
@@ -132,7 +163,7 @@ export class ByteWriter {
     this.bytes(value);
   }
 
-  /** A varint length, then the characters, one byte each. */
+  /** A varint length, then the characters, one byte each. `readLatin1` (latin1.ts) reads them. */
   latin1(text: string): void {
     const { length } = text;
     this.varint(length);
@@ -204,6 +235,11 @@ export class ByteReader {
     this.#position = start;
   }
 
+  /** The input, of which `position` is an index. */
+  get memory(): Uint8Array {
+    return this.#bytes;
+  }
+
   get position(): number {
     return this.#position;
   }
@@ -233,6 +269,34 @@ export class ByteReader {
     return value;
   }
 
+  u16be(): number {
+    return (this.u8() << 8) | this.u8();
+  }
+
+  u32be(): number {
+    const at = this.#take(4);
+    const bytes = this.#bytes;
+    const word =
+      ((bytes[at] ?? 0) << 24) | ((bytes[at + 1] ?? 0) << 16) | ((bytes[at + 2] ?? 0) << 8) | (bytes[at + 3] ?? 0);
+    return word >>> 0;
+  }
+
+  u64be(): number {
+    const high = this.u32be();
+    const low = this.u32be();
+    // See `getU64`.
+    if (high === 0) return low;
+    const value = high * TWO_32 + low;
+    if (value > Number.MAX_SAFE_INTEGER) throw malformed(`an integer at ${this.#position - 8} exceeds 2^53 - 1`);
+    return value;
+  }
+
+  f64be(): number {
+    SCRATCH.setUint32(0, this.u32be());
+    SCRATCH.setUint32(4, this.u32be());
+    return SCRATCH.getFloat64(0);
+  }
+
   /** Refuses encodings that are longer than needed, so that equal values have equal bytes. */
   varint(): number {
     const start = this.#position;
@@ -260,14 +324,6 @@ export class ByteReader {
   /** A view of the next bytes; a varint before them gives their number. */
   lengthPrefixed(): Uint8Array {
     return this.bytes(this.varint());
-  }
-
-  /** Reads a text that `latin1` of the writer wrote. */
-  latin1(): string {
-    const length = this.varint();
-    const at = this.#take(length);
-    if (Buffer.isBuffer(this.#bytes)) return this.#bytes.toString('latin1', at, at + length);
-    return Buffer.from(this.#bytes.buffer, this.#bytes.byteOffset + at, length).toString('latin1');
   }
 
   skip(count: number): void {

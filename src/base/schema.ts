@@ -18,6 +18,7 @@ import { assert } from './assert.ts';
 import { ByteReader, ByteWriter } from './bytes.ts';
 import { KahunaError } from './errors.ts';
 import type { GroupId, LogIndex, NodeId, Slot, Term, Timestamp } from './ids.ts';
+import { readLatin1 } from './latin1.ts';
 
 export interface Schema<T> {
   write(writer: ByteWriter, value: T): void;
@@ -196,7 +197,7 @@ export const utf8 = text(bytes, 'utf8');
 export const validUtf8 = text(refine(bytes, isUtf8, 'it holds bytes that are no text'), 'utf8');
 export const latin1: Schema<string> = {
   write: (writer, value) => writer.latin1(value),
-  read: (reader) => reader.latin1(),
+  read: readLatin1,
 };
 
 /** The number of the format in one byte, then the value. Other formats are refused. */

@@ -10,7 +10,6 @@ import type { Replica } from '../../src/partition/replica/replica.ts';
 import { encodeMessage } from '../../src/raft/codec.ts';
 import { draftMessage } from '../../src/raft/messages.ts';
 import { MESSAGE_TYPES, type Message } from '../../src/raft/types.ts';
-import { WireWriter } from '../../src/raft/wire.ts';
 import { VirtualTime } from '../doubles/virtual-time.ts';
 import { LinkDouble } from './link-double.ts';
 
@@ -22,11 +21,11 @@ describe('a Raft message from another node', () => {
   const messages = new PeerMessages({ engine } as unknown as Listeners);
 
   function receive(from: number, message: Message): void {
-    const raft = new WireWriter();
+    const raft = new ByteWriter();
     encodeMessage(message, raft);
     const writer = new ByteWriter(256);
     writer.u32(GROUP);
-    writer.bytes(raft.take());
+    writer.bytes(raft.finishCopy());
     messages.received(from, MESSAGE_KINDS.raft, Buffer.from(writer.finishCopy()));
   }
 

@@ -1,4 +1,5 @@
 import { strict as assert } from 'node:assert';
+import { ByteWriter } from '../../src/base/bytes.ts';
 import { silentLogger } from '../../src/base/log.ts';
 import { encode } from '../../src/base/schema.ts';
 import {
@@ -13,7 +14,6 @@ import { emptyPartitionState, encodePartitionState } from '../../src/partition/r
 import { encodeMessage } from '../../src/raft/codec.ts';
 import { draftMessage } from '../../src/raft/messages.ts';
 import { MESSAGE_TYPES } from '../../src/raft/types.ts';
-import { WireWriter } from '../../src/raft/wire.ts';
 import type { DataStore, InstallSource } from '../../src/storage/data/types.ts';
 
 const CONF = { voters: [1, 2], votersOutgoing: [], learners: [], learnersNext: [] };
@@ -71,13 +71,13 @@ describe('snapshot header', () => {
       engine: { durable: { data, history: { holds: hold } } },
       log: silentLogger,
     } as unknown as SnapshotInstallerOptions);
-    const writer = new WireWriter();
+    const writer = new ByteWriter();
     encodeMessage(
       { ...draftMessage(MESSAGE_TYPES.snapshot, 1, 2, 4), snapshot: { index: 9, term: 4, confState: CONF } },
       writer,
     );
     const staged = header({
-      message: writer.take(),
+      message: writer.finishCopy(),
       state: encodePartitionState({ ...emptyPartitionState(CONF), holds: { floor: 8, passed: 0, revision: 9 } }),
       answers: encode(CARRIED_ANSWERS, []),
     });

@@ -26,7 +26,6 @@ import type { Replica } from '../../src/partition/replica/replica.ts';
 import { encodeMessage } from '../../src/raft/codec.ts';
 import { draftMessage } from '../../src/raft/messages.ts';
 import { MESSAGE_TYPES, type Message } from '../../src/raft/types.ts';
-import { WireWriter } from '../../src/raft/wire.ts';
 import { encodeRecordKey } from '../../src/storage/data/keys.ts';
 import { sealRecord } from '../../src/storage/data/records.ts';
 import type { DataStore, RawRecord } from '../../src/storage/data/types.ts';
@@ -280,13 +279,13 @@ function header(
   const type = change.type ?? MESSAGE_TYPES.snapshot;
   const message = draftMessage(type, change.from ?? 1, 2, 7);
   if (type === MESSAGE_TYPES.snapshot) message.snapshot = { index: 50, term: 6, confState: CONF };
-  const writer = new WireWriter();
+  const writer = new ByteWriter();
   encodeMessage(message, writer);
   return encodeHeader({
     purpose: change.purpose ?? SNAPSHOT_PURPOSES.catchUp,
     historyFloor: 0,
     group: GROUP,
-    message: writer.take(),
+    message: writer.finishCopy(),
     state: change.state ?? encodePartitionState(emptyPartitionState(CONF)),
     answers: encode(CARRIED_ANSWERS, []),
   });

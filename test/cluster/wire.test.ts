@@ -20,7 +20,6 @@ import { Leaderships } from '../../src/cluster/members/leaderships.ts';
 import { Members } from '../../src/cluster/members/members.ts';
 import { Peers } from '../../src/cluster/members/peers.ts';
 import { Quarantine } from '../../src/cluster/members/quarantine.ts';
-import { RaftWriter } from '../../src/cluster/members/raft-writer.ts';
 import { ReplicaWait } from '../../src/cluster/members/replica-wait.ts';
 import { writeQuiesced, writeAwake, writeCoalescedHeartbeat } from '../../src/cluster/members/quiescence-codec.ts';
 import { WorkProgress } from '../../src/cluster/members/work-progress.ts';
@@ -114,9 +113,7 @@ function raftExamples(): void {
       snapshot: type === MESSAGE_TYPES.snapshot ? { index: 7, term: 4, confState } : null,
     });
     example(`raft ${name}`, (writer) => {
-      const raftWriter = new RaftWriter();
-      encodeMessage(message, raftWriter);
-      raftWriter.moveTo(writer);
+      encodeMessage(message, writer);
     });
   }
 }
@@ -313,8 +310,6 @@ async function sideExamples(): Promise<void> {
     confState: { voters: [1], votersOutgoing: [], learners: [], learnersNext: [] },
   };
   const message = Object.assign(draftMessage(MESSAGE_TYPES.snapshot, 2, 1, 5), { snapshot });
-  const raftWriter = new RaftWriter();
-  encodeMessage(message, raftWriter);
   const header = {
     purpose: 0,
     group: 2,
@@ -325,7 +320,7 @@ async function sideExamples(): Promise<void> {
   const channel = Object.assign(channelOver(link), { resume: wake });
   new SnapshotReception(2, channel, {} as never, { claim: () => null } as never).message(
     MESSAGE_KINDS.snapshotHeader,
-    Buffer.from(encodeHeader({ ...header, message: written((writer) => raftWriter.moveTo(writer)) })),
+    Buffer.from(encodeHeader({ ...header, message: written((writer) => encodeMessage(message, writer)) })),
   );
   await time.settle();
   sentBy(link);

@@ -4,20 +4,21 @@
  */
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
+import { ByteWriter } from '../../src/base/bytes.ts';
+import { KahunaError } from '../../src/base/errors.ts';
 import { decodeMessage, encodeMessage } from '../../src/raft/codec.ts';
 import { decodeConfChange, decodeConfState, encodeConfChange, encodeConfState } from '../../src/raft/conf-codec.ts';
 import { draftMessage } from '../../src/raft/messages.ts';
 import { ENTRY_TYPES, MESSAGE_TYPES } from '../../src/raft/types.ts';
 import type { Message } from '../../src/raft/types.ts';
-import { RaftCodecError, WireWriter } from '../../src/raft/wire.ts';
 import { confChange, confState, message } from './arbitrary.ts';
 
 const RUNS = { numRuns: 500 };
 
 function encoded(m: Message): Uint8Array {
-  const writer = new WireWriter(16);
+  const writer = new ByteWriter(16);
   encodeMessage(m, writer);
-  return writer.take();
+  return writer.finishCopy();
 }
 
 /** True if `decode` accepted the bytes; false if it refused them with the codec's error. */
@@ -26,7 +27,7 @@ function isTaken(decode: (bytes: Uint8Array) => unknown, bytes: Uint8Array): boo
     decode(bytes);
     return true;
   } catch (error) {
-    assert.ok(error instanceof RaftCodecError, `threw ${String(error)}`);
+    assert.ok(error instanceof KahunaError && error.code === 'BYTES_MALFORMED', `threw ${String(error)}`);
     return false;
   }
 }
@@ -69,13 +70,21 @@ describe('raft codec', () => {
     );
   });
 
+  it('the data of an entry is written as a constant, so that a link need not copy it', () => {
+    const entry = { term: 1, index: 1, type: ENTRY_TYPES.normal, data: Uint8Array.of(1, 2, 3) };
+    const constants: Uint8Array[] = [];
+    const writer = Object.assign(new ByteWriter(), { constant: (bytes: Uint8Array) => void constants.push(bytes) });
+    encodeMessage({ ...draftMessage(MESSAGE_TYPES.append, 1, 2, 1), entries: [entry] }, writer);
+    assert.equal(constants[0], entry.data);
+  });
+
   it('one writer serves many messages', () => {
-    const writer = new WireWriter(8);
+    const writer = new ByteWriter(8);
     fc.assert(
       fc.property(message, (m) => {
-        writer.clear();
+        writer.reset();
         encodeMessage(m, writer);
-        assert.deepEqual(decodeMessage(writer.peek()), m);
+        assert.deepEqual(decodeMessage(writer.finish()), m);
       }),
       RUNS,
     );

@@ -5,11 +5,11 @@
  * and applies the batch on all nodes. The output is the CPU time of all three cores and codecs together.
  */
 import { readOptions } from '../../compat/harness/options.ts';
+import { ByteWriter } from '../../src/base/bytes.ts';
 import { decodeMessage, encodeMessage } from '../../src/raft/codec.ts';
 import { RaftCore } from '../../src/raft/core.ts';
 import { BLANK_CONF } from '../../src/raft/membership.ts';
 import type { Message } from '../../src/raft/types.ts';
-import { WireWriter } from '../../src/raft/wire.ts';
 
 readOptions('npm run raft:bench --', {}, process.argv.slice(2));
 
@@ -28,13 +28,13 @@ const config = {
 };
 const hardState = { term: 0, vote: 0, commit: 0 };
 const cores = [1, 2, 3].map((id) => new RaftCore({ ...config, id }, { hardState, snapshot, entries: [], applied: 0 }));
-const writer = new WireWriter();
+const writer = new ByteWriter();
 
 function carry(messages: readonly Message[], queue: Message[]): void {
   for (const message of messages) {
-    writer.clear();
+    writer.reset();
     encodeMessage(message, writer);
-    queue.push(decodeMessage(writer.peek()));
+    queue.push(decodeMessage(writer.finish()));
   }
 }
 

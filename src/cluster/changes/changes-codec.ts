@@ -20,6 +20,7 @@
 import { ByteReader, type ByteWriter } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
 import type { GroupId, Term, Timestamp } from '../../base/ids.ts';
+import { readLatin1 } from '../../base/latin1.ts';
 import { type KeyChange, type NamedChange, withAuthor } from '../../partition/records/committed-changes.ts';
 
 const REPORTS = { began: 1, ended: 2, changes: 3, fenced: 4 } as const;
@@ -157,7 +158,7 @@ function readChange(reader: ByteReader): KeyChange {
 }
 
 function readNamed(reader: ByteReader, change: Pick<NamedChange, 'kind' | 'database' | 'timestamp'>): NamedChange {
-  const key = reader.latin1();
+  const key = readLatin1(reader);
   const type = reader.u8();
   return withAuthor(type === 0 ? { ...change, key } : { ...change, key, type }, reader.u64());
 }

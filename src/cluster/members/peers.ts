@@ -15,7 +15,6 @@ import { MESSAGE_KINDS } from '../message-kinds.ts';
 import { type DecodedUnblock, writeRequest, writeUnblock } from '../requests/request-codec.ts';
 import type { EntryJob, Route } from '../route.ts';
 import type { TopologyNode } from '../topology.ts';
-import { RaftWriter } from './raft-writer.ts';
 
 /** The address at which clients reach a node. */
 export interface ClientAddress {
@@ -46,7 +45,6 @@ export class Peers {
   readonly #host: PeersHost;
   readonly #bootEpochs = new Map<NodeId, number>();
   readonly #addresses = new Map<NodeId, ClientAddress>();
-  readonly #raftWriter = new RaftWriter();
   #isFlushScheduled = false;
 
   constructor(host: PeersHost) {
@@ -126,8 +124,7 @@ export class Peers {
     const writer = transport.begin(message.to, MESSAGE_KINDS.raft, true, stream);
     if (writer === null) return;
     writer.u32(group);
-    encodeMessage(message, this.#raftWriter);
-    this.#raftWriter.moveTo(writer);
+    encodeMessage(message, writer);
     transport.end(message.to);
   }
 

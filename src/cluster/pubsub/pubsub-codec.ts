@@ -12,6 +12,7 @@
  */
 import { ByteReader, type ByteWriter } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
+import { readLatin1 } from '../../base/latin1.ts';
 import type { Announcement } from '../../commands/framework/publication.ts';
 import { readAnnouncement, writeAnnouncement } from '../../partition/records/publications.ts';
 import type { Subscribed } from '../api.ts';
@@ -103,6 +104,6 @@ export function writeNames(writer: ByteWriter, names: readonly string[]): void {
 
 export function readNames(reader: ByteReader): readonly string[] {
   const names: string[] = [];
-  for (let left = reader.varint(); left > 0; left--) names.push(reader.latin1());
+  for (let left = reader.varint(); left > 0; left--) names.push(readLatin1(reader));
   return names;
 }

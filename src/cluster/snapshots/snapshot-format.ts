@@ -12,7 +12,6 @@ import { KahunaError } from '../../base/errors.ts';
 import type { GroupId, Timestamp } from '../../base/ids.ts';
 import { encodeMessage } from '../../raft/codec.ts';
 import type { Message } from '../../raft/types.ts';
-import { WireWriter } from '../../raft/wire.ts';
 import type { RawRecord } from '../../storage/data/types.ts';
 
 const FORMAT = 2;
@@ -112,7 +111,7 @@ export function decodeEnd(bytes: Uint8Array): SnapshotEnd {
 }
 
 export function encodedMessage(message: Message): Uint8Array {
-  const writer = new WireWriter();
+  const writer = new ByteWriter();
   encodeMessage(message, writer);
-  return writer.take();
+  return writer.finishCopy();
 }

@@ -9,6 +9,7 @@
  */
 import { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
+import { readLatin1 } from '../../base/latin1.ts';
 import { type Announcement, isKeyEvent } from '../../commands/framework/publication.ts';
 import { EncodedReply, type Reply } from '../../resp/reply.ts';
 
@@ -35,7 +36,7 @@ export function writeAnnouncement(writer: ByteWriter, announcement: Announcement
 export function readAnnouncement(reader: ByteReader): Announcement {
   const kind = reader.u8();
   if (kind === EVENT) {
-    return { eventClass: reader.u16(), database: reader.u8(), name: reader.latin1(), key: reader.latin1() };
+    return { eventClass: reader.u16(), database: reader.u8(), name: readLatin1(reader), key: readLatin1(reader) };
   }
   if (kind > 1) throw new KahunaError('PUBLICATION_MALFORMED', `there is no kind ${kind} of channels`);
   return { isSharded: kind === 1, channel: reader.lengthPrefixed(), payload: reader.lengthPrefixed() };

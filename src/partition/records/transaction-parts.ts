@@ -6,6 +6,7 @@
  * On disk and on the wire: append-only.
  */
 import type { NodeId, Timestamp } from '../../base/ids.ts';
+import { readLatin1 } from '../../base/latin1.ts';
 import * as s from '../../base/schema.ts';
 import { BLOB, type ValueBlob } from '../../values/blob.ts';
 import { readPayload } from '../../values/codec.ts';
@@ -40,7 +41,7 @@ export const KEY_NAME: s.Schema<KeyName> = {
     writer.u8(namespace);
     writer.latin1(key);
   },
-  read: (reader) => ({ namespace: NAMESPACE.read(reader), key: reader.latin1() }),
+  read: (reader) => ({ namespace: NAMESPACE.read(reader), key: readLatin1(reader) }),
 };
 
 /** A key and the version that the transaction has read; absent keys have a version too. */
@@ -53,7 +54,7 @@ export const KEY_CHECK: s.Schema<KeyCheck> = {
     KEY_NAME.write(writer, check);
     writer.u64(check.version);
   },
-  read: (reader) => ({ namespace: NAMESPACE.read(reader), key: reader.latin1(), version: reader.u64() }),
+  read: (reader) => ({ namespace: NAMESPACE.read(reader), key: readLatin1(reader), version: reader.u64() }),
 };
 
 // Flags of fetched objects and of writes.
@@ -121,7 +122,7 @@ const ELEMENT_CHANGES: s.Schema<ElementChanges> = {
   read(reader) {
     const elements = new Map<string, string | undefined>();
     for (let left = reader.varint(); left > 0; left--) {
-      const name = reader.latin1();
+      const name = readLatin1(reader);
       if (elements.has(name)) s.refuse('an element is named twice');
       const kind = ELEMENT_KIND.read(reader);
       elements.set(name, kind === 'removed' ? undefined : readPayload(reader.lengthPrefixed(), kind === 'setWithTtl'));

@@ -11,7 +11,7 @@
  */
 import { assert } from '../../base/assert.ts';
 import { ByteReader, putU32, putU64 } from '../../base/bytes.ts';
-import { writeLatin1 } from '../../base/latin1.ts';
+import { readLatin1, writeLatin1 } from '../../base/latin1.ts';
 import { varintSize } from '../../base/varint.ts';
 import { malformed, RECORD_FLAGS, stringBytes, type TypeDescriptor } from '../descriptor.ts';
 import { latin1 } from '../string.ts';
@@ -100,7 +100,7 @@ function putVarint(target: Uint8Array, offset: number, value: number): number {
 }
 
 function readPacked(type: CollectionType, reader: ByteReader): PackedCollection {
-  const state = reader.latin1();
+  const state = readLatin1(reader);
   const count = readCount(reader);
   const body = reader.rest();
   const elements = new ByteReader(body);
@@ -122,7 +122,7 @@ function readHead(type: CollectionType, reader: ByteReader, flags: number): Larg
   const seed = reader.u32();
   const count = readCount(reader);
   const bytes = reader.varint();
-  const state = reader.latin1();
+  const state = readLatin1(reader);
   if ((flags & STORED_ORDER) !== 0) {
     const storedOrder = { id: latin1(reader.bytes(COLLECTION_ID_BYTES)), reached: ORDER_END, isComplete: true };
     return new LargeCollection(type, { id, seed, count, bytes, state, storedOrder });

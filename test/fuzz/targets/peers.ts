@@ -59,7 +59,6 @@ import { decodeMessage, encodeMessage } from '../../../src/raft/codec.ts';
 import { decodeConfChange, decodeConfState, encodeConfChange, encodeConfState } from '../../../src/raft/conf-codec.ts';
 import { draftMessage, type MessageDraft } from '../../../src/raft/messages.ts';
 import { ENTRY_TYPES, MESSAGE_TYPES, type Message } from '../../../src/raft/types.ts';
-import { WireWriter } from '../../../src/raft/wire.ts';
 import { EncodedReply, ErrorReply } from '../../../src/resp/reply.ts';
 import {
   decodeChallenge,
@@ -89,9 +88,9 @@ function row(name: string): DataCommand {
 }
 
 export function raftBytes(message: Message): Uint8Array {
-  const writer = new WireWriter();
+  const writer = new ByteWriter();
   encodeMessage(message, writer);
-  return writer.take();
+  return writer.finishCopy();
 }
 
 function message(type: Message['type'], fields: Partial<MessageDraft> = {}): Message {

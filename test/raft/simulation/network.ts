@@ -1,9 +1,9 @@
 /** Links that lose, delay, duplicate, reorder and cut messages, each direction by itself. */
+import { ByteWriter } from '../../../src/base/bytes.ts';
 import type { NodeId } from '../../../src/base/ids.ts';
 import { decodeMessage, encodeMessage } from '../../../src/raft/codec.ts';
 import { formatMessage } from '../../../src/raft/messages.ts';
 import type { Message } from '../../../src/raft/types.ts';
-import { WireWriter } from '../../../src/raft/wire.ts';
 import type { World } from './world.ts';
 
 /** A snapshot's stream takes this many times as long as a message. */
@@ -14,7 +14,7 @@ export class SimNetwork {
   private readonly cuts = new Set<number>();
   /** Arrival of the last message of a link, where links keep the order. */
   private readonly lastArrival = new Map<number, number>();
-  private readonly writer = new WireWriter();
+  private readonly writer = new ByteWriter();
   isLossless = false;
 
   constructor(world: World) {
@@ -71,9 +71,9 @@ export class SimNetwork {
     world.trace(() => formatMessage(message));
     let arrived = message;
     if (world.profile.isEncoded) {
-      this.writer.clear();
+      this.writer.reset();
       encodeMessage(message, this.writer);
-      arrived = decodeMessage(this.writer.peek());
+      arrived = decodeMessage(this.writer.finish());
     }
     world.nodes[message.to - 1]?.receive(arrived, stateHash);
   }
