@@ -19,6 +19,7 @@ import { decodeEntry } from '../partition/records/entry-format.ts';
 import { decodePartitionState } from '../partition/records/partition-state.ts';
 import { hasSlot, type SlotSpan } from '../partition/records/splits.ts';
 import { ENTRY_TYPES } from '../raft/types.ts';
+import { readEntries } from '../storage/data/key-value-store.ts';
 import { slotOfRecord, slotRange } from '../storage/data/keys.ts';
 import type { LogEntry } from '../storage/log/types.ts';
 import { readSharedText } from './readers.ts';
@@ -141,10 +142,5 @@ async function explainsRecords(list: MemberList, outlines: readonly Outline[]): 
 }
 
 async function hasRecords({ store }: Survivor, { first, last }: SlotSpan): Promise<boolean> {
-  const iterator = store.iterator({ ...slotRange(first, last), keysOnly: true });
-  try {
-    return (await iterator.nextv(1)).length > 0;
-  } finally {
-    await iterator.close();
-  }
+  return (await readEntries(store, { ...slotRange(first, last), keysOnly: true }, 1)).length > 0;
 }

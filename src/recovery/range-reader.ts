@@ -17,11 +17,19 @@ import { exchanged } from '../partition/records/databases.ts';
 import { isPartitionLock } from '../partition/records/key-locks.ts';
 import { partitionWideChangeOf } from '../partition/records/open-transactions.ts';
 import type { PartitionState } from '../partition/records/partition-state.ts';
-import { keysEnd, type RecordReader, slotStart } from '../partition/records/record-reader.ts';
+import type { RecordReader } from '../partition/records/record-reader.ts';
 import { hasSlot, type SlotSpan } from '../partition/records/splits.ts';
 import type { ElementChanges, KeyWrite } from '../partition/records/transaction-messages.ts';
-import type { KeyValueStore, StoreEntry, StoreRange } from '../storage/data/key-value-store.ts';
-import { decodeRecordKey, elementNameOf, elementRange, recordKeyLength, slotOfRecord } from '../storage/data/keys.ts';
+import { entriesIn, type KeyValueStore, type StoreEntry, type StoreRange } from '../storage/data/key-value-store.ts';
+import {
+  decodeRecordKey,
+  elementNameOf,
+  elementRange,
+  keysEnd,
+  recordKeyLength,
+  slotOfRecord,
+  slotStart,
+} from '../storage/data/keys.ts';
 import { openRecord } from '../storage/data/records.ts';
 import { decodeKeyRecord } from '../values/codec.ts';
 import { fieldExpiryOf, valueOf } from '../values/collections/field-ttl.ts';
@@ -29,8 +37,6 @@ import { LargeCollection } from '../values/collections/large.ts';
 import { PagedString } from '../values/string.ts';
 import { DATABASE_COUNT, SEQUENCE_NAMESPACE, type Namespace } from '../values/value.ts';
 import type { ValueBlob } from '../values/blob.ts';
-
-const RECORDS_PER_READ = 256;
 
 export interface RangeSource {
   readonly store: KeyValueStore;
@@ -154,16 +160,8 @@ export class RangeReader {
 
   /** The newest versions in a range. */
   async *#records(range: StoreRange): AsyncGenerator<StoreEntry> {
-    const iterator = this.#source.store.iterator(range);
-    try {
-      for (;;) {
-        const records = await iterator.nextv(RECORDS_PER_READ);
-        if (records.length === 0) return;
-        yield* records.filter(([key]) => recordKeyLength(key) === key.length);
-      }
-    } finally {
-      await iterator.close();
-    }
+    for await (const entry of entriesIn(this.#source.store, range))
+      if (recordKeyLength(entry[0]) === entry[0].length) yield entry;
   }
 }
 

@@ -4,10 +4,11 @@
 import { strict as assert } from 'node:assert';
 import { KahunaError } from '../../src/base/errors.ts';
 import { allRecords, encodePageKey, slotRange } from '../../src/storage/data/keys.ts';
+import { readAt } from '../../src/storage/data/past-records.ts';
 import type { DataStoreOptions } from '../../src/storage/data/options.ts';
 import { sealRecord } from '../../src/storage/data/records.ts';
 import type { DataStore } from '../../src/storage/data/types.ts';
-import { apply, applied, contents, del, key, put, SLOT, text } from '../storage/data/support.ts';
+import { apply, applied, contents, del, key, put, SLOT, text, hashRange } from '../storage/data/support.ts';
 
 export interface DataStoreHarness {
   open(options?: Partial<DataStoreOptions>): Promise<DataStore>;
@@ -114,7 +115,7 @@ export function describeDataStore(name: string, createHarness: () => DataStoreHa
       await apply(data, 1, [del('gone', 12, 6), put('new', '2', 13, 10)], 3);
       await apply(data, 1, [put('gone', 'again', 15)], 4);
       const snapshot = data.snapshot();
-      const at = async (name: string, moment: number) => text(await data.getAt(snapshot, key(name), moment));
+      const at = async (name: string, moment: number) => text(await readAt(snapshot, key(name), moment));
       assert.deepEqual([await at('old', 6), await at('old', 10), await at('old', 11)], ['before', 'before', '1']);
       assert.deepEqual(
         [await at('gone', 11), await at('gone', 12), await at('gone', 14)],
@@ -133,14 +134,14 @@ export function describeDataStore(name: string, createHarness: () => DataStoreHa
       await data.close();
       data = await harness.open({ history: HISTORY });
       let snapshot = data.snapshot();
-      assert.equal(text(await data.getAt(snapshot, key('a'), 10)), '1');
+      assert.equal(text(await readAt(snapshot, key('a'), 10)), '1');
       snapshot.release();
       await data.close();
       data = await harness.open();
       data.setHistory(HISTORY);
       snapshot = data.snapshot();
-      await assert.rejects(data.getAt(snapshot, key('a'), 10), isKahunaError('HISTORY_GONE'));
-      assert.equal(text(await data.getAt(snapshot, key('a'), 11)), '2');
+      await assert.rejects(readAt(snapshot, key('a'), 10), isKahunaError('HISTORY_GONE'));
+      assert.equal(text(await readAt(snapshot, key('a'), 11)), '2');
       snapshot.release();
     });
 
@@ -151,9 +152,9 @@ export function describeDataStore(name: string, createHarness: () => DataStoreHa
       await apply(data, 1, [put('a', '3', 30, 20)], 3);
       await collectAll(data, 25);
       const snapshot = data.snapshot();
-      assert.equal(text(await data.getAt(snapshot, key('a'), 25)), '2');
-      assert.equal(await data.getAt(snapshot, key('b'), 25), undefined);
-      await assert.rejects(data.getAt(snapshot, key('a'), 24), isKahunaError('HISTORY_GONE'));
+      assert.equal(text(await readAt(snapshot, key('a'), 25)), '2');
+      assert.equal(await readAt(snapshot, key('b'), 25), undefined);
+      await assert.rejects(readAt(snapshot, key('a'), 24), isKahunaError('HISTORY_GONE'));
       assert.equal(
         (await contents(snapshot, RANGE, { withVersions: true })).length,
         3,
@@ -205,7 +206,7 @@ export function describeDataStore(name: string, createHarness: () => DataStoreHa
       await apply(data, 1, [put('long', 'other page changed', 20, 10)], 2);
       await apply(data, 1, [pagePut('p2', 30, 20)], 3);
       let snapshot = data.snapshot();
-      assert.equal(text(await data.getAt(snapshot, page, 25)), 'p1');
+      assert.equal(text(await readAt(snapshot, page, 25)), 'p1');
       snapshot.release();
       await collectAll(data, 40);
       snapshot = data.snapshot();
@@ -242,7 +243,7 @@ export function describeDataStore(name: string, createHarness: () => DataStoreHa
       assert.equal(data.historyFloor, 50);
       await apply(data, 1, [put('b', 'newer', 70, 60)], 100);
       const snapshot = data.snapshot();
-      assert.equal(text(await data.getAt(snapshot, key('b'), 65)), 'new');
+      assert.equal(text(await readAt(snapshot, key('b'), 65)), 'new');
       snapshot.release();
       await data.close();
       data = await harness.open();
@@ -281,7 +282,7 @@ export function describeDataStore(name: string, createHarness: () => DataStoreHa
       await apply(data, 1, [put('a', '1', 10), put('b', '1', 11)], 1);
       const hashAll = async () => {
         const snapshot = data.snapshot();
-        const result = await data.hashRange(snapshot, allRecords());
+        const result = await hashRange(snapshot, allRecords());
         snapshot.release();
         return result;
       };

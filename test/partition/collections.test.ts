@@ -9,10 +9,9 @@ import { Args } from '../../src/commands/framework/args.ts';
 import type { View } from '../../src/commands/framework/view.ts';
 import { decodeHeader } from '../../src/partition/records/entry-format.ts';
 import { KEYS_AT, OBJECTS_AT } from '../../src/partition/records/as-of-codec.ts';
-import { isElement } from '../../src/partition/records/record-reader.ts';
 import { ReplyError } from '../../src/resp/reply.ts';
-import { allRecords } from '../../src/storage/data/keys.ts';
-import type { RawRecord } from '../../src/storage/data/types.ts';
+import { allRecords, isElement } from '../../src/storage/data/keys.ts';
+import { readPage, type Version } from '../../src/storage/data/mvcc-iterator.ts';
 import { LargeCollection } from '../../src/values/collections/large.ts';
 import { PackedCollection } from '../../src/values/collections/packed.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
@@ -30,11 +29,9 @@ async function elementCount(leader: TestLeader): Promise<number> {
   return (await recordsOf(leader)).filter(({ key }) => isElement(key)).length;
 }
 
-async function recordsOf({ data }: TestLeader): Promise<readonly RawRecord[]> {
+async function recordsOf({ data }: TestLeader): Promise<readonly Version[]> {
   const snapshot = data.snapshot();
-  const iterator = snapshot.iterate(allRecords());
-  const records = await iterator.next(1_000_000, Number.POSITIVE_INFINITY);
-  await iterator.close();
+  const { versions: records } = await readPage(snapshot, { range: allRecords() });
   snapshot.release();
   return records;
 }

@@ -8,9 +8,9 @@ import { Args } from '../../src/commands/framework/args.ts';
 import type { View } from '../../src/commands/framework/view.ts';
 import { decodeHeader } from '../../src/partition/records/entry-format.ts';
 import { KEYS_AT, OBJECTS_AT } from '../../src/partition/records/as-of-codec.ts';
-import { isElement } from '../../src/partition/records/record-reader.ts';
 import { ReplyError } from '../../src/resp/reply.ts';
-import { allRecords } from '../../src/storage/data/keys.ts';
+import { allRecords, isElement } from '../../src/storage/data/keys.ts';
+import { readPage } from '../../src/storage/data/mvcc-iterator.ts';
 import { LargeCollection } from '../../src/values/collections/large.ts';
 import { PackedCollection } from '../../src/values/collections/packed.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
@@ -142,9 +142,7 @@ const fieldsOf = (from: number, to: number): string[] => ['FIELDS', String(to - 
 
 async function elementCount({ data }: TestLeader): Promise<number> {
   const snapshot = data.snapshot();
-  const iterator = snapshot.iterate(allRecords());
-  const records = await iterator.next(1_000_000, Number.POSITIVE_INFINITY);
-  await iterator.close();
+  const { versions: records } = await readPage(snapshot, { range: allRecords() });
   snapshot.release();
   return records.filter(({ key }) => isElement(key)).length;
 }

@@ -7,7 +7,7 @@ import { slotOfKey } from '../../src/base/slots.ts';
 import { ReplicaDamaged } from '../../src/partition/damage.ts';
 import type { Job } from '../../src/partition/evaluate/job.ts';
 import { CHANGES_BYTES_MAX, ENTRY_BYTES_MAX, BATCH_BYTES_MAX } from '../../src/partition/limits.ts';
-import type { ScannedRecord } from '../../src/partition/records/record-reader.ts';
+import type { ScannedRecord } from '../../src/partition/records/scanned-record.ts';
 import { encodeRecordKey } from '../../src/storage/data/keys.ts';
 import { TestLeader } from './leader.ts';
 

@@ -8,8 +8,8 @@ import { eventBitsOf, KEY_EVENTS } from '../../src/commands/framework/key-events
 import { decodeEntry, decodeHeader } from '../../src/partition/records/entry-format.ts';
 import { KEYS_AT, OBJECTS_AT } from '../../src/partition/records/as-of-codec.ts';
 import { hasPublications, splitPublications } from '../../src/partition/records/publications.ts';
-import { isElement } from '../../src/partition/records/record-reader.ts';
-import { allRecords } from '../../src/storage/data/keys.ts';
+import { allRecords, isElement } from '../../src/storage/data/keys.ts';
+import { readPage } from '../../src/storage/data/mvcc-iterator.ts';
 import { PackedCollection } from '../../src/values/collections/packed.ts';
 import { drainPromises } from '../doubles/stepping.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
@@ -55,9 +55,7 @@ function textOf(leader: TestLeader, name: string): string {
 
 async function elementCount({ data }: TestLeader): Promise<number> {
   const snapshot = data.snapshot();
-  const iterator = snapshot.iterate(allRecords());
-  const records = await iterator.next(1_000_000, Number.POSITIVE_INFINITY);
-  await iterator.close();
+  const { versions: records } = await readPage(snapshot, { range: allRecords() });
   snapshot.release();
   return records.filter(({ key }) => isElement(key)).length;
 }

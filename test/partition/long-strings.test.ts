@@ -5,8 +5,9 @@
 import { strict as assert } from 'node:assert';
 import { APPLY_EARLY_BYTES, PREPARED_BYTES_MIN } from '../../src/partition/limits.ts';
 import { decodeHeader } from '../../src/partition/records/entry-format.ts';
-import { elementAt } from '../../src/partition/records/record-reader.ts';
-import { ELEMENT_NAMESPACE } from '../../src/storage/data/keys.ts';
+import { scannedRecord } from '../../src/partition/records/scanned-record.ts';
+import { allRecords, isElement } from '../../src/storage/data/keys.ts';
+import { readPage } from '../../src/storage/data/mvcc-iterator.ts';
 import { PAGE_BYTES } from '../../src/values/string.ts';
 import { drainPromises } from '../doubles/stepping.ts';
 import { TestLeader } from './leader.ts';
@@ -18,14 +19,8 @@ const PAGE_COUNT = Math.ceil(LENGTH / PAGE_BYTES);
 /** Keys of the stored records under ids, owners included. */
 async function keysUnderIds(leader: TestLeader): Promise<readonly Uint8Array[]> {
   const snapshot = leader.data.snapshot();
-  const iterator = snapshot.iterate({ start: Buffer.of(0), end: Buffer.of(0x80) }, { keysOnly: true });
-  const keys: Uint8Array[] = [];
-  for (;;) {
-    const records = await iterator.next(500, 64 * 1024 * 1024);
-    if (records.length === 0) break;
-    for (const { key } of records) if (key[2] === ELEMENT_NAMESPACE) keys.push(key);
-  }
-  await iterator.close();
+  const { versions } = await readPage(snapshot, { range: allRecords(), keysOnly: true });
+  const keys = versions.map(({ key }) => key).filter(isElement);
   snapshot.release();
   return keys;
 }
@@ -168,7 +163,9 @@ describe('a long string that is staged', () => {
     let seen = 0;
     for (let i = 0; i < 100 && leader.answers.length === 0; i++) {
       leader.leaderState.nextSlice();
-      const found = (await keysUnderIds(leader)).map(elementAt);
+      const found = (await keysUnderIds(leader)).map((key) =>
+        scannedRecord({ key, timestamp: 0, payload: Buffer.alloc(0) }),
+      );
       assert.equal(leader.leaderState.swept.sweep(found).count, 0, `after ${i} slices`);
       seen = found.length;
       leader.endTurn();

@@ -9,8 +9,7 @@ import {
   PREPARED_BYTES_MIN,
 } from '../../src/partition/limits.ts';
 import { decodeEntry } from '../../src/partition/records/entry-format.ts';
-import { isElement } from '../../src/partition/records/record-reader.ts';
-import { elementNameOf } from '../../src/storage/data/keys.ts';
+import { elementNameOf, isElement } from '../../src/storage/data/keys.ts';
 import { openRecord } from '../../src/storage/data/records.ts';
 import { PAGE_BYTES } from '../../src/values/string.ts';
 import { TestLeader } from './leader.ts';

@@ -7,7 +7,6 @@ import { timestampFromMs } from '../../src/base/hlc.ts';
 import { decode, encode, timestamp } from '../../src/base/schema.ts';
 import { CommittedChanges, type KeyChange } from '../../src/partition/records/committed-changes.ts';
 import { emptyPartitionState } from '../../src/partition/records/partition-state.ts';
-import { slotOfKey, slotOfPrefix } from '../../src/base/slots.ts';
 import { type KeyFilter, readPastChanges } from '../../src/partition/records/past-changes.ts';
 import {
   CHANGES_PAGE,
@@ -33,26 +32,16 @@ interface Range {
 }
 
 /** `timestamp key type`, in the order of time. Rejects with HistoryGone. */
-async function past(
-  leader: TestLeader,
-  range: Range,
-  filter: KeyFilter,
-  recordsMax = 1_000,
-): Promise<readonly string[]> {
+async function past(leader: TestLeader, range: Range, filter: KeyFilter, entries = 1_000): Promise<readonly string[]> {
   const told: { readonly timestamp: number; readonly text: string }[] = [];
   const snapshot = leader.data.snapshot();
-  const only = filter.isPrefix ? slotOfPrefix(filter.text) : slotOfKey(filter.text);
   let start: Uint8Array = Buffer.alloc(0);
   do {
     const wanted = { ...range, namespace: 0, filter, start };
     // The first page is late: it must end after one key, and the others must go on from there.
     const isLate = (): boolean => wanted.start.length === 0;
-    const page = await readPastChanges(snapshot, leader.applier.state, wanted, {
-      ...leader.slots,
-      only,
-      recordsMax,
-      isLate,
-    });
+    const source = { snapshot, state: leader.applier.state, slots: leader.slots };
+    const page = await readPastChanges(source, wanted, { entries, bytes: Number.POSITIVE_INFINITY, isLate });
     if (isLate()) assert.ok(new Set(page.changes.map(({ key }) => key)).size <= 1);
     for (const { key, timestamp, type } of page.changes) told.push({ timestamp, text: `${key} ${type}` });
     for (const timestamp of page.flushes) told.push({ timestamp, text: 'flushed' });
@@ -112,7 +101,7 @@ describe('past changes', () => {
         for (const text of ['', 'a', 'ab', '{t}', '{t}b', 'c']) {
           for (const isPrefix of [true, false]) {
             const isWanted = (key: string): boolean => (isPrefix ? key.startsWith(text) : key === text);
-            const told = await past(leader, { after, upTo }, { isPrefix, text }, 1 + random.below(30));
+            const told = await past(leader, { after, upTo }, { isPrefix, text }, 1 + random.below(90));
             assert.deepEqual(told, logged(leader, { after, upTo }, isWanted), `${after} ${upTo} ${text}`);
           }
         }

@@ -12,7 +12,7 @@ import { encodeRecordKey, slotRange } from '../../src/storage/data/keys.ts';
 import { sealRecord } from '../../src/storage/data/records.ts';
 import type { DataStore } from '../../src/storage/data/types.ts';
 import { VirtualTime } from '../doubles/virtual-time.ts';
-import { Node } from '../storage/data/support.ts';
+import { Node, hashRange } from '../storage/data/support.ts';
 
 const SLOT = 7;
 const EMPTY = emptyPartitionState({ voters: [1, 2, 3], votersOutgoing: [], learners: [], learnersNext: [] });
@@ -57,7 +57,7 @@ describe('the data at an index', () => {
       whenAppliedExactly(replica, wanted, (view) => {
         assert.ok(view);
         assert.equal(decodePartitionState(view.state).timeMs, wanted);
-        void data.hashRange(view.snapshot, slotRange(SLOT, SLOT)).then(({ count }) => {
+        void hashRange(view.snapshot, slotRange(SLOT, SLOT)).then(({ count }) => {
           view.snapshot.release();
           counts.push(count);
         });

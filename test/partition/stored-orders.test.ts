@@ -5,6 +5,7 @@
 import { strict as assert } from 'node:assert';
 import { DEFAULT_ENCODING_LIMITS } from '../../src/commands/framework/encoding-limits.ts';
 import { allRecords, elementNameOf, elementRange } from '../../src/storage/data/keys.ts';
+import { readPage } from '../../src/storage/data/mvcc-iterator.ts';
 import type { RecordRange } from '../../src/storage/data/types.ts';
 import { LargeCollection } from '../../src/values/collections/large.ts';
 import { memberAt } from '../../src/values/collections/stored-order.ts';
@@ -71,9 +72,7 @@ function randomCommand(random: SeededRandom, hasOneScore: boolean): readonly str
 
 async function namesIn({ data }: TestLeader, range: RecordRange): Promise<readonly string[]> {
   const snapshot = data.snapshot();
-  const iterator = snapshot.iterate(range);
-  const records = await iterator.next(1_000_000, Number.POSITIVE_INFINITY);
-  await iterator.close();
+  const { versions: records } = await readPage(snapshot, { range });
   snapshot.release();
   return records.map(({ key }) => elementNameOf(key)).filter((name) => name !== '');
 }

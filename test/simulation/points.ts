@@ -26,7 +26,7 @@ import { LogWindow } from '../../src/partition/replica/log-window.ts';
 import { Replica } from '../../src/partition/replica/replica.ts';
 import { RaftCore } from '../../src/raft/core.ts';
 import { BatchWriter } from '../../src/storage/data/batch-writer.ts';
-import { RangeInstall } from '../../src/storage/data/install.ts';
+import { Replacements } from '../../src/storage/data/install.ts';
 import { Sweep } from '../../src/storage/data/sweep.ts';
 import { SegmentedLog } from '../../src/storage/log/segmented-log.ts';
 import { SegmentFiles } from '../../src/storage/log/segments.ts';
@@ -84,9 +84,9 @@ const POINTS = {
   'a part of a snapshot has arrived': after(SnapshotStage.prototype, 'addChunk'),
   'a snapshot has arrived': after(SnapshotStage.prototype, 'complete'),
   'a snapshot is installed': before(SnapshotInstaller.prototype, 'install'),
-  'records of a snapshot go to the store': before(RangeInstall.prototype, 'write'),
-  'the records of a snapshot are in the store': before(RangeInstall.prototype, 'finish'),
-  'a snapshot has been installed': after(RangeInstall.prototype, 'finish'),
+  'records of a snapshot go to the store': before(Replacements.prototype, 'write'),
+  'the records of a snapshot are in the store': before(Replacements.prototype, 'finish'),
+  'a snapshot has been installed': after(Replacements.prototype, 'finish'),
   'an applier begins anew': before(Applier.prototype, 'resume'),
   'replicas are compared': before(ScrubParticipant.prototype, 'hash'),
   'a replica goes into quarantine': before(Quarantine.prototype, 'begin'),

@@ -4,6 +4,7 @@ import { partitionRange } from '../../src/partition/records/ranges.ts';
 import { createScriptHost, type ScriptHost } from '../../src/scripting/host.ts';
 import { ProcessEnded } from '../doubles/memory-process.ts';
 import type { SimMachine } from '../doubles/sim-platform.ts';
+import { hashRange } from '../storage/data/support.ts';
 import { drawProfile, planOf } from './draw-profile.ts';
 import { startNemesis } from './nemesis.ts';
 import { watchPoints } from './points.ts';
@@ -286,7 +287,7 @@ class Run {
       let found: 'sound' | 'damaged' | undefined;
       machine.boot?.enter(() => {
         const snapshot = data.snapshot();
-        data.hashRange(snapshot, partitionRange(replica.slots)).then(
+        hashRange(snapshot, partitionRange(replica.slots)).then(
           () => {
             found = 'sound';
           },
@@ -385,7 +386,7 @@ class Run {
         const { data } = running.cluster.engine.durable;
         const snapshot = data.snapshot();
         indices.add(replica.applier.index);
-        data.hashRange(snapshot, partitionRange(replica.slots)).then(
+        hashRange(snapshot, partitionRange(replica.slots)).then(
           ({ hash, count }) => {
             snapshot.release();
             hashes.set(machine.name, `${hash} (${count})`);

@@ -17,7 +17,7 @@ import type { GroupId } from '../../base/ids.ts';
 import { carriedAnswersKey, carriedAnswersRecord } from '../../partition/records/carried-answers.ts';
 import { type Merged, MERGED_AT_INDEX, merged } from '../../partition/records/merges.ts';
 import { encodePartitionState } from '../../partition/records/partition-state.ts';
-import { startAfter } from '../../partition/records/record-reader.ts';
+import { afterRecord } from '../../storage/data/keys.ts';
 import type { SlotSpan } from '../../partition/records/splits.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import type { RecoveredGroup } from '../../storage/log/types.ts';
@@ -199,7 +199,7 @@ export class MergeIn {
     for (const group of groups) {
       const answers = carriedAnswersKey(group);
       await new SnapshotStage(platform.disk, dataDirectory, group).clear();
-      await data.removeGroup(group, [{ start: answers, end: startAfter(answers) }]);
+      await data.removeGroup(group, [{ start: answers, end: afterRecord(answers) }]);
       this.#components.engine.durable.history.forget(group);
     }
   }

@@ -12,7 +12,7 @@
 import { type GroupId, METADATA_GROUP } from '../../base/ids.ts';
 import { carriedAnswersKey } from '../../partition/records/carried-answers.ts';
 import { partitionRange } from '../../partition/records/ranges.ts';
-import { startAfter } from '../../partition/records/record-reader.ts';
+import { afterRecord } from '../../storage/data/keys.ts';
 import type { SlotSpan } from '../../partition/records/splits.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { ReplyError } from '../../resp/reply.ts';
@@ -135,7 +135,7 @@ export class ReplicaRemoval {
     for (const group of groups) {
       raftLog.stageRemoval(group);
       const answers = carriedAnswersKey(group);
-      await data.removeGroup(group, [partitionRange(slots), { start: answers, end: startAfter(answers) }]);
+      await data.removeGroup(group, [partitionRange(slots), { start: answers, end: afterRecord(answers) }]);
       await new SnapshotStage(platform.disk, dataDirectory, group).clear();
       await quarantine.forget(group);
       engine.durable.history.forget(group);

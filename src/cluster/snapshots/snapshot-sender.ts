@@ -149,7 +149,7 @@ export class SnapshotSender {
     if (replica.isQuarantined) throw new Error('the data of this replica is damaged');
     // Taken in the same tick as the header: the records must be those of the index that the header names.
     const { data, isDurable } = this.#options.engine.storageOf(replica);
-    const iterator = data.iterate(partitionRange(replica.slots), { withVersions: true });
+    const iterator = data.iterate(partitionRange(replica.slots));
     try {
       const { index, term, state } = replica.applier;
       const metadata = { index, term, confState: state.confState };

@@ -10,7 +10,6 @@
 import { mustExist, unreachable } from '../../base/assert.ts';
 import type { WantedElements } from '../../commands/framework/view.ts';
 import { KahunaError } from '../../base/errors.ts';
-import type { Slot } from '../../base/ids.ts';
 import { tryAgain, WRONG_PARTITION } from '../../resp/errors.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import { OrderCounts, type ReadOrderKeys } from '../../values/collections/order-counts.ts';
@@ -22,6 +21,7 @@ import type { Job } from '../evaluate/job.ts';
 import { Pins } from '../evaluate/pins.ts';
 import type { ResidentKey } from '../evaluate/resident.ts';
 import { LOAD_ROUNDS_MAX } from '../limits.ts';
+import { type ElementSource, readElements, readMembers, readNames, readRange } from '../records/element-reads.ts';
 import type { KeyName } from '../records/key-locks.ts';
 import type { Evaluator } from './evaluator.ts';
 import { refusalOf } from './job-refusals.ts';
@@ -131,16 +131,15 @@ export class DiskReads implements JobHolder {
     resident.pinCount++;
     try {
       if (!collection.isFullyLoaded) {
-        const { reader } = this.#host;
-        const slot = this.#host.slotOf(key);
+        const source = { data: this.#host.data, slot: this.#host.slotOf(key), isOver };
         if (wanted === 'counts') await this.#once(collection, () => this.#count(resident, collection, isOver));
         else if (wanted !== null && wanted !== 'index' && 'from' in wanted) {
-          await reader.readRange(slot, { collection, wanted }, isOver);
+          await readRange(source, collection, wanted);
         } else if (wanted !== null && wanted !== 'index' && 'members' in wanted) {
-          await reader.readMembers(slot, { zset: collection, wanted: wanted.members }, isOver);
+          await readMembers(source, collection, wanted.members);
         } else if (wanted !== null && wanted !== 'index') {
-          await reader.readElements(slot, { collection, page: wanted }, isOver);
-        } else await this.#once(collection, () => this.#complete(slot, collection, isOver));
+          await readElements(source, collection, wanted);
+        } else await this.#once(collection, () => this.#complete(source, collection));
       }
       if (!isOver() && wanted === 'index') await scheduler.run(scoreIndexOf(collection).build());
     } finally {
@@ -179,15 +178,15 @@ export class DiskReads implements JobHolder {
       counts.read(orderKeys);
       this.#host.noteProgress();
     };
-    await this.#host.reader.readNames(this.#host.slotOf(resident.key), { id, take }, isOver);
+    await readNames({ data: this.#host.data, slot: this.#host.slotOf(resident.key), isOver }, id, take);
     if (isOver() || zset.index !== order || counts.size === zset.count) return;
     throw new KahunaError('DATA_DAMAGED', `${counts.size} members of a sorted set that has ${zset.count} are in order`);
   }
 
-  async #complete(slot: Slot, collection: LargeCollection, isOver: () => boolean): Promise<void> {
+  async #complete(source: ElementSource, collection: LargeCollection): Promise<void> {
     collection.index = NO_ORDER;
-    await this.#host.reader.readElements(slot, { collection, page: null }, isOver);
-    if (isOver() || collection.complete()) return;
+    await readElements(source, collection, null);
+    if (source.isOver() || collection.complete()) return;
     const { type, count } = collection;
     throw new KahunaError('DATA_DAMAGED', `the elements of a ${type} that has ${count} are incomplete`);
   }

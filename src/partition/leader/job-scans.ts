@@ -7,21 +7,26 @@
  */
 import type { LogIndex } from '../../base/ids.ts';
 import type { ScanPage, ScanRequest } from '../../commands/framework/view.ts';
-import type { Namespace } from '../../values/value.ts';
+import { encodeRecordKey, isWithin } from '../../storage/data/keys.ts';
+import { typeOf } from '../../values/codec.ts';
+import { type Namespace, VALUE_TYPES } from '../../values/value.ts';
 import type { EvaluationView } from '../evaluate/evaluation-view.ts';
 import type { Job } from '../evaluate/job.ts';
 import type { ResidentKey } from '../evaluate/resident.ts';
-import { recordKeyOf } from '../records/record-reader.ts';
-import { isSameRequest, isWithin, type ScannedRange } from '../records/scanner.ts';
+import { liveKeys, nameOfScan, type ScannedRange } from '../records/scanner.ts';
 import type { LeaderHost } from './leader-host.ts';
 
 /** Number of keys among which RANDOMKEY chooses. */
 const RANDOM_PAGE_KEYS = 64;
 
-/** Pages read for one job, in the order in which its evaluation asked for them. */
+/** A page, read when LevelDB held the entry at `appliedIndex` or a later one. */
+interface Page extends ScannedRange {
+  readonly appliedIndex: LogIndex;
+}
+
+/** Pages read for one job. */
 interface Pages {
-  readonly ranges: ScannedRange[];
-  position: number;
+  readonly byName: Map<string, Page>;
   /** Applied index of the job's oldest page. Later changes are still needed. */
   readonly floor: LogIndex;
   /** Where RANDOMKEY started. */
@@ -55,7 +60,6 @@ export class JobScans {
 
   begin(job: Job | null): void {
     this.#active = job === null || this.#byJob.size === 0 ? null : (this.#byJob.get(job) ?? null);
-    if (this.#active !== null) this.#active.position = 0;
     this.#randomCursor = null;
   }
 
@@ -66,16 +70,9 @@ export class JobScans {
   /** Reads the page that the job's last evaluation lacked. */
   async load(job: Job, request: ScanRequest): Promise<void> {
     const { appliedIndex, scanner } = this.#host;
-    const pages = this.#byJob.get(job) ?? {
-      ranges: [],
-      position: 0,
-      floor: appliedIndex,
-      randomCursor: this.#randomCursor,
-    };
+    const pages = this.#byJob.get(job) ?? { byName: new Map(), floor: appliedIndex, randomCursor: this.#randomCursor };
     this.#byJob.set(job, pages);
-    const range = await scanner.scan(request, appliedIndex);
-    pages.ranges[pages.position] = range;
-    pages.ranges.length = pages.position + 1;
+    pages.byName.set(nameOfScan(request), { ...(await scanner.scan(request)), appliedIndex });
   }
 
   /** RANDOMKEY: chooses from one page of keys, which begins at a random position. */
@@ -112,15 +109,12 @@ export class JobScans {
 
   /** The next page of the present evaluation; undefined if it has to be loaded. */
   next(request: ScanRequest, nowMs: number): ScanPage | undefined {
-    const pages = this.#active;
-    const range = pages?.ranges[pages.position];
-    if (pages === null || range === undefined || !isSameRequest(range.request, request)) return undefined;
-    pages.position++;
-    return this.#upToDate(range, request, nowMs);
+    const page = this.#active?.byName.get(nameOfScan(request));
+    return page === undefined ? undefined : this.#upToDate(page, request, nowMs);
   }
 
   /** Applies all changes since the page's applied index to the page. */
-  #upToDate(range: ScannedRange, request: ScanRequest, nowMs: number): ScanPage {
+  #upToDate(range: Page, request: ScanRequest, nowMs: number): ScanPage {
     const changed = new Set<string>();
     const lists: (readonly ResidentKey[])[] = this.#touched
       .filter((touched) => touched.index > range.appliedIndex)
@@ -130,18 +124,13 @@ export class JobScans {
       for (const resident of list) if (resident.namespace === request.namespace) changed.add(resident.key);
     }
     const flushedAt = this.#view.namespaces.flushedAt(request.namespace);
-    const keys: string[] = [];
-    for (const found of range.keys) {
-      if (changed.has(found.key) || found.timestamp <= flushedAt) continue;
-      if (found.expiresAtMs !== 0 && found.expiresAtMs <= nowMs) continue;
-      if (request.type === undefined || found.type === request.type) keys.push(found.key);
-    }
+    const keys = liveKeys(range, request, { flushedAt, nowMs }).filter((key) => !changed.has(key));
     for (const key of changed) {
-      if (!isWithin(range, recordKeyOf(this.#host.slotOf(key), request.namespace, key)) || !request.matches(key))
+      if (!isWithin(encodeRecordKey(this.#host.slotOf(key), request.namespace, key), range) || !request.matches(key))
         continue;
       const present = this.#view.peek(request.namespace, key);
       if (present === undefined) continue;
-      if (request.type === undefined || this.#host.reader.typeOf(present.value) === request.type) keys.push(key);
+      if (request.type === undefined || VALUE_TYPES[typeOf(present.value)] === request.type) keys.push(key);
     }
     return { keys, next: range.next };
   }

@@ -15,21 +15,16 @@
  */
 import type { LogIndex, Slot } from '../../base/ids.ts';
 import { allWhenSettled } from '../../base/when-settled.ts';
-import { elementRange } from '../../storage/data/keys.ts';
-import type { DataStore, RawRecord, RecordRange } from '../../storage/data/types.ts';
-import {
-  elementAt,
-  isElement,
-  keyRecordOf,
-  type ScannedRecord,
-  startAfter,
-  startAfterCollection,
-} from '../records/record-reader.ts';
+import { elementRange, isElement, rangeOfKeyRecord } from '../../storage/data/keys.ts';
+import { readPage } from '../../storage/data/mvcc-iterator.ts';
+import type { DataStore, RecordRange } from '../../storage/data/types.ts';
+import { type ScannedRecord, scannedRecord } from '../records/scanned-record.ts';
 import type { LeaderHost } from './leader-host.ts';
 
-/** Records read in one step. */
+/** Records read in one step, and the limits for reading them among older versions. */
 const RECORDS_PER_STEP = 500;
-const BYTES_PER_STEP = 1024 * 1024;
+const ENTRIES_PER_STEP = 20_000;
+const BYTES_PER_STEP = 2 * 1024 * 1024;
 /** Pause between two steps of a walk, in ms. After a step that found many dead records there is none. */
 const STEP_PAUSE_MS = 250;
 /** Pause between two walks, in ms. */
@@ -172,13 +167,12 @@ export class Sweeper {
   }
 
   async #deleteSome(dead: DeadCollection): Promise<void> {
-    const records = await this.#read(dead.range, true);
+    const { records, next } = await this.#read(dead.range, true);
     // A newer entry for the collection waits until LevelDB has all of its elements.
     if (this.#target.isOver || this.#target.isBusy || this.#dead.get(dead.id) !== dead) return;
-    const last = records.at(-1);
     // If nothing is deleted, the collection is there: its deletion was undone.
-    const isLeft = last !== undefined && this.#target.sweep(records.map(({ key }) => elementAt(key))).count > 0;
-    if (isLeft) dead.range = { start: startAfter(last.key), end: dead.range.end };
+    const isDead = records.length === 0 || this.#target.sweep(records).count > 0;
+    if (isDead && next !== undefined) dead.range = { start: next, end: dead.range.end };
     else this.#dead.delete(dead.id);
   }
 
@@ -187,32 +181,32 @@ export class Sweeper {
       this.#lastingAt = this.#target.appliedIndex;
       this.#walkedMs = null;
     }
-    const records = await this.#read({ start: this.#position, end: this.#range.end }, false);
+    const { records, next } = await this.#read({ start: this.#position, end: this.#range.end }, false);
     if (this.#target.isOver || this.#target.isBusy) return;
     const last = records.at(-1);
-    if (last === undefined) {
+    if (last === undefined && next === undefined) {
       this.#position = this.#range.start;
       this.#walkedMs = nowMs;
       this.#nextMs = nowMs + (this.#hasMissedFlush ? STEP_PAUSE_MS : WALK_PAUSE_MS);
       this.#hasMissedFlush = false;
       return;
     }
-    this.#position = startAfter(last.key);
-    const swept = this.#target.sweep(records.map(keyRecordOf));
+    this.#position = next ?? this.#range.end;
+    const swept = this.#target.sweep(records);
     if (!swept.areLasting) this.#lastingAt = null;
     this.#nextMs = swept.count > records.length * DENSE ? nowMs : nowMs + STEP_PAUSE_MS;
     // The other elements live as long as the collection does.
-    if (swept.count === 0 && !swept.mayHoldExpired && isElement(last.key))
-      this.#position = startAfterCollection(last.key);
+    if (swept.count === 0 && !swept.mayHoldExpired && last !== undefined && isElement(last.recordKey))
+      this.#position = rangeOfKeyRecord(last.recordKey).end;
   }
 
   /** `keysOnly`: what is dead need not be copied and checked, and the pages of a long string are large. */
-  async #read(range: RecordRange, keysOnly: boolean): Promise<readonly RawRecord[]> {
-    const iterator = this.#data.iterate(range, { keysOnly });
-    try {
-      return await iterator.next(RECORDS_PER_STEP, BYTES_PER_STEP);
-    } finally {
-      await iterator.close();
-    }
+  async #read(
+    range: RecordRange,
+    keysOnly: boolean,
+  ): Promise<{ readonly records: readonly ScannedRecord[]; readonly next: Uint8Array | undefined }> {
+    const budget = { entries: ENTRIES_PER_STEP, bytes: BYTES_PER_STEP };
+    const { versions, cursor } = await readPage(this.#data, { range, keysOnly, countMax: RECORDS_PER_STEP, budget });
+    return { records: versions.map(scannedRecord), next: cursor?.next };
   }
 }

@@ -3,14 +3,14 @@
  * outdated.
  */
 import type { LogIndex } from '../../base/ids.ts';
-import { elementNameOf } from '../../storage/data/keys.ts';
+import { elementNameOf, isElement } from '../../storage/data/keys.ts';
 import { hasFieldExpired } from '../../values/collections/field-ttl.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import { pagesIdOf } from '../../values/string.ts';
 import type { Namespace } from '../../values/value.ts';
 import { isSuspend } from '../evaluate/evaluation-interrupts.ts';
 import type { KeyName } from '../records/key-locks.ts';
-import { isElement, type ScannedRecord } from '../records/record-reader.ts';
+import type { ScannedRecord } from '../records/scanned-record.ts';
 import type { DiskReads } from './disk-reads.ts';
 import type { Swept, SweepTarget } from './sweeper.ts';
 import type { LeaderHost } from './leader-host.ts';

@@ -8,12 +8,14 @@
 import { assert } from '../../base/assert.ts';
 import type { LogIndex, Slot } from '../../base/ids.ts';
 import { decode } from '../../base/schema.ts';
-import { namespaceRange } from '../../storage/data/keys.ts';
+import { decodeRecordKey, namespaceRange } from '../../storage/data/keys.ts';
+import { readPage } from '../../storage/data/mvcc-iterator.ts';
+import { selectKeys } from '../../storage/data/selectors.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import { isStringValue, toBytes } from '../../values/string.ts';
 import { DATABASE_COUNT, TRANSACTION_NAMESPACE } from '../../values/value.ts';
 import { type TransactionId, transactionName } from './key-locks.ts';
-import { keyNameOf, type RecordReader } from './record-reader.ts';
+import type { RecordReader } from './record-reader.ts';
 import { type Decision, DECISION, type Intent, INTENT } from './transaction-messages.ts';
 
 /** A commit that some participant may not know. */
@@ -97,20 +99,19 @@ export function partitionWideChangeOf(key: string): PartitionWideChange | null {
   return first === undefined ? null : { kind: 'swap', first: Number(first), second: Number(second) };
 }
 
-const RECORDS_PER_READ = 1_000;
-const BYTES_PER_READ = 1024 * 1024;
-
 /** Reads all records of open transactions of the partition that begins with `firstSlot`. */
 export async function readOpenTransactions(
   data: DataStore,
   reader: RecordReader,
   firstSlot: Slot,
 ): Promise<StoredTransactions> {
-  const names = await keysIn(data, firstSlot);
+  const range = namespaceRange(firstSlot, TRANSACTION_NAMESPACE);
+  const { versions } = await readPage(data, { range, select: selectKeys(TRANSACTION_NAMESPACE), keysOnly: true });
   const intents: Intent[] = [];
   const decisions: (Decision & { readonly id: TransactionId })[] = [];
   const aborts: TransactionId[] = [];
-  for (const name of names) {
+  for (const { key } of versions) {
+    const name = decodeRecordKey(key).key;
     const found = await reader.readLongKey(TRANSACTION_NAMESPACE, name);
     assert(found !== undefined && isStringValue(found.value), 'the record of a transaction is there, and is bytes');
     const record = toBytes(found.value);
@@ -124,23 +125,6 @@ export async function readOpenTransactions(
     else decisions.push({ ...decision, id });
   }
   return { intents, decisions, aborts };
-}
-
-async function keysIn(data: DataStore, slot: Slot): Promise<readonly string[]> {
-  const iterator = data.iterate(namespaceRange(slot, TRANSACTION_NAMESPACE), { keysOnly: true });
-  const names: string[] = [];
-  try {
-    for (;;) {
-      const records = await iterator.next(RECORDS_PER_READ, BYTES_PER_READ);
-      if (records.length === 0) return names;
-      for (const record of records) {
-        const name = keyNameOf(record);
-        if (name !== undefined) names.push(name);
-      }
-    }
-  } finally {
-    await iterator.close();
-  }
 }
 
 /** Splits the name of a record, as `preparedKey` and `decisionKey` have composed it. */

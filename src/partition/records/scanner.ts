@@ -7,206 +7,140 @@
  * Idea: read the page from LevelDB when it has applied index `a` or a later one. Then evaluate the command again, and
  * correct the page by the present state of every key in its range that an entry after `a` has changed. All other keys
  * are the same in each of these states, so the reads of a page need no common snapshot. The leader keeps the lists of
- * changed keys for as long as a scan needs them.
+ * changed keys for as long as a scan needs them. A scan as of a timestamp needs no correction.
  *
  * Cursors are numbers of 53 bits, because some clients read them as floating-point numbers: slot * 2^39 + a hash of 39
  * bits of the last key. The hash finds the position in the order of keys within the slot: usually in a small table of
  * recent cursors, otherwise by reading the slot from its beginning. If the key was deleted meanwhile, the slot is read
  * again from its beginning: SCAN may return a key twice, but never misses one that stayed.
  */
-import { compareBytes } from '../../base/bytes.ts';
 import { crc32 } from '../../base/checksum.ts';
-import type { LogIndex, Slot, Timestamp } from '../../base/ids.ts';
+import { msOfTimestamp } from '../../base/hlc.ts';
+import type { Slot, Timestamp } from '../../base/ids.ts';
 import type { Random } from '../../base/platform.ts';
-import type { ScanRequest } from '../../commands/framework/view.ts';
+import type { ScanPage, ScanRequest } from '../../commands/framework/view.ts';
 import { READ_BYTES_MAX } from '../../storage/data/key-value-store.ts';
-import {
-  decodeRecordKey,
-  rangeOfKeyRecord,
-  recordKeyLength,
-  slotOfRecord,
-  namespaceRange,
-} from '../../storage/data/keys.ts';
-import type { DataStore } from '../../storage/data/types.ts';
-import type { Namespace } from '../../values/value.ts';
+import { afterRecord, keysEnd, recordKeyLength, slotEnd, slotOfRecord, slotStart } from '../../storage/data/keys.ts';
+import { type Cursor, MvccIterator, type Query } from '../../storage/data/mvcc-iterator.ts';
+import { selectKeys } from '../../storage/data/selectors.ts';
+import { chunksOf } from '../../storage/data/snapshot.ts';
+import type { RecordRange, RecordSource } from '../../storage/data/types.ts';
+import { hasFieldExpired } from '../../values/collections/field-ttl.ts';
 import { SCAN_CURSORS_MAX } from '../limits.ts';
-import {
-  isElement,
-  keyRecordOf,
-  keysEnd,
-  type ScannedRecord,
-  slotEnd,
-  slotStart,
-  startAfter,
-} from './record-reader.ts';
+import { flushedAsOf, type PastSource } from './past-source.ts';
+import { type ScannedRecord, scannedRecord } from './scanned-record.ts';
 import type { SlotSpan } from './splits.ts';
 
 const HASH_BITS = 39n;
 const HASH_MASK = (1n << HASH_BITS) - 1n;
 /** The hash part of a cursor that means "from the beginning of the slot". */
 export const FROM_SLOT_START = 1n;
-const RECORDS_PER_READ = 1_000;
-/** A read that has not filled the page is followed by one that is larger by this factor. */
-const READ_GROWTH = 4;
-/**
- * Maximum number of reads with which a page skips records that are not keys of its database (locks, other databases,
- * pages of long values, older versions, elements).
- */
-const READS_PER_PAGE = 16;
+/** The work for a page of up to KEYS_PER_BUDGET keys: a page that finds too few keys ends early. */
+const BUDGET_ENTRIES = 20_000;
+const BUDGET_BYTES = 16 * 1024 * 1024;
+const KEYS_PER_BUDGET = 1_000;
 
-export interface ScannedKey {
-  readonly key: string;
-  readonly type: number;
-  readonly expiresAtMs: number;
-  readonly timestamp: Timestamp;
-}
-
-/** The keys that were found in LevelDB, before they are corrected. */
-export interface ScannedRange {
-  readonly request: ScanRequest;
-  readonly appliedIndex: LogIndex;
-  /** Record keys: the range that was read is [start, end). */
-  readonly start: Uint8Array;
-  readonly end: Uint8Array;
-  readonly keys: readonly ScannedKey[];
+/** The matching keys that are stored in a range of record keys, dead ones included. */
+export interface ScannedRange extends RecordRange {
+  readonly keys: readonly ScannedRecord[];
   readonly next: bigint;
 }
 
 export class Scanner {
-  readonly #data: DataStore;
+  readonly #data: RecordSource;
   readonly #slots: SlotSpan;
   /** Greatest slot of all partitions, where the scan of the whole keyspace ends. */
-  readonly endSlot: Slot;
+  readonly #endSlot: Slot;
   /** Recent cursors, each with its record key, oldest first. */
   readonly #cursorKeys = new Map<bigint, Uint8Array>();
 
   /** The slots may change at any time. */
-  constructor(data: DataStore, slots: SlotSpan, endSlot: Slot) {
+  constructor(data: RecordSource, slots: SlotSpan, endSlot: Slot) {
     this.#data = data;
     this.#slots = slots;
-    this.endSlot = endSlot;
+    this.#endSlot = endSlot;
   }
 
-  get #firstSlot(): Slot {
-    return this.#slots.first;
+  /** A page of the newest keys. It has the size that was asked for, as KEYS requires, unless few records are keys. */
+  scan(request: ScanRequest): Promise<ScannedRange> {
+    const factor = Math.ceil(request.count / KEYS_PER_BUDGET);
+    return this.#read(this.#data, request, {
+      budget: { entries: factor * BUDGET_ENTRIES, bytes: factor * BUDGET_BYTES },
+    });
   }
 
-  get #lastSlot(): Slot {
-    return this.#slots.last;
-  }
-
-  /** LevelDB must hold all entries up to `appliedIndex`. */
-  async scan(request: ScanRequest, appliedIndex: LogIndex): Promise<ScannedRange> {
-    return this.#read(request, { appliedIndex, start: await this.#startOf(request) });
+  /** A page of the keys that existed at a timestamp. Rejects with HistoryGone. */
+  async scanAt({ snapshot, state }: PastSource, request: ScanRequest, at: Timestamp): Promise<ScanPage> {
+    const range = await this.#read(snapshot, request, { at, budget: { entries: BUDGET_ENTRIES, bytes: BUDGET_BYTES } });
+    const flushedAt = flushedAsOf(state, request.namespace, at);
+    return { keys: liveKeys(range, request, { flushedAt, nowMs: msOfTimestamp(at) }), next: range.next };
   }
 
   /** A cursor at the beginning of a random slot of the partition. */
   randomCursor(random: Random): bigint {
-    const slots = this.#lastSlot - this.#firstSlot + 1;
-    return cursorAtSlot(this.#firstSlot + (random.u32() % slots));
+    const { first, last } = this.#slots;
+    return cursorAtSlot(first + (random.u32() % (last - first + 1)));
   }
 
   isHere(cursor: bigint): boolean {
-    return cursor !== 0n && slotOfCursor(cursor) <= this.#lastSlot;
+    return cursor !== 0n && slotOfCursor(cursor) <= this.#slots.last;
   }
 
-  async #read(
-    request: ScanRequest,
-    from: { readonly appliedIndex: LogIndex; readonly start: Uint8Array },
-  ): Promise<ScannedRange> {
-    const rangeEnd = slotEnd(this.#lastSlot);
-    const keys: ScannedKey[] = [];
-    let keyCount = 0;
-    let recordCount = 0;
-    let wanted = Math.min(RECORDS_PER_READ, request.count);
-    let last: ScannedRecord | null = null;
-    /** All keys of the namespace in lower slots were read. */
-    let reachedSlot = slotOfRecord(from.start);
-    // Includes older versions: otherwise the scan would step over all of them before it could skip any.
-    const options = { withVersions: true };
-    let iterator = this.#data.iterate({ start: from.start, end: rangeEnd }, options);
-    try {
-      for (let reads = 0; reads < READS_PER_PAGE || recordCount < request.count; reads++) {
-        const records = await iterator.next(wanted, READ_BYTES_MAX);
-        const tail = records.at(-1);
-        if (tail === undefined) return { ...from, request, end: rangeEnd, keys, next: this.#afterPartition() };
-        for (const record of records) {
-          if (isElement(record.key) || recordKeyLength(record.key) !== record.key.length) continue;
-          last = keyRecordOf(record);
-          recordCount++;
-          if (!last.isKeyRecord || last.namespace !== request.namespace) continue;
-          if (request.matches(last.key)) keys.push(last);
-          if (++keyCount === request.count) break;
-        }
-        if (keyCount === request.count) break;
-        wanted = Math.min(RECORDS_PER_READ, READ_GROWTH * wanted);
-        const start = skipFrom(tail.key, request.namespace);
-        if (start === null) continue;
-        reachedSlot = slotOfRecord(start);
-        if (reachedSlot > this.#lastSlot)
-          return { ...from, request, end: rangeEnd, keys, next: this.#afterPartition() };
-        await iterator.close();
-        iterator = this.#data.iterate({ start, end: rangeEnd }, options);
-      }
-    } finally {
-      await iterator.close();
-    }
-    if (last !== null && reachedSlot > last.slot) {
-      return { ...from, request, end: slotStart(reachedSlot), keys, next: cursorAtSlot(reachedSlot) };
-    }
-    if (last === null) return { ...from, request, end: rangeEnd, keys, next: this.#afterPartition() };
-    const end = startAfter(last.recordKey);
-    const next = cursorAfter(last.slot, last.recordKey);
-    this.#rememberCursor(next, end);
-    return { ...from, request, end, keys, next };
+  async #read(source: RecordSource, request: ScanRequest, query: Pick<Query, 'at' | 'budget'>): Promise<ScannedRange> {
+    const start = await this.#startOf(source, request.cursor);
+    const { last } = this.#slots;
+    const range = { start, end: slotEnd(last) };
+    const select = selectKeys(request.namespace);
+    const iterator = new MvccIterator(source, { ...query, range, select, countMax: request.count });
+    const keys: ScannedRecord[] = [];
+    for await (const page of iterator) keys.push(...page.map(scannedRecord).filter(({ key }) => request.matches(key)));
+    if (iterator.cursor !== null) return { start, keys, ...this.#endAt(iterator.cursor) };
+    return { ...range, keys, next: last >= this.#endSlot ? 0n : cursorAtSlot(last + 1) };
   }
 
-  async #startOf(request: ScanRequest): Promise<Uint8Array> {
-    const cursor = BigInt.asUintN(64, request.cursor);
-    const slot = Number(cursor >> HASH_BITS);
-    if (cursor === 0n || slot < this.#firstSlot) return slotStart(this.#firstSlot);
-    if (slot > this.#lastSlot) return slotEnd(this.#lastSlot);
-    const hash = cursor & HASH_MASK;
+  async #startOf(source: RecordSource, cursor: bigint): Promise<Uint8Array> {
+    const { first, last } = this.#slots;
+    const { slot, hash } = positionOfCursor(cursor);
+    if (cursor === 0n || slot < first) return slotStart(first);
+    if (slot > last) return slotEnd(last);
     if (hash === FROM_SLOT_START) return slotStart(slot);
     const known = this.#cursorKeys.get(cursor);
     if (known !== undefined) return known;
-    const iterator = this.#data.iterate({ start: slotStart(slot), end: keysEnd(slot) }, { keysOnly: true });
-    try {
-      for (;;) {
-        const records = await iterator.next(RECORDS_PER_READ, READ_BYTES_MAX);
-        if (records.length === 0) return slotStart(slot);
-        const found = records.find((record) => cursorAfter(slot, record.key) === cursor);
-        if (found !== undefined) return startAfter(found.key);
-      }
-    } finally {
-      await iterator.close();
+    // The record of the cursor may have nothing but older versions.
+    const iterator = source.iterate({ start: slotStart(slot), end: keysEnd(slot) }, { keysOnly: true });
+    for await (const chunk of chunksOf(iterator, KEYS_PER_BUDGET, READ_BYTES_MAX)) {
+      const recordKeys = chunk.map(({ key }) => key.subarray(0, recordKeyLength(key)));
+      const found = recordKeys.find((recordKey) => cursorAfter(slot, recordKey) === cursor);
+      if (found !== undefined) return afterRecord(found);
     }
+    return slotStart(slot);
   }
 
-  #afterPartition(): bigint {
-    return this.#lastSlot >= this.endSlot ? 0n : cursorAtSlot(this.#lastSlot + 1);
-  }
-
-  #rememberCursor(cursor: bigint, position: Uint8Array): void {
-    this.#cursorKeys.delete(cursor);
-    this.#cursorKeys.set(cursor, position);
-    if (this.#cursorKeys.size <= SCAN_CURSORS_MAX) return;
-    for (const oldest of this.#cursorKeys.keys()) {
-      this.#cursorKeys.delete(oldest);
-      return;
-    }
+  /** The end of a page at which the iterator has stopped, and the cursor for the client. */
+  #endAt(stop: Cursor): Pick<ScannedRange, 'end' | 'next'> {
+    const slot = slotOfRecord(stop.next);
+    if (slot > slotOfRecord(stop.last)) return { end: slotStart(slot), next: cursorAtSlot(slot) };
+    // Scans of all databases share the table, so a cursor must not stand for records that only this one has skipped.
+    const end = afterRecord(stop.last);
+    const next = cursorAfter(slot, stop.last);
+    this.#cursorKeys.delete(next);
+    this.#cursorKeys.set(next, end);
+    const [oldest] = this.#cursorKeys.keys();
+    if (oldest !== undefined && this.#cursorKeys.size > SCAN_CURSORS_MAX) this.#cursorKeys.delete(oldest);
+    return { end, next };
   }
 }
 
-/**
- * Where the next key of the namespace can begin, if a read has ended among other records; null if it has ended with
- * such a key. So a page costs one read for each run of those records, however many bytes the run has.
- */
-function skipFrom(stored: Uint8Array, namespace: Namespace): Uint8Array | null {
-  const { slot, namespace: found, kind, version } = decodeRecordKey(stored);
-  if (found < namespace) return namespaceRange(slot, namespace).start;
-  if (found > namespace) return slotEnd(slot);
-  return kind === 'key' && version === undefined ? null : rangeOfKeyRecord(stored).end;
+/** The keys of the wanted type that were neither flushed nor have expired. */
+export function liveKeys(
+  { keys }: ScannedRange,
+  { type }: ScanRequest,
+  { flushedAt, nowMs }: { readonly flushedAt: Timestamp; readonly nowMs: number },
+): string[] {
+  return keys
+    .filter(({ timestamp, expiresAtMs }) => timestamp > flushedAt && !hasFieldExpired(expiresAtMs, nowMs))
+    .filter((found) => type === undefined || found.type === type)
+    .map(({ key }) => key);
 }
 
 /** Slot of a cursor; its partition must be asked. */
@@ -223,19 +157,9 @@ export function cursorAtSlot(slot: Slot): bigint {
   return (BigInt(slot) << HASH_BITS) | FROM_SLOT_START;
 }
 
-export function isWithin(range: ScannedRange, recordKey: Uint8Array): boolean {
-  return compareBytes(recordKey, range.start) >= 0 && compareBytes(recordKey, range.end) < 0;
-}
-
-/** True if both ask for the same page. */
-export function isSameRequest(a: ScanRequest, b: ScanRequest): boolean {
-  return (
-    a.namespace === b.namespace &&
-    a.cursor === b.cursor &&
-    a.count === b.count &&
-    a.type === b.type &&
-    a.filter === b.filter
-  );
+/** The same text for all requests that ask for the same page. */
+export function nameOfScan({ namespace, cursor, count, type = -1, filter }: ScanRequest): string {
+  return `scan ${namespace} ${cursor} ${count} ${type} ${filter}`;
 }
 
 /** The cursor that continues after a record. */

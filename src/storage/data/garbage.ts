@@ -34,7 +34,7 @@ import { allWhenSettled } from '../../base/when-settled.ts';
 import type { BatchWriter } from './batch-writer.ts';
 import type { History, SupersededVersions } from './history.ts';
 import { afterRecord, encodeVersionKey } from './keys.ts';
-import { isEndOfRange, type KeyValueStore, type StoreBatch } from './key-value-store.ts';
+import { isEndOfRange, type KeyValueStore, readEntries, type StoreBatch } from './key-value-store.ts';
 import { RangeSweeps } from './range-sweeps.ts';
 import { openVersion } from './records.ts';
 import { type StepBudget, Sweep, type SweepFindings } from './sweep.ts';
@@ -267,13 +267,8 @@ export class Garbage implements SupersededVersions {
   /** The versions older than `timestamp`, as many as fit in one step. */
   async #readOlder(key: Uint8Array, timestamp: Timestamp): Promise<OlderVersions> {
     const start = Buffer.concat([encodeVersionKey(key, timestamp), Buffer.of(0)]);
-    const iterator = this.#store.iterator({ start, end: afterRecord(key), keysOnly: true });
-    try {
-      const entries = await iterator.nextv(UNDER_COUNT_MAX);
-      return { keys: entries.map(([stored]) => stored), isAll: isEndOfRange(entries, UNDER_COUNT_MAX) };
-    } finally {
-      await iterator.close();
-    }
+    const entries = await readEntries(this.#store, { start, end: afterRecord(key), keysOnly: true }, UNDER_COUNT_MAX);
+    return { keys: entries.map(([stored]) => stored), isAll: isEndOfRange(entries, UNDER_COUNT_MAX) };
   }
 
   async #collectSuperseded(floor: Timestamp, writer: BatchWriter, budget: StepBudget): Promise<void> {

@@ -13,97 +13,181 @@
 import { assert } from '../../base/assert.ts';
 import { KahunaError } from '../../base/errors.ts';
 import type { GroupId, Timestamp } from '../../base/ids.ts';
+import type { BatchWriter } from './batch-writer.ts';
+import type { Garbage } from './garbage.ts';
+import type { History } from './history.ts';
 import { encodeVersionKey, isWithin, recordKeyLength } from './keys.ts';
 import type { KeyValueStore, StoreBatch } from './key-value-store.ts';
-import { groupOfKey, openMetadata, REPLACEMENT_RANGE, STORED_REPLACEMENT, type StoredReplacement } from './metadata.ts';
-import type { AppliedState, RawRecord, RecordRange, SnapshotInstall } from './types.ts';
+import {
+  EMPTY_GROUP,
+  encodeGroup,
+  replacementKey,
+  sealMetadata,
+  STORED_REPLACEMENT,
+  type StoredReplacement,
+} from './metadata.ts';
+import type { GroupState, StoredGroups } from './stored-groups.ts';
+import type { AppliedState, InstallSource, RawRecord, RecordRange, SnapshotInstall } from './types.ts';
 import { checkRawRecord } from './versions.ts';
 
-/** The part of the store that an install uses. */
-export interface InstallHost {
+interface Parts {
   readonly store: KeyValueStore;
-  /** Writes a batch; a failure ends the process. */
-  write(batch: StoreBatch): Promise<void>;
+  readonly history: History;
+  readonly garbage: Garbage;
+  readonly writer: BatchWriter;
+  readonly groups: StoredGroups;
+  readonly sync: () => Promise<void>;
+  /** Resolves when no versions are being collected. */
+  readonly collectingEnded: () => Promise<void>;
+}
+
+interface Install {
+  readonly group: GroupId;
+  readonly state: GroupState;
+  readonly ranges: readonly RecordRange[];
+  readonly source: InstallSource | undefined;
   /** True if older versions are kept, and each newest version needs a copy among them. */
   readonly keepsVersions: boolean;
-  /** Makes the records durable, and then marks the group as valid. */
-  finish(applied: AppliedState, timestampMax: Timestamp): Promise<void>;
-  /** Empties the ranges: the install ends without a result. */
-  abandon(): Promise<void>;
+  /** Of the records so far. */
+  timestampMax: Timestamp;
 }
 
-export class RangeInstall implements SnapshotInstall {
-  readonly #host: InstallHost;
-  readonly #ranges: readonly RecordRange[];
-  #timestampMax: Timestamp = 0;
-  #state: 'open' | 'busy' | 'ended' = 'open';
+export class Replacements {
+  readonly #parts: Parts;
+  #inProgressCount = 0;
 
-  constructor(host: InstallHost, ranges: readonly RecordRange[]) {
-    this.#host = host;
-    this.#ranges = ranges;
+  constructor(parts: Parts) {
+    this.#parts = parts;
   }
 
-  async write(records: readonly RawRecord[]): Promise<void> {
-    this.#begin();
-    const batch = this.#host.store.batch();
+  get isInProgress(): boolean {
+    return this.#inProgressCount > 0;
+  }
+
+  async beginInstall(group: GroupId, ranges: readonly RecordRange[], source?: InstallSource): Promise<SnapshotInstall> {
+    const state = await this.#begin(group, { isInstall: true, ranges });
+    state.index = 0;
+    state.suspectUpTo = 0;
+    const install = { group, state, ranges, source, keepsVersions: this.#parts.history.mode === 'on', timestampMax: 0 };
+    let phase: 'open' | 'busy' | 'ended' = 'open';
+    const step = async (then: 'open' | 'ended', work: () => Promise<void>): Promise<void> => {
+      assert(phase === 'open', `the install is ${phase}`);
+      phase = 'busy';
+      await work().finally(() => {
+        phase = then;
+      });
+    };
+    return {
+      write: (records) => step('open', () => this.write(install, records)),
+      finish: (applied) => step('ended', () => this.finish(install, applied)),
+      abort: () => step('ended', () => this.abort(install)),
+    };
+  }
+
+  async remove(group: GroupId, ranges: readonly RecordRange[]): Promise<void> {
+    const { store, groups, writer, sync } = this.#parts;
+    const state = await this.#begin(group, { isInstall: false, ranges });
+    await sync();
+    const batch = store.batch();
+    groups.dropMark(batch, group);
+    await writer.writeAsync(batch);
+    await sync();
+    groups.forget(group);
+    this.#end(state);
+  }
+
+  /** Marks the ranges durably and empties them. */
+  async #begin(group: GroupId, replacement: StoredReplacement): Promise<GroupState> {
+    const { store, groups, writer, sync, collectingEnded } = this.#parts;
+    const state = groups.begin(group);
+    for (const [other, mark] of groups.marks) {
+      const isClash = mark.ranges.some((a) => replacement.ranges.some((b) => overlaps(a, b)));
+      assert(other === group || !isClash, `the ranges of group ${group} overlap those that group ${other} left marked`);
+    }
+    this.#inProgressCount++;
+    await collectingEnded();
+    // An earlier mark of the group may name other ranges: they stay marked until they are empty too.
+    const earlier = groups.marks.get(group)?.ranges ?? [];
+    const mark = { ...replacement, ranges: [...replacement.ranges, ...earlier] };
+    groups.marks.set(group, mark);
+    const batch = store.batch();
+    batch.put(replacementKey(group), sealMetadata(replacementKey(group), STORED_REPLACEMENT, mark));
+    if (replacement.isInstall) batch.put(state.key, encodeGroup(state.key, EMPTY_GROUP));
+    else batch.delete(state.key);
+    await writer.writeAsync(batch);
+    await sync();
+    await this.#clear(mark.ranges);
+    return state;
+  }
+
+  async write(install: Install, records: readonly RawRecord[]): Promise<void> {
+    const batch = this.#parts.store.batch();
     let count = 0;
-    try {
-      for (const record of records) if (this.#add(batch, record)) count++;
-    } catch (error) {
-      this.#state = 'open';
-      throw error;
-    }
-    if (count > 0) await this.#host.write(batch);
-    this.#state = 'open';
+    for (const record of records) if (addRecord(batch, record, install)) count++;
+    if (count > 0) await this.#parts.writer.writeAsync(batch);
   }
 
-  async finish(applied: AppliedState): Promise<void> {
-    this.#begin();
+  /** Makes the records durable, and then marks the group as valid. */
+  async finish({ group, state, source, keepsVersions, timestampMax }: Install, applied: AppliedState): Promise<void> {
+    const { store, history, groups, writer, sync } = this.#parts;
     assert(applied.index > 0, 'a snapshot covers at least one entry');
-    await this.#host.finish(applied, this.#timestampMax);
-    this.#state = 'ended';
-  }
-
-  async abort(): Promise<void> {
-    this.#begin();
-    await this.#host.abandon();
-    this.#state = 'ended';
-  }
-
-  #begin(): void {
-    assert(this.#state === 'open', `the install is ${this.#state}`);
-    this.#state = 'busy';
-  }
-
-  #add(batch: StoreBatch, record: RawRecord): boolean {
-    const recordLength = recordKeyLength(record.key);
-    const timestamp = checkRawRecord(record, recordLength);
-    if (!this.#ranges.some((range) => isWithin(record.key, range))) {
-      const shown = Buffer.from(record.key.subarray(0, 64)).toString('hex');
-      throw new KahunaError('DATA_DAMAGED', `the snapshot holds a record outside of its ranges: ${shown}`);
+    await sync();
+    state.installedIndex = applied.index;
+    state.timestampMax = timestampMax;
+    history.observe(Math.max(timestampMax, source?.historyFloor ?? 0));
+    history.raiseFloor(source?.historyFloor ?? history.timestampMax);
+    if (!keepsVersions) {
+      // History may have been switched on meanwhile: the installed records have no copies.
+      history.raiseSince(timestampMax);
+      history.raiseFloor(timestampMax);
     }
-    if (timestamp > this.#timestampMax) this.#timestampMax = timestamp;
-    if (record.key.length > recordLength && !this.#host.keepsVersions) return false;
-    batch.put(record.key, record.sealed);
-    if (record.key.length === recordLength && this.#host.keepsVersions) {
-      batch.put(encodeVersionKey(record.key, timestamp), record.sealed);
+    const batch = store.batch();
+    groups.addState(batch, { group, state, applied });
+    await writer.writeAsync(batch);
+    await sync();
+    this.#end(state);
+  }
+
+  /** The mark stays and the ranges are durably empty: replay from the first entry on may remove it. */
+  async abort({ state, ranges }: Install): Promise<void> {
+    await this.#clear(ranges);
+    await this.#parts.sync();
+    this.#end(state);
+  }
+
+  async #clear(ranges: readonly RecordRange[]): Promise<void> {
+    try {
+      for (const range of ranges) await this.#parts.store.clear(range);
+    } catch (error) {
+      this.#parts.writer.fail('a range of the data store cannot be emptied', error);
     }
-    return true;
+  }
+
+  #end(state: GroupState): void {
+    state.isBusy = false;
+    this.#inProgressCount--;
+    this.#parts.garbage.reset(this.#parts.history);
   }
 }
 
-/** Reads the stored marks, by group. */
-export async function readReplacements(store: KeyValueStore): Promise<Map<GroupId, StoredReplacement>> {
-  const marks = new Map<GroupId, StoredReplacement>();
-  const iterator = store.iterator(REPLACEMENT_RANGE);
-  for (let entries = await iterator.nextv(64); entries.length > 0; entries = await iterator.nextv(64)) {
-    for (const [key, value] of entries) marks.set(groupOfKey(key), openMetadata(key, STORED_REPLACEMENT, value));
+/** False if the record is not kept. Throws KahunaError 'DATA_DAMAGED'. */
+function addRecord(batch: StoreBatch, record: RawRecord, install: Install): boolean {
+  const recordLength = recordKeyLength(record.key);
+  const timestamp = checkRawRecord(record, recordLength);
+  if (!install.ranges.some((range) => isWithin(record.key, range))) {
+    const shown = Buffer.from(record.key.subarray(0, 64)).toString('hex');
+    throw new KahunaError('DATA_DAMAGED', `the snapshot holds a record outside of its ranges: ${shown}`);
   }
-  await iterator.close();
-  return marks;
+  if (timestamp > install.timestampMax) install.timestampMax = timestamp;
+  if (record.key.length > recordLength && !install.keepsVersions) return false;
+  batch.put(record.key, record.sealed);
+  if (record.key.length === recordLength && install.keepsVersions) {
+    batch.put(encodeVersionKey(record.key, timestamp), record.sealed);
+  }
+  return true;
 }
 
 /** True if the two ranges share a key. */
-export function overlaps(a: RecordRange, b: RecordRange): boolean {
+function overlaps(a: RecordRange, b: RecordRange): boolean {
   return Buffer.compare(a.start, b.end) < 0 && Buffer.compare(b.start, a.end) < 0;
 }

@@ -80,11 +80,36 @@ export type StoreEntry = readonly [key: Uint8Array, value: Uint8Array];
 
 /** Total size of entries at which a call of `nextv` stops early. */
 export const READ_BYTES_MAX = 128 * 1024;
+const ENTRIES_PER_READ = 256;
 
 /** True if no more entries follow those that `nextv(countMax)` returned. False if only another call can tell. */
 export function isEndOfRange(entries: readonly StoreEntry[], countMax: number): boolean {
   if (entries.length >= countMax) return false;
   return entries.reduce((bytes, [key, value]) => bytes + key.length + value.length, 0) <= READ_BYTES_MAX;
+}
+
+/** The first entries of a range, as `nextv` returns them. */
+export async function readEntries(
+  store: KeyValueStore,
+  options: StoreIteratorOptions,
+  countMax: number,
+): Promise<readonly StoreEntry[]> {
+  const iterator = store.iterator(options);
+  return iterator.nextv(countMax).finally(() => iterator.close());
+}
+
+/** All entries of a range. */
+export async function* entriesIn(store: KeyValueStore, range: StoreRange): AsyncGenerator<StoreEntry, void> {
+  const iterator = store.iterator(range);
+  try {
+    for (;;) {
+      const entries = await iterator.nextv(ENTRIES_PER_READ);
+      if (entries.length === 0) return;
+      yield* entries;
+    }
+  } finally {
+    await iterator.close();
+  }
 }
 
 /** Writes a batch as a promise, where the cost of a promise per batch does not matter. */

@@ -215,6 +215,16 @@ export function slotOfRecord(recordKey: Uint8Array): Slot {
   return ((recordKey[0] ?? 0) << 8) | (recordKey[1] ?? 0);
 }
 
+/** The namespace in a record key. */
+export function namespaceOfRecord(recordKey: Uint8Array): number {
+  return recordKey[2] ?? 0;
+}
+
+/** True for an element of a collection, or what belongs to one. */
+export function isElement(recordKey: Uint8Array): boolean {
+  return recordKey[2] === ELEMENT_NAMESPACE;
+}
+
 /** The name in the record key of an element; as `decodeRecordKey` returns it, without decoding the rest. */
 export function elementNameOf(recordKey: Uint8Array): string {
   return unescape(recordKey, userKeyEnd(recordKey) + 3, recordKey.length - 2);
@@ -284,7 +294,20 @@ export function versionOf(stored: Uint8Array, recordLength: number): Timestamp {
 /** All keys in the slots `first` to `last`, both included. */
 export function slotRange(first: Slot, last: Slot): RecordRange {
   assert(first >= 0 && first <= last && last <= METADATA_SLOT, `slots ${first} to ${last} are not a range`);
-  return { start: slotBytes(first), end: slotBytes(last + 1) };
+  return { start: slotStart(first), end: slotEnd(last) };
+}
+
+export function slotStart(slot: Slot): Uint8Array {
+  return Buffer.from([slot >>> 8, slot]);
+}
+
+export function slotEnd(slot: Slot): Uint8Array {
+  return slotStart(slot + 1);
+}
+
+/** The end of a slot's keys: the elements of its collections are stored after them. */
+export function keysEnd(slot: Slot): Uint8Array {
+  return namespaceRange(slot, ELEMENT_NAMESPACE).start;
 }
 
 /** All keys in one namespace of one slot. */
@@ -298,6 +321,12 @@ export function keyRange(slot: Slot, namespace: number, key: string): RecordRang
   return prefixRange(recordKey.subarray(0, recordKey.length - 1));
 }
 
+/** Every record of the user keys that begin with `prefix`. */
+export function keyPrefixRange(slot: Slot, namespace: number, prefix: string): RecordRange {
+  // Without the end of the key and the kind.
+  return prefixRange(encodeRecordKey(slot, namespace, prefix).subarray(0, -3));
+}
+
 /** The records of all slots and of the metadata group: everything except the node's own keys. */
 export function allRecords(): RecordRange {
   return slotRange(0, METADATA_SLOT);
@@ -308,9 +337,15 @@ export function elementRange(slot: Slot, id: string): RecordRange {
   return keyRange(slot, ELEMENT_NAMESPACE, id);
 }
 
-/** The first possible key after a record and all its versions, at which a scan continues. */
-export function afterRecord(recordKey: Uint8Array): Uint8Array {
-  return prefixRange(recordKey).end;
+/** The first possible key after all that begin with `prefix`, such as a record key and its versions. */
+export function afterRecord(prefix: Uint8Array): Uint8Array {
+  let length = prefix.length;
+  while (length > 0 && prefix[length - 1] === 0xff) length--;
+  assert(length > 0, 'no key lies behind a prefix of only 0xFF');
+  const end = Buffer.allocUnsafe(length);
+  end.set(length === prefix.length ? prefix : prefix.subarray(0, length));
+  end[length - 1] = (end[length - 1] ?? 0) + 1;
+  return end;
 }
 
 /** The range of a record's older versions. */
@@ -323,12 +358,7 @@ export function versionRange(recordKey: Uint8Array): RecordRange {
 
 /** Every key that begins with `prefix`, which must contain a byte below 0xFF. */
 export function prefixRange(prefix: Uint8Array): RecordRange {
-  let length = prefix.length;
-  while (length > 0 && prefix[length - 1] === 0xff) length--;
-  assert(length > 0, 'no key lies behind a prefix of only 0xFF');
-  const end = Buffer.from(prefix.subarray(0, length));
-  end[length - 1] = (end[length - 1] ?? 0) + 1;
-  return { start: Buffer.from(prefix), end };
+  return { start: Buffer.from(prefix), end: afterRecord(prefix) };
 }
 
 export function isWithin(key: Uint8Array, range: RecordRange): boolean {
@@ -369,10 +399,6 @@ function countZeros(key: string): number {
   let count = 0;
   for (let at = key.indexOf('\0'); at !== -1; at = key.indexOf('\0', at + 1)) count++;
   return count;
-}
-
-function slotBytes(slot: number): Uint8Array {
-  return Buffer.from([slot >>> 8, slot]);
 }
 
 function readU32(bytes: Uint8Array, at: number): number {

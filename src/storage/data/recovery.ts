@@ -1,9 +1,8 @@
-/** Opens the data store: reads, checks and cleans it before it is used. state.ts gives the reasons. */
+/** Opens the data store: reads, checks and cleans it before it is used. stored-groups.ts gives the reasons. */
 import { KahunaError, messageOf } from '../../base/errors.ts';
 import type { GroupId, LogIndex, Timestamp } from '../../base/ids.ts';
 import { syncWriteAhead } from './checkpoint.ts';
-import { readReplacements } from './install.ts';
-import { type KeyValueStore, writeBatch } from './key-value-store.ts';
+import { entriesIn, type KeyValueStore, readEntries, writeBatch } from './key-value-store.ts';
 import {
   BOOT_KEY,
   CHUNK_RANGE,
@@ -18,12 +17,14 @@ import {
   HISTORY_KEY,
   IDENTITY_KEY,
   openMetadata,
+  REPLACEMENT_RANGE,
   replacementKey,
   sealMetadata,
   STORED_BOOT,
   STORED_CHUNK,
   STORED_HISTORY,
   STORED_IDENTITY,
+  STORED_REPLACEMENT,
   type StoredGroup,
   type StoredHistory,
   type StoredReplacement,
@@ -123,9 +124,7 @@ async function written(write: Promise<void>): Promise<void> {
 }
 
 async function checkEmpty(options: DataStoreOptions): Promise<void> {
-  const iterator = options.store.iterator({ start: Buffer.of(0), end: Buffer.of(0xff), keysOnly: true });
-  const found = await iterator.nextv(1);
-  await iterator.close();
+  const found = await readEntries(options.store, { start: Buffer.of(0), end: Buffer.of(0xff), keysOnly: true }, 1);
   if (found.length === 0) return;
   throw new KahunaError(
     'DATA_DAMAGED',
@@ -136,7 +135,9 @@ async function checkEmpty(options: DataStoreOptions): Promise<void> {
 /** Empties every range whose replacement was interrupted, and completes removals. Returns the remaining marks. */
 async function cleanReplacements(options: DataStoreOptions): Promise<Map<GroupId, StoredReplacement>> {
   const { store, disk, directory } = options;
-  const marks = await readReplacements(store);
+  const marks = new Map<GroupId, StoredReplacement>();
+  for await (const [key, value] of entriesIn(store, REPLACEMENT_RANGE))
+    marks.set(groupOfKey(key), openMetadata(key, STORED_REPLACEMENT, value));
   if (marks.size === 0) return marks;
   for (const mark of marks.values()) {
     for (const range of mark.ranges) await written(store.clear(range));
@@ -158,29 +159,14 @@ async function cleanReplacements(options: DataStoreOptions): Promise<Map<GroupId
 
 async function readGroups(store: KeyValueStore): Promise<Map<GroupId, StoredGroup>> {
   const groups = new Map<GroupId, StoredGroup>();
-  const iterator = store.iterator(GROUP_RANGE);
-  for (let entries = await iterator.nextv(256); entries.length > 0; entries = await iterator.nextv(256)) {
-    for (const [key, value] of entries) groups.set(groupOfKey(key), decodeGroup(key, value));
+  for await (const [key, value] of entriesIn(store, GROUP_RANGE)) groups.set(groupOfKey(key), decodeGroup(key, value));
+  // A group with only a part of an entry is suspect up to that entry.
+  for await (const [key, value] of entriesIn(store, CHUNK_RANGE)) {
+    const group = groupOfKey(key);
+    const stored = groups.get(group) ?? EMPTY_GROUP;
+    groups.set(group, { ...stored, suspectUpTo: Math.max(stored.suspectUpTo, openMetadata(key, STORED_CHUNK, value)) });
   }
-  await iterator.close();
-  await addChunks(store, groups);
   return groups;
-}
-
-/** A group with only a part of an entry is suspect up to that entry. */
-async function addChunks(store: KeyValueStore, groups: Map<GroupId, StoredGroup>): Promise<void> {
-  const iterator = store.iterator(CHUNK_RANGE);
-  for (let entries = await iterator.nextv(256); entries.length > 0; entries = await iterator.nextv(256)) {
-    for (const [key, value] of entries) {
-      const group = groupOfKey(key);
-      const stored = groups.get(group) ?? EMPTY_GROUP;
-      groups.set(group, {
-        ...stored,
-        suspectUpTo: Math.max(stored.suspectUpTo, openMetadata(key, STORED_CHUNK, value)),
-      });
-    }
-  }
-  await iterator.close();
 }
 
 function isBootUnchanged(options: DataStoreOptions): boolean {

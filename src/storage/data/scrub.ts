@@ -16,6 +16,7 @@
 import type { KahunaError } from '../../base/errors.ts';
 import { isDataDamage } from './damage.ts';
 import { recordKeyLength } from './keys.ts';
+import { chunksOf } from './snapshot.ts';
 import type { DataSnapshot, RawRecord, RecordRange, ScrubbedRange, ScrubLimits } from './types.ts';
 import { checkRawRecord } from './versions.ts';
 
@@ -24,34 +25,22 @@ const CHUNK_BYTES_MAX = 64 * 1024;
 const SEED_A = 0x9747b28c;
 const SEED_B = 0x3c6ef372;
 
-/** Hash and count of a whole range. Rejects with KahunaError 'DATA_DAMAGED'. */
-export async function hashRange(view: DataSnapshot, range: RecordRange): Promise<{ hash: string; count: number }> {
-  const found = await scrubRange(view, range, { bytesMax: Number.POSITIVE_INFINITY, isStopped: () => false });
-  if (found.damage !== null) throw found.damage;
-  return { hash: found.hash, count: found.count };
-}
-
 /** See DataStore.scrubRange. */
 export async function scrubRange(
   view: DataSnapshot,
   range: RecordRange,
   limits: ScrubLimits,
-  findMisread?: (records: readonly RawRecord[]) => Promise<KahunaError<'DATA_DAMAGED'> | null>,
+  findMisread: (records: readonly RawRecord[]) => Promise<KahunaError<'DATA_DAMAGED'> | null>,
 ): Promise<ScrubbedRange> {
   const hash = new RangeHash(limits.bytesMax);
-  const iterator = view.iterate(range, { withVersions: true });
-  try {
-    while (!limits.isStopped()) {
-      const records = await iterator.next(CHUNK_COUNT_MAX, CHUNK_BYTES_MAX);
-      if (records.length === 0) return hash.found(range.end);
-      const beyond = records.find((record) => !hash.take(record));
-      if (hash.damage === null && findMisread !== undefined) hash.damage = await findMisread(records);
-      if (beyond !== undefined) return hash.found(beyond.key);
-    }
-    return hash.found(range.start);
-  } finally {
-    await iterator.close();
+  if (limits.isStopped()) return hash.found(range.start);
+  for await (const records of chunksOf(view.iterate(range), CHUNK_COUNT_MAX, CHUNK_BYTES_MAX)) {
+    const beyond = records.find((record) => !hash.take(record));
+    hash.damage ??= await findMisread(records);
+    if (beyond !== undefined) return hash.found(beyond.key);
+    if (limits.isStopped()) return hash.found(range.start);
   }
+  return hash.found(range.end);
 }
 
 class RangeHash {

@@ -1,11 +1,7 @@
-/**
- * A consistent view of the store, from which ranges are read: for streams to peers, for scans, for the scrub. Records
- * are read in chunks, because each read of the store is asynchronous.
- */
+/** A consistent view of the store, whose ranges are read in chunks because each read of the store is asynchronous. */
 import { assert } from '../../base/assert.ts';
 import type { Timestamp } from '../../base/ids.ts';
-import { recordKeyLength } from './keys.ts';
-import type { KeyValueStore, StoreIterator, StoreSnapshot } from './key-value-store.ts';
+import type { KeyValueStore, StoreEntry, StoreIterator, StoreSnapshot } from './key-value-store.ts';
 import { NODE_PREFIX } from './metadata.ts';
 import type { DataSnapshot, IterateOptions, RawRecord, RecordIterator, RecordRange } from './types.ts';
 
@@ -21,17 +17,14 @@ export class StoreView implements DataSnapshot {
     this.historyFloor = historyFloor;
   }
 
-  /** The snapshot object of the underlying store. */
-  get inner(): StoreSnapshot {
+  get(stored: Uint8Array): Promise<Uint8Array | undefined> {
     assert(!this.#isReleased, 'a released snapshot cannot be read');
-    return this.#inner;
+    return this.#inner.get(stored);
   }
 
-  iterate(
-    { start, end }: RecordRange,
-    { keysOnly = false, withVersions = false }: IterateOptions = {},
-  ): RecordIterator {
-    return new RangeIterator(this.inner.iterator({ start, end, keysOnly }), withVersions);
+  iterate({ start, end }: RecordRange, { keysOnly = false, isReverse = false }: IterateOptions = {}): RecordIterator {
+    assert(!this.#isReleased && !isReverse, 'a snapshot is read forwards, and only until it is released');
+    return new RangeIterator(this.#inner.iterator({ start, end, keysOnly }));
   }
 
   release(): void {
@@ -43,26 +36,25 @@ export class StoreView implements DataSnapshot {
 
 export class RangeIterator implements RecordIterator {
   readonly #inner: StoreIterator;
-  readonly #withVersions: boolean;
-  /** Records that were read from the store and not returned yet. */
-  #ready: RawRecord[] = [];
-  #isAtEnd = false;
+  /** Entries that were read from the store and not returned yet, in reverse order; null at the end. */
+  #ready: StoreEntry[] | null = [];
 
-  constructor(inner: StoreIterator, withVersions: boolean) {
+  constructor(inner: StoreIterator) {
     this.#inner = inner;
-    this.#withVersions = withVersions;
   }
 
   async next(countMax: number, bytesMax: number): Promise<readonly RawRecord[]> {
     assert(countMax > 0, 'an empty chunk means the end, so at least one record must be asked for');
     const chunk: RawRecord[] = [];
-    let bytes = 0;
-    while (chunk.length < countMax && bytes < bytesMax) {
-      if (this.#ready.length === 0) await this.#read(countMax);
-      const taken = this.#takeUpTo(countMax - chunk.length, bytesMax - bytes);
-      if (taken.records.length === 0) break;
-      chunk.push(...taken.records);
-      bytes += taken.bytes;
+    for (let bytes = 0; this.#ready !== null && chunk.length < countMax && bytes < bytesMax; ) {
+      if (this.#ready.length === 0) this.#ready = (await this.#inner.nextv(countMax - chunk.length)).toReversed();
+      const entry = this.#ready.pop();
+      if (entry === undefined) this.#ready = null;
+      else {
+        const [key, sealed] = entry;
+        chunk.push({ key, sealed });
+        bytes += key.length + sealed.length;
+      }
     }
     return chunk;
   }
@@ -70,26 +62,21 @@ export class RangeIterator implements RecordIterator {
   close(): Promise<void> {
     return this.#inner.close();
   }
+}
 
-  async #read(countMax: number): Promise<void> {
-    while (this.#ready.length === 0 && !this.#isAtEnd) {
-      const entries = await this.#inner.nextv(countMax);
-      if (entries.length === 0) this.#isAtEnd = true;
-      for (const [key, sealed] of entries) {
-        if (this.#withVersions || recordKeyLength(key) === key.length) this.#ready.push({ key, sealed });
-      }
+/** The chunks of an iterator, which is closed however the loop ends. */
+export async function* chunksOf(
+  iterator: RecordIterator,
+  countMax: number,
+  bytesMax: number,
+): AsyncGenerator<readonly RawRecord[], void> {
+  try {
+    for (;;) {
+      const chunk = await iterator.next(countMax, bytesMax);
+      if (chunk.length === 0) return;
+      yield chunk;
     }
-  }
-
-  #takeUpTo(countMax: number, bytesMax: number): { records: RawRecord[]; bytes: number } {
-    let count = 0;
-    let bytes = 0;
-    while (count < countMax && bytes < bytesMax) {
-      const next = this.#ready[count];
-      if (next === undefined) break;
-      bytes += next.key.length + next.sealed.length;
-      count++;
-    }
-    return { records: this.#ready.splice(0, count), bytes };
+  } finally {
+    await iterator.close();
   }
 }

@@ -35,17 +35,12 @@ import {
   isKeyRecord,
   keyPrefixLength,
   recordKeyLength,
-  slotRange,
+  slotEnd,
+  slotOfRecord,
   versionOf,
 } from './keys.ts';
 import { isDataDamage, StoredDamage } from './damage.ts';
-import {
-  isEndOfRange,
-  type KeyValueStore,
-  type StoreBatch,
-  type StoreEntry,
-  type StoreRange,
-} from './key-value-store.ts';
+import { isEndOfRange, type KeyValueStore, readEntries, type StoreBatch, type StoreEntry } from './key-value-store.ts';
 import { sealedTimestamp } from './records.ts';
 import type { RecordRange } from './types.ts';
 import { historyStart, putHistoryStart } from './versions.ts';
@@ -145,7 +140,7 @@ export class Sweep {
   }
 
   #leaveOut(slot: Slot): void {
-    this.#start = slotRange(slot, slot).end;
+    this.#start = slotEnd(slot);
     this.#recordKey = Buffer.alloc(0);
     this.#keyRecord = Buffer.alloc(0);
     this.#isSlotwise = false;
@@ -154,29 +149,19 @@ export class Sweep {
 
   /** Reads the next keys; `rest` is the key at which to continue, null at the end. */
   async #read(wanted: number): Promise<{ readonly entries: readonly StoreEntry[]; readonly rest: Uint8Array | null }> {
-    const slot = ((this.#start[0] ?? 0) << 8) | (this.#start[1] ?? 0);
-    const slotEnd = this.#isSlotwise ? slotRange(slot, slot).end : this.#end;
-    const isLast = Buffer.compare(slotEnd, this.#end) >= 0;
-    const end = isLast ? this.#end : slotEnd;
+    const limit = this.#isSlotwise ? slotEnd(slotOfRecord(this.#start)) : this.#end;
+    const isLast = Buffer.compare(limit, this.#end) >= 0;
+    const end = isLast ? this.#end : limit;
     try {
-      const entries = await this.#readKeys({ start: this.#start, end }, wanted);
+      const entries = await readEntries(this.#store, { start: this.#start, end, keysOnly: true }, wanted);
       const last = entries.at(-1);
       const isAll = last === undefined || isEndOfRange(entries, wanted);
-      if (isAll) return { entries, rest: isLast ? null : slotEnd };
+      if (isAll) return { entries, rest: isLast ? null : limit };
       return { entries, rest: Buffer.concat([last[0], Buffer.of(0)]) };
     } catch (error) {
       if (this.#isSlotwise || error instanceof StoredDamage || !isDataDamage(error)) throw error;
       this.#isSlotwise = true;
       return this.#read(wanted);
-    }
-  }
-
-  async #readKeys(range: StoreRange, wanted: number): Promise<readonly StoreEntry[]> {
-    const iterator = this.#store.iterator({ ...range, keysOnly: true });
-    try {
-      return await iterator.nextv(wanted);
-    } finally {
-      await iterator.close();
     }
   }
 

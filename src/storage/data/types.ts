@@ -69,13 +69,6 @@ export interface HistoryPolicy {
   readonly versionsMax?: number;
 }
 
-/** A version of a record; the payload null marks a deletion. */
-export interface PastRecord {
-  readonly timestamp: Timestamp;
-  /** The receiver may keep it. */
-  readonly payload: Uint8Array | null;
-}
-
 export interface OpenedRecord {
   readonly timestamp: Timestamp;
   /** A view into the bytes that were read: copy data that must outlive them. */
@@ -88,7 +81,7 @@ export interface RecordRange {
   readonly end: Uint8Array;
 }
 
-export interface DataStore {
+export interface DataStore extends RecordSource {
   /** Applied state of every group found when the store was opened. */
   readonly recovered: ReadonlyMap<GroupId, RecoveredState>;
   /**
@@ -121,10 +114,9 @@ export interface DataStore {
   applyLong(group: GroupId, changes: LongChanges, applied: () => AppliedState, done: () => void): void;
 
   /**
-   * Iterates over the records of a range in key order, or from the last to the first. It shows all calls of `apply`
-   * whose `done` has been called, perhaps those that are in progress, and no later one.
+   * Shows all calls of `apply` whose `done` has been called, perhaps those that are in progress, and no later one.
    */
-  iterate(range: RecordRange, options?: IterateOptions & { readonly isReverse?: boolean }): RecordIterator;
+  iterate(range: RecordRange, options?: IterateOptions): RecordIterator;
   /** The same view, for several reads that must agree with each other. It costs more than `iterate`. */
   snapshot(): DataSnapshot;
 
@@ -150,12 +142,10 @@ export interface DataStore {
   /** See KeyValueStore.approximateSize; 0 once the store is closed. */
   sizeOf(range: RecordRange): Promise<number>;
 
-  /** Order-independent hash and count of the newest records in a range, for comparing replicas. */
-  hashRange(snapshot: DataSnapshot, range: RecordRange): Promise<{ readonly hash: string; readonly count: number }>;
   /**
-   * As `hashRange`, for as much of the range as the limits allow. Reports damaged records next to the hash, and
-   * records for which a point read disagrees with the scan. Rejects with KahunaError 'DATA_DAMAGED' if the range cannot
-   * be read.
+   * Order-independent hash and count of the newest records in as much of a range as the limits allow, for comparing
+   * replicas. Also reports damaged records, and records for which a point read disagrees with the scan. Rejects with
+   * KahunaError 'DATA_DAMAGED' if the range cannot be read.
    */
   scrubRange(snapshot: DataSnapshot, range: RecordRange, limits: ScrubLimits): Promise<ScrubbedRange>;
   /**
@@ -164,20 +154,6 @@ export interface DataStore {
    */
   isExact(group: GroupId): boolean;
 
-  /**
-   * Newest version of a record with a timestamp ≤ `at`. Rejects with HistoryGone if the timestamp is not kept, for this
-   * record or for all.
-   */
-  getAt(snapshot: DataSnapshot, key: Uint8Array, at: Timestamp): Promise<OpenedRecord | undefined>;
-  /**
-   * Versions of a record committed at or before `upTo`, newest first, deletions included. The last one is the version
-   * that was valid at the oldest timestamp that is kept. At most `countMax`. Rejects with 'DATA_DAMAGED'.
-   */
-  versionsOf(
-    snapshot: DataSnapshot,
-    key: Uint8Array,
-    wanted: { readonly upTo: Timestamp; readonly countMax: number },
-  ): Promise<readonly PastRecord[]>;
   /** Oldest timestamp at which history is complete; while history is off, the newest applied one. Never decreases. */
   readonly historyFloor: Timestamp;
   /** True while older versions are kept. */
@@ -224,18 +200,25 @@ export interface ScrubbedRange {
   readonly damage: KahunaError<'DATA_DAMAGED'> | null;
 }
 
-export interface DataSnapshot {
+/** The store or a snapshot of it, as the MVCC iterator reads them. */
+export interface RecordSource {
+  readonly historyFloor: Timestamp;
+  /** Iterates over everything that is stored in a range, in key order: newest records, older versions and marks. */
+  iterate(range: RecordRange, options?: IterateOptions): RecordIterator;
+}
+
+export interface DataSnapshot extends RecordSource {
   /** The store's `historyFloor` when the snapshot was taken. A stream to a peer must include it. */
   readonly historyFloor: Timestamp;
-  /** Iterates over the records of a range in key order. */
-  iterate(range: RecordRange, options?: IterateOptions): RecordIterator;
+  /** The sealed bytes under a stored key, unchecked. */
+  get(stored: Uint8Array): Promise<Uint8Array | undefined>;
   release(): void;
 }
 
 export interface IterateOptions {
-  /** True: older versions are included. Default: only the newest records. */
-  readonly withVersions?: boolean;
   readonly keysOnly?: boolean;
+  /** From the last entry to the first. A snapshot cannot do that. */
+  readonly isReverse?: boolean;
 }
 
 export interface RecordIterator {
@@ -244,7 +227,7 @@ export interface RecordIterator {
   close(): Promise<void>;
 }
 
-/** A record as stored on disk: the value is sealed, and with `withVersions` the key has a version suffix. */
+/** A record as stored on disk: the value is sealed, and the key of an older version has a suffix. */
 export interface RawRecord {
   readonly key: Uint8Array;
   /** Empty when `keysOnly`. */

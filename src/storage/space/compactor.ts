@@ -15,7 +15,7 @@
 import { messageOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Platform, TimerHandle } from '../../base/platform.ts';
-import { isEndOfRange, type KeyValueStore, type StoreRange } from '../data/key-value-store.ts';
+import { isEndOfRange, readEntries, type KeyValueStore, type StoreRange } from '../data/key-value-store.ts';
 import { allRecords, METADATA_SLOT, slotRange } from '../data/keys.ts';
 import type { DiskSpace } from './disk-space.ts';
 
@@ -184,8 +184,7 @@ export class Compactor {
     for (const [region, range] of REGIONS.entries()) {
       const sizeBytes = await this.#sizeOf(range);
       if (sizeBytes < SIZE_ERROR_BYTES || this.#isClosed) continue;
-      const iterator = this.#options.store.iterator(range);
-      const live = await iterator.nextv(SAMPLE_RECORDS).finally(() => iterator.close());
+      const live = await readEntries(this.#options.store, range, SAMPLE_RECORDS);
       // LevelDB may have finished a compaction of its own while the iterator was open.
       this.#followUps = FOLLOW_UP_ROUNDS;
       const liveBytes = live.reduce((sum, [key, value]) => sum + key.length + value.length, 0);

@@ -27,7 +27,7 @@ export const SNAPSHOT_BUGS: readonly PlantedBug[] = [
         const beginInstall = data.beginInstall.bind(data);
         data.beginInstall = async (group, ranges, source) => {
           const before = data.snapshot();
-          const iterator = before.iterate(ranges[0], { withVersions: true });
+          const iterator = before.iterate(ranges[0]);
           const old = await iterator.next(10_000, 10_000_000);
           await iterator.close();
           before.release();

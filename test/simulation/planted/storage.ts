@@ -172,7 +172,8 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
         const iterate = data.iterate.bind(data);
         data.iterate = (range, options) => {
           const iterator = iterate(range, options);
-          if (options?.withVersions !== true) return iterator;
+          // Only the sender of a snapshot passes no options.
+          if (options !== undefined) return iterator;
           const next = iterator.next.bind(iterator);
           iterator.next = async (countMax, bytesMax) => {
             const records = await next(countMax, bytesMax);

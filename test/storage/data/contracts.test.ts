@@ -10,6 +10,7 @@ import { openDataStore } from '../../../src/storage/data/state.ts';
 import type { DataStore } from '../../../src/storage/data/types.ts';
 import { type DataStoreHarness, describeDataStore } from '../../contracts/data-store.ts';
 import { describeKeyValueStore, type StoreHarness } from '../../contracts/key-value-store.ts';
+import { describeMvccIterator } from '../../contracts/mvcc-iterator.ts';
 import { MemoryProcess } from '../../doubles/memory-process.ts';
 import { MemoryDevice } from '../../doubles/memory-store.ts';
 import { SeededRandom } from '../../doubles/seeded-random.ts';
@@ -39,12 +40,12 @@ describeKeyValueStore('LevelDB', (): StoreHarness => {
   };
 });
 
-describeDataStore('the double', (): DataStoreHarness => {
+function onDouble(): DataStoreHarness {
   const node = new Node(1, { rotationBytes: 500 });
   return { open: (options) => node.open(options), dispose: () => Promise.resolve() };
-});
+}
 
-describeDataStore('LevelDB', (): DataStoreHarness => {
+function onLevelDb(): DataStoreHarness {
   let directory = '';
   let data: DataStore | undefined;
   const process = new MemoryProcess();
@@ -70,4 +71,9 @@ describeDataStore('LevelDB', (): DataStoreHarness => {
       await rm(directory, { recursive: true });
     },
   };
-});
+}
+
+describeDataStore('the double', onDouble);
+describeDataStore('LevelDB', onLevelDb);
+describeMvccIterator('the double', onDouble, 100);
+describeMvccIterator('LevelDB', onLevelDb, 10);

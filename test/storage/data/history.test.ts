@@ -5,6 +5,7 @@
 import { strict as assert } from 'node:assert';
 import { KahunaError } from '../../../src/base/errors.ts';
 import { encodeVersionKey, slotRange } from '../../../src/storage/data/keys.ts';
+import { readAt, readVersions } from '../../../src/storage/data/past-records.ts';
 import { sealRecord } from '../../../src/storage/data/records.ts';
 import type { CrashKind } from '../../doubles/memory-store.ts';
 import { drainPromises, StepScheduler } from '../../doubles/stepping.ts';
@@ -100,7 +101,7 @@ describe('data store: history', () => {
     // Another partition has decided the first change: it comes with the timestamp of the decision.
     await apply(data, 1, [put('c', '1', 40), put('a', 'new', 100, 50)], 2);
     const snapshot = data.snapshot();
-    assert.equal(text(await data.getAt(snapshot, key('a'), 70)), 'old');
+    assert.equal(text(await readAt(snapshot, key('a'), 70)), 'old');
     snapshot.release();
   });
 
@@ -286,7 +287,7 @@ describe('data store: history', () => {
       await data.sync();
       await data.collect(105, 1);
       const snapshot = data.snapshot();
-      assert.equal(await data.getAt(snapshot, key('a'), 105), undefined);
+      assert.equal(await readAt(snapshot, key('a'), 105), undefined);
       snapshot.release();
     }
   });
@@ -305,7 +306,7 @@ describe('data store: history', () => {
       await data.sync();
       await data.collect(105, 1);
       const snapshot = data.snapshot();
-      assert.equal(await data.getAt(snapshot, key(large), 105), undefined);
+      assert.equal(await readAt(snapshot, key(large), 105), undefined);
       snapshot.release();
     }
   });
@@ -327,7 +328,7 @@ describe('data store: history', () => {
     data.setHistory(ON);
     await apply(data, 1, [put('b', '1', 310)], 4);
     const snapshot = data.snapshot();
-    assert.equal(await data.getAt(snapshot, key('z'), 310), undefined, 'what was deleted stays deleted');
+    assert.equal(await readAt(snapshot, key('z'), 310), undefined, 'what was deleted stays deleted');
     snapshot.release();
   });
 
@@ -368,8 +369,8 @@ describe('data store: history', () => {
     data.setHistory({ ...policy, heldFloor: 300 });
     for (let calls = 0; calls < 20; calls++) await data.collect(0, 100);
     const snapshot = data.snapshot();
-    for (const at of [300, 450, 599]) assert.equal(text(await data.getAt(snapshot, key('a'), at)), `${at}`);
-    await assert.rejects(data.getAt(snapshot, key('a'), 299), isCode('HISTORY_GONE'));
+    for (const at of [300, 450, 599]) assert.equal(text(await readAt(snapshot, key('a'), at)), `${at}`);
+    await assert.rejects(readAt(snapshot, key('a'), 299), isCode('HISTORY_GONE'));
     snapshot.release();
   });
 
@@ -392,8 +393,8 @@ describe('data store: history', () => {
     assert.equal(data.recovered.get(1)?.index, 5);
     for (const [i, change] of changes.entries()) await apply(data, 1, change, 3 + i);
     const snapshot = data.snapshot();
-    assert.equal(text(await data.getAt(snapshot, key('a'), 7)), 'old');
-    assert.equal(await data.getAt(snapshot, key('a'), 30), undefined);
+    assert.equal(text(await readAt(snapshot, key('a'), 7)), 'old');
+    assert.equal(await readAt(snapshot, key('a'), 30), undefined);
     snapshot.release();
   });
 
@@ -427,7 +428,7 @@ describe('data store: history', () => {
     assert.equal(data.recovered.get(1)?.index, 4);
     for (const [i, change] of changes.entries()) await scheduler.until(apply(data, 1, change, 3 + i));
     const snapshot = data.snapshot();
-    assert.equal(text(await scheduler.until(data.getAt(snapshot, key('a'), 7))), 'old');
+    assert.equal(text(await scheduler.until(readAt(snapshot, key('a'), 7))), 'old');
     snapshot.release();
   });
 
@@ -450,7 +451,7 @@ describe('data store: history', () => {
     assert.equal(data.recovered.get(1)?.index, 5);
     for (const [i, change] of changes.entries()) await apply(data, 1, change, 3 + i);
     const snapshot = data.snapshot();
-    assert.equal(text(await data.getAt(snapshot, key('a'), 7)), 'old');
+    assert.equal(text(await readAt(snapshot, key('a'), 7)), 'old');
     snapshot.release();
   });
 
@@ -469,7 +470,7 @@ describe('data store: history', () => {
     for (const [i, change] of changes.entries()) await apply(data, 1, change, 2 + i);
     data.setHistory(ON);
     const snapshot = data.snapshot();
-    assert.equal(await data.getAt(snapshot, key('a'), 45), undefined, 'the deleted record stays deleted');
+    assert.equal(await readAt(snapshot, key('a'), 45), undefined, 'the deleted record stays deleted');
     snapshot.release();
   });
 
@@ -526,8 +527,8 @@ describe('data store: history', () => {
     await apply(data, 1, [put('a', '1', 10)], 1);
     await data.collect(50, 10);
     const snapshot = data.snapshot();
-    await assert.rejects(data.getAt(snapshot, key('a'), 49), isCode('HISTORY_GONE'));
-    assert.equal(text(await data.getAt(snapshot, key('a'), 50)), '1');
+    await assert.rejects(readAt(snapshot, key('a'), 49), isCode('HISTORY_GONE'));
+    assert.equal(text(await readAt(snapshot, key('a'), 50)), '1');
     snapshot.release();
   });
 
@@ -538,7 +539,7 @@ describe('data store: history', () => {
     await apply(data, 1, [put('a', '2', 20, 10)], 2);
     const snapshot = data.snapshot();
     while (!(await data.collect(30, 10)));
-    assert.equal(text(await data.getAt(snapshot, key('a'), 15)), '1');
+    assert.equal(text(await readAt(snapshot, key('a'), 15)), '1');
     snapshot.release();
   });
 
@@ -552,9 +553,9 @@ describe('data store: history', () => {
       await data.sync();
     }
     const snapshot = data.snapshot();
-    assert.equal(text(await data.getAt(snapshot, key('a'), 15)), '2');
-    assert.equal(text(await data.getAt(snapshot, key('a'), 20)), '4');
-    assert.equal(await data.getAt(snapshot, key('b'), 15), undefined);
+    assert.equal(text(await readAt(snapshot, key('a'), 15)), '2');
+    assert.equal(text(await readAt(snapshot, key('a'), 20)), '4');
+    assert.equal(await readAt(snapshot, key('b'), 15), undefined);
     assert.equal((await contents(snapshot, slotRange(0, SLOT), { withVersions: true })).length, 3);
     snapshot.release();
   });
@@ -566,8 +567,8 @@ describe('data store: history', () => {
     await apply(data, 1, [put('a', '2', 20, 10)], 2);
     node.device.makeUnreadable(encodeVersionKey(key('a'), 10));
     const snapshot = data.snapshot();
-    await assert.rejects(data.getAt(snapshot, key('a'), 15), isCode('DATA_DAMAGED'));
-    await assert.rejects(data.versionsOf(snapshot, key('a'), { upTo: 15, countMax: 5 }), isCode('DATA_DAMAGED'));
+    await assert.rejects(readAt(snapshot, key('a'), 15), isCode('DATA_DAMAGED'));
+    await assert.rejects(readVersions(snapshot, key('a'), { upTo: 15, countMax: 5 }), isCode('DATA_DAMAGED'));
     snapshot.release();
     assert.equal(node.device.openIteratorCount, 0);
   });
@@ -580,12 +581,12 @@ describe('data store: history', () => {
     const version = encodeVersionKey(key('a'), 10);
     node.device.overwrite(version, sealRecord(key('a'), 9, Buffer.from('1')));
     let snapshot = data.snapshot();
-    await assert.rejects(data.getAt(snapshot, key('a'), 15), isCode('DATA_DAMAGED'));
+    await assert.rejects(readAt(snapshot, key('a'), 15), isCode('DATA_DAMAGED'));
     snapshot.release();
     node.device.overwrite(version, sealRecord(key('a'), 10, Buffer.from('1')));
     node.device.flipBit(version, 100);
     snapshot = data.snapshot();
-    await assert.rejects(data.getAt(snapshot, key('a'), 15), isCode('DATA_DAMAGED'));
+    await assert.rejects(readAt(snapshot, key('a'), 15), isCode('DATA_DAMAGED'));
     snapshot.release();
   });
 });

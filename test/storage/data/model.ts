@@ -13,10 +13,12 @@ import {
   recordKeyLength,
   slotRange,
 } from '../../../src/storage/data/keys.ts';
+import { readPage } from '../../../src/storage/data/mvcc-iterator.ts';
+import { readAt, readVersions } from '../../../src/storage/data/past-records.ts';
 import { openVersion, sealHistoryStart, sealRecord } from '../../../src/storage/data/records.ts';
 import type { DataStoreOptions } from '../../../src/storage/data/options.ts';
 import type { DataStore, HistoryPolicy, RecordChange } from '../../../src/storage/data/types.ts';
-import { HistoryGone, PastScan } from '../../../src/storage/data/versions.ts';
+import { HistoryGone } from '../../../src/storage/data/versions.ts';
 import type { CrashKind } from '../../doubles/memory-store.ts';
 import { SeededRandom } from '../../doubles/seeded-random.ts';
 import { StepScheduler } from '../../doubles/stepping.ts';
@@ -297,7 +299,7 @@ export class Model {
       for (const group of this.groups) {
         const record = this.random.pick(group.records);
         if (await this.#hasForgotten(group, record, at)) continue;
-        const found = await this.run(this.data.getAt(snapshot, record, at));
+        const found = await this.run(readAt(snapshot, record, at));
         const sealed = group.valueAt(record, at, group.entries.length);
         const wanted = sealed === undefined ? undefined : Buffer.from(sealed, 'hex').subarray(12).toString();
         assert.equal(text(found), wanted, `record ${Buffer.from(record).toString('hex')} at ${at}, floor ${floor}`);
@@ -316,12 +318,12 @@ export class Model {
    */
   async #checkScan(group: Group, at: Timestamp): Promise<void> {
     const snapshot = this.data.snapshot();
-    const scan = new PastScan(snapshot, slotRange(group.id, group.id), at);
     const found: string[] = [];
     try {
-      for (let next = await this.run(scan.next()); next !== null; next = await this.run(scan.next())) {
-        const key = Buffer.from(next.key);
-        if (isKeyRecord(key)) found.push(`${key.toString('hex')} ${String(text(next.record ?? undefined))}`);
+      const { versions } = await this.run(readPage(snapshot, { range: slotRange(group.id, group.id), at }));
+      for (const version of versions) {
+        const key = Buffer.from(version.key);
+        if (isKeyRecord(key)) found.push(`${key.toString('hex')} ${String(text(version))}`);
       }
     } catch (error) {
       if (!(error instanceof HistoryGone)) throw error;
@@ -329,7 +331,6 @@ export class Model {
       assert.ok(forgotten.includes(true), 'a walk is refused because of a key that has forgotten');
       return;
     } finally {
-      await this.run(scan.close());
       snapshot.release();
     }
     const wanted = group.records.filter(isKeyRecord).flatMap((record) => {
@@ -346,7 +347,7 @@ export class Model {
     const upTo = floor + this.random.below(Math.max(1, this.clock + 1 - floor));
     const snapshot = this.data.snapshot();
     const countMax = 1 + this.random.below(6);
-    const found = await this.run(this.data.versionsOf(snapshot, record, { upTo, countMax }));
+    const found = await this.run(readVersions(snapshot, record, { upTo, countMax }));
     snapshot.release();
     const moments = new Map<Timestamp, string | null>();
     for (const { changes } of group.entries) {
@@ -356,9 +357,9 @@ export class Model {
       }
     }
     const all = [...moments].reverse();
-    const shown = found.map(({ timestamp, payload }) => [
+    const shown = found.map(({ timestamp, isDeletion, payload }) => [
       timestamp,
-      payload === null ? null : Buffer.from(payload).toString(),
+      isDeletion ? null : Buffer.from(payload).toString(),
     ]);
     assert.deepEqual(shown, all.slice(0, shown.length));
     assert.ok(shown.length <= countMax);
@@ -374,7 +375,7 @@ export class Model {
     const key = group.keyRecordOf(record);
     const snapshot = this.data.snapshot();
     try {
-      await this.run(this.data.getAt(snapshot, key, at));
+      await this.run(readAt(snapshot, key, at));
       return false;
     } catch (error) {
       if (!(error instanceof HistoryGone)) throw error;

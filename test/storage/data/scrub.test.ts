@@ -11,7 +11,7 @@ import { RecordHashes } from '../../../src/storage/data/scrub.ts';
 import type { DataStore, ScrubbedRange } from '../../../src/storage/data/types.ts';
 import { MemoryDevice } from '../../doubles/memory-store.ts';
 import { SeededRandom } from '../../doubles/seeded-random.ts';
-import { apply, del, key, Node, put, SLOT } from './support.ts';
+import { apply, del, key, Node, put, SLOT, hashRange } from './support.ts';
 
 const RANGE = slotRange(SLOT, SLOT);
 const NAMES = Array.from({ length: 400 }, (_, i) => `key ${i}`);
@@ -26,7 +26,7 @@ async function filled(order: readonly string[], history = false): Promise<{ node
 async function hashOf(data: DataStore): Promise<{ hash: string; count: number }> {
   const snapshot = data.snapshot();
   try {
-    return await data.hashRange(snapshot, slotRange(SLOT, SLOT));
+    return await hashRange(snapshot, slotRange(SLOT, SLOT));
   } finally {
     snapshot.release();
   }

@@ -3,8 +3,9 @@ import { strict as assert } from 'node:assert';
 import type { GroupId, LogIndex, Timestamp } from '../../../src/base/ids.ts';
 import { silentLogger } from '../../../src/base/log.ts';
 import type { DataStoreOptions } from '../../../src/storage/data/options.ts';
-import { encodeRecordKey } from '../../../src/storage/data/keys.ts';
+import { encodeRecordKey, recordKeyLength } from '../../../src/storage/data/keys.ts';
 import { sealRecord } from '../../../src/storage/data/records.ts';
+import { scrubRange } from '../../../src/storage/data/scrub.ts';
 import { openDataStore } from '../../../src/storage/data/state.ts';
 import type {
   AppliedState,
@@ -86,17 +87,26 @@ export async function contents(
   range: RecordRange,
   options: { withVersions?: boolean } = {},
 ): Promise<{ key: string; sealed: string }[]> {
-  const iterator = snapshot.iterate(range, options);
+  const iterator = snapshot.iterate(range);
   const all: { key: string; sealed: string }[] = [];
   for (;;) {
     const records = await iterator.next(10, 1_000);
     if (records.length === 0) break;
     for (const record of records) {
+      if (options.withVersions !== true && recordKeyLength(record.key) !== record.key.length) continue;
       all.push({ key: Buffer.from(record.key).toString('hex'), sealed: Buffer.from(record.sealed).toString('hex') });
     }
   }
   await iterator.close();
   return all;
+}
+
+/** Hash and count of the newest records in a whole range. Rejects with 'DATA_DAMAGED'. */
+export async function hashRange(snapshot: DataSnapshot, range: RecordRange): Promise<{ hash: string; count: number }> {
+  const limits = { bytesMax: Number.POSITIVE_INFINITY, isStopped: () => false };
+  const { hash, count, damage } = await scrubRange(snapshot, range, limits, () => Promise.resolve(null));
+  if (damage !== null) throw damage;
+  return { hash, count };
 }
 
 /** Runs `count` cases with seeds that are printed when a case fails. */

@@ -14,7 +14,7 @@
  * commit; an index by time, which every write would pay for. The price is that each interval reads the records of all
  * keys.
  */
-import { ByteWriter } from '../../../base/bytes.ts';
+import { ByteWriter, equalBytes } from '../../../base/bytes.ts';
 import { msOfTimestamp } from '../../../base/hlc.ts';
 import type { Timestamp } from '../../../base/ids.ts';
 import { encode } from '../../../base/schema.ts';
@@ -25,41 +25,24 @@ import {
   elementRange,
   encodeElementKey,
   encodePageKey,
+  encodeRecordKey,
   keyRange,
   METADATA_SLOT,
 } from '../../../storage/data/keys.ts';
-import type { PastRecord, RecordRange } from '../../../storage/data/types.ts';
-import { VersionScan } from '../../../storage/data/version-scan.ts';
-import { HistoryGone } from '../../../storage/data/versions.ts';
+import type { Version } from '../../../storage/data/mvcc-iterator.ts';
+import type { RecordRange } from '../../../storage/data/types.ts';
 import { type DecodedKey, decodeKeyRecord } from '../../../values/codec.ts';
 import { hasFieldExpired } from '../../../values/collections/field-ttl.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
-import { DATABASE_COUNT, SEQUENCE_NAMESPACE, type Namespace } from '../../../values/value.ts';
-import {
-  CHANGE_CURSOR,
-  type ChangeCursor,
-  changeCursorAt,
-  type ChangeRequest,
-  type Interval,
-} from './change-cursor.ts';
+import { DATABASE_COUNT, type Namespace } from '../../../values/value.ts';
+import { flushedAsOf, flushesIn } from '../past-source.ts';
+import { pageIn, pagesIdOf } from '../subrecords.ts';
+import { type ChangeCursor, type ChangeRequest, CHANGE_CURSOR, type Interval } from './change-cursor.ts';
 import { type Change, encodeChange } from './changes.ts';
-import { elementOf, headOf, isInBackup, pieceOf } from './contents.ts';
+import { elementOf, headOf, pieceOf } from './contents.ts';
 import type { BackupPage } from './cursor.ts';
-import { type Content, type EntryName, encodeContent, writeEntry } from './entries.ts';
-import { type BackupSource, mustServe, namespacesAt } from './walk.ts';
-import { flushedBefore, flushesOf } from '../partition-state.ts';
-import { keysEnd, pageIn, pagesIdOf, recordKeyOf, slotEnd, slotStart } from '../record-reader.ts';
-
-/** Limits of a page: the records and versions that it reads, the bytes that it reads, and the bytes that it writes. */
-const RECORDS_PER_PAGE = 8_000;
-const READ_BYTES_PER_PAGE = 4 * 1024 * 1024;
-const BYTES_PER_PAGE = 512 * 1024;
-const GONE = new Uint8Array(0);
-
-/** A version of a key's record; `decoded` is null for a deletion. */
-interface Version extends PastRecord {
-  readonly decoded: DecodedKey | null;
-}
+import { type Content, type EntryName, encodeContent } from './entries.ts';
+import { type BackupSource, nameOf, namespacesAt, PageWriter, startOf } from './page-writer.ts';
 
 interface Run extends Interval {
   /** Its oldest version in the interval. */
@@ -75,25 +58,25 @@ const NO_REST: Rest = { headAt: 0, runEnd: 0, subkeyAt: 0, subkey: '' };
 
 /** Rejects with HistoryGone, or with ReplyError if the cursor lies in another partition. */
 export async function readChangePage(source: BackupSource, request: ChangeRequest): Promise<BackupPage> {
-  mustServe(source, { at: request.after, cursor: request.cursor });
-  const walk = new ChangeWalk(source, request);
+  const page = new PageWriter(source, request.cursor, request.after);
+  const walk = new ChangeWalk(source, page, request);
   walk.namespaces();
   const next = await walk.keys(request.cursor);
-  return { next: next.slot > METADATA_SLOT ? null : encode(CHANGE_CURSOR, next), entries: walk.entries.finish() };
+  return { next: next.slot > METADATA_SLOT ? null : encode(CHANGE_CURSOR, next), entries: page.entries.finish() };
 }
 
 class ChangeWalk {
-  readonly entries = new ByteWriter();
   readonly #content = new ByteWriter();
   readonly #change = new ByteWriter();
-  readonly #walked = { records: 0, bytes: 0 };
   readonly #source: BackupSource;
+  readonly #page: PageWriter;
   readonly #interval: Interval;
   /** The namespace that each database had at the start of the interval, and after each swap within it. */
   readonly #numberings: readonly { readonly since: Timestamp; readonly namespaces: readonly Namespace[] }[];
 
-  constructor(source: BackupSource, { after, upTo }: Interval) {
+  constructor(source: BackupSource, page: PageWriter, { after, upTo }: Interval) {
     this.#source = source;
+    this.#page = page;
     this.#interval = { after, upTo };
     const { databases } = source.state;
     const swaps = databases.swaps.map(({ timestamp }) => timestamp).filter((at) => at > after && at <= upTo);
@@ -107,10 +90,8 @@ class ChangeWalk {
     const lastSlot = slots.last;
     for (let namespace = 0; namespace < DATABASE_COUNT; namespace++) {
       const name = { slot: slots.first, namespace, key: '', subkey: '' };
-      const { from, timestamps } = flushesOf(state, namespace);
-      if (after < from) throw new HistoryGone(after, from);
-      for (const timestamp of timestamps)
-        if (timestamp > after && timestamp <= upTo) this.#add(name, { kind: 'flush', timestamp, lastSlot });
+      for (const timestamp of flushesIn(state, namespace, after, upTo))
+        this.#add(name, { kind: 'flush', timestamp, lastSlot });
       for (const { since: timestamp, namespaces } of this.#numberings.slice(1))
         this.#add(name, { kind: 'swap', timestamp, lastSlot, database: namespaces.indexOf(namespace) });
     }
@@ -118,78 +99,58 @@ class ChangeWalk {
 
   /** Adds the changes of keys until the page is full. Returns where to continue. */
   async keys(cursor: ChangeCursor): Promise<ChangeCursor> {
-    const { snapshot, slots } = this.#source;
-    const fresh = { ...NO_REST, headAt: this.#interval.upTo };
-    const scan = new VersionScan(snapshot, { start: startOf(cursor), end: keysEnd(slots.last) }, this.#walked);
-    try {
-      for (let recordKey = await scan.nextRecord(); recordKey !== null; recordKey = await scan.nextRecord()) {
-        const { slot, namespace, key, kind } = decodeRecordKey(recordKey);
-        if (namespace > SEQUENCE_NAMESPACE) {
-          if (this.#isFull) return changeCursorAt(slot + 1);
-          scan.skipTo(slotEnd(slot));
-          continue;
-        }
-        const name = { slot, namespace, key, subkey: '' };
-        const { after } = cursor;
-        const isResumed = slot === cursor.slot && namespace === after?.namespace && key === after.key;
-        const from = isResumed ? { ...cursor, subkey: after.subkey } : fresh;
-        const rest = kind === 'key' && isInBackup(name) ? await this.#key(scan, name, from) : NO_REST;
-        if (rest !== NO_REST || this.#isFull) return { ...rest, slot, after: { namespace, key, subkey: rest.subkey } };
-        if (kind !== 'key') scan.skipTo(keyRange(slot, namespace, key).end);
-      }
-      return changeCursorAt(slots.last + 1);
-    } finally {
-      await scan.close();
-    }
-  }
-
-  get #isFull(): boolean {
-    const { records, bytes } = this.#walked;
-    return records >= RECORDS_PER_PAGE || bytes >= READ_BYTES_PER_PAGE || this.entries.length >= BYTES_PER_PAGE;
-  }
-
-  async #key(scan: VersionScan, name: EntryName, from: Rest): Promise<Rest> {
     const { after, upTo } = this.#interval;
-    // The timestamps come from a client's cursor.
-    const youngest = await scan.versionAt(Math.max(after, Math.min(from.headAt, upTo)));
-    if (youngest === null || youngest.timestamp <= after) return NO_REST;
-    let runEnd = Math.min(from.runEnd, upTo);
-    for (let version = opened(youngest), parts = from; ; parts = NO_REST) {
-      const { timestamp, decoded } = version;
-      const older = await scan.versionAt(timestamp - 1);
-      const before = older === null ? null : opened(older);
-      const isBegun = before === null || !this.#isOneRun(name.namespace, { before, version });
-      const isOldest = before === null || before.timestamp <= after;
-      this.#addHead(name, version, isBegun);
-      if (runEnd === 0) runEnd = timestamp;
-      if (decoded !== null && positionOf(decoded) !== null && (isBegun || isOldest)) {
-        const run = { decoded, isBegun, after: isBegun ? timestamp : after, upTo: runEnd };
-        const rest = await this.#subrecords(name, run, parts);
-        if (rest !== null) return { ...rest, headAt: timestamp, runEnd };
+    const start = startOf(cursor, cursor.headAt !== 0);
+    const iterator = this.#page.iterateKeys(start, { after, at: upTo, resumeAt: cursor.headAt });
+    let rest: Rest | null = null;
+    for await (const versions of iterator) {
+      for (const version of versions) {
+        if (version.timestamp <= after) continue;
+        rest ??= equalBytes(version.key, start) ? { ...cursor, subkey: cursor.after?.subkey ?? '' } : NO_REST;
+        const name = nameOf(version.key);
+        rest = await this.#version(name, version, rest);
+        const { subkey } = rest;
+        if (subkey !== '' || this.#page.isFull) return { ...rest, slot: name.slot, after: { ...name, subkey } };
       }
-      if (isOldest) return NO_REST;
-      if (isBegun) runEnd = 0;
-      if (this.#isFull) return { ...NO_REST, headAt: before.timestamp, runEnd };
-      version = before;
     }
+    return { ...NO_REST, ...this.#page.cursorAfter(iterator) };
   }
 
-  #isOneRun(
-    namespace: Namespace,
-    { before, version }: { readonly before: Version; readonly version: Version },
-  ): boolean {
-    if (before.decoded === null || version.decoded === null) return false;
-    const position = positionOf(version.decoded);
-    if (position === null || position !== positionOf(before.decoded)) return false;
-    // `namespaces` has made sure that the flushes of the interval are known.
-    const isFlushed = before.timestamp <= (flushedBefore(this.#source.state, namespace, version.timestamp) ?? 0);
-    return !isFlushed && !hasFieldExpired(before.decoded.expiresAtMs, msOfTimestamp(version.timestamp));
+  /** Adds one version of a key, and the subrecords of its run if it is the oldest. Returns what is left of the key. */
+  async #version(name: EntryName, version: Version, from: Rest): Promise<Rest> {
+    const { after, upTo } = this.#interval;
+    const { timestamp, replaced } = version;
+    const decoded = version.isDeletion ? null : decodeKeyRecord(version.payload);
+    const position = decoded === null ? null : positionOf(decoded);
+    const isBegun = position === null || !this.#continuesRun(name.namespace, version, position);
+    const isOldest = replaced === null || replaced.timestamp <= after;
+    // The end of the run may come from a client's cursor.
+    const runEnd = from.runEnd === 0 ? timestamp : Math.min(from.runEnd, upTo);
+    this.#addHead(name, version, { decoded, begun: isBegun ? timestamp : 0 });
+    if (decoded !== null && position !== null && (isBegun || isOldest)) {
+      const run = { decoded, isBegun, after: isBegun ? timestamp : after, upTo: runEnd };
+      const rest = await this.#subrecords(name, run, from);
+      if (rest !== null) return { ...rest, headAt: timestamp, runEnd };
+    }
+    return isOldest ? NO_REST : { ...NO_REST, headAt: replaced.timestamp, runEnd: isBegun ? 0 : runEnd };
   }
 
-  #addHead(name: EntryName, { timestamp, payload, decoded }: Version, isBegun: boolean): void {
-    const begun = isBegun ? timestamp : 0;
+  #continuesRun(namespace: Namespace, { timestamp, replaced }: Version, position: string): boolean {
+    if (replaced === null || replaced.isDeletion) return false;
+    const before = decodeKeyRecord(replaced.payload);
+    const isFlushed = replaced.timestamp <= flushedAsOf(this.#source.state, namespace, timestamp);
+    const hasExpired = hasFieldExpired(before.expiresAtMs, msOfTimestamp(timestamp));
+    return position === positionOf(before) && !isFlushed && !hasExpired;
+  }
+
+  /** `decoded` is null for a deletion. */
+  #addHead(
+    name: EntryName,
+    { timestamp, payload }: Version,
+    { decoded, begun }: { readonly decoded: DecodedKey | null; readonly begun: Timestamp },
+  ): void {
     if (decoded === null || (decoded.type !== 'string' && decoded.value === undefined)) {
-      this.#add(name, { kind: decoded === null ? 'entry' : 'paged', timestamp, begun, body: payload ?? GONE });
+      this.#add(name, { kind: decoded === null ? 'entry' : 'paged', timestamp, begun, body: payload });
       return;
     }
     const number =
@@ -200,28 +161,21 @@ class ChangeWalk {
 
   /** Adds the changes of the subrecords within a run. Returns null if that was all. */
   async #subrecords(head: EntryName, run: Run, from: Rest): Promise<Pick<Rest, 'subkey' | 'subkeyAt'> | null> {
-    const scan = new VersionScan(this.#source.snapshot, partsFrom(head, run.decoded, from), this.#walked);
-    try {
-      for (let recordKey = await scan.nextRecord(); recordKey !== null; recordKey = await scan.nextRecord()) {
-        const { kind, page, element } = decodeRecordKey(recordKey);
-        const subkey = kind === 'page' ? u32Text(page) : element;
-        let subkeyAt = subkey === from.subkey ? Math.max(run.after, Math.min(from.subkeyAt, run.upTo)) : run.upTo;
-        do {
-          const version = await scan.versionAt(subkeyAt);
-          if (version !== null) this.#addPart({ ...head, subkey }, run, version);
-          subkeyAt = version !== null && version.timestamp > run.after ? version.timestamp - 1 : 0;
-          if (this.#isFull) return { subkey, subkeyAt };
-        } while (subkeyAt !== 0);
+    const range = partsFrom(head, run.decoded, from);
+    const iterator = this.#page.iterate({ range, after: run.after, at: run.upTo, resumeAt: from.subkeyAt });
+    for await (const versions of iterator) {
+      for (const version of versions) {
+        const subkey = subkeyOf(version.key);
+        this.#addPart({ ...head, subkey }, run, version);
+        if (this.#page.isFull) return { subkey, subkeyAt: version.timestamp > run.after ? version.timestamp - 1 : 0 };
       }
-      return null;
-    } finally {
-      await scan.close();
     }
+    return iterator.cursor === null ? null : { subkey: subkeyOf(iterator.cursor.last), subkeyAt: 0 };
   }
 
-  #addPart(name: EntryName, { decoded, isBegun, after }: Run, { timestamp, payload }: PastRecord): void {
-    if (timestamp <= after && (!isBegun || payload === null || isLeftOver(name.subkey, decoded))) return;
-    const body = payload === null ? GONE : encodeContent(this.#partOf(name.subkey, decoded, payload), this.#content);
+  #addPart(name: EntryName, { decoded, isBegun, after }: Run, { timestamp, isDeletion, payload }: Version): void {
+    if (timestamp <= after && (!isBegun || isLeftOver(name.subkey, decoded))) return;
+    const body = isDeletion ? payload : encodeContent(this.#partOf(name.subkey, decoded, payload), this.#content);
     this.#add(name, { kind: 'entry', timestamp: Math.max(timestamp, after), begun: 0, body });
   }
 
@@ -231,13 +185,14 @@ class ChangeWalk {
     return elementOf(value.nameOf(subkey), payload, this.#source.wallAheadMs);
   }
 
-  #add({ slot, namespace, key, subkey }: EntryName, change: Change): void {
-    writeEntry(this.entries, { slot, namespace, key, subkey, body: encodeChange(change, this.#change) });
+  #add(name: EntryName, change: Change): void {
+    this.#page.add(name, encodeChange(change, this.#change));
   }
 }
 
-function opened({ timestamp, payload }: PastRecord): Version {
-  return { timestamp, payload, decoded: payload === null ? null : decodeKeyRecord(payload) };
+function subkeyOf(recordKey: Uint8Array): string {
+  const { kind, page, element } = decodeRecordKey(recordKey);
+  return kind === 'page' ? u32Text(page) : element;
 }
 
 /** The id under which the subrecords are stored, '' if they are stored under the key, and null if there are none. */
@@ -254,15 +209,10 @@ function isLeftOver(subkey: string, { value, firstPage, pageCount }: DecodedKey)
 /** The subrecords that are still to be read. */
 function partsFrom({ slot, namespace, key }: EntryName, decoded: DecodedKey, { subkey, subkeyAt }: Rest): RecordRange {
   const id = positionOf(decoded) ?? '';
-  const head = recordKeyOf(slot, namespace, key);
+  const head = encodeRecordKey(slot, namespace, key);
   const { end } = id === '' ? keyRange(slot, namespace, key) : elementRange(slot, id);
   // Under an id, the element without a name only records which key owns the others.
   if (subkey === '') return { start: afterRecord(id === '' ? head : encodeElementKey(slot, id, '')), end };
   const recordKey = id === '' ? encodePageKey(head, u32At(subkey, 0)) : encodeElementKey(slot, id, subkey);
   return { start: subkeyAt === 0 ? afterRecord(recordKey) : recordKey, end };
-}
-
-function startOf({ slot, after, headAt }: ChangeCursor): Uint8Array {
-  if (after === null) return slotStart(slot);
-  return headAt === 0 ? keyRange(slot, after.namespace, after.key).end : recordKeyOf(slot, after.namespace, after.key);
 }

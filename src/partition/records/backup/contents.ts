@@ -9,7 +9,7 @@ import { LargeCollection } from '../../../values/collections/large.ts';
 import { ZERO_PAGE } from '../../../values/string.ts';
 import type { EntryName, Head, Subrecord } from './entries.ts';
 import { shiftedTime, shiftedValue } from './times.ts';
-import { elementPayload } from '../record-reader.ts';
+import { elementPayload } from '../subrecords.ts';
 
 /** The metadata besides scripts that a backup takes. Members and holds belong to one cluster. */
 const SHARED_TEXTS = /^(users|functions)(\/|$)/;

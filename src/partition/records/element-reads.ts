@@ -1,0 +1,121 @@
+/**
+ * Loads elements of a large collection from LevelDB into its object in memory.
+ *
+ * Each function reads the elements as they are in the tick of the call; those in memory stay as they are. It ends early
+ * once `isOver` says that no request needs them any more.
+ */
+import { mustExist } from '../../base/assert.ts';
+import type { Slot } from '../../base/ids.ts';
+import type { ElementPage } from '../../commands/framework/view.ts';
+import { afterRecord, elementNameOf, elementRange, encodeElementKey } from '../../storage/data/keys.ts';
+import { MvccIterator, type Query, type Version } from '../../storage/data/mvcc-iterator.ts';
+import type { RecordRange, RecordSource } from '../../storage/data/types.ts';
+import { ORDER_END } from '../../values/collections/element-table.ts';
+import { type LargeCollection, orderOfStored, storedOrder } from '../../values/collections/large.ts';
+import { NAMES_END, type NameRange, type WantedRange } from '../../values/collections/name-ranges.ts';
+import { FIRST_ORDER_KEY, type ReadOrderKeys } from '../../values/collections/order-counts.ts';
+import { mayOrderPart, memberAt, partialOrderOf } from '../../values/collections/stored-order.ts';
+import { elementPayload } from './subrecords.ts';
+
+/** Bytes that end the name of an element in its record key. */
+const NAME_END_BYTES = 2;
+
+export interface ElementSource {
+  readonly data: RecordSource;
+  /** The slot of the collection's key. */
+  readonly slot: Slot;
+  readonly isOver: () => boolean;
+}
+
+/** Loads all elements, or those of a page. */
+export function readElements(
+  source: ElementSource,
+  collection: LargeCollection,
+  page: ElementPage | null,
+): Promise<void> {
+  const { cursor, count } = page ?? { cursor: 0, count: Number.POSITIVE_INFINITY };
+  const all = elementRange(source.slot, collection.id);
+  const start = page === null ? all.start : encodeElementKey(source.slot, collection.id, storedOrder(cursor));
+  let readCount = 0;
+  return read(source, { range: { start, end: all.end }, expectedCount: count + 1 }, (elements) => {
+    // A page ends before the order of its last element, since others may have the same one.
+    let end = elements.length === 0 ? ORDER_END : cursor;
+    for (const { key, payload } of elements) {
+      const element = elementNameOf(key);
+      if (element === '') continue;
+      collection.admit(collection.nameOf(element), elementPayload(payload));
+      if (page !== null) end = orderOfStored(element);
+    }
+    if (page !== null) collection.completeRange({ start: cursor, end });
+    readCount += elements.length;
+    return readCount >= count && end > cursor;
+  });
+}
+
+/** Loads a range of names, of a type that is sorted by name. */
+export function readRange(source: ElementSource, collection: LargeCollection, wanted: WantedRange): Promise<void> {
+  return read(source, queryOf(source.slot, collection.id, wanted), (elements) => {
+    for (const { key, payload } of elements) collection.admit(elementNameOf(key), elementPayload(payload));
+    collection.completeNames(rangeRead(wanted, elements));
+    return collection.holds(wanted);
+  });
+}
+
+/** Loads the members of a sorted set in a range of its stored order. */
+export function readMembers(source: ElementSource, zset: LargeCollection, wanted: WantedRange): Promise<void> {
+  const { id } = mustExist(zset.storedOrder, 'the order is stored');
+  return read(source, queryOf(source.slot, id, wanted), (elements) => {
+    for (const { key, payload } of elements) zset.admit(memberAt(elementNameOf(key)), elementPayload(payload));
+    // All members are being loaded, or have been.
+    if (!mayOrderPart(zset)) return true;
+    const order = partialOrderOf(zset);
+    order.complete(rangeRead(wanted, elements));
+    return order.holds(wanted);
+  });
+}
+
+/** Reports all names under an id in order, and finally an empty list. */
+export function readNames(source: ElementSource, id: string, take: (names: ReadOrderKeys) => void): Promise<void> {
+  const range = elementsBetween(source.slot, id, { from: FIRST_ORDER_KEY, to: NAMES_END });
+  return read(source, { range, keysOnly: true }, (elements) => {
+    take({ length: elements.length, at: (index) => elementNameOf((elements[index] as Version).key) });
+    return false;
+  });
+}
+
+/** Passes each page to `take` until that returns true. An empty page is the end of the range. */
+async function read(
+  { data, isOver }: ElementSource,
+  query: Query,
+  take: (elements: readonly Version[]) => boolean,
+): Promise<void> {
+  for await (const page of new MvccIterator(data, { ...query, isOneView: true })) if (isOver() || take(page)) return;
+  if (!isOver()) take([]);
+}
+
+function queryOf(slot: Slot, id: string, wanted: WantedRange): Query {
+  return {
+    range: elementsBetween(slot, id, wanted),
+    isReverse: wanted.isReverse === true,
+    expectedCount: wanted.count,
+  };
+}
+
+/** The part of the wanted range that has been read after these elements. */
+function rangeRead({ from, to, isReverse = false }: WantedRange, elements: readonly Version[]): NameRange {
+  const last = elements.at(-1);
+  if (last === undefined) return { from, to };
+  return isReverse ? { from: elementNameOf(last.key), to } : { from, to: elementNameOf(last.key) };
+}
+
+/** The records of the elements in a range of names. */
+function elementsBetween(slot: Slot, id: string, { from, to }: NameRange): RecordRange {
+  const end = to.endsWith(NAMES_END) ? behind(slot, id, to) : afterRecord(encodeElementKey(slot, id, to));
+  return { start: from.endsWith(NAMES_END) ? behind(slot, id, from) : encodeElementKey(slot, id, from), end };
+}
+
+/** The record key after all names that begin with the prefix before NAMES_END. */
+function behind(slot: Slot, id: string, name: string): Uint8Array {
+  const first = encodeElementKey(slot, id, name.slice(0, -NAMES_END.length));
+  return afterRecord(first.subarray(0, first.length - NAME_END_BYTES));
+}
