@@ -34,7 +34,7 @@ export interface DiskReliefHost {
 export class DiskRelief {
   readonly #host: DiskReliefHost;
   readonly #handedOverMs = new Map<GroupId, number>();
-  /** By critical node and group: the largest size of the partition since the last snapshot to that node. */
+  /** By node below its reserve and group: the largest size of the partition since the last snapshot to that node. */
   readonly #largestBytes = new Map<NodeId, Map<GroupId, number>>();
   readonly #sizing = new SingleBackgroundTask();
 
@@ -47,10 +47,10 @@ export class DiskRelief {
     disks.tell();
     if (disks.own.level === 'ok') this.#handedOverMs.clear();
     else for (const replica of replicas.values()) this.#maybeHandOver(replica);
-    for (const node of this.#largestBytes.keys())
-      if (disks.reports.get(node)?.level !== 'critical') this.#largestBytes.delete(node);
-    const critical = [...disks.reports].filter(([, { level }]) => level === 'critical').map(([node]) => node);
-    if (critical.length > 0) this.#sizing.run(() => this.#sendShrunk(critical));
+    for (const node of this.#largestBytes.keys()) if (disks.hasSpace(node)) this.#largestBytes.delete(node);
+    // Not only critical nodes: one that has refused a snapshot deletes its files, and may then be merely low.
+    const short = [...disks.reports.keys()].filter((node) => !disks.hasSpace(node));
+    if (short.length > 0) this.#sizing.run(() => this.#sendShrunk(short));
   }
 
   #maybeHandOver(replica: Replica): void {
