@@ -1,0 +1,111 @@
+/** The state of the cluster as one node reports it, for CLUSTER, INFO and metrics. Part of api.ts. */
+import type { GroupId, LogIndex, NodeId, Slot, Term, Timestamp } from '../base/ids.ts';
+import type { NodeState } from './topology.ts';
+
+export interface NodeDescription {
+  readonly id: NodeId;
+  readonly name: string;
+  /** 40 hex digits, as CLUSTER MYID and NODES show. */
+  readonly hexId: string;
+  /** As announced by `cluster-announce-ip`, else the address at which the other nodes reach it. */
+  readonly clientHost: string;
+  readonly clientPort: number;
+  /** For clients that speak TLS; absent or 0 = none. */
+  readonly clientTlsPort?: number;
+  /** `cluster-announce-hostname`; empty if there is none. */
+  readonly clientHostname: string;
+  /** True if `clientHost` was announced, and is therefore valid for all clients. */
+  readonly isAnnounced: boolean;
+  readonly clusterPort: number;
+  readonly isSelf: boolean;
+  readonly isConnected: boolean;
+  /** draining: it is to be drained, and still has replicas. */
+  readonly state: NodeState | 'draining';
+  /** Empty if it has none. */
+  readonly zone: string;
+  /** The newest version of the cluster that its build knows; 0 if it is not connected. */
+  readonly newestVersion: number;
+}
+
+export interface PartitionDescription {
+  readonly id: GroupId;
+  /** Inclusive. */
+  readonly firstSlot: Slot;
+  readonly lastSlot: Slot;
+  readonly replicas: readonly NodeId[];
+  /** 0 = none known. */
+  readonly leader: NodeId;
+  readonly term: Term;
+}
+
+/** The state of a replica on this node, for INFO and metrics. */
+export interface ReplicaStatus {
+  readonly group: GroupId;
+  readonly role: 'leader' | 'follower' | 'candidate' | 'learner';
+  readonly leader: NodeId;
+  readonly term: Term;
+  readonly commitIndex: LogIndex;
+  readonly appliedIndex: LogIndex;
+  readonly lastIndex: LogIndex;
+  readonly logBytes: number;
+  readonly residentKeys: number;
+  /** By database; the count of a missing one is 0. */
+  readonly residentKeyCounts: readonly number[];
+  readonly residentBytes: number;
+  /** The data is damaged and must be rebuilt. */
+  readonly isQuarantined: boolean;
+  /** By how much the wall clock of this machine is ahead of the partition's time, in ms. */
+  readonly wallAheadMs: number;
+}
+
+/** The disk of this node; all sizes are 0 if its file system reports none. */
+export interface DiskStatus {
+  /** Anything but `ok` is below the reserve. */
+  readonly level: 'ok' | 'low' | 'critical';
+  readonly totalBytes: number;
+  readonly freeBytes: number;
+  readonly reserveBytes: number;
+  readonly ballastBytes: number;
+}
+
+/** The ephemeral class, as this node knows it. */
+export interface EphemeralStatus {
+  /** Incremented each time the class restarts empty; 0 = it was never used. */
+  readonly generation: number;
+  /** Empty while the class does not run. */
+  readonly voters: readonly NodeId[];
+  /** 0 = none known. */
+  readonly leader: NodeId;
+  /** Memory of the replica on this node. */
+  readonly usedBytes: number;
+  /** This node has started, and waits for its copy. False after a minute if there is no leader that could send one. */
+  readonly isRestoring: boolean;
+}
+
+/** Counters of the comparisons (cluster/scrub/scrub.ts) that this node has led since its start. */
+export interface ScrubReport {
+  /** Partitions that were compared from end to end. */
+  readonly rounds: number;
+  readonly ranges: number;
+  readonly records: number;
+  /** Ranges for which some replica had no result. */
+  readonly incompleteRanges: number;
+  /** Ranges in which replicas differed. */
+  readonly mismatches: number;
+  /** Mismatched ranges in which no majority agreed. */
+  readonly undecided: number;
+  /** Replicas that were told to rebuild themselves. */
+  readonly condemned: number;
+  /** Wall clock at the end of the last round, in ms; 0 = no round has ended. */
+  readonly lastRoundAtMs: number;
+}
+
+/** The past timestamps that one node can read. */
+export interface HistoryReport {
+  /** True if older versions are kept. */
+  readonly isKept: boolean;
+  /** Oldest timestamp as of which all data of the node can be read. */
+  readonly floor: Timestamp;
+  /** Oldest timestamp that the applied holds protect; 0 = there is no hold. */
+  readonly heldFloor: Timestamp;
+}

@@ -1,0 +1,204 @@
+/** The requests that sessions give to the cluster, and the order among those of one session. Part of api.ts. */
+import type { GroupId, LogIndex, NodeId, Timestamp } from '../base/ids.ts';
+import type { DataCommand } from '../commands/framework/spec.ts';
+import { authorNumber } from '../partition/leader/change-authors.ts';
+import type { Protocol, Reply } from '../resp/reply.ts';
+import type { PartitionDescription } from './status.ts';
+
+/** One command to be evaluated at a leader. The buffers belong to the call: the server does not reuse them. */
+export interface Call {
+  readonly command: DataCommand;
+  /** argv[0] is the name as the client wrote it. */
+  readonly argv: readonly Buffer[];
+  readonly database: number;
+}
+
+export interface WatchedKey {
+  readonly database: number;
+  readonly key: Buffer;
+  readonly version: Timestamp;
+}
+
+/**
+ * One piece of work of a session. The cluster calls `complete` exactly once, possibly during `submit`, and in any order
+ * relative to other work; the session puts replies back in request order.
+ */
+export interface Work {
+  readonly call: Call | null;
+  /**
+   * MULTI/EXEC: all or nothing in one step; `call` is null then. The reply is an array, or null if a watched key
+   * changed.
+   */
+  readonly transaction: { readonly calls: readonly Call[]; readonly watched: readonly WatchedKey[] } | null;
+  readonly protocol: Protocol;
+  /** CLIENT NO-TOUCH: reading a key does not count as an access to it. */
+  readonly isNoTouch: boolean;
+  /** The timestamp as of which the session reads; 0 or absent: the present. The work then changes nothing. */
+  readonly asOf?: Timestamp;
+  /**
+   * The partitions that answer a command about all keys, in order of their slots; the client asks other nodes for the
+   * rest. Null or absent: all. Read once, when such a command is submitted.
+   */
+  readonly partitions?: readonly PartitionDescription[] | null;
+  /**
+   * Monotonic ms; past it the answer is an error: TRYAGAIN/CLUSTERDOWN if nothing was applied, else UNCERTAIN. The
+   * session's mark extends it while the work is queued behind earlier requests.
+   */
+  deadlineMs: number;
+  /** Monotonic ms that determines its position in wait queues, if that is earlier than its submission. */
+  readonly sinceMs?: number;
+  /** The work is answered as if its blocking timeout had expired. */
+  readonly isUnblocked?: true;
+  /**
+   * A node's own request to one partition: if a key belongs to another partition, the answer is a wrong-partition
+   * error.
+   */
+  readonly isPart?: true;
+  /**
+   * The session's mark. Work with the same mark is evaluated in order of submission, and the mark stores its last
+   * write.
+   */
+  readonly mark: WriteMark;
+  complete(reply: Reply): void;
+}
+
+/** A command that only reads, in constant time; see Cluster.answerAtOnce. */
+export interface QuickRead extends Call {
+  readonly protocol: Protocol;
+  readonly isNoTouch: boolean;
+  readonly mark: WriteMark;
+}
+
+/** A request that is queued behind earlier ones of its session. */
+export interface QueuedWork {
+  readonly work: Work;
+  /** Runs work across partitions; null for work in one partition, or if that is not known yet. */
+  readonly run: (() => Promise<Reply>) | null;
+  /**
+   * The sort key. A request that was routed to one partition and then turned out to need several keeps its request
+   * counter, so it comes before all requests that have none (Infinity).
+   */
+  readonly count: number;
+}
+
+/**
+ * Keeps the order of a session's requests, and the position of its last acknowledged write. Everything that changes
+ * either calls this class.
+ *
+ * Requests in one partition share a session order, so they are evaluated there in order of submission. A request across
+ * partitions begins when all earlier ones are done; later ones wait here meanwhile.
+ */
+export class WriteMark {
+  #group: GroupId = 0;
+  #index: LogIndex = 0;
+  #sessionOrder = 0;
+  #underWay = 0;
+  /** In order; null unless a request across partitions is running or waits. */
+  #waiting: QueuedWork[] | null = null;
+  #isAcrossUnderWay = false;
+  /** Monotonic ms; waiting requests do not time out before this. */
+  #graceUntilMs = 0;
+
+  /** Partition of the last acknowledged write. */
+  get group(): GroupId {
+    return this.#group;
+  }
+
+  /** Log index of the last acknowledged write; 0 before the first. */
+  get index(): LogIndex {
+    return this.#index;
+  }
+
+  /** A write was acknowledged. */
+  wrote(group: GroupId, index: LogIndex): void {
+    this.#group = group;
+    this.#index = index;
+  }
+
+  /** 0 before the first request in one partition. */
+  get sessionOrder(): number {
+    return this.#sessionOrder;
+  }
+
+  joinSessionOrder(sessionOrder: number): void {
+    this.#sessionOrder = sessionOrder;
+  }
+
+  /** The id that identifies this session as the author of changes (KeyChange.by). `node` is the local node. */
+  authorAt(node: NodeId): number {
+    return authorNumber(node, this.#sessionOrder);
+  }
+
+  /** Number of requests that are running in one partition each. */
+  get underWay(): number {
+    return this.#underWay;
+  }
+
+  /** A request in one partition begins. */
+  begin(): void {
+    this.#underWay++;
+  }
+
+  /** A request in one partition is done. */
+  end(): void {
+    this.#underWay--;
+  }
+
+  /** True if a new request must wait (`waitBehind`) for one across partitions. */
+  get isHeld(): boolean {
+    return this.#waiting !== null;
+  }
+
+  /** True if a request waits and none is running. */
+  get isNextDue(): boolean {
+    return this.#waiting !== null && !this.#isAcrossUnderWay && this.#underWay === 0;
+  }
+
+  /** Adds a request in one partition, or of unknown extent, behind all others. */
+  waitBehind(work: Work): void {
+    this.enqueue({ work, run: null, count: Number.POSITIVE_INFINITY });
+  }
+
+  /** Adds a request at its sorted position. */
+  enqueue(queued: QueuedWork): void {
+    this.#waiting ??= [];
+    const younger = this.#waiting.findIndex(({ count }) => count > queued.count);
+    this.#waiting.splice(younger === -1 ? this.#waiting.length : younger, 0, queued);
+  }
+
+  /** Begins the next request if it is one across partitions; `endAcross` must follow. */
+  beginAcross(): (QueuedWork & { readonly run: () => Promise<Reply> }) | null {
+    const first = this.#waiting?.[0];
+    if (first === undefined || first.run === null) return null;
+    this.#waiting?.shift();
+    this.#isAcrossUnderWay = true;
+    this.#putOff(first.work);
+    return { ...first, run: first.run };
+  }
+
+  /** `graceUntilMs`: monotonic ms before which the requests behind it do not time out. */
+  endAcross(graceUntilMs: number): void {
+    this.#isAcrossUnderWay = false;
+    this.#graceUntilMs = graceUntilMs;
+  }
+
+  #putOff(work: Work): void {
+    if (work.deadlineMs < this.#graceUntilMs) work.deadlineMs = this.#graceUntilMs;
+  }
+
+  /** Returns all waiting requests, in order, for the caller to submit them again. */
+  release(): readonly QueuedWork[] {
+    const waiting = this.#waiting ?? [];
+    this.#waiting = null;
+    for (const { work } of waiting) this.#putOff(work);
+    return waiting;
+  }
+
+  /** Removes waiting work; false if it does not wait. */
+  remove(work: Work): boolean {
+    const at = this.#waiting?.findIndex((queued) => queued.work === work) ?? -1;
+    if (at === -1) return false;
+    this.#waiting?.splice(at, 1);
+    return true;
+  }
+}
