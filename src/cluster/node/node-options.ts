@@ -24,22 +24,26 @@ import type { ScrubSettings } from '../scrub/scrub-rounds.ts';
 import type { BalanceSettings } from '../rebalancing/balancer.ts';
 import type { LiveTopology } from '../topology.ts';
 
-export interface ClusterNodeOptions {
+export interface ClusterNodeOptions extends ClusterSettings {
   readonly platform: Platform;
   readonly topology: LiveTopology;
   /** Further nodes may join: a single node then opens its port for them. */
   readonly mayGrow: boolean;
   readonly identity: Identity;
   readonly version: StartingVersion;
-  readonly secret: string;
   readonly raftLog: RaftLog;
   readonly data: DataStore;
   readonly space: DiskSpace;
-  readonly dataDirectory: string;
   readonly log: Logger;
   readonly listen: { readonly host: string; readonly port: number };
   readonly dataCommands: (scripts: ScriptCatalog, functions: FunctionSource) => readonly DataCommand[];
   readonly budget: MemoryBudget;
+}
+
+/** Functions are called at each use, because their settings can change. */
+export interface ClusterSettings {
+  readonly secret: string;
+  readonly dataDirectory: string;
   readonly readConsistency: 'quorum' | 'lease';
   readonly electionTimeoutMs: number;
   readonly heartbeatMs: number;

@@ -1,0 +1,98 @@
+/** Opens what a node keeps in its data directory. */
+import { KahunaError, messageOf } from '../base/errors.ts';
+import type { Logger } from '../base/log.ts';
+import type { Platform } from '../base/platform.ts';
+import { awaitUpgradedMajority, type BuildCheck } from '../cluster/members/build-check.ts';
+import type { StartingVersion } from '../cluster/members/cluster-version.ts';
+import { newestOf, versionNumbered } from '../cluster/versions.ts';
+import type { Settings } from '../config/live.ts';
+import type { KeyValueStore } from '../storage/data/key-value-store.ts';
+import { storedFormat } from '../storage/data/recovery.ts';
+import { openDataStore } from '../storage/data/state.ts';
+import type { DataStore } from '../storage/data/types.ts';
+import type { Checkpoints } from '../storage/data/wal-holes.ts';
+import { openRaftLog } from '../storage/log/open.ts';
+import type { RaftLog } from '../storage/log/types.ts';
+import { DiskSpace } from '../storage/space/disk-space.ts';
+import { ReclaimingStore } from '../storage/space/reclaiming-store.ts';
+import { listenAddressOf, listening } from './cluster-settings.ts';
+
+export interface StoreOptions {
+  readonly platform: Platform;
+  readonly settings: Settings;
+  readonly log: Logger;
+  /** Opens the ordered store in a directory, after checking its files. */
+  readonly openStore: (
+    directory: string,
+    checkpoints: Checkpoints,
+    writeBufferBytes: number,
+  ) => Promise<{ readonly store: KeyValueStore; readonly isTailTorn: boolean }>;
+}
+
+export async function openDirectory(
+  { platform, settings, log }: StoreOptions,
+  directory: string,
+): Promise<{ readonly lock: { release(): Promise<void> }; readonly space: DiskSpace }> {
+  const { 'log-segment-size': segmentBytes, 'data-write-buffer-size': writeBufferBytes } = settings.values;
+  try {
+    await platform.disk.makeDirectory(directory);
+    const space = new DiskSpace({
+      platform,
+      directory,
+      log,
+      sizes: { segmentBytes, writeBufferBytes },
+      reserveBytes: () => settings.values['disk-reserve'],
+    });
+    return { space, lock: await platform.disk.lock(directory) };
+  } catch (error) {
+    if (error instanceof KahunaError) throw error;
+    throw new KahunaError(
+      'DIRECTORY',
+      `dir: ${directory} cannot be used as data directory: ${messageOf(error)}`,
+      error,
+    );
+  }
+}
+
+export async function openStores(
+  options: StoreOptions,
+  check: BuildCheck,
+  { known, current }: StartingVersion,
+  space: DiskSpace,
+): Promise<{ readonly raftLog: RaftLog; readonly data: DataStore }> {
+  const { platform, log, settings } = options;
+  const { topology } = check;
+  const directory = settings.values.dir;
+  const identity = { clusterId: topology.clusterId, nodeId: topology.self.id };
+  const raftLog = await openRaftLog({
+    disk: platform.disk,
+    directory: `${directory}/log`,
+    identity,
+    process: platform.process,
+    log,
+    random: platform.random,
+    segmentBytes: space.sizes.segmentBytes,
+    nextSegmentBytes: () => space.nextSegmentBytes(),
+  });
+  const dataDirectory = `${directory}/data`;
+  const checkpoints = new Map([...raftLog.recovered].map(([group, { checkpoint }]) => [group, checkpoint]));
+  const { store, isTailTorn } = await options.openStore(dataDirectory, checkpoints, space.sizes.writeBufferBytes);
+  if ((storedFormat(store) ?? Number.POSITIVE_INFINITY) < known[0].dataFormat)
+    await listening(awaitUpgradedMajority(check, listenAddressOf(settings.values, topology)));
+  const data = await openDataStore({
+    formats: { current: versionNumbered(known, current).dataFormat, newest: newestOf(known).dataFormat },
+    store: space.isKnown ? new ReclaimingStore({ store, space, platform, log }) : store,
+    isTailTorn,
+    identity,
+    machineBootId: platform.process.machineBootId,
+    process: platform.process,
+    disk: platform.disk,
+    eventLoop: platform,
+    directory: dataDirectory,
+    log,
+    // The storage class sets the history, because it knows which timestamps are held (partition/replica/history-keeper.ts).
+    history: null,
+    checkpoints,
+  });
+  return { raftLog, data };
+}
