@@ -16,7 +16,7 @@ export const UNCOUNTED_ENTRY_BYTES = 1024 * 1024;
  */
 export const LONG_WRITE_BYTES = 64 * 1024;
 export const LONG_UNCOMMITTED_BYTES = 1_000_000;
-/** Memory for a write of this size and more is prepared before its evaluation, in slices. */
+/** A write of this size and more has its strings staged, or its memory prepared, before its evaluation. */
 export const PREPARED_BYTES_MIN = 4 * 1024 * 1024;
 /**
  * Bytes of staged writes (leader/staged-writes.ts) that may be uncommitted. Other requests' changes wait behind them,

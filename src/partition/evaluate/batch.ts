@@ -18,8 +18,6 @@ import type { Freeze } from '../records/merges.ts';
 import type { HoldState } from '../records/partition-state.ts';
 import { RequestAborted } from './evaluation-interrupts.ts';
 import type { Job } from './job.ts';
-import type { PageSums } from './page-sums.ts';
-import type { WrittenString } from './written-string.ts';
 
 const CHANGES_TOO_LARGE = changesTooLarge(CHANGES_BYTES_MAX);
 const ANSWER_TOO_LARGE = answerTooLarge(ENTRY_BYTES_MAX);
@@ -112,10 +110,6 @@ export class Batch {
   jobs: Job[] = [];
   /** Messages that no answer carries. They are sent when the entry commits. */
   announcements: Announcement[] = [];
-  /** Checksums of pages that the present evaluation may store; null: none were computed. */
-  pageSums: PageSums | null = null;
-  /** Arguments of the present evaluation that are stored already, and not yet the value of a key. */
-  written: readonly WrittenString[] = [];
   readonly #changes = new Scratch(HEAD_BYTES_MAX);
   /** Known checksums of long ranges of the changes, by position; ascending. */
   #sums: { readonly at: number; readonly end: number; readonly sum: number }[] = [];

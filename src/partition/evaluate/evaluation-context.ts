@@ -14,7 +14,7 @@ import type { RecordReader } from '../records/record-reader.ts';
 import type { Batch } from './batch.ts';
 import type { EventDemand } from './event-demand.ts';
 import type { KeyspaceStats } from './keyspace-stats.ts';
-import type { elementRecords } from './record-writer.ts';
+import type { StagedContent } from './staged-content.ts';
 import type { ResidentKey } from './resident.ts';
 
 /** The disks of the replicas, as their leader sees them (replica/replica-disk.ts). */
@@ -99,12 +99,8 @@ export interface EvaluationContext {
     /** True if the elements of this collection were staged, and no key owns it yet. */
     keeps(id: string): boolean;
     /** See leader/staged-writes.ts. */
-    write(content: {
-      readonly slot: Slot;
-      readonly next: ReturnType<typeof elementRecords>;
-      readonly isWanted: () => boolean;
-    }): Promise<string | null>;
-    release(slot: Slot, id: string): void;
+    writeInBackground(holder: object, content: StagedContent, done: () => void): void;
+    release(holder: object): void;
   };
   readonly orders: {
     /** A command needs the order of a sorted set that is not stored. */

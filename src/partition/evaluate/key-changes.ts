@@ -34,6 +34,7 @@ import {
   putKeyRecords,
 } from './record-writer.ts';
 import type { ResidentKey, ResidentTable } from './resident.ts';
+import type { StagedString } from './staged-content.ts';
 import type { Namespaces } from './namespaces.ts';
 import { UndoLog, UndoMark, type UndoRecord } from './undo-log.ts';
 
@@ -70,6 +71,8 @@ export class KeyChanges {
   isDecided = false;
   /** True if a swap has changed the meaning of database numbers. */
   hasSwapped = false;
+  /** Arguments of the present evaluation that are staged, and not yet the value of a key. */
+  stagedStrings: readonly StagedString[] = [];
   readonly #context: EvaluationContext;
   readonly #host: EvaluationHost;
   readonly #batch: Batch;
@@ -223,11 +226,11 @@ export class KeyChanges {
   #placed(resident: ResidentKey, value: PagedString): PagedString {
     // Old pages that are stored under the key are deleted with the versions that they belong to.
     if (this.#host.data.trimsVersions) return value.under('');
-    const { written } = this.#batch;
-    const found = written.find((one) => one.slot === this.#host.slotOf(resident.key) && one.isPagesOf(value));
+    const slot = this.#host.slotOf(resident.key);
+    const found = this.stagedStrings.find((one) => one.slot === slot && one.isPagesOf(value));
     if (found === undefined) return value.under(pagesIdOf(resident.value));
     // An id belongs to one key: a copy within the same evaluation has pages of its own.
-    this.#batch.written = written.filter((one) => one !== found);
+    this.stagedStrings = this.stagedStrings.filter((one) => one !== found);
     return value.under(found.id);
   }
 

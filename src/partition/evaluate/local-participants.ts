@@ -9,6 +9,7 @@
  * Hot path (bench: compat/bench, GET and SET), where there are no locks.
  */
 import type { Slot, Term, Timestamp } from '../../base/ids.ts';
+import { newCollectionId } from '../../values/collections/large.ts';
 import type { Namespace } from '../../values/value.ts';
 import { PRIORITY_LEASE_MS } from '../limits.ts';
 import {
@@ -28,7 +29,7 @@ import type { Intent } from '../records/transaction-messages.ts';
 import type { CommitClock } from './commit-clock.ts';
 import type { EvaluationContext } from './evaluation-context.ts';
 import { type Suspend, untilReleased, WrongPartition } from './evaluation-interrupts.ts';
-import { elementRecords } from './record-writer.ts';
+import { stagedElements } from './staged-content.ts';
 import type { ResidentKey, ResidentTable } from './resident.ts';
 
 export class LocalParticipants {
@@ -237,27 +238,17 @@ export class LocalParticipants {
   /** Writes the elements of a staged value to the log, which gives it an id. */
   stage(participant: Participant, { key, collection }: StagedValue): void {
     const { staged, host } = this.#context;
-    const slot = host.slotOf(key);
-    const isWanted = (): boolean => this.locks.participant(participant.id) === participant;
-    staged.write({ slot, next: elementRecords(collection), isWanted }).then(
-      (id) => {
-        if (id === null) return;
-        if (isWanted()) collection.id = id;
-        else staged.release(slot, id);
-      },
-      (error: unknown) => {
-        host.reader.fail(error);
-      },
-    );
+    const id = newCollectionId(host.random);
+    staged.writeInBackground(participant, stagedElements(host.slotOf(key), id, collection), () => {
+      collection.id = id;
+    });
   }
 
   /** Releases the locks of the participant. Must be the last action of an evaluation. */
   close(participant: Participant): void {
-    const { stagedValue } = participant;
-    participant.stagedValue = null;
     // If the key now owns the collection, the sweeper leaves it alone.
-    if (stagedValue !== null && stagedValue.collection.id !== '')
-      this.#context.staged.release(this.#context.host.slotOf(stagedValue.key), stagedValue.collection.id);
+    if (participant.stagedValue !== null) this.#context.staged.release(participant);
+    participant.stagedValue = null;
     for (const lock of this.locks.close(participant)) {
       const resident = this.#residents.get(lock.namespace, lock.key);
       if (resident !== undefined) resident.lock = lock.isHeld ? lock : null;

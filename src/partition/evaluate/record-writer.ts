@@ -21,7 +21,6 @@ import {
 import { markHistoryStart, SEAL_BYTES } from '../../storage/data/records.ts';
 import { changedPages, encodedSize, encodeKeyRecordInto, type PageChange } from '../../values/codec.ts';
 import { fieldExpiryOf, storedPayload } from '../../values/collections/field-ttl.ts';
-import type { LargeCollection } from '../../values/collections/large.ts';
 import { orderKeyOf } from '../../values/collections/stored-order.ts';
 import { PAGE_BYTES, pagesIdOf } from '../../values/string.ts';
 import type { Namespace, Value } from '../../values/value.ts';
@@ -110,21 +109,6 @@ export function putElementRecord(batch: Batch, target: ElementTarget, held: stri
   putU32(buffer, sealAt, crc32Between(buffer, sealAt + 4, end, crc32Between(buffer, offset, sealAt)));
 }
 
-/** Writes the records of the elements one by one, and returns false when there are no more. */
-export function elementRecords(
-  collection: LargeCollection,
-): (batch: Batch, target: Pick<ElementTarget, 'slot' | 'id' | 'timestamp'>) => boolean {
-  const entries = collection.entries();
-  return (batch, { slot, id, timestamp }) => {
-    const entry = entries.next();
-    if (entry.done === true) return false;
-    const [name, payload] = entry.value;
-    const storedName = collection.storedName(name);
-    putElementRecord(batch, { slot, id, storedName, timestamp, isReplaced: false }, payload);
-    return true;
-  };
-}
-
 /** A member of a sorted set with a stored order, whose payload changes; undefined: it is absent. */
 export interface MovedMember {
   readonly name: string;
@@ -164,9 +148,10 @@ export function deleteRecord(batch: Batch, key: Uint8Array, timestamp: Timestamp
 export function putPageRecord(
   batch: Batch,
   { slot, id, timestamp }: { readonly slot: Slot; readonly id: string; readonly timestamp: Timestamp },
-  { index, payload, replaces }: { readonly index: number; readonly payload: Uint8Array; readonly replaces: Timestamp },
+  index: number,
+  payload: Uint8Array,
 ): void {
-  putPage(batch, { key: encodeElementKey(slot, id, u32Text(index)), hasFlags: true, timestamp, replaces }, payload);
+  putPage(batch, { key: encodeElementKey(slot, id, u32Text(index)), hasFlags: true, timestamp, replaces: 0 }, payload);
 }
 
 interface PageTarget {
@@ -187,7 +172,7 @@ function putPage(batch: Batch, { key, hasFlags, timestamp, replaces }: PageTarge
   if (hasFlags) buffer[start - 1] = 0;
   buffer.set(payload, start);
   const headSum = crc32(buffer.subarray(sealAt + 4, start), crc32(key));
-  const payloadSum = batch.pageSums?.of(payload) ?? crc32(payload);
+  const payloadSum = crc32(payload);
   putU32(buffer, sealAt, joinedCrc32(headSum, payloadSum, payload.length));
   if (payload.length === PAGE_BYTES) batch.noteSum(start, payload.length, payloadSum);
 }

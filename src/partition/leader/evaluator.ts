@@ -11,6 +11,7 @@
  * batch is closed.
  */
 import { AssertionFailure, assert, mustExist } from '../../base/assert.ts';
+import type { LogIndex } from '../../base/ids.ts';
 import { Args } from '../../commands/framework/args.ts';
 import { mustHaveHeadroom } from '../../commands/framework/capacity.ts';
 import { type Steps, Unfinished } from '../../commands/framework/steps.ts';
@@ -67,6 +68,11 @@ export class Evaluator {
     this.#parts = parts;
     this.view = parts.view;
     this.batch = parts.batch;
+  }
+
+  /** The entry that holds the last change, or will hold it. */
+  get lastChangeIndex(): LogIndex {
+    return this.batch.isEmpty ? this.#host.lastIndex : this.batch.index;
   }
 
   get isOpen(): boolean {

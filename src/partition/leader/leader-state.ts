@@ -25,6 +25,7 @@ import type { OpenDecision, StoredTransactions } from '../records/open-transacti
 import type { PartitionState } from '../records/partition-state.ts';
 import type { Split } from '../records/splits.ts';
 import type { ChangeAuthors } from './change-authors.ts';
+import { DetachedEvaluations } from './detached-evaluations.ts';
 import { DiskReads } from './disk-reads.ts';
 import { Evaluator } from './evaluator.ts';
 import { Expiries } from './expiries.ts';
@@ -32,8 +33,6 @@ import { JobScans } from './job-scans.ts';
 import { KeyWaits } from './key-waits.ts';
 import type { LeaderHost } from './leader-host.ts';
 import { LeaderTime } from './leader-time.ts';
-import { LongReads } from './long-reads.ts';
-import { LongStores } from './long-stores.ts';
 import { LongWrites } from './long-writes.ts';
 import { PendingAnswers } from './pending-answers.ts';
 import { RequestRunner } from './request-runner.ts';
@@ -64,7 +63,6 @@ export class LeaderState implements EvaluationContext {
   readonly #scheduler: Scheduler;
   readonly #evaluator: Evaluator;
   readonly #diskReads: DiskReads;
-  readonly #longWrites: LongWrites;
   readonly #requests: RequestRunner;
 
   constructor(host: LeaderHost, state: PartitionState, open: StoredTransactions) {
@@ -85,18 +83,14 @@ export class LeaderState implements EvaluationContext {
     const evaluator = new Evaluator(host, { view, batch, time, scheduler, answers, waits, scans, past });
     const expiries = new Expiries(host, evaluator, time);
     const diskReads = new DiskReads(host, { evaluator, waitTable, scheduler, scans, past });
-    const staged = new StagedWrites(host, evaluator, { time, sweeper: () => this.sweeper });
+    const staged = new StagedWrites(host, { evaluator, scheduler, sweeper: () => this.sweeper });
     const long = { evaluator, waitTable, scheduler, diskReads, staged, time, answers };
-    const longWrites = new LongWrites(host, long, (job) => {
-      this.#requests.evaluateAgain(job);
-    });
     this.#requests = new RequestRunner(host, {
       ...long,
       waits,
       expiries,
-      longReads: new LongReads(host, long),
-      longStores: new LongStores(host, long),
-      longWrites,
+      detached: new DetachedEvaluations(host, long),
+      longWrites: new LongWrites(host, long),
     });
     this.orders = new StoredOrders(host, long);
     this.swept = new SweptKeys(host, evaluator, { time, diskReads, staged });
@@ -113,7 +107,6 @@ export class LeaderState implements EvaluationContext {
     this.#scheduler = scheduler;
     this.#evaluator = evaluator;
     this.#diskReads = diskReads;
-    this.#longWrites = longWrites;
     view.reset(state);
     time.wakeAt(this.sweeper.nextMs);
     view.participants.takeUp(open, host.time.now());
@@ -187,9 +180,7 @@ export class LeaderState implements EvaluationContext {
     this.time.pass();
     if (this.host.budget.isExceeded) this.time.wakeAt(0);
     this.#requests.nextSlice();
-    if (!this.isOpen) this.#longWrites.step();
     if (!this.isOpen) this.#scheduler.runTasks();
-    if (!this.isOpen) this.staged.step();
     this.#requests.runReady();
   }
 
@@ -285,7 +276,6 @@ export class LeaderState implements EvaluationContext {
     if (host.budget.isExceeded) time.wakeAt(nowMs);
     this.answers.runDue(nowMs);
     this.#scheduler.runDue();
-    this.#longWrites.runDue();
     this.sweeper.tick(nowMs, (error) => {
       this.#diskReads.failed(error);
     });
@@ -320,7 +310,6 @@ export class LeaderState implements EvaluationContext {
     const jobs = [...this.answers.clear(), ...this.waitTable.clear()];
     for (const job of jobs) job.enter('outside');
     this.#scheduler.clear();
-    this.staged.clear();
     this.scans.clear();
     this.past.clear();
     this.expiries.clear();

@@ -17,6 +17,7 @@ import { type ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
 import { ReplicaDamaged } from '../damage.ts';
 import { isSuspend, type Need, RequestAborted, WrongPartition } from '../evaluate/evaluation-interrupts.ts';
 import type { DirectCall, Job, JobCall, Unblocking } from '../evaluate/job.ts';
+import type { DetachedEvaluations } from './detached-evaluations.ts';
 import type { DiskReads } from './disk-reads.ts';
 import type { Evaluator, OpenEvaluation } from './evaluator.ts';
 import type { Expiries } from './expiries.ts';
@@ -24,8 +25,6 @@ import { isStep, KILL_NAME, killedKind, mayRefuse, nameOf, refusalOf, TOO_MANY_W
 import type { KeyWaits } from './key-waits.ts';
 import type { LeaderHost } from './leader-host.ts';
 import type { LeaderTime } from './leader-time.ts';
-import type { LongReads } from './long-reads.ts';
-import type { LongStores } from './long-stores.ts';
 import type { LongWrites } from './long-writes.ts';
 import type { PendingAnswers } from './pending-answers.ts';
 import type { Scheduler } from './scheduler.ts';
@@ -40,8 +39,7 @@ interface RunnerParts {
   readonly answers: PendingAnswers;
   readonly expiries: Expiries;
   readonly time: LeaderTime;
-  readonly longReads: LongReads;
-  readonly longStores: LongStores;
+  readonly detached: DetachedEvaluations;
   readonly longWrites: LongWrites;
 }
 
@@ -174,13 +172,10 @@ export class RequestRunner {
   #takeUp(job: Job): void {
     if (job.isCancelled) this.#parts.waitTable.cancel(job);
     else if (job.state === 'deferred' || job.state === 'released') this.#start(job);
-    else this.evaluateAgain(job);
-  }
-
-  /** Evaluates a job whose wait has ended. No evaluation may be open. */
-  evaluateAgain(job: Job): void {
-    job.enter('running');
-    this.#evaluate(job);
+    else {
+      job.enter('running');
+      this.#evaluate(job);
+    }
   }
 
   /**
@@ -201,15 +196,15 @@ export class RequestRunner {
   // Evaluation
 
   #evaluate(job: Job): void {
-    const { evaluator, longStores, longWrites } = this.#parts;
-    const isReady = job === longStores.ready;
+    const { evaluator, detached, longWrites } = this.#parts;
+    const isReady = detached.hasResult(job);
     if (job.mayWrite && !isReady && !longWrites.admits(job)) return;
     const { participants } = evaluator.view;
     evaluator.beginJob(job);
     let answer: Reply;
     try {
       if (participants.locks.exclusiveHolder !== null && !isStep(job)) participants.passExclusiveHolder();
-      answer = evaluator.answerOf(job, (isReady ? longStores.attach(job) : undefined) ?? evaluator.run(job));
+      answer = evaluator.answerOf(job, (isReady ? detached.commit(job) : undefined) ?? evaluator.run(job));
     } catch (thrown) {
       if (thrown instanceof Unfinished) this.#pause(job, thrown.steps);
       else this.#undo(job, thrown);
@@ -281,8 +276,8 @@ export class RequestRunner {
 
   /** The evaluation has used up its time and must continue in the next tick. */
   #pause(job: Job, steps: Steps): void {
-    const { evaluator, waitTable, longReads, longStores } = this.#parts;
-    const isDetached = longReads.takes(job) || longStores.takes(job);
+    const { evaluator, waitTable, detached } = this.#parts;
+    const isDetached = detached.takes(job);
     if (!isDetached && evaluator.view.changes.isAlone) {
       waitTable.pause(job);
       evaluator.open = { job, steps };

@@ -113,6 +113,12 @@ export class Scheduler {
     this.#host.wake();
   }
 
+  /** Adds a background task that joins the round-robin at once, however many others wait. */
+  addFirst(task: Task): void {
+    this.#tasks.background.unshift(task);
+    this.#host.wake();
+  }
+
   /** Resolves when all steps are taken; never resolves if leadership ends first. */
   run<T>(task: Task<T>, priority: TaskPriority = 'background'): Promise<T> {
     return new Promise((done) => {
@@ -172,6 +178,6 @@ export class Scheduler {
   }
 }
 
-function* endingWith<T>(task: Task<T>, done: (result: T) => void): Task {
+export function* endingWith<T>(task: Task<T>, done: (result: T) => void): Task {
   done(yield* task);
 }

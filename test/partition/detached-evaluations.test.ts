@@ -1,4 +1,4 @@
-/** Errors within long reads and writes, which are evaluated on copies. Here all long work pauses wherever it may. */
+/** Detached evaluations: their errors, and their order. Here all long work pauses wherever it may. */
 import { strict as assert } from 'node:assert';
 import { AssertionFailure } from '../../src/base/assert.ts';
 import { CopyChanges } from '../../src/partition/evaluate/overlay/copy-changes.ts';
