@@ -69,10 +69,8 @@ class World {
           term: 0,
           isServing: false,
           commitIndex: 0,
-          handedIndex: 0,
-          onCommit: null,
-          nextChanges,
-          missedChanges: () => null,
+          leadership: { leaderState: null },
+          commits: { handedIndex: 0, onCommit: null, nextChanges, missedChanges: () => null },
         },
       ]),
     );
@@ -114,9 +112,9 @@ class World {
 
   commit(id: number, group: number, data: Uint8Array): void {
     const replica = this.replica(id, group);
-    replica.handedIndex++;
-    replica.commitIndex = Math.max(replica.commitIndex, replica.handedIndex);
-    replica.onCommit?.({ type: 0, data, index: replica.handedIndex } as Entry, null);
+    replica.commits.handedIndex++;
+    replica.commitIndex = Math.max(replica.commitIndex, replica.commits.handedIndex);
+    replica.commits.onCommit?.({ type: 0, data, index: replica.commits.handedIndex } as Entry, null);
   }
 
   deliver(): void {
@@ -145,7 +143,7 @@ class World {
 }
 
 /** Pieces of one change each; null: the leader does not have it any more. */
-function missedOf(keys: readonly (string | null)[]): ReturnType<SourceReplica['missedChanges']> {
+function missedOf(keys: readonly (string | null)[]): ReturnType<SourceReplica['commits']['missedChanges']> {
   const left = [...keys];
   return {
     next: () => {
@@ -176,7 +174,7 @@ describe('committed changes', () => {
   it('reach the nodes that listen, in order, and nobody reads them while none does', () => {
     const world = new World();
     const isRead = (): boolean =>
-      NODES.some((id) => GROUPS.some((group) => world.replica(id, group).onCommit !== null));
+      NODES.some((id) => GROUPS.some((group) => world.replica(id, group).commits.onCommit !== null));
     assert.ok(!isRead());
     const listener = new Listener();
     const detach = world.node(1).changes.subscriptions.attach(listener);
@@ -250,7 +248,7 @@ describe('committed changes', () => {
     listener.taken();
     world.cut();
     assert.deepEqual(listener.taken(), ['2 lost']);
-    assert.equal(world.replica(2, 2).onCommit, null);
+    assert.equal(world.replica(2, 2).commits.onCommit, null);
     world.mend();
     world.node(1).changes.leaderServes(2);
     world.deliver();
@@ -266,7 +264,7 @@ describe('committed changes', () => {
     const long = await setting('x'.repeat(1_000_000));
     const count = Math.floor(UNTAKEN_BYTES_MAX / 1_000_000);
     for (let i = 0; i <= count; i++) world.commit(2, 2, long);
-    assert.equal(world.replica(2, 2).onCommit, null);
+    assert.equal(world.replica(2, 2).commits.onCommit, null);
     world.deliver();
     const expected = [...Array.from({ length: count }, () => '2 xxxxxxxxx'), '2 lost'];
     assert.deepEqual(listener.taken(), expected);
@@ -282,7 +280,7 @@ describe('committed changes', () => {
   it('that were missed come again if the leader still has them', () => {
     const world = new World();
     const listener = new Listener();
-    world.replica(2, 2).missedChanges = (after) => (after === 7 ? missedOf(['missed']) : null);
+    world.replica(2, 2).commits.missedChanges = (after) => (after === 7 ? missedOf(['missed']) : null);
     world.node(1).changes.subscriptions.attach(Object.assign(listener, { known: () => 7 }));
     world.deliver();
     assert.deepEqual(listener.taken(), ['1 began', '2 began', '2 missed']);
@@ -293,7 +291,7 @@ describe('committed changes', () => {
       const world = new World();
       const { subscriptions } = world.node(1).changes;
       const listener = new Listener();
-      world.replica(2, 2).missedChanges = () => missedOf(['a', 'b', last]);
+      world.replica(2, 2).commits.missedChanges = () => missedOf(['a', 'b', last]);
       subscriptions.attach(Object.assign(listener, { known: () => 7 }));
       world.deliver();
       assert.deepEqual(listener.taken(), ['1 began', '2 began', '2 a']);

@@ -62,14 +62,16 @@ class Bench {
       isServing: true as boolean,
       term: TERM,
       core: { isTransferring: false as boolean },
-      submit: (job: Parameters<Replica['submit']>[0]) => {
-        leader.leaderState.submit(job);
+      requests: {
+        submit: (job: Parameters<Replica['requests']['submit']>[0]) => {
+          leader.leaderState.submit(job);
+        },
+        cancel: (job: Parameters<Replica['requests']['cancel']>[0]) => {
+          this.cancelled.push(job.counter);
+          leader.leaderState.cancel(job);
+        },
+        unblock: (...asked: Parameters<Replica['requests']['unblock']>) => leader.leaderState.unblock(...asked),
       },
-      cancel: (job: Parameters<Replica['cancel']>[0]) => {
-        this.cancelled.push(job.counter);
-        leader.leaderState.cancel(job);
-      },
-      unblock: (...asked: Parameters<Replica['unblock']>) => leader.leaderState.unblock(...asked),
     };
     this.replica = replica;
     this.#remote = this.nodes.transport(2, {

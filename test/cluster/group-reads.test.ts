@@ -40,10 +40,14 @@ interface TestReplica {
   isServing: boolean;
   term: number;
   readonly submit: (job: Job) => void;
-  readonly answerAtOnce: Replica['answerAtOnce'];
-  readonly isQuorumWith: Replica['isQuorumWith'];
+  readonly answerAtOnce: Replica['requests']['answerAtOnce'];
+  readonly isQuorumWith: Replica['core']['isQuorumWith'];
   readonly cancel: (job: Job) => void;
 }
+
+/** The double stands for the replica and for its parts. */
+const asReplica = (replica?: TestReplica): Replica =>
+  (replica && Object.assign(replica, { requests: replica, core: replica })) as unknown as Replica;
 
 /** A read that was sent as a request of its own. */
 interface Alone {
@@ -149,8 +153,7 @@ class Bench {
       routeOf: (group) => this.routes.get(group) ?? assert.fail(`no partition ${group}`),
       nextCounter: () => ++this.counter,
       bootEpochOf: (other) => other,
-      replicaOf: (group) =>
-        LEADERS.get(group) === node ? (this.replicas.get(group) as unknown as Replica) : undefined,
+      replicaOf: (group) => (LEADERS.get(group) === node ? asReplica(this.replicas.get(group)) : undefined),
       commandOf: (name) => (this.isOld && node === 2 ? undefined : specs.get(name)),
       supports: (group, term) => {
         this.supportAsked.push(`${group}: ${term}`);

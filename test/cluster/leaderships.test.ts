@@ -10,10 +10,12 @@ describe('leaderships', () => {
     const handedTo: number[] = [];
     const replica = {
       isServing: true,
-      graceUntilMs: 20_000,
       commitIndex: 5,
       core: { followers: () => [{ id: 1, match: 5 }], confState: { voters: [1, 2, 3] } },
-      transferLeadership: (node: number): boolean => handedTo.push(node) > 0,
+      leadership: {
+        leaderState: { host: { graceUntilMs: 20_000 } },
+        transfer: (node: number): boolean => handedTo.push(node) > 0,
+      },
     };
     const leaderships = new Leaderships({
       node: 2,

@@ -73,9 +73,7 @@ class Bench {
           this.replica.isQuarantined = true;
         },
       },
-      quarantine: (reason: string) => {
-        this.quarantines.push(reason);
-      },
+      replacement: { quarantine: (reason: string) => this.quarantines.push(reason) },
     }) as unknown as Replica;
     this.participant = new ScrubParticipant({
       timers: this.time,

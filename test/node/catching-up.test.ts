@@ -86,15 +86,15 @@ describe('a node that gets a snapshot while clients write more than the log keep
       await scene.cluster.time.pass(WRITE_GAP_MS);
       const fileBytes = disk.names(FILES).reduce((sum, name) => sum + disk.content(`${FILES}/${name}`).length, 0);
       most.fileBytes = Math.max(most.fileBytes, fileBytes);
-      most.logBytes = Math.max(most.logBytes, replicaAt('n1').logBytes);
+      most.logBytes = Math.max(most.logBytes, replicaAt('n1').window.memoryBytes);
     }
   }
 
   async function endsWithAllKeys(): Promise<void> {
     const { time } = scene.cluster;
-    await time.until(() => replicaAt('n3').appliedState.keyCounts[0] === 30 + writeCount, 200_000);
+    await time.until(() => replicaAt('n3').applier.state.keyCounts[0] === 30 + writeCount, 200_000);
     await time.until(() => scene.cluster.machine('n1').disk.names(FILES).length === 0);
-    assert.equal(replicaAt('n3').appliedState.rollingHash, replicaAt('n1').appliedState.rollingHash);
+    assert.equal(replicaAt('n3').applier.state.rollingHash, replicaAt('n1').applier.state.rollingHash);
     assert.ok(scene.client.take().every((reply) => reply instanceof Status));
     await scene.close();
   }
@@ -147,7 +147,7 @@ describe('a replica that waits for a copy of its damaged data', () => {
     await scene.ask(`SET long ${'x'.repeat(10_000)}`);
     await time.pass(100);
     const replica = scene.nodes.get('n3').cluster.engine.replicas.get(PARTITION);
-    replica.quarantine('by the test');
+    replica.replacement.quarantine('by the test');
     Object.defineProperty(replica.window, 'excessBytes', { configurable: true, value: LOG_BYTES_MAX + 1 });
     await time.pass(1_000);
     const { lastIndex } = replica;

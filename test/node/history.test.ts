@@ -372,7 +372,7 @@ describe('the past, for clients', () => {
         for (const group of [0, 1, 2]) {
           const leader = nodes.find((node) => node.cluster.engine.replicas.get(group)?.isServing === true);
           const next = (leader === undefined ? 0 : nodes.indexOf(leader) + 1) % nodes.length;
-          leader?.cluster.engine.replicas.get(group)?.transferLeadership(next + 1);
+          leader?.cluster.engine.replicas.get(group)?.leadership.transfer(next + 1);
         }
       },
       async () => {
@@ -449,7 +449,7 @@ describe('the past, for clients', () => {
     await world.time.pass(5_000);
     for (const group of [1, 2]) {
       const leader = nodes.find((node) => node.cluster.engine.replicas.get(group)?.isServing === true);
-      if (leader !== nodes[2]) leader?.cluster.engine.replicas.get(group)?.transferLeadership(3);
+      if (leader !== nodes[2]) leader?.cluster.engine.replicas.get(group)?.leadership.transfer(3);
     }
     await world.time.until(() =>
       [1, 2].every((group) => nodes[2]?.cluster.engine.replicas.get(group)?.isServing === true),

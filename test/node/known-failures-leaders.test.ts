@@ -41,7 +41,7 @@ describe('a leader', () => {
       await time.pass(200);
       const goOn = scene.cluster.machine(to).device.stall();
       for (let i = 0; i < 5; i++) await takeToken();
-      scene.replicaAt(from, 1).transferLeadership(scene.nodes.get(to).cluster.self.id);
+      scene.replicaAt(from, 1).leadership.transfer(scene.nodes.get(to).cluster.self.id);
       await time.until(() => scene.replicaAt(to, 1).role === 'leader');
       time.after(300, goOn);
       await takeToken();
@@ -64,7 +64,7 @@ describe('a leader', () => {
     await time.pass(200);
     const goOn = scene.cluster.machine('n2').device.stall();
     assert.ok(!((await clients[0].call('KAHUNA.TX', 'COMMIT')) instanceof ErrorReply));
-    for (const group of [1, 2]) scene.replicaAt('n1', group).transferLeadership(2);
+    for (const group of [1, 2]) scene.replicaAt('n1', group).leadership.transfer(2);
     time.after(300, goOn);
     assert.match(String(await scene.ask('KAHUNA.TX COMMIT', clients[1])), /^CONFLICT/);
     assert.deepEqual(await scene.ask(`MGET ${LEFT}k ${RIGHT}k`), ['off', 'on']);

@@ -6,6 +6,7 @@ import { strict as assert } from 'node:assert';
 import { DistributedTransactions } from '../../src/cluster/requests/distributed-transactions.ts';
 import { ErrorReply, OK } from '../../src/resp/reply.ts';
 import { method } from '../simulation/planted/patch.ts';
+import { preparedAt } from '../support/open-transactions.ts';
 import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
 import { CLUSTER_PORT } from './small-cluster.ts';
 
@@ -48,7 +49,7 @@ describe('a cluster that changes its topology', () => {
         await scene.ask(`KAHUNA.CLUSTER SPLIT ${split} ${split === 1 ? 1 : 8193}`);
         await scene.cluster.time.pass(300);
         const leaders = [1, 2].map((group) => scene.replicaAt(scene.leadersOf(group)[0], group));
-        assert.equal(leaders.flatMap(({ preparedParticipants }) => preparedParticipants).length, 1);
+        assert.equal(leaders.flatMap(preparedAt).length, 1);
       } finally {
         mend();
         settle();
@@ -129,7 +130,7 @@ describe('a cluster that changes its topology', () => {
     const values = { 'log-memory-size': 4_000, 'checkpoint-interval': 1_000 };
     const scene = await Scene.start({ members: THREE, values });
     for (let i = 0; i < 50; i++) await scene.ask(`KAHUNA.CLUSTER BALANCE ${i % 2 === 0 ? 'PAUSE' : 'RESUME'}`);
-    const logBytes = (): number[] => THREE.map((name) => scene.replicaAt(name, 0).logBytes);
+    const logBytes = (): number[] => THREE.map((name) => scene.replicaAt(name, 0).window.memoryBytes);
     assert.ok(Math.min(...logBytes()) > 20_000);
     await scene.cluster.time.until(() => Math.max(...logBytes()) <= 4_000);
     await scene.close();
@@ -159,7 +160,7 @@ describe('a cluster that changes its topology', () => {
     clients[1].send('KAHUNA.CLUSTER', 'REPLICATION', '1');
     // Even if the leader itself wanted it.
     const changes = [2, 3].map((node) => ({ kind: 'remove', node }) as const);
-    scene.replicaAt('n1', 1).changeMembers({ changes, joint: true, context: new Uint8Array(0) });
+    scene.replicaAt('n1', 1).members.change({ changes, joint: true, context: new Uint8Array(0) });
     clients[2].send('SET', 'k', 'lost');
     await scene.cluster.time.until(() => clients.every(({ replies }) => replies.length > 0));
     assert.ok(clients.every(({ replies: [reply] }) => reply instanceof ErrorReply));

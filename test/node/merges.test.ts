@@ -241,7 +241,7 @@ describe('a merge', () => {
     scene.nodes.set('n3', await scene.cluster.start('n3'));
     const { replicas } = scene.nodes.get('n3').cluster.engine;
     await scene.cluster.time.until(() => replicas.get(3)?.role === 'follower');
-    assert.deepEqual([[...replicas.keys()], replicas.get(3).appliedState.keyCounts[0]], [[0, 3], 2]);
+    assert.deepEqual([[...replicas.keys()], replicas.get(3).applier.state.keyCounts[0]], [[0, 3], 2]);
     await scene.close();
   });
 

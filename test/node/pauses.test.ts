@@ -27,7 +27,7 @@ async function waitMs(
   const { cluster } = scene.nodes.get('n1');
   for (let id = 1; id <= partitions; id++) await scene.ask(`KAHUNA.CLUSTER TRANSFER ${id} n1`);
   const metadata = [...scene.nodes.values()].map((node) => node.cluster.engine.replicas.get(0));
-  metadata.find(({ isServing }) => isServing).transferLeadership(THREE.indexOf(at) + 1);
+  metadata.find(({ isServing }) => isServing).leadership.transfer(THREE.indexOf(at) + 1);
   await time.until(() => metadata[THREE.indexOf(at)].isServing);
   const clients = [await scene.cluster.client(at), await scene.cluster.client(at)];
   const leaders = [...cluster.engine.replicas.values()].filter(({ group }) => group !== 0);

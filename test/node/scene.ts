@@ -53,7 +53,7 @@ export class Scene {
     const node = this.nodes.get(name).cluster.self.id;
     await this.cluster.time.until(() => {
       const others = groups.filter((group) => this.leadersOf(group).join() !== name);
-      for (const group of others) this.replicaAt(this.leadersOf(group)[0], group)?.transferLeadership(node);
+      for (const group of others) this.replicaAt(this.leadersOf(group)[0], group)?.leadership.transfer(node);
       return others.length === 0;
     });
   }

@@ -112,7 +112,7 @@ describe('a split', () => {
       await scene.until('1: 0-8191', '2: 8192-12287', '3: 12288-16383');
       await scene.untilLogged(`${damaged} info this replica was rebuilt`);
       const { replicas } = scene.nodes.get(damaged).cluster.engine;
-      await scene.cluster.time.until(() => replicas.get(3)?.appliedState.keyCounts[0] === 1);
+      await scene.cluster.time.until(() => replicas.get(3)?.applier.state.keyCounts[0] === 1);
       assert.equal(await scene.ask(`GET ${RIGHT}k`), 'v');
       const failures = scene.cluster.failures.splice(0);
       assert.ok(failures.every((line) => line.startsWith(`${damaged} the data of this replica is damaged`)));

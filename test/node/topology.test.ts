@@ -227,9 +227,9 @@ describe('the topology of a cluster', () => {
     await must('TRANSFER 1 n1');
     const other = await world.client('n1');
     await other.call('KAHUNA.TX', 'BEGIN');
-    const replica = first().engine.replicas.get(1);
-    const split = replica.split.bind(replica);
-    replica.split = (wanted) => {
+    const { leadership } = first().engine.replicas.get(1);
+    const split = leadership.split.bind(leadership);
+    leadership.split = (wanted) => {
       other.send('GET', 'k0');
       return split(wanted);
     };

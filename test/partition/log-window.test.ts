@@ -10,6 +10,13 @@ import { Batch } from '../../src/partition/evaluate/batch.ts';
 import { RequestLedger } from '../../src/partition/records/request-ledger.ts';
 import { VirtualTime } from '../doubles/virtual-time.ts';
 
+/** The window of a leader whose one follower lacks the entries from `host.wantedFrom` on. */
+function windowOf(host, checkpoint, earlier?: readonly Uint8Array[]): LogWindow {
+  host.core.confState = { voters: [1, 2], votersOutgoing: [], learners: [] };
+  host.core.followers = () => [{ id: 2, isThere: true, wantedFrom: host.wantedFrom ?? Number.POSITIVE_INFINITY }];
+  return new LogWindow(host, checkpoint, earlier);
+}
+
 describe('window of the log', () => {
   it('is at the checkpoint of a snapshot as soon as the log is told, not only when that is durable', () => {
     const staged: number[] = [];
@@ -20,9 +27,9 @@ describe('window of the log', () => {
         stageReset: (_: number, { index }: { readonly index: number }) => staged.push(index),
       },
       clock: new VirtualTime(),
-      keepBytes: 0,
-    } as unknown as LogWindowHost;
-    const window = new LogWindow(host, { index: 454, term: 2 });
+      logMemoryBytes: 0,
+    };
+    const window = windowOf(host, { index: 454, term: 2 });
     window.resets({ index: 481, term: 3, state: new Uint8Array(0) });
     assert.deepEqual(staged, [481]);
     // A checkpoint of 454 that was begun before the snapshot arrived is too old now, and is ignored.
@@ -38,7 +45,7 @@ describe('window of the log', () => {
     const data = batch.encode();
     const core = { firstIndex: 10, lastIndex: 9, entry: (index: number) => ({ index, term: 2, type: 0, data }) };
     const host = { core, reader: { carriedAnswers: () => [] }, clock: new VirtualTime(), requestWindowMs: 1_000 };
-    const window = new LogWindow(host as unknown as LogWindowHost, { index: 9, term: 2 });
+    const window = windowOf(host, { index: 9, term: 2 });
     core.lastIndex = 10;
     const ledger = new RequestLedger();
     window.fillLedger(ledger);
@@ -75,10 +82,10 @@ describe('window of the log', () => {
         reader: { carriedAnswers: () => [] },
         time: { appended: () => undefined },
         clock: time,
-        keepBytes: 3 * MB,
-        keepFileBytes: 100 * MB,
+        logMemoryBytes: 3 * MB,
+        logFileBytes: 100 * MB,
         requestWindowMs: 1_000,
-        appliedIndex: 10,
+        applier: { index: 10 },
         wantedFrom,
       };
       return {
@@ -86,7 +93,7 @@ describe('window of the log', () => {
         core,
         disk,
         host,
-        window: new LogWindow(host as unknown as LogWindowHost, { index: 10, term: 1 }),
+        window: windowOf(host, { index: 10, term: 1 }),
       };
     }
 
@@ -122,7 +129,7 @@ describe('window of the log', () => {
       const { window, time, core, disk, host } = opened(3);
       await time.pass(900);
       window.compact();
-      host.keepBytes = MB;
+      host.logMemoryBytes = MB;
       await time.pass(400);
       window.compact();
       assert.deepEqual([core.firstIndex, disk.firstIndex], [11, 11]);
@@ -177,15 +184,15 @@ describe('window of the log', () => {
         },
         time: { appended: () => undefined },
         clock: time,
-        keepBytes,
+        logMemoryBytes: keepBytes,
         get wantedFrom() {
           return log.wantedFrom;
         },
-        keepFileBytes: 5_000,
+        logFileBytes: 5_000,
         requestWindowMs: WINDOW_MS,
-        appliedIndex: 10,
-      } as unknown as LogWindowHost;
-      return { time, window: new LogWindow(host, { index: 10, term: 1 }, earlier), log };
+        applier: { index: 10 },
+      };
+      return { time, window: windowOf(host, { index: 10, term: 1 }, earlier), log };
     }
 
     it('go, the last one too, where there are no followers', async () => {
@@ -257,11 +264,11 @@ describe('window of the log', () => {
         raftLog: { stageReset: () => undefined, heldBytes: () => 0 },
         reader: { carriedAnswers: () => answers },
         clock: time,
-        keepBytes: 0,
+        logMemoryBytes: 0,
         requestWindowMs: WINDOW_MS,
-        appliedIndex: 9,
-      } as unknown as LogWindowHost;
-      return { time, window: new LogWindow(host, { index: 9, term: 2 }, earlier) };
+        applier: { index: 9 },
+      };
+      return { time, window: windowOf(host, { index: 9, term: 2 }, earlier) };
     }
 
     function knows(window: LogWindow): boolean {

@@ -69,7 +69,7 @@ class Group {
       endOfTick: (work) => void setImmediate(work),
     };
     const nothing = (): void => undefined;
-    const host: ReplicaHost = {
+    const host: ReplicaHost<Replica> = {
       node: 1,
       clock,
       log: silentLogger,
@@ -149,7 +149,7 @@ class Group {
       epoch: 1,
       counter: this.#counter,
     });
-    this.replica.submit(job);
+    this.replica.requests.submit(job);
     return job;
   }
 
@@ -190,7 +190,7 @@ class Group {
   /** Begins a transfer to a node that receives nothing: leadership returns after ten ticks. */
   handOverInVain(): void {
     this.deaf.add(2);
-    assert.ok(this.replica.transferLeadership(2));
+    assert.ok(this.replica.leadership.transfer(2));
     assert.ok(!this.replica.isServing);
   }
 }
@@ -219,7 +219,7 @@ describe('a replica whose data falls behind its log', () => {
     const group = await Group.create();
     const { replica } = group;
     const leader = group.followers[0] ?? assert.fail('there are others');
-    replica.transferLeadership(2);
+    replica.leadership.transfer(2);
     await group.settle();
     assert.equal(leader.role, 'leader');
     const lacksWith = async (pendingBytes: number): Promise<number> => {
@@ -265,7 +265,7 @@ describe('a replica that hands leadership over in vain', () => {
     group.budget.limitBytes = 1;
     await group.pass(100);
     group.budget.limitBytes = 0;
-    assert.equal(group.replica.residentKeys, 0);
+    assert.equal(group.replica.leadership.leaderState?.residentKeys ?? 0, 0);
     const { core } = group.replica;
     const propose = core.propose.bind(core);
     let refusals = 0;
@@ -295,7 +295,7 @@ describe('a replica that hands leadership over in vain', () => {
     group.answers.length = 0;
     await group.pass(650);
     group.handOverInVain();
-    group.replica.cancel(gone);
+    group.replica.requests.cancel(gone);
     await group.pass(600);
     assert.deepEqual(group.answers, ['KAHUNA.LOCK: $-1']);
     group.submit('KAHUNA.LOCK', 'RELEASE', 'r', 'holder');
@@ -323,15 +323,11 @@ describe('a replica that hands leadership over in vain', () => {
     await group.settle();
     group.handOverInVain();
     const { transactionsOpened } = group;
-    assert.equal(
-      group.replica.dropParticipants(() => false),
-      false,
-      'it cannot tell now',
-    );
+    assert.equal(group.replica.leadership.activeLeaderState(), null, 'it cannot tell now');
     await group.pass(600);
     assert.ok(group.transactionsOpened > transactionsOpened);
     assert.equal(
-      group.replica.dropParticipants(() => false),
+      group.replica.leadership.activeLeaderState()?.dropParticipants(() => false),
       true,
     );
   });

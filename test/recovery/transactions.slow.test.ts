@@ -1,6 +1,7 @@
 /** The cluster is lost at each step of a transaction over two partitions. */
 import assert from 'node:assert/strict';
 import { isDeepStrictEqual } from 'node:util';
+import { decidedAt, preparedAt as preparedIn } from '../support/open-transactions.ts';
 import { A, B, type Call, contentOf, Disaster, fill } from './disaster.ts';
 
 const changesOf = (tag: string) => [
@@ -28,8 +29,7 @@ function begin(send: Call, commands: readonly unknown[][]): void {
 }
 
 /** The first partition is the anchor of MSET, and the second one prepares. */
-const preparedAt = (old: Disaster, name: string, group: number) =>
-  old.scene.replicaAt(name, group).preparedParticipants;
+const preparedAt = (old: Disaster, name: string, group: number) => preparedIn(old.scene.replicaAt(name, group));
 const pairOf = (call: Call) => call('MGET', `${A}key`, `${B}key`);
 
 describe('a recovery with prepared transactions', () => {
@@ -78,7 +78,7 @@ describe('a recovery with prepared transactions', () => {
         old.scene.cluster.network.cut(leader, 'n3');
         await old.scene.cluster.finished(written);
         // The anchor forgets the decision meanwhile.
-        await old.scene.cluster.time.until(() => old.scene.replicaAt('n1', 1).openDecisions.length === 0);
+        await old.scene.cluster.time.until(() => decidedAt(old.scene.replicaAt('n1', 1)).length === 0);
         await old.pass(50);
         const { report, call } = await old.recover(['n3']);
         const { committed, partial } = report.transactions;

@@ -20,7 +20,10 @@ import { VirtualTime } from '../doubles/virtual-time.ts';
 
 type OnMap = MemoryCommand['onMap'];
 
-function row(definition: Omit<CommandDefinition, 'since' | 'summary' | 'complexity'>, onMap: OnMap): MemoryCommand {
+function row(
+  definition: Omit<Parameters<typeof defineCommand>[0], 'since' | 'summary' | 'complexity' | 'run'>,
+  onMap: OnMap,
+): MemoryCommand {
   const command = defineCommand({
     since: '1.0.0',
     summary: 'A command of the double.',

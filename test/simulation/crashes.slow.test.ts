@@ -14,6 +14,7 @@ import { ABORT_KEPT_MS } from '../../src/partition/limits.ts';
 import { createScriptHost } from '../../src/scripting/host.ts';
 import { TRANSACTION_NAMESPACE } from '../../src/values/value.ts';
 import type { SimMachine } from '../doubles/sim-platform.ts';
+import { decidedAt, preparedAt } from '../support/open-transactions.ts';
 import { SimClient } from './client.ts';
 import { drawProfile } from './draw-profile.ts';
 import { method } from './planted/patch.ts';
@@ -245,8 +246,8 @@ class Theatre {
     return [1, 2, 3].flatMap((group) => {
       const replica = this.world.leaderOf(group)?.replica;
       if (replica === undefined) return [`${group} has no leader`];
-      const parts = replica.preparedParticipants.map(({ name }) => `${group}: ${name} is prepared`);
-      const decisions = replica.openDecisions.map(({ id }) => `${group}: ${id.counter} is decided`);
+      const parts = preparedAt(replica).map(({ name }) => `${group}: ${name} is prepared`);
+      const decisions = decidedAt(replica).map(({ id }) => `${group}: ${id.counter} is decided`);
       return [...parts, ...decisions];
     });
   }

@@ -118,7 +118,7 @@ describe('healing', function () {
     follower.device.flipBit(encodeRecordKey(slotOfKey('k7'), 0, 'k7'), 70);
     const { leader } = cluster;
     const boot = leader.boot;
-    boot?.enter(() => cluster.replica(leader).transferLeadership(cluster.replica(follower).node));
+    boot?.enter(() => cluster.replica(leader).leadership.transfer(cluster.replica(follower).node));
     await cluster.until('the damaged one leads', () => world.leaderOf(GROUP)?.machine === follower);
     await cluster.expectEverything();
     assert.ok(
@@ -147,7 +147,7 @@ describe('healing', function () {
     world.kill(behind);
     await cluster.call('SET', 'last', 'acknowledged');
     world.kill(third);
-    leader.boot?.enter(() => cluster.replica(leader).quarantine('a test'));
+    leader.boot?.enter(() => cluster.replica(leader).replacement.quarantine('a test'));
     await cluster.until('nobody leads', () => cluster.replica(leader).role !== 'leader');
     world.start(behind);
     await cluster.until('the intact one leads', () => world.leaderOf(GROUP)?.machine === behind);
@@ -161,7 +161,7 @@ describe('healing', function () {
     const others = world.machines.filter((machine) => machine !== follower);
     for (const other of others) world.network.cut(follower.name, other.name);
     follower.boot?.enter(() => {
-      cluster.replica(follower).quarantine('a test');
+      cluster.replica(follower).replacement.quarantine('a test');
     });
     await world.scheduler.run(500, () => false);
     world.kill(follower);

@@ -22,6 +22,7 @@ import { Applier } from '../../src/partition/replica/applier.ts';
 import { DataReplacement } from '../../src/partition/replica/data-replacement.ts';
 import { StorageClass } from '../../src/partition/replica/storage-class.ts';
 import { HistoryKeeper } from '../../src/partition/replica/history-keeper.ts';
+import { LeaderContext } from '../../src/partition/replica/leader-context.ts';
 import { LogWindow } from '../../src/partition/replica/log-window.ts';
 import { Replica } from '../../src/partition/replica/replica.ts';
 import { RaftCore } from '../../src/raft/core.ts';
@@ -61,7 +62,7 @@ function isNamed(value: unknown): value is { readonly name: unknown } {
 }
 
 const POINTS = {
-  'a leader proposes a batch': before(Replica.prototype, 'propose'),
+  'a leader proposes a batch': before(LeaderContext.prototype, 'propose'),
   'a leadership is handed over': before(RaftCore.prototype, 'transferLeadership'),
   'a leadership ends': before(LeaderState.prototype, 'end'),
   'a flush of the log begins': before(SegmentedLog.prototype, 'flush'),

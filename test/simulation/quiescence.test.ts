@@ -114,7 +114,7 @@ describe('quiesced groups', function () {
       const undo = watched(Object.getPrototypeOf(replica) as Replica, 'tickRaft', { before: () => void ticks++ });
       await scene.pass(70_000).finally(undo);
       assert.equal(ticks, 0);
-      assert.equal(replica.isLeaseValid, false);
+      assert.equal(replica.leadership.isLeaseValid, false);
       const requests = [
         [machine, ['SET', KEY, 'v'], 'OK'],
         [machine, ['GET', KEY], 'v'],
@@ -165,7 +165,7 @@ describe('quiesced groups', function () {
     for (let i = 0; i < 10; i++) {
       await scene.call(machine, 'GET', KEY);
       await scene.pass(ELECTION_MS / 2);
-      assert.ok(replica.isLeaseValid);
+      assert.ok(replica.leadership.isLeaseValid);
     }
   });
 
@@ -234,7 +234,7 @@ describe('quiesced groups', function () {
     const { machine, replica, others } = scene.roles;
     machine.boot?.enter(() => {
       replica.quiescence.used();
-      replica.quarantine('a test says so');
+      replica.replacement.quarantine('a test says so');
     });
     await scene.until('another serves', () => scene.membersOn(others).some(({ isServing }) => isServing), TICK_MS);
   });

@@ -145,7 +145,7 @@ async function leaderElsewhere(world: World, home: SimMachine): Promise<SimMachi
     if (found !== undefined && found.machine !== home) return found.machine;
     if (found !== undefined) {
       const others = found.replica.core.confState.voters.filter((node) => node !== found.replica.node);
-      home.boot?.enter(() => found.replica.transferLeadership(others[tries % others.length] ?? 0));
+      home.boot?.enter(() => found.replica.leadership.transfer(others[tries % others.length] ?? 0));
     }
     await world.scheduler.run(TRANSFER_MS);
   }

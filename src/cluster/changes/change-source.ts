@@ -32,9 +32,11 @@ const ENTRY_CHANGES_BYTES_MAX = 8 * 1024 * 1024;
 const SCRATCH_BYTES_KEPT = 64 * 1024;
 
 /** The members of a replica that are needed to read its changes. */
-export interface SourceReplica
-  extends Pick<Replica, 'group' | 'term' | 'isServing' | 'commitIndex' | 'handedIndex' | 'onCommit' | 'nextChanges'> {
-  missedChanges(after: Timestamp): Pick<MissedChanges, 'next' | 'isAtEnd'> | null;
+export interface SourceReplica extends Pick<Replica, 'group' | 'term' | 'isServing' | 'commitIndex'> {
+  readonly leadership: Pick<Replica['leadership'], 'leaderState'>;
+  readonly commits: Pick<Replica['commits'], 'handedIndex' | 'onCommit' | 'nextChanges'> & {
+    missedChanges(after: Timestamp): Pick<MissedChanges, 'next' | 'isAtEnd'> | null;
+  };
 }
 
 export interface ChangeSourceHost {
@@ -90,7 +92,7 @@ export class ChangeSource {
     const feed = this.#feeds.get(group) ?? this.#begin(replica);
     feed.subscribers.set(from, number);
     feed.late.delete(from);
-    const missed = after === 0 ? null : replica.missedChanges(after);
+    const missed = after === 0 ? null : replica.commits.missedChanges(after);
     const began = missed === null ? feed.changes.lastTimestamp : after;
     const late = missed === null ? null : { missed, fences: [] };
     if (late !== null) feed.late.set(from, late);
@@ -127,8 +129,8 @@ export class ChangeSource {
       late.fences.push(fence);
       return;
     }
-    const { commitIndex, handedIndex } = feed.replica;
-    if (handedIndex >= commitIndex) this.#passed(from, fence);
+    const { commitIndex, commits } = feed.replica;
+    if (commits.handedIndex >= commitIndex) this.#passed(from, fence);
     else feed.fences.push({ index: commitIndex, node: from, fence });
   }
 
@@ -137,9 +139,15 @@ export class ChangeSource {
   }
 
   #begin(replica: SourceReplica): Feed {
-    const feed: Feed = { replica, changes: replica.nextChanges(), subscribers: new Map(), late: new Map(), fences: [] };
+    const feed: Feed = {
+      replica,
+      changes: replica.commits.nextChanges(replica.leadership.leaderState),
+      subscribers: new Map(),
+      late: new Map(),
+      fences: [],
+    };
     this.#feeds.set(replica.group, feed);
-    replica.onCommit = (entry, authors) => {
+    replica.commits.onCommit = (entry, authors) => {
       this.#committed(feed, entry, authors);
     };
     return feed;
@@ -168,7 +176,7 @@ export class ChangeSource {
   }
 
   #close({ replica }: Feed): void {
-    replica.onCommit = null;
+    replica.commits.onCommit = null;
     this.#feeds.delete(replica.group);
   }
 

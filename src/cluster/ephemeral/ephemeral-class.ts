@@ -211,7 +211,7 @@ export class EphemeralClass implements EphemeralView {
   }
 
   #stepOf(replica: Replica): ReturnType<typeof nextVoterStep> {
-    if (!replica.isServing || replica.isChangingMembers) return null;
+    if (!replica.isServing || replica.members.isChanging) return null;
     const { node, topology } = this.#host;
     const { confState: conf, commitIndex } = replica.core;
     const wanted = wantedVoters(topology);
@@ -227,10 +227,10 @@ export class EphemeralClass implements EphemeralView {
     const step = replica === this.replica && replica.term === term ? this.#stepOf(replica) : null;
     if (step === null) return;
     if ('store' in step) await this.#store(step.store);
-    else if ('change' in step) replica.changeMembers(step.change);
+    else if ('change' in step) replica.members.change(step.change);
     else if (this.#host.clock.monotonicMs() - this.#transferredMs >= TRANSFER_AGAIN_MS) {
       this.#transferredMs = this.#host.clock.monotonicMs();
-      replica.transferLeadership(step.successor);
+      replica.leadership.transfer(step.successor);
     }
   }
 

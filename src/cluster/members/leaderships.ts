@@ -69,14 +69,14 @@ export class Leaderships {
       // A node that has just joined gets its vote later.
       if (!replica.core.confState.voters.includes(preferred)) continue;
       // Long requests that make progress would have to begin again.
-      if (replica.graceUntilMs > now) continue;
+      if ((replica.leadership.leaderState?.host.graceUntilMs ?? 0) > now) continue;
       const upSince = this.#upSinceMs.get(preferred);
       if (upSince === undefined || now - upSince < PREFERRED_AFTER_MS) continue;
       if (now - (this.#preferredMs.get(partition.id) ?? Number.NEGATIVE_INFINITY) < PREFERRED_AGAIN_MS) continue;
       const follower = replica.core.followers().find(({ id }) => id === preferred);
       if (follower !== undefined && replica.commitIndex - follower.match <= PREFERRED_LAG_MAX) {
         this.#preferredMs.set(partition.id, now);
-        replica.transferLeadership(preferred);
+        replica.leadership.transfer(preferred);
       }
     }
   }
@@ -108,7 +108,7 @@ export class Leaderships {
           .sort((a, b) => b.match - a.match)[0];
         if (target === undefined) continue;
         handedOverIn.set(replica.group, replica.term);
-        replica.transferLeadership(target.id);
+        replica.leadership.transfer(target.id);
       }
       await new Promise<void>((resolve) => platform.timers.after(HAND_OVER_AGAIN_MS, resolve));
     }

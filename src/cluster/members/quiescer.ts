@@ -271,7 +271,7 @@ export class Quiescer {
 }
 
 function isIdleLeader(replica: Replica): boolean {
-  return replica.isActive && replica.core.isIdle && !replica.isChangingMembers && !replica.core.hasReady();
+  return replica.leadership.isActive && replica.core.isIdle && !replica.members.isChanging && !replica.core.hasReady();
 }
 
 /**

@@ -3,6 +3,7 @@ import type { ReplicaStatus } from '../api.ts';
 
 /** The state of a replica on this node, for INFO and metrics. */
 export function statusOf(replica: Replica): ReplicaStatus {
+  const { leaderState } = replica.leadership;
   return {
     group: replica.group,
     role: replica.role,
@@ -11,10 +12,10 @@ export function statusOf(replica: Replica): ReplicaStatus {
     commitIndex: replica.commitIndex,
     appliedIndex: replica.appliedIndex,
     lastIndex: replica.lastIndex,
-    logBytes: replica.logBytes,
-    residentKeys: replica.residentKeys,
-    residentKeyCounts: replica.residentKeyCounts,
-    residentBytes: replica.residentBytes,
+    logBytes: replica.window.memoryBytes,
+    residentKeys: leaderState?.residentKeys ?? 0,
+    residentKeyCounts: leaderState?.residentKeyCounts ?? [],
+    residentBytes: leaderState?.residentBytes ?? 0,
     isQuarantined: replica.isQuarantined,
     wallAheadMs: Math.round(replica.time.wallAheadMs),
   };

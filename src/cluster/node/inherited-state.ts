@@ -34,14 +34,15 @@ export interface HandedAnswers {
  */
 export function answersToHandOn(parts: readonly (readonly [Replica, LogIndex])[]): HandedAnswers | null {
   const kept = new Map<AnswerGeneration, readonly RecordedAnswer[]>();
-  for (const [{ window, clock, requestWindowMs }, index] of parts) {
+  for (const [{ window, clock }, index] of parts) {
     const answers = intactAnswers(window, index);
     if (answers === null) return null;
     const nowMs = clock.monotonicMs();
     let at = 0;
     // Read after the answers, so that if inherited answers expire in between, too many are kept rather than too few.
     for (const generation of window.carriedGenerations) {
-      if (nowMs - generation.sinceMs <= requestWindowMs) kept.set(generation, answers.slice(at, at + generation.count));
+      if (nowMs - generation.sinceMs <= window.requestWindowMs)
+        kept.set(generation, answers.slice(at, at + generation.count));
       at += generation.count;
     }
     if (answers.length > at) kept.set({ count: answers.length - at, sinceMs: nowMs }, answers.slice(at));

@@ -14,6 +14,7 @@ import { participantSpecs } from '../../partition/evaluate/steps/participant.ts'
 import { ApplyPace } from '../../partition/replica/apply-pace.ts';
 import { Engine } from '../../partition/replica/engine.ts';
 import type { ReplicaHost } from '../../partition/replica/replica-host.ts';
+import type { Replica } from '../../partition/replica/replica.ts';
 import { StorageClass } from '../../partition/replica/storage-class.ts';
 import { type Peer, Transport } from '../../transport/transport.ts';
 import { ClusterChangeFeed } from '../changes/change-feed.ts';
@@ -460,7 +461,10 @@ export class NodeComponents {
     }
   }
 
-  #hostOf({ platform, topology, log, budget, encodingLimits }: ClusterNodeOptions, storage: StorageClass): ReplicaHost {
+  #hostOf(
+    { platform, topology, log, budget, encodingLimits }: ClusterNodeOptions,
+    storage: StorageClass,
+  ): ReplicaHost<Replica> {
     const { clock, timers, random } = platform;
     const { isDurable, collector } = storage;
     const { engine, version, timeLag, progress, quarantine, members, peers, router, forwarder, changes } = this;
@@ -530,7 +534,7 @@ export class NodeComponents {
       this.changes.subscriptions.groupsChanged(topology.groups);
       this.rebalancing.merges.listChanged();
     }
-    for (const replica of this.engine.replicas.values()) replica.membersChanged();
+    for (const replica of this.engine.replicas.values()) replica.leadership.maybeServe();
     this.alarm.at(0);
   }
 }

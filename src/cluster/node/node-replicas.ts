@@ -32,12 +32,12 @@ const ALL_SLOTS: SlotSpan = { first: 0, last: SLOT_COUNT - 1 };
 export interface NodeReplicasHost extends ReplicaComponents, Pick<MergeInEvents, 'merges'> {
   readonly earlyPreVote: EarlyPreVote;
   /** The node, as the replicas of a storage class see it. */
-  hostOf(storage: StorageClass): ReplicaHost;
+  hostOf(storage: StorageClass): ReplicaHost<Replica>;
 }
 
 interface Opening {
   /** Absent: the durable class. */
-  readonly host?: ReplicaHost;
+  readonly host?: ReplicaHost<Replica>;
   readonly ephemeral?: EphemeralView;
   readonly installed?: LogCheckpoint | undefined;
   readonly begun?: RecoveredGroup | undefined;
@@ -51,7 +51,7 @@ export class NodeReplicas {
   readonly mergeIn: MergeIn;
   readonly #options: ClusterNodeOptions;
   readonly #components: NodeReplicasHost;
-  readonly #durableHost: ReplicaHost;
+  readonly #durableHost: ReplicaHost<Replica>;
   /** Groups that have begun, or begun again, and are not open yet. */
   readonly #begun = new Map<GroupId, InheritedState>();
   /** Number of the groups that have a replica here. */

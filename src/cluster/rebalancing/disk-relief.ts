@@ -68,7 +68,7 @@ export class DiskRelief {
     if (replica.commitIndex - target.match > LAG_MAX) return;
     this.#handedOverMs.set(group, nowMs);
     log.info('hands leadership to a node with more free disk space', { group, to: target.id });
-    replica.transferLeadership(target.id);
+    replica.leadership.transfer(target.id);
   }
 
   async #sendShrunk(nodes: readonly NodeId[]): Promise<void> {
@@ -92,7 +92,7 @@ export class DiskRelief {
 
 /** True if the replica leads, and the node refuses entries that are applied here. */
 function isLeftBehind(replica: Replica, node: NodeId): boolean {
-  if (!replica.isActive) return false;
+  if (!replica.leadership.isActive) return false;
   return replica.core
     .followers()
     .some(({ id, isFull, match }) => id === node && isFull && match < replica.appliedIndex);

@@ -65,7 +65,7 @@ export class LoadMetrics {
     this.#measuredMs = clock.monotonicMs();
     const measured = new Map<GroupId, Load>();
     for (const replica of [...replicas.values()]) {
-      const rate = replica.requests.takeCount() / seconds;
+      const rate = replica.requests.sample.takeCount() / seconds;
       if (replica.isServing && replica.group !== METADATA_GROUP)
         measured.set(replica.group, await this.#measure(replica, rate));
     }
@@ -79,7 +79,7 @@ export class LoadMetrics {
     const before = this.of({ id: replica.group, lastSlot: slots.last })?.requestsPerSecond ?? 0;
     const requestsPerSecond = Math.floor(before + NEW_SHARE * (rate - before));
     const sizeOf = (span: SlotSpan): Promise<number> => data.sizeOf(partitionRange(span));
-    const samplesIn = (span: SlotSpan): Promise<number> => Promise.resolve(replica.requests.samplesIn(span));
+    const samplesIn = (span: SlotSpan): Promise<number> => Promise.resolve(replica.requests.sample.samplesIn(span));
     const bytes = await sizeOf(slots);
     const sizeSlot = exceeds(bytes, splitBytes()) ? await middleOf(slots, sizeOf) : 0;
     const requestSlot = exceeds(requestsPerSecond, splitRequests()) ? await middleOf(slots, samplesIn) : 0;

@@ -135,7 +135,7 @@ export class Merges {
     const led = pair.find(({ isServing, node }) => isServing && node !== leader);
     if (led === undefined) return;
     this.#againMs = this.#host.clock.monotonicMs() + AGAIN_MS;
-    led.transferLeadership(leader);
+    led.leadership.transfer(leader);
   }
 
   #freeze(pair: Pair, merging: ListedMerge): void {

@@ -153,12 +153,12 @@ export class ReplicaReconciler {
   }
 
   /** Null while the group has other members than the wanted ones, or a change is under way. */
-  #settledOf({ group, core, isChangingMembers }: Replica): Settled | null {
+  #settledOf({ group, core, members }: Replica): Settled | null {
     const wanted = this.#host.topology.replicasOf(group);
     // Between changes a group has no other members than these.
     const { voters, learners } = core.confState;
     const isWanted = (node: NodeId): boolean => wanted.includes(node);
-    if (isChangingMembers || !voters.every(isWanted) || !learners.every(isWanted)) return null;
+    if (members.isChanging || !voters.every(isWanted) || !learners.every(isWanted)) return null;
     return { partition: group, isComplete: voters.length === wanted.length };
   }
 
@@ -190,7 +190,7 @@ export class ReplicaReconciler {
   #go(replica: Replica): void {
     const { topology, clock, isUp, termOf } = this.#host;
     const { core, group, node } = replica;
-    if (replica.isChangingMembers) return;
+    if (replica.members.isChanging) return;
     // A replica that leaves may not have begun the group that was split off, and that one may need it for its first
     // election.
     if (topology.list.splits?.some(({ from, to }) => from === group && termOf(to) === 0) === true) return;
@@ -200,13 +200,13 @@ export class ReplicaReconciler {
     const step = nextStep({ node, conf, commitIndex, followers: core.followers(), awaited }, wanted);
     if (step === null) return;
     if ('change' in step) {
-      replica.changeMembers(step.change);
+      replica.members.change(step.change);
       return;
     }
     const now = clock.monotonicMs();
     if (now - (this.#transferredMs.get(replica) ?? Number.NEGATIVE_INFINITY) < TRANSFER_AGAIN_MS) return;
     this.#transferredMs.set(replica, now);
-    replica.transferLeadership(step.successor);
+    replica.leadership.transfer(step.successor);
   }
 
   /** A node is leaving, and no group needs it any more. */

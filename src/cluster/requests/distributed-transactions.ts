@@ -342,11 +342,13 @@ export class DistributedTransactions implements Participants {
 
   /** See Recovery.carryOutAll. */
   carryOutDecisions(replica: Replica): void {
-    this.#recovery.carryOutAll(replica);
+    const led = ledPartitionOf(replica);
+    if (led !== null) this.#recovery.carryOutAll(led);
   }
 
   nodeLost(node: NodeId): void {
-    for (const replica of this.#host.replicas.values()) replica.dropParticipants(({ id }) => id.node === node);
+    for (const replica of this.#host.replicas.values())
+      replica.leadership.activeLeaderState()?.dropParticipants(({ id }) => id.node === node);
     this.#settleDue();
   }
 
@@ -354,10 +356,10 @@ export class DistributedTransactions implements Participants {
     const led: LedPartition[] = [];
     let areKeysTaken = false;
     for (const replica of this.#host.replicas.values()) {
-      if (replica.dropParticipants(({ id }) => this.#isLost(id))) areKeysTaken = true;
-      const { group, commitIndex, preparedParticipants, openDecisions } = replica;
-      if (preparedParticipants.length === 0 && openDecisions.length === 0) continue;
-      led.push({ group, nowMs: replica.time.now(), commitIndex, preparedParticipants, openDecisions });
+      if (replica.leadership.activeLeaderState()?.dropParticipants(({ id }) => this.#isLost(id)) === true)
+        areKeysTaken = true;
+      const partition = ledPartitionOf(replica);
+      if (partition !== null) led.push(partition);
     }
     this.#recovery.settleDue(led);
     if (areKeysTaken || led.length > 0) this.mayBeOpen();
@@ -374,6 +376,16 @@ export class DistributedTransactions implements Participants {
   close(): void {
     this.#isClosed = true;
   }
+}
+
+/** The open transactions of a partition; null if it has none, or if this node does not lead it. */
+function ledPartitionOf({ group, commitIndex, time, leadership }: Replica): LedPartition | null {
+  const leaderState = leadership.activeLeaderState();
+  if (leaderState === null) return null;
+  const { locks, decisions } = leaderState;
+  if (locks.preparedCount === 0 && decisions.size === 0) return null;
+  const preparedParticipants = [...locks.participants].filter(({ isPrepared }) => isPrepared);
+  return { group, nowMs: time.now(), commitIndex, preparedParticipants, openDecisions: [...decisions.values()] };
 }
 
 const STEP_NAME = Buffer.from('%');

@@ -130,7 +130,7 @@ export class Forwarder implements JobOwner {
     if (job.isCancelled) return;
     const replica = this.#host.replicaOf(job.group);
     if (replica === undefined || replica.term !== job.term) this.retry(job);
-    else if (replica.isServing) replica.submit(job);
+    else if (replica.isServing) replica.requests.submit(job);
     else if (replica.core.isTransferring && !replica.isQuarantined) this.#wait(job);
     else this.retry(job);
   }
@@ -161,7 +161,7 @@ export class Forwarder implements JobOwner {
    */
   unblock(from: NodeId, { counter, how }: DecodedUnblock): void {
     const job = this.#jobs.get(from)?.get(counter);
-    const wasWaiting = job !== undefined && (this.#host.replicaOf(job.group)?.unblock(job, how) ?? false);
+    const wasWaiting = job !== undefined && (this.#host.replicaOf(job.group)?.requests.unblock(job, how) ?? false);
     const stream = job === undefined ? 0 : answerStream(job.sessionOrder);
     const writer = this.#host.transport.begin(from, MESSAGE_KINDS.unblockAnswer, false, stream);
     if (writer === null) return;
@@ -179,7 +179,7 @@ export class Forwarder implements JobOwner {
 
   #cancel(job: RemoteJob): void {
     job.isCancelled = true;
-    this.#host.replicaOf(job.group)?.cancel(job);
+    this.#host.replicaOf(job.group)?.requests.cancel(job);
   }
 
   // -------------------------------------------------------------------------------------------------------------

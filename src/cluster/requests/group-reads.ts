@@ -199,7 +199,7 @@ export class GroupReads implements JobOwner {
 
   #isQuorumWith(node: NodeId, { parts }: Asked, positions: readonly number[]): boolean {
     return positions.every((position) =>
-      this.#host.replicaOf((parts[position] as PartitionStep).group)?.isQuorumWith(node),
+      this.#host.replicaOf((parts[position] as PartitionStep).group)?.core.isQuorumWith(node),
     );
   }
 
@@ -295,7 +295,7 @@ export class GroupReads implements JobOwner {
     for (const bundle of this.#bundles.values()) {
       if (bundle.from !== node) continue;
       this.#forget(bundle);
-      for (const job of bundle.jobs) this.#host.replicaOf(job.group)?.cancel(job);
+      for (const job of bundle.jobs) this.#host.replicaOf(job.group)?.requests.cancel(job);
     }
   }
 
@@ -368,7 +368,7 @@ export class GroupReads implements JobOwner {
       this.#finish(bundle, part.position, REPEAT);
       return;
     }
-    const reply = replica.answerAtOnce(part.call, supporter);
+    const reply = replica.requests.answerAtOnce(part.call, supporter);
     if (reply !== undefined) {
       this.#finish(bundle, part.position, reply);
       return;
@@ -376,7 +376,7 @@ export class GroupReads implements JobOwner {
     const job = new ReadJob(this, bundle, part);
     job.supporter = supporter;
     bundle.jobs.push(job);
-    replica.submit(job);
+    replica.requests.submit(job);
   }
 
   // -------------------------------------------------------------------------------------------------------------

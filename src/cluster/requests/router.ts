@@ -159,7 +159,7 @@ export class Router implements JobOwner {
     if (read.mark.underWay > 0 || read.mark.isHeld) return undefined;
     const route = this.#routes.routeOfRead(read);
     if (route === null || route.leader !== this.#host.node || route.held.length > 0) return undefined;
-    return this.#host.replicas.get(route.group)?.readAtOnce(read);
+    return this.#host.replicas.get(route.group)?.requests.readAtOnce(read);
   }
 
   submitToGroup(group: GroupId, work: Work): void {
@@ -194,7 +194,7 @@ export class Router implements JobOwner {
     job.isCancelled = true;
     const { route } = job;
     if (route.inflight.delete(job.counter)) this.#host.peers.sendCancel(job.sentTo, job.counter, job.sessionOrder);
-    else this.#host.replicas.get(route.group)?.cancel(job);
+    else this.#host.replicas.get(route.group)?.requests.cancel(job);
   }
 
   /** See Cluster.unblock. A request that waits for a leader, not for a key, continues to wait: it ends by itself. */
@@ -203,7 +203,7 @@ export class Router implements JobOwner {
     if (job === undefined || this.#unblocks.has(job.counter)) return Promise.resolve(false);
     const { route, counter } = job;
     if (!route.inflight.has(counter))
-      return Promise.resolve(this.#host.replicas.get(route.group)?.unblock(job, how) ?? false);
+      return Promise.resolve(this.#host.replicas.get(route.group)?.requests.unblock(job, how) ?? false);
     return new Promise((resolve) => {
       const untilMs = this.#host.clock.monotonicMs() + this.#host.commandTimeoutMs;
       this.#unblocks.set(counter, { job, sentTo: job.sentTo, sentTerm: job.sentTerm, untilMs, resolve });
@@ -256,7 +256,7 @@ export class Router implements JobOwner {
       const replica = this.#host.replicas.get(route.group);
       if (replica?.isServing !== true) return false;
       job.heldSinceMs = 0;
-      replica.submit(job);
+      replica.requests.submit(job);
       return true;
     }
     if (!this.#host.peers.sendRequest(route.leader, route, job)) return false;

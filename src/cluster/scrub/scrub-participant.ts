@@ -153,7 +153,7 @@ export class ScrubParticipant {
     if (replica.core.role === 'leader' || replica.leader !== from || replica.term !== term) return;
     if (answered.term !== term || answered.comparison !== comparison) return;
     if (answered.resumeCount !== replica.applier.resumeCount) return;
-    replica.quarantine(reasonOf(verdict));
+    replica.replacement.quarantine(reasonOf(verdict));
   }
 
   #end(group: GroupId): void {

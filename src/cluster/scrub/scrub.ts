@@ -329,7 +329,7 @@ export class Scrub {
       transport.end(node);
     }
     this.#host.wake();
-    if (nodes.includes(self)) round.replica.quarantine(reasonOf(wanted));
+    if (nodes.includes(self)) round.replica.replacement.quarantine(reasonOf(wanted));
   }
 
   // -------------------------------------------------------------------------------------------------------------

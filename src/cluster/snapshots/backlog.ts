@@ -115,8 +115,8 @@ export class Backlog {
       const before = this.#keptIndex;
       const last = before + entries.length;
       const content = encodedMessage(this.#appendOf({ index: before, term: replica.core.termAt(before) }, entries));
-      const memories = replica.ephemeral === undefined ? LOG_MEMORIES : LOG_MEMORIES_IN_MEMORY;
-      const bytesMax = memories * replica.keepBytes + 2 * this.snapshotBytes;
+      const memories = replica.disks !== undefined ? LOG_MEMORIES : LOG_MEMORIES_IN_MEMORY;
+      const bytesMax = memories * replica.window.keepBytes + 2 * this.snapshotBytes;
       if (this.#files.reduce((sum, { bytes }) => sum + bytes, content.length) > bytesMax)
         throw new Error(`clients have written more than ${bytesMax} bytes; raise snapshot-rate or log-memory-size`);
       if (replica.disks !== undefined && replica.disks.space.level !== 'ok')
@@ -130,7 +130,8 @@ export class Backlog {
 
   /** The entries of the next file; none while the log can hold them, or they are too few. */
   #dueEntries(): readonly Entry[] {
-    const { core, window, keepBytes, appliedIndex } = this.#host.replica;
+    const { core, window, appliedIndex } = this.#host.replica;
+    const { keepBytes } = window;
     const follower = this.#follower;
     if (follower === undefined) return [];
     this.#keptUpTo(follower.match);
@@ -177,7 +178,7 @@ export class Backlog {
     // that memory.
     const throttle = new Throttle(
       platform,
-      () => ((replica.keepBytes + 2 * LOG_BYTES_MAX) * 1_000) / replica.requestWindowMs,
+      () => ((replica.window.keepBytes + 2 * LOG_BYTES_MAX) * 1_000) / replica.window.requestWindowMs,
     );
     if (this.#files.length > 0)
       log.info('sends the entries that follow a snapshot', { group: replica.group, to: this.#to });

@@ -9,35 +9,46 @@
  * Invariant: the log continues where the data ends. A copy is as of an entry that is committed here; a snapshot
  * replaces the log as well.
  */
-import { assert, mustExist } from '../../base/assert.ts';
+import { assert } from '../../base/assert.ts';
 import type { LogIndex, Term } from '../../base/ids.ts';
+import type { RaftCore } from '../../raft/core.ts';
 import type { LogCheckpoint } from '../../storage/log/types.ts';
 import { LOG_BYTES_MAX } from '../limits.ts';
+import type { PartitionTime } from '../partition-time.ts';
 import type { PartitionState } from '../records/partition-state.ts';
-import type { Replica } from './replica.ts';
+import type { Applier } from './applier.ts';
+import type { CommittedEntries } from './committed-entries.ts';
+import type { LogWindow } from './log-window.ts';
+
+/** See ReplicaHost. */
+export interface ReplacementEvents {
+  readonly flushed: (done: () => void) => void;
+  readonly quarantined: (reason: string) => void;
+  readonly rebuilt: () => void;
+  readonly appliedMore: () => void;
+  /** The applier continues from other data. */
+  readonly replaced: () => void;
+}
+
+interface ReplacementParts extends ReplacementEvents {
+  readonly core: RaftCore;
+  readonly applier: Applier;
+  readonly commits: CommittedEntries;
+  readonly window: LogWindow;
+  readonly time: PartitionTime;
+  readonly wake: () => void;
+}
 
 export class DataReplacement {
-  readonly #replica: Replica;
+  readonly #parts: ReplacementParts;
   /** Why the data must not be used until it was rebuilt; null if it is intact. */
   #damage: string | null = null;
-  /** Index up to which the core has handed out committed entries. */
-  #handedIndex: LogIndex;
   /** The terms in which the damage was found, and in which this replica has last tried to hand its leadership over. */
   #damagedTerm: Term = 0;
   #transferTerm: Term = 0;
 
-  constructor(replica: Replica, appliedIndex: LogIndex) {
-    this.#replica = replica;
-    this.#handedIndex = appliedIndex;
-  }
-
-  get handedIndex(): LogIndex {
-    return this.#handedIndex;
-  }
-
-  /** The core has handed out this entry to be applied. */
-  handed(index: LogIndex): void {
-    this.#handedIndex = index;
+  constructor(parts: ReplacementParts) {
+    this.#parts = parts;
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -52,18 +63,19 @@ export class DataReplacement {
    * later, or in a snapshot.
    */
   get isLogFull(): boolean {
-    return this.isQuarantined && this.#replica.window.excessBytes > LOG_BYTES_MAX;
+    return this.isQuarantined && this.#parts.window.excessBytes > LOG_BYTES_MAX;
   }
 
+  /** Takes the replica out of service until its data was replaced. May be called within an evaluation. */
   quarantine(reason: string): void {
     if (this.#damage !== null) return;
     this.#damage = reason;
-    this.#damagedTerm = this.#replica.core.term;
-    this.#replica.core.bar(true);
+    this.#damagedTerm = this.#parts.core.term;
+    this.#parts.core.bar(true);
     // The batch that is being written came from the log, which is intact.
-    void this.#replica.applier.suspend();
-    this.#replica.quarantined(reason);
-    this.#replica.wake();
+    void this.#parts.applier.suspend();
+    this.#parts.quarantined(reason);
+    this.#parts.wake();
   }
 
   /**
@@ -71,7 +83,7 @@ export class DataReplacement {
    * possible.
    */
   giveUpLeadership(): void {
-    const { core } = this.#replica;
+    const { core } = this.#parts;
     if (core.role !== 'leader' || core.isTransferring) return;
     const { voters } = core.confState;
     const successors = core.followers().filter(({ id, isRecentlyActive }) => isRecentlyActive && voters.includes(id));
@@ -87,8 +99,8 @@ export class DataReplacement {
   #endQuarantine(): void {
     if (this.#damage === null) return;
     this.#damage = null;
-    this.#replica.core.bar(false);
-    this.#replica.rebuilt();
+    this.#parts.core.bar(false);
+    this.#parts.rebuilt();
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -99,43 +111,41 @@ export class DataReplacement {
    * committed that far yet. 'no': the local log would not continue from the copy.
    */
   canRebuildFrom(at: { readonly index: LogIndex; readonly term: Term }): 'now' | 'later' | 'no' {
-    if (this.#damage === null || at.index < this.#replica.window.checkpointIndex) return 'no';
-    if (at.index > this.#handedIndex) return 'later';
-    return this.#replica.core.termAt(at.index) === at.term ? 'now' : 'no';
+    if (this.#damage === null || at.index < this.#parts.window.checkpointIndex) return 'no';
+    if (at.index > this.#parts.commits.handedIndex) return 'later';
+    return this.#parts.core.termAt(at.index) === at.term ? 'now' : 'no';
   }
 
   /** The copy is in the data store, durably: applies the log from there on. */
   rebuildFrom(installed: LogCheckpoint, state: PartitionState): void {
     assert(this.canRebuildFrom(installed) === 'now', 'what was installed fits the log');
-    const { core, applier, window, time } = this.#replica;
+    const { core, applier, commits, window, time } = this.#parts;
     window.carried();
     time.logged(state.timeMs);
     applier.resume(installed.index, installed.term, state);
-    this.#replica.slotsFollow();
+    this.#parts.replaced();
     // Entries that were handed out meanwhile and are part of the copy count as applied.
     if (installed.index > core.appliedIndex) core.applied(installed.index);
-    for (let index = installed.index + 1; index <= this.#handedIndex; index++) {
-      applier.enqueue(mustExist(core.entry(index), `entry ${index} is in memory`));
-    }
+    for (const entry of commits.unapplied()) applier.enqueue(entry);
     this.#endQuarantine();
-    this.#replica.appliedMore();
-    this.#replica.wake();
+    this.#parts.appliedMore();
+    this.#parts.wake();
   }
 
   /** A snapshot has replaced the data: resets the log, then informs the core. */
   installed(checkpoint: LogCheckpoint, state: PartitionState, done: () => void): void {
-    const { core, applier, window, time } = this.#replica;
+    const { core, applier, commits, window, time } = this.#parts;
     window.resets(checkpoint);
-    this.#replica.flushed(() => {
+    this.#parts.flushed(() => {
       window.installed();
       time.logged(state.timeMs);
       core.snapshotInstalled(checkpoint.index);
-      this.#handedIndex = checkpoint.index;
+      commits.handedIndex = checkpoint.index;
       applier.resume(checkpoint.index, checkpoint.term, state);
-      this.#replica.slotsFollow();
+      this.#parts.replaced();
       core.applied(checkpoint.index);
       this.#endQuarantine();
-      this.#replica.wake();
+      this.#parts.wake();
       done();
     });
   }

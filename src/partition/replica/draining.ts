@@ -19,11 +19,11 @@ export async function whileDraining<T>(
     for (let looks = 0; looks < LOOKS_MAX; looks++) {
       const result = attempt();
       if (result !== null) return result;
-      for (const replica of replicas) replica.admitTransactions(false);
+      for (const replica of replicas) replica.leadership.activeLeaderState()?.admitTransactions(false);
       await new Promise<void>((resolve) => timers.after(LOOK_MS, resolve));
     }
     return null;
   } finally {
-    for (const replica of replicas) replica.admitTransactions(true);
+    for (const replica of replicas) replica.leadership.activeLeaderState()?.admitTransactions(true);
   }
 }

@@ -154,7 +154,7 @@ export class Engine {
   /** Size of the entries that LevelDB does not hold yet. A quiesced replica has none. */
   get unappliedBytes(): number {
     let bytes = 0;
-    for (const replica of this.#ticking) if (this.storageOf(replica).isDurable) bytes += replica.unappliedBytes;
+    for (const replica of this.#ticking) if (this.storageOf(replica).isDurable) bytes += replica.commits.unappliedBytes;
     return bytes;
   }
 
@@ -285,7 +285,11 @@ export class Engine {
     for (const replica of this.replicas.values()) {
       const { quiescence } = replica;
       // All leaders release memory when the node has too little.
-      if (!quiescence.isQuiesced || quiescence.dueMs <= nowMs || replica.budget.isExceeded) {
+      if (
+        !quiescence.isQuiesced ||
+        quiescence.dueMs <= nowMs ||
+        replica.leadership.leaderState?.host.budget.isExceeded === true
+      ) {
         quiescence.dueMs = Number.POSITIVE_INFINITY;
         quiescence.dueAt(replica.runDue());
       }

@@ -57,7 +57,7 @@ export async function freezePartitions(
   { timers, carryOutDecisions }: FreezingHost,
 ): Promise<Freezing> {
   const outcome = await whileDraining(pair, timers, (): Freezing | null => {
-    const [left, right] = pair.map(({ activeLeaderState }) => activeLeaderState);
+    const [left, right] = pair.map(({ leadership }) => leadership.activeLeaderState());
     if (!left || !right || !pair.every(areVotersReady)) return 'later';
     if (!isDrained(left) || !isDrained(right)) {
       for (const replica of pair) carryOutDecisions(replica);
@@ -65,7 +65,9 @@ export async function freezePartitions(
     }
     const obstacle = obstacleTo(factsOf(left), factsOf(right));
     if (obstacle !== null) return { obstacle };
-    return pair.every((replica) => replica.endTerm((leaderState) => freeze(leaderState, into))) ? 'frozen' : 'later';
+    return pair.every((replica) => replica.leadership.endTerm((leaderState) => freeze(leaderState, into)))
+      ? 'frozen'
+      : 'later';
   });
   return outcome ?? 'later';
 }

@@ -29,6 +29,7 @@ import type { AnswerGeneration } from '../records/carried-answers.ts';
 import { answersOf, decodeAnswers, decodeHeader, type RecordedAnswer } from '../records/entry-format.ts';
 import type { RecordReader } from '../records/record-reader.ts';
 import type { RequestLedger } from '../records/request-ledger.ts';
+import { isSoleMember } from './member-changes.ts';
 import { ShedEntries } from './shed-entries.ts';
 
 /**
@@ -49,6 +50,7 @@ const TIMELINE_STEP_MS = 250;
 
 export interface LogWindowHost {
   readonly group: GroupId;
+  readonly node: NodeId;
   readonly core: RaftCore;
   readonly raftLog: RaftLog;
   readonly reader: RecordReader;
@@ -56,13 +58,11 @@ export interface LogWindowHost {
   readonly time: PartitionTime;
   /** Answers stay in the log for this time, in ms: longer than any request can be repeated. */
   readonly requestWindowMs: number;
-  readonly appliedIndex: LogIndex;
-  /** Memory for entries that followers may need when they return, in bytes. */
-  readonly keepBytes: number;
-  /** First entry that a connected follower lacks; Infinity if there is none, or if this replica does not lead. */
-  readonly wantedFrom: LogIndex;
-  /** Log files that may stay because of these entries, in bytes. */
-  readonly keepFileBytes: number;
+  readonly applier: { readonly index: LogIndex };
+  /** See ReplicaOptions. */
+  readonly logMemoryBytes: number;
+  readonly logFileBytes: number;
+  readonly space?: { readonly isTight: boolean } | undefined;
 }
 
 /** Memory that an entry takes in the log. */
@@ -235,7 +235,7 @@ export class LogWindow {
 
   /** Memory beyond the limit for returning followers; negative if it is below. */
   get excessBytes(): number {
-    return this.memoryBytes - this.#host.keepBytes;
+    return this.memoryBytes - this.keepBytes;
   }
 
   /** True if the log is longer than followers need, so that only the age of its entries protects them. */
@@ -250,8 +250,8 @@ export class LogWindow {
 
   /** True if the entries keep more files of the log than they may. */
   get #keepsFiles(): boolean {
-    const { raftLog, group, keepFileBytes } = this.#host;
-    return raftLog.heldBytes(group) > keepFileBytes;
+    const { raftLog, group, space, logFileBytes } = this.#host;
+    return raftLog.heldBytes(group) > (space?.isTight === true ? 0 : logFileBytes);
   }
 
   /** As `excessBytes`, including the recent entries that are only on disk: a restart reads all of them into memory. */
@@ -297,7 +297,7 @@ export class LogWindow {
     const { core } = this.#host;
     const keepsFiles = this.#keepsFiles;
     if (!this.isLong && !keepsFiles) return false;
-    const upTo = Math.min(this.#checkpoint.index, this.#host.appliedIndex, this.#start() - 1);
+    const upTo = Math.min(this.#checkpoint.index, this.#host.applier.index, this.#start() - 1);
     const last = this.isLong ? this.#endOfExcess(Math.min(upTo, this.#lastUnwanted)) : 0;
     const dropped = { index: keepsFiles ? upTo : last, term: core.termAt(keepsFiles ? upTo : last) };
     if (last > 0) this.#dropFromMemory(last);
@@ -305,9 +305,9 @@ export class LogWindow {
   }
 
   #maybeShed(): void {
-    const { core, clock, keepBytes, appliedIndex } = this.#host;
-    if (this.excessBytes <= Math.max(keepBytes, SHED_EXCESS_BYTES_MIN)) return;
-    const last = this.#endOfExcess(Math.min(this.#checkpoint.index, appliedIndex, this.#host.wantedFrom - 1));
+    const { core, clock, applier } = this.#host;
+    if (this.excessBytes <= Math.max(this.keepBytes, SHED_EXCESS_BYTES_MIN)) return;
+    const last = this.#endOfExcess(Math.min(this.#checkpoint.index, applier.index, this.#wantedFrom - 1));
     if (last === 0) return;
     const entries = Array.from({ length: last + 1 - core.firstIndex }, (_, i) => this.#entry(core.firstIndex + i));
     this.#shed.add(entries, Math.min(clock.monotonicMs(), this.#appendedBy(last)));
@@ -338,6 +338,23 @@ export class LogWindow {
     return true;
   }
 
+  /** Memory for entries that followers may need when they return, in bytes. */
+  get keepBytes(): number {
+    const { core, node, logMemoryBytes } = this.#host;
+    return isSoleMember(core, node) ? 0 : logMemoryBytes;
+  }
+
+  get requestWindowMs(): number {
+    return this.#host.requestWindowMs;
+  }
+
+  /** First entry that a connected follower lacks; Infinity if there is none, or if this replica does not lead. */
+  get #wantedFrom(): LogIndex {
+    let from = Number.POSITIVE_INFINITY;
+    for (const one of this.#host.core.followers()) if (one.isThere) from = Math.min(from, this.firstWantedBy(one));
+    return from;
+  }
+
   /** First entry that a follower needs from this log. */
   firstWantedBy({ id, wantedFrom }: FollowerProgress): LogIndex {
     const kept = this.keptInBacklog.get(id);
@@ -346,15 +363,15 @@ export class LogWindow {
 
   /** Last entry that no connected follower lacks; Infinity if keeping the missing entries would exceed the limit. */
   get #lastUnwanted(): LogIndex {
-    const bytesMax = Math.min(CATCH_UP_MEMORIES * this.#host.keepBytes, CATCH_UP_BYTES_MAX);
-    return this.excessBytes > bytesMax ? Number.POSITIVE_INFINITY : this.#host.wantedFrom - 1;
+    const bytesMax = Math.min(CATCH_UP_MEMORIES * this.keepBytes, CATCH_UP_BYTES_MAX);
+    return this.excessBytes > bytesMax ? Number.POSITIVE_INFINITY : this.#wantedFrom - 1;
   }
 
   /** Last entry that must be dropped to bring the log to its wanted size; 0 if it is short enough. */
   #endOfExcess(upTo: LogIndex): LogIndex {
-    const { core, keepBytes } = this.#host;
+    const { core } = this.#host;
     // Drops half of the memory at once, so that compaction is rare.
-    let excess = this.memoryBytes - keepBytes / 2;
+    let excess = this.memoryBytes - this.keepBytes / 2;
     let next = core.firstIndex;
     for (; next <= upTo && excess > 0; next++) excess -= memoryOf(this.#entry(next));
     return next === core.firstIndex ? 0 : next - 1;

@@ -17,10 +17,9 @@ import type { Scanner } from '../records/scanner.ts';
 import type { Split, SplitEntry } from '../records/splits.ts';
 import type { ApplyPace } from './apply-pace.ts';
 import type { ClusterDisks } from './replica-disk.ts';
-import type { Replica } from './replica.ts';
 
-/** The node around a replica, as the replica uses it. */
-export interface ReplicaHost {
+/** What all replicas of a node share. */
+export interface NodeServices {
   readonly node: NodeId;
   readonly clock: Clock;
   readonly log: Logger;
@@ -39,19 +38,25 @@ export interface ReplicaHost {
    * the time.
    */
   readonly timeLagMs: number;
-  /** Sends messages of committed entries to the subscribers. */
-  publish(announcements: readonly Announcement[]): void;
-  /** Schedules this replica's `handleReady` for the end of the current event-loop tick. */
-  wake(replica: Replica): void;
   /** Asks for `runDue` at this monotonic time (ms), or soon after. */
   wakeAt(atMs: number): void;
-  send(group: GroupId, message: Message): void;
   /** Monotonic ms at which long work of the group last made progress; -Infinity if none did. */
   lastProgressMs(group: GroupId): number;
   /** The version of the cluster allows long strings under an id, and stored orders of sorted sets. */
   readonly readsNewFormat: boolean;
   /** Long work of the group makes progress on this node. */
   noteProgress(group: GroupId): void;
+  /** A transaction was prepared or decided here, and may have to be settled. */
+  transactionOpened(): void;
+}
+
+/** The node around a replica, as the replica uses it. */
+export interface ReplicaHost<Replica> extends NodeServices {
+  /** Sends messages of committed entries to the subscribers. */
+  publish(announcements: readonly Announcement[]): void;
+  /** Schedules this replica's `handleReady` for the end of the current event-loop tick. */
+  wake(replica: Replica): void;
+  send(group: GroupId, message: Message): void;
   /** Sends the data of this replica to a node whose log is too far behind. */
   sendSnapshot(replica: Replica, message: Message): void;
   /** The core has accepted a staged snapshot, which must now be installed. */
@@ -82,8 +87,6 @@ export interface ReplicaHost {
   hasFrozen(): void;
   /** A replica has given up slots. */
   slotsChanged(): void;
-  /** A transaction was prepared or decided here, and may have to be settled. */
-  transactionOpened(): void;
 }
 
 export interface ReplicaOptions {

@@ -26,14 +26,16 @@ export async function splitPartition(
   timers: Timers,
 ): Promise<boolean> {
   if (!areVotersReady(replica)) return false;
-  const leaving = replica.countLeaving(at);
+  const leaving = replica.leadership.activeLeaderState()?.countLeaving(at) ?? null;
   if (leaving === null) return false;
   const { first, last } = replica.slots;
   const before = await countedBefore(replica, leaving.after, at);
   if (before === null) return false;
   const isSplit = await whileDraining([replica], timers, () => {
-    if (!replica.counts(leaving) || !areVotersReady(replica)) return false;
-    const isDone = replica.split(() => {
+    // Only the leader state that began the count has kept it up to date.
+    if (replica.leadership.activeLeaderState()?.view.namespaces.leaving !== leaving || !areVotersReady(replica))
+      return false;
+    const isDone = replica.leadership.split(() => {
       const counts = leaving.since(before);
       return counts === null ? null : { first, at, last, group, counts };
     });
@@ -46,10 +48,10 @@ export async function splitPartition(
  * The new group begins with the same voters, and needs a majority of them for its first election. One that leaves the
  * partition, or gets past the split by a snapshot, has no vote there.
  */
-export function areVotersReady({ core, isChangingMembers }: Replica): boolean {
+export function areVotersReady({ core, members }: Replica): boolean {
   const voters = core.followers().filter(({ id }) => core.confState.voters.includes(id));
   return (
-    !isChangingMembers && voters.every(({ isThere, hasMemory, state }) => isThere && hasMemory && state !== 'snapshot')
+    !members.isChanging && voters.every(({ isThere, hasMemory, state }) => isThere && hasMemory && state !== 'snapshot')
   );
 }
 

@@ -95,7 +95,7 @@ export class VersionCollector {
     const { afterMs, retentionMs } = LOW_DISK_HISTORY;
     const isLow = space !== undefined && space.level !== 'ok';
     const lagMs = isLow ? Math.min(this.#history.lagMs, retentionMs) : this.#history.lagMs;
-    for (const replica of this.#replicas.values()) replica.writeTime(lagMs);
+    for (const replica of this.#replicas.values()) replica.leadership.activeLeaderState()?.writeTime(lagMs);
     this.#collectAtMs = nowMs + lagMs;
     const times = [...this.#replicas.values()]
       .map((replica) => replica.applier.state.timeMs)

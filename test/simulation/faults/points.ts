@@ -28,7 +28,7 @@ function loseOffice(strike: Strike, machine: SimMachine): void {
         // A node that has just joined does not know the members yet.
         if (voters.length === 0) continue;
         const to = strike.random.pick(voters);
-        if (to !== replica.node && replica.isServing && replica.transferLeadership(to)) strike.did();
+        if (to !== replica.node && replica.isServing && replica.leadership.transfer(to)) strike.did();
       }
     });
   });

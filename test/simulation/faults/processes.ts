@@ -96,7 +96,7 @@ export const PROCESS_FAULTS = [
       const { machine, replica } = found;
       const to = strike.random.pick(replica.core.confState.voters);
       machine.boot?.enter(() => {
-        if (to !== replica.node && replica.isServing && replica.transferLeadership(to)) strike.did();
+        if (to !== replica.node && replica.isServing && replica.leadership.transfer(to)) strike.did();
       });
     },
   },

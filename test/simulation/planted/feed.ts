@@ -1,5 +1,5 @@
 /** Bugs in change feeds. */
-import { Replica } from '../../../src/partition/replica/replica.ts';
+import { CommittedEntries } from '../../../src/partition/replica/committed-entries.ts';
 import { aimed, type PlantedBug } from './bug.ts';
 import { method } from './patch.ts';
 
@@ -8,7 +8,7 @@ const watching = { workloads: ['feed'] as const, partitions: 2, clientCount: 3, 
 export const FEED_BUGS: readonly PlantedBug[] = [
   {
     name: 'a new leader does not tell what a feed has missed',
-    plant: () => method(Replica.prototype, 'missedChanges', () => () => ({ next: () => [], isAtEnd: true })),
+    plant: () => method(CommittedEntries.prototype, 'missedChanges', () => () => ({ next: () => [], isAtEnd: true })),
     options: aimed({ ...watching, faultTimeMs: 4_000, faults: ['transfer'] }),
     firstSeed: 1,
   },

@@ -2,7 +2,7 @@
 import { SharedText } from '../../../src/cluster/metadata/shared-text.ts';
 import { decodeMembers, encodeMembers, withoutLeaving } from '../../../src/cluster/metadata/member-list.ts';
 import { LiveTopology } from '../../../src/cluster/topology.ts';
-import { Replica } from '../../../src/partition/replica/replica.ts';
+import { MemberChanges } from '../../../src/partition/replica/member-changes.ts';
 import { RaftCore } from '../../../src/raft/core.ts';
 import { aimed, counting, type PlantedBug } from './bug.ts';
 import { method } from './patch.ts';
@@ -47,8 +47,8 @@ export const MEMBER_BUGS: readonly PlantedBug[] = [
   {
     name: 'a machine that was replaced keeps its vote',
     plant: () =>
-      method(Replica.prototype, 'changeMembers', (changeMembers) => {
-        return function (this: Replica, change) {
+      method(MemberChanges.prototype, 'change', (changeMembers) => {
+        return function (this: MemberChanges, change) {
           const changes = change.changes.filter(({ kind }) => kind !== 'remove');
           if (changes.length > 0) changeMembers.call(this, { ...change, changes });
         };

@@ -1,8 +1,8 @@
 /** Bugs in how two partitions are merged. */
 import { NodeReplicas } from '../../../src/cluster/node/node-replicas.ts';
+import { LeaderState } from '../../../src/partition/leader/leader-state.ts';
 import { Engine } from '../../../src/partition/replica/engine.ts';
 import { LogWindow } from '../../../src/partition/replica/log-window.ts';
-import { Replica } from '../../../src/partition/replica/replica.ts';
 import { aimed, counting, type PlantedBug } from './bug.ts';
 import { method } from './patch.ts';
 
@@ -49,11 +49,10 @@ export const MERGE_BUGS: readonly PlantedBug[] = [
   {
     name: 'partitions are frozen with open transactions',
     plant: () =>
-      method(Replica.prototype, 'admitTransactions', () => {
-        return function (this: Replica) {
-          this.activeLeaderState?.decisions.clear();
-          if (this.activeLeaderState !== null)
-            Object.defineProperty(this.activeLeaderState.locks, 'preparedCount', { value: 0 });
+      method(LeaderState.prototype, 'admitTransactions', () => {
+        return function (this: LeaderState) {
+          this.decisions.clear();
+          Object.defineProperty(this.locks, 'preparedCount', { value: 0 });
         };
       }),
     options: aimed({ ...merging, workloads: ['transaction'], thinkMs: 5 }),

@@ -13,6 +13,7 @@ import { LeaderState } from '../../../src/partition/leader/leader-state.ts';
 import { PartitionTime } from '../../../src/partition/partition-time.ts';
 import { RequestLedger } from '../../../src/partition/records/request-ledger.ts';
 import { Applier } from '../../../src/partition/replica/applier.ts';
+import { LeaderContext } from '../../../src/partition/replica/leader-context.ts';
 import { Replica } from '../../../src/partition/replica/replica.ts';
 import { RaftCore } from '../../../src/raft/core.ts';
 import { NAMESPACE_COUNT } from '../../../src/values/value.ts';
@@ -47,7 +48,7 @@ function keepsResidents(): Undo {
       replica = entered;
     }, () => {
       replica = null;
-    }, ['handleReady', 'applied', 'submit', 'cancel', 'runDue']),
+    }, ['handleReady', 'applied', 'runDue']),
     method(LeaderState.prototype, 'end', (end) => {
       return function (this: LeaderState) {
         isEnding = true;
@@ -126,7 +127,7 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a repeated request is not looked for in the log',
-    plant: () => method(Replica.prototype, 'fillLedger', () => () => undefined),
+    plant: () => method(LeaderContext.prototype, 'fillLedger', () => () => undefined),
     options: aimed({ ...counting, faults: ['killLeader', 'transfer', 'isolateLeader', 'reset'], faultGapMs: 500 }),
     firstSeed: 1,
   },
@@ -145,9 +146,9 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
   {
     name: 'a lease never ends',
     plant: () =>
-      getter(Replica.prototype, 'isLeaseValid', () => {
+      getter(LeaderContext.prototype, 'isLeaseValid', () => {
         return function (this: object) {
-          return this instanceof Replica && this.core.role === 'leader';
+          return this instanceof LeaderContext && this.core.role === 'leader';
         };
       }),
     options: aimed({ ...stale, readConsistency: 'lease' }),

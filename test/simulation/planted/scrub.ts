@@ -1,7 +1,7 @@
 /** Bugs in the comparison of replicas. */
 import { ScrubParticipant } from '../../../src/cluster/scrub/scrub-participant.ts';
 import { Applier } from '../../../src/partition/replica/applier.ts';
-import { Replica } from '../../../src/partition/replica/replica.ts';
+import { DataReplacement } from '../../../src/partition/replica/data-replacement.ts';
 import { aimed, counting, type PlantedBug } from './bug.ts';
 import { all, method } from './patch.ts';
 
@@ -24,8 +24,8 @@ export const SCRUB_BUGS: readonly PlantedBug[] = [
     plant: () =>
       all(
         method(ScrubParticipant.prototype, 'condemned', () => () => undefined),
-        method(Replica.prototype, 'quarantine', (quarantine) => {
-          return function (this: Replica, reason) {
+        method(DataReplacement.prototype, 'quarantine', (quarantine) => {
+          return function (this: DataReplacement, reason) {
             if (!reason.startsWith('its data differs')) quarantine.call(this, reason);
           };
         }),

@@ -1,6 +1,5 @@
 /** Bugs in how a leader transfers its leadership. */
 import { Leadership } from '../../../src/partition/leader/leadership.ts';
-import { Replica } from '../../../src/partition/replica/replica.ts';
 import { aimed, counting, type PlantedBug } from './bug.ts';
 import { method } from './patch.ts';
 
@@ -14,9 +13,9 @@ export const TRANSFER_BUGS: readonly PlantedBug[] = [
   {
     name: 'a leader that hands over forgets the requests that it has not answered',
     plant: () =>
-      method(Replica.prototype, 'transferLeadership', (transferLeadership) => {
-        return function (this: Replica, to) {
-          const leaderState = this.activeLeaderState;
+      method(Leadership.prototype, 'transfer', (transferLeadership) => {
+        return function (this: Leadership, to) {
+          const leaderState = this.activeLeaderState();
           if (leaderState === null || !transferLeadership.call(this, to)) return false;
           const end = leaderState.end.bind(leaderState);
           leaderState.end = () => end().slice(0, 0);

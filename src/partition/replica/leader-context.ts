@@ -1,0 +1,209 @@
+/**
+ * Presents a replica to the code that runs only while it leads (leader/leader-host.ts explains each member).
+ *
+ * Hot path: the leader reads these getters for each request and each batch.
+ */
+import { type GroupId, type LogIndex, type NodeId, SLOT_COUNT, type Term } from '../../base/ids.ts';
+import type { Logger } from '../../base/log.ts';
+import type { Clock, Random } from '../../base/platform.ts';
+import { tagOfSlot } from '../../base/slots.ts';
+import type { Announcement } from '../../commands/framework/publication.ts';
+import type { RaftCore } from '../../raft/core.ts';
+import type { DataStore, RecordRange } from '../../storage/data/types.ts';
+import { Leadership, type LeadingReplica } from '../leader/leadership.ts';
+import { LOG_BYTES_MAX, UNAPPLIED_BYTES_MAX } from '../limits.ts';
+import type { PartitionTime } from '../partition-time.ts';
+import type { PartitionState } from '../records/partition-state.ts';
+import { partitionRange } from '../records/ranges.ts';
+import type { RequestLedger } from '../records/request-ledger.ts';
+import type { WallTime } from '../wall-time.ts';
+import type { Applier } from './applier.ts';
+import type { CommittedEntries } from './committed-entries.ts';
+import type { DataReplacement } from './data-replacement.ts';
+import type { LogWindow } from './log-window.ts';
+import { isSoleMember } from './member-changes.ts';
+import type { Quiescence } from './quiescence.ts';
+import type { ReplicaDisk } from './replica-disk.ts';
+import type { NodeServices, ReplicaOptions } from './replica-host.ts';
+
+interface LeaderParts {
+  readonly applier: Applier;
+  readonly window: LogWindow;
+  readonly replacement: DataReplacement;
+  readonly commits: CommittedEntries;
+  readonly quiescence: Quiescence;
+  readonly time: PartitionTime;
+  readonly wallTime: WallTime;
+  readonly disks: ReplicaDisk | undefined;
+  readonly wake: () => void;
+  readonly isListed: () => boolean;
+  readonly servingChanged: (isServing: boolean) => void;
+}
+
+export class LeaderContext implements LeadingReplica {
+  readonly group: GroupId;
+  readonly node: NodeId;
+  readonly core: RaftCore;
+  readonly slots: ReplicaOptions['slots'];
+  readonly slotOf: ReplicaOptions['slotOf'];
+  readonly transactionTag: string;
+  readonly commandTimeoutMs: number;
+  readonly reader: ReplicaOptions['reader'];
+  readonly scanner: ReplicaOptions['scanner'];
+  readonly ephemeral: ReplicaOptions['ephemeral'];
+  readonly data: DataStore;
+  readonly budget: NodeServices['budget'];
+  readonly keyspaceStats: NodeServices['keyspaceStats'];
+  readonly eventDemand: NodeServices['eventDemand'];
+  readonly encodingLimits: NodeServices['encodingLimits'];
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+  readonly time: PartitionTime;
+  readonly wallTime: WallTime;
+  readonly disks: ReplicaDisk | undefined;
+  readonly wake: () => void;
+  readonly leadership: Leadership;
+  readonly #services: NodeServices;
+  readonly #parts: LeaderParts;
+
+  constructor(services: NodeServices, options: ReplicaOptions, parts: LeaderParts) {
+    this.#services = services;
+    this.#parts = parts;
+    this.group = options.group;
+    this.node = services.node;
+    this.core = options.core;
+    this.slots = options.slots;
+    this.slotOf = options.slotOf;
+    this.transactionTag = options.slots.first < SLOT_COUNT ? tagOfSlot(options.slots.first) : '';
+    this.commandTimeoutMs = options.commandTimeoutMs;
+    this.reader = options.reader;
+    this.scanner = options.scanner;
+    this.ephemeral = options.ephemeral;
+    this.data = services.data;
+    this.budget = services.budget;
+    this.keyspaceStats = services.keyspaceStats;
+    this.eventDemand = services.eventDemand;
+    this.encodingLimits = services.encodingLimits;
+    this.clock = services.clock;
+    this.random = services.random;
+    this.log = services.log;
+    this.time = parts.time;
+    this.wallTime = parts.wallTime;
+    this.disks = parts.disks;
+    this.wake = parts.wake;
+    this.leadership = new Leadership(this, options);
+  }
+
+  get term(): Term {
+    return this.core.term;
+  }
+
+  get range(): RecordRange {
+    return partitionRange(this.slots);
+  }
+
+  get isListed(): boolean {
+    return this.#parts.isListed();
+  }
+
+  get isQuarantined(): boolean {
+    return this.#parts.replacement.isQuarantined;
+  }
+
+  get isSoleMember(): boolean {
+    return isSoleMember(this.core, this.node);
+  }
+
+  get lastIndex(): LogIndex {
+    return this.core.lastIndex;
+  }
+
+  get commitIndex(): LogIndex {
+    return this.core.commitIndex;
+  }
+
+  get appliedIndex(): LogIndex {
+    return this.#parts.applier.index;
+  }
+
+  get appliedState(): PartitionState {
+    return this.#parts.applier.state;
+  }
+
+  get isBackedUp(): boolean {
+    const { applier, window } = this.#parts;
+    return (
+      this.disks?.space.isExhausted === true ||
+      applier.pendingBytes > this.budget.waitingBytesMax(UNAPPLIED_BYTES_MAX) ||
+      window.excessWithShedBytes > LOG_BYTES_MAX
+    );
+  }
+
+  get isBackedUpByShort(): boolean {
+    const { applier, window } = this.#parts;
+    const shortBytes = applier.pendingBytes - window.longBytes(applier.index, this.core.commitIndex);
+    return shortBytes > this.budget.waitingBytesMax(UNAPPLIED_BYTES_MAX) || window.excessOfShortBytes > LOG_BYTES_MAX;
+  }
+
+  get longUncommittedBytes(): number {
+    return this.#parts.window.longBytes(this.core.commitIndex, this.core.lastIndex);
+  }
+
+  get readsNewFormat(): boolean {
+    return this.#services.readsNewFormat;
+  }
+
+  get isReported(): boolean {
+    return this.#parts.commits.onCommit !== null;
+  }
+
+  get graceUntilMs(): number {
+    return this.#services.lastProgressMs(this.group) + this.commandTimeoutMs;
+  }
+
+  noteProgress(): void {
+    this.#services.noteProgress(this.group);
+  }
+
+  get isLeaseValid(): boolean {
+    return this.leadership.isLeaseValid;
+  }
+
+  get isActive(): boolean {
+    return this.leadership.isActive;
+  }
+
+  isQuorumWith(node: NodeId): boolean {
+    return this.core.isQuorumWith(node);
+  }
+
+  propose(entry: Uint8Array): LogIndex {
+    this.#parts.quiescence.used();
+    const index = this.core.propose(entry);
+    this.disks?.space.spend(entry.length);
+    return index;
+  }
+
+  announce(announcements: readonly Announcement[]): void {
+    this.#parts.commits.announcements.add({ index: this.core.lastIndex, term: this.core.term, announcements });
+  }
+
+  wakeAt(atMs: number): void {
+    this.#parts.quiescence.dueAt(atMs);
+    this.#services.wakeAt(atMs);
+  }
+
+  transactionOpened(): void {
+    this.#services.transactionOpened();
+  }
+
+  fillLedger(ledger: RequestLedger): void {
+    this.#parts.window.fillLedger(ledger);
+  }
+
+  servingChanged(isServing: boolean): void {
+    this.#parts.quiescence.used();
+    this.#parts.servingChanged(isServing);
+  }
+}

@@ -1,0 +1,52 @@
+/** Passes requests to a replica's leader state, if it has one. Hot path: each request (benchmark: compat/bench). */
+import type { NodeId } from '../../base/ids.ts';
+import type { Reply } from '../../resp/reply.ts';
+import type { DirectCall, Job, JobCall, Unblocking } from '../evaluate/job.ts';
+import type { Leadership } from '../leader/leadership.ts';
+import type { Quiescence } from './quiescence.ts';
+import { RequestSample } from './request-sample.ts';
+
+export class ReplicaRequests {
+  readonly sample = new RequestSample();
+  readonly #leadership: Leadership;
+  readonly #quiescence: Quiescence;
+
+  constructor(leadership: Leadership, quiescence: Quiescence) {
+    this.#leadership = leadership;
+    this.#quiescence = quiescence;
+  }
+
+  submit(job: Job): void {
+    this.#quiescence.used();
+    this.sample.note(job.call ?? job.transaction?.calls[0]);
+    const leaderState = this.#leadership.activeLeaderState();
+    if (leaderState === null) job.owner.retry(job);
+    else leaderState.submit(job);
+  }
+
+  /** See LeaderState.answerAtOnce. */
+  answerAtOnce(call: JobCall, supporter: NodeId): Reply | undefined {
+    this.#quiescence.used();
+    const reply = this.#leadership.activeLeaderState()?.answerAtOnce(call, supporter);
+    if (reply !== undefined) this.sample.note(call);
+    return reply;
+  }
+
+  /** See LeaderState.readAtOnce. */
+  readAtOnce(call: DirectCall): Reply | undefined {
+    this.#quiescence.used();
+    const reply = this.#leadership.activeLeaderState()?.readAtOnce(call);
+    if (reply !== undefined) this.sample.note(call);
+    return reply;
+  }
+
+  cancel(job: Job): void {
+    job.isCancelled = true;
+    this.#leadership.activeLeaderState()?.cancel(job);
+  }
+
+  /** Ends the wait of a job for a key; false if it does not wait for one here. */
+  unblock(job: Job, how: Unblocking): boolean {
+    return this.#leadership.activeLeaderState()?.unblock(job, how) ?? false;
+  }
+}
