@@ -140,7 +140,7 @@ export class Applier {
 
   /** Requests wait until this entry is applied. */
   prioritizeUpTo(index: LogIndex): void {
-    this.#urgentIndex = index;
+    this.#urgentIndex = Math.max(this.#urgentIndex, index);
   }
 
   /** Entries that arrive during a suspension are dropped; the caller of `resume` hands them in again. */

@@ -8,7 +8,7 @@
  *
  * Invariant: only entries that are committed and durable on this node are applied.
  */
-import type { GroupId, LogIndex, NodeId, Term } from '../../base/ids.ts';
+import { type GroupId, type LogIndex, METADATA_GROUP, type NodeId, type Term } from '../../base/ids.ts';
 import type { Clock } from '../../base/platform.ts';
 import type { RaftCore } from '../../raft/core.ts';
 import { fieldsOfChange, isResponse } from '../../raft/messages.ts';
@@ -340,6 +340,12 @@ export class Replica {
 
   #take(ready: Ready): void {
     const { leaderState } = this.leadership;
+    const last = ready.committed.at(-1);
+    // A change of the metadata is answered only when all nodes have applied it (cluster/members/applied-barrier.ts).
+    if (last !== undefined && this.group === METADATA_GROUP) {
+      this.applier.prioritizeUpTo(last.index);
+      this.core.tellCommitNow();
+    }
     for (const entry of ready.committed) this.commits.take(entry, leaderState);
     for (const { context } of ready.readStates) this.leadership.confirmed(context);
     // A committed batch frees headroom for the open one.
