@@ -142,19 +142,12 @@ export const onlySubscribeAllowed = (command: string): ErrorReply =>
 
 export const OOM = error("OOM command not allowed when used memory > 'maxmemory'.");
 export const LOADING = error('LOADING Redis is loading the dataset in memory');
-export const MISCONF_DISK = error('MISCONF Errors writing to the log of this node; it is about to stop.');
 export const BUSY_SCRIPT = error(
   'BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.',
 );
 export const CLUSTER_DOWN = error('CLUSTERDOWN The cluster is down');
-export const SLOT_NOT_SERVED = error('CLUSTERDOWN Hash slot not served');
 export const CROSS_SLOT = error("CROSSSLOT Keys in request don't hash to the same slot");
 export const CLUSTER_DISABLED = error('ERR This instance has cluster support disabled');
-export const INVALID_SLOT = error('ERR Invalid or out of range slot');
-export const READ_ONLY_REPLICA = error("READONLY You can't write against a read only replica.");
-export const TRY_AGAIN = error(
-  'TRYAGAIN The command was not applied before its deadline, and never will be; send it again',
-);
 
 /** The cluster would lose its quorum through the change. */
 export const noQuorum = (reason: string): ErrorReply => error(`NOQUORUM ${reason}`);
@@ -467,8 +460,6 @@ export const CONFIG_NO_FILE = error('ERR The server is running without a config 
 export const configRewriteFailed = (reason: string): ErrorReply => error(`ERR Rewriting config file: ${reason}`);
 
 export const SLOWLOG_COUNT = error('ERR count should be greater than or equal to -1');
-export const WAIT_IN_REPLICA = error('ERR WAIT cannot be used with replica instances.');
-export const WAITAOF_LOCAL = error('ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.');
 
 // ---------------------------------------------------------------------------------------------------------------
 // Errors of Kahuna itself
