@@ -52,6 +52,12 @@ export class Alarm {
     this.#ring();
   };
 
+  /** Withdraws all requests so far. */
+  cancel(): void {
+    this.#timer?.cancel();
+    this.#atMs = Number.POSITIVE_INFINITY;
+  }
+
   close(): void {
     this.#isClosed = true;
     this.#timer?.cancel();

@@ -4,15 +4,10 @@
  *
  * To add something that the last release would misread:
  * 1. Add an entry to `VERSIONS`, unless the last entry is unreleased. A released entry never changes.
- * 2. Ask `ClusterVersion.has` for the feature wherever the new data is written or the new message is sent. Sending a
- *    message before its version fails an assertion.
- * 3. A message never changes its layout: give the new layout a new kind, and add its example to
- *    test/cluster/wire.test.ts.
+ * 2. Ask `ClusterVersion.has` for the feature wherever the new data is written or the new message is sent. A message
+ *    names its version (message-table.ts), and sending it earlier fails an assertion.
  */
 import { mustExist } from '../base/assert.ts';
-import { MESSAGE_KINDS } from './message-kinds.ts';
-
-export type MessageName = keyof typeof MESSAGE_KINDS;
 
 export type Feature =
   /** Long strings are stored under an id, and large sorted sets with their order. */
@@ -31,8 +26,7 @@ export interface Version {
   readonly number: number;
   /** A directory is marked with this format when the cluster reaches the version; earlier builds then refuse it. */
   readonly dataFormat: number;
-  readonly messages: readonly MessageName[];
-  /** A digest of the examples of these messages in test/cluster/wire.txt, so that none changes unnoticed. */
+  /** A digest of the examples of its messages in test/cluster/wire.txt, so that none changes unnoticed. */
   readonly layouts: string;
   readonly features: readonly Feature[];
 }
@@ -46,27 +40,10 @@ export const VERSIONS: KnownVersions = [
     // Release 0.2.0.
     number: 3,
     dataFormat: 6,
-    messages: [
-      ...(['raft', 'request', 'answer', 'cancel', 'serving', 'unblock', 'unblockAnswer', 'progress'] as const),
-      ...(['reads', 'readAnswers', 'waitQuery', 'waitAnswer', 'appliedQuery', 'appliedAnswer'] as const),
-      ...(['address', 'tlsPort', 'blank', 'format', 'protocol', 'shuttingDown'] as const),
-      ...(['joinRequest', 'joinAnswer', 'members', 'loads', 'mergeStage'] as const),
-      ...(['snapshotHeader', 'snapshotRecords', 'snapshotEnd', 'snapshotResult', 'rebuildRequest'] as const),
-      ...(['scrubRequest', 'scrubFinding', 'scrubVerdict'] as const),
-      ...(['publication', 'publicationTaken', 'subscriptionQuery', 'subscriptionAnswer', 'eventDemand'] as const),
-      ...(['changesWanted', 'changes', 'changesTaken', 'changesFence'] as const),
-      ...(['ephemeralQuery', 'ephemeralAnswer', 'quiesced', 'awake', 'coalescedHeartbeat'] as const),
-    ],
     layouts: '467762318230d92c',
     features: ['indirectRecords', 'moves', 'splits', 'merges', 'quiescence', 'globalLocks', 'ephemeral'],
   },
 ];
-
-/**
- * Messages that need no version, because the cluster is correct if a receiver ignores them, as every release does with
- * kinds that it does not know. Their layouts never change either.
- */
-export const ADVISORY_MESSAGES: readonly MessageName[] = ['diskSpace'];
 
 export function newestOf(known: KnownVersions): Version {
   return known.at(-1) ?? known[0];
@@ -77,13 +54,4 @@ export function versionNumbered(known: KnownVersions, number: number): Version {
     known.find((version) => version.number === number),
     `this build knows version ${number}`,
   );
-}
-
-/** By kind of message, the version that brings it; 0 for the kinds of the link itself, and for advisory ones. */
-export function versionsByKind(known: KnownVersions): Uint16Array {
-  const byKind = new Uint16Array(256);
-  for (const kind of Object.values(MESSAGE_KINDS)) byKind[kind] = newestOf(known).number + 1;
-  for (const { number, messages } of known) for (const name of messages) byKind[MESSAGE_KINDS[name]] = number;
-  for (const name of ADVISORY_MESSAGES) byKind[MESSAGE_KINDS[name]] = 0;
-  return byKind;
 }

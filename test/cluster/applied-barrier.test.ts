@@ -5,19 +5,19 @@ import { strict as assert } from 'node:assert';
 import { AppliedBarrier } from '../../src/cluster/members/applied-barrier.ts';
 import { VirtualTime } from '../doubles/virtual-time.ts';
 import { LinkDouble } from './link-double.ts';
+import { kindNamed } from './all-messages.ts';
 
 const GROUP = 0;
 
 class Node {
   readonly time = new VirtualTime();
-  readonly link = new LinkDouble();
+  readonly link = new LinkDouble(this.time);
   applied = 0;
   readonly barrier = new AppliedBarrier({
     timers: this.time,
-    transport: this.link.transport,
+    messenger: this.link.messenger,
     nodes: [2, 3],
     appliedIndexOf: () => this.applied,
-    wake: () => undefined,
   });
 
   wait(index: number): { isOver: boolean } {
@@ -40,7 +40,7 @@ describe('applied barrier', () => {
     const [query, ...others] = here.link.taken();
     assert.ok(query !== undefined && query.to === 2);
     assert.deepEqual(others, [], 'who is not connected is not asked');
-    there.barrier.queried(1, query.payload);
+    there.link.receive(1, query);
     here.apply(7);
     await here.time.settle();
     assert.equal(waiting.isOver, false);
@@ -48,7 +48,7 @@ describe('applied barrier', () => {
     assert.deepEqual(there.link.sent, []);
     there.apply(8);
     const [answer] = there.link.taken();
-    here.barrier.answered(answer?.payload ?? assert.fail('no answer'));
+    here.link.receive(2, answer ?? assert.fail('no answer'));
     await here.time.settle();
     assert.equal(waiting.isOver, true);
   });
@@ -73,7 +73,8 @@ describe('applied barrier', () => {
     assert.equal(waiting.isOver, false);
     await node.time.pass(20);
     assert.equal(waiting.isOver, true);
-    for (const { payload } of queries) node.barrier.answered(payload.subarray(0, 4));
+    for (const { to, payload } of queries)
+      node.link.messenger.received(to, kindNamed('appliedAnswer'), payload.subarray(0, 4));
     assert.equal(node.time.size, 0);
   });
 
@@ -81,7 +82,7 @@ describe('applied barrier', () => {
     const [here, there] = [new Node(), new Node()];
     here.link.down.add(3);
     here.wait(7);
-    there.barrier.queried(1, here.link.taken()[0]?.payload ?? assert.fail('nobody was asked'));
+    there.link.receive(1, here.link.taken()[0] ?? assert.fail('nobody was asked'));
     await there.time.pass(1_010);
     there.apply(7);
     assert.deepEqual(there.link.taken(), []);

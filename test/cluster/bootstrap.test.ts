@@ -1,16 +1,16 @@
 import assert from 'node:assert/strict';
-import { ByteWriter } from '../../src/base/bytes.ts';
 import type { LogFields, Logger } from '../../src/base/log.ts';
 import { Bootstrap, type BootstrapReplica } from '../../src/cluster/members/bootstrap.ts';
+import { kindNamed } from './all-messages.ts';
+import { LinkDouble } from './link-double.ts';
 
 /** One of three nodes, with one replica. Its messages to the others are recorded. */
 class Place {
   nowMs = 0;
   readonly replica: BootstrapReplica & { isBootstrapped: boolean; core: { isBlank: boolean; isAmnesiac: boolean } };
-  readonly sent: { readonly to: number; readonly payload: Uint8Array }[] = [];
+  readonly link = new LinkDouble();
   readonly lines: string[] = [];
   readonly bootstrap: Bootstrap;
-  #writer = new ByteWriter(16);
 
   constructor(node: number) {
     const replica = {
@@ -34,10 +34,7 @@ class Place {
       node,
       clock: { monotonicMs: () => this.nowMs, wallMs: () => 0 },
       log: this.#logger(),
-      transport: {
-        begin: () => (this.#writer = new ByteWriter(16)),
-        end: (to) => this.sent.push({ to, payload: this.#writer.finish() }),
-      },
+      messenger: this.link.messenger,
       replicas: () => [this.replica],
       nameOf: (id) => `n${id}`,
     });
@@ -53,12 +50,12 @@ class Place {
 }
 
 function connect(a: Place, aNode: number, b: Place, bNode: number): void {
-  a.bootstrap.linkUp(bNode);
-  b.bootstrap.linkUp(aNode);
-  const [fromA, fromB] = [a.sent.at(-1), b.sent.at(-1)];
+  a.link.messenger.linkUp(bNode);
+  b.link.messenger.linkUp(aNode);
+  const [fromA, fromB] = [a.link.sent.at(-1), b.link.sent.at(-1)];
   assert.ok(fromA !== undefined && fromB !== undefined);
-  b.bootstrap.received(aNode, fromA.payload);
-  a.bootstrap.received(bNode, fromB.payload);
+  b.link.receive(aNode, fromA);
+  a.link.receive(bNode, fromB);
 }
 
 describe('bootstrap', () => {
@@ -129,7 +126,7 @@ describe('bootstrap', () => {
       [1, 0, 0, 0],
       [0, 0, 0, 0, 9],
     ]) {
-      assert.throws(() => a.bootstrap.received(2, Uint8Array.from(bytes)));
+      assert.throws(() => a.link.messenger.received(2, kindNamed('blank'), Buffer.from(bytes)));
     }
   });
 });

@@ -7,7 +7,6 @@ import { ByteWriter } from '../../src/base/bytes.ts';
 import type { ChangeListener } from '../../src/cluster/api.ts';
 import { type SourceReplica, UNTAKEN_BYTES_MAX } from '../../src/cluster/changes/change-source.ts';
 import { ClusterChanges } from '../../src/cluster/changes/changes.ts';
-import { MESSAGE_KINDS } from '../../src/cluster/message-kinds.ts';
 import { CommittedChanges, type KeyChange } from '../../src/partition/records/committed-changes.ts';
 import { emptyPartitionState } from '../../src/partition/records/partition-state.ts';
 import { BLANK_CONF } from '../../src/raft/membership.ts';
@@ -15,6 +14,7 @@ import type { Entry } from '../../src/raft/types.ts';
 import { TestLeader } from '../partition/leader.ts';
 import { VirtualTime } from '../doubles/virtual-time.ts';
 import { LinkDouble } from './link-double.ts';
+import { kindNamed } from './all-messages.ts';
 
 const GROUPS = [1, 2];
 const NODES = [1, 2];
@@ -79,10 +79,9 @@ class World {
       node: id,
       groups: GROUPS,
       timers: this.time,
-      transport: link.transport,
+      messenger: link.messenger,
       routeOf: (group) => routes.get(group) ?? assert.fail(),
       replicaOf: (group) => replicas.get(group),
-      wake: () => undefined,
     });
     return { link, changes, replicas, routes };
   }
@@ -123,17 +122,17 @@ class World {
       for (const [from, { link }] of this.nodes) {
         for (const { to, kind, payload } of link.taken()) {
           isMore = true;
-          assert.ok(this.node(to).changes.received(from, kind, payload));
+          this.node(to).link.messenger.received(from, kind, payload);
         }
       }
     }
   }
 
   cut(): void {
-    for (const [id, { link, changes }] of this.nodes) {
+    for (const [id, { link }] of this.nodes) {
       link.down.add(3 - id);
       link.taken();
-      changes.linkDown(3 - id);
+      link.messenger.linkDown(3 - id);
     }
   }
 
@@ -337,8 +336,8 @@ describe('committed changes', () => {
     writer.u64(1);
     writer.u8(9);
     const payload = Buffer.from(writer.finishCopy());
-    const { changes } = new World().node(1);
-    assert.throws(() => changes.received(2, MESSAGE_KINDS.changes, payload), { code: 'CHANGES_MALFORMED' });
-    assert.throws(() => changes.received(2, MESSAGE_KINDS.changesTaken, Buffer.of(1)), { code: 'BYTES_MALFORMED' });
+    const { messenger } = new World().node(1).link;
+    assert.throws(() => messenger.received(2, kindNamed('changes'), payload), { code: 'CHANGES_MALFORMED' });
+    assert.throws(() => messenger.received(2, kindNamed('changesTaken'), Buffer.of(1)), { code: 'BYTES_MALFORMED' });
   });
 });

@@ -3,12 +3,9 @@
  * real links between them in a network in memory.
  */
 import { strict as assert } from 'node:assert';
-import { ByteReader } from '../../src/base/bytes.ts';
 import { type Work, WriteMark } from '../../src/cluster/api.ts';
-import { Peers } from '../../src/cluster/members/peers.ts';
-import { MESSAGE_KINDS } from '../../src/cluster/message-kinds.ts';
 import { Forwarder } from '../../src/cluster/requests/forwarder.ts';
-import { readAnswer, readUnblock, readUnblockAnswer } from '../../src/cluster/requests/request-codec.ts';
+import { RemoteLeaders } from '../../src/cluster/requests/remote-leaders.ts';
 import type { Router } from '../../src/cluster/requests/router.ts';
 import type { DataCommand } from '../../src/commands/framework/spec.ts';
 import { dataCommands } from '../../src/commands/index.ts';
@@ -74,53 +71,29 @@ class Bench {
       },
     };
     this.replica = replica;
-    this.#remote = this.nodes.transport(2, {
-      message: (from, kind, payload) => {
-        if (kind === MESSAGE_KINDS.request) this.forwarder.received(from, payload);
-        if (kind === MESSAGE_KINDS.cancel) this.forwarder.cancelled(from, new ByteReader(payload).u64());
-        if (kind === MESSAGE_KINDS.unblock) this.forwarder.unblock(from, readUnblock(payload));
-      },
-      linkDown: (node) => {
-        this.forwarder.nodeLost(node);
-      },
-    });
+    const remote = this.nodes.node(2);
+    this.#remote = remote.transport;
     this.forwarder = new Forwarder({
-      transport: this.#remote,
+      messenger: remote.messenger,
       bootEpochOf: () => 7,
       replicaOf: () => replica as unknown as Replica,
       commandOf: (name) => (this.unknownCommands.has(name) ? undefined : specs.get(name)),
       nowMs: () => this.time.monotonicMs(),
-      wake: () => {
-        this.#remote.flush();
-      },
       mustFetchScript: ({ call }, then) => {
         const isUnknown = this.unknownScripts.has(call?.argv[1]?.toString() ?? '');
         if (isUnknown) this.fetches.push(then);
         return isUnknown;
       },
     });
-    this.#entry = this.nodes.transport(1, {
-      message: (from, kind, payload) => {
-        if (kind === MESSAGE_KINDS.answer) this.router.answered(from, readAnswer(payload));
-        if (kind === MESSAGE_KINDS.unblockAnswer) this.router.unblockAnswered(from, readUnblockAnswer(payload));
-      },
-      linkDown: (node) => {
-        this.router.nodeLost(node);
-      },
-    });
-    this.router = this.#createRouter();
+    const entry = this.nodes.node(1);
+    this.#entry = entry.transport;
+    const requests = new RemoteLeaders(entry.messenger, () => this.isSupported);
+    this.router = this.#createRouter(requests);
+    requests.answerTo(this.router);
   }
 
-  #createRouter(): Router {
+  #createRouter(peers: RemoteLeaders): Router {
     const topology = topologyWith(['a', 'b', 'c'], 1);
-    const peers = new Peers({
-      platform: { clock: this.time, timers: this.time },
-      transport: this.#entry,
-      node: 1,
-      nodes: topology.nodes,
-      bootEpoch: 7,
-      supports: () => this.isSupported,
-    });
     return routerOf(topology, { clock: this.time, timers: this.time, bootEpoch: 7, commandTimeoutMs: 1_000, peers });
   }
 

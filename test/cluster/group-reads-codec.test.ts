@@ -4,25 +4,23 @@
  */
 import { strict as assert } from 'node:assert';
 import fc from 'fast-check';
-import { ByteWriter } from '../../src/base/bytes.ts';
 import { KahunaError } from '../../src/base/errors.ts';
+import { decode, encode } from '../../src/base/schema.ts';
 import {
-  type DecodedReads,
+  READ_ANSWERS,
+  READS,
   type ReadAnswers,
-  readReadAnswers,
-  readReads,
+  type Reads,
   REPEAT,
-  writeReadAnswers,
-  writeReads,
 } from '../../src/cluster/requests/group-reads-codec.ts';
 import { ErrorReply } from '../../src/resp/reply.ts';
 
 const plain = { noNullPrototype: true } as const;
 const bytes = fc.uint8Array({ maxLength: 200 }).map((some) => Buffer.from(some));
 const u32 = fc.integer({ min: 0, max: 2 ** 32 - 1 });
-const reads: fc.Arbitrary<DecodedReads> = fc.record(
+const reads: fc.Arbitrary<Reads> = fc.record(
   {
-    counter: fc.maxSafeNat(),
+    id: fc.maxSafeNat(),
     remainingMs: u32,
     name: fc.constantFrom('%TXGET', '%TXCHECK'),
     led: fc.array(fc.record({ group: u32, term: fc.maxSafeNat() }, plain), { maxLength: 3 }),
@@ -38,21 +36,14 @@ const reads: fc.Arbitrary<DecodedReads> = fc.record(
 );
 const reply = fc.oneof(bytes, fc.constantFrom(REPEAT, 0, 1, new ErrorReply('TRYAGAIN a transaction holds its keys')));
 const answers: fc.Arbitrary<ReadAnswers> = fc.record(
-  { counter: fc.maxSafeNat(), isSupported: fc.boolean(), replies: fc.array(reply, { maxLength: 5 }) },
+  { id: fc.maxSafeNat(), isSupported: fc.boolean(), replies: fc.array(reply, { maxLength: 5 }) },
   plain,
 );
 
-function encodeReads(fields: DecodedReads): Buffer {
-  const writer = new ByteWriter(8);
-  writeReads(writer, fields);
-  return Buffer.from(writer.finish());
-}
-
-function encodeAnswers(fields: ReadAnswers): Buffer {
-  const writer = new ByteWriter(8);
-  writeReadAnswers(writer, fields);
-  return Buffer.from(writer.finish());
-}
+const encodeReads = (fields: Reads): Buffer => encode(READS.schema, fields);
+const readReads = (payload: Uint8Array): Reads => decode(READS.schema, payload);
+const encodeAnswers = (fields: ReadAnswers): Buffer => encode(READ_ANSWERS.schema, fields);
+const readReadAnswers = (payload: Uint8Array): ReadAnswers => decode(READ_ANSWERS.schema, payload);
 
 /** Spaces between the fields of the format do not count. */
 function hex(fields: string): string {
@@ -76,7 +67,7 @@ const mask = fc.integer({ min: 1, max: 255 });
 
 describe('reads between nodes', () => {
   const two = {
-    counter: 258,
+    id: 258,
     remainingMs: 5_000,
     name: '%TXGET',
     led: [{ group: 3, term: 5 }],
@@ -144,7 +135,7 @@ describe('answers to reads between nodes', () => {
   it('have these bytes', () => {
     const replies = [Buffer.from('ab'), REPEAT, 1, new ErrorReply('ERR x')];
     assert.equal(
-      encodeAnswers({ counter: 258, isSupported: true, replies }).toString('hex'),
+      encodeAnswers({ id: 258, isSupported: true, replies }).toString('hex'),
       hex('0201000000000000 01 00 02 6162 02 01 04 3a310d0a 01 08 2d45525220780d0a'),
     );
   });

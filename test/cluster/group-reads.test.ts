@@ -4,12 +4,11 @@
  * their own.
  */
 import { strict as assert } from 'node:assert';
-import { ByteWriter } from '../../src/base/bytes.ts';
 import type { GroupId, NodeId } from '../../src/base/ids.ts';
 import { encode } from '../../src/base/schema.ts';
-import { MESSAGE_KINDS } from '../../src/cluster/message-kinds.ts';
-import { writeReadAnswers, writeReads } from '../../src/cluster/requests/group-reads-codec.ts';
-import { GroupReads } from '../../src/cluster/requests/group-reads.ts';
+import type { Messenger } from '../../src/cluster/messenger.ts';
+import { ForwardedReads, type ForwardedReadsHost } from '../../src/cluster/requests/forwarded-reads.ts';
+import { GroupReads, type GroupReadsHost } from '../../src/cluster/requests/group-reads.ts';
 import { Route } from '../../src/cluster/route.ts';
 import type { DataCommand } from '../../src/commands/framework/spec.ts';
 import { dataCommands } from '../../src/commands/index.ts';
@@ -23,6 +22,7 @@ import { VirtualTime } from '../doubles/virtual-time.ts';
 import { TestLeader } from '../partition/leader.ts';
 import { A, fetchedOf, put, valuesOf, World } from '../partition/transaction-world.ts';
 import { TwoNodes } from './two-nodes.ts';
+import { encodeAs, kindNamed } from './all-messages.ts';
 
 const TERM = 1;
 const TIMEOUT_MS = 5_000;
@@ -73,7 +73,10 @@ class Bench {
   /** Kinds of messages about reads, as they arrived. */
   readonly messages: string[] = [];
   readonly asking: GroupReads;
-  readonly leading: GroupReads;
+  /** The messengers of node 1 and node 2. */
+  readonly here: Messenger;
+  readonly there: Messenger;
+  readonly leading: ForwardedReads;
   /** The transport of node 2. */
   readonly transport: Transport;
   readonly #entry: Transport;
@@ -121,35 +124,21 @@ class Bench {
     for (const [group, leader] of LEADERS) {
       this.routes.set(group, Object.assign(new Route(group), { leader, term: TERM }));
     }
-    this.#entry = this.#transport(1, () => this.asking);
-    this.transport = this.#transport(2, () => this.leading);
-    this.asking = this.#reads(1, this.#entry);
-    this.leading = this.#reads(2, this.transport);
+    const heard = (kind: number): void => {
+      if (kind === kindNamed('reads')) this.messages.push('reads');
+      if (kind === kindNamed('readAnswers')) this.messages.push('answers');
+    };
+    ({ transport: this.#entry, messenger: this.here } = this.nodes.node(1, heard));
+    ({ transport: this.transport, messenger: this.there } = this.nodes.node(2, heard));
+    this.asking = new GroupReads(this.#host(1, this.here));
+    this.leading = new ForwardedReads(this.#host(2, this.there));
   }
 
-  #transport(node: 1 | 2, reads: () => GroupReads): Transport {
-    return this.nodes.transport(node, {
-      message: (from, kind, payload) => {
-        if (kind === MESSAGE_KINDS.reads) {
-          this.messages.push('reads');
-          reads().received(from, payload);
-        } else if (kind === MESSAGE_KINDS.readAnswers) {
-          this.messages.push('answers');
-          reads().answered(from, payload);
-        }
-      },
-      linkDown: (lost) => {
-        reads().nodeLost(lost);
-      },
-    });
-  }
-
-  #reads(node: NodeId, transport: Transport): GroupReads {
-    return new GroupReads({
+  #host(node: NodeId, messenger: Messenger): GroupReadsHost & ForwardedReadsHost {
+    return {
       node,
       bootEpoch: node,
-      transport,
-      nowMs: () => this.time.monotonicMs(),
+      messenger,
       routeOf: (group) => this.routes.get(group) ?? assert.fail(`no partition ${group}`),
       nextCounter: () => ++this.counter,
       bootEpochOf: (other) => other,
@@ -162,20 +151,7 @@ class Bench {
       submitAlone: (_command, { group }, deadlineMs, complete) => {
         this.alone.push({ group, deadlineMs, complete });
       },
-      wake: () => {
-        transport.flush();
-      },
-      wakeAt: (atMs) => {
-        this.#wakeAt(atMs);
-      },
-    });
-  }
-
-  #wakeAt(atMs: number): void {
-    if (atMs === Number.POSITIVE_INFINITY) return;
-    this.time.after(atMs - this.time.monotonicMs(), () => {
-      this.#wakeAt(this.asking.runDue());
-    });
+    };
   }
 
   /** Reads `k` in each of the partitions. */
@@ -370,7 +346,7 @@ describe('a read goes alone', () => {
     await bench.settle(2, 3);
     assert.deepEqual([bench.messages, asked.answers], [['reads', 'answers'], []]);
     bench.asking.leaderChanged(3);
-    bench.asking.nodeLost(2);
+    bench.here.linkDown(2);
     assert.deepEqual(await bench.answerAlone(), [2, 3]);
     assert.deepEqual(asked, { answers: ['2: 2 alone', '3: 3 alone'], isDone: true });
   });
@@ -380,8 +356,8 @@ describe('a read goes alone', () => {
     const asked = bench.read(2, 3);
     await bench.settle(2, 3);
     bench.asking.leaderChanged(2);
-    bench.asking.nodeLost(2);
-    bench.leading.nodeLost(1);
+    bench.here.linkDown(2);
+    bench.there.linkDown(1);
     await bench.time.pass(TIMEOUT_MS);
     assert.deepEqual([asked.answers, bench.alone, bench.cancelled], [['2: v2', '3: v3'], [], []]);
   });
@@ -391,7 +367,7 @@ describe('a read goes alone', () => {
     const resolve = await bench.prepare(2);
     const [asked, unconfirmed] = [bench.read(1, 2), bench.read(3)];
     await bench.settle(1);
-    bench.leading.nodeLost(3);
+    bench.there.linkDown(3);
     assert.deepEqual(bench.cancelled, [], 'it is another that was lost');
     assert.equal(bench.nodes.network.reset('h1', 'h2'), 2);
     await bench.settle();
@@ -412,10 +388,13 @@ describe('a read goes alone', () => {
       const bench = await Bench.create();
       const asked = bench.read(2, 3);
       await bench.settle();
-      const writer = new ByteWriter();
-      writeReadAnswers(writer, { counter: 1, isSupported: false, replies: replies.map((reply) => Buffer.from(reply)) });
-      const payload = writer.finish().subarray(0, replies[1] === 'cut' ? -1 : undefined);
-      bench.transport.begin(1, MESSAGE_KINDS.readAnswers, false)?.bytes(payload);
+      const encoded = encodeAs('readAnswers', {
+        id: 1,
+        isSupported: false,
+        replies: replies.map((reply) => Buffer.from(reply)),
+      });
+      const payload = encoded.subarray(0, replies[1] === 'cut' ? -1 : undefined);
+      bench.transport.begin(1, kindNamed('readAnswers'), false)?.bytes(payload);
       bench.transport.end(1);
       bench.transport.flush();
       await bench.time.pass(5);
@@ -462,9 +441,8 @@ describe('a read that waits', () => {
   it('is answered by the node that was asked, and by no other', async () => {
     const bench = await Bench.create();
     const asked = bench.read(2);
-    const writer = new ByteWriter();
-    writeReadAnswers(writer, { counter: 1, isSupported: false, replies: ['of another'] });
-    bench.asking.answered(3, Buffer.from(writer.finish()));
+    const encoded = encodeAs('readAnswers', { id: 1, isSupported: false, replies: ['of another'] });
+    bench.here.received(3, kindNamed('readAnswers'), encoded);
     assert.deepEqual(asked.answers, []);
     await bench.settle(2);
     assert.deepEqual(asked.answers, ['2: v2']);
@@ -493,7 +471,7 @@ describe('a read that waits', () => {
     assert.deepEqual(await bench.answerAlone(), [2]);
     assert.equal(second.isDone, true);
     // When the link ends, the data kept for it is deleted.
-    bench.leading.nodeLost(1);
+    bench.there.linkDown(1);
     reply = encode(FETCHED, { isGranted: true, term: TERM, closed: 0, settled: 0, nowMs: 1, wallMs: 1, objects: [] });
     const third = bench.read(2, 3);
     await bench.settle();
@@ -504,10 +482,8 @@ describe('a read that waits', () => {
 
 describe('a message that asks for reads', () => {
   function payloadOf(name: string): Buffer {
-    const writer = new ByteWriter();
     const parts = [{ group: 2, term: TERM, isSupported: false, payload: Buffer.from('k') }];
-    writeReads(writer, { counter: 1, remainingMs: 1, name, led: [], parts });
-    return Buffer.from(writer.finish());
+    return encodeAs('reads', { id: 1, remainingMs: 1, name, led: [], parts });
   }
 
   it('gets its sub-reads back, each to be asked for alone, if it names a command that is unknown', async () => {
@@ -521,9 +497,9 @@ describe('a message that asks for reads', () => {
   });
 
   it('is refused if it names a command that writes, or is no step', async () => {
-    const { leading } = await Bench.create();
+    const { there } = await Bench.create();
     for (const name of ['%TXPREPARE', 'MGET']) {
-      assert.throws(() => leading.received(1, payloadOf(name)), { code: 'REQUEST_MALFORMED' }, name);
+      assert.throws(() => there.received(1, kindNamed('reads'), payloadOf(name)), { code: 'REQUEST_MALFORMED' }, name);
     }
   });
 });

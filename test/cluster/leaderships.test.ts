@@ -3,6 +3,7 @@
  */
 import { strict as assert } from 'node:assert';
 import { Leaderships, type LeadershipsHost } from '../../src/cluster/members/leaderships.ts';
+import { LinkDouble } from './link-double.ts';
 
 describe('leaderships', () => {
   it('go to the preferred node, but not while a long request makes progress', () => {
@@ -17,14 +18,16 @@ describe('leaderships', () => {
         transfer: (node: number): boolean => handedTo.push(node) > 0,
       },
     };
+    const { messenger } = new LinkDouble();
     const leaderships = new Leaderships({
+      messenger,
       node: 2,
       hasSpace: () => true,
       platform: { clock: { monotonicMs: () => nowMs } },
       partitions: [{ id: 1, replicas: [1, 2, 3] }],
       replicas: new Map([[1, replica]]),
     } as unknown as LeadershipsHost);
-    leaderships.linkUp(1);
+    messenger.linkUp(1);
     nowMs = 10_000;
     leaderships.moveToPreferred();
     assert.deepEqual(handedTo, []);

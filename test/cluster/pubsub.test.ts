@@ -7,7 +7,6 @@ import { mustExist } from '../../src/base/assert.ts';
 import { ByteWriter } from '../../src/base/bytes.ts';
 import { silentLogger } from '../../src/base/log.ts';
 import type { Subscribed, Subscribers } from '../../src/cluster/api.ts';
-import { MESSAGE_KINDS } from '../../src/cluster/message-kinds.ts';
 import { ANSWER_MS, SENT_PER_TICK, UNTAKEN_BYTES_MAX } from '../../src/cluster/pubsub/message-bus.ts';
 import { ClusterPubSub } from '../../src/cluster/pubsub/pubsub.ts';
 import { eventBitsOf, KEY_EVENTS } from '../../src/commands/framework/key-events.ts';
@@ -18,6 +17,7 @@ import { encodeReply } from '../../src/resp/encode.ts';
 import { EncodedReply, ErrorReply, type Reply } from '../../src/resp/reply.ts';
 import { VirtualTime } from '../doubles/virtual-time.ts';
 import { LinkDouble } from './link-double.ts';
+import { kindNamed } from './all-messages.ts';
 
 const NODES = [1, 2, 3];
 
@@ -48,16 +48,14 @@ class World {
   readonly demands = new Map(NODES.map((id) => [id, new EventDemand()]));
   readonly nodes = new Map(
     NODES.map((id) => {
-      const link = new LinkDouble();
+      const link = new LinkDouble(this.time);
       const listeners = new Listeners();
       const pubsub = new ClusterPubSub({
-        platform: { clock: this.time, timers: this.time },
-        transport: link.transport,
+        messenger: link.messenger,
         log: silentLogger,
         node: id,
         nodes: NODES.filter((other) => other !== id),
         eventDemand: mustExist(this.demands.get(id), 'each node has one'),
-        wake: () => undefined,
       });
       pubsub.attach(listeners);
       return [id, { link, listeners, pubsub }] as const;
@@ -65,7 +63,7 @@ class World {
   );
 
   constructor() {
-    for (const [id, { pubsub }] of this.nodes) for (const other of NODES) if (other !== id) pubsub.linkUp(other);
+    for (const [id, { link }] of this.nodes) for (const other of NODES) if (other !== id) link.messenger.linkUp(other);
     this.deliver();
   }
 
@@ -84,7 +82,7 @@ class World {
             continue;
           }
           isMore = true;
-          assert.ok(this.node(sent.to).pubsub.received(from, sent.kind, sent.payload, false));
+          this.node(sent.to).link.receive(from, sent);
         }
       }
     }
@@ -106,7 +104,7 @@ class World {
       [b, a],
     ] as const) {
       this.node(one).link.down.add(other);
-      this.node(one).pubsub.linkDown(other);
+      this.node(one).link.messenger.linkDown(other);
     }
   }
 }
@@ -168,7 +166,7 @@ describe('a message', () => {
 
   it('does not wait for a node whose version does not answer', () => {
     const world = new World();
-    for (const id of [1, 3]) world.node(id).pubsub.linkDown(2);
+    for (const id of [1, 3]) world.node(id).link.messenger.linkDown(2);
     const replies = world.publish(1, 'm');
     world.deliver(2);
     assert.deepEqual(replies, [2]);
@@ -211,7 +209,7 @@ describe('a message', () => {
     writer.u64(1);
     writer.u8(3);
     const payload = Buffer.from(writer.finishCopy());
-    assert.throws(() => world.node(1).pubsub.received(2, MESSAGE_KINDS.publication, payload, false), {
+    assert.throws(() => world.node(1).link.messenger.received(2, kindNamed('publication'), payload, false), {
       code: 'PUBLICATION_MALFORMED',
     });
   });
@@ -316,7 +314,7 @@ describe('events of keys', () => {
       [2, 1],
     ] as const) {
       world.node(one).link.down.delete(other);
-      world.node(one).pubsub.linkUp(other);
+      world.node(one).link.messenger.linkUp(other);
     }
     world.deliver();
     assert.equal(world.demands.get(2)?.classes, KEY_EVENTS.del);

@@ -11,13 +11,14 @@ const GROUP = 1;
 
 class Node {
   readonly time: VirtualTime;
-  readonly link = new LinkDouble();
+  readonly link: LinkDouble;
   leader = 1;
   readonly match = new Map<number, number>();
   readonly wait: ReplicaWait;
 
   constructor(node: number, time = new VirtualTime()) {
     this.time = time;
+    this.link = new LinkDouble(time);
     const core = {
       confState: { voters: [1, 2, 3] },
       followers: () => [...this.match].map(([id, match]) => ({ id, match })),
@@ -27,10 +28,9 @@ class Node {
       clock: time,
       timers: time,
       node,
-      transport: this.link.transport,
+      messenger: this.link.messenger,
       replicaOf: () => ({ core }) as unknown as Replica,
       leaderOf: () => this.leader,
-      wake: () => undefined,
     });
   }
 
@@ -87,10 +87,10 @@ describe('WAIT at another node', () => {
     leader.match.set(2, 9).set(3, 9);
     const asked = entry.ask(9, 2, 500);
     const [query] = entry.link.taken();
-    leader.wait.queried(2, query?.payload ?? assert.fail('nothing was asked'));
+    leader.link.receive(2, query ?? assert.fail('nothing was asked'));
     const [answer] = leader.link.taken();
     assert.ok(answer !== undefined && answer.to === 2);
-    entry.wait.answered(answer.payload);
+    entry.link.receive(1, answer);
     await time.settle();
     assert.equal(asked.result, 2);
   });
@@ -111,6 +111,16 @@ describe('WAIT at another node', () => {
     node.wait.close();
     await node.time.settle();
     assert.equal(asked.result, 0);
+  });
+
+  it('asks again only in the next round if the link is lost', async () => {
+    const node = new Node(2);
+    node.ask(9, 1, 0);
+    node.link.messenger.linkDown(1);
+    await node.time.pass(900);
+    assert.equal(node.link.sent.length, 1);
+    await node.time.pass(200);
+    assert.equal(node.link.sent.length, 2);
   });
 
   it('ends in its own time if the leader cannot be reached', async () => {

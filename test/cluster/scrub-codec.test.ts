@@ -3,21 +3,19 @@
  */
 import { strict as assert } from 'node:assert';
 import fc from 'fast-check';
-import { ByteWriter, compareBytes } from '../../src/base/bytes.ts';
+import { compareBytes } from '../../src/base/bytes.ts';
 import { KahunaError } from '../../src/base/errors.ts';
+import { decode, encode, type Schema } from '../../src/base/schema.ts';
 import {
   REQUEST_BYTES_MAX,
-  readFinding,
-  readScrubRequest,
-  readVerdict,
+  SCRUB_FINDING,
+  SCRUB_REQUEST,
+  SCRUB_VERDICT,
   type ScrubFinding,
-  writeFinding,
-  writeScrubRequest,
-  writeVerdict,
 } from '../../src/cluster/scrub/scrub-codec.ts';
 
 const u32 = fc.integer({ min: 0, max: 2 ** 32 - 1 });
-const name = { group: u32, comparison: fc.maxSafeNat(), term: fc.maxSafeNat() };
+const name = { group: u32, id: fc.maxSafeNat(), term: fc.maxSafeNat() };
 const bytes = fc.uint8Array({ maxLength: 20 });
 const range = fc
   .tuple(bytes, bytes)
@@ -48,17 +46,6 @@ const finding: fc.Arbitrary<ScrubFinding> = fc.record(
   plain,
 );
 
-interface Codec<T> {
-  readonly write: (writer: ByteWriter, message: T) => void;
-  readonly read: (payload: Uint8Array) => T;
-}
-
-function encode<T>({ write }: Codec<T>, message: T): Uint8Array {
-  const writer = new ByteWriter(8);
-  write(writer, message);
-  return writer.finishCopy();
-}
-
 function refusal(work: () => unknown): string | null {
   try {
     work();
@@ -69,13 +56,13 @@ function refusal(work: () => unknown): string | null {
   return null;
 }
 
-function suite<T>(title: string, codec: Codec<T>, messages: fc.Arbitrary<T>): void {
+function suite<T>(title: string, codec: Schema<T>, messages: fc.Arbitrary<T>): void {
   describe(title, () => {
     it('comes out as it went in, in memory of its own', () => {
       fc.assert(
         fc.property(messages, (message) => {
           const payload = encode(codec, message);
-          const decoded = codec.read(payload);
+          const decoded = decode(codec, payload);
           payload.fill(0xaa);
           assert.deepEqual(decoded, message);
         }),
@@ -87,10 +74,10 @@ function suite<T>(title: string, codec: Codec<T>, messages: fc.Arbitrary<T>): vo
         fc.property(messages, (message) => {
           const payload = encode(codec, message);
           for (let length = 0; length < payload.length; length++) {
-            assert.ok(refusal(() => codec.read(payload.subarray(0, length))) !== null, `cut at ${length}`);
+            assert.ok(refusal(() => decode(codec, payload.subarray(0, length))) !== null, `cut at ${length}`);
           }
           assert.equal(
-            refusal(() => codec.read(Buffer.concat([payload, Buffer.of(0)]))),
+            refusal(() => decode(codec, Buffer.concat([payload, Buffer.of(0)]))),
             'BYTES_MALFORMED',
           );
         }),
@@ -106,7 +93,7 @@ function suite<T>(title: string, codec: Codec<T>, messages: fc.Arbitrary<T>): vo
           payload[position] = (payload[position] ?? 0) ^ mask;
           let decoded: T;
           try {
-            decoded = codec.read(payload);
+            decoded = decode(codec, payload);
           } catch (error) {
             assert.ok(error instanceof KahunaError);
             return;
@@ -120,14 +107,14 @@ function suite<T>(title: string, codec: Codec<T>, messages: fc.Arbitrary<T>): vo
 }
 
 describe('messages of the scrub', () => {
-  suite('a request', { write: writeScrubRequest, read: readScrubRequest }, request);
-  suite('a finding', { write: writeFinding, read: readFinding }, finding);
-  suite('a verdict', { write: writeVerdict, read: readVerdict }, verdict);
+  suite('a request', SCRUB_REQUEST.schema, request);
+  suite('a finding', SCRUB_FINDING.schema, finding);
+  suite('a verdict', SCRUB_VERDICT.schema, verdict);
 
   it('a request for nothing, or for too much, is refused', () => {
     const one = {
       group: 1,
-      comparison: 2,
+      id: 2,
       term: 3,
       index: 4,
       start: Buffer.from('a'),
@@ -135,9 +122,7 @@ describe('messages of the scrub', () => {
       bytesMax: 5,
     };
     const codeOf = (change: Partial<typeof one>) =>
-      refusal(() =>
-        readScrubRequest(encode({ write: writeScrubRequest, read: readScrubRequest }, { ...one, ...change })),
-      );
+      refusal(() => decode(SCRUB_REQUEST.schema, encode(SCRUB_REQUEST.schema, { ...one, ...change })));
     assert.equal(codeOf({}), null);
     assert.equal(codeOf({ bytesMax: 0 }), 'SCRUB_MALFORMED');
     assert.equal(codeOf({ bytesMax: REQUEST_BYTES_MAX + 1 }), 'SCRUB_MALFORMED');
@@ -147,10 +132,10 @@ describe('messages of the scrub', () => {
 
   it('golden: the bytes of one of each', () => {
     const range1 = { start: Buffer.from([0, 1]), end: Buffer.from([0, 9]) };
-    const of = { group: 1, comparison: 2, term: 3 };
+    const of = { group: 1, id: 2, term: 3 };
     const hex = (payload: Uint8Array) => Buffer.from(payload).toString('hex');
     assert.equal(
-      hex(encode({ write: writeScrubRequest, read: readScrubRequest }, { ...of, index: 4, bytesMax: 5, ...range1 })),
+      hex(encode(SCRUB_REQUEST.schema, { ...of, index: 4, bytesMax: 5, ...range1 })),
       '01000000' +
         '0200000000000000' +
         '0300000000000000' +
@@ -161,7 +146,7 @@ describe('messages of the scrub', () => {
     );
     const found = { hash: '0123456789abcdef'.repeat(2), count: 6, stateFormat: 7, stateChecksum: 8, end: range1.end };
     assert.equal(
-      hex(encode({ write: writeFinding, read: readFinding }, { ...of, found })),
+      hex(encode(SCRUB_FINDING.schema, { ...of, found })),
       '01000000' +
         '0200000000000000' +
         '0300000000000000' +
@@ -173,7 +158,7 @@ describe('messages of the scrub', () => {
         '020000000009',
     );
     assert.equal(
-      hex(encode({ write: writeVerdict, read: readVerdict }, { ...of, index: 4, ...range1 })),
+      hex(encode(SCRUB_VERDICT.schema, { ...of, index: 4, ...range1 })),
       '01000000' + '0200000000000000' + '0300000000000000' + '0400000000000000' + '020000000001' + '020000000009',
     );
   });

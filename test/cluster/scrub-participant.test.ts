@@ -104,7 +104,7 @@ class Bench {
 
   hash(change: Partial<ScrubRequest> = {}): void {
     const range = partitionRange(SLOTS);
-    const wanted = { group: GROUP, comparison: 1, term: TERM, index: 3, bytesMax: 1_000_000, ...range, ...change };
+    const wanted = { group: GROUP, id: 1, term: TERM, index: 3, bytesMax: 1_000_000, ...range, ...change };
     this.participant.hash(wanted, (found) => this.told.push(found));
   }
 
@@ -120,7 +120,7 @@ class Bench {
   judged(change: Partial<ScrubVerdict> = {}, from = LEADER): number {
     const before = this.quarantines.length;
     const range = partitionRange(SLOTS);
-    this.participant.condemned(from, { group: GROUP, comparison: 1, term: TERM, index: 3, ...range, ...change });
+    this.participant.condemned(from, { group: GROUP, id: 1, term: TERM, index: 3, ...range, ...change });
     return this.quarantines.length - before;
   }
 }
@@ -159,8 +159,8 @@ describe('a replica that is compared', () => {
 
   it('hashes one range at a time: a later request takes the place of an earlier one, which says nothing', async () => {
     const bench = await Bench.open(3);
-    bench.hash({ comparison: 1 });
-    bench.hash({ comparison: 2, ...slotRange(SLOT + 1, 99) });
+    bench.hash({ id: 1 });
+    bench.hash({ id: 2, ...slotRange(SLOT + 1, 99) });
     await bench.time.pass(HASHING_MAX_MS * 2);
     assert.equal(bench.told.length, 1);
     assert.ok(typeof bench.told[0] === 'object' && bench.told[0].count === 0);
@@ -198,7 +198,7 @@ describe('a replica that is compared', () => {
       await bench.answer();
       assert.equal(bench.judged({}, 3), 0, 'of somebody else');
       assert.equal(bench.judged({ term: TERM - 1 }), 0, 'of an earlier term');
-      assert.equal(bench.judged({ comparison: 2 }), 0, 'about another comparison');
+      assert.equal(bench.judged({ id: 2 }), 0, 'about another comparison');
       assert.equal(bench.judged({ group: 9 }), 0, 'about another partition');
       assert.equal(bench.judged(), 1);
       assert.match(bench.quarantines[0] ?? '', /as of entry 3, between the keys 0000 and 0064/);

@@ -1,10 +1,9 @@
 import { strict as assert } from 'node:assert';
 import { ByteWriter } from '../../src/base/bytes.ts';
 import { silentLogger } from '../../src/base/log.ts';
-import { encode } from '../../src/base/schema.ts';
+import { decode, encode } from '../../src/base/schema.ts';
 import {
-  decodeHeader,
-  encodeHeader,
+  SNAPSHOT_HEADER,
   SNAPSHOT_PURPOSES,
   type SnapshotHeader,
 } from '../../src/cluster/snapshots/snapshot-format.ts';
@@ -32,13 +31,13 @@ function header(change: Partial<SnapshotHeader> = {}): SnapshotHeader {
 
 describe('snapshot header', () => {
   it('has these bytes', () => {
-    const hex = Buffer.from(encodeHeader(header())).toString('hex');
+    const hex = Buffer.from(encode(SNAPSHOT_HEADER.schema, header())).toString('hex');
     assert.equal(hex, '0201030000000403020100000000010000006d02000000737403000000616e73');
-    assert.deepEqual(decodeHeader(Buffer.from(hex, 'hex')), header());
+    assert.deepEqual(decode(SNAPSHOT_HEADER.schema, Buffer.from(hex, 'hex')), header());
   });
 
   it('of another format, of an unknown purpose or cut anywhere is refused', () => {
-    const bytes = encodeHeader(header());
+    const bytes = encode(SNAPSHOT_HEADER.schema, header());
     for (const [place, value] of [
       [0, 1],
       [0, 3],
@@ -46,10 +45,10 @@ describe('snapshot header', () => {
     ] as const) {
       const wrong = Uint8Array.from(bytes);
       wrong[place] = value;
-      assert.throws(() => decodeHeader(wrong), { code: 'SNAPSHOT_FORMAT' });
+      assert.throws(() => decode(SNAPSHOT_HEADER.schema, wrong), { code: 'SNAPSHOT_FORMAT' });
     }
     for (let length = 0; length < bytes.length; length++) {
-      assert.throws(() => decodeHeader(bytes.slice(0, length)), { code: 'BYTES_MALFORMED' });
+      assert.throws(() => decode(SNAPSHOT_HEADER.schema, bytes.slice(0, length)), { code: 'BYTES_MALFORMED' });
     }
   });
 

@@ -5,14 +5,12 @@
 import { strict as assert } from 'node:assert';
 import { ByteWriter } from '../../src/base/bytes.ts';
 import { KahunaError } from '../../src/base/errors.ts';
+import { decode, encode } from '../../src/base/schema.ts';
 import {
-  decodeEnd,
-  decodeHeader,
-  decodeRecords,
-  encodeEnd,
-  encodeHeader,
+  SNAPSHOT_END,
+  SNAPSHOT_HEADER,
   SNAPSHOT_PURPOSES,
-  writeRecords,
+  SNAPSHOT_RECORDS,
 } from '../../src/cluster/snapshots/snapshot-format.ts';
 import { SnapshotStage } from '../../src/cluster/snapshots/snapshot-stage.ts';
 import type { RawRecord } from '../../src/storage/data/types.ts';
@@ -21,7 +19,7 @@ import { SeededRandom } from '../doubles/seeded-random.ts';
 import { StepScheduler } from '../doubles/stepping.ts';
 
 const PARTS = 3;
-const HEADER = encodeHeader({
+const HEADER = encode(SNAPSHOT_HEADER.schema, {
   purpose: SNAPSHOT_PURPOSES.catchUp,
   historyFloor: 77,
   group: 4,
@@ -32,7 +30,7 @@ const HEADER = encodeHeader({
 
 function part(number: number): Uint8Array {
   const writer = new ByteWriter(64);
-  writeRecords(writer, [{ key: Uint8Array.of(number), sealed: Uint8Array.of(number, number) }]);
+  SNAPSHOT_RECORDS.schema.write(writer, [{ key: Uint8Array.of(number), sealed: Uint8Array.of(number, number) }]);
   return writer.finishCopy();
 }
 
@@ -138,17 +136,17 @@ describe('snapshot stage', () => {
 
 describe('messages of a snapshot', () => {
   it('are refused by name wherever they are cut', () => {
-    const end = encodeEnd({ recordCount: 5, chunkCount: 2 });
-    assert.deepEqual(decodeEnd(end), { recordCount: 5, chunkCount: 2 });
+    const end = encode(SNAPSHOT_END.schema, { recordCount: 5, chunkCount: 2 });
+    assert.deepEqual(decode(SNAPSHOT_END.schema, end), { recordCount: 5, chunkCount: 2 });
     const records = part(7);
-    assert.equal(decodeRecords(records).length, 1);
-    for (const [bytes, decode] of [
-      [HEADER, decodeHeader],
-      [end, decodeEnd],
-      [records, decodeRecords],
+    assert.equal(decode(SNAPSHOT_RECORDS.schema, records).length, 1);
+    for (const [bytes, read] of [
+      [HEADER, (bytes) => decode(SNAPSHOT_HEADER.schema, bytes)],
+      [end, (bytes) => decode(SNAPSHOT_END.schema, bytes)],
+      [records, (bytes) => decode(SNAPSHOT_RECORDS.schema, bytes)],
     ] as const) {
       for (let length = 0; length < bytes.length; length++) {
-        assert.throws(() => decode(bytes.slice(0, length)), KahunaError);
+        assert.throws(() => read(bytes.slice(0, length)), KahunaError);
       }
     }
   });

@@ -6,15 +6,13 @@
 import { strict as assert } from 'node:assert';
 import { ByteWriter } from '../../src/base/bytes.ts';
 import { type Logger, silentLogger } from '../../src/base/log.ts';
-import { encode } from '../../src/base/schema.ts';
-import { MESSAGE_KINDS } from '../../src/cluster/message-kinds.ts';
+import { decode, encode } from '../../src/base/schema.ts';
 import {
-  decodeRecords,
-  encodeEnd,
-  encodeHeader,
+  SNAPSHOT_END,
+  SNAPSHOT_HEADER,
   SNAPSHOT_PURPOSES,
+  SNAPSHOT_RECORDS,
   type SnapshotPurpose,
-  writeRecords,
 } from '../../src/cluster/snapshots/snapshot-format.ts';
 import { SnapshotInstaller } from '../../src/cluster/snapshots/snapshot-installer.ts';
 import { SnapshotSender } from '../../src/cluster/snapshots/snapshot-sender.ts';
@@ -38,6 +36,7 @@ import { SeededRandom } from '../doubles/seeded-random.ts';
 import { StepScheduler } from '../doubles/stepping.ts';
 import { VirtualTime } from '../doubles/virtual-time.ts';
 import { TwoNodes } from './two-nodes.ts';
+import { kindNamed } from './all-messages.ts';
 
 const GROUP = 1;
 /** Size of the checksum in front of each staged file. */
@@ -177,8 +176,8 @@ class Bench {
     const parts = this.memory.names(directory).filter((name) => name.startsWith('part-'));
     this.atOffer.push(
       parts.flatMap((name) =>
-        decodeRecords(this.memory.content(`${directory}/${name}`).subarray(CHECKSUM_BYTES)).map(({ sealed }) =>
-          valueOf(sealed),
+        decode(SNAPSHOT_RECORDS.schema, this.memory.content(`${directory}/${name}`).subarray(CHECKSUM_BYTES)).map(
+          ({ sealed }) => valueOf(sealed),
         ),
       ),
     );
@@ -233,7 +232,7 @@ class Sender {
     channel.attach({
       heard: () => undefined,
       message: (kind, payload) => {
-        if (kind === MESSAGE_KINDS.snapshotResult) this.result = payload[0] === 1;
+        if (kind === kindNamed('snapshotResult')) this.result = payload[0] === 1;
       },
       closed: () => {
         this.isClosed = true;
@@ -249,17 +248,17 @@ class Sender {
   }
 
   header(payload = header()): void {
-    this.send(MESSAGE_KINDS.snapshotHeader, payload);
+    this.send(kindNamed('snapshotHeader'), payload);
   }
 
   records(...records: readonly RawRecord[]): void {
     const writer = new ByteWriter(64);
-    writeRecords(writer, records);
-    this.send(MESSAGE_KINDS.snapshotRecords, writer.finishCopy());
+    SNAPSHOT_RECORDS.schema.write(writer, records);
+    this.send(kindNamed('snapshotRecords'), writer.finishCopy());
   }
 
   end(recordCount: number, chunkCount = recordCount): void {
-    this.send(MESSAGE_KINDS.snapshotEnd, encodeEnd({ recordCount, chunkCount }));
+    this.send(kindNamed('snapshotEnd'), encode(SNAPSHOT_END.schema, { recordCount, chunkCount }));
   }
 
   async close(): Promise<void> {
@@ -281,7 +280,7 @@ function header(
   if (type === MESSAGE_TYPES.snapshot) message.snapshot = { index: 50, term: 6, confState: CONF };
   const writer = new ByteWriter();
   encodeMessage(message, writer);
-  return encodeHeader({
+  return encode(SNAPSHOT_HEADER.schema, {
     purpose: change.purpose ?? SNAPSHOT_PURPOSES.catchUp,
     historyFloor: 0,
     group: GROUP,
@@ -378,7 +377,7 @@ describe('sending a snapshot', () => {
       closed: () => undefined,
       drained: () => undefined,
     });
-    channel.begin(MESSAGE_KINDS.snapshotResult).u8(0);
+    channel.begin(kindNamed('snapshotResult')).u8(0);
     channel.end();
     channel.flush();
     await bench.time.pass(50);
@@ -600,11 +599,11 @@ describe('receiving a snapshot', () => {
       ['a damaged record', (sender) => sender.records({ key: damaged.key, sealed: flipped })],
       ['a record under another key', (sender) => sender.records({ key: record('y').key, sealed: damaged.sealed })],
       ['a record of another partition', (sender) => sender.records(record('x', 100))],
-      ['no records', (sender) => sender.send(MESSAGE_KINDS.snapshotRecords, Buffer.from([1, 0]))],
+      ['no records', (sender) => sender.send(kindNamed('snapshotRecords'), Buffer.from([1, 0]))],
       ['a second header', (sender) => sender.header()],
       ['fewer records than announced', (sender) => sender.end(3, 1)],
       ['fewer chunks than announced', (sender) => sender.end(1, 2)],
-      ['something else', (sender) => sender.send(MESSAGE_KINDS.raft, Buffer.from('x'))],
+      ['something else', (sender) => sender.send(kindNamed('raft'), Buffer.from('x'))],
     ];
     for (const [what, send] of streams) {
       const bench = await new Bench().start();

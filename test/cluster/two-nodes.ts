@@ -1,5 +1,6 @@
 /** Nodes 1 and 2 with real links between them, over a network in memory. */
 import { silentLogger } from '../../src/base/log.ts';
+import { Messenger } from '../../src/cluster/messenger.ts';
 import type { Channel } from '../../src/transport/channel.ts';
 import { Transport, type TransportEvents } from '../../src/transport/transport.ts';
 import { MemoryNetwork } from '../doubles/memory-network.ts';
@@ -13,6 +14,20 @@ export class TwoNodes {
   constructor(time: VirtualTime) {
     this.#time = time;
     this.network = new MemoryNetwork({ timers: time, random: new SeededRandom(2) });
+  }
+
+  /** One of the nodes with its messenger. `heard` sees the kind of each message that arrives. */
+  node(id: 1 | 2, heard?: (kind: number) => void): { readonly transport: Transport; readonly messenger: Messenger } {
+    const transport = this.transport(id, {
+      message: (from, kind, payload, isOwned) => {
+        heard?.(kind);
+        messenger.received(from, kind, payload, isOwned);
+      },
+      linkUp: (node) => messenger.linkUp(node),
+      linkDown: (node) => messenger.linkDown(node),
+    });
+    const messenger = new Messenger({ clock: this.#time, timers: this.#time }, transport);
+    return { transport, messenger };
   }
 
   /**

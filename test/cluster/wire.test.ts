@@ -1,48 +1,38 @@
 /**
  * The bytes of messages between nodes. Nodes of two builds run in one cluster during an upgrade, so a message never
- * changes its layout. `wire.txt` has an example of each kind, under a name that begins with the kind; REWRITE=1 adds
- * what is missing. Each version in src/cluster/versions.ts holds a digest of the examples of its messages.
+ * changes its layout. `wire.txt` has an example of each message of the table, under a title that begins with its name;
+ * REWRITE=1 adds what is missing. Each version in src/cluster/versions.ts holds a digest of its messages' examples.
  */
 import { strict as assert } from 'node:assert';
 import { createHash } from 'node:crypto';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { appendFileSync, readdirSync, readFileSync } from 'node:fs';
 import { ByteWriter } from '../../src/base/bytes.ts';
 import { encode } from '../../src/base/schema.ts';
-import { writeContent, writeFence, writeReport, writeWanted } from '../../src/cluster/changes/changes-codec.ts';
 import { ClusterChanges } from '../../src/cluster/changes/changes.ts';
 import { holdSpecs } from '../../src/cluster/holds.ts';
 import { VoterProbe } from '../../src/cluster/ephemeral/voter-probe.ts';
 import { AppliedBarrier } from '../../src/cluster/members/applied-barrier.ts';
 import { Bootstrap } from '../../src/cluster/members/bootstrap.ts';
 import { sendGreeting } from '../../src/cluster/members/greeting.ts';
-import { JOIN_OUTCOMES, writeJoinAnswer, writeJoinRequest } from '../../src/cluster/members/joining.ts';
 import { Leaderships } from '../../src/cluster/members/leaderships.ts';
 import { Members } from '../../src/cluster/members/members.ts';
 import { Peers } from '../../src/cluster/members/peers.ts';
 import { Quarantine } from '../../src/cluster/members/quarantine.ts';
 import { ReplicaWait } from '../../src/cluster/members/replica-wait.ts';
-import { writeQuiesced, writeAwake, writeCoalescedHeartbeat } from '../../src/cluster/members/quiescence-codec.ts';
+import { Serving } from '../../src/cluster/members/serving.ts';
 import { WorkProgress } from '../../src/cluster/members/work-progress.ts';
-import { MESSAGE_KINDS } from '../../src/cluster/message-kinds.ts';
+import { MESSAGES, versionsByKind } from '../../src/cluster/message-table.ts';
 import { internalSpecs } from '../../src/cluster/metadata/internal-specs.ts';
 import { encodeMembers } from '../../src/cluster/metadata/member-list.ts';
-import { writeDemand, writeNumbered, writeQuery, writeTaken } from '../../src/cluster/pubsub/pubsub-codec.ts';
 import { SubscriptionQueries } from '../../src/cluster/pubsub/subscription-queries.ts';
-import { REPEAT, writeReadAnswers, writeReads } from '../../src/cluster/requests/group-reads-codec.ts';
-import {
-  writeAnswer,
-  writeRequest,
-  writeUnblock,
-  writeUnblockAnswer,
-} from '../../src/cluster/requests/request-codec.ts';
-import { writeFinding, writeScrubRequest, writeVerdict } from '../../src/cluster/scrub/scrub-codec.ts';
+import { REPEAT } from '../../src/cluster/requests/group-reads-codec.ts';
+import { writeAnswer, writeRequest } from '../../src/cluster/requests/request-codec.ts';
 import { LoadMetrics } from '../../src/cluster/rebalancing/load-metrics.ts';
 import { MERGE_STAGES, MergeStages } from '../../src/cluster/rebalancing/merge-stages.ts';
-import { encodeEnd, encodeHeader, writeRecords } from '../../src/cluster/snapshots/snapshot-format.ts';
 import { SnapshotReception } from '../../src/cluster/snapshots/snapshot-reception.ts';
 import { firstMembers } from '../../src/cluster/topology.ts';
 import { DiskReports } from '../../src/cluster/members/disk-reports.ts';
-import { ADVISORY_MESSAGES, newestOf, VERSIONS } from '../../src/cluster/versions.ts';
+import { newestOf, VERSIONS } from '../../src/cluster/versions.ts';
 import { dataCommands } from '../../src/commands/index.ts';
 import { floorSpec, holdSpec } from '../../src/partition/evaluate/hold-specs.ts';
 import { asOfSpecs } from '../../src/partition/evaluate/as-of-specs.ts';
@@ -61,8 +51,7 @@ import { OutgoingMessage } from '../../src/transport/pieces.ts';
 import { REFUSALS, refused } from '../../src/transport/refusals.ts';
 import { VirtualTime } from '../doubles/virtual-time.ts';
 import { LinkDouble } from './link-double.ts';
-
-const FILE = new URL('./wire.txt', import.meta.url);
+import { ALL_MESSAGES, EXAMPLES_FILE, encodeAs, kindNamed, recordedExamples } from './all-messages.ts';
 
 const bytes = (text: string): Buffer => Buffer.from(text, 'latin1');
 
@@ -79,12 +68,21 @@ function example(name: string, payload: Uint8Array | ((writer: ByteWriter) => vo
   examples.set(name, Buffer.from(typeof payload === 'function' ? written(payload) : payload));
 }
 
+/** An example that the schema of its message encodes. */
+function exampleOf(title: string, message: unknown): void {
+  example(title, encodeAs(kindOf(title), message));
+}
+
+function kindOf(title: string): string {
+  return title.split(' ')[0];
+}
+
 /** The messages that a part of a node has sent. */
 function sentBy(link: LinkDouble): void {
   for (const { kind, payload } of link.taken()) {
-    const [name = `kind ${kind}`] = Object.entries(MESSAGE_KINDS).find(([, number]) => number === kind) ?? [];
+    const name = MESSAGES.get(kind)?.name ?? `kind ${kind}`;
     // They begin with numbers that rise.
-    if (kind === MESSAGE_KINDS.format || kind === MESSAGE_KINDS.protocol) payload.writeUInt32LE(0);
+    if (kind === kindNamed('format') || kind === kindNamed('protocol')) payload.writeUInt32LE(0);
     example(name, payload);
   }
 }
@@ -132,25 +130,26 @@ function requestExamples(): void {
   const answer = { counter: 7, group: 2, term: 4, index: 9, reply: bytes('+OK\r\n') };
   example('answer', (writer) => writeAnswer(writer, { ...answer, isRepeat: false }));
   example('answer to repeat', (writer) => writeAnswer(writer, { ...answer, isRepeat: true }));
-  example('unblock', (writer) => writeUnblock(writer, { counter: 7, how: 'error' }));
-  example('unblockAnswer', (writer) => writeUnblockAnswer(writer, { counter: 7, wasWaiting: true }));
+  exampleOf('cancel', 7);
+  exampleOf('unblock', { counter: 7, how: 'error' });
+  exampleOf('unblockAnswer', { counter: 7, wasWaiting: true });
   const parts = [{ group: 2, term: 4, isSupported: true, payload: bytes('part') }];
-  const reads = { counter: 7, remainingMs: 900, name: '%TX-STEP', led: [{ group: 1, term: 3 }], parts };
-  example('reads', (writer) => writeReads(writer, reads));
+  const reads = { id: 7, remainingMs: 900, name: '%TX-STEP', led: [{ group: 1, term: 3 }], parts };
+  exampleOf('reads', reads);
   const replies = [REPEAT, bytes('bytes'), ['a', 1]] as const;
-  example('readAnswers', (writer) => writeReadAnswers(writer, { counter: 7, isSupported: true, replies }));
+  exampleOf('readAnswers', { id: 7, isSupported: true, replies });
 }
 
 function eventExamples(): void {
   const publication = { channel: bytes('news'), payload: bytes('text'), isSharded: true };
-  example('publication', (writer) => writeNumbered(writer, { number: 7, publication }));
+  exampleOf('publication', { id: 7, publication });
   const event = { eventClass: 2, name: 'set', database: 3, key: 'key' };
-  example('publication of an event', (writer) => writeNumbered(writer, { number: 0, publication: event }));
-  example('publicationTaken', (writer) => writeTaken(writer, { number: 7, receivers: 2, bytes: 8 }));
-  example('eventDemand', (writer) => writeDemand(writer, { number: 7, bits: 5 }));
-  example('subscriptionQuery', (writer) => writeQuery(writer, { number: 7, of: 'patterns', names: ['a*'] }));
-  example('changesWanted', (writer) => writeWanted(writer, { group: 2, term: 4, number: 7, after: 9 }));
-  example('changesFence', (writer) => writeFence(writer, { group: 2, number: 7, fence: 8 }));
+  exampleOf('publication of an event', { id: 0, publication: event });
+  exampleOf('publicationTaken', { id: 7, receivers: 2, bytes: 8 });
+  exampleOf('eventDemand', { id: 7, bits: 5 });
+  exampleOf('subscriptionQuery', { id: 7, of: 'patterns', names: ['a*'] });
+  exampleOf('changesWanted', { group: 2, term: 4, number: 7, after: 9 });
+  exampleOf('changesFence', { group: 2, number: 7, fence: 8 });
   const contents = [
     { kind: 'began', from: 9 },
     { kind: 'ended' },
@@ -165,14 +164,11 @@ function eventExamples(): void {
       ],
     },
   ];
-  for (const content of contents) {
-    const encoded = written((writer) => writeContent(writer, content as never));
-    example(`changes ${content.kind}`, (writer) => writeReport(writer, { group: 2, number: 7, content: encoded }));
-  }
+  for (const content of contents) exampleOf(`changes ${content.kind}`, { group: 2, number: 7, content });
 }
 
 function replicaExamples(): void {
-  const name = { group: 2, comparison: 7, term: 4 };
+  const name = { group: 2, id: 7, term: 4 };
   const range = { start: bytes('a'), end: bytes('b') };
   const found = {
     hash: '0123456789abcdef0123456789abcdef',
@@ -181,14 +177,14 @@ function replicaExamples(): void {
     stateChecksum: 6,
     end: range.end,
   };
-  example('scrubRequest', (writer) => writeScrubRequest(writer, { ...name, ...range, index: 9, bytesMax: 1024 }));
-  example('scrubFinding', (writer) => writeFinding(writer, { ...name, found }));
-  example('scrubFinding of damage', (writer) => writeFinding(writer, { ...name, found: 'damaged' }));
-  example('scrubVerdict', (writer) => writeVerdict(writer, { ...name, ...range, index: 9 }));
+  exampleOf('scrubRequest', { ...name, ...range, index: 9, bytesMax: 1024 });
+  exampleOf('scrubFinding', { ...name, found });
+  exampleOf('scrubFinding of damage', { ...name, found: 'damaged' });
+  exampleOf('scrubVerdict', { ...name, ...range, index: 9 });
   const [message, state, answers] = [bytes('message'), bytes('state'), bytes('answers')];
-  example('snapshotHeader', encodeHeader({ purpose: 1, group: 2, historyFloor: 9, message, state, answers }));
-  example('snapshotRecords', (writer) => writeRecords(writer, [{ key: bytes('key'), sealed: bytes('sealed') }]));
-  example('snapshotEnd', encodeEnd({ recordCount: 1, chunkCount: 2 }));
+  exampleOf('snapshotHeader', { purpose: 1, group: 2, historyFloor: 9, message, state, answers });
+  exampleOf('snapshotRecords', [{ key: bytes('key'), sealed: bytes('sealed') }]);
+  exampleOf('snapshotEnd', { recordCount: 1, chunkCount: 2 });
 }
 
 function linkExamples(): void {
@@ -205,73 +201,63 @@ function linkExamples(): void {
 
 /** Messages that components of a node write themselves. */
 function partExamples(): void {
-  const link = new LinkDouble();
   const time = new VirtualTime();
-  const { transport } = link;
-  const wake = (): undefined => undefined;
+  const link = new LinkDouble(time);
+  const { messenger } = link;
+  const answerLast = (): void => link.receive(2, link.sent.at(-1) ?? assert.fail('nothing was asked'));
   const replica = {
     group: 2,
     term: 4,
+    isServing: true,
     core: { isBlank: true, role: 'leader', confState: { voters: [1] }, followers: () => [] },
   };
-  const peers = new Peers({
-    platform: { clock: time, timers: time },
-    transport,
-    node: 1,
-    nodes: [],
-    bootEpoch: 7,
-    supports: () => false,
-  });
+  const peers = new Peers({ messenger, topology: { self: { id: 1 }, others: [] }, bootEpoch: 7 } as never);
   peers.announce({ host: 'host', port: 6379, hostname: 'name' });
-  peers.sendAddress(2);
-  peers.sendServing(2, replica as never);
-  peers.sendCancel(2, 7, 5);
   sendGreeting(channelOver(link), VERSIONS);
-  const flushing = { begin: link.begin.bind(link), end: link.end.bind(link), flush: () => undefined };
-  new DiskReports({ level: 'low', writeBytesMax: 70_000 } as never, flushing as never).linkUp(2);
-  new Members({ text: { revision: 7, text: 'list' }, topology: {}, transport } as never).linkUp(2);
-  new Bootstrap({ clock: time, transport, replicas: () => [replica] } as never).linkUp(2);
-  const barrier = new AppliedBarrier({ timers: time, transport, nodes: [2], appliedIndexOf: () => 9, wake });
-  void barrier.wait(2, 9);
-  barrier.queried(2, link.sent.at(-1)?.payload ?? assert.fail('the barrier asks'));
+  // These send when a link comes up.
+  new DiskReports({ level: 'low', writeBytesMax: 70_000 } as never, messenger);
+  const members = new Members({ text: { revision: 7, text: 'list' }, topology: {}, messenger } as never);
+  new Serving({ members, messenger, replicas: new Map([[2, replica]]) } as never);
+  new Bootstrap({ clock: time, messenger, replicas: () => [replica] } as never);
+  messenger.linkUp(2);
+  void new AppliedBarrier({ timers: time, messenger, nodes: [2], appliedIndexOf: () => 9 }).wait(2, 9);
+  answerLast();
   const wait = new ReplicaWait({
     clock: time,
     timers: time,
     node: 1,
-    transport,
+    messenger,
     replicaOf: () => replica as never,
     leaderOf: () => 2,
     successorOf: (group) => group,
-    wake,
   });
   void wait.wait(2, 9, { count: 1, timeoutMs: 100 });
-  wait.queried(2, link.sent.at(-1)?.payload ?? assert.fail('the leader is asked'));
-  new MergeStages({ node: 1, clock: time, transport: Object.assign(transport, { flush: wake }) }).tell(
-    [2],
-    7,
-    MERGE_STAGES.prepared,
-  );
-  const text = { revision: 7, text: 'record', told: wake };
-  const voterProbe = new VoterProbe(
-    { node: 1, timers: time, transport, text, electionTimeoutMs: 100, bootEpochOf: () => 7, wake },
-    () => ({ hasMemory: true, hasLeader: false }),
-  );
+  answerLast();
+  new MergeStages({ node: 1, clock: time, messenger }).tell([2], 7, MERGE_STAGES.prepared);
+  const text = { revision: 7, text: 'record', told: () => undefined };
+  const voterProbe = new VoterProbe({ node: 1, messenger, text, electionTimeoutMs: 100, bootEpochOf: () => 7 }, () => ({
+    hasMemory: true,
+    hasLeader: false,
+  }));
   void voterProbe.ask([2]);
-  voterProbe.queried(2, link.sent.at(-1)?.payload ?? assert.fail('the voter is asked'));
+  answerLast();
   sentBy(link);
 }
 
 /** Messages that components of a node write in the course of other work. */
 async function sideExamples(): Promise<void> {
-  const link = new LinkDouble();
   const time = new VirtualTime();
-  const wake = (): undefined => undefined;
-  const transport = Object.assign(link.transport, { flush: wake });
+  const link = new LinkDouble(time);
+  const { messenger } = link;
   const platform = { clock: time, timers: time };
-  const host = { ...platform, platform, node: 1, nodes: [2], transport, wake, peers: { wake } };
-  const peers = new Peers({ ...host, nodes: [], bootEpoch: 7 } as never);
-  peers.announce({ host: '', port: 0, hostname: '', tlsPort: 6380 });
-  peers.sendAddress(2);
+  const host = { ...platform, platform, node: 1, nodes: [2], messenger };
+  const topology = { self: { id: 1 }, others: [2] };
+  new Peers({ messenger, topology, bootEpoch: 7 } as never).announce({
+    host: '',
+    port: 0,
+    hostname: '',
+    tlsPort: 6380,
+  });
   link.sent.shift();
   new WorkProgress({
     ...host,
@@ -284,26 +270,32 @@ async function sideExamples(): Promise<void> {
   await quarantine.load();
   quarantine.tick();
   const leaderships = new Leaderships({ ...host, replicas: new Map() } as never);
-  leaderships.linkUp(2);
+  messenger.linkUp(2);
+  // The address and the TLS port have their examples already.
+  link.sent.splice(-2);
   await leaderships.handOver(0);
   const requests = { takeCount: () => 40, samplesIn: ({ first, last }) => last - first + 1 };
   const replicas = new Map([[3, { group: 3, isServing: true, slots: { first: 0, last: 99 }, requests }]]);
   const limits = { splitBytes: () => 0, splitRequests: () => 1 };
   const data = { sizeOf: async () => 5_000 };
-  await new LoadMetrics({ ...host, ...limits, topology: { others: [2] }, replicas, data } as never).report();
+  await new LoadMetrics({ ...host, ...limits, topology, replicas, data } as never).report();
   const queries = new SubscriptionQueries(host as never);
   queries.attach({ names: () => ['news'], counts: () => [300] } as never);
   const ask = (names: readonly string[] | null): void =>
-    queries.queried(2, Buffer.from(written((writer) => writeQuery(writer, { number: 7, of: 'patterns', names }))));
+    messenger.received(
+      2,
+      kindNamed('subscriptionQuery'),
+      encodeAs('subscriptionQuery', { id: 7, of: 'patterns', names }),
+    );
   ask(null);
   ask(['a*']);
   example('subscriptionAnswer with counts', link.sent.pop().payload);
   const changes = [{ kind: 'deleted', database: 3, timestamp: 9, key: 'k'.repeat(70_000) }];
-  const content = written((writer) => writeContent(writer, { kind: 'changes', changes } as never));
-  const report = Buffer.from(written((writer) => writeReport(writer, { group: 2, number: 7, content })));
-  new ClusterChanges({ ...host, groups: [] } as never).received(2, MESSAGE_KINDS.changes, report);
-  const wait = new ReplicaWait({ ...host, replicaOf: () => undefined, successorOf: (group) => group } as never);
-  wait.queried(2, Buffer.from('010000000200000009000000000000000100000000000000', 'hex'));
+  new ClusterChanges({ ...host, groups: [] } as never);
+  const report = { group: 2, number: 7, content: { kind: 'changes', changes } };
+  messenger.received(2, kindNamed('changes'), encodeAs('changes', report));
+  new ReplicaWait({ ...host, replicaOf: () => undefined, successorOf: (group) => group } as never);
+  messenger.received(2, kindNamed('waitQuery'), Buffer.from('010000000200000009000000000000000100000000000000', 'hex'));
   const snapshot = {
     index: 7,
     term: 4,
@@ -317,10 +309,10 @@ async function sideExamples(): Promise<void> {
     state: encodePartitionState(emptyPartitionState(snapshot.confState)),
     answers: encode(CARRIED_ANSWERS, []),
   } as const;
-  const channel = Object.assign(channelOver(link), { resume: wake });
+  const channel = Object.assign(channelOver(link), { resume: () => undefined });
   new SnapshotReception(2, channel, {} as never, { claim: () => null } as never).message(
-    MESSAGE_KINDS.snapshotHeader,
-    Buffer.from(encodeHeader({ ...header, message: written((writer) => encodeMessage(message, writer)) })),
+    kindNamed('snapshotHeader'),
+    encodeAs('snapshotHeader', { ...header, message: written((writer) => encodeMessage(message, writer)) }),
   );
   await time.settle();
   sentBy(link);
@@ -369,7 +361,7 @@ async function channelExamples(): Promise<void> {
     drained: () => undefined,
   };
   for (const channel of [dialler, acceptor]) channel.attach(events);
-  dialler.begin(MESSAGE_KINDS.raft).zeros(200_000);
+  dialler.begin(kindNamed('raft')).zeros(200_000);
   dialler.end();
   dialler.flush();
   await time.settle();
@@ -377,27 +369,17 @@ async function channelExamples(): Promise<void> {
 }
 
 function joinExamples(): void {
-  example('joinRequest', (writer) => {
-    writeJoinRequest(writer, { name: 'b', host: 'h', port: 7, format: 3 });
-  });
-  example('joinAnswer', (writer) => {
-    writeJoinAnswer(writer, { outcome: JOIN_OUTCOMES.refused, text: 'why' });
-  });
+  exampleOf('joinRequest', { name: 'b', host: 'h', port: 7, format: 3 });
+  exampleOf('joinAnswer', { outcome: 'refused', text: 'why' });
   const members = [{ name: 'a', host: 'h', port: 7 }];
   const list = firstMembers({ members, partitions: 1, replicationFactor: 3 });
   example('members as text', Buffer.from(encodeMembers(list), 'latin1'));
 }
 
 function quiescenceExamples(): void {
-  example('quiesced', (writer) => {
-    writeQuiesced(writer, { group: 2, term: 3, index: 9, timeMs: 1_500, monotonicMs: 700 });
-  });
-  example('awake', (writer) => {
-    writeAwake(writer, [2, 5]);
-  });
-  example('coalescedHeartbeat', (writer) => {
-    writeCoalescedHeartbeat(writer, { wallMs: 1_600, monotonicMs: 800, times: [{ group: 2, timeMs: 1_500 }] });
-  });
+  exampleOf('quiesced', { group: 2, term: 3, index: 9, timeMs: 1_500, monotonicMs: 700 });
+  exampleOf('awake', [2, 5]);
+  exampleOf('coalescedHeartbeat', { wallMs: 1_600, monotonicMs: 800, times: [{ group: 2, timeMs: 1_500 }] });
 }
 
 /** The commands that nodes of the last release send to each other's leaders. */
@@ -411,8 +393,6 @@ const RELEASED_COMMANDS = [
   .split(' ');
 
 describe('messages between nodes', () => {
-  const kindOf = (name: string): string => name.split(' ')[0];
-
   before(async () => {
     const all = [
       raftExamples,
@@ -430,15 +410,11 @@ describe('messages between nodes', () => {
   });
 
   it('have the bytes that released nodes know', () => {
-    const lines = readFileSync(FILE, 'utf8')
-      .split('\n')
-      .filter((line) => line !== '');
-    const known = new Map(lines.map((line) => line.split(': ') as [string, string]));
+    const known = recordedExamples();
     if (process.env['REWRITE'] === '1') {
       for (const [name, payload] of examples) {
-        if (!known.has(name)) lines.push(`${name}: ${Buffer.from(payload).toString('hex')}`);
+        if (!known.has(name)) appendFileSync(EXAMPLES_FILE, `${name}: ${Buffer.from(payload).toString('hex')}\n`);
       }
-      writeFileSync(FILE, `${lines.join('\n')}\n`);
       return;
     }
     const today = new Map([...examples].map(([name, payload]) => [name, Buffer.from(payload).toString('hex')]));
@@ -447,18 +423,29 @@ describe('messages between nodes', () => {
 
   it('have an example of each kind', () => {
     const kinds = new Set([...examples.keys()].map(kindOf));
-    assert.deepEqual([...kinds].sort(), Object.keys({ ...LINK_KINDS, ...MESSAGE_KINDS }).sort());
+    assert.deepEqual([...kinds].sort(), [...Object.keys(LINK_KINDS), ...ALL_MESSAGES.map(({ name }) => name)].sort());
   });
 
-  it('belong to one version of the cluster each', () => {
-    assert.deepEqual(
-      [...VERSIONS.flatMap(({ messages }) => messages), ...ADVISORY_MESSAGES].sort(),
-      Object.keys(MESSAGE_KINDS).sort(),
-    );
+  it('are all in the table that the tests enumerate', () => {
+    const source = new URL('../../src/', import.meta.url);
+    const definitions = readdirSync(source, { recursive: true, encoding: 'utf8' })
+      .filter((file) => file.endsWith('.ts'))
+      .flatMap((file) => readFileSync(new URL(file, source), 'utf8').match(/= defineMessage\(/g) ?? []);
+    assert.equal(definitions.length, ALL_MESSAGES.length);
+  });
+
+  it('belong to one version of the cluster each, or are advisory', () => {
+    const byKind = versionsByKind(VERSIONS);
+    for (const { name, kind, since } of ALL_MESSAGES) {
+      assert.ok(since === 'advisory' || VERSIONS.some(({ number }) => number === byKind[kind]), name);
+      assert.ok(!Object.values<number>(LINK_KINDS).includes(kind), `${name} has a kind of the link itself`);
+    }
   });
 
   it('have the layouts with which their version was defined', () => {
-    for (const { number, messages, layouts } of VERSIONS) {
+    const byKind = versionsByKind(VERSIONS);
+    for (const { number, layouts } of VERSIONS) {
+      const messages = ALL_MESSAGES.filter(({ kind }) => byKind[kind] === number).map(({ name }) => name);
       // The messages of the link are the same at all versions.
       const kinds: readonly string[] =
         number === VERSIONS[0].number ? [...messages, ...Object.keys(LINK_KINDS)] : messages;

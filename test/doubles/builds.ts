@@ -2,13 +2,7 @@
  * Three builds for tests of upgrades. They are the real code with other tables of versions, in which real features and
  * messages arrive late. Version 4 brings a data format; version 5 brings only messages.
  */
-import {
-  type Feature,
-  type KnownVersions,
-  type MessageName,
-  type Version,
-  VERSIONS,
-} from '../../src/cluster/versions.ts';
+import { type Feature, type KnownVersions, type Version, VERSIONS } from '../../src/cluster/versions.ts';
 import { IDENTITY_KEY, openMetadata, STORED_IDENTITY } from '../../src/storage/data/metadata.ts';
 import type { MemoryDevice } from './memory-store.ts';
 
@@ -16,22 +10,18 @@ const FOUR: Version = {
   number: 4,
   dataFormat: 7,
   layouts: '',
-  messages: ['mergeStage', 'ephemeralQuery', 'ephemeralAnswer'],
   features: ['indirectRecords', 'merges', 'globalLocks', 'ephemeral'],
 };
 const FIVE: Version = {
   number: 5,
   dataFormat: 7,
   layouts: '',
-  messages: ['quiesced', 'awake', 'coalescedHeartbeat'],
   features: ['quiescence'],
 };
 
-const isEarly = (name: Feature | MessageName): boolean =>
-  [FOUR, FIVE].every(({ messages, features }) => ![...messages, ...features].includes(name));
+const isEarly = (name: Feature): boolean => [FOUR, FIVE].every(({ features }) => !features.includes(name));
 const THREE: Version = {
   ...VERSIONS[0],
-  messages: VERSIONS.flatMap(({ messages }) => messages).filter(isEarly),
   features: VERSIONS.flatMap(({ features }) => features).filter(isEarly),
 };
 

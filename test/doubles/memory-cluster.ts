@@ -26,6 +26,7 @@ import type {
 } from '../../src/cluster/api.ts';
 import type { HoldsApi } from '../../src/cluster/holds.ts';
 import { ReplicatedFunctions } from '../../src/cluster/metadata/function-catalog.ts';
+import { Messenger } from '../../src/cluster/messenger.ts';
 import { ClusterPubSub } from '../../src/cluster/pubsub/pubsub.ts';
 import type { DataCommand } from '../../src/commands/framework/spec.ts';
 import { EventDemand } from '../../src/partition/evaluate/event-demand.ts';
@@ -106,13 +107,14 @@ export class MemoryCluster implements Cluster {
   constructor(timers: Timers) {
     this.#timers = timers;
     this.pubsub = new ClusterPubSub({
-      platform: { timers, clock: { monotonicMs: () => 0, wallMs: () => 0 } },
-      transport: { begin: () => null, end: () => undefined },
+      messenger: new Messenger(
+        { timers, clock: { monotonicMs: () => 0, wallMs: () => 0 } },
+        { begin: () => null, end: () => undefined, flush: () => undefined, isUp: () => false },
+      ),
       log: silentLogger,
       node: 1,
       nodes: [],
       eventDemand: new EventDemand(),
-      wake: () => undefined,
     });
     this.nodeList = [memoryNode(1, true)];
     this.partitionList = [{ id: 1, firstSlot: 0, lastSlot: 16_383, replicas: [1], leader: 1, term: 3 }];

@@ -1,6 +1,5 @@
 /** Nodes that meet release 0.1.0, which is played here; compat/upgrade runs the real one. */
 import { strict as assert } from 'node:assert';
-import { MESSAGE_KINDS } from '../../src/cluster/message-kinds.ts';
 import { firstMembers } from '../../src/cluster/topology.ts';
 import { VERSIONS } from '../../src/cluster/versions.ts';
 import { silentLogger } from '../../src/base/log.ts';
@@ -10,6 +9,7 @@ import { formatOn } from '../doubles/builds.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import { Scene, THREE } from './scene.ts';
 import { CLUSTER_PORT, SECRET } from './small-cluster.ts';
+import { kindNamed } from '../cluster/all-messages.ts';
 
 const WAITING = 'this directory is converted once a majority of the members runs the new build';
 
@@ -24,7 +24,7 @@ describe('release 0.1.0 as a member', () => {
     const ignore = (): undefined => undefined;
     const linkUp = (to: number): void => {
       transport
-        .begin(to, MESSAGE_KINDS.address, false)
+        .begin(to, kindNamed('address'), false)
         .bytes(Buffer.from('\x07\0\0\0\0\0\0\0\xeb\x18\0\0host', 'latin1'));
       transport.end(to);
       transport.flush();

@@ -5,31 +5,33 @@
  * Bound: a subscription ends if its node consumes reports too slowly, or if an entry has very many changes. The node is
  * notified and subscribes again.
  */
-import { ByteWriter } from '../../base/bytes.ts';
 import type { GroupId, LogIndex, NodeId, Timestamp } from '../../base/ids.ts';
 import type { Timers } from '../../base/platform.ts';
+import { encode } from '../../base/schema.ts';
 import type { Authors } from '../../partition/leader/change-authors.ts';
 import type { CommittedChanges } from '../../partition/records/committed-changes.ts';
 import type { MissedChanges } from '../../partition/replica/missed-changes.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { ENTRY_TYPES, type Entry } from '../../raft/types.ts';
-import type { Transport } from '../../transport/transport.ts';
-import { changesStream } from '../message-streams.ts';
-import { MESSAGE_KINDS } from '../message-kinds.ts';
+import type { Messenger } from '../messenger.ts';
 import {
+  FENCE,
   type Fence,
+  REPORT,
+  REPORT_CONTENT,
+  REPORT_HEAD,
   type Report,
   type ReportContent,
+  TAKEN,
+  WANTED,
   type Wanted,
-  writeContent,
-  writeReport,
 } from './changes-codec.ts';
 
 /** Reports on their way to one node, in bytes. */
 export const UNTAKEN_BYTES_MAX = 16 * 1024 * 1024;
 /** Memory of the changes of one entry. */
 const ENTRY_CHANGES_BYTES_MAX = 8 * 1024 * 1024;
-const SCRATCH_BYTES_KEPT = 64 * 1024;
+const ENDED = encode(REPORT_CONTENT, { kind: 'ended' });
 
 /** The members of a replica that are needed to read its changes. */
 export interface SourceReplica extends Pick<Replica, 'group' | 'term' | 'isServing' | 'commitIndex'> {
@@ -42,12 +44,10 @@ export interface SourceReplica extends Pick<Replica, 'group' | 'term' | 'isServi
 export interface ChangeSourceHost {
   readonly node: NodeId;
   readonly timers: Timers;
-  readonly transport: Pick<Transport, 'begin' | 'end'>;
+  readonly messenger: Messenger;
   replicaOf(group: GroupId): SourceReplica | undefined;
   /** A report for this node itself. */
   reported(report: Report): void;
-  /** Messages were written, and must be sent at the end of the tick. */
-  wake(): void;
 }
 
 /**
@@ -73,10 +73,19 @@ export class ChangeSource {
   readonly #host: ChangeSourceHost;
   readonly #feeds = new Map<GroupId, Feed>();
   readonly #untakenBytes = new Map<NodeId, number>();
-  readonly #scratch = new ByteWriter();
 
   constructor(host: ChangeSourceHost) {
     this.#host = host;
+    const { messenger } = host;
+    messenger.on(WANTED, (from, wanted) => this.wanted(from, wanted));
+    messenger.on(FENCE, (from, fence) => this.fence(from, fence));
+    messenger.on(TAKEN, (from, bytes) => {
+      this.#untakenBytes.set(from, Math.max(0, (this.#untakenBytes.get(from) ?? 0) - bytes));
+    });
+    messenger.onLinkDown((node) => {
+      this.#untakenBytes.delete(node);
+      for (const group of [...this.#feeds.keys()]) this.#remove(group, node);
+    });
   }
 
   wanted(from: NodeId, { group, term, number, after }: Wanted): void {
@@ -186,18 +195,8 @@ export class ChangeSource {
     if (feed?.subscribers.delete(node) === true && feed.subscribers.size === 0) this.#close(feed);
   }
 
-  /** The node has consumed this many bytes of reports. */
-  taken(from: NodeId, bytes: number): void {
-    this.#untakenBytes.set(from, Math.max(0, (this.#untakenBytes.get(from) ?? 0) - bytes));
-  }
-
   close(): void {
     this.#feeds.clear();
-  }
-
-  linkDown(node: NodeId): void {
-    this.#untakenBytes.delete(node);
-    for (const group of [...this.#feeds.keys()]) this.#remove(group, node);
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -208,37 +207,26 @@ export class ChangeSource {
     for (const [node, number] of to) {
       if (node === this.#host.node) isHere = number;
       else {
-        encoded ??= this.#encode(content);
+        encoded ??= encode(REPORT_CONTENT, content);
         this.#sendTo(node, { group, number, content: encoded });
       }
     }
-    if (encoded !== null) this.#host.wake();
-    this.#scratch.reset(SCRATCH_BYTES_KEPT);
     // Last, because it may ask again.
     if (isHere !== 0) this.#host.reported({ group, number: isHere, content });
   }
 
-  #encode(content: ReportContent): Uint8Array {
-    writeContent(this.#scratch, content);
-    return this.#scratch.finish();
-  }
-
+  /** The content is encoded once for all subscribers. */
   #sendTo(node: NodeId, report: Omit<Report, 'content'> & { readonly content: Uint8Array }): void {
-    const { transport } = this.#host;
+    const { messenger } = this.#host;
     const untaken = (this.#untakenBytes.get(node) ?? 0) + report.content.length;
     const isTooSlow = untaken > UNTAKEN_BYTES_MAX;
-    const writer = transport.begin(node, MESSAGE_KINDS.changes, false, changesStream(report.group));
-    // If there is no link, `linkDown` has removed the subscription, or will.
+    const writer = messenger.begin(node, REPORT, report.group);
+    // If there is no link, its end has removed the subscription, or will.
     if (writer === null) return;
-    writeReport(writer, isTooSlow ? { ...report, content: ENDED } : report);
-    transport.end(node);
+    REPORT_HEAD.write(writer, report);
+    writer.bytes(isTooSlow ? ENDED : report.content);
+    messenger.end(node);
     if (isTooSlow) this.#remove(report.group, node);
     else this.#untakenBytes.set(node, untaken);
   }
 }
-
-const ENDED = ((): Uint8Array => {
-  const writer = new ByteWriter(1);
-  writeContent(writer, { kind: 'ended' });
-  return writer.finishCopy();
-})();

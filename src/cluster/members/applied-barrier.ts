@@ -5,121 +5,84 @@
  * asking the leader of the group before each run of a known script, because no script could run while that group elects
  * a leader.
  */
-import { ByteReader } from '../../base/bytes.ts';
 import type { GroupId, LogIndex, NodeId } from '../../base/ids.ts';
 import type { TimerHandle, Timers } from '../../base/platform.ts';
-import type { Transport } from '../../transport/transport.ts';
-import { MESSAGE_KINDS } from '../message-kinds.ts';
+import * as s from '../../base/schema.ts';
+import { defineMessage } from '../message-table.ts';
+import type { Messenger } from '../messenger.ts';
+import { PeerCalls, type WithId } from '../peer-calls.ts';
+
+const APPLIED_QUERY = defineMessage({
+  name: 'appliedQuery',
+  kind: 24,
+  since: 3,
+  schema: s.struct({ id: s.u32, group: s.groupId, index: s.logIndex }),
+});
+
+/** The sender has applied the index. */
+const APPLIED_ANSWER = defineMessage({ name: 'appliedAnswer', kind: 25, since: 3, schema: s.struct({ id: s.u32 }) });
 
 /** The longest wait, in ms. */
 const BARRIER_MS = 1_000;
 
 export interface AppliedBarrierHost {
   readonly timers: Timers;
-  readonly transport: Transport;
+  readonly messenger: Messenger;
   readonly nodes: readonly NodeId[];
   /** Applied index of the group on this node; Infinity if it has no replica of it. */
   appliedIndexOf(group: GroupId): LogIndex;
-  wake(): void;
 }
 
 interface Waiting {
   readonly group: GroupId;
   readonly index: LogIndex;
-  readonly reached: () => void;
-  timer: TimerHandle | null;
+  readonly end: (isApplied: boolean) => void;
+  readonly timer: TimerHandle;
 }
 
 export class AppliedBarrier {
   readonly #host: AppliedBarrierHost;
-  /** Queries of this node that are not answered, by number. */
-  readonly #queries = new Map<number, () => void>();
-  #lastQuery = 0;
-  /** Queries of other nodes that wait until this node has applied more, for at most BARRIER_MS. */
+  readonly #calls: PeerCalls<WithId>;
+  /** Queries that wait until this node has applied more. */
   readonly #waiting = new Set<Waiting>();
 
   constructor(host: AppliedBarrierHost) {
     this.#host = host;
-  }
-
-  async wait(group: GroupId, index: LogIndex): Promise<void> {
-    const { transport, nodes, timers } = this.#host;
-    const here = new Promise<void>((resolve) => {
-      this.#whenApplied({ group, index, reached: resolve, timer: null });
-    });
-    const others = nodes.filter((node) => transport.isUp(node)).map((node) => this.#ask(node, group, index));
-    let timer: TimerHandle | undefined;
-    const late = new Promise<void>((resolve) => {
-      timer = timers.after(BARRIER_MS, resolve);
-    });
-    await Promise.race([Promise.all([here, ...others]), late]);
-    timer?.cancel();
-  }
-
-  #ask(node: NodeId, group: GroupId, index: LogIndex): Promise<void> {
-    const writer = this.#host.transport.begin(node, MESSAGE_KINDS.appliedQuery, false);
-    if (writer === null) return Promise.resolve();
-    this.#lastQuery++;
-    const query = this.#lastQuery;
-    writer.u32(query);
-    writer.u32(group);
-    writer.u64(index);
-    this.#host.transport.end(node);
-    this.#host.wake();
-    return new Promise<void>((resolve) => {
-      this.#queries.set(query, resolve);
-      this.#host.timers.after(BARRIER_MS, () => {
-        this.#queries.delete(query);
+    this.#calls = new PeerCalls(host.messenger, APPLIED_ANSWER);
+    host.messenger.on(APPLIED_QUERY, (from, { id, group, index }) => {
+      this.#whenApplied(group, index, (isApplied) => {
+        if (isApplied) host.messenger.send(from, APPLIED_ANSWER, { id });
       });
     });
   }
 
-  queried(from: NodeId, payload: Buffer): void {
-    const reader = new ByteReader(payload);
-    const query = reader.u32();
-    const group = reader.u32();
-    this.#whenApplied({
-      group,
-      index: reader.u64(),
-      reached: () => {
-        const writer = this.#host.transport.begin(from, MESSAGE_KINDS.appliedAnswer, false);
-        if (writer === null) return;
-        writer.u32(query);
-        this.#host.transport.end(from);
-        this.#host.wake();
-      },
-      timer: null,
-    });
-  }
-
-  answered(payload: Buffer): void {
-    const query = new ByteReader(payload).u32();
-    this.#queries.get(query)?.();
-    this.#queries.delete(query);
+  async wait(group: GroupId, index: LogIndex): Promise<void> {
+    const query = { id: this.#calls.nextId(), group, index };
+    await Promise.all([
+      new Promise((resolve) => this.#whenApplied(group, index, resolve)),
+      ...this.#host.nodes.map((node) => this.#calls.call(node, APPLIED_QUERY, query, BARRIER_MS)),
+    ]);
   }
 
   /** Called when the applied index of the group has advanced on this node. */
   applied(): void {
-    for (const one of this.#waiting) {
-      if (!this.#isApplied(one)) continue;
-      this.#waiting.delete(one);
-      one.timer?.cancel();
-      one.reached();
-    }
+    for (const waiting of this.#waiting)
+      if (this.#host.appliedIndexOf(waiting.group) >= waiting.index) this.#end(waiting, true);
   }
 
-  #whenApplied(waiting: Waiting): void {
-    if (this.#isApplied(waiting)) {
-      waiting.reached();
+  #whenApplied(group: GroupId, index: LogIndex, end: Waiting['end']): void {
+    if (this.#host.appliedIndexOf(group) >= index) {
+      end(true);
       return;
     }
+    const timer = this.#host.timers.after(BARRIER_MS, () => this.#end(waiting, false));
+    const waiting = { group, index, end, timer };
     this.#waiting.add(waiting);
-    waiting.timer = this.#host.timers.after(BARRIER_MS, () => {
-      this.#waiting.delete(waiting);
-    });
   }
 
-  #isApplied({ group, index }: Waiting): boolean {
-    return this.#host.appliedIndexOf(group) >= index;
+  #end(waiting: Waiting, isApplied: boolean): void {
+    this.#waiting.delete(waiting);
+    waiting.timer.cancel();
+    waiting.end(isApplied);
   }
 }

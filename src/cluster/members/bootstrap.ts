@@ -8,16 +8,17 @@
  * an entry. If a replica has received this from every other voter since its own start, the group is new, and it may
  * vote. If even one of them is not blank, the replica waits until a leader has restored what was lost. So the very
  * first start of a cluster needs a link between every two members; after that a majority is enough.
- *
- *   blank:  u32 number, then each: u32 group
  */
-import { ByteReader } from '../../base/bytes.ts';
 import type { GroupId, NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Clock } from '../../base/platform.ts';
+import * as s from '../../base/schema.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
-import type { Transport } from '../../transport/transport.ts';
-import { MESSAGE_KINDS } from '../message-kinds.ts';
+import { defineMessage } from '../message-table.ts';
+import type { Messenger } from '../messenger.ts';
+
+/** The groups whose replicas at the sender are blank. */
+export const BLANK = defineMessage({ name: 'blank', kind: 28, since: 3, schema: s.list(s.groupId, s.u32) });
 
 /** Time after which a replica that waits for its data logs that, and the time between two such messages, in ms. */
 const SAY_AFTER_MS = 10_000;
@@ -35,7 +36,7 @@ export interface BootstrapHost {
   readonly node: NodeId;
   readonly clock: Clock;
   readonly log: Logger;
-  readonly transport: Pick<Transport, 'begin' | 'end'>;
+  readonly messenger: Messenger;
   readonly replicas: () => Iterable<BootstrapReplica>;
   readonly nameOf: (node: NodeId) => string;
 }
@@ -53,23 +54,14 @@ export class Bootstrap {
   constructor(host: BootstrapHost) {
     this.#host = host;
     this.#sayAtMs = host.clock.monotonicMs() + SAY_AFTER_MS;
+    host.messenger.onLinkUp((node) => {
+      const blank = [...host.replicas()].filter(({ core }) => core.isBlank).map(({ group }) => group);
+      host.messenger.send(node, BLANK, blank);
+    });
+    host.messenger.on(BLANK, (from, groups) => this.#received(from, new Set(groups)));
   }
 
-  linkUp(node: NodeId): void {
-    const blank = [...this.#host.replicas()].filter(({ core }) => core.isBlank);
-    const writer = this.#host.transport.begin(node, MESSAGE_KINDS.blank, false);
-    if (writer === null) return;
-    writer.u32(blank.length);
-    for (const { group } of blank) writer.u32(group);
-    this.#host.transport.end(node);
-  }
-
-  /** Throws KahunaError 'BYTES_MALFORMED'. */
-  received(from: NodeId, payload: Uint8Array): void {
-    const reader = new ByteReader(payload);
-    const blank = new Set<GroupId>();
-    for (let left = reader.u32(); left > 0; left--) blank.add(reader.u32());
-    reader.expectEnd();
+  #received(from: NodeId, blank: ReadonlySet<GroupId>): void {
     let bootstrappedCount = 0;
     for (const replica of this.#host.replicas()) {
       if (!replica.core.isAmnesiac || !replica.core.confState.voters.includes(from)) continue;

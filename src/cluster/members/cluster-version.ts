@@ -25,8 +25,9 @@ import type { DataStore } from '../../storage/data/types.ts';
 import type { Channel } from '../../transport/channel.ts';
 import { REFUSALS, refused } from '../../transport/refusals.ts';
 import type { LinkVersion, Transport } from '../../transport/transport.ts';
+import { versionsByKind } from '../message-table.ts';
 import type { LiveTopology, MemberList } from '../topology.ts';
-import { type Feature, type KnownVersions, newestOf, versionNumbered, versionsByKind } from '../versions.ts';
+import { type Feature, type KnownVersions, newestOf, versionNumbered } from '../versions.ts';
 import { incompatibilityOf, readGreeting, sendGreeting, tooOldFor } from './greeting.ts';
 import { storeVersion } from './version-file.ts';
 

@@ -2,18 +2,24 @@
  * The first messages of a link, by which two nodes find out whether their builds can run in one cluster. Neither handles
  * or sends anything else before it has read the other's greeting.
  *
- *   version:   u32 the cluster's version at the sender (transport/channel.ts); absent up to version 3
- *   format:    u32 the newest data format that the sender reads
- *   protocol:  u32 the newest version that the sender knows; it ends the greeting
+ * The cluster's version at the sender comes first (transport/channel.ts); it is absent up to version 3.
  *
  * Release 0.2.0 sends the same, after its address and its blank groups. Release 0.1.0 sends no greeting. It is recognised
  * by any other message, at the latest by its first keep-alive message.
  */
-import { ByteReader } from '../../base/bytes.ts';
+import * as s from '../../base/schema.ts';
 import type { Channel } from '../../transport/channel.ts';
 import { LINK_KINDS } from '../../transport/frames.ts';
-import { MESSAGE_KINDS } from '../message-kinds.ts';
+import { defineMessage, sendOver } from '../message-table.ts';
 import { type KnownVersions, newestOf } from '../versions.ts';
+import { BLANK } from './bootstrap.ts';
+import { ADDRESS, TLS_PORT } from './peers.ts';
+
+/** The newest data format that the sender reads. */
+const FORMAT = defineMessage({ name: 'format', kind: 53, since: 3, schema: s.u32 });
+
+/** The newest version that the sender knows. It ends the greeting. */
+export const PROTOCOL = defineMessage({ name: 'protocol', kind: 58, since: 3, schema: s.u32 });
 
 export interface Greeting {
   /** 0 if the sender did not say. */
@@ -22,28 +28,21 @@ export interface Greeting {
   readonly newestVersion: number;
 }
 
-const BEFORE_GREETING: ReadonlySet<number> = new Set([
-  MESSAGE_KINDS.address,
-  MESSAGE_KINDS.tlsPort,
-  MESSAGE_KINDS.blank,
-]);
+const BEFORE_GREETING: ReadonlySet<number> = new Set([ADDRESS.kind, TLS_PORT.kind, BLANK.kind]);
 
 export function sendGreeting(channel: Pick<Channel, 'begin' | 'end' | 'flush'>, known: KnownVersions): void {
   const { dataFormat, number } = newestOf(known);
-  channel.begin(MESSAGE_KINDS.format).u32(dataFormat);
-  channel.end();
-  channel.begin(MESSAGE_KINDS.protocol).u32(number);
-  channel.end();
-  channel.flush();
+  sendOver(channel, FORMAT, dataFormat);
+  sendOver(channel, PROTOCOL, number);
 }
 
 /** Rejects if the connection ends or stays silent first. */
 export function readGreeting(channel: Pick<Channel, 'preview'>): Promise<Greeting> {
   const greeting = { clusterVersion: 0, dataFormat: 0, newestVersion: 0 };
   return channel.preview((kind, payload) => {
-    if (kind === LINK_KINDS.version) greeting.clusterVersion = new ByteReader(payload).u32();
-    else if (kind === MESSAGE_KINDS.format) greeting.dataFormat = new ByteReader(payload).u32();
-    else if (kind === MESSAGE_KINDS.protocol) return { ...greeting, newestVersion: new ByteReader(payload).u32() };
+    if (kind === LINK_KINDS.version) greeting.clusterVersion = s.decode(s.u32, payload);
+    else if (kind === FORMAT.kind) greeting.dataFormat = s.decode(FORMAT.schema, payload);
+    else if (kind === PROTOCOL.kind) return { ...greeting, newestVersion: s.decode(PROTOCOL.schema, payload) };
     else if (!BEFORE_GREETING.has(kind)) return greeting;
     return null;
   });

@@ -6,35 +6,46 @@
  * A member that has lost its disk asks in the same way, and gets its old number: Raft gives it no vote before it has
  * its data again (raft/amnesia.ts).
  *
- *   greeting: see greeting.ts; releases up to 0.2.0 send none
- *   request:  u32 data format, u32 port | name | host (both after their lengths)
- *   answer:   u8 outcome | text (after its length): the list, or the reason
+ * A greeting (greeting.ts) precedes the request. Releases up to 0.2.0 send none.
  */
-import { ByteReader, type ByteWriter } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Platform } from '../../base/platform.ts';
+import * as s from '../../base/schema.ts';
 import { Channel } from '../../transport/channel.ts';
 import { PURPOSES } from '../../transport/handshake.ts';
 import { HandshakeRefused, REFUSALS } from '../../transport/refusals.ts';
-import { MESSAGE_KINDS } from '../message-kinds.ts';
+import { defineMessage, sendOver } from '../message-table.ts';
 import { decodeMembers } from '../metadata/member-list.ts';
 import type { Member, MemberList } from '../topology.ts';
 import { type KnownVersions, newestOf } from '../versions.ts';
-import { sendGreeting } from './greeting.ts';
+import { PROTOCOL, sendGreeting } from './greeting.ts';
 
-/** On the wire: append-only. `later`: the same request may succeed soon. */
-export const JOIN_OUTCOMES = { admitted: 0, refused: 1, later: 2 } as const;
-export type JoinOutcome = (typeof JOIN_OUTCOMES)[keyof typeof JOIN_OUTCOMES];
+/** On the wire: append-only. `later`: the same request may succeed soon. An unknown outcome counts as a refusal. */
+const OUTCOMES = ['admitted', 'refused', 'later'] as const;
+const OUTCOME = s.map(
+  s.u8,
+  (at) => OUTCOMES[at] ?? 'refused',
+  (outcome) => OUTCOMES.indexOf(outcome),
+);
 
-export interface JoinRequest extends Member {
-  readonly format: number;
-}
+const JOIN_REQUEST = defineMessage({
+  name: 'joinRequest',
+  kind: 54,
+  since: 3,
+  schema: s.struct({ format: s.u32, port: s.u32, name: s.utf8, host: s.utf8 }),
+});
 
-export interface JoinAnswer {
-  readonly outcome: JoinOutcome;
-  readonly text: string;
-}
+/** `text` is the list of members, or the reason why the node was not admitted. */
+const JOIN_ANSWER = defineMessage({
+  name: 'joinAnswer',
+  kind: 55,
+  since: 3,
+  schema: s.struct({ outcome: OUTCOME, text: s.latin1 }),
+});
+
+export type JoinRequest = s.Infer<typeof JOIN_REQUEST.schema>;
+export type JoinAnswer = s.Infer<typeof JOIN_ANSWER.schema>;
 
 /** Longest time for an answer, and the pause before the next attempt, in ms. */
 const ANSWER_MS = 10_000;
@@ -42,40 +53,30 @@ const AGAIN_MS = 300;
 /** Interval at which a node logs why it is still waiting, in ms. */
 const SAY_MS = 10_000;
 
-/** Throws KahunaError 'BYTES_MALFORMED'. */
-export function readJoinRequest(payload: Uint8Array): JoinRequest {
-  const reader = new ByteReader(payload);
-  const format = reader.u32();
-  const port = reader.u32();
-  const name = Buffer.from(reader.lengthPrefixed()).toString('utf8');
-  const host = Buffer.from(reader.lengthPrefixed()).toString('utf8');
-  reader.expectEnd();
-  return { format, port, name, host };
+/** Answers the request that arrives on a connection. `newestVersion` is the newest one that the asking build knows. */
+export function serveJoin(
+  channel: Channel,
+  admit: (request: JoinRequest, newestVersion: number) => Promise<JoinAnswer>,
+): void {
+  let toldVersion: number | null = null;
+  channel.attach({
+    heard: () => undefined,
+    drained: () => undefined,
+    closed: () => undefined,
+    message: (kind, payload) => {
+      if (kind === PROTOCOL.kind) toldVersion = s.decode(PROTOCOL.schema, payload);
+      if (kind !== JOIN_REQUEST.kind) return;
+      const request = s.decode(JOIN_REQUEST.schema, payload);
+      void admit(request, toldVersion ?? impliedVersion(request)).then((answer) => {
+        if (!channel.isClosed) sendOver(channel, JOIN_ANSWER, answer);
+      });
+    },
+  });
 }
 
 /** The newest version known to a node that sent no greeting. Release 0.2.0 has format 6 and version 3. */
-export function impliedVersion({ format }: JoinRequest): number {
+function impliedVersion({ format }: JoinRequest): number {
   return format >= 6 ? 3 : 0;
-}
-
-export function writeJoinRequest(writer: ByteWriter, { format, port, name, host }: JoinRequest): void {
-  writer.u32(format);
-  writer.u32(port);
-  for (const text of [name, host]) writer.lengthPrefixed(Buffer.from(text, 'utf8'));
-}
-
-export function writeJoinAnswer(writer: ByteWriter, { outcome, text }: JoinAnswer): void {
-  writer.u8(outcome);
-  writer.lengthPrefixed(Buffer.from(text, 'latin1'));
-}
-
-/** Throws KahunaError 'BYTES_MALFORMED'. */
-function readJoinAnswer(payload: Uint8Array): JoinAnswer {
-  const reader = new ByteReader(payload);
-  const number = reader.u8();
-  const text = Buffer.from(reader.lengthPrefixed()).toString('latin1');
-  const outcome = Object.values(JOIN_OUTCOMES).find((known) => known === number) ?? JOIN_OUTCOMES.refused;
-  return { outcome, text };
 }
 
 export interface JoiningNode {
@@ -95,10 +96,9 @@ export async function join(node: JoiningNode): Promise<MemberList> {
   for (;;) {
     for (const contact of node.contacts) {
       const { outcome, text } = await ask(node, contact);
-      if (outcome === JOIN_OUTCOMES.admitted) return decodeMembers(text);
+      if (outcome === 'admitted') return decodeMembers(text);
       const address = `${contact.host}:${contact.port}`;
-      if (outcome === JOIN_OUTCOMES.refused)
-        throw new KahunaError('JOIN', `join: ${address} refuses this node: ${text}`);
+      if (outcome === 'refused') throw new KahunaError('JOIN', `join: ${address} refuses this node: ${text}`);
       if (clock.monotonicMs() < sayAtMs) continue;
       sayAtMs = clock.monotonicMs() + SAY_MS;
       node.log.warn('this node cannot join yet, and asks again', { address, reason: text });
@@ -120,7 +120,7 @@ async function ask(node: JoiningNode, contact: { readonly host: string; readonly
   } catch (error) {
     if (!(error instanceof Error)) throw error;
     const isFinal = error instanceof HandshakeRefused && error.refusal === REFUSALS.secret;
-    return { outcome: isFinal ? JOIN_OUTCOMES.refused : JOIN_OUTCOMES.later, text: error.message };
+    return { outcome: isFinal ? 'refused' : 'later', text: error.message };
   }
 }
 
@@ -137,14 +137,12 @@ function answerTo(channel: Channel, request: JoinRequest, { timers }: Platform):
         reject(error ?? new Error('the connection was closed'));
       },
       message: (kind, payload) => {
-        if (kind !== MESSAGE_KINDS.joinAnswer) return;
+        if (kind !== JOIN_ANSWER.kind) return;
         timer.cancel();
-        resolve(readJoinAnswer(payload));
+        resolve(s.decode(JOIN_ANSWER.schema, payload));
         channel.close();
       },
     });
-    writeJoinRequest(channel.begin(MESSAGE_KINDS.joinRequest), request);
-    channel.end();
-    channel.flush();
+    sendOver(channel, JOIN_REQUEST, request);
   });
 }

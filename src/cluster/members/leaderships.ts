@@ -4,10 +4,14 @@
  */
 import type { GroupId, NodeId, Term } from '../../base/ids.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
+import * as s from '../../base/schema.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
-import type { Transport } from '../../transport/transport.ts';
-import { MESSAGE_KINDS } from '../message-kinds.ts';
+import { defineMessage } from '../message-table.ts';
+import type { Messenger } from '../messenger.ts';
 import type { TopologyPartition } from '../topology.ts';
+
+/** The sender shuts down, and takes no leadership any more. */
+const SHUTTING_DOWN = defineMessage({ name: 'shuttingDown', kind: 60, since: 3, schema: s.constant(null) });
 
 /** Time between two checks whether a preferred node can take over, in ms. */
 const MOVE_GAP_MS = 1_000;
@@ -26,7 +30,7 @@ export interface LeadershipsHost {
   readonly node: NodeId;
   readonly platform: { readonly clock: Clock; readonly timers: Timers };
   readonly partitions: readonly TopologyPartition[];
-  readonly transport: Transport;
+  readonly messenger: Messenger;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   /** False if the node's disk is below its reserve. */
   hasSpace(node: NodeId): boolean;
@@ -41,14 +45,10 @@ export class Leaderships {
 
   constructor(host: LeadershipsHost) {
     this.#host = host;
-  }
-
-  linkUp(node: NodeId): void {
-    this.#upSinceMs.set(node, this.#nowMs);
-  }
-
-  linkDown(node: NodeId): void {
-    this.#upSinceMs.delete(node);
+    const { messenger } = host;
+    messenger.onLinkUp((node) => this.#upSinceMs.set(node, this.#nowMs));
+    messenger.onLinkDown((node) => this.#upSinceMs.delete(node));
+    messenger.on(SHUTTING_DOWN, (from) => this.#upSinceMs.delete(from));
   }
 
   /** The preferred leaders may have changed: checks at once, even for groups where an attempt has failed. */
@@ -86,12 +86,10 @@ export class Leaderships {
    * that comes back stays: the other node is shutting down too, and the two would pass it back and forth.
    */
   async handOver(timeoutMs: number): Promise<void> {
-    const { replicas, transport, platform } = this.#host;
+    const { replicas, messenger, platform } = this.#host;
     // Otherwise the other nodes would hand leaderships back while clients are drained.
-    for (const node of this.#upSinceMs.keys()) {
-      if (transport.begin(node, MESSAGE_KINDS.shuttingDown, false) !== null) transport.end(node);
-    }
-    transport.flush();
+    for (const node of this.#upSinceMs.keys()) messenger.send(node, SHUTTING_DOWN, null);
+    messenger.flush();
     const deadline = this.#nowMs + timeoutMs;
     const handedOverIn = new Map<GroupId, Term>();
     const hasComeBack = ({ group, term }: Replica): boolean => term > (handedOverIn.get(group) ?? term);

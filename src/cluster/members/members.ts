@@ -3,28 +3,29 @@
  * `members`, because it needs the addresses of the others, and the placement of its replicas, before it can read
  * anything.
  */
-import { ByteReader } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
 import type { GroupId, NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Disk, ProcessControl, TimerHandle, Timers } from '../../base/platform.ts';
+import * as s from '../../base/schema.ts';
 import { tryAgain } from '../../resp/errors.ts';
 import { ReplyError } from '../../resp/reply.ts';
-import type { Transport } from '../../transport/transport.ts';
 import type { Channel } from '../../transport/channel.ts';
-import { MESSAGE_KINDS } from '../message-kinds.ts';
+import { defineMessage } from '../message-table.ts';
+import type { Messenger } from '../messenger.ts';
 import { decodeMembers, encodeMembers, NODES_MAX, withNode, withReplacement } from '../metadata/member-list.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
 import { type LiveTopology, type Member, type MemberList, repartitionedBetween } from '../topology.ts';
 import type { ClusterVersion } from './cluster-version.ts';
-import {
-  impliedVersion,
-  JOIN_OUTCOMES,
-  type JoinAnswer,
-  type JoinRequest,
-  readJoinRequest,
-  writeJoinAnswer,
-} from './joining.ts';
+import { type JoinAnswer, type JoinRequest, serveJoin } from './joining.ts';
+
+/** The list that the sender knows. Its revision is the epoch. */
+const MEMBERS = defineMessage({
+  name: 'members',
+  kind: 56,
+  since: 3,
+  schema: s.struct({ revision: s.u64, text: s.latin1 }),
+});
 
 export const MEMBERS_FILE = 'members';
 /** The content of that file while a restore loads the directory (backup/restore.ts). On disk. */
@@ -42,7 +43,7 @@ const NAME_BYTES_MAX = 256;
 export interface MembersHost {
   readonly topology: LiveTopology;
   readonly text: Pick<SharedText, 'revision' | 'text' | 'refresh' | 'replace' | 'told' | 'onChange'>;
-  readonly transport: Pick<Transport, 'begin' | 'end'>;
+  readonly messenger: Messenger;
   readonly version: Pick<ClusterVersion, 'current' | 'follow'>;
   readonly disk: Pick<Disk, 'writeFileAtomically'>;
   readonly timers: Timers;
@@ -74,6 +75,10 @@ export class Members {
     host.text.onChange = () => {
       this.#adopt();
     };
+    host.messenger.on(MEMBERS, (_, { revision, text }) => host.text.told(revision, text));
+    // A node that was down for long, or has lost its disk, may know no other node that could send the list.
+    host.messenger.onLinkUp((node) => this.tell(node));
+    host.messenger.onLinkDown((node) => this.#told.delete(node));
   }
 
   /**
@@ -131,52 +136,16 @@ export class Members {
     );
   }
 
-  /** Sends the list: a node that was down for long, or has lost its disk, may know no other node that could send it. */
-  linkUp(node: NodeId): void {
-    this.#told.delete(node);
-    this.tell(node);
-  }
-
   /** Sends the list, unless the node has got it over the current link. */
   tell(node: NodeId): void {
-    const { text, transport } = this.#host;
+    const { text, messenger } = this.#host;
     if (this.#told.get(node) === text.revision) return;
-    const writer = transport.begin(node, MESSAGE_KINDS.members, false);
-    if (writer === null) return;
-    writer.u64(text.revision);
-    writer.lengthPrefixed(Buffer.from(text.text, 'latin1'));
-    transport.end(node);
-    this.#told.set(node, text.revision);
-  }
-
-  /** u64 epoch | list (after its length). Throws KahunaError 'BYTES_MALFORMED'. */
-  told(payload: Uint8Array): void {
-    const reader = new ByteReader(payload);
-    const revision = reader.u64();
-    const text = Buffer.from(reader.lengthPrefixed()).toString('latin1');
-    reader.expectEnd();
-    this.#host.text.told(revision, text);
+    if (messenger.send(node, MEMBERS, text)) this.#told.set(node, text.revision);
   }
 
   /** A node has connected that wants to become a member. */
   receive(channel: Channel): void {
-    let toldVersion: number | null = null;
-    channel.attach({
-      heard: () => undefined,
-      drained: () => undefined,
-      closed: () => undefined,
-      message: (kind, payload) => {
-        if (kind === MESSAGE_KINDS.protocol) toldVersion = new ByteReader(payload).u32();
-        if (kind !== MESSAGE_KINDS.joinRequest) return;
-        const request = readJoinRequest(payload);
-        void this.admit(request, toldVersion ?? impliedVersion(request)).then((answer) => {
-          if (channel.isClosed) return;
-          writeJoinAnswer(channel.begin(MESSAGE_KINDS.joinAnswer), answer);
-          channel.end();
-          channel.flush();
-        });
-      },
-    });
+    serveJoin(channel, (request, newestVersion) => this.admit(request, newestVersion));
   }
 
   /**
@@ -228,15 +197,15 @@ export class Members {
 }
 
 function admitted(list: MemberList): JoinAnswer {
-  return { outcome: JOIN_OUTCOMES.admitted, text: encodeMembers(list) };
+  return { outcome: 'admitted', text: encodeMembers(list) };
 }
 
 function refused(text: string): JoinAnswer {
-  return { outcome: JOIN_OUTCOMES.refused, text };
+  return { outcome: 'refused', text };
 }
 
 function later(text: string): JoinAnswer {
-  return { outcome: JOIN_OUTCOMES.later, text };
+  return { outcome: 'later', text };
 }
 
 /** A node that asks again, or has lost its disk. */

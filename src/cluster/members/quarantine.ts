@@ -17,32 +17,36 @@
  *
  * If all replicas are damaged, no leader serves, and the log of each node gives the reason. That is better
  * than wrong data.
- *
- *   rebuild request: u32 group
  */
-import { ByteReader } from '../../base/bytes.ts';
 import type { GroupId, NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Clock, Disk, ProcessControl } from '../../base/platform.ts';
+import * as s from '../../base/schema.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
-import type { Transport } from '../../transport/transport.ts';
-import { MESSAGE_KINDS } from '../message-kinds.ts';
-import type { Peers } from './peers.ts';
+import { defineMessage } from '../message-table.ts';
+import type { Messenger } from '../messenger.ts';
+
+/** Asks the leader of a group for a copy of its data. */
+const REBUILD_REQUEST = defineMessage({
+  name: 'rebuildRequest',
+  kind: 29,
+  since: 3,
+  mayBeLost: true,
+  schema: s.groupId,
+});
 
 /** Pause between two requests for a copy, in ms. */
 const ASK_MS = 1_000;
 
 export interface QuarantineHost {
-  readonly node: NodeId;
   readonly clock: Clock;
   readonly disk: Disk;
   readonly process: ProcessControl;
   readonly log: Logger;
   readonly dataDirectory: string;
-  readonly transport: Transport;
+  readonly messenger: Messenger;
   readonly engine: Engine;
-  readonly peers: Peers;
   /** True if a copy for this group is being received. */
   readonly isReceiving: (group: GroupId) => boolean;
   /** Sends the data of a serving replica to another node. */
@@ -61,6 +65,10 @@ export class Quarantine {
   constructor(host: QuarantineHost) {
     this.#host = host;
     this.#directory = `${host.dataDirectory}/quarantine`;
+    host.messenger.on(REBUILD_REQUEST, (from, group) => {
+      const replica = host.engine.replicas.get(group);
+      if (replica?.isServing === true && !replica.isQuarantined) host.sendCopy(replica, from);
+    });
   }
 
   /** At start, before any replica is opened. */
@@ -121,27 +129,11 @@ export class Quarantine {
     const now = this.#host.clock.monotonicMs();
     if (this.#marked.size === 0 || now < this.#askAtMs) return;
     this.#askAtMs = now + ASK_MS;
-    const { node, transport } = this.#host;
     for (const group of this.#marked.keys()) {
       const replica = this.#host.engine.replicas.get(group);
       if (replica?.isQuarantined !== true || this.#host.isReceiving(group)) continue;
-      const { leader } = replica;
-      if (leader === 0 || leader === node) continue;
-      const writer = transport.begin(leader, MESSAGE_KINDS.rebuildRequest, true);
-      if (writer === null) continue;
-      writer.u32(group);
-      transport.end(leader);
-      this.#host.peers.wake();
+      this.#host.messenger.send(replica.leader, REBUILD_REQUEST, group);
     }
-  }
-
-  /** Throws KahunaError 'BYTES_MALFORMED'. */
-  requested(from: NodeId, payload: Uint8Array): void {
-    const reader = new ByteReader(payload);
-    const group = reader.u32();
-    reader.expectEnd();
-    const replica = this.#host.engine.replicas.get(group);
-    if (replica?.isServing === true && !replica.isQuarantined) this.#host.sendCopy(replica, from);
   }
 
   /** Resolves when no change of the files is under way. */

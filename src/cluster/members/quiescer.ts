@@ -24,23 +24,35 @@
  *
  * Rejected: using the keep-alive of links as the heartbeat. It is too rare for an election timeout, and has no clocks.
  */
-import type { ByteWriter } from '../../base/bytes.ts';
 import type { GroupId, NodeId } from '../../base/ids.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
+import * as s from '../../base/schema.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
-import type { Transport } from '../../transport/transport.ts';
-import { MESSAGE_KINDS } from '../message-kinds.ts';
+import { defineMessage } from '../message-table.ts';
+import type { Messenger } from '../messenger.ts';
 import type { ClusterVersion } from './cluster-version.ts';
-import {
-  type GroupTime,
-  readQuiesced,
-  readAwake,
-  readCoalescedHeartbeat,
-  writeQuiesced,
-  writeAwake,
-  writeCoalescedHeartbeat,
-} from './quiescence-codec.ts';
+
+/** The partition time of a group. All times in these messages are the sender's, in whole ms. */
+const GROUP_TIME = s.struct({ group: s.groupId, timeMs: s.u64 });
+type GroupTime = s.Infer<typeof GROUP_TIME>;
+
+const QUIESCED = defineMessage({
+  name: 'quiesced',
+  kind: 78,
+  since: 'quiescence',
+  schema: s.struct({ group: s.groupId, term: s.term, index: s.logIndex, timeMs: s.u64, monotonicMs: s.u64 }),
+});
+
+const AWAKE = defineMessage({ name: 'awake', kind: 79, since: 'quiescence', schema: s.list(s.groupId, s.u32) });
+
+const COALESCED_HEARTBEAT = defineMessage({
+  name: 'coalescedHeartbeat',
+  kind: 80,
+  since: 'quiescence',
+  mayBeLost: true,
+  schema: s.struct({ wallMs: s.u64, monotonicMs: s.u64, times: s.list(GROUP_TIME, s.u32) }),
+});
 
 /** Readings of partition time in one coalesced heartbeat. With the default settings, 1,000 groups take 10 s. */
 const TIMES_PER_COALESCED_HEARTBEAT = 32;
@@ -48,7 +60,7 @@ const TIMES_PER_COALESCED_HEARTBEAT = 32;
 export interface QuiescerHost {
   readonly platform: { readonly clock: Clock; readonly timers: Timers };
   readonly engine: Pick<Engine, 'replicas' | 'ticking' | 'setTicking'>;
-  readonly transport: Pick<Transport, 'begin' | 'end' | 'flush' | 'isUp'>;
+  readonly messenger: Messenger;
   readonly version: Pick<ClusterVersion, 'has'>;
   readonly electionTicks: number;
   /** Raft ticks between two coalesced heartbeats. */
@@ -92,11 +104,16 @@ export class Quiescer {
 
   constructor(host: QuiescerHost) {
     this.#host = host;
+    const { messenger } = host;
+    messenger.on(QUIESCED, (from, quiesced) => this.#quiescedTold(from, quiesced));
+    messenger.on(AWAKE, (from, groups) => this.#awakeTold(from, groups));
+    messenger.on(COALESCED_HEARTBEAT, (from, heartbeat) => this.coalescedHeartbeatTold(from, heartbeat));
+    messenger.onLinkDown((node) => this.#linkDown(node));
   }
 
   /** Called before the replicas that are awake get this tick. */
   tick(): void {
-    const { engine, transport, electionTicks, idleHeartbeatTicks } = this.#host;
+    const { engine, electionTicks, idleHeartbeatTicks } = this.#host;
     // The shortest timeout of a follower ends with this tick.
     for (const partner of this.#partners.values())
       if (this.#ticks - partner.heardTick >= electionTicks - 1) this.#unquiesceAll(partner);
@@ -104,18 +121,17 @@ export class Quiescer {
     for (const replica of engine.ticking) if (replica.quiescence.quietTicks >= electionTicks) this.#maybeLull(replica);
     if (this.#ticks % idleHeartbeatTicks === 0)
       for (const partner of this.#partners.values()) this.#sendCoalescedHeartbeat(partner);
-    transport.flush();
   }
 
   // -------------------------------------------------------------------------------------------------------------
   // Quiescing
 
   #maybeLull(replica: Replica): void {
-    const { transport, version, platform } = this.#host;
+    const { messenger, version, platform } = this.#host;
     const { core, group, term, lastIndex: index } = replica;
     if (!version.has('quiescence') || !isIdleLeader(replica)) return;
     const nodes = core.followers().map(({ id }) => id);
-    if (!nodes.every((node) => transport.isUp(node))) return;
+    if (!nodes.every((node) => messenger.isUp(node))) return;
     if (!core.quiesceAsLeader()) return;
     const partners = nodes.map((node) => this.#partner(node));
     const monotonicMs = Math.floor(platform.clock.monotonicMs());
@@ -127,15 +143,13 @@ export class Quiescer {
         partner.wallAheadMs = null;
       }
       partner.led.add(replica);
-      this.#send(partner, MESSAGE_KINDS.quiesced, (writer) => {
-        writeQuiesced(writer, quiesced);
-      });
+      messenger.send(partner.node, QUIESCED, quiesced);
     }
     this.#lull(replica, partners);
   }
 
-  quiescedTold(from: NodeId, payload: Uint8Array): void {
-    const { group, term, index, timeMs, monotonicMs } = readQuiesced(payload);
+  #quiescedTold(from: NodeId, quiesced: s.Infer<typeof QUIESCED.schema>): void {
+    const { group, term, index, timeMs, monotonicMs } = quiesced;
     const partner = this.#heard(from, monotonicMs);
     const replica = this.#host.engine.replicas.get(group);
     replica?.quiescence.end();
@@ -161,18 +175,15 @@ export class Quiescer {
     if (!partner.sharesQuiescedGroups) return;
     const { clock } = this.#host.platform;
     const times = takeTimes(partner.led);
-    const coalescedHeartbeat = {
+    this.#host.messenger.send(partner.node, COALESCED_HEARTBEAT, {
       wallMs: Math.max(0, clock.wallMs()),
       monotonicMs: Math.floor(clock.monotonicMs()),
       times,
-    };
-    this.#send(partner, MESSAGE_KINDS.coalescedHeartbeat, (writer) => {
-      writeCoalescedHeartbeat(writer, coalescedHeartbeat);
     });
   }
 
-  coalescedHeartbeatTold(from: NodeId, payload: Uint8Array): void {
-    const { wallMs, monotonicMs, times } = readCoalescedHeartbeat(payload);
+  coalescedHeartbeatTold(from: NodeId, heartbeat: s.Infer<typeof COALESCED_HEARTBEAT.schema>): void {
+    const { wallMs, monotonicMs, times } = heartbeat;
     const partner = this.#heard(from, monotonicMs);
     partner.wallAheadMs = wallMs === 0 ? null : wallMs - this.#host.platform.clock.wallMs();
     for (const { group, timeMs } of times) {
@@ -194,16 +205,16 @@ export class Quiescer {
   // -------------------------------------------------------------------------------------------------------------
   // Waking
 
-  awakeTold(from: NodeId, payload: Uint8Array): void {
+  #awakeTold(from: NodeId, groups: readonly GroupId[]): void {
     const { led, following } = this.#partner(from);
-    for (const group of readAwake(payload)) {
+    for (const group of groups) {
       const replica = this.#host.engine.replicas.get(group);
       if (replica !== undefined && (led.has(replica) || following.has(replica))) replica.quiescence.end();
     }
   }
 
   /** The next link may lead to another process, which knows nothing of the groups that are quiesced here. */
-  linkDown(node: NodeId): void {
+  #linkDown(node: NodeId): void {
     const partner = this.#partners.get(node);
     if (partner === undefined) return;
     this.#unquiesceAll(partner);
@@ -239,7 +250,7 @@ export class Quiescer {
     this.#host.platform.timers.endOfTick(() => {
       this.#isFlushScheduled = false;
       for (const one of this.#partners.values()) this.#sendAwake(one);
-      this.#host.transport.flush();
+      this.#host.messenger.flush();
     });
   }
 
@@ -247,9 +258,7 @@ export class Quiescer {
     const { unquiesced } = partner;
     if (unquiesced.length === 0) return;
     partner.unquiesced = [];
-    this.#send(partner, MESSAGE_KINDS.awake, (writer) => {
-      writeAwake(writer, unquiesced);
-    });
+    this.#host.messenger.send(partner.node, AWAKE, unquiesced);
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -258,15 +267,6 @@ export class Quiescer {
     const partner = this.#partners.get(node) ?? new Partner(node);
     this.#partners.set(node, partner);
     return partner;
-  }
-
-  /** A congested link drops coalesced heartbeats, as it does ordinary ones. */
-  #send({ node }: Partner, kind: number, write: (writer: ByteWriter) => void): void {
-    const { transport } = this.#host;
-    const writer = transport.begin(node, kind, kind === MESSAGE_KINDS.coalescedHeartbeat);
-    if (writer === null) return;
-    write(writer);
-    transport.end(node);
   }
 }
 

@@ -2,13 +2,28 @@
  * WAIT and WAITAOF: the number of voters besides the leader that have fsynced an index of a partition's log. Only the
  * leader knows it, so an entry node asks the leader.
  */
-import { ByteReader } from '../../base/bytes.ts';
 import type { GroupId, LogIndex, NodeId } from '../../base/ids.ts';
 import type { Clock, TimerHandle, Timers } from '../../base/platform.ts';
+import * as s from '../../base/schema.ts';
 import { MERGED_AT_INDEX } from '../../partition/records/merges.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
-import type { Transport } from '../../transport/transport.ts';
-import { MESSAGE_KINDS } from '../message-kinds.ts';
+import { defineMessage } from '../message-table.ts';
+import type { Messenger } from '../messenger.ts';
+import { PeerCalls } from '../peer-calls.ts';
+
+const WAIT_QUERY = defineMessage({
+  name: 'waitQuery',
+  kind: 21,
+  since: 3,
+  schema: s.struct({ id: s.u32, group: s.groupId, index: s.logIndex, count: s.u32, timeoutMs: s.u32 }),
+});
+
+const WAIT_ANSWER = defineMessage({
+  name: 'waitAnswer',
+  kind: 22,
+  since: 3,
+  schema: s.struct({ id: s.u32, count: s.u32 }),
+});
 
 /** Time between two checks of the followers' progress, in ms. */
 const CHECK_GAP_MS = 5;
@@ -27,26 +42,29 @@ export interface ReplicaWaitHost {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly node: NodeId;
-  readonly transport: Transport;
+  readonly messenger: Messenger;
   replicaOf(group: GroupId): Replica | undefined;
   leaderOf(group: GroupId): NodeId;
   /** The group itself, unless it was merged into another. */
   successorOf(group: GroupId): GroupId;
-  wake(): void;
 }
 
 export class ReplicaWait {
   readonly #host: ReplicaWaitHost;
   /** Waits at this node, which leads or has led. */
   #waiters: Waiter[] = [];
-  /** Queries to other nodes. */
-  readonly #queries = new Map<number, (count: number) => void>();
-  #lastQuery = 0;
+  readonly #calls: PeerCalls<s.Infer<typeof WAIT_ANSWER.schema>>;
   #timer: TimerHandle | null = null;
   #isClosed = false;
 
   constructor(host: ReplicaWaitHost) {
     this.#host = host;
+    const { messenger, clock } = host;
+    this.#calls = new PeerCalls(messenger, WAIT_ANSWER);
+    messenger.on(WAIT_QUERY, (from, { id, timeoutMs, ...wanted }) => {
+      const deadlineMs = clock.monotonicMs() + Math.min(timeoutMs, QUERY_MS);
+      this.#add({ ...wanted, deadlineMs, done: (count) => messenger.send(from, WAIT_ANSWER, { id, count }) });
+    });
   }
 
   /**
@@ -66,70 +84,22 @@ export class ReplicaWait {
       // A replica that has the first state of a merged group has all entries of the two source partitions.
       const asked = this.#host.successorOf(group);
       const at = asked === group ? index : MERGED_AT_INDEX;
-      best = Math.max(best, await this.#ask(asked, at, { count: want.count, timeoutMs: roundMs }));
+      best = Math.max(best, await this.#ask(asked, at, want.count, roundMs));
       if (best >= want.count || remaining <= QUERY_MS || this.#isClosed) return best;
     }
   }
 
-  #ask(group: GroupId, index: LogIndex, want: { readonly count: number; readonly timeoutMs: number }): Promise<number> {
-    return new Promise<number>((resolve) => {
-      const leader = this.#host.leaderOf(group);
-      if (leader === this.#host.node || leader === 0) {
-        this.#add({
-          group,
-          index,
-          count: want.count,
-          deadlineMs: this.#host.clock.monotonicMs() + want.timeoutMs,
-          done: resolve,
-        });
-        return;
-      }
-      this.#lastQuery++;
-      const query = this.#lastQuery;
-      const writer = this.#host.transport.begin(leader, MESSAGE_KINDS.waitQuery, false);
-      if (writer !== null) {
-        writer.u32(query);
-        writer.u32(group);
-        writer.u64(index);
-        writer.u32(Math.min(want.count, 1_000));
-        writer.u32(Math.ceil(want.timeoutMs));
-        this.#host.transport.end(leader);
-        this.#host.wake();
-        this.#queries.set(query, resolve);
-      }
-      // The answer may never come, so the wait ends after twice the time. Without a link there is no answer to wait
-      // for.
-      const giveUpMs = writer === null ? want.timeoutMs : want.timeoutMs * 2 + QUERY_MS;
-      this.#host.timers.after(giveUpMs, () => {
-        this.#queries.delete(query);
-        resolve(0);
-      });
-    });
-  }
-
-  queried(from: NodeId, payload: Buffer): void {
-    const reader = new ByteReader(payload);
-    const query = reader.u32();
-    const group = reader.u32();
-    const index = reader.u64();
-    const count = reader.u32();
-    const deadlineMs = this.#host.clock.monotonicMs() + Math.min(reader.u32(), QUERY_MS);
-    const done = (reached: number): void => {
-      const writer = this.#host.transport.begin(from, MESSAGE_KINDS.waitAnswer, false);
-      if (writer === null) return;
-      writer.u32(query);
-      writer.u32(reached);
-      this.#host.transport.end(from);
-      this.#host.wake();
-    };
-    this.#add({ group, index, count, deadlineMs, done });
-  }
-
-  answered(payload: Buffer): void {
-    const reader = new ByteReader(payload);
-    const query = reader.u32();
-    this.#queries.get(query)?.(reader.u32());
-    this.#queries.delete(query);
+  async #ask(group: GroupId, index: LogIndex, count: number, timeoutMs: number): Promise<number> {
+    const deadlineMs = this.#host.clock.monotonicMs() + timeoutMs;
+    const leader = this.#host.leaderOf(group);
+    if (leader !== this.#host.node && leader !== 0) {
+      const id = this.#calls.nextId();
+      const query = { id, group, index, count: Math.min(count, 1_000), timeoutMs: Math.ceil(timeoutMs) };
+      const answer = await this.#calls.call(leader, WAIT_QUERY, query, timeoutMs * 2 + QUERY_MS);
+      if (answer !== null) return answer.count;
+    }
+    // Without an answer, the rest of the round passes here, so that an unreachable leader is not asked in a busy loop.
+    return new Promise((done) => this.#add({ group, index, count, deadlineMs, done }));
   }
 
   #add(waiter: Waiter): void {
@@ -141,7 +111,7 @@ export class ReplicaWait {
     const now = this.#host.clock.monotonicMs();
     this.#waiters = this.#waiters.filter((waiter) => {
       const reached = this.#reached(waiter);
-      if (reached < waiter.count && waiter.deadlineMs > now) return true;
+      if (reached < waiter.count && waiter.deadlineMs > now && !this.#isClosed) return true;
       waiter.done(reached);
       return false;
     });
@@ -163,9 +133,7 @@ export class ReplicaWait {
   close(): void {
     this.#isClosed = true;
     this.#timer?.cancel();
-    for (const waiter of this.#waiters) waiter.done(this.#reached(waiter));
-    this.#waiters = [];
-    for (const resolve of this.#queries.values()) resolve(0);
-    this.#queries.clear();
+    this.#completeReached();
+    this.#calls.abort();
   }
 }

@@ -1,37 +1,67 @@
 /** Makes known which groups this node serves, so that the requests of all nodes go to it, or wait. */
+import type { GroupId, NodeId, Term } from '../../base/ids.ts';
+import * as s from '../../base/schema.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import type { ClusterChanges } from '../changes/changes.ts';
+import { defineMessage } from '../message-table.ts';
+import type { Messenger } from '../messenger.ts';
 import type { Forwarder } from '../requests/forwarder.ts';
 import type { Router } from '../requests/router.ts';
 import type { LiveTopology } from '../topology.ts';
 import type { Members } from './members.ts';
-import type { Peers } from './peers.ts';
 
-export interface ServingListeners {
+/** The sender leads a group and serves. */
+const SERVING = defineMessage({
+  name: 'serving',
+  kind: 20,
+  since: 3,
+  schema: s.struct({ group: s.groupId, term: s.term }),
+});
+
+export interface ServingHost {
   readonly topology: LiveTopology;
   readonly members: Members;
-  readonly peers: Peers;
+  readonly messenger: Messenger;
+  readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly router: Router;
   readonly forwarder: Forwarder;
   readonly changes: ClusterChanges;
 }
 
-/** A replica here has begun to serve, or has stopped. */
-export function servingChanged(listeners: ServingListeners, replica: Replica, isServing: boolean): void {
-  const { topology, members, peers, router, forwarder, changes } = listeners;
-  const { group, node, term } = replica;
-  forwarder.servingChanged(group);
-  if (!isServing) {
-    router.ceasedHere(group);
-    changes.ceasedHere(group);
-    return;
+export class Serving {
+  readonly #host: ServingHost;
+
+  constructor(host: ServingHost) {
+    this.#host = host;
+    host.messenger.on(SERVING, (from, { group, term }) => this.#leaderServes(group, from, term));
+    host.messenger.onLinkUp((node) => {
+      for (const replica of host.replicas.values()) if (replica.isServing) this.#tell(node, replica);
+    });
   }
-  for (const id of topology.others) {
+
+  /** A replica here has begun to serve, or has stopped. */
+  changed(replica: Replica, isServing: boolean): void {
+    const { topology, router, forwarder, changes } = this.#host;
+    const { group, node, term } = replica;
+    forwarder.servingChanged(group);
+    if (!isServing) {
+      router.ceasedHere(group);
+      changes.ceasedHere(group);
+      return;
+    }
+    for (const id of topology.others) this.#tell(id, replica);
+    this.#leaderServes(group, node, term);
+  }
+
+  #tell(to: NodeId, replica: Replica): void {
     // A node must learn of a split before it learns of the new leader.
-    members.tell(id);
-    peers.sendServing(id, replica);
+    this.#host.members.tell(to);
+    // The replica may have lost its leadership in this tick, and the current term may be another leader's.
+    if (replica.core.role === 'leader') this.#host.messenger.send(to, SERVING, replica);
   }
-  peers.wake();
-  router.leaderServes(group, node, term);
-  changes.leaderServes(group);
+
+  #leaderServes(group: GroupId, leader: NodeId, term: Term): void {
+    this.#host.router.leaderServes(group, leader, term);
+    this.#host.changes.leaderServes(group);
+  }
 }

@@ -6,17 +6,19 @@
  * Each node sees only a part of it: pieces that arrive over its links, and chunks of the log that reach its disk. So a
  * follower tells the leader, and the leader tells all nodes, because any of them may have sent it a request.
  */
-import { ByteReader } from '../../base/bytes.ts';
 import type { GroupId, NodeId } from '../../base/ids.ts';
 import type { Clock } from '../../base/platform.ts';
+import * as s from '../../base/schema.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
 import type { Transport } from '../../transport/transport.ts';
 import { entryStream } from '../message-streams.ts';
-import { MESSAGE_KINDS } from '../message-kinds.ts';
+import { defineMessage } from '../message-table.ts';
+import type { Messenger } from '../messenger.ts';
 import type { RouteTable } from '../requests/route-table.ts';
 import type { Route } from '../route.ts';
 import type { LiveTopology } from '../topology.ts';
-import type { Peers } from './peers.ts';
+
+const PROGRESS = defineMessage({ name: 'progress', kind: 43, since: 3, mayBeLost: true, schema: s.groupId });
 
 /** Minimum time between two checks of the links, and between two messages about one group, in ms. */
 const CHECK_GAP_MS = 100;
@@ -25,10 +27,10 @@ const TELL_GAP_MS = 500;
 export interface WorkProgressOptions {
   readonly clock: Clock;
   readonly topology: Pick<LiveTopology, 'self' | 'others'>;
-  readonly transport: Transport;
+  readonly messenger: Messenger;
   readonly engine: Engine;
   readonly routes: RouteTable;
-  readonly peers: Peers;
+  readonly transport: Pick<Transport, 'isBusy' | 'lastProgressMs'>;
 }
 
 interface Seen {
@@ -43,6 +45,10 @@ export class WorkProgress {
 
   constructor(options: WorkProgressOptions) {
     this.#options = options;
+    options.messenger.on(PROGRESS, (_, group) => {
+      if (options.routes.route(group).leader === options.topology.self.id) this.noteProgress(group);
+      else this.#note(group, options.clock.monotonicMs());
+    });
   }
 
   /** Monotonic ms of the last progress that was noticed in the group; -Infinity if there was none. */
@@ -67,23 +73,14 @@ export class WorkProgress {
 
   /** There is progress on this node: tells the leader, or all nodes if this one leads. */
   noteProgress(group: GroupId): void {
-    const { clock, topology } = this.#options;
+    const { clock, topology, messenger } = this.#options;
     const now = clock.monotonicMs();
     const seen = this.#note(group, now);
     if (now - seen.toldMs < TELL_GAP_MS) return;
     seen.toldMs = now;
     const leader = this.#options.routes.route(group).leader;
-    for (const other of leader === topology.self.id ? topology.others : [leader]) this.#tell(other, group);
-    this.#options.peers.wake();
-  }
-
-  /** Another node reports progress. */
-  receive(payload: Uint8Array): void {
-    const reader = new ByteReader(payload);
-    const group = reader.u32();
-    reader.expectEnd();
-    if (this.#options.routes.route(group).leader === this.#options.topology.self.id) this.noteProgress(group);
-    else this.#note(group, this.#options.clock.monotonicMs());
+    for (const other of leader === topology.self.id ? topology.others : [leader])
+      messenger.send(other, PROGRESS, group);
   }
 
   #note(group: GroupId, now: number): Seen {
@@ -95,14 +92,5 @@ export class WorkProgress {
     const seen = { progressMs: now, toldMs: Number.NEGATIVE_INFINITY };
     this.#seen.set(group, seen);
     return seen;
-  }
-
-  /** u32 group. */
-  #tell(to: NodeId, group: GroupId): void {
-    if (to === this.#options.topology.self.id || to === 0) return;
-    const writer = this.#options.transport.begin(to, MESSAGE_KINDS.progress, true);
-    if (writer === null) return;
-    writer.u32(group);
-    this.#options.transport.end(to);
   }
 }

@@ -30,22 +30,25 @@ import { Bootstrap } from '../members/bootstrap.ts';
 import { Leaderships } from '../members/leaderships.ts';
 import { Members } from '../members/members.ts';
 import { WorkProgress } from '../members/work-progress.ts';
-import { PeerMessages } from '../members/peer-messages.ts';
 import { Peers } from '../members/peers.ts';
 import { Quarantine } from '../members/quarantine.ts';
+import { RaftMessages } from '../members/raft-messages.ts';
 import { ReplicaWait } from '../members/replica-wait.ts';
 import { Quiescer } from '../members/quiescer.ts';
-import { servingChanged } from '../members/serving.ts';
+import { Serving } from '../members/serving.ts';
 import { TimeLag } from '../members/time-lag.ts';
+import { Messenger } from '../messenger.ts';
 import { internalSpecs } from '../metadata/internal-specs.ts';
 import { ClusterMetadata } from '../metadata/cluster-metadata.ts';
 import { successorOf } from '../metadata/merge-list.ts';
 import { SnapshotHolds } from '../metadata/snapshot-holds.ts';
 import { ClusterPubSub } from '../pubsub/pubsub.ts';
 import { DistributedTransactions } from '../requests/distributed-transactions.ts';
+import { ForwardedReads } from '../requests/forwarded-reads.ts';
 import { Forwarder } from '../requests/forwarder.ts';
 import { GroupCalls } from '../requests/group-calls.ts';
 import { GroupReads } from '../requests/group-reads.ts';
+import { RemoteLeaders } from '../requests/remote-leaders.ts';
 import { RouteTable } from '../requests/route-table.ts';
 import { Router } from '../requests/router.ts';
 import { SessionRequests } from '../requests/session-requests.ts';
@@ -70,6 +73,7 @@ export class NodeComponents {
   readonly alarm: Alarm;
   readonly engine: Engine;
   readonly transport: Transport;
+  readonly messenger: Messenger;
   readonly disks: DiskReports;
   readonly diskRelief: DiskRelief;
   readonly leaderships: Leaderships;
@@ -87,6 +91,7 @@ export class NodeComponents {
   readonly changes: ClusterChanges;
   readonly feed: ClusterChangeFeed;
   readonly groupReads: GroupReads;
+  readonly forwardedReads: ForwardedReads;
   readonly replicaWait: ReplicaWait;
   readonly appliedBarrier: AppliedBarrier;
   readonly quarantine: Quarantine;
@@ -98,6 +103,8 @@ export class NodeComponents {
   readonly timeLag: TimeLag;
   readonly metadata: ClusterMetadata;
   readonly members: Members;
+  readonly serving: Serving;
+  readonly raftMessages: RaftMessages;
   readonly ephemeral: EphemeralClass;
   readonly rebalancing: RebalancingComponents;
   readonly replicas: NodeReplicas;
@@ -108,7 +115,6 @@ export class NodeComponents {
 
   constructor(options: ClusterNodeOptions, runDue: () => void) {
     const { platform, data, log, topology } = options;
-    const messages = new PeerMessages(this);
     const { clock, timers } = platform;
     const { node, bootEpoch } = options.identity;
     const { dataDirectory, commandTimeoutMs } = options;
@@ -157,17 +163,22 @@ export class NodeComponents {
       isRemoved: (id) => topology.isRemoved(id),
       log,
       events: {
-        message: (from, kind, payload, isOwned) => messages.received(from, kind, payload, isOwned),
+        message: (from, kind, payload, isOwned) => messenger.received(from, kind, payload, isOwned),
         progressed: (node) => this.progress.linkProgressed(node),
-        linkUp: (from) => messages.linkUp(from),
-        linkDown: (from) => messages.linkDown(from),
+        linkUp: (from) => {
+          messenger.linkUp(from);
+          version.disconnectIfOutdated(from);
+        },
+        linkDown: (from) => messenger.linkDown(from),
         snapshotConnection: (from, channel) => this.snapshotInstaller.receive(from, channel),
         removed: () => this.members.removed(),
         joinConnection: (channel) => this.members.receive(channel),
       },
     });
     const { transport } = this;
-    this.disks = new DiskReports(options.space, transport);
+    const messenger = new Messenger(platform, transport);
+    this.messenger = messenger;
+    this.disks = new DiskReports(options.space, messenger);
     const { disks } = this;
     this.leaderships = new Leaderships({
       hasSpace: (id) => this.disks.hasSpace(id),
@@ -176,23 +187,13 @@ export class NodeComponents {
       get partitions() {
         return topology.partitions;
       },
-      transport,
+      messenger,
       replicas,
     });
     const supports = (group: GroupId, term: Term): boolean => replicas.get(group)?.core.supports(term) ?? false;
-    this.peers = new Peers({
-      platform,
-      transport,
-      node,
-      get nodes() {
-        return topology.nodes;
-      },
-      bootEpoch,
-      supports,
-    });
+    this.peers = new Peers({ messenger, topology, bootEpoch });
     const { peers } = this;
-    const wake = (): void => peers.wake();
-    this.progress = new WorkProgress({ clock, topology, transport, engine, routes, peers });
+    this.progress = new WorkProgress({ clock, topology, transport, messenger, engine, routes });
     this.snapshotSender = new SnapshotSender({
       platform,
       engine,
@@ -211,16 +212,15 @@ export class NodeComponents {
     });
     this.diskRelief = new DiskRelief({ clock, log, disks, replicas: durable.replicas, snapshots: this.snapshotSender });
     this.pubsub = new ClusterPubSub({
-      platform,
       log,
-      transport,
+      messenger,
       node,
       get nodes() {
         return topology.others;
       },
       eventDemand: this.eventDemand,
-      wake,
     });
+    const remoteLeaders = new RemoteLeaders(messenger, supports);
     this.router = new Router(routes, {
       clock,
       timers,
@@ -228,7 +228,7 @@ export class NodeComponents {
       bootEpoch,
       commandTimeoutMs,
       replicas,
-      peers,
+      peers: remoteLeaders,
       alarm,
       pubsub: this.pubsub,
       progress: this.progress,
@@ -238,14 +238,14 @@ export class NodeComponents {
       sessionIsIdle: (mark) => this.transactions.mayBegin(mark),
     });
     const { router } = this;
+    remoteLeaders.answerTo(router);
     this.changes = new ClusterChanges({
       node,
       groups: topology.groups,
       timers,
-      transport,
+      messenger,
       routeOf: (group) => routes.route(group),
       replicaOf: (group) => replicas.get(group),
-      wake,
     });
     this.calls = new GroupCalls({ clock, commandTimeoutMs, topology, routes, router });
     this.feed = new ClusterChangeFeed({
@@ -288,58 +288,55 @@ export class NodeComponents {
       readEach: (...asked) => this.groupReads.read(...asked),
     });
     this.forwarder = new Forwarder({
-      transport,
+      messenger,
       bootEpochOf: (node) => peers.bootEpochOf(node),
       replicaOf: (group) => replicas.get(group),
       commandOf: (name) => this.commands.get(name),
       nowMs: () => clock.monotonicMs(),
-      wake,
       mustFetchScript: (job, then) => this.metadata.mustFetch(job, then),
     });
     this.groupReads = new GroupReads({
       node,
       bootEpoch,
-      transport,
-      nowMs: () => clock.monotonicMs(),
+      messenger,
       routeOf: (group) => routes.route(group),
-      nextCounter: () => this.router.nextCounter(),
+      nextCounter: () => router.nextCounter(),
+      replicaOf: (group) => replicas.get(group),
+      supports,
+      submitAlone: (...part) => this.transactions.readAlone(...part),
+    });
+    this.forwardedReads = new ForwardedReads({
+      messenger,
       bootEpochOf: (node) => peers.bootEpochOf(node),
       replicaOf: (group) => replicas.get(group),
       commandOf: (name) => this.commands.get(name),
       supports,
-      submitAlone: (...part) => this.transactions.readAlone(...part),
-      wake,
-      wakeAt: (atMs) => this.alarm.at(atMs),
     });
     this.replicaWait = new ReplicaWait({
       clock,
       timers,
       node,
-      transport,
+      messenger,
       replicaOf: (group) => replicas.get(group),
       leaderOf: (group) => routes.route(group).leader,
       successorOf: (group) => successorOf(topology.list, group),
-      wake,
     });
     this.appliedBarrier = new AppliedBarrier({
       timers,
-      transport,
+      messenger,
       get nodes() {
         return topology.others;
       },
       appliedIndexOf: (group) => replicas.get(group)?.appliedIndex ?? Number.POSITIVE_INFINITY,
-      wake,
     });
     this.quarantine = new Quarantine({
-      node,
       clock,
       disk: platform.disk,
       process: platform.process,
       log,
       dataDirectory,
-      transport,
+      messenger,
       engine,
-      peers,
       isReceiving: (group) => this.snapshotInstaller.isReceiving(group),
       sendCopy: (replica, to) => this.snapshotSender.sendCopy(replica, to),
     });
@@ -348,9 +345,8 @@ export class NodeComponents {
       platform,
       log,
       settings: options.scrub,
-      transport,
+      messenger,
       replicas: () => durable.replicas,
-      wake,
     });
     this.clockCheck = new ClockCheck(log, () => durable.replicas.values());
     this.timeLag = new TimeLag({
@@ -366,7 +362,7 @@ export class NodeComponents {
       node,
       clock,
       log,
-      transport,
+      messenger,
       replicas: () => durable.replicas.values(),
       nameOf: (node) => topology.nodes.find(({ id }) => id === node)?.name ?? String(node),
     });
@@ -374,7 +370,7 @@ export class NodeComponents {
     this.quiescer = new Quiescer({
       platform,
       engine,
-      transport,
+      messenger,
       version,
       electionTicks,
       idleHeartbeatTicks: idleHeartbeatTicksOf(electionTicks),
@@ -382,7 +378,7 @@ export class NodeComponents {
     this.metadata = new ClusterMetadata({ platform, durable, calls: this.calls, appliedBarrier: this.appliedBarrier });
     this.members = new Members({
       topology,
-      transport,
+      messenger,
       text: this.metadata.members,
       version,
       disk: platform.disk,
@@ -395,6 +391,11 @@ export class NodeComponents {
       changing: (repartitioned) => this.changes.subscriptions.partitionsRepartitioned(repartitioned),
       changed: (repartitioned) => this.#listChanged(topology, repartitioned),
     });
+    const { members, forwarder, changes, earlyPreVote } = this;
+    this.serving = new Serving({ topology, members, messenger, replicas, router, forwarder, changes });
+    // After the quiescer, which wakes the replicas before they learn that a link is lost.
+    this.raftMessages = new RaftMessages({ messenger, transport, engine, earlyPreVote });
+    messenger.onLinkDown((id) => this.transactions.nodeLost(id));
     this.ephemeral = new EphemeralClass({
       platform,
       node,
@@ -405,7 +406,7 @@ export class NodeComponents {
       electionTimeoutMs: options.electionTimeoutMs,
       usesLeases: options.readConsistency === 'lease',
       bytesMax: options.ephemeralBytesMax,
-      transport,
+      messenger,
       version,
       engine,
       alarm,
@@ -414,7 +415,6 @@ export class NodeComponents {
       isUp: (id) => id === node || transport.isUp(id),
       bootEpochOf: (id) => (id === node ? bootEpoch : peers.bootEpochOf(id)),
       openReplica: (storage, begun) => this.replicas.openEphemeral(storage, begun, this.ephemeral),
-      wake,
     });
     this.rebalancing = new RebalancingComponents(options, this, (merge) => this.replicas.mergeIn.stageOf(merge));
     this.replicas = new NodeReplicas(options, {
@@ -467,8 +467,7 @@ export class NodeComponents {
   ): ReplicaHost<Replica> {
     const { clock, timers, random } = platform;
     const { isDurable, collector } = storage;
-    const { engine, version, timeLag, progress, quarantine, members, peers, router, forwarder, changes } = this;
-    const listeners = { topology, members, peers, router, forwarder, changes };
+    const { engine, version, timeLag, progress, quarantine, raftMessages, serving } = this;
     return {
       node: topology.self.id,
       clock,
@@ -493,12 +492,12 @@ export class NodeComponents {
       wake: (replica) => engine.wake(replica),
       wakeAt: (atMs) => engine.wakeAt(atMs),
       flushed: (done) => (isDurable ? engine.flushed(done) : done()),
-      send: (group, message) => peers.sendRaft(group, message),
+      send: (group, message) => raftMessages.send(group, message),
       lastProgressMs: (group) => progress.lastProgressMs(group),
       noteProgress: (group) => progress.noteProgress(group),
       sendSnapshot: (replica, message) => this.snapshotSender.send(replica, message),
       installSnapshot: (replica) => this.snapshotInstaller.install(replica),
-      servingChanged: (replica, isServing) => servingChanged(listeners, replica, isServing),
+      servingChanged: (replica, isServing) => serving.changed(replica, isServing),
       quarantined: (replica, reason) => {
         if (isDurable) quarantine.begin(replica.group, reason);
         collector.quarantined(replica);

@@ -36,7 +36,7 @@ export class NodeLifecycle {
   #runDue(): void {
     const { components } = this;
     const { rebalancing, ephemeral } = components;
-    const nextMs = Math.min(components.router.runDue(), components.groupReads.runDue());
+    const nextMs = components.router.runDue();
     components.bootstrap.tick();
     components.version.tick();
     components.quarantine.tick();

@@ -2,10 +2,9 @@
 import type { GroupId, NodeId } from '../../base/ids.ts';
 import { ErrorReply, ReplyError } from '../../resp/reply.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
-import type { Transport } from '../../transport/transport.ts';
 import type { ClusterVersion } from '../members/cluster-version.ts';
 import type { Members } from '../members/members.ts';
-import type { Peers } from '../members/peers.ts';
+import type { Messenger } from '../messenger.ts';
 import { confirmSpec, mergeFactsOf, mergeFactsSpec } from '../metadata/internal-specs.ts';
 import type { ClusterMetadata } from '../metadata/cluster-metadata.ts';
 import type { DistributedTransactions } from '../requests/distributed-transactions.ts';
@@ -25,13 +24,12 @@ import type { ClusterNodeOptions } from './node-options.ts';
 interface OtherComponents {
   readonly engine: Engine;
   readonly ephemeral: { needs(node: NodeId): boolean };
-  readonly transport: Transport;
+  readonly messenger: Messenger;
   readonly routes: RouteTable;
   readonly calls: GroupCalls;
   readonly version: ClusterVersion;
   readonly members: Members;
   readonly metadata: ClusterMetadata;
-  readonly peers: Peers;
   readonly transactions: DistributedTransactions;
 }
 
@@ -48,8 +46,8 @@ export class RebalancingComponents {
     components: OtherComponents,
     stageOf: MergesHost['stageOf'],
   ) {
-    const { transport, routes, version } = components;
-    const isUp = (node: NodeId): boolean => node === topology.self.id || transport.isUp(node);
+    const { messenger, routes, version } = components;
+    const isUp = (node: NodeId): boolean => node === topology.self.id || messenger.isUp(node);
     const host = {
       clock: platform.clock,
       timers: platform.timers,
@@ -76,18 +74,15 @@ export class RebalancingComponents {
     this.merges = new Merges({
       ...host,
       stageOf,
-      stages: new MergeStages({ node: topology.self.id, clock: platform.clock, transport }),
+      stages: new MergeStages({ node: topology.self.id, clock: platform.clock, messenger }),
       carryOutDecisions: (replica) => {
         components.transactions.carryOutDecisions(replica);
-      },
-      wake: () => {
-        components.peers.wake();
       },
     });
     const factsOf = (group: GroupId) => components.calls.call(group, mergeFactsSpec, []).then(mergeFactsOf);
     const merge = (pair: readonly [GroupId, GroupId]) =>
       requestMerge({ ...host, areAllReady: areAllReadyFor('merges'), factsOf }, pair);
-    this.loadMetrics = new LoadMetrics({ ...host, ...balance, data, transport });
+    this.loadMetrics = new LoadMetrics({ ...host, ...balance, data, messenger });
     this.balancer = new Balancer({ ...host, settings: balance, loads: this.loadMetrics, splits: this.splits, merge });
     this.operations = new Operations({
       ...host,

@@ -14,25 +14,44 @@
  */
 import type { NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
-import { NumberMap } from '../../base/number-map.ts';
-import type { Clock, TimerHandle, Timers } from '../../base/platform.ts';
+import * as s from '../../base/schema.ts';
 import { KEYEVENT, KEYSPACE, type KeyEvent } from '../../commands/framework/key-events.ts';
 import { type Announcement, isKeyEvent, type Publication } from '../../commands/framework/publication.ts';
 import type { EventDemand } from '../../partition/evaluate/event-demand.ts';
+import { readAnnouncement, writeAnnouncement } from '../../partition/records/publications.ts';
 import { tryAgain } from '../../resp/errors.ts';
-import type { Transport } from '../../transport/transport.ts';
 import type { Publisher, Subscribers } from '../api.ts';
 import { PUBLICATION_STREAM } from '../message-streams.ts';
-import { MESSAGE_KINDS } from '../message-kinds.ts';
-import {
-  readDemand,
-  readNumbered,
-  readTaken,
-  type Taken,
-  writeDemand,
-  writeNumbered,
-  writeTaken,
-} from './pubsub-codec.ts';
+import { defineMessage } from '../message-table.ts';
+import type { Messenger } from '../messenger.ts';
+import { type Caller, type CallOutcome, PeerCalls } from '../peer-calls.ts';
+
+/** In all three messages, the id is 0 if nobody waits for the answer. */
+const PUBLICATION = defineMessage({
+  name: 'publication',
+  kind: 44,
+  since: 3,
+  stream: () => PUBLICATION_STREAM,
+  schema: s.struct({ id: s.u64, publication: { write: writeAnnouncement, read: readAnnouncement } }),
+});
+
+/** The bits of the sender's `notify-keyspace-events`. */
+const EVENT_DEMAND = defineMessage({
+  name: 'eventDemand',
+  kind: 52,
+  since: 3,
+  stream: () => PUBLICATION_STREAM,
+  schema: s.struct({ id: s.u64, bits: s.u32 }),
+});
+
+/** The answer to both. `bytes` were consumed, and no longer count as outstanding. */
+const TAKEN = defineMessage({
+  name: 'publicationTaken',
+  kind: 45,
+  since: 3,
+  schema: s.struct({ id: s.u64, receivers: s.u32, bytes: s.u32 }),
+});
+type Taken = s.Infer<typeof TAKEN.schema>;
 
 /** Longest wait of PUBLISH for the answer of a node, in ms. */
 export const ANSWER_MS = 2_000;
@@ -45,23 +64,12 @@ const BACKLOG_TICKS_MAX = 1_000;
 const MESSAGE_BYTES = 128;
 
 export interface MessageBusHost {
-  readonly platform: { readonly clock: Clock; readonly timers: Timers };
-  readonly transport: Pick<Transport, 'begin' | 'end'>;
+  readonly messenger: Messenger;
   readonly log: Logger;
   readonly node: NodeId;
   /** The other nodes. */
   readonly nodes: readonly NodeId[];
   readonly eventDemand: EventDemand;
-  /** Messages were written, and must be sent at the end of the tick. */
-  wake(): void;
-}
-
-/** A PUBLISH that waits for answers. */
-interface Waiting {
-  readonly sinceMs: number;
-  missing: number;
-  receivers: number;
-  readonly publisher: Publisher;
 }
 
 interface Peer {
@@ -69,41 +77,42 @@ interface Peer {
   /** True once the node has announced that it answers; a node of an older version does not. */
   isAnswering: boolean;
   untakenBytes: number;
-  /** By number of the message. */
-  waiting: NumberMap<Waiting>;
 }
 
 export class MessageBus {
   readonly #host: MessageBusHost;
+  readonly #calls: PeerCalls<Taken>;
   #peers: readonly Peer[] = [];
   #subscribers: Pick<Subscribers, 'deliver'> = { deliver: () => 0 };
-  #lastNumber = 0;
   /** Messages for later ticks, in order. */
   #backlog: (readonly Announcement[])[] = [];
   #isGoingOn = false;
-  #timer: TimerHandle | null = null;
   #isClosed = false;
   /** Messages that a slow node has missed. */
   dropped = 0;
 
   constructor(host: MessageBusHost) {
     this.#host = host;
+    const { messenger, eventDemand, node: self } = host;
+    this.#calls = new PeerCalls(messenger, TAKEN, (from, { bytes }) => this.#taken(from, bytes));
+    messenger.onPayload(PUBLICATION, (from, payload, isOwned) => this.received(from, payload, isOwned));
+    messenger.on(EVENT_DEMAND, (from, { id, bits }) => {
+      eventDemand.told(from, bits);
+      messenger.send(from, TAKEN, { id, receivers: 0, bytes: 0 });
+    });
+    messenger.onLinkUp((node) => {
+      messenger.send(node, TAKEN, { id: 0, receivers: 0, bytes: 0 });
+      messenger.send(node, EVENT_DEMAND, { id: 0, bits: eventDemand.bitsOf(self) });
+    });
+    messenger.onLinkDown((node) => {
+      this.#peers = this.#peers.map((peer) => (peer.node === node ? newPeer(node) : peer));
+    });
     this.nodesChanged();
   }
 
   /** Follows the list of the other nodes. */
   nodesChanged(): void {
-    const { nodes } = this.#host;
-    for (const peer of this.#peers) if (!nodes.includes(peer.node)) this.#giveUp(peer);
-    this.#peers = nodes.map(
-      (node) =>
-        this.#peers.find((peer) => peer.node === node) ?? {
-          node,
-          isAnswering: false,
-          untakenBytes: 0,
-          waiting: new NumberMap(),
-        },
-    );
+    this.#peers = this.#host.nodes.map((node) => this.#peerOf(node) ?? newPeer(node));
   }
 
   /** The server of this node has begun to accept subscribers. */
@@ -121,17 +130,18 @@ export class MessageBus {
       publisher.complete(SLOW_NODE);
       return;
     }
-    const sinceMs = this.#host.platform.clock.monotonicMs();
-    const waiting: Waiting = { sinceMs, missing: 0, receivers: 0, publisher };
-    const number = ++this.#lastNumber;
-    for (const peer of this.#peers) {
-      if (!this.#send(peer, number, publication) || !peer.isAnswering) continue;
-      waiting.missing++;
-      peer.waiting.set(number, waiting);
-    }
-    waiting.receivers = this.#subscribers.deliver(publication);
-    if (waiting.missing === 0) publisher.complete(waiting.receivers);
-    else this.#watch(ANSWER_MS);
+    let missing = 0;
+    let receivers = 0;
+    const done = (answer: CallOutcome<Taken>, node: NodeId): void => {
+      if (answer === 'late') this.#giveUp(node);
+      else if (answer !== 'lost') receivers += answer.receivers;
+      if (--missing === 0) publisher.complete(receivers);
+    };
+    const sent = { id: this.#calls.nextId(), publication };
+    const caller = { timeoutMs: ANSWER_MS, done };
+    for (const peer of this.#peers) if (this.#send(peer, sent, caller)) missing++;
+    receivers = this.#subscribers.deliver(publication);
+    if (missing === 0) publisher.complete(receivers);
   }
 
   /**
@@ -153,7 +163,7 @@ export class MessageBus {
   #goOnLater(): void {
     if (this.#isGoingOn || this.#isClosed) return;
     this.#isGoingOn = true;
-    this.#host.platform.timers.after(0, () => {
+    this.#host.messenger.platform.timers.after(0, () => {
       this.#isGoingOn = false;
       this.#publishNow(this.#backlog.shift() ?? []);
       if (this.#backlog.length > 0) this.#goOnLater();
@@ -172,7 +182,7 @@ export class MessageBus {
     for (const publication of publications) {
       for (const peer of this.#peers) {
         if (isKeyEvent(publication) && !eventDemand.isWantedBy(peer.node, publication.eventClass)) continue;
-        if (peer.untakenBytes <= 2 * UNTAKEN_BYTES_MAX) this.#send(peer, 0, publication);
+        if (peer.untakenBytes <= 2 * UNTAKEN_BYTES_MAX) this.#send(peer, { id: 0, publication }, null);
         else this.#drop(peer);
       }
       this.#deliver(publication);
@@ -192,139 +202,64 @@ export class MessageBus {
    * The setting of this node has these bits. Resolves when all connected nodes know that: from then on, they send the
    * events for its subscribers.
    */
-  wantEvents(bits: number): Promise<void> {
-    const { eventDemand, node, platform } = this.#host;
-    eventDemand.told(node, bits);
-    return new Promise((resolve) => {
-      const publisher = { complete: () => resolve() };
-      const waiting: Waiting = { sinceMs: platform.clock.monotonicMs(), missing: 1, receivers: 0, publisher };
-      const number = ++this.#lastNumber;
-      for (const peer of this.#peers) {
-        if (!this.#sendDemand(peer.node, number) || !eventDemand.takesEvents(peer.node)) continue;
-        waiting.missing++;
-        peer.waiting.set(number, waiting);
-      }
-      if (waiting.missing > 1) this.#watch(ANSWER_MS);
-      this.#heard(waiting);
-    });
-  }
-
-  #sendDemand(to: NodeId, number: number): boolean {
-    const { transport, eventDemand, node } = this.#host;
-    const writer = transport.begin(to, MESSAGE_KINDS.eventDemand, false, PUBLICATION_STREAM);
-    if (writer === null) return false;
-    writeDemand(writer, { number, bits: eventDemand.bitsOf(node) });
-    transport.end(to);
-    this.#host.wake();
-    return true;
-  }
-
-  demanded(from: NodeId, payload: Buffer): void {
-    const { number, bits } = readDemand(payload);
-    this.#host.eventDemand.told(from, bits);
-    this.#answer(from, { number, receivers: 0, bytes: 0 });
+  async wantEvents(bits: number): Promise<void> {
+    const { eventDemand, messenger, node: self } = this.#host;
+    eventDemand.told(self, bits);
+    const demand = { id: this.#calls.nextId(), bits };
+    const answers: Promise<unknown>[] = [];
+    for (const { node } of this.#peers) {
+      if (eventDemand.takesEvents(node)) answers.push(this.#calls.call(node, EVENT_DEMAND, demand, ANSWER_MS));
+      else messenger.send(node, EVENT_DEMAND, demand);
+    }
+    await Promise.all(answers);
   }
 
   #drop({ node }: Peer): void {
     if (this.dropped++ === 0) this.#host.log.warn('a slow node misses published messages', { node });
   }
 
-  /** False if the node is not connected. */
-  #send(peer: Peer, number: number, publication: Announcement): boolean {
-    const { transport } = this.#host;
-    const writer = transport.begin(peer.node, MESSAGE_KINDS.publication, false, PUBLICATION_STREAM);
-    if (writer === null) return false;
-    writeNumbered(writer, { number, publication });
-    transport.end(peer.node);
-    peer.untakenBytes += sizeOf(publication);
-    this.#host.wake();
-    return true;
+  /** Returns true if the caller will get the outcome. */
+  #send(peer: Peer, sent: s.Infer<typeof PUBLICATION.schema>, caller: Caller<Taken> | null): boolean {
+    const isAwaited = caller !== null && peer.isAnswering;
+    const isSent = isAwaited
+      ? this.#calls.start(peer.node, PUBLICATION, sent, caller)
+      : this.#host.messenger.send(peer.node, PUBLICATION, sent);
+    if (isSent) peer.untakenBytes += sizeOf(sent.publication);
+    return isSent && isAwaited;
   }
-
-  // -------------------------------------------------------------------------------------------------------------
-  // Messages of other nodes
 
   /** The payload is valid during the call only, unless `isOwned`. */
-  received(from: NodeId, payload: Buffer, isOwned = false): void {
-    const { number, publication } = readNumbered(isOwned ? payload : Buffer.from(payload));
-    this.#answer(from, { number, receivers: this.#deliver(publication), bytes: sizeOf(publication) });
+  received(from: NodeId, payload: Buffer, isOwned: boolean): void {
+    const { id, publication } = s.decode(PUBLICATION.schema, isOwned ? payload : Buffer.from(payload));
+    this.#host.messenger.send(from, TAKEN, { id, receivers: this.#deliver(publication), bytes: sizeOf(publication) });
   }
 
-  #answer(to: NodeId, taken: Taken): void {
-    const { transport } = this.#host;
-    const writer = transport.begin(to, MESSAGE_KINDS.publicationTaken, false);
-    if (writer === null) return;
-    writeTaken(writer, taken);
-    transport.end(to);
-    this.#host.wake();
-  }
-
-  answered(from: NodeId, payload: Buffer): void {
-    const { number, receivers, bytes } = readTaken(payload);
-    const peer = this.#peers.find(({ node }) => node === from);
+  #taken(from: NodeId, bytes: number): void {
+    const peer = this.#peerOf(from);
     if (peer === undefined) return;
     peer.isAnswering = true;
     peer.untakenBytes = Math.max(0, peer.untakenBytes - bytes);
-    const waiting = peer.waiting.get(number);
-    if (waiting === undefined) return;
-    peer.waiting.delete(number);
-    waiting.receivers += receivers;
-    this.#heard(waiting);
-  }
-
-  linkUp(node: NodeId): void {
-    this.#answer(node, { number: 0, receivers: 0, bytes: 0 });
-    this.#sendDemand(node, 0);
-  }
-
-  linkDown(node: NodeId): void {
-    for (const peer of this.#peers) {
-      if (peer.node !== node) continue;
-      peer.untakenBytes = 0;
-      this.#giveUp(peer);
-    }
-  }
-
-  // -------------------------------------------------------------------------------------------------------------
-  // Waiting
-
-  #heard(waiting: Waiting): void {
-    if (--waiting.missing === 0) waiting.publisher.complete(waiting.receivers);
   }
 
   /** Publishers do not wait for this node until it answers. */
-  #giveUp(peer: Peer): void {
-    peer.isAnswering = false;
-    const missed = peer.waiting;
-    peer.waiting = new NumberMap();
-    for (const waiting of missed.values()) this.#heard(waiting);
+  #giveUp(node: NodeId): void {
+    const peer = this.#peerOf(node);
+    if (peer !== undefined) peer.isAnswering = false;
+    this.#calls.abort((to) => to === node);
   }
 
-  #watch(afterMs: number): void {
-    if (this.#timer !== null || this.#isClosed) return;
-    this.#timer = this.#host.platform.timers.after(afterMs, () => {
-      this.#timer = null;
-      this.#endLate();
-    });
-  }
-
-  #endLate(): void {
-    const nowMs = this.#host.platform.clock.monotonicMs();
-    let nextMs = Number.POSITIVE_INFINITY;
-    for (const peer of this.#peers) {
-      let dueMs = Number.POSITIVE_INFINITY;
-      for (const { sinceMs } of peer.waiting.values()) dueMs = Math.min(dueMs, sinceMs + ANSWER_MS);
-      if (dueMs <= nowMs) this.#giveUp(peer);
-      else nextMs = Math.min(nextMs, dueMs);
-    }
-    if (nextMs !== Number.POSITIVE_INFINITY) this.#watch(nextMs - nowMs);
+  #peerOf(node: NodeId): Peer | undefined {
+    return this.#peers.find((peer) => peer.node === node);
   }
 
   close(): void {
     this.#isClosed = true;
-    this.#timer?.cancel();
-    for (const peer of this.#peers) this.#giveUp(peer);
+    for (const { node } of this.#peers) this.#giveUp(node);
   }
+}
+
+function newPeer(node: NodeId): Peer {
+  return { node, isAnswering: false, untakenBytes: 0 };
 }
 
 const SLOW_NODE = tryAgain('a node takes its messages too slowly; nothing was published');

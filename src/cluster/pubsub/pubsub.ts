@@ -1,15 +1,12 @@
 /**
  * This folder connects the publishers and subscribers of all nodes. `ClusterPubSub` is its entry point: node/ creates
- * it, the server uses it through cluster/api.ts, and members/ passes it the messages of other nodes. The server of each
- * node knows the subscriptions of its clients.
+ * it, and the server uses it through cluster/api.ts. The server of each node knows the subscriptions of its clients.
  */
 import { KahunaError } from '../../base/errors.ts';
-import type { NodeId } from '../../base/ids.ts';
 import type { Announcement, Publication } from '../../commands/framework/publication.ts';
 import { hasPublications, splitPublications } from '../../partition/records/publications.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { Publisher, PubSub, Subscribed, Subscribers } from '../api.ts';
-import { MESSAGE_KINDS } from '../message-kinds.ts';
 import { UNREADABLE } from '../requests/decoded-reply.ts';
 import { MessageBus, type MessageBusHost } from './message-bus.ts';
 import { SubscriptionQueries } from './subscription-queries.ts';
@@ -20,16 +17,7 @@ export class ClusterPubSub implements PubSub {
 
   constructor(host: MessageBusHost) {
     this.#bus = new MessageBus(host);
-    this.#queries = new SubscriptionQueries({
-      transport: host.transport,
-      wake: () => {
-        host.wake();
-      },
-      timers: host.platform.timers,
-      get nodes() {
-        return host.nodes;
-      },
-    });
+    this.#queries = new SubscriptionQueries(host);
   }
 
   attach(subscribers: Subscribers): void {
@@ -75,46 +63,9 @@ export class ClusterPubSub implements PubSub {
     return this.#queries.counts(of, names);
   }
 
-  // -------------------------------------------------------------------------------------------------------------
-  // Other nodes
-
-  /**
-   * False if messages of this kind are not for this class. The payload is valid during the call only, unless `isOwned`.
-   */
-  received(from: NodeId, kind: number, payload: Buffer, isOwned: boolean): boolean {
-    switch (kind) {
-      case MESSAGE_KINDS.publication:
-        this.#bus.received(from, payload, isOwned);
-        return true;
-      case MESSAGE_KINDS.eventDemand:
-        this.#bus.demanded(from, payload);
-        return true;
-      case MESSAGE_KINDS.publicationTaken:
-        this.#bus.answered(from, payload);
-        return true;
-      case MESSAGE_KINDS.subscriptionQuery:
-        this.#queries.queried(from, payload);
-        return true;
-      case MESSAGE_KINDS.subscriptionAnswer:
-        this.#queries.answered(from, payload);
-        return true;
-      default:
-        return false;
-    }
-  }
-
   /** The list of the other nodes has changed. */
   nodesChanged(): void {
     this.#bus.nodesChanged();
-  }
-
-  linkUp(node: NodeId): void {
-    this.#bus.linkUp(node);
-  }
-
-  linkDown(node: NodeId): void {
-    this.#bus.linkDown(node);
-    this.#queries.linkDown(node);
   }
 
   close(): void {

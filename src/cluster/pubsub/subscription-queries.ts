@@ -2,36 +2,49 @@
  * PUBSUB: the subscriptions at all nodes. A node that is not connected, or does not answer in time, counts as having
  * none.
  */
-import { ByteReader } from '../../base/bytes.ts';
 import type { NodeId } from '../../base/ids.ts';
-import type { TimerHandle, Timers } from '../../base/platform.ts';
-import type { Transport } from '../../transport/transport.ts';
+import * as s from '../../base/schema.ts';
 import type { Subscribed, Subscribers } from '../api.ts';
-import { MESSAGE_KINDS } from '../message-kinds.ts';
-import { readNames, readQuery, writeNames, writeQuery } from './pubsub-codec.ts';
+import { defineMessage } from '../message-table.ts';
+import type { Messenger } from '../messenger.ts';
+import { type CallOutcome, PeerCalls } from '../peer-calls.ts';
+
+const NAMES = s.list(s.latin1);
+
+/** Asks for the numbers of subscribers of these names; without names, for all names that have subscribers. */
+const QUERY = defineMessage({
+  name: 'subscriptionQuery',
+  kind: 46,
+  since: 3,
+  schema: s.struct({
+    id: s.u64,
+    of: s.enumeration(['channels', 'patterns', 'shardChannels']),
+    names: s.nullable(NAMES),
+  }),
+});
+
+/** The content is NAMES, or the numbers in the order of the query, as varints. */
+const ANSWER = defineMessage({
+  name: 'subscriptionAnswer',
+  kind: 47,
+  since: 3,
+  schema: s.struct({ id: s.u64, content: s.rest }),
+});
 
 /** Time for the other nodes to answer, in ms. */
 const ANSWER_MS = 2_000;
 
 export interface SubscriptionQueriesHost {
-  readonly timers: Timers;
-  readonly transport: Pick<Transport, 'begin' | 'end'>;
+  readonly messenger: Messenger;
   /** The other nodes. */
   readonly nodes: readonly NodeId[];
-  wake(): void;
 }
 
-interface Query {
-  readonly missing: Set<NodeId>;
-  readonly take: (reader: ByteReader) => void;
-  readonly resolve: () => void;
-  readonly timer: TimerHandle;
-}
+type Answer = s.Infer<typeof ANSWER.schema>;
 
 export class SubscriptionQueries {
   readonly #host: SubscriptionQueriesHost;
-  readonly #queries = new Map<number, Query>();
-  #lastNumber = 0;
+  readonly #calls: PeerCalls<Answer>;
   #subscribers: Pick<Subscribers, 'names' | 'counts'> = {
     names: () => [],
     counts: (_, names) => names.map(() => 0),
@@ -39,6 +52,14 @@ export class SubscriptionQueries {
 
   constructor(host: SubscriptionQueriesHost) {
     this.#host = host;
+    this.#calls = new PeerCalls(host.messenger, ANSWER);
+    host.messenger.on(QUERY, (from, { id, of, names }) => {
+      const content =
+        names === null
+          ? s.encode(NAMES, [...this.#subscribers.names(of)])
+          : s.encode(countsOf(names), this.#subscribers.counts(of, names));
+      host.messenger.send(from, ANSWER, { id, content });
+    });
   }
 
   attach(subscribers: Subscribers): void {
@@ -48,81 +69,38 @@ export class SubscriptionQueries {
   /** Everything that someone has subscribed to, each name once. */
   async names(of: Subscribed): Promise<ReadonlySet<string>> {
     const all = new Set(this.#subscribers.names(of));
-    await this.#ask(of, null, (reader) => {
-      for (const name of readNames(reader)) all.add(name);
-    });
+    for (const names of await this.#ask(of, null, NAMES)) for (const name of names) all.add(name);
     return all;
   }
 
   async counts(of: Subscribed, names: readonly string[]): Promise<readonly number[]> {
-    const sums = [...this.#subscribers.counts(of, names)];
-    if (names.length === 0) return sums;
-    await this.#ask(of, names, (reader) => {
-      for (let i = 0; i < sums.length; i++) sums[i] = (sums[i] ?? 0) + reader.varint();
-    });
-    return sums;
+    const own = this.#subscribers.counts(of, names);
+    const others = names.length === 0 ? [] : await this.#ask(of, names, countsOf(names));
+    return own.map((count, i) => others.reduce((sum, counts) => sum + (counts[i] ?? 0), count));
   }
 
-  #ask(of: Subscribed, names: readonly string[] | null, take: Query['take']): Promise<void> {
-    return new Promise((resolve) => {
-      const number = ++this.#lastNumber;
-      const missing = new Set<NodeId>();
-      const { transport } = this.#host;
-      for (const node of this.#host.nodes) {
-        const writer = transport.begin(node, MESSAGE_KINDS.subscriptionQuery, false);
-        if (writer === null) continue;
-        writeQuery(writer, { number, of, names });
-        transport.end(node);
-        missing.add(node);
-      }
-      if (missing.size === 0) {
-        resolve();
-        return;
-      }
-      this.#host.wake();
-      const timer = this.#host.timers.after(ANSWER_MS, () => {
-        this.#end(number);
+  /** The contents of the answers that arrive in time. */
+  async #ask<T>(of: Subscribed, names: readonly string[] | null, content: s.Schema<T>): Promise<readonly T[]> {
+    const query = { id: this.#calls.nextId(), of, names };
+    const contents: T[] = [];
+    const askOne = (node: NodeId): Promise<void> =>
+      new Promise((resolve) => {
+        const done = (answer: CallOutcome<Answer>): void => {
+          // First, because decoding may throw. The awaiting code runs only after this function.
+          resolve();
+          if (typeof answer !== 'string') contents.push(s.decode(content, answer.content));
+        };
+        if (!this.#calls.start(node, QUERY, query, { timeoutMs: ANSWER_MS, done })) resolve();
       });
-      this.#queries.set(number, { missing, take, resolve, timer });
-    });
-  }
-
-  queried(from: NodeId, payload: Buffer): void {
-    const { number, of, names } = readQuery(payload);
-    const { transport } = this.#host;
-    const writer = transport.begin(from, MESSAGE_KINDS.subscriptionAnswer, false);
-    if (writer === null) return;
-    writer.u64(number);
-    if (names === null) writeNames(writer, [...this.#subscribers.names(of)]);
-    else for (const count of this.#subscribers.counts(of, names)) writer.varint(count);
-    transport.end(from);
-    this.#host.wake();
-  }
-
-  answered(from: NodeId, payload: Buffer): void {
-    const reader = new ByteReader(payload);
-    const number = reader.u64();
-    const query = this.#queries.get(number);
-    if (query?.missing.delete(from) !== true) return;
-    query.take(reader);
-    reader.expectEnd();
-    if (query.missing.size === 0) this.#end(number);
-  }
-
-  linkDown(node: NodeId): void {
-    for (const [number, { missing }] of this.#queries) {
-      if (missing.delete(node) && missing.size === 0) this.#end(number);
-    }
-  }
-
-  #end(number: number): void {
-    const query = this.#queries.get(number);
-    this.#queries.delete(number);
-    query?.timer.cancel();
-    query?.resolve();
+    await Promise.all(this.#host.nodes.map(askOne));
+    return contents;
   }
 
   close(): void {
-    for (const number of [...this.#queries.keys()]) this.#end(number);
+    this.#calls.abort();
   }
+}
+
+function countsOf(names: readonly string[]): s.Schema<readonly number[]> {
+  return s.list(s.varint, s.constant(names.length));
 }

@@ -1,21 +1,34 @@
 /**
  * Measures the partitions that this node leads, and reports to all other nodes. So each node can explain the balancer's
  * plan, and a new leader of the metadata group can continue it at once.
- *
- *   loads:  u32 number, then each: u32 partition | u16 last slot | u64 bytes | u32 requests per second
- *                                  | u16 slot that halves the bytes | u16 slot that halves the requests
  */
-import { ByteReader } from '../../base/bytes.ts';
 import { type GroupId, METADATA_GROUP, type Slot } from '../../base/ids.ts';
 import type { Clock } from '../../base/platform.ts';
+import * as s from '../../base/schema.ts';
 import { partitionRange } from '../../partition/records/ranges.ts';
 import type { SlotSpan } from '../../partition/records/splits.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import type { DataStore } from '../../storage/data/types.ts';
-import type { Transport } from '../../transport/transport.ts';
-import { MESSAGE_KINDS } from '../message-kinds.ts';
+import { defineMessage } from '../message-table.ts';
+import type { Messenger } from '../messenger.ts';
 import type { PartitionLoad } from '../rebalancing-api.ts';
 import type { LiveTopology, TopologyPartition } from '../topology.ts';
+
+const LOAD = s.struct({
+  lastSlot: s.slot,
+  bytes: s.u64,
+  requestsPerSecond: s.u32,
+  sizeSlot: s.slot,
+  requestSlot: s.slot,
+});
+
+const LOADS = defineMessage({
+  name: 'loads',
+  kind: 61,
+  since: 3,
+  mayBeLost: true,
+  schema: s.list(s.struct({ group: s.groupId, load: LOAD }), s.u32),
+});
 
 /** Weight of a new measurement in a moving average, so that a short burst moves nothing. */
 const NEW_SHARE = 0.25;
@@ -36,7 +49,7 @@ export interface LoadsHost {
   readonly clock: Clock;
   readonly topology: LiveTopology;
   readonly data: Pick<DataStore, 'sizeOf'>;
-  readonly transport: Pick<Transport, 'begin' | 'end' | 'flush'>;
+  readonly messenger: Messenger;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   /** Bytes, and requests per second, above which a partition is to be split; 0 = never. */
   readonly splitBytes: () => number;
@@ -51,6 +64,9 @@ export class LoadMetrics {
   constructor(host: LoadsHost) {
     this.#host = host;
     this.#measuredMs = host.clock.monotonicMs();
+    host.messenger.on(LOADS, (_, loads) => {
+      for (const { group, load } of loads) if (host.topology.replicasOf(group).length > 0) this.#loads.set(group, load);
+    });
   }
 
   /** Undefined until a leader has reported on the partition with these slots. */
@@ -60,17 +76,17 @@ export class LoadMetrics {
   }
 
   async report(): Promise<void> {
-    const { clock, replicas } = this.#host;
+    const { clock, replicas, topology, messenger } = this.#host;
     const seconds = Math.max(1, clock.monotonicMs() - this.#measuredMs) / 1_000;
     this.#measuredMs = clock.monotonicMs();
-    const measured = new Map<GroupId, Load>();
+    const measured: { readonly group: GroupId; readonly load: Load }[] = [];
     for (const replica of [...replicas.values()]) {
       const rate = replica.requests.sample.takeCount() / seconds;
       if (replica.isServing && replica.group !== METADATA_GROUP)
-        measured.set(replica.group, await this.#measure(replica, rate));
+        measured.push({ group: replica.group, load: await this.#measure(replica, rate) });
     }
-    for (const [group, load] of measured) this.#loads.set(group, load);
-    if (measured.size > 0) this.#send(measured);
+    for (const { group, load } of measured) this.#loads.set(group, load);
+    if (measured.length > 0) for (const node of topology.others) messenger.send(node, LOADS, measured);
   }
 
   async #measure(replica: Replica, rate: number): Promise<Load> {
@@ -84,42 +100,6 @@ export class LoadMetrics {
     const sizeSlot = exceeds(bytes, splitBytes()) ? await middleOf(slots, sizeOf) : 0;
     const requestSlot = exceeds(requestsPerSecond, splitRequests()) ? await middleOf(slots, samplesIn) : 0;
     return { lastSlot: slots.last, bytes, requestsPerSecond, sizeSlot, requestSlot };
-  }
-
-  #send(loads: ReadonlyMap<GroupId, Load>): void {
-    const { topology, transport } = this.#host;
-    for (const node of topology.others) {
-      const writer = transport.begin(node, MESSAGE_KINDS.loads, true);
-      if (writer === null) continue;
-      writer.u32(loads.size);
-      for (const [group, load] of loads) {
-        writer.u32(group);
-        writer.u16(load.lastSlot);
-        writer.u64(load.bytes);
-        writer.u32(load.requestsPerSecond);
-        writer.u16(load.sizeSlot);
-        writer.u16(load.requestSlot);
-      }
-      transport.end(node);
-    }
-    transport.flush();
-  }
-
-  /** Throws KahunaError 'BYTES_MALFORMED'. */
-  received(payload: Uint8Array): void {
-    const reader = new ByteReader(payload);
-    for (let left = reader.u32(); left > 0; left--) {
-      const group = reader.u32();
-      const load = {
-        lastSlot: reader.u16(),
-        bytes: reader.u64(),
-        requestsPerSecond: reader.u32(),
-        sizeSlot: reader.u16(),
-        requestSlot: reader.u16(),
-      };
-      if (this.#host.topology.replicasOf(group).length > 0) this.#loads.set(group, load);
-    }
-    reader.expectEnd();
   }
 }
 

@@ -54,8 +54,6 @@ export interface MergesHost extends FreezingHost {
   readonly leaderOf: (group: GroupId) => NodeId;
   /** This node's progress. */
   readonly stageOf: (merge: ListedMerge) => MergeStage;
-  /** Messages were written, and must be sent at the end of the tick. */
-  readonly wake: () => void;
 }
 
 type Pair = readonly [Replica, Replica];
@@ -73,6 +71,7 @@ export class Merges {
 
   constructor(host: MergesHost) {
     this.#host = host;
+    host.stages.onReport = () => this.#goOn();
   }
 
   /** Does this node's due work. Returns the time until the next check, in ms. */
@@ -91,21 +90,14 @@ export class Merges {
     return LOOK_MS;
   }
 
-  /** Throws KahunaError 'BYTES_MALFORMED'. */
-  received(from: NodeId, payload: Uint8Array): void {
-    this.#host.stages.received(from, payload);
-    this.#goOn();
-  }
-
   /**
    * The partitions in the list have changed. If this node has merged them, requests wait until the other nodes know it,
    * too.
    */
   listChanged(): void {
-    const { topology, members, wake } = this.#host;
+    const { topology, members } = this.#host;
     if (topology.list.merges?.at(-1)?.to !== this.#drivenTo) return;
     for (const node of topology.others) members.tell(node);
-    wake();
   }
 
   /** This node has replaced two replicas by one of this group. */

@@ -14,15 +14,17 @@ import type { Replica } from '../../partition/replica/replica.ts';
 import { encodeChunks } from '../../resp/encode.ts';
 import { tryAgain, uncertain } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
-import type { Transport } from '../../transport/transport.ts';
-import { answerStream } from '../message-streams.ts';
-import { MESSAGE_KINDS } from '../message-kinds.ts';
+import type { Messenger } from '../messenger.ts';
 import {
+  ANSWER,
+  CANCEL,
   type DecodedRequest,
   type DecodedUnblock,
+  REQUEST,
   readRequest,
+  UNBLOCK,
+  UNBLOCK_ANSWER,
   writeAnswer,
-  writeUnblockAnswer,
 } from './request-codec.ts';
 
 const NO_BYTES = new Uint8Array(0);
@@ -42,14 +44,12 @@ class RemoteJob extends Job {
 }
 
 export interface ForwarderHost {
-  readonly transport: Transport;
+  readonly messenger: Messenger;
   /** Boot epoch of a connected node, which is part of the ids of its requests. */
   bootEpochOf(node: NodeId): number;
   replicaOf(group: GroupId): Replica | undefined;
   commandOf(name: string): DataCommand | undefined;
   nowMs(): number;
-  /** Answers were written, and must be sent at the end of the tick. */
-  wake(): void;
   /** Fetches a script that this node lacks; false if it has the script. */
   mustFetchScript(job: Job, then: () => void): boolean;
 }
@@ -65,6 +65,11 @@ export class Forwarder implements JobOwner {
 
   constructor(host: ForwarderHost) {
     this.#host = host;
+    const { messenger } = host;
+    messenger.onPayload(REQUEST, (from, payload, isOwned) => this.received(from, payload, isOwned));
+    messenger.on(CANCEL, (from, counter) => this.#cancelled(from, counter));
+    messenger.on(UNBLOCK, (from, unblock) => this.#unblock(from, unblock));
+    messenger.onLinkDown((node) => this.#nodeLost(node));
   }
 
   /** A request arrived. Throws a coded error if it is malformed: the link is then closed. */
@@ -148,7 +153,7 @@ export class Forwarder implements JobOwner {
     for (const job of waiting) this.#submit(job);
   }
 
-  cancelled(from: NodeId, counter: number): void {
+  #cancelled(from: NodeId, counter: number): void {
     const job = this.#jobs.get(from)?.get(counter);
     if (job === undefined) return;
     this.#jobs.get(from)?.delete(counter);
@@ -159,19 +164,14 @@ export class Forwarder implements JobOwner {
    * CLIENT UNBLOCK at the entry node. The answer to the blocked request is sent before this one, unless the request is
    * repeated at another leader.
    */
-  unblock(from: NodeId, { counter, how }: DecodedUnblock): void {
+  #unblock(from: NodeId, { counter, how }: DecodedUnblock): void {
     const job = this.#jobs.get(from)?.get(counter);
     const wasWaiting = job !== undefined && (this.#host.replicaOf(job.group)?.requests.unblock(job, how) ?? false);
-    const stream = job === undefined ? 0 : answerStream(job.sessionOrder);
-    const writer = this.#host.transport.begin(from, MESSAGE_KINDS.unblockAnswer, false, stream);
-    if (writer === null) return;
-    writeUnblockAnswer(writer, { counter, wasWaiting });
-    this.#host.transport.end(from);
-    this.#host.wake();
+    this.#host.messenger.send(from, UNBLOCK_ANSWER, { counter, wasWaiting }, job?.sessionOrder);
   }
 
   /** The link to the node is gone, and with it the receiver of these answers. */
-  nodeLost(node: NodeId): void {
+  #nodeLost(node: NodeId): void {
     const jobs = this.#jobs.get(node);
     this.#jobs.delete(node);
     for (const job of jobs?.values() ?? []) this.#cancel(job);
@@ -211,13 +211,12 @@ export class Forwarder implements JobOwner {
     sessionOrder: number,
     answer: { readonly head: Parameters<typeof writeAnswer>[1]; readonly reply: readonly Uint8Array[] },
   ): void {
-    const { transport } = this.#host;
-    const writer = transport.begin(to, MESSAGE_KINDS.answer, false, answerStream(sessionOrder));
+    const { messenger } = this.#host;
+    const writer = messenger.begin(to, ANSWER, sessionOrder);
     if (writer === null) return;
     writeAnswer(writer, answer.head);
     for (const chunk of answer.reply) writer.constant(chunk);
-    transport.end(to);
-    this.#host.wake();
+    messenger.end(to);
   }
 
   #jobsOf(node: NodeId): NumberMap<RemoteJob> {

@@ -16,10 +16,41 @@
 import { ByteReader, type ByteWriter } from '../../base/bytes.ts';
 import { KahunaError } from '../../base/errors.ts';
 import type { GroupId, LogIndex, Term } from '../../base/ids.ts';
+import * as s from '../../base/schema.ts';
 import { acceptsArguments, type DataCommand } from '../../commands/framework/spec.ts';
-import type { Job, JobCall, JobTransaction, JobWatch, Unblocking } from '../../partition/evaluate/job.ts';
+import type { Job, JobCall, JobTransaction, JobWatch } from '../../partition/evaluate/job.ts';
 import type { Protocol } from '../../resp/reply.ts';
 import { DATABASE_COUNT, EPHEMERAL_DATABASE } from '../../values/value.ts';
+import { answerStream, requestStream } from '../message-streams.ts';
+import { defineMessage } from '../message-table.ts';
+
+// The key of all these streams is the session order of the request.
+export const REQUEST = defineMessage({ name: 'request', kind: 17, since: 3, stream: requestStream, schema: s.rest });
+export const ANSWER = defineMessage({ name: 'answer', kind: 18, since: 3, stream: answerStream, schema: s.rest });
+
+/** The counter of a request whose client is gone. */
+export const CANCEL = defineMessage({ name: 'cancel', kind: 19, since: 3, stream: requestStream, schema: s.u64 });
+
+/** CLIENT UNBLOCK for a request that waits at the receiver. */
+export const UNBLOCK = defineMessage({
+  name: 'unblock',
+  kind: 26,
+  since: 3,
+  stream: requestStream,
+  schema: s.struct({ counter: s.u64, how: s.enumeration(['timeout', 'error']) }),
+});
+
+/** `wasWaiting`: the request waited for a key, and waits no more. */
+export const UNBLOCK_ANSWER = defineMessage({
+  name: 'unblockAnswer',
+  kind: 27,
+  since: 3,
+  stream: answerStream,
+  schema: s.struct({ counter: s.u64, wasWaiting: s.bool }),
+});
+
+export type DecodedUnblock = s.Infer<typeof UNBLOCK.schema>;
+export type DecodedUnblockAnswer = s.Infer<typeof UNBLOCK_ANSWER.schema>;
 
 const FLAG_RETRY = 1;
 const FLAG_TRANSACTION = 2;
@@ -219,44 +250,6 @@ export function writeAnswer(
   writer.u64(answer.term);
   writer.u64(answer.index);
   writer.constant(answer.reply);
-}
-
-export interface DecodedUnblock {
-  readonly counter: number;
-  readonly how: Unblocking;
-}
-
-/** u64 counter | u8 (0 = as if its time were over, 1 = with an error). */
-export function writeUnblock(writer: ByteWriter, { counter, how }: DecodedUnblock): void {
-  writer.u64(counter);
-  writer.u8(how === 'error' ? 1 : 0);
-}
-
-export function readUnblock(payload: Uint8Array): DecodedUnblock {
-  const reader = new ByteReader(payload);
-  const counter = reader.u64();
-  const how = reader.u8() === 1 ? 'error' : 'timeout';
-  reader.expectEnd();
-  return { counter, how };
-}
-
-export interface DecodedUnblockAnswer {
-  readonly counter: number;
-  readonly wasWaiting: boolean;
-}
-
-/** u64 counter | u8 (1 = it waited for a key, and waits no more). */
-export function writeUnblockAnswer(writer: ByteWriter, { counter, wasWaiting }: DecodedUnblockAnswer): void {
-  writer.u64(counter);
-  writer.u8(wasWaiting ? 1 : 0);
-}
-
-export function readUnblockAnswer(payload: Uint8Array): DecodedUnblockAnswer {
-  const reader = new ByteReader(payload);
-  const counter = reader.u64();
-  const wasWaiting = reader.u8() === 1;
-  reader.expectEnd();
-  return { counter, wasWaiting };
 }
 
 /** Throws KahunaError 'BYTES_MALFORMED' or 'REQUEST_MALFORMED'. */

@@ -29,7 +29,7 @@ import type { DecodedAnswer, DecodedUnblock, DecodedUnblockAnswer } from './requ
 import type { RouteTable } from './route-table.ts';
 
 /** Writes the messages to leaders on other nodes. */
-interface RequestSender {
+export interface RequestSender {
   /** False if there is no connection to the node. */
   sendRequest(to: NodeId, route: Route, job: EntryJob): boolean;
   /** Must arrive after the request itself, so it uses the request's session order. */

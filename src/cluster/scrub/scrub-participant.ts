@@ -50,7 +50,8 @@ interface Hashing {
 
 interface Answered {
   readonly term: Term;
-  readonly comparison: number;
+  /** Of the comparison. */
+  readonly id: number;
   /** Value of the applier's `resumeCount` at that time. */
   readonly resumeCount: number;
 }
@@ -85,7 +86,7 @@ export class ScrubParticipant {
       if (hashing.isOver) return;
       this.#end(group);
       const { resumeCount } = replica.applier;
-      this.#answered.set(group, { term: wanted.term, comparison: wanted.comparison, resumeCount });
+      this.#answered.set(group, { term: wanted.term, id: wanted.id, resumeCount });
       tell(found, cost);
     };
     hashing.timer = this.#host.timers.after(HASHING_MAX_MS, () => {
@@ -146,12 +147,12 @@ export class ScrubParticipant {
 
   /** A leader has found that this replica differs from most. */
   condemned(from: NodeId, verdict: ScrubVerdict): void {
-    const { group, term, comparison } = verdict;
+    const { group, term, id } = verdict;
     const replica = this.#host.replicaOf(group);
     const answered = this.#answered.get(group);
     if (replica === undefined || answered === undefined || replica.isSoleMember) return;
     if (replica.core.role === 'leader' || replica.leader !== from || replica.term !== term) return;
-    if (answered.term !== term || answered.comparison !== comparison) return;
+    if (answered.term !== term || answered.id !== id) return;
     if (answered.resumeCount !== replica.applier.resumeCount) return;
     replica.replacement.quarantine(reasonOf(verdict));
   }

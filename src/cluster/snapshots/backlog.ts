@@ -29,8 +29,8 @@ import { draftMessage } from '../../raft/messages.ts';
 import type { FollowerProgress } from '../../raft/progress.ts';
 import { type Entry, MESSAGE_TYPES, type Message } from '../../raft/types.ts';
 import type { Transport } from '../../transport/transport.ts';
+import { RAFT } from '../members/raft-messages.ts';
 import { entryStream } from '../message-streams.ts';
-import { MESSAGE_KINDS } from '../message-kinds.ts';
 import { encodedMessage } from './snapshot-format.ts';
 import type { SnapshotStage } from './snapshot-stage.ts';
 import { Throttle } from './throttle.ts';
@@ -216,7 +216,7 @@ export class Backlog {
   #sendAfter(match: LogIndex, { index, logTerm, entries }: Message): void {
     const { transport, replica } = this.#host;
     if (this.#follower === undefined) return;
-    const writer = transport.begin(this.#to, MESSAGE_KINDS.raft, true, entryStream(replica.group));
+    const writer = transport.begin(this.#to, RAFT.kind, true, entryStream(replica.group));
     if (writer === null) return;
     const before = entries.findLast((entry) => entry.index <= match) ?? { index, term: logTerm };
     writer.u32(replica.group);

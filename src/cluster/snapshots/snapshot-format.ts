@@ -1,18 +1,10 @@
-/**
- * The format of a partition's state on its way to another node, and in the files in which the receiver stages it.
- *
- *   header:  u8 format = 2 | u8 purpose | u32 group | u64 history floor
- *            | u32 bytes, Raft message | u32 bytes, partition state | u32 bytes, carried answers
- *   records: u32 number, each: u32 key bytes | u32 sealed bytes | key | sealed record
- *   end:     u64 number of records | u64 number of record messages
- *   result:  u8 1 = installed, 0 = not
- */
-import { ByteReader, ByteWriter } from '../../base/bytes.ts';
-import { KahunaError } from '../../base/errors.ts';
-import type { GroupId, Timestamp } from '../../base/ids.ts';
+/** The format of a partition's state on its way to another node, and in the files in which the receiver stages it. */
+import { ByteWriter } from '../../base/bytes.ts';
+import * as s from '../../base/schema.ts';
 import { encodeMessage } from '../../raft/codec.ts';
 import type { Message } from '../../raft/types.ts';
 import type { RawRecord } from '../../storage/data/types.ts';
+import { defineMessage } from '../message-table.ts';
 
 const FORMAT = 2;
 
@@ -22,93 +14,66 @@ const FORMAT = 2;
 export const SNAPSHOT_PURPOSES = { catchUp: 0, rebuild: 1 } as const;
 export type SnapshotPurpose = (typeof SNAPSHOT_PURPOSES)[keyof typeof SNAPSHOT_PURPOSES];
 
-export interface SnapshotHeader {
-  readonly purpose: SnapshotPurpose;
-  readonly group: GroupId;
+const PART = s.bytesAfter(s.u32);
+const HEADER = s.struct({
+  purpose: s.enumeration(Object.values(SNAPSHOT_PURPOSES)),
+  group: s.groupId,
   /** Oldest timestamp as of which the sent versions are complete. */
-  readonly historyFloor: Timestamp;
+  historyFloor: s.timestamp,
   /** The encoded Raft message with the snapshot's metadata. */
-  readonly message: Uint8Array;
-  readonly state: Uint8Array;
-  readonly answers: Uint8Array;
-}
+  message: PART,
+  /** The encoded partition state, and the encoded carried answers. */
+  state: PART,
+  answers: PART,
+});
+export type SnapshotHeader = s.Infer<typeof HEADER>;
 
-export function encodeHeader(header: SnapshotHeader): Uint8Array {
-  const writer = new ByteWriter(header.answers.length + 4096);
-  writer.u8(FORMAT);
-  writer.u8(header.purpose);
-  writer.u32(header.group);
-  writer.u64(header.historyFloor);
-  for (const part of [header.message, header.state, header.answers]) {
-    writer.u32(part.length);
-    writer.bytes(part);
-  }
-  return writer.finish();
-}
+const FORMATTED_HEADER = s.map(
+  s.struct({ format: s.range(s.u8, FORMAT, FORMAT), header: HEADER }),
+  ({ header }) => header,
+  (header) => ({ format: FORMAT, header }),
+);
 
-/** Views of `bytes`. Throws KahunaError 'BYTES_MALFORMED', or 'SNAPSHOT_FORMAT' if another version wrote it. */
-export function decodeHeader(bytes: Uint8Array): SnapshotHeader {
-  const reader = new ByteReader(bytes);
-  const format = reader.u8();
-  if (format !== FORMAT) {
-    throw new KahunaError('SNAPSHOT_FORMAT', `a snapshot has format ${format}, this version knows ${FORMAT}`);
-  }
-  const purpose = reader.u8();
-  if (purpose !== SNAPSHOT_PURPOSES.catchUp && purpose !== SNAPSHOT_PURPOSES.rebuild) {
-    throw new KahunaError('SNAPSHOT_FORMAT', `a snapshot of unknown purpose ${purpose}`);
-  }
-  const group = reader.u32();
-  const historyFloor = reader.u64();
-  const message = reader.bytes(reader.u32());
-  const state = reader.bytes(reader.u32());
-  const answers = reader.bytes(reader.u32());
-  reader.expectEnd();
-  return { purpose, group, historyFloor, message, state, answers };
-}
+export const SNAPSHOT_HEADER = defineMessage({
+  name: 'snapshotHeader',
+  kind: 32,
+  since: 3,
+  schema: s.refusing('SNAPSHOT_FORMAT', 'a snapshot of another version', FORMATTED_HEADER),
+});
 
-export function writeRecords(writer: ByteWriter, records: readonly RawRecord[]): void {
-  writer.u32(records.length);
-  for (const { key, sealed } of records) {
+/** Both lengths come first, then the key and the sealed record. */
+const RECORD: s.Schema<RawRecord> = {
+  write(writer, { key, sealed }) {
     writer.u32(key.length);
     writer.u32(sealed.length);
     writer.bytes(key);
     writer.bytes(sealed);
-  }
-}
-
-/** Views of `bytes`. Throws KahunaError 'BYTES_MALFORMED'. */
-export function decodeRecords(bytes: Uint8Array): readonly RawRecord[] {
-  const reader = new ByteReader(bytes);
-  const records: RawRecord[] = [];
-  for (let left = reader.u32(); left > 0; left--) {
+  },
+  read(reader) {
     const keyBytes = reader.u32();
     const sealedBytes = reader.u32();
-    const key = reader.bytes(keyBytes);
-    records.push({ key, sealed: reader.bytes(sealedBytes) });
-  }
-  reader.expectEnd();
-  return records;
-}
+    return { key: reader.bytes(keyBytes), sealed: reader.bytes(sealedBytes) };
+  },
+};
 
-export interface SnapshotEnd {
-  readonly recordCount: number;
-  readonly chunkCount: number;
-}
+export const SNAPSHOT_RECORDS = defineMessage({
+  name: 'snapshotRecords',
+  kind: 33,
+  since: 3,
+  schema: s.list(RECORD, s.u32),
+});
 
-export function encodeEnd(end: SnapshotEnd): Uint8Array {
-  const writer = new ByteWriter(16);
-  writer.u64(end.recordCount);
-  writer.u64(end.chunkCount);
-  return writer.finish();
-}
+/** A chunk is one message of records. */
+export const SNAPSHOT_END = defineMessage({
+  name: 'snapshotEnd',
+  kind: 34,
+  since: 3,
+  schema: s.struct({ recordCount: s.u64, chunkCount: s.u64 }),
+});
+export type SnapshotEnd = s.Infer<typeof SNAPSHOT_END.schema>;
 
-export function decodeEnd(bytes: Uint8Array): SnapshotEnd {
-  const reader = new ByteReader(bytes);
-  const recordCount = reader.u64();
-  const chunkCount = reader.u64();
-  reader.expectEnd();
-  return { recordCount, chunkCount };
-}
+/** The receiver's answer: whether it has installed the snapshot. */
+export const SNAPSHOT_RESULT = defineMessage({ name: 'snapshotResult', kind: 35, since: 3, schema: s.bool });
 
 export function encodedMessage(message: Message): Uint8Array {
   const writer = new ByteWriter();

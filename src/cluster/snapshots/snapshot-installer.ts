@@ -25,7 +25,7 @@ import type { LogCheckpoint } from '../../storage/log/types.ts';
 import type { Channel } from '../../transport/channel.ts';
 import { KeepAlive } from '../members/keep-alive.ts';
 import { SNAPSHOT_PURPOSES, type SnapshotPurpose } from './snapshot-format.ts';
-import { type CheckedHeader, SnapshotReception } from './snapshot-reception.ts';
+import { type CheckedHeader, type SnapshotDestination, SnapshotReception } from './snapshot-reception.ts';
 import { SnapshotStage, type StagedSnapshot } from './snapshot-stage.ts';
 
 /**
@@ -51,7 +51,7 @@ export interface SnapshotInstallerOptions {
   readonly isFrozen: (replica: Replica) => boolean;
 }
 
-export class SnapshotInstaller {
+export class SnapshotInstaller implements SnapshotDestination {
   readonly #options: SnapshotInstallerOptions;
   /** Staged snapshots that wait for the decision of Raft's core, by group. */
   readonly #offered = new Map<GroupId, (isInstalled: boolean) => void>();
@@ -98,14 +98,7 @@ export class SnapshotInstaller {
     return this.#receiving.has(group) || this.#installing.has(group);
   }
 
-  /**
-   * The stage for the group's snapshot, which the caller alone may use until `release`; null if no snapshot is wanted
-   * now.
-   */
-  claim({ group, purpose, state, message }: CheckedHeader): {
-    readonly stage: SnapshotStage;
-    readonly slots: Replica['slots'];
-  } | null {
+  claim({ group, purpose, state, message }: CheckedHeader): ReturnType<SnapshotDestination['claim']> {
     const replica = this.#options.engine.addressee(group, message);
     if (replica === undefined || this.isReceiving(group)) return null;
     if (purpose === SNAPSHOT_PURPOSES.rebuild && !replica.isQuarantined) return null;
@@ -144,15 +137,11 @@ export class SnapshotInstaller {
     this.#receiving.delete(group);
   }
 
-  /** The connection from this node failed, or sent something wrong. */
   failed(from: NodeId, error: unknown): void {
     const text = error instanceof Error ? error.message : String(error);
     this.#options.log.warn('could not receive a snapshot', { from, error: text });
   }
 
-  /**
-   * The snapshot is staged completely. Resolves with true when it is installed, or with false when it is not needed.
-   */
   offer(group: GroupId, message: Message, purpose: SnapshotPurpose): Promise<boolean> {
     return purpose === SNAPSHOT_PURPOSES.rebuild ? this.#rebuild(group, message) : this.#offerToCore(group, message);
   }

@@ -22,15 +22,14 @@ import { checkRawRecord } from '../../storage/data/versions.ts';
 import type { Channel } from '../../transport/channel.ts';
 import { KEEP_ALIVE_KIND } from '../../transport/frames.ts';
 import type { KeepAlive } from '../members/keep-alive.ts';
-import { MESSAGE_KINDS } from '../message-kinds.ts';
+import { sendOver } from '../message-table.ts';
 import {
-  decodeEnd,
-  decodeHeader,
-  decodeRecords,
-  type SnapshotHeader,
+  SNAPSHOT_END,
+  SNAPSHOT_HEADER,
+  SNAPSHOT_RECORDS,
+  SNAPSHOT_RESULT,
   type SnapshotPurpose,
 } from './snapshot-format.ts';
-import type { SnapshotInstaller } from './snapshot-installer.ts';
 import type { SnapshotStage } from './snapshot-stage.ts';
 
 /** Number of received messages that may wait for the disk before the receiver stops reading. */
@@ -46,18 +45,30 @@ interface Received {
   readonly payload: Buffer;
 }
 
+/** Decides about the snapshots that arrive (snapshot-installer.ts). */
+export interface SnapshotDestination {
+  /** The group's stage, which the caller alone may use until `release`; null if no snapshot is wanted now. */
+  claim(header: CheckedHeader): { readonly stage: SnapshotStage; readonly slots: SlotRange } | null;
+  mustHaveSpace(group: GroupId, size: { readonly chunkBytes: number; readonly stagedBytes: number }): Promise<void>;
+  /** The snapshot is staged completely. Resolves with true when it is installed, or with false if it is not needed. */
+  offer(group: GroupId, message: Message, purpose: SnapshotPurpose): Promise<boolean>;
+  release(group: GroupId): void;
+  /** The connection from this node failed, or sent something wrong. */
+  failed(from: NodeId, error: unknown): void;
+}
+
 export class SnapshotReception {
   readonly #from: NodeId;
   readonly #channel: Channel;
   readonly #keepAlive: KeepAlive;
-  readonly #installer: SnapshotInstaller;
+  readonly #installer: SnapshotDestination;
   readonly #waiting: Received[] = [];
   #content: IncomingSnapshot | null = null;
   #isWorking = false;
   /** True if further messages are ignored: the snapshot was answered, it has failed, or the connection has ended. */
   #isOver = false;
 
-  constructor(from: NodeId, channel: Channel, keepAlive: KeepAlive, installer: SnapshotInstaller) {
+  constructor(from: NodeId, channel: Channel, keepAlive: KeepAlive, installer: SnapshotDestination) {
     this.#from = from;
     this.#channel = channel;
     this.#keepAlive = keepAlive;
@@ -108,7 +119,7 @@ export class SnapshotReception {
   }
 
   async #handle({ kind, payload }: Received): Promise<void> {
-    if (kind === MESSAGE_KINDS.snapshotHeader && this.#content === null) {
+    if (kind === SNAPSHOT_HEADER.kind && this.#content === null) {
       const header = checkedHeader(payload, this.#from);
       const claimed = this.#installer.claim(header);
       if (claimed === null) {
@@ -117,14 +128,14 @@ export class SnapshotReception {
       }
       this.#content = new IncomingSnapshot(claimed.stage, header, claimed.slots);
       await this.#content.begin();
-    } else if (kind === MESSAGE_KINDS.snapshotRecords && this.#content !== null) {
+    } else if (kind === SNAPSHOT_RECORDS.kind && this.#content !== null) {
       const content = this.#content;
       await this.#installer.mustHaveSpace(content.header.group, {
         chunkBytes: payload.length,
         stagedBytes: content.bytes,
       });
       await content.add(payload);
-    } else if (kind === MESSAGE_KINDS.snapshotEnd && this.#content !== null) {
+    } else if (kind === SNAPSHOT_END.kind && this.#content !== null) {
       const { group, message, purpose } = this.#content.header;
       await this.#content.complete(payload);
       this.#answer(await this.#installer.offer(group, message, purpose));
@@ -136,10 +147,7 @@ export class SnapshotReception {
   #answer(isInstalled: boolean): void {
     this.#isOver = true;
     this.#waiting.length = 0;
-    if (this.#channel.isClosed) return;
-    this.#channel.begin(MESSAGE_KINDS.snapshotResult).u8(isInstalled ? 1 : 0);
-    this.#channel.end();
-    this.#channel.flush();
+    if (!this.#channel.isClosed) sendOver(this.#channel, SNAPSHOT_RESULT, isInstalled);
   }
 
   /** Drops waiting messages. A running operation keeps the group until it has ended. */
@@ -162,7 +170,7 @@ export interface CheckedHeader {
 
 /** Throws a KahunaError unless the header, with everything in it, can be installed. */
 function checkedHeader(encoded: Uint8Array, from: NodeId): CheckedHeader {
-  const header: SnapshotHeader = decodeHeader(encoded);
+  const header = decode(SNAPSHOT_HEADER.schema, encoded);
   const message = decodeMessage(header.message);
   if (message.snapshot === null) throw malformed('its header announces no snapshot');
   if (message.from !== from) throw malformed(`node ${from} sends the snapshot of node ${message.from}`);
@@ -192,7 +200,7 @@ class IncomingSnapshot {
 
   /** Throws KahunaError 'DATA_DAMAGED' for a record that could not be installed. */
   async add(payload: Uint8Array): Promise<void> {
-    const records = decodeRecords(payload);
+    const records = decode(SNAPSHOT_RECORDS.schema, payload);
     for (const record of records) {
       checkRawRecord(record, recordKeyLength(record.key));
       if (!isWithin(record.key, this.#range)) throw malformed('it holds a record of another partition');
@@ -204,7 +212,7 @@ class IncomingSnapshot {
   }
 
   async complete(payload: Uint8Array): Promise<void> {
-    const end = decodeEnd(payload);
+    const end = decode(SNAPSHOT_END.schema, payload);
     if (end.chunkCount !== this.#chunkCount || end.recordCount !== this.#recordCount) {
       throw malformed(`${end.recordCount} records were announced, ${this.#recordCount} came`);
     }

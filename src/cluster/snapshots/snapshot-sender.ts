@@ -9,7 +9,7 @@
 import type { NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Platform } from '../../base/platform.ts';
-import { encode } from '../../base/schema.ts';
+import { decode, encode } from '../../base/schema.ts';
 import { isDamage } from '../../partition/damage.ts';
 import { CARRIED_ANSWERS } from '../../partition/records/carried-answers.ts';
 import { encodePartitionState } from '../../partition/records/partition-state.ts';
@@ -25,16 +25,18 @@ import type { Channel } from '../../transport/channel.ts';
 import { PURPOSES } from '../../transport/handshake.ts';
 import type { Transport } from '../../transport/transport.ts';
 import { KeepAlive } from '../members/keep-alive.ts';
-import { MESSAGE_KINDS } from '../message-kinds.ts';
+import { type MessageSpec, sendOver } from '../message-table.ts';
 import { Backlog } from './backlog.ts';
 import {
   encodedMessage,
-  encodeEnd,
-  encodeHeader,
+  SNAPSHOT_END,
+  SNAPSHOT_HEADER,
   SNAPSHOT_PURPOSES,
+  SNAPSHOT_RECORDS,
+  SNAPSHOT_RESULT,
   type SnapshotEnd,
+  type SnapshotHeader,
   type SnapshotPurpose,
-  writeRecords,
 } from './snapshot-format.ts';
 import { SnapshotStage } from './snapshot-stage.ts';
 import { Throttle } from './throttle.ts';
@@ -153,14 +155,14 @@ export class SnapshotSender {
     try {
       const { index, term, state } = replica.applier;
       const metadata = { index, term, confState: state.confState };
-      const header = encodeHeader({
+      const header: SnapshotHeader = {
         purpose,
         historyFloor: data.historyFloor,
         group: replica.group,
         message: encodedMessage({ ...message, snapshot: metadata }),
         state: encodePartitionState(state),
         answers: encode(CARRIED_ANSWERS, replica.window.answersUpTo(index)),
-      });
+      };
       const channel = await this.#options
         .transport()
         .openSnapshotConnection(message.to, isDurable ? PURPOSES.snapshot : PURPOSES.ephemeralSnapshot);
@@ -172,18 +174,12 @@ export class SnapshotSender {
       this.#channels.add(channel);
       const stream = new SnapshotStream(channel, this.#options.platform);
       try {
-        await stream.send(MESSAGE_KINDS.snapshotHeader, (writer) => {
-          writer.bytes(header);
-        });
+        await stream.send(SNAPSHOT_HEADER, header);
         const end = await sendRecords(stream, iterator, (bytes) => {
           if (backlog !== null) backlog.snapshotBytes += bytes;
           return this.#throttle.pass(bytes);
         });
-        if (!stream.isAnswered) {
-          await stream.send(MESSAGE_KINDS.snapshotEnd, (writer) => {
-            writer.bytes(encodeEnd(end));
-          });
-        }
+        if (!stream.isAnswered) await stream.send(SNAPSHOT_END, end);
         return await stream.result();
       } finally {
         stream.stop();
@@ -223,9 +219,7 @@ async function sendRecords(
     recordCount += records.length;
     chunkCount++;
     await mayLeave(records.reduce((sum, { key, sealed }) => sum + key.length + sealed.length, 0));
-    await stream.send(MESSAGE_KINDS.snapshotRecords, (writer) => {
-      writeRecords(writer, records);
-    });
+    await stream.send(SNAPSHOT_RECORDS, records);
   }
 }
 
@@ -245,7 +239,7 @@ class SnapshotStream {
         this.#keepAlive.heard();
       },
       message: (kind, payload) => {
-        if (kind === MESSAGE_KINDS.snapshotResult) this.#result = payload[0] === 1;
+        if (kind === SNAPSHOT_RESULT.kind) this.#result = decode(SNAPSHOT_RESULT.schema, payload);
         this.#wake?.();
       },
       closed: (error) => {
@@ -264,10 +258,8 @@ class SnapshotStream {
   }
 
   /** Resolves when the connection can take more, or the receiver has decided. */
-  async send(kind: number, write: (writer: ReturnType<Channel['begin']>) => void): Promise<void> {
-    write(this.#channel.begin(kind));
-    this.#channel.end();
-    this.#channel.flush();
+  async send<T>(spec: MessageSpec<T>, message: T): Promise<void> {
+    sendOver(this.#channel, spec, message);
     await this.#until(() => this.#channel.bufferedBytes < UNSENT_BYTES_MAX || this.isAnswered);
   }
 

@@ -17,13 +17,13 @@ import { ByteReader, ByteWriter, getU32, putU32 } from '../../base/bytes.ts';
 import { crc32 } from '../../base/checksum.ts';
 import { KahunaError } from '../../base/errors.ts';
 import type { GroupId } from '../../base/ids.ts';
+import { decode, encode } from '../../base/schema.ts';
 import type { RawRecord } from '../../storage/data/types.ts';
 import type { WholeFiles } from '../../storage/memory/memory-files.ts';
 import {
-  decodeEnd,
-  decodeHeader,
-  decodeRecords,
-  encodeEnd,
+  SNAPSHOT_END,
+  SNAPSHOT_HEADER,
+  SNAPSHOT_RECORDS,
   type SnapshotEnd,
   type SnapshotHeader,
 } from './snapshot-format.ts';
@@ -74,7 +74,7 @@ export class SnapshotStage {
   }
 
   async complete(header: Uint8Array, end: SnapshotEnd): Promise<void> {
-    const encodedEnd = encodeEnd(end);
+    const encodedEnd = encode(SNAPSHOT_END.schema, end);
     const writer = new ByteWriter(header.length + 64);
     writer.u32(encodedEnd.length);
     writer.bytes(encodedEnd);
@@ -90,14 +90,14 @@ export class SnapshotStage {
     const names = await this.#disk.list(this.#directory);
     if (!names.includes(WHOLE)) return undefined;
     const reader = new ByteReader(await this.readFile(WHOLE));
-    const end = decodeEnd(reader.bytes(reader.u32()));
-    const header = decodeHeader(reader.rest());
+    const end = decode(SNAPSHOT_END.schema, reader.bytes(reader.u32()));
+    const header = decode(SNAPSHOT_HEADER.schema, reader.rest());
     for (let chunk = 0; chunk < end.chunkCount; chunk++) {
       if (!names.includes(`part-${chunk}`)) throw this.#damaged(`part-${chunk}`, 'is missing');
       await this.readFile(`part-${chunk}`);
     }
     const read = async (chunk: number): Promise<readonly RawRecord[]> =>
-      decodeRecords(await this.readFile(`part-${chunk}`));
+      decode(SNAPSHOT_RECORDS.schema, await this.readFile(`part-${chunk}`));
     return { header, end, read };
   }
 

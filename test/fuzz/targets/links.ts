@@ -5,8 +5,7 @@
 import assert from 'node:assert/strict';
 import { silentLogger } from '../../../src/base/log.ts';
 import { encode } from '../../../src/base/schema.ts';
-import { MESSAGE_KINDS } from '../../../src/cluster/message-kinds.ts';
-import { encodeEnd, encodeHeader, SNAPSHOT_PURPOSES } from '../../../src/cluster/snapshots/snapshot-format.ts';
+import { SNAPSHOT_END, SNAPSHOT_HEADER, SNAPSHOT_PURPOSES } from '../../../src/cluster/snapshots/snapshot-format.ts';
 import { buildTopology } from '../../../src/cluster/topology.ts';
 import { CARRIED_ANSWERS } from '../../../src/partition/records/carried-answers.ts';
 import { emptyPartitionState, encodePartitionState } from '../../../src/partition/records/partition-state.ts';
@@ -24,6 +23,7 @@ import type { FuzzTarget } from '../target.ts';
 import { raftBytes, raftMessages, requestBytes } from './peers.ts';
 import { refusedOr } from './round-trip.ts';
 import { framed } from './streams.ts';
+import { ALL_MESSAGES, kindNamed } from '../../cluster/all-messages.ts';
 
 interface Part {
   readonly kind: number;
@@ -211,8 +211,8 @@ class Liar {
  * nodes that notice it stop. The target raft-message tests the decoding of these messages.
  */
 function isBeyondDefence({ kind, payload }: Part): boolean {
-  if (kind === MESSAGE_KINDS.serving) return payload.length >= SERVING_BYTES;
-  if (kind !== MESSAGE_KINDS.raft) return false;
+  if (kind === kindNamed('serving')) return payload.length >= SERVING_BYTES;
+  if (kind !== kindNamed('raft')) return false;
   const raft = refusedOr(() => decodeMessage(payload.subarray(4)));
   if (raft === null) return false;
   return (
@@ -226,7 +226,7 @@ function raftPart(index: number): Buffer {
   group.writeUInt32LE(1);
   const given = raftMessages()[index];
   return part(
-    MESSAGE_KINDS.raft,
+    kindNamed('raft'),
     Buffer.concat([group, given === undefined ? Buffer.alloc(0) : raftBytes({ ...given, from: LIAR })]),
   );
 }
@@ -235,7 +235,7 @@ function snapshotParts(): Buffer {
   const conf = { voters: [1, 2, 3], votersOutgoing: [], learners: [], learnersNext: [] };
   const raft = draftMessage(MESSAGE_TYPES.snapshot, LIAR, 1, 1);
   raft.snapshot = { index: 2, term: 1, confState: conf };
-  const header = encodeHeader({
+  const header = encode(SNAPSHOT_HEADER.schema, {
     purpose: SNAPSHOT_PURPOSES.catchUp,
     group: 1,
     historyFloor: 0,
@@ -245,9 +245,9 @@ function snapshotParts(): Buffer {
   });
   return Buffer.concat([
     part(TO_SNAPSHOT, Buffer.alloc(0)),
-    part(MESSAGE_KINDS.snapshotHeader, header),
-    part(MESSAGE_KINDS.snapshotRecords, Buffer.from([1, 0, 0, 0, 3, 0, 0, 0, 5, 0, 0, 0, 1, 2, 3, 1, 2, 3, 4, 5])),
-    part(MESSAGE_KINDS.snapshotEnd, encodeEnd({ recordCount: 1, chunkCount: 1 })),
+    part(kindNamed('snapshotHeader'), header),
+    part(kindNamed('snapshotRecords'), Buffer.from([1, 0, 0, 0, 3, 0, 0, 0, 5, 0, 0, 0, 1, 2, 3, 1, 2, 3, 4, 5])),
+    part(kindNamed('snapshotEnd'), encode(SNAPSHOT_END.schema, { recordCount: 1, chunkCount: 1 })),
   ]);
 }
 
@@ -258,10 +258,10 @@ const member: FuzzTarget = {
   // A run takes long, so each seed has several messages.
   seeds: () => [
     Buffer.concat([
-      part(MESSAGE_KINDS.request, requestBytes({ argvs: [['GET', 'k']], term: 2 })),
-      part(MESSAGE_KINDS.request, requestBytes({ argvs: [['EVALSHA', 'f'.repeat(40), '0']], term: 2 })),
+      part(kindNamed('request'), requestBytes({ argvs: [['GET', 'k']], term: 2 })),
+      part(kindNamed('request'), requestBytes({ argvs: [['EVALSHA', 'f'.repeat(40), '0']], term: 2 })),
       part(
-        MESSAGE_KINDS.request,
+        kindNamed('request'),
         requestBytes({
           argvs: [
             ['GET', 'a'],
@@ -273,20 +273,20 @@ const member: FuzzTarget = {
       ),
     ]),
     Buffer.concat([
-      part(MESSAGE_KINDS.answer, Buffer.alloc(33)),
-      part(MESSAGE_KINDS.cancel, Buffer.alloc(8)),
-      part(MESSAGE_KINDS.serving, Buffer.from([1, 0, 0, 0, 9, 0, 0, 0, 0, 0, 0, 0])),
-      part(MESSAGE_KINDS.waitQuery, Buffer.alloc(24)),
-      part(MESSAGE_KINDS.waitAnswer, Buffer.alloc(8)),
-      part(MESSAGE_KINDS.address, Buffer.from([1, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0x68])),
-      part(MESSAGE_KINDS.appliedQuery, Buffer.alloc(16)),
-      part(MESSAGE_KINDS.appliedAnswer, Buffer.alloc(4)),
+      part(kindNamed('answer'), Buffer.alloc(33)),
+      part(kindNamed('cancel'), Buffer.alloc(8)),
+      part(kindNamed('serving'), Buffer.from([1, 0, 0, 0, 9, 0, 0, 0, 0, 0, 0, 0])),
+      part(kindNamed('waitQuery'), Buffer.alloc(24)),
+      part(kindNamed('waitAnswer'), Buffer.alloc(8)),
+      part(kindNamed('address'), Buffer.from([1, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0x68])),
+      part(kindNamed('appliedQuery'), Buffer.alloc(16)),
+      part(kindNamed('appliedAnswer'), Buffer.alloc(4)),
     ]),
     Buffer.concat(raftMessages().map((_, i) => raftPart(i))),
     snapshotParts(),
     part(RAW, Buffer.from('no frame')),
   ],
-  words: Object.values(MESSAGE_KINDS).map((kind) => part(kind, Buffer.alloc(0))),
+  words: ALL_MESSAGES.map(({ kind }) => part(kind, Buffer.alloc(0))),
   bytesMax: 1_024,
   msMax: 20_000,
   memoryBytesMax: 512 * 1024 * 1024,
@@ -340,7 +340,7 @@ async function speak(liar: Liar, parts: readonly Part[]): Promise<void> {
 /** Requests that write may change data, so only those that read are sent here. */
 function mayWrite({ kind, payload }: Part): boolean {
   return (
-    kind === MESSAGE_KINDS.request &&
+    kind === kindNamed('request') &&
     /SET|INCR|DEL|FLUSH|APPEND|EXPIRE|PERSIST|COPY|RENAME|LOCK|SEQ|BITOP|BITFIELD|MOVE|LOAD|UNLINK|RESTORE|EVAL/i.test(
       payload.toString('latin1'),
     ) &&

@@ -1,50 +1,10 @@
 /**
- * Payloads from other nodes: Raft's messages, requests and answers, snapshots, the handshake's parts.
+ * Payloads from other nodes: Raft's messages, requests and answers, all other messages, the handshake's parts.
  */
 import { ByteWriter } from '../../../src/base/bytes.ts';
 import { decode, encode } from '../../../src/base/schema.ts';
-import {
-  readQuiesced,
-  readAwake,
-  readCoalescedHeartbeat,
-  writeQuiesced,
-  writeAwake,
-  writeCoalescedHeartbeat,
-} from '../../../src/cluster/members/quiescence-codec.ts';
 import { KahunaError } from '../../../src/base/errors.ts';
-import {
-  readNumbered,
-  readQuery,
-  readTaken,
-  writeNumbered,
-  writeQuery,
-  writeTaken,
-} from '../../../src/cluster/pubsub/pubsub-codec.ts';
-import {
-  readReadAnswers,
-  readReads,
-  REPEAT,
-  writeReadAnswers,
-  writeReads,
-} from '../../../src/cluster/requests/group-reads-codec.ts';
 import { readAnswer, readRequest, writeAnswer, writeRequest } from '../../../src/cluster/requests/request-codec.ts';
-import {
-  readFinding,
-  readScrubRequest,
-  readVerdict,
-  writeFinding,
-  writeScrubRequest,
-  writeVerdict,
-} from '../../../src/cluster/scrub/scrub-codec.ts';
-import {
-  decodeEnd,
-  decodeHeader,
-  decodeRecords,
-  encodeEnd,
-  encodeHeader,
-  SNAPSHOT_PURPOSES,
-  writeRecords,
-} from '../../../src/cluster/snapshots/snapshot-format.ts';
 import type { DataCommand } from '../../../src/commands/framework/spec.ts';
 import { dataCommands } from '../../../src/commands/index.ts';
 import { Job } from '../../../src/partition/evaluate/job.ts';
@@ -59,7 +19,7 @@ import { decodeMessage, encodeMessage } from '../../../src/raft/codec.ts';
 import { decodeConfChange, decodeConfState, encodeConfChange, encodeConfState } from '../../../src/raft/conf-codec.ts';
 import { draftMessage, type MessageDraft } from '../../../src/raft/messages.ts';
 import { ENTRY_TYPES, MESSAGE_TYPES, type Message } from '../../../src/raft/types.ts';
-import { EncodedReply, ErrorReply } from '../../../src/resp/reply.ts';
+import { EncodedReply } from '../../../src/resp/reply.ts';
 import {
   decodeChallenge,
   decodeHello,
@@ -67,6 +27,7 @@ import {
   encodeHello,
   PURPOSES,
 } from '../../../src/transport/handshake.ts';
+import { messageTargets } from './messages.ts';
 import { codecTarget } from './round-trip.ts';
 
 const CONF = { voters: [1, 2, 3], votersOutgoing: [1, 2], learners: [4], learnersNext: [] };
@@ -171,28 +132,6 @@ function answerBytes(answer: Parameters<typeof writeAnswer>[1]): Uint8Array {
   return writer.finishCopy();
 }
 
-function recordsBytes(records: Parameters<typeof writeRecords>[1]): Uint8Array {
-  const writer = new ByteWriter(64);
-  writeRecords(writer, records);
-  return writer.finishCopy();
-}
-
-/** The bytes that one call writes. */
-function written(write: (writer: ByteWriter) => void): Uint8Array {
-  const writer = new ByteWriter(64);
-  write(writer);
-  return writer.finishCopy();
-}
-
-const scrubbed = { group: 1, comparison: 2, term: 3, index: 70, start: Buffer.from([0, 1]), end: Buffer.from([0, 9]) };
-const scrubHash = {
-  hash: '0123456789abcdef'.repeat(2),
-  count: 6,
-  stateFormat: 3,
-  stateChecksum: 8,
-  end: Buffer.from([0, 7]),
-};
-
 const hello = {
   clusterId: 'c0ffee',
   node: 2,
@@ -202,6 +141,7 @@ const hello = {
 };
 
 export const peerTargets = [
+  ...messageTargets,
   codecTarget({
     name: 'raft-message',
     about: 'messages between members of a group: refused, or the same bytes again',
@@ -250,59 +190,6 @@ export const peerTargets = [
     again: (input) => answerBytes(readAnswer(input)),
   }),
   codecTarget({
-    name: 'reads',
-    about: 'reads of several partitions that another node asks for',
-    seeds: () =>
-      [1, 2].map((count) => {
-        const parts = [1, 2]
-          .map((group) => ({ group, term: 3, isSupported: group === 1, payload: Buffer.from('keys') }))
-          .slice(0, count);
-        const led = parts.slice(1).map(({ group, term }) => ({ group: group + 1, term }));
-        return written((writer) => writeReads(writer, { counter: 9, remainingMs: 5_000, name: '%TXGET', led, parts }));
-      }),
-    again: (input) => written((writer) => writeReads(writer, readReads(input))),
-  }),
-  codecTarget({
-    name: 'read-answers',
-    about: 'answers to reads of several partitions',
-    seeds: () =>
-      [[Buffer.from('objects'), REPEAT], [1, new ErrorReply('TRYAGAIN later')], []].map((replies) =>
-        written((writer) => writeReadAnswers(writer, { counter: 9, isSupported: replies.length > 0, replies })),
-      ),
-    words: [':1\r\n', '-ERR x\r\n'],
-    again: (input) => {
-      const answers = readReadAnswers(input);
-      // A reply that is not bytes may have been encoded in more than one way.
-      const isCanonical = answers.replies.every((reply) => reply === REPEAT || reply instanceof Uint8Array);
-      return isCanonical ? written((writer) => writeReadAnswers(writer, answers)) : null;
-    },
-  }),
-  codecTarget({
-    name: 'publication',
-    about: 'messages that were published at another node',
-    seeds: () =>
-      [true, false].map((isSharded) => {
-        const publication = { channel: Buffer.from('news'), payload: Buffer.from('hello'), isSharded };
-        return written((writer) => writeNumbered(writer, { number: isSharded ? 0 : 9, publication }));
-      }),
-    again: (input) => written((writer) => writeNumbered(writer, readNumbered(input))),
-  }),
-  codecTarget({
-    name: 'publication-taken',
-    about: 'how many have received a message',
-    seeds: () => [written((writer) => writeTaken(writer, { number: 9, receivers: 3, bytes: 140 }))],
-    again: (input) => written((writer) => writeTaken(writer, readTaken(input))),
-  }),
-  codecTarget({
-    name: 'subscription-query',
-    about: 'another node asks who has subscribed',
-    seeds: () =>
-      [['news', ''], null].map((names) =>
-        written((writer) => writeQuery(writer, { number: 9, of: 'patterns', names })),
-      ),
-    again: (input) => written((writer) => writeQuery(writer, readQuery(input))),
-  }),
-  codecTarget({
     name: 'published-with-answer',
     about: 'an answer that carries messages',
     seeds: () =>
@@ -319,78 +206,6 @@ export const peerTargets = [
       const { publications, reply } = splitPublications(answer);
       return withPublications(publications, reply.bytes).bytes;
     },
-  }),
-  codecTarget({
-    name: 'scrub-request',
-    about: 'a leader asks what a range holds',
-    seeds: () => [written((writer) => writeScrubRequest(writer, { ...scrubbed, bytesMax: 1024 }))],
-    again: (input) => written((writer) => writeScrubRequest(writer, readScrubRequest(input))),
-  }),
-  codecTarget({
-    name: 'scrub-finding',
-    about: 'what a replica found in a range',
-    seeds: () =>
-      ([scrubHash, 'missed', 'damaged'] as const).map((found) =>
-        written((writer) => writeFinding(writer, { ...scrubbed, found })),
-      ),
-    again: (input) => written((writer) => writeFinding(writer, readFinding(input))),
-  }),
-  codecTarget({
-    name: 'scrub-verdict',
-    about: 'a leader says that a replica differs from most',
-    seeds: () => [written((writer) => writeVerdict(writer, scrubbed))],
-    again: (input) => written((writer) => writeVerdict(writer, readVerdict(input))),
-  }),
-  codecTarget({
-    name: 'quiesced',
-    about: 'a leader says that its group is quiesced',
-    seeds: () => [
-      written((writer) => writeQuiesced(writer, { group: 2, term: 3, index: 9, timeMs: 15, monotonicMs: 7 })),
-    ],
-    again: (input) => written((writer) => writeQuiesced(writer, readQuiesced(input))),
-  }),
-  codecTarget({
-    name: 'awake',
-    about: 'groups that are no longer quiesced',
-    seeds: () => [written((writer) => writeAwake(writer, [2, 5]))],
-    again: (input) => written((writer) => writeAwake(writer, readAwake(input))),
-  }),
-  codecTarget({
-    name: 'coalescedHeartbeat',
-    about: 'the coalesced heartbeat of a node, for its quiesced groups',
-    seeds: () => [
-      written((writer) =>
-        writeCoalescedHeartbeat(writer, { wallMs: 16, monotonicMs: 8, times: [{ group: 2, timeMs: 15 }] }),
-      ),
-    ],
-    again: (input) => written((writer) => writeCoalescedHeartbeat(writer, readCoalescedHeartbeat(input))),
-  }),
-  codecTarget({
-    name: 'snapshot-header',
-    about: 'what a snapshot begins with',
-    seeds: () => [
-      encodeHeader({
-        purpose: SNAPSHOT_PURPOSES.catchUp,
-        historyFloor: 5,
-        group: 1,
-        message: raftBytes(raftMessages().at(-1) ?? message(MESSAGE_TYPES.heartbeat)),
-        state: encodePartitionState(emptyPartitionState(CONF)),
-        answers: encode(CARRIED_ANSWERS, []),
-      }),
-    ],
-    again: (input) => encodeHeader(decodeHeader(input)),
-  }),
-  codecTarget({
-    name: 'snapshot-records',
-    about: 'the records of a snapshot, as a list',
-    seeds: () => [recordsBytes([]), recordsBytes([{ key: Buffer.from('key'), sealed: Buffer.from('sealed') }])],
-    again: (input) => recordsBytes(decodeRecords(input)),
-  }),
-  codecTarget({
-    name: 'snapshot-end',
-    about: 'what a snapshot ends with',
-    seeds: () => [encodeEnd({ recordCount: 3, chunkCount: 1 })],
-    again: (input) => encodeEnd(decodeEnd(input)),
   }),
   codecTarget({
     name: 'carried-answers',

@@ -1,8 +1,8 @@
 /** Bugs on the way of published messages. */
 import { MessageBus } from '../../../src/cluster/pubsub/message-bus.ts';
-import { readNumbered } from '../../../src/cluster/pubsub/pubsub-codec.ts';
 import { EventDemand } from '../../../src/partition/evaluate/event-demand.ts';
 import { InteractiveTransaction } from '../../../src/txn/interactive.ts';
+import { decodeAs } from '../../cluster/all-messages.ts';
 import { aimed, type PlantedBug } from './bug.ts';
 import { method } from './patch.ts';
 
@@ -31,7 +31,7 @@ export const PUBSUB_BUGS: readonly PlantedBug[] = [
     plant: () =>
       method(MessageBus.prototype, 'received', (received) => {
         return function (this: MessageBus, from, payload, isOwned) {
-          if (readNumbered(payload).number !== 0) received.call(this, from, payload, isOwned);
+          if (decodeAs<{ id: number }>('publication', payload).id !== 0) received.call(this, from, payload, isOwned);
         };
       }),
     options: aimed(talking),

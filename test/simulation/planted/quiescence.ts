@@ -10,7 +10,7 @@ export const SLEEP_BUGS: readonly PlantedBug[] = [
       method(Quiescer.prototype, 'tick', (tick) => {
         return function (this: Quiescer) {
           // A coalesced heartbeat without clocks and groups.
-          for (const node of [1, 2, 3]) this.coalescedHeartbeatTold(node, new Uint8Array(20));
+          for (const node of [1, 2, 3]) this.coalescedHeartbeatTold(node, { wallMs: 0, monotonicMs: 0, times: [] });
           tick.call(this);
         };
       }),

@@ -3,14 +3,11 @@
  */
 import { strict as assert } from 'node:assert';
 import { ByteWriter } from '../../src/base/bytes.ts';
-import { type Listeners, PeerMessages } from '../../src/cluster/members/peer-messages.ts';
-import { Peers } from '../../src/cluster/members/peers.ts';
-import { MESSAGE_KINDS } from '../../src/cluster/message-kinds.ts';
-import type { Replica } from '../../src/partition/replica/replica.ts';
+import { RAFT, RaftMessages } from '../../src/cluster/members/raft-messages.ts';
+import { Serving } from '../../src/cluster/members/serving.ts';
 import { encodeMessage } from '../../src/raft/codec.ts';
 import { draftMessage } from '../../src/raft/messages.ts';
 import { MESSAGE_TYPES, type Message } from '../../src/raft/types.ts';
-import { VirtualTime } from '../doubles/virtual-time.ts';
 import { LinkDouble } from './link-double.ts';
 
 const GROUP = 1;
@@ -18,7 +15,8 @@ const GROUP = 1;
 describe('a Raft message from another node', () => {
   const stepped: Message[] = [];
   const engine = { step: (_: number, message: Message) => stepped.push(message) };
-  const messages = new PeerMessages({ engine } as unknown as Listeners);
+  const { messenger } = new LinkDouble();
+  new RaftMessages({ messenger, engine } as never);
 
   function receive(from: number, message: Message): void {
     const raft = new ByteWriter();
@@ -26,7 +24,7 @@ describe('a Raft message from another node', () => {
     const writer = new ByteWriter(256);
     writer.u32(GROUP);
     writer.bytes(raft.finishCopy());
-    messages.received(from, MESSAGE_KINDS.raft, Buffer.from(writer.finishCopy()));
+    messenger.received(from, RAFT.kind, Buffer.from(writer.finishCopy()));
   }
 
   it('goes to its replica', () => {
@@ -56,21 +54,14 @@ describe('a Raft message from another node', () => {
 describe('a node that serves', () => {
   it('announces that, but not in the term of its successor', () => {
     const link = new LinkDouble();
-    const time = new VirtualTime();
-    const peers = new Peers({
-      platform: { clock: time, timers: time },
-      transport: link.transport,
-      node: 1,
-      nodes: [],
-      bootEpoch: 1,
-      supports: () => false,
-    });
     const replica = { group: GROUP, term: 7, isServing: true, core: { role: 'leader' } };
-    peers.sendServing(2, replica as unknown as Replica);
+    const replicas = new Map([[GROUP, replica]]);
+    new Serving({ messenger: link.messenger, members: { tell: () => undefined }, replicas } as never);
+    link.messenger.linkUp(2);
     assert.equal(link.taken().length, 1);
     // The replica notices the end of its leadership at the end of the tick.
     Object.assign(replica, { term: 8, core: { role: 'follower' } });
-    peers.sendServing(2, replica as unknown as Replica);
+    link.messenger.linkUp(2);
     assert.deepEqual(link.taken(), []);
   });
 });
