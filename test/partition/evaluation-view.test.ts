@@ -299,7 +299,7 @@ describe('evaluation view', () => {
     bench.view.commit();
     await bench.close();
     bench.evict();
-    bench.begin().flush(0);
+    bench.begin().databases.flush(0);
     bench.view.commit();
     assert.notEqual(bench.begin().version(0, 'k'), before);
   });
@@ -314,9 +314,9 @@ describe('evaluation view', () => {
     bench.view.commit();
     const view = bench.begin();
     assert.equal(view.peek(0, 'b'), undefined);
-    assert.equal(view.observedIndex, 0);
+    assert.equal(view.reads.observedIndex, 0);
     assert.equal(view.peek(0, 'a'), undefined);
-    assert.equal(view.observedIndex, 2);
+    assert.equal(view.reads.observedIndex, 2);
   });
 
   it('gives each evaluation that changes something a timestamp above all before', async () => {

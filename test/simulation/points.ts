@@ -15,7 +15,7 @@ import { ScrubParticipant } from '../../src/cluster/scrub/scrub-participant.ts';
 import { SnapshotStage } from '../../src/cluster/snapshots/snapshot-stage.ts';
 import { SnapshotInstaller } from '../../src/cluster/snapshots/snapshot-installer.ts';
 import { SnapshotSender } from '../../src/cluster/snapshots/snapshot-sender.ts';
-import { EvaluationView } from '../../src/partition/evaluate/evaluation-view.ts';
+import { PartitionKeyspace } from '../../src/partition/evaluate/partition-keyspace.ts';
 import { LocalParticipants } from '../../src/partition/evaluate/local-participants.ts';
 import { LeaderState } from '../../src/partition/leader/leader-state.ts';
 import { Applier } from '../../src/partition/replica/applier.ts';
@@ -94,7 +94,7 @@ const POINTS = {
   'a replica gets a copy': before(DataReplacement.prototype, 'rebuildFrom'),
   'a quarantine ends': before(Quarantine.prototype, 'end'),
   'a request of another node arrives': before(Forwarder.prototype, 'received'),
-  'a database is flushed': before(EvaluationView.prototype, 'flush'),
+  'a database is flushed': before(PartitionKeyspace.prototype, 'flush'),
   'a script is remembered': before(ReplicatedScripts.prototype, 'load'),
   'keys are locked': after(TwoPhaseClient.prototype, 'lockAtOnce'),
   'keys are let go': before(TwoPhaseClient.prototype, 'release'),

@@ -107,6 +107,7 @@ const scan = defineCommand({
     optional(after('COUNT', integer('count'))),
     optional(after('TYPE', text('type'))),
   ],
+  countsLookups: false,
   allKeys: { kind: 'paged', cursorAt: 1, isPerMaster: true },
   run: (view, args): Reply => {
     const { type, ...options } = readScanOptions(args, true);
@@ -124,6 +125,7 @@ const keys = defineCommand({
   flags: ['readonly'],
   categories: ['dangerous'],
   args: [pattern()],
+  countsLookups: false,
   allKeys: {
     kind: 'joined',
     join: (replies) => replies.flatMap((reply) => (Array.isArray(reply) ? (reply as readonly Reply[]) : [])),
@@ -148,6 +150,7 @@ const randomkey = defineCommand({
   complexity: 'O(1)',
   flags: ['readonly'],
   args: [],
+  countsLookups: false,
   allKeys: {
     kind: 'joined',
     // Partitions have about the same number of keys, so each has the same chance.

@@ -45,9 +45,9 @@ export const pageAtSpec = spec('%PASTPAGE', 'readonly', PAGE_AT, (view, { at, na
  */
 export const closeSpec = spec('%CLOSE', 'readonly', timestamp, (view, at) => {
   // Without history, several changes of a collection may be merged into one version.
-  if (!pastOf(view).isKept && view.holds.floor === 0) throw new ReplyError(NO_HISTORY);
+  if (!pastOf(view).isKept && view.changes.holds.floor === 0) throw new ReplyError(NO_HISTORY);
   view.clock.promise(at);
-  view.observeEvaluated();
+  view.reads.observeEvaluated();
   return Math.min(view.clock.logged, view.participants.locks.preparedFloor);
 });
 
@@ -60,7 +60,7 @@ export const changesSpec = spec('%CHANGES', 'readonly', CHANGES_SINCE, (view, { 
   // This time range is closed: no transaction that is prepared here commits in it. So the search and those transactions
   // do not wait for each other.
   view.clock.promise(since.upTo);
-  view.observeEvaluated();
+  view.reads.observeEvaluated();
   return encode(CHANGES_PAGE, pastOf(view).changes({ ...since, namespace }));
 });
 

@@ -3,17 +3,14 @@
  * `EvaluationView` is its entry point: an evaluation reads and changes keys through it, including uncommitted state.
  * Only leader/ evaluates; txn/ uses some of the exceptions and codecs.
  *
- * The view decides what an evaluation sees, and when it must wait. key-changes.ts makes and undoes its changes,
- * local-participants.ts handles the locks of transactions, and commit-clock.ts assigns timestamps. An evaluation that
- * throws is undone completely.
+ * The view shows commands the live keys: it deletes those that have expired when they are looked up. key-reads.ts finds
+ * keys, key-changes.ts makes and undoes changes, local-participants.ts handles the locks of transactions, and
+ * commit-clock.ts assigns timestamps. An evaluation that throws is undone completely.
  *
- * Hot path (bench: compat/bench, GET and SET). A read is one hash look-up.
- *
- * Invariant: `observedIndex` is the greatest log index whose change the evaluation has seen, absent keys included. Its
- * answer may leave once that index has committed.
+ * Hot path (bench: compat/bench, GET and SET).
  */
 import { mustExist } from '../../base/assert.ts';
-import { type LogIndex, SLOT_COUNT, type Timestamp } from '../../base/ids.ts';
+import type { LogIndex, Timestamp } from '../../base/ids.ts';
 import { isPauseDue } from '../../base/pause.ts';
 import type { Random } from '../../base/platform.ts';
 import type { Args } from '../../commands/framework/args.ts';
@@ -26,8 +23,6 @@ import type {
   Runnable,
   RunningScript,
   Savepoint,
-  ScanPage,
-  ScanRequest,
   View,
   WantedElements,
 } from '../../commands/framework/view.ts';
@@ -38,21 +33,21 @@ import { fieldExpiryOf, hasFieldExpired } from '../../values/collections/field-t
 import { fitted, type LargeCollection } from '../../values/collections/large.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
 import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Namespace, type Value } from '../../values/value.ts';
-import { earlierNamespaces } from '../records/databases.ts';
 import type { KeyName } from '../records/key-locks.ts';
-import { type HoldState, NO_HOLDS, type PartitionState } from '../records/partition-state.ts';
-import { hasAllSlots } from '../records/splits.ts';
-import type { Batch } from './batch.ts';
+import type { PartitionState } from '../records/partition-state.ts';
 import { CommitClock } from './commit-clock.ts';
 import type { EvaluationContext } from './evaluation-context.ts';
-import { WrongPartition, Suspend, RequestAborted, untilChanged } from './evaluation-interrupts.ts';
+import { RequestAborted, untilChanged } from './evaluation-interrupts.ts';
 import { KeyChanges } from './key-changes.ts';
+import { KeyReads } from './key-reads.ts';
 import { Outbox } from './outbox.ts';
+import { PartitionKeyspace } from './partition-keyspace.ts';
 import type { PreparedChanges } from './prepared-changes.ts';
 import { isPresent, type MemoryBudget, type ResidentKey, ResidentTable } from './resident.ts';
 import { Namespaces } from './namespaces.ts';
 import { StoredElements } from './stored-elements.ts';
-import { type NewestKey, StoredKeys } from './stored-keys.ts';
+import { StoredKeys } from './stored-keys.ts';
+import type { UndoMark } from './undo-log.ts';
 import { LocalParticipants } from './local-participants.ts';
 
 export interface ExpiredKey extends KeyName {
@@ -80,7 +75,6 @@ export class EvaluationView implements View {
   /** Counted look-ups of this evaluation that found a key, and that did not. */
   hits = 0;
   misses = 0;
-  observedIndex: LogIndex = 0;
   /** Keys that this evaluation has found expired, or in which it has found expired elements. */
   expired: ExpiredKey[] = [];
   /** The answer carries these messages (records/publications.ts). */
@@ -98,17 +92,15 @@ export class EvaluationView implements View {
   readonly stored: StoredKeys;
   readonly #elements: StoredElements;
   readonly participants: LocalParticipants;
-  readonly keyspace = this;
-  readonly databases = this;
+  readonly reads: KeyReads;
+  readonly keyspace: PartitionKeyspace;
+  readonly databases: PartitionKeyspace;
   readonly #context: EvaluationContext;
-  readonly #batch: Batch;
-  #holds: HoldState = NO_HOLDS;
   /** Monotonic ms at which this slice first checked whether to pause; -1 = none yet. */
   #sliceSinceMs = -1;
 
   constructor(context: EvaluationContext, budget: MemoryBudget) {
     this.#context = context;
-    this.#batch = context.batch;
     this.random = context.host.random;
     this.ephemeral = context.host.ephemeral;
     this.disks = context.host.disks;
@@ -122,6 +114,16 @@ export class EvaluationView implements View {
     this.stored = new StoredKeys(context, { residents, namespaces, clock });
     this.#elements = new StoredElements(context, residents);
     this.participants = new LocalParticipants(context, residents, clock);
+    this.reads = new KeyReads(context, { residents, namespaces, clock }, this.stored, this.participants);
+    const { reads, changes, participants } = this;
+    this.keyspace = new PartitionKeyspace(context, {
+      namespaces,
+      reads,
+      changes,
+      participants,
+      nowMs: () => this.nowMs,
+    });
+    this.databases = this.keyspace;
   }
 
   /** Drops all uncommitted state and starts from the applied state. */
@@ -130,7 +132,7 @@ export class EvaluationView implements View {
     this.namespaces.reset(state);
     this.clock.reset(state.lastTimestamp);
     this.residents.forgetUpTo(this.clock.last);
-    this.#holds = state.holds;
+    this.changes.holds = state.holds;
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -140,7 +142,7 @@ export class EvaluationView implements View {
     this.clock.begin(nowMs);
     this.nowMs = nowMs;
     this.changes.begin();
-    this.stored.begin();
+    this.reads.begin();
     this.participants.own = null;
     this.protocol = protocol;
     this.waits = 0;
@@ -156,8 +158,6 @@ export class EvaluationView implements View {
     this.isUnconfirmed = false;
     this.hits = 0;
     this.misses = 0;
-    // The last swap determines which namespace a database number names, so the answer depends on it.
-    this.observedIndex = this.namespaces.swapIndex;
     if (this.expired.length !== 0) this.expired = [];
     this.outbox.clear();
   }
@@ -187,7 +187,7 @@ export class EvaluationView implements View {
   /** Undoes all changes of the evaluation. */
   undoAll(): void {
     this.changes.undoAll();
-    this.#forgetUndone();
+    this.reads.forgetUndone();
   }
 
   /** LevelDB holds everything up to `index`. */
@@ -195,7 +195,7 @@ export class EvaluationView implements View {
     for (const name of this.residents.tombstones.applied(index)) this.participants.recordGone(name);
   }
 
-  savepoint(): Savepoint {
+  savepoint(): UndoMark {
     const mark = this.changes.savepoint();
     mark.publicationCount = this.outbox.count;
     return mark;
@@ -203,7 +203,7 @@ export class EvaluationView implements View {
 
   rollback(savepoint: Savepoint): void {
     this.outbox.truncate(this.changes.rollback(savepoint).publicationCount);
-    this.#forgetUndone();
+    this.reads.forgetUndone();
   }
 
   publish(publication: Publication): void {
@@ -219,11 +219,6 @@ export class EvaluationView implements View {
     // Locks and sequences are not Redis keys.
     if ((this.eventClasses & eventClass) === 0 || namespace >= DATABASE_COUNT) return;
     this.outbox.addEvent({ eventClass, name, database: this.databaseOf(namespace), key });
-  }
-
-  /** The evaluation may have observed its own changes, which will not be in any entry. */
-  #forgetUndone(): void {
-    this.observedIndex = Math.min(this.observedIndex, this.evaluatedIndex);
   }
 
   abort(reply: ErrorReply): never {
@@ -298,47 +293,8 @@ export class EvaluationView implements View {
 
   version(namespace: Namespace, key: string): Timestamp {
     const resident = this.#live(namespace, key);
-    if (resident?.value !== undefined) return this.changedAt(resident);
-    return Math.max(this.absentSince(namespace, key), this.settledTimestamp);
-  }
-
-  /** When the key changed last, or when its database got its present number, whichever is later. */
-  changedAt({ namespace, version }: { readonly namespace: Namespace; readonly version: Timestamp }): Timestamp {
-    return Math.max(version, this.namespaces.namedAt(namespace));
-  }
-
-  /**
-   * A timestamp at or after which the absent key has not existed in the database of this number. As in Redis, a swap
-   * changes nothing for a key that neither database has, so the namespaces that had the number before are checked too.
-   */
-  absentSince(namespace: Namespace, key: string): Timestamp {
-    let since = this.#tombstoneOf(namespace, key);
-    if (since >= this.namespaces.namedAt(namespace)) return since;
-    const { databases } = this.namespaces;
-    for (const { namespace: earlier, until } of earlierNamespaces(databases, namespace)) {
-      if (since >= until) return since;
-      const isThere = this.#resident(earlier, key)?.value !== undefined;
-      const went = this.#tombstoneOf(earlier, key);
-      // Events in that namespace after the swap hide the earlier ones.
-      if (isThere || went > until) return until;
-      since = Math.max(since, went);
-    }
-    return Math.max(since, databases.earlierSwap);
-  }
-
-  /**
-   * The time at which an absent key was deleted: from its tombstone, or if that is forgotten, the latest time possible.
-   */
-  #tombstoneOf(namespace: Namespace, key: string): Timestamp {
-    return this.residents.get(namespace, key)?.version ?? this.residents.forgottenVersion;
-  }
-
-  /**
-   * Everything that this leader or a later one evaluates from now on has a version above this one, except prepared
-   * participants.
-   */
-  get settledTimestamp(): Timestamp {
-    return this.#context.host.appliedState.lastTimestamp;
+    if (resident?.value !== undefined) return this.reads.changedAt(resident);
+    return Math.max(this.reads.absentSince(namespace, key), this.reads.settledTimestamp);
   }
 
   /**
@@ -346,20 +302,15 @@ export class EvaluationView implements View {
    * caller may be that transaction, which must not wait for itself.
    */
   isUnchanged(namespace: Namespace, key: string, version: Timestamp): boolean {
-    const resident = this.#resident(namespace, key);
-    if (resident?.value === undefined) return this.absentSince(namespace, key) <= version;
+    const resident = this.reads.resident(namespace, key);
+    if (resident?.value === undefined) return this.reads.absentSince(namespace, key) <= version;
     const isOver = resident.expiresAtMs !== 0 && resident.expiresAtMs <= this.nowMs;
-    return !isOver && this.changedAt(resident) === version;
-  }
-
-  /** Brings the key into memory, if it exists. */
-  load(namespace: Namespace, key: string): void {
-    this.#resident(namespace, key);
+    return !isOver && this.reads.changedAt(resident) === version;
   }
 
   /** The resident key if it exists and has not expired; otherwise undefined, or its tombstone. */
   #live(namespace: Namespace, key: string): ResidentKey | undefined {
-    const resident = this.#resident(namespace, key);
+    const resident = this.reads.resident(namespace, key);
     if (resident === undefined || resident.value === undefined) return resident;
     const { expiresAtMs, value } = resident;
     if (expiresAtMs !== 0 && expiresAtMs <= this.nowMs) return this.#expire(resident);
@@ -370,7 +321,7 @@ export class EvaluationView implements View {
     this.expired.push({ namespace, key, isGone: false });
     this.changes.dropEnded(resident, value, this.nowMs);
     this.notify('hexpired', namespace, key);
-    this.#observe(resident.changedIndex);
+    this.reads.observe(resident.changedIndex);
     // A large collection that is not fully loaded may only now prove to be empty.
     return value.count === 0 ? this.#expire(resident, true) : resident;
   }
@@ -385,76 +336,12 @@ export class EvaluationView implements View {
     this.notify(isByFields ? 'del' : 'expired', namespace, key);
   }
 
-  /** The resident key if the partition has the key, expired or not. Loads it if necessary. */
-  #resident(namespace: Namespace, key: string): ResidentKey | undefined {
-    const resident = this.residents.get(namespace, key);
-    if (resident === undefined) {
-      this.participants.passToRead(namespace, key);
-      if (this.stored.isKnownAbsent(namespace, key)) return undefined;
-      this.#observe(this.namespaces.flushIndex(namespace));
-      return this.stored.load(namespace, key);
-    }
-    if (resident.lock !== null) this.participants.pass(resident.lock, false);
-    this.#observe(resident.changedIndex);
-    return resident;
-  }
-
-  #observe(index: LogIndex): void {
-    if (index > this.observedIndex) this.observedIndex = index;
-  }
-
-  // -------------------------------------------------------------------------------------------------------------
-  // Reading all keys
-
-  keyCount(namespace: Namespace): number {
-    this.#observeAll();
-    return this.namespaces.keyCount(namespace);
-  }
-
-  expiring(database: Namespace): { readonly count: number; readonly averageTtlMs: number } {
-    this.#observeAll();
-    const count = this.namespaces.expiringCount(database);
-    return { count, averageTtlMs: count === 0 ? 0 : this.#context.expiries.averageTtlMs(database, this.nowMs) };
-  }
-
-  beforeAllKeys(): void {
-    const { first, last } = this.#context.host.slots;
-    if (first !== 0 || last !== SLOT_COUNT - 1) throw new WrongPartition();
-  }
-
-  scan(request: ScanRequest): ScanPage {
-    // Correcting the page looks up keys as well; these look-ups are not the command's.
-    const { countsLookups } = this;
-    this.countsLookups = false;
-    const page = this.#context.scans.next(request, this.nowMs);
-    this.countsLookups = countsLookups;
-    if (page === undefined) throw new Suspend({ kind: 'range', request });
-    this.#observeAll();
-    return page;
-  }
-
-  randomKey(namespace: Namespace): string | undefined {
-    return this.keyCount(namespace) === 0 ? undefined : this.#context.scans.randomKey(namespace);
-  }
-
-  /** Counts and scans depend on all changes so far. */
-  #observeAll(): void {
-    this.participants.passAll();
-    this.observeEvaluated();
-  }
-
-  /** The answer must wait until everything evaluated so far has committed. */
-  observeEvaluated(): void {
-    this.#observe(this.#batch.index === 0 ? 0 : this.#batch.index - 1);
-    if (!this.#batch.isEmpty) this.#observe(this.#batch.index);
-  }
-
   // -------------------------------------------------------------------------------------------------------------
   // Changing
 
   put(namespace: Namespace, key: string, value: Value, expiresAtMs: number, forgetsPast = false): void {
     if (expiresAtMs !== 0 && expiresAtMs <= this.nowMs) {
-      if (this.eventClasses !== 0) this.#emitNew(namespace, key, this.#resident(namespace, key));
+      if (this.eventClasses !== 0) this.#emitNew(namespace, key, this.reads.resident(namespace, key));
       this.erase(namespace, key);
     } else {
       this.store(namespace, key, value, expiresAtMs, forgetsPast);
@@ -467,11 +354,11 @@ export class EvaluationView implements View {
    * until its expiry.
    */
   store(namespace: Namespace, key: string, value: Value, expiresAtMs: number, forgetsPast = false): void {
-    const present = this.#resident(namespace, key);
+    const present = this.reads.resident(namespace, key);
     this.participants.passToChange(namespace, key, present);
     if (this.eventClasses !== 0) this.#emitNew(namespace, key, present);
     const resident = present ?? this.residents.add(namespace, key);
-    const forgets = forgetsPast && this.#holds.floor === 0;
+    const forgets = forgetsPast && this.changes.holds.floor === 0;
     if (typeof value === 'string' || !isCollection(value)) this.changes.put(resident, value, expiresAtMs, forgets);
     else {
       // The record of a collection is written later, and does not drop the key's history.
@@ -538,11 +425,11 @@ export class EvaluationView implements View {
 
   /** The key was found; in an evaluation that spans ticks it may have left memory since. */
   #present(namespace: Namespace, key: string): ResidentKey {
-    return mustExist(this.#resident(namespace, key), 'a collection that was found is there');
+    return mustExist(this.reads.resident(namespace, key), 'a collection that was found is there');
   }
 
   remove(namespace: Namespace, key: string): boolean {
-    const resident = this.#resident(namespace, key);
+    const resident = this.reads.resident(namespace, key);
     if (resident?.value === undefined) return false;
     if (resident.lock !== null) this.participants.pass(resident.lock, true);
     const wasLive = resident.expiresAtMs === 0 || resident.expiresAtMs > this.nowMs;
@@ -552,7 +439,7 @@ export class EvaluationView implements View {
 
   #delete(resident: ResidentKey): void {
     this.changes.delete(resident);
-    this.#observe(resident.changedIndex);
+    this.reads.observe(resident.changedIndex);
   }
 
   /** The key is absent now. If it was absent before the evaluation too, only its version changes. */
@@ -563,27 +450,16 @@ export class EvaluationView implements View {
     this.changes.renewAbsence(present ?? this.residents.add(namespace, key));
   }
 
-  /**
-   * After a split, other partitions must change, too: only a step of a transaction that spans all of them may proceed.
-   */
-  #mustBeAll(): void {
-    const { slots } = this.#context.host.appliedState;
-    if (this.participants.own === null && slots !== null && !hasAllSlots(slots)) throw new WrongPartition();
-  }
-
-  flush(namespace: Namespace | 'all'): void {
-    this.#mustBeAll();
-    this.participants.passAll();
-    this.participants.closeOthers();
-    this.changes.flush(namespace);
-  }
-
   run(command: Runnable, args: Args): Reply {
     return command.run(this, args);
   }
 
   // -------------------------------------------------------------------------------------------------------------
   // Databases
+
+  beforeAllKeys(): void {
+    this.keyspace.mustHaveAllSlots();
+  }
 
   namespaceOf(database: number): Namespace {
     if (this.ephemeral === undefined) return this.namespaces.namespaceOf(database);
@@ -594,60 +470,8 @@ export class EvaluationView implements View {
     return this.ephemeral === undefined ? this.namespaces.numberOf(namespace) : EPHEMERAL_DATABASE;
   }
 
-  swap(first: number, second: number): void {
-    this.#mustBeAll();
-    this.participants.passAll();
-    this.participants.closeOthers();
-    this.changes.swap({ first, second }, this.#holds.floor);
-  }
-
-  // -------------------------------------------------------------------------------------------------------------
-  // The past (history-reads.ts)
-
   get past(): PastView {
     return this.#context.past;
-  }
-
-  /**
-   * Ensures that once the answer may leave, nothing is committed at or below `at` by this leader or a later one, except
-   * what was evaluated before. Throws ReplyError if `at` lies in the future. `isNamed`: see CommitClock.promise.
-   */
-  promise(at: Timestamp, isNamed = false): void {
-    if (this.clock.promise(at, isNamed)) this.#observeAll();
-  }
-
-  /** Index of the entry after which LevelDB holds everything evaluated so far that was committed at or below `at`. */
-  settledIndex(at: Timestamp): LogIndex {
-    return at <= this.#context.host.appliedState.lastTimestamp ? this.clock.backdatedIndex : this.evaluatedIndex;
-  }
-
-  /** Index of the entry that holds the last change evaluated so far and not undone. */
-  get evaluatedIndex(): LogIndex {
-    return this.#batch.isEmpty ? this.#batch.index - 1 : this.#batch.index;
-  }
-
-  /** The newest state of a key, expired or not, without making it resident. */
-  newest(namespace: Namespace, key: string): NewestKey {
-    const resident = this.residents.get(namespace, key);
-    if (resident === undefined) {
-      this.participants.passToRead(namespace, key);
-      this.#observe(this.namespaces.flushIndex(namespace));
-      return this.stored.newest(namespace, key);
-    }
-    if (resident.lock !== null) this.participants.pass(resident.lock, false);
-    this.#observe(resident.changedIndex);
-    const { version, value, expiresAtMs } = resident;
-    return { version, value, expiresAtMs };
-  }
-
-  get holds(): HoldState {
-    return this.#holds;
-  }
-
-  /** Writes new holds into the log. Must be the last action of an evaluation, because it is not undone. */
-  hold(holds: HoldState): void {
-    this.#batch.hold(holds);
-    this.#holds = holds;
   }
 
   // -------------------------------------------------------------------------------------------------------------

@@ -97,7 +97,7 @@ export class HistoryReads implements PastView {
     const answers = this.#byJob.get(job) ?? new Map<string, unknown>();
     this.#byJob.set(job, answers);
     // `settledIndex` may include changes of the evaluation itself. They were undone, and no entry may come for them.
-    await this.reached(Math.min(settledIndex, this.#view.evaluatedIndex));
+    await this.reached(Math.min(settledIndex, this.#view.reads.evaluatedIndex));
     const { data, appliedState, slots } = this.#host;
     const snapshot = data.snapshot();
     const source = {
@@ -134,24 +134,24 @@ export class HistoryReads implements PastView {
   // PastView
 
   keyAt(named: Namespace, key: string, at: Timestamp): PastKey | undefined {
-    this.#view.promise(at, true);
+    this.#view.reads.promise(at, true);
     const wanted = { namespace: this.#namespaceAt(named, at), key };
     const name = nameOf('asOf', at, wanted);
-    const newest = this.#has(name) ? null : this.#view.newest(wanted.namespace, key);
+    const newest = this.#has(name) ? null : this.#view.reads.newest(wanted.namespace, key);
     if (isAnswer(newest) && newest.version <= at) return liveAt(newest, at);
     return this.#answer(name, at, (source) => readKeyAt(source, wanted, at));
   }
 
   /** The same as `keyAt` for each key, but reads all missing ones together. */
   keysAt(named: readonly KeyName[], at: Timestamp): readonly (PastKey | undefined)[] {
-    this.#view.promise(at);
+    this.#view.reads.promise(at);
     const found: (PastKey | undefined)[] = [];
     const missing = new Map<string, Read>();
     for (const { namespace, key } of named) {
       const wanted = { namespace: this.#namespaceAt(namespace, at), key };
       const name = nameOf('asOf', at, wanted);
       const read = (source: PastSource): Promise<PastKey | undefined> => readKeyAt(source, wanted, at);
-      const newest = this.#view.newest(wanted.namespace, key);
+      const newest = this.#view.reads.newest(wanted.namespace, key);
       if (this.#has(name)) found.push(this.#answer(name, at, read));
       else if (isAnswer(newest) && newest.version <= at && !(newest.value instanceof LargeCollection))
         found.push(liveAt(newest, at));
@@ -162,7 +162,7 @@ export class HistoryReads implements PastView {
   }
 
   revision(namespace: Namespace, key: string, revision: Timestamp): PastKey | undefined {
-    const newest = this.#view.newest(namespace, key);
+    const newest = this.#view.reads.newest(namespace, key);
     if (isAnswer(newest) && newest.version === revision) return newest.value === undefined ? undefined : newest;
     const wanted = { namespace, key };
     return this.#answer(nameOf('revision', revision, wanted), NOW, (source) => readRevision(source, wanted, revision));
@@ -170,13 +170,13 @@ export class HistoryReads implements PastView {
 
   history(namespace: Namespace, key: string, count: number): readonly PastKey[] {
     // Waits for prepared participants, which may have been acknowledged.
-    this.#view.newest(namespace, key);
+    this.#view.reads.newest(namespace, key);
     const wanted = { namespace, key };
     return this.#answer(nameOf('history', count, wanted), NOW, (source) => readHistory(source, wanted, count));
   }
 
   scanAt(named: ScanRequest, at: Timestamp, isNamed = true): ScanPage {
-    this.#view.promise(at, isNamed);
+    this.#view.reads.promise(at, isNamed);
     const scan = { ...named, namespace: this.#namespaceAt(named.namespace, at) };
     this.#view.participants.passAll();
     return this.#answer(`${at} ${nameOfScan(scan)}`, at, (source) => this.#host.scanner.scanAt(source, scan, at));
@@ -185,7 +185,7 @@ export class HistoryReads implements PastView {
   /** Lets `read` make a page of a backup or an archive, from a snapshot that has everything up to `at`. */
   backupPage(at: Timestamp, read: (source: BackupSource) => Promise<BackupPage>): BackupPage {
     const view = this.#view;
-    view.promise(at);
+    view.reads.promise(at);
     // Participants that were prepared after the timestamp also commit after it: a long backup does not wait for them,
     // nor they for it.
     if (view.participants.locks.preparedFloor <= at) view.participants.passAll();
@@ -242,7 +242,7 @@ export class HistoryReads implements PastView {
   }
 
   #missing(reads: ReadonlyMap<string, Read>, at: Timestamp): Suspend {
-    const settledIndex = this.#view.settledIndex(at);
+    const settledIndex = this.#view.reads.settledIndex(at);
     return new Suspend({ kind: 'read', read: (job) => this.#load(job, reads, settledIndex) });
   }
 

@@ -69,16 +69,16 @@ export function hold(
   view: EvaluationView,
   { revision, floor, retentionMs }: HeldFloor & { readonly retentionMs: number },
 ): Timestamp {
-  const present = view.holds;
+  const present = view.changes.holds;
   if (revision <= present.revision) {
     // The entry with these holds may not have committed yet.
-    view.observeEvaluated();
+    view.reads.observeEvaluated();
     return present.passed;
   }
   const isLetGo = present.floor !== 0 && (floor === 0 || floor > present.floor);
   const letGoUpTo = isLetGo ? (floor === 0 ? view.timestamp : floor) : 0;
   const passed = Math.max(present.passed, letGoUpTo, begins(view, retentionMs) ? view.timestamp : 0);
-  view.hold({ floor, passed, revision });
+  view.changes.hold({ floor, passed, revision });
   return passed;
 }
 
@@ -88,7 +88,7 @@ export function hold(
  * not keep it yet although an earlier entry requires it; every replica will have applied that entry before this one.
  */
 function begins(view: EvaluationView, retentionMs: number): boolean {
-  return view.holds.floor === 0 && (retentionMs === 0 || !historyOf(view).isKept);
+  return view.changes.holds.floor === 0 && (retentionMs === 0 || !historyOf(view).isKept);
 }
 
 /**
@@ -101,8 +101,9 @@ function keptFrom(
   { floor, retentionMs }: { readonly floor: Timestamp; readonly retentionMs: number },
 ): Timestamp {
   if (begins(view, retentionMs)) return Math.max(floor, view.timestamp);
-  const collected = retentionMs === 0 ? view.holds.passed : timestampFromMs(Math.max(0, view.nowMs - retentionMs));
-  const { floor: held } = view.holds;
+  const collected =
+    retentionMs === 0 ? view.changes.holds.passed : timestampFromMs(Math.max(0, view.nowMs - retentionMs));
+  const { floor: held } = view.changes.holds;
   const kept = Math.max(historyOf(view).floor, collected);
   return Math.max(floor, held === 0 ? kept : Math.min(kept, held));
 }

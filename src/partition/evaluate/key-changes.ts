@@ -20,6 +20,7 @@ import { PackedCollection, SMALL_BYTES_MAX } from '../../values/collections/pack
 import { PagedString, pagesIdOf } from '../../values/string.ts';
 import { type Collection, DATABASE_COUNT, type Namespace, type Value } from '../../values/value.ts';
 import { ALL_DATABASES } from '../records/entry-format.ts';
+import { type HoldState, NO_HOLDS } from '../records/partition-state.ts';
 import type { Batch } from './batch.ts';
 import type { CommitClock } from './commit-clock.ts';
 import type { EvaluationContext, EvaluationHost } from './evaluation-context.ts';
@@ -48,15 +49,6 @@ const OWNER = '';
 /** A value whose elements or pages are stored under an id. */
 type StoredApart = Pick<LargeCollection | PagedString, 'id'>;
 
-/** A key that an evaluation has changed. */
-export interface ChangedKey {
-  readonly resident: ResidentKey;
-  /** Its value before; undefined: it was absent. */
-  readonly before: Value | undefined;
-  /** Names of the changed elements, as long as the key holds the same large collection. */
-  readonly elements: Set<string>;
-}
-
 /** The components of the leader state that a change affects. */
 export interface ChangedState {
   readonly residents: ResidentTable;
@@ -73,13 +65,14 @@ export class KeyChanges {
   hasSwapped = false;
   /** Arguments of the present evaluation that are staged, and not yet the value of a key. */
   stagedStrings: readonly StagedString[] = [];
+  holds: HoldState = NO_HOLDS;
+  readonly undoLog = new UndoLog();
   readonly #context: EvaluationContext;
   readonly #host: EvaluationHost;
   readonly #batch: Batch;
   readonly #residents: ResidentTable;
   readonly #namespaces: Namespaces;
   readonly #clock: CommitClock;
-  readonly #undo = new UndoLog();
   #startPosition = 0;
   /** Keys that became unsaved in this batch; some may have been saved since. */
   readonly #unsaved: ResidentKey[] = [];
@@ -100,7 +93,7 @@ export class KeyChanges {
   // One evaluation
 
   begin(): void {
-    this.#undo.count = 0;
+    this.undoLog.count = 0;
     this.#startUnsaved = this.#unsaved.length;
     this.#startPosition = this.#batch.position;
     this.#isAlone = this.#batch.isEmpty;
@@ -111,7 +104,7 @@ export class KeyChanges {
   }
 
   get isEmpty(): boolean {
-    return this.#undo.count === 0 && this.#batch.position <= this.#startPosition;
+    return this.undoLog.count === 0 && this.#batch.position <= this.#startPosition;
   }
 
   /** True if the open batch holds only changes of this evaluation. */
@@ -122,21 +115,7 @@ export class KeyChanges {
   /** Keeps the changes. */
   commit(): void {
     if (this.#unsaved.length !== 0 && this.#host.data.hasHistory) this.saveAll();
-    this.#forget();
-  }
-
-  #forget(): void {
-    for (let i = 0; i < this.#undo.count; i++) {
-      const undo = this.#undo.at(i);
-      undo.resident = null;
-      undo.value = undefined;
-      undo.flushed = null;
-      undo.swapped = null;
-      undo.unsaved = null;
-      undo.payload = undefined;
-    }
-    this.#undo.count = 0;
-    this.#undo.tidy();
+    this.undoLog.clear();
   }
 
   /** Writes the records of all unsaved keys. Called outside of an evaluation, or at its end. */
@@ -156,29 +135,7 @@ export class KeyChanges {
   }
 
   savepoint(): UndoMark {
-    return new UndoMark(this.#undo.count, this.#batch.position);
-  }
-
-  /** The keys that were changed since the savepoint, in the order of their first change. */
-  since(savepoint: Savepoint): Iterable<ChangedKey> {
-    assert(savepoint instanceof UndoMark, 'a savepoint comes from the view that made it');
-    const changed = new Map<ResidentKey, ChangedKey>();
-    for (let i = savepoint.undoCount; i < this.#undo.count; i++) {
-      const { resident, value: before, element } = this.#undo.at(i);
-      if (resident === null) continue;
-      const known = changed.get(resident) ?? { resident, before, elements: new Set<string>() };
-      changed.set(resident, known);
-      if (element !== null) known.elements.add(element);
-    }
-    return changed.values();
-  }
-
-  /** The keys that this evaluation has changed; one may come several times. */
-  *keys(): Generator<string, void, undefined> {
-    for (let i = 0; i < this.#undo.count; i++) {
-      const { resident } = this.#undo.at(i);
-      if (resident !== null) yield resident.key;
-    }
+    return new UndoMark(this.undoLog.count, this.#batch.position);
   }
 
   rollback(savepoint: Savepoint): UndoMark {
@@ -287,18 +244,23 @@ export class KeyChanges {
     const first = namespace === 'all' ? 0 : namespace;
     const last = namespace === 'all' ? DATABASE_COUNT - 1 : namespace;
     for (let flushed = first; flushed <= last; flushed++) {
-      this.#undo.add().flushed = this.#namespaces.flush(flushed, timestamp);
+      this.undoLog.add().restore = this.#namespaces.flush(flushed, timestamp);
     }
     // The flush kills records up to its own timestamp, so later changes of this evaluation need a greater one.
     this.#clock.step();
   }
 
-  /** `heldFloor`: the oldest timestamp that is held; 0 if there is no hold. */
-  swap(numbers: { readonly first: number; readonly second: number }, heldFloor: Timestamp): void {
+  swap(numbers: { readonly first: number; readonly second: number }): void {
     const change = { ...numbers, timestamp: this.#clock.timestamp };
     this.#batch.swap(change);
-    this.#undo.add().swapped = this.#namespaces.swap(change, heldFloor);
+    this.undoLog.add().restore = this.#namespaces.swap(change, this.holds.floor);
     this.hasSwapped = true;
+  }
+
+  /** Writes new holds into the log. Must be the last action of an evaluation, because it is not undone. */
+  hold(holds: HoldState): void {
+    this.#batch.hold(holds);
+    this.holds = holds;
   }
 
   /** Deletes a stored record that a flush has killed and no live key refers to. Only outside of requests. */
@@ -468,7 +430,7 @@ export class KeyChanges {
   // Taking back
 
   #remember(resident: ResidentKey): UndoRecord {
-    const undo = this.#undo.add();
+    const undo = this.undoLog.add();
     undo.resident = resident;
     undo.value = resident.value;
     undo.expiresAtMs = resident.expiresAtMs;
@@ -481,17 +443,12 @@ export class KeyChanges {
   }
 
   #undoTo(count: number, position: number): void {
-    while (this.#undo.count > count) {
-      this.#undo.count--;
-      const undo = this.#undo.at(this.#undo.count);
-      if (undo.flushed !== null) this.#namespaces.restore(undo.flushed);
-      if (undo.swapped !== null) this.#namespaces.restoreNames(undo.swapped);
+    while (this.undoLog.count > count) {
+      this.undoLog.count--;
+      const undo = this.undoLog.at(this.undoLog.count);
+      undo.restore?.();
       if (undo.resident !== null) this.#undoKey(undo.resident, undo);
-      undo.flushed = null;
-      undo.swapped = null;
-      undo.resident = null;
-      undo.value = undefined;
-      undo.payload = undefined;
+      undo.clear();
     }
     this.#batch.truncate(position);
   }

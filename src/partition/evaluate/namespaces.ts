@@ -14,7 +14,6 @@ import type { PartitionState } from '../records/partition-state.ts';
 import type { Batch } from './batch.ts';
 import type { LeavingKeys } from './leaving-keys.ts';
 import type { ResidentKey, ResidentTable, NamespaceTable } from './resident.ts';
-import type { FlushedNamespace, SwappedNames } from './undo-log.ts';
 
 /** Maximum number of keys that a flush turns into tombstones one by one. */
 const FLUSH_TOMBSTONES_MAX = 10_000;
@@ -73,17 +72,15 @@ export class Namespaces {
     return this.databases.namedAt[namespace] ?? 0;
   }
 
-  /** Exchanges the namespaces of two database numbers. Returns the previous state, for `restoreNames`. */
-  swap(change: SwapChange, heldFloor: Timestamp): SwappedNames {
+  /** Exchanges the namespaces of two database numbers. Returns a function that undoes it. */
+  swap(change: SwapChange, heldFloor: Timestamp): () => void {
     const { databases, swapIndex } = this;
     this.databases = afterSwap(databases, change, heldFloor);
     this.swapIndex = this.#batch.index;
-    return { databases, swapIndex };
-  }
-
-  restoreNames({ databases, swapIndex }: SwappedNames): void {
-    this.databases = databases;
-    this.swapIndex = swapIndex;
+    return () => {
+      this.databases = databases;
+      this.swapIndex = swapIndex;
+    };
   }
 
   keyCount(namespace: Namespace): number {
@@ -128,31 +125,26 @@ export class Namespaces {
     this.#batch.expiringChange(namespace, change);
   }
 
-  /** Empties a database. Returns the previous state, for `restore`. */
-  flush(namespace: Namespace, timestamp: Timestamp): FlushedNamespace {
-    const flushed: FlushedNamespace = {
-      namespace,
-      table: this.#residents.takeOut(namespace),
-      flushedAt: this.flushedAt(namespace),
-      flushIndex: this.flushIndex(namespace),
-      keyCount: this.keyCount(namespace),
-      expiringCount: this.expiringCount(namespace),
-    };
-    this.#leaveTombstones(flushed.table, flushed.keyCount, timestamp);
+  /** Empties a database. Returns a function that undoes it. */
+  flush(namespace: Namespace, timestamp: Timestamp): () => void {
+    const table = this.#residents.takeOut(namespace);
+    const flushedAt = this.flushedAt(namespace);
+    const flushIndex = this.flushIndex(namespace);
+    const keyCount = this.keyCount(namespace);
+    const expiringCount = this.expiringCount(namespace);
+    this.#leaveTombstones(table, keyCount, timestamp);
     this.#flushedAt[namespace] = timestamp;
     this.#flushIndex[namespace] = this.#batch.index;
-    this.#count(namespace, -flushed.keyCount);
+    this.#count(namespace, -keyCount);
     this.leaving?.flushed();
-    this.#addExpiring(namespace, -flushed.expiringCount);
-    return flushed;
-  }
-
-  restore(flushed: FlushedNamespace): void {
-    this.#residents.restore(flushed.namespace, flushed.table);
-    this.#flushedAt[flushed.namespace] = flushed.flushedAt;
-    this.#flushIndex[flushed.namespace] = flushed.flushIndex;
-    this.#count(flushed.namespace, flushed.keyCount);
-    this.#addExpiring(flushed.namespace, flushed.expiringCount);
+    this.#addExpiring(namespace, -expiringCount);
+    return () => {
+      this.#residents.restore(namespace, table);
+      this.#flushedAt[namespace] = flushedAt;
+      this.#flushIndex[namespace] = flushIndex;
+      this.#count(namespace, keyCount);
+      this.#addExpiring(namespace, expiringCount);
+    };
   }
 
   /**

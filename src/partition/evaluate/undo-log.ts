@@ -3,26 +3,19 @@
  * are reused.
  */
 import type { LogIndex, Timestamp } from '../../base/ids.ts';
-import type { Namespace, Value } from '../../values/value.ts';
-import type { Databases } from '../records/databases.ts';
-import type { ResidentKey, SavedKey, NamespaceTable } from './resident.ts';
+import type { Value } from '../../values/value.ts';
+import type { ResidentKey, SavedKey } from './resident.ts';
 
 /** Number of records that are kept for reuse. */
 const RECORDS_KEPT = 10_000;
 
-export interface FlushedNamespace {
-  readonly namespace: Namespace;
-  readonly table: NamespaceTable;
-  readonly flushedAt: Timestamp;
-  readonly flushIndex: LogIndex;
-  readonly keyCount: number;
-  readonly expiringCount: number;
-}
-
-/** The meaning of database numbers before a swap. */
-export interface SwappedNames {
-  readonly databases: Databases;
-  readonly swapIndex: LogIndex;
+/** A key that an evaluation has changed. */
+export interface ChangedKey {
+  readonly resident: ResidentKey;
+  /** Its value before; undefined: it was absent. */
+  readonly before: Value | undefined;
+  /** Names of the changed elements, as long as the key holds the same large collection. */
+  readonly elements: Set<string>;
 }
 
 export class UndoRecord {
@@ -40,10 +33,17 @@ export class UndoRecord {
   payload: string | undefined;
   /** State of the large collection; null: it was not changed. */
   state: string | null = null;
-  /** Set instead of `resident` for a flush. */
-  flushed: FlushedNamespace | null = null;
-  /** Set instead of `resident` for a swap of databases. */
-  swapped: SwappedNames | null = null;
+  /** Set instead of `resident` for a flush or a swap of databases, which it undoes. */
+  restore: (() => void) | null = null;
+
+  /** Releases the objects that the record refers to. */
+  clear(): void {
+    this.resident = null;
+    this.value = undefined;
+    this.unsaved = null;
+    this.payload = undefined;
+    this.restore = null;
+  }
 }
 
 /**
@@ -68,8 +68,10 @@ export class UndoLog {
   /** Changes that can be undone. */
   count = 0;
 
-  /** Frees memory after an evaluation with very many changes. */
-  tidy(): void {
+  /** Forgets all changes. */
+  clear(): void {
+    for (let i = 0; i < this.count; i++) this.at(i).clear();
+    this.count = 0;
     if (this.#records.length > RECORDS_KEPT) this.#records.length = RECORDS_KEPT;
   }
 
@@ -86,5 +88,26 @@ export class UndoLog {
   /** The record of this change, counted from 0. Also valid for a change that was just undone by lowering `count`. */
   at(position: number): UndoRecord {
     return this.#records[position] as UndoRecord;
+  }
+
+  /** The keys that were changed since the savepoint, in the order of their first change. */
+  since(savepoint: UndoMark): Iterable<ChangedKey> {
+    const changed = new Map<ResidentKey, ChangedKey>();
+    for (let i = savepoint.undoCount; i < this.count; i++) {
+      const { resident, value: before, element } = this.at(i);
+      if (resident === null) continue;
+      const known = changed.get(resident) ?? { resident, before, elements: new Set<string>() };
+      changed.set(resident, known);
+      if (element !== null) known.elements.add(element);
+    }
+    return changed.values();
+  }
+
+  /** The keys that this evaluation has changed; one may come several times. */
+  *keys(): Generator<string, void, undefined> {
+    for (let i = 0; i < this.count; i++) {
+      const { resident } = this.at(i);
+      if (resident !== null) yield resident.key;
+    }
   }
 }

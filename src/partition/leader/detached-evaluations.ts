@@ -156,7 +156,7 @@ export class DetachedEvaluations implements JobHolder {
       view.undoAll();
       throw thrown;
     }
-    job.observedIndex = view.observedIndex;
+    job.observedIndex = view.reads.observedIndex;
     // The look-ups have deleted keys that had expired.
     if (view.hasChanged) evaluator.keepChanges();
     overlay.protocol = job.protocol;

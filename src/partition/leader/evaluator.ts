@@ -130,7 +130,7 @@ export class Evaluator {
     const { view } = this;
     try {
       const reply = this.#runCall(call);
-      if (!view.hasChanged && view.outbox.count === 0 && view.observedIndex <= this.#host.commitIndex) {
+      if (!view.hasChanged && view.outbox.count === 0 && view.reads.observedIndex <= this.#host.commitIndex) {
         this.#countAnswer(reply);
         this.countLookups();
         return reply;
@@ -209,7 +209,7 @@ export class Evaluator {
     const { changes, expired } = this.view;
     // No client is the author of an expiry.
     const author = job === null || expired.length !== 0 ? 0 : authorOf(job);
-    this.authors.note(this.batch.index, changes.keys(), author);
+    this.authors.note(this.batch.index, changes.undoLog.keys(), author);
   }
 
   /** Proposes the collected changes. Called at the end of a tick, or earlier if there are many. */

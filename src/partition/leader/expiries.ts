@@ -70,7 +70,7 @@ export class Expiries {
     this.#begin();
     view.participants.own = own;
     this.#deleteEach(expired);
-    const index = view.evaluatedIndex;
+    const index = view.reads.evaluatedIndex;
     if (view.hasChanged) this.#evaluator.keepChanges();
     return index;
   }

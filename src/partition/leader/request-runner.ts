@@ -218,7 +218,7 @@ export class RequestRunner {
     const { view } = evaluator;
     evaluator.countLookups();
     if (view.expired.length !== 0) expiries.deleteAgain();
-    job.observedIndex = view.observedIndex;
+    job.observedIndex = view.reads.observedIndex;
     if (view.hasChanged) {
       evaluator.keepChanges(job, answer);
       waitTable.remove(job);
@@ -233,7 +233,7 @@ export class RequestRunner {
   #undo(job: Job, thrown: unknown): void {
     const { view } = this.#parts.evaluator;
     view.undoAll();
-    job.observedIndex = view.observedIndex;
+    job.observedIndex = view.reads.observedIndex;
     this.#interrupted(job, thrown);
   }
 

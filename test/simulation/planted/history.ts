@@ -1,5 +1,5 @@
 /** Bugs in the history of keys, and in reads of it. */
-import { EvaluationView } from '../../../src/partition/evaluate/evaluation-view.ts';
+import { KeyReads } from '../../../src/partition/evaluate/key-reads.ts';
 import { HistoryKeeper } from '../../../src/partition/replica/history-keeper.ts';
 import { aimed, type PlantedBug } from './bug.ts';
 import { method } from './patch.ts';
@@ -40,7 +40,7 @@ export const HISTORY_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a look at a moment lets changes at or before it happen',
-    plant: () => method(EvaluationView.prototype, 'promise', () => () => undefined),
+    plant: () => method(KeyReads.prototype, 'promise', () => () => undefined),
     options: aimed({ ...looking, faults: ['transfer'] }),
     firstSeed: 1,
   },

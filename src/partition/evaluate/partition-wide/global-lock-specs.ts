@@ -67,7 +67,7 @@ export const listSpec = spec('%TXLIST', 'readonly', LIST_REQUEST, (view, { id, n
 export const stillSpec = spec('%TXSTILL', 'readonly', SINGLE_ID, (view, id) => {
   if (!enter(view, id)) return LOST;
   view.isUnconfirmed = false;
-  view.observeEvaluated();
+  view.reads.observeEvaluated();
   return answer(view, {});
 });
 
@@ -97,7 +97,7 @@ function* fetch(view: EvaluationView, { keys, neededCount, bytes: bytesMax }: Fe
     if (isStepDue()) yield;
     const found = view.find(namespace, key);
     if (found === undefined) {
-      objects.push({ version: view.absentSince(namespace, key), object: null });
+      objects.push({ version: view.reads.absentSince(namespace, key), object: null });
       continue;
     }
     const object = { value: found.value, expiresAtMs: found.expiresAtMs };

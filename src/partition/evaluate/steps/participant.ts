@@ -219,7 +219,7 @@ function* resolve(view: EvaluationView, { id, timestamp }: ResolveRequest): InSt
   const participant = participants.locks.participant(id);
   if (participant === undefined) {
     // The receiver of this answer lets the anchor forget the decision, so these changes must have committed.
-    view.observeEvaluated();
+    view.reads.observeEvaluated();
     return 1;
   }
   if (participant.intent !== null) {
@@ -291,7 +291,7 @@ function* fetch(view: EvaluationView, keys: readonly KeyName[], isConfirmed: boo
   }
   const objects = keys.map(({ namespace, key }, i): FetchedObject => {
     const object = present[i];
-    if (object === undefined) return { version: view.absentSince(namespace, key), object: null, namedAt: 0 };
+    if (object === undefined) return { version: view.reads.absentSince(namespace, key), object: null, namedAt: 0 };
     return { version: object.version, object, namedAt: view.namespaces.namedAt(namespace) };
   });
   view.isUnconfirmed = !isConfirmed;
@@ -338,7 +338,7 @@ function* loadAll(view: EvaluationView, names: readonly KeyName[]): InSteps<void
   const isStepDue = everyFew();
   for (const name of names) {
     if (isStepDue()) yield;
-    if (!isPartitionLock(name)) view.load(name.namespace, name.key);
+    if (!isPartitionLock(name)) view.reads.resident(name.namespace, name.key);
   }
 }
 

@@ -32,7 +32,7 @@ import {
 import { withPublications } from '../../records/publications.ts';
 import { isSuspend } from '../evaluation-interrupts.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
-import type { ChangedKey } from '../key-changes.ts';
+import type { ChangedKey } from '../undo-log.ts';
 import { apply, everyOf, located, mustBeWritable, spec } from './transaction-steps.ts';
 
 const CHANGED = encode(CALL_ANSWER, { isCurrent: false, replies: [], writes: [] });
@@ -70,7 +70,7 @@ function* steps(view: EvaluationView, request: CallRequest): InSteps<Reply> {
   }
   view.countsLookups = false;
   const changes =
-    calls.length === 0 ? keys.map((name) => present(view, name)) : [...view.changes.since(start)].map(written);
+    calls.length === 0 ? keys.map((name) => present(view, name)) : [...view.changes.undoLog.since(start)].map(written);
   for (const { object } of changes) size.add(object === null ? 0 : blobSize(object));
   const answer = encode(CALL_ANSWER, {
     isCurrent: true,

@@ -95,7 +95,8 @@ export function located<T extends KeyName>(view: EvaluationView, names: readonly
 
 /** The answer that has these objects. */
 export function fetchedIn(view: EvaluationView, isGranted: boolean, objects: readonly FetchedObject[]): Fetched {
-  const { participants, settledTimestamp: settled, nowMs, wallMs } = view;
+  const { participants, nowMs, wallMs } = view;
+  const settled = view.reads.settledTimestamp;
   return { isGranted, term: participants.term, settled, nowMs, wallMs, objects, closed: participants.closedTimestamp };
 }
 
@@ -168,7 +169,7 @@ function* applyElements(
   { value: head, expiresAtMs }: ValueBlob,
   elements: ElementChanges,
 ): InSteps<void> {
-  if (!(view.newest(namespace, key).value instanceof LargeCollection && head instanceof LargeCollection))
+  if (!(view.reads.newest(namespace, key).value instanceof LargeCollection && head instanceof LargeCollection))
     throw new ReplyError(stepMalformed('it changes elements of what is no large collection'));
   const collection = view.setElementState(namespace, key, head.state);
   const isStepDue = everyFew();

@@ -1,0 +1,88 @@
+/** The commands that concern all keys of a database, as far as these keys lie in the leader's partition. */
+import { SLOT_COUNT } from '../../base/ids.ts';
+import type { Databases, Keyspace, ScanPage, ScanRequest } from '../../commands/framework/view.ts';
+import type { Namespace } from '../../values/value.ts';
+import { hasAllSlots } from '../records/splits.ts';
+import type { EvaluationContext } from './evaluation-context.ts';
+import { Suspend, WrongPartition } from './evaluation-interrupts.ts';
+import type { KeyChanges } from './key-changes.ts';
+import type { KeyReads } from './key-reads.ts';
+import type { LocalParticipants } from './local-participants.ts';
+import type { Namespaces } from './namespaces.ts';
+
+interface KeyspaceParts {
+  readonly namespaces: Namespaces;
+  readonly reads: KeyReads;
+  readonly changes: KeyChanges;
+  readonly participants: LocalParticipants;
+  /** The time of the present evaluation. */
+  readonly nowMs: () => number;
+}
+
+export class PartitionKeyspace implements Keyspace, Databases {
+  readonly #context: EvaluationContext;
+  readonly #namespaces: Namespaces;
+  readonly #reads: KeyReads;
+  readonly #changes: KeyChanges;
+  readonly #participants: LocalParticipants;
+  readonly #nowMs: () => number;
+
+  constructor(context: EvaluationContext, parts: KeyspaceParts) {
+    this.#context = context;
+    this.#namespaces = parts.namespaces;
+    this.#reads = parts.reads;
+    this.#changes = parts.changes;
+    this.#participants = parts.participants;
+    this.#nowMs = parts.nowMs;
+  }
+
+  keyCount(namespace: Namespace): number {
+    this.#reads.observeAll();
+    return this.#namespaces.keyCount(namespace);
+  }
+
+  expiring(database: Namespace): { readonly count: number; readonly averageTtlMs: number } {
+    this.#reads.observeAll();
+    const count = this.#namespaces.expiringCount(database);
+    return { count, averageTtlMs: count === 0 ? 0 : this.#context.expiries.averageTtlMs(database, this.#nowMs()) };
+  }
+
+  /** See View.beforeAllKeys. */
+  mustHaveAllSlots(): void {
+    const { first, last } = this.#context.host.slots;
+    if (first !== 0 || last !== SLOT_COUNT - 1) throw new WrongPartition();
+  }
+
+  scan(request: ScanRequest): ScanPage {
+    const page = this.#context.scans.next(request, this.#nowMs());
+    if (page === undefined) throw new Suspend({ kind: 'range', request });
+    this.#reads.observeAll();
+    return page;
+  }
+
+  randomKey(namespace: Namespace): string | undefined {
+    return this.keyCount(namespace) === 0 ? undefined : this.#context.scans.randomKey(namespace);
+  }
+
+  /**
+   * After a split, other partitions must change, too: only a step of a transaction that spans all of them may proceed.
+   */
+  #mustBeAll(): void {
+    const { slots } = this.#context.host.appliedState;
+    if (this.#participants.own === null && slots !== null && !hasAllSlots(slots)) throw new WrongPartition();
+  }
+
+  flush(namespace: Namespace | 'all'): void {
+    this.#mustBeAll();
+    this.#participants.passAll();
+    this.#participants.closeOthers();
+    this.#changes.flush(namespace);
+  }
+
+  swap(first: number, second: number): void {
+    this.#mustBeAll();
+    this.#participants.passAll();
+    this.#participants.closeOthers();
+    this.#changes.swap({ first, second });
+  }
+}
