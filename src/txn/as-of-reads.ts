@@ -48,7 +48,6 @@ export class AsOfReads {
   }
 
   async #run(request: Request, at: Timestamp): Promise<Reply> {
-    const { keyspaceStats } = this.#participants;
     const keys = new PastKeys(at, this.#participants.random);
     const view = new Overlay(keys);
     const options = { deadlineMs: request.deadlineMs, mark: this.#participants.newMark() };
@@ -59,8 +58,7 @@ export class AsOfReads {
         keys.addPage(outcome.request, await this.#page(at, outcome.request, options));
       else if ('missing' in outcome) await this.#fetch(keys, outcome.missing, options);
       else {
-        keyspaceStats.hits += view.hits;
-        keyspaceStats.misses += view.misses;
+        this.#participants.keyspaceStats.count(view);
         return 'reply' in outcome ? outcome.reply : null;
       }
       if (this.#participants.clock.monotonicMs() >= request.deadlineMs) return LATE;

@@ -228,14 +228,14 @@ export class Coordinator {
         const isCurrent = attempt.isOfOneSnapshot || (await this.#twoPhase.confirm(attempt, view.source.reads()));
         this.#twoPhase.release(attempt);
         if (!isCurrent) return CONFLICT;
-        this.#count(view);
+        this.#participants.keyspaceStats.count(view);
       } else {
         const timestamp = await this.#twoPhase.commit(attempt, {
           reads: view.source.reads(),
           writes: view.keyWrites(),
         });
         if (timestamp === CONFLICT) return CONFLICT;
-        this.#count(view);
+        this.#participants.keyspaceStats.count(view);
         if (timestamp instanceof ErrorReply) return { reply: timestamp };
       }
       this.#participants.publish(view.outbox.publications);
@@ -318,12 +318,6 @@ export class Coordinator {
     first.remembered = view.remembered;
     const attempt = this.#begin(request, new KeySet(keys), first);
     return { waitsFor: { keys: view.source.checksOf(keys), type, group, sinceMs: first.sinceMs, attempt } };
-  }
-
-  #count(view: TransactionView): void {
-    const { keyspaceStats } = this.#participants;
-    keyspaceStats.hits += view.hits;
-    keyspaceStats.misses += view.misses;
   }
 }
 

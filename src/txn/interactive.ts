@@ -169,9 +169,7 @@ export class InteractiveTransaction {
         continue;
       }
       if (!('missing' in evaluation)) {
-        const { keyspaceStats } = this.#participants;
-        keyspaceStats.hits += view.hits;
-        keyspaceStats.misses += view.misses;
+        this.#participants.keyspaceStats.count(view);
         if (evaluation.isAborted === true && evaluation.reply instanceof ErrorReply)
           return this.#fail(evaluation.reply);
         if (!(evaluation.reply instanceof ErrorReply)) this.#fences.note(call);

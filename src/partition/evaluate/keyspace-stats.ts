@@ -15,6 +15,12 @@ export class KeyspaceStats {
   /** Commit timestamps of other partitions that were refused because they were too far ahead of the local time. */
   refusedTimestamps = 0;
 
+  /** Adds the look-ups of an evaluation. */
+  count(view: { readonly hits: number; readonly misses: number }): void {
+    this.hits += view.hits;
+    this.misses += view.misses;
+  }
+
   reset(): void {
     this.hits = 0;
     this.misses = 0;

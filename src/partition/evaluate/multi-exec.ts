@@ -30,14 +30,15 @@ function* transactionSteps(view: View, args: Args, { watched, calls }: JobTransa
       const reply = runCall(view, args, call);
       replies.push(reply instanceof Unfinished ? yield* reply.steps : reply);
     } catch (thrown) {
-      replies.push(failed(view, savepoint, thrown));
+      replies.push(replyOfFailure(view, savepoint, thrown));
     }
     size.add(bulkBytes(replies.at(-1) ?? null));
   }
   return replies;
 }
 
-function runCall(view: View, args: Args, call: JobCall): Reply | Unfinished {
+/** Starts one of several commands of a request. */
+export function runCall(view: View, args: Args, call: JobCall): Reply | Unfinished {
   if (call.command.allKeys !== null) view.beforeAllKeys();
   args.reset(call.argv, view.namespaceOf(call.database));
   view.countsLookups = call.command.countsLookups;
@@ -50,15 +51,9 @@ function runCall(view: View, args: Args, call: JobCall): Reply | Unfinished {
 }
 
 /** The reply of a command that has thrown this exception. Throws it again if it concerns the whole request. */
-function failed(view: View, savepoint: Savepoint, thrown: unknown): Reply {
-  if (thrown instanceof ReplyError) {
-    view.rollback(savepoint);
-    return thrown.reply;
-  }
+export function replyOfFailure(view: View, savepoint: Savepoint, thrown: unknown): Reply {
+  if (!(thrown instanceof ReplyError || isSuspend(thrown, 'change'))) throw thrown;
+  view.rollback(savepoint);
   // Within EXEC, a blocking command answers as if it had timed out.
-  if (isSuspend(thrown, 'change')) {
-    view.rollback(savepoint);
-    return null;
-  }
-  throw thrown;
+  return thrown instanceof ReplyError ? thrown.reply : null;
 }

@@ -159,9 +159,7 @@ export class AllKeysAttempt {
       if (timestamp === CONFLICT) return CONFLICT;
       if (timestamp instanceof ErrorReply) return { reply: timestamp };
     }
-    const { keyspaceStats } = this.#participants;
-    keyspaceStats.hits += view.hits;
-    keyspaceStats.misses += view.misses;
+    this.#participants.keyspaceStats.count(view);
     this.#participants.publish(view.outbox.publications);
     return { reply };
   }

@@ -30,8 +30,8 @@ import {
   type SentCall,
 } from '../../records/transaction-messages.ts';
 import { withPublications } from '../../records/publications.ts';
-import { isSuspend } from '../evaluation-interrupts.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
+import { replyOfFailure, runCall } from '../multi-exec.ts';
 import type { ChangedKey } from '../undo-log.ts';
 import { apply, everyOf, located, mustBeWritable, spec } from './transaction-steps.ts';
 
@@ -97,18 +97,11 @@ function* replyOf(view: EvaluationView, { name, argv, database }: SentCall): InS
   const command = dataCommandsByName.get(name);
   if (command === undefined) throw new ReplyError(stepMalformed(`there is no command ${name}`));
   const savepoint = view.savepoint();
-  view.countsLookups = command.countsLookups;
   try {
-    return command.run(view, new Args().reset(argv, view.namespaceOf(database)));
+    const reply = runCall(view, new Args(), { command, argv, database });
+    return reply instanceof Unfinished ? yield* reply.steps : reply;
   } catch (thrown) {
-    try {
-      if (thrown instanceof Unfinished) return yield* thrown.steps;
-      throw thrown;
-    } catch (failure) {
-      if (!(failure instanceof ReplyError || isSuspend(failure, 'change'))) throw failure;
-      view.rollback(savepoint);
-      return failure instanceof ReplyError ? failure.reply : null;
-    }
+    return replyOfFailure(view, savepoint, thrown);
   }
 }
 
