@@ -103,7 +103,7 @@ class Bench {
     };
     const { raftLog, memory: files } = this;
     const durable = { isDurable: true, data, raftLog, files, history: { holds: () => Promise.resolve() } };
-    const replicas = new Map([[GROUP, this.replica]]);
+    const replicas = this.replicas.set(GROUP, this.replica);
     const addressee = (group: number): Replica | undefined => replicas.get(group);
     const engine = { replicas, durable, addressee, storageOf: () => durable } as unknown as Engine;
     this.snapshotSender = new SnapshotSender({
@@ -125,6 +125,7 @@ class Bench {
   }
 
   isFrozen = false;
+  readonly replicas = new Map<number, Replica>();
 
   readonly replica = {
     group: GROUP,
@@ -408,6 +409,20 @@ describe('sending a snapshot', () => {
     bench.snapshotSender.send(replica, message);
     await bench.settle();
     assert.deepEqual(reports, ['1 false', '1 false'], 'the next one was tried, and failed');
+  });
+});
+
+describe('a replica that is opened while a snapshot arrives', () => {
+  it('is not offered that snapshot, which was staged in the files of its predecessor', async () => {
+    const bench = await new Bench().start();
+    const sender = await bench.connect();
+    sender.header();
+    sender.records(record('a'));
+    await bench.settle();
+    bench.replicas.set(GROUP, { ...bench.replica } as Replica);
+    sender.end(1);
+    await bench.settle();
+    assert.deepEqual(bench.offered, []);
   });
 });
 

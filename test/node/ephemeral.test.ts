@@ -1,5 +1,7 @@
 /** Ephemeral keys and locks, in complete nodes and virtual time. */
 import { strict as assert } from 'node:assert';
+import { KahunaError } from '../../src/base/errors.ts';
+import { EPHEMERAL_GROUP } from '../../src/base/ids.ts';
 import { TOKEN_BLOCK } from '../../src/cluster/ephemeral/generation.ts';
 import type { SettingValues } from '../../src/config/settings.ts';
 import type { RunningNode } from '../../src/node/compose.ts';
@@ -64,10 +66,37 @@ function holdDisks(): () => void {
 
 const statusOf = (name: string) => nodes.get(name).cluster.ephemeral;
 
+const replicaAt = (name: string) => nodes.get(name).cluster.engine.replicas.get(EPHEMERAL_GROUP);
+
 describe('the ephemeral class', () => {
   afterEach(async () => {
     assert.deepEqual(world.failures, []);
     for (const node of nodes.values()) await world.finished(node.close(0));
+  });
+
+  describe('as a group like the others', () => {
+    it('quiesces when it is idle, and still elects a new leader when its leader is gone', async () => {
+      await begin(3);
+      await (await connect('n1', '255'))('SET k v');
+      await world.time.until(() => [...nodes.keys()].every((name) => replicaAt(name)?.quiescence.isQuiesced === true));
+      await stop(`n${statusOf('n1').leader}`);
+      const [other] = nodes.keys();
+      assert.equal(plain(await patiently((await connect(other, '255')).raw, 'GET k')), 'v');
+      assert.equal(statusOf(other).generation, 1);
+    });
+
+    it('replaces a damaged replica by an empty one, which gets a snapshot, and marks nothing on disk', async () => {
+      await begin(3);
+      await (await connect('n1', '255'))('SET k v');
+      const name = statusOf('n1').leader === 3 ? 'n2' : 'n3';
+      await world.time.until(() => replicaAt(name)?.role === 'follower');
+      const damaged = replicaAt(name);
+      const eventCount = world.events.length;
+      damaged.reader.fail(new KahunaError('DATA_DAMAGED', 'by the test'));
+      await world.time.until(() => replicaAt(name) !== damaged && replicaAt(name)?.role === 'follower');
+      assert.ok(world.events.slice(eventCount).includes(`${name} info installed a snapshot`));
+      assert.deepEqual(await world.finished(world.machine(name).disk.list('/data/quarantine')), []);
+    });
   });
 
   describe('keys', () => {

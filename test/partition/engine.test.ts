@@ -7,9 +7,11 @@ import type { Platform } from '../../src/base/platform.ts';
 import { STAGED_BYTES_MAX, STAGED_WITH_SHORT_BYTES_MAX, UNCOUNTED_ENTRY_BYTES } from '../../src/partition/limits.ts';
 import { Engine, type EngineOptions } from '../../src/partition/replica/engine.ts';
 import type { Replica } from '../../src/partition/replica/replica.ts';
+import type { StorageClass } from '../../src/partition/replica/storage-class.ts';
+import type { Message } from '../../src/raft/types.ts';
 
-/** True if a replica with this many bytes of new entries may handle its Ready. */
-function hasTurn(stagedBytes: number, unstagedBytes: number): boolean {
+/** An engine whose log has this many bytes staged; `endTick` runs what it has scheduled. */
+function engineWith(stagedBytes: number): { readonly engine: Engine; readonly endTick: () => void } {
   const due: (() => void)[] = [];
   const platform = {
     clock: { monotonicMs: () => 0, wallMs: () => 0 },
@@ -20,6 +22,16 @@ function hasTurn(stagedBytes: number, unstagedBytes: number): boolean {
     durable: { isDurable: true, raftLog: { stagedBytes, isFlushing: true }, replicas: new Map() },
     events: { flushMessages: () => undefined, moved: () => undefined },
   } as unknown as EngineOptions);
+  return { engine, endTick: () => due.splice(0).forEach((callback) => callback()) };
+}
+
+function inMemory(hasTerm = (_: number): boolean => true): StorageClass {
+  return { isDurable: false, replicas: new Map(), hasTerm } as unknown as StorageClass;
+}
+
+/** True if a replica with this many bytes of new entries may handle its Ready. */
+function hasTurn(stagedBytes: number, unstagedBytes: number): boolean {
+  const { engine, endTick } = engineWith(stagedBytes);
   let turns = 0;
   const handleReady = (): null => {
     turns++;
@@ -28,11 +40,41 @@ function hasTurn(stagedBytes: number, unstagedBytes: number): boolean {
   const replica = { core: { unstagedBytes }, handleReady } as unknown as Replica;
   engine.add(replica);
   engine.wake(replica);
-  for (const callback of due) callback();
+  endTick();
   return turns > 0;
 }
 
 describe('engine', () => {
+  it('lets no replica in memory wait for the log', () => {
+    const { engine, endTick } = engineWith(STAGED_WITH_SHORT_BYTES_MAX);
+    const calls: string[] = [];
+    const handleReady = (isLogBusy: boolean): object => {
+      calls.push(`busy: ${isLogBusy}`);
+      return { mustSync: true };
+    };
+    const replica = { core: { unstagedBytes: 1 }, handleReady, persisted: () => calls.push('persisted') };
+    engine.add(replica as unknown as Replica, inMemory());
+    engine.wake(replica as unknown as Replica);
+    endTick();
+    assert.deepEqual(calls, ['busy: false', 'persisted']);
+  });
+
+  it('lists a replica with its own storage class only, and gives it only the messages of its terms', async () => {
+    const { engine } = engineWith(0);
+    const terms: number[] = [];
+    const step = ({ term }: Message): number => terms.push(term);
+    const replica = { group: 7, step, close: () => Promise.resolve() } as unknown as Replica;
+    const storage = inMemory((term) => term >= 10);
+    const sizes = (): number[] => [engine, storage, engine.durable].map(({ replicas }) => replicas.size);
+    engine.add(replica, storage);
+    assert.deepEqual(sizes(), [1, 1, 0]);
+    for (const term of [9, 10]) engine.step(7, { term } as Message);
+    await engine.remove(replica);
+    engine.step(7, { term: 11 } as Message);
+    assert.deepEqual(terms, [10]);
+    assert.deepEqual(sizes(), [0, 0, 0]);
+  });
+
   it('handles Readys, and so sends heartbeats, while a long entry waits for the log', () => {
     assert.equal(hasTurn(STAGED_BYTES_MAX, 2 * STAGED_BYTES_MAX), true);
     assert.equal(hasTurn(5 * STAGED_BYTES_MAX, 0), true);
