@@ -84,7 +84,7 @@ export interface Participants {
   /** Sends the messages of a committed transaction to the subscribers. */
   publish(publications: readonly Announcement[]): void;
   /**
-   * Announces decisions that anchors may forget: `TwoPhaseClient.forgetSettled` must be called within about a second.
+   * Announces decisions that anchors may forget: `Decisions.forgetSettled` must be called within about a second.
    */
   settledLater(): void;
   /**
@@ -104,6 +104,17 @@ export interface Participants {
     deadlineMs: number,
     take: (position: number, reply: Reply) => void,
   ): Promise<void>;
+}
+
+/** Sends a step that is ordered with no other, with the command timeout as its deadline. */
+export function stepAlone<T>(
+  participants: Participants,
+  group: GroupId,
+  step: Step<T>,
+  request: NoInfer<T>,
+): Promise<Reply> {
+  const deadlineMs = participants.clock.monotonicMs() + participants.commandTimeoutMs;
+  return participants.step(group, step, request, { deadlineMs, mark: participants.newMark() });
 }
 
 /** 'gone': the client has disconnected. */

@@ -12,13 +12,12 @@
  */
 import type { GroupId, LogIndex } from '../base/ids.ts';
 import { forgetSpec, resolveSpec, statusSpec } from '../partition/evaluate/steps/participant.ts';
-import type { Step } from '../partition/evaluate/steps/transaction-steps.ts';
 import type { TransactionId, Participant } from '../partition/records/key-locks.ts';
 import { transactionName } from '../partition/records/key-locks.ts';
 import type { OpenDecision } from '../partition/records/open-transactions.ts';
-import { ErrorReply, type Reply } from '../resp/reply.ts';
+import { ErrorReply } from '../resp/reply.ts';
 import { DECISION_GRACE_MS, SETTLE_SLACK_MS, SETTLEMENTS_MAX } from './limits.ts';
-import type { Participants } from './participants.ts';
+import { type Participants, stepAlone } from './participants.ts';
 import { outcomeOf } from './step-replies.ts';
 
 /** A partition that this node leads. */
@@ -95,7 +94,9 @@ export class Recovery {
   async #settle(group: GroupId, participant: Participant): Promise<void> {
     const { id, intent } = participant;
     if (intent === null) return;
-    const status = outcomeOf(await this.#step(intent.anchor, statusSpec, { id, decideByMs: intent.decideByMs }));
+    const status = outcomeOf(
+      await stepAlone(this.#participants, intent.anchor, statusSpec, { id, decideByMs: intent.decideByMs }),
+    );
     if (status instanceof ErrorReply) return;
     const { isDone, timestamp } = status;
     this.#participants.stats.settled++;
@@ -104,16 +105,14 @@ export class Recovery {
       transaction: participant.name,
       outcome: isDone ? 'committed' : 'aborted',
     });
-    await this.#step(group, resolveSpec, { id, timestamp: isDone ? timestamp : 0 });
+    await stepAlone(this.#participants, group, resolveSpec, { id, timestamp: isDone ? timestamp : 0 });
   }
 
   async #carryOut(anchor: GroupId, { id, timestamp, participants }: OpenDecision): Promise<void> {
-    const replies = await Promise.all(participants.map((group) => this.#step(group, resolveSpec, { id, timestamp })));
-    if (!replies.some((reply) => reply instanceof ErrorReply)) await this.#step(anchor, forgetSpec, [id]);
-  }
-
-  #step<T>(group: GroupId, step: Step<T>, request: NoInfer<T>): Promise<Reply> {
-    const deadlineMs = this.#participants.clock.monotonicMs() + this.#participants.commandTimeoutMs;
-    return this.#participants.step(group, step, request, { deadlineMs, mark: this.#participants.newMark() });
+    const replies = await Promise.all(
+      participants.map((group) => stepAlone(this.#participants, group, resolveSpec, { id, timestamp })),
+    );
+    if (!replies.some((reply) => reply instanceof ErrorReply))
+      await stepAlone(this.#participants, anchor, forgetSpec, [id]);
   }
 }

@@ -9,13 +9,11 @@ import type { DataCommand } from '../commands/framework/spec.ts';
 import {
   checkSpec,
   commitSpec,
-  forgetSpec,
   lockSpec,
   prepareSpec,
   readSpec,
   releaseSpec,
   renewSpec,
-  resolveSpec,
   statusSpec,
 } from '../partition/evaluate/steps/participant.ts';
 import type { Step } from '../partition/evaluate/steps/transaction-steps.ts';
@@ -34,8 +32,9 @@ import { ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';
 import { blobSize } from '../values/blob.ts';
 import { Attempt, byKey } from './attempt.ts';
 import { ClosedTimestamps } from './closed-timestamps.ts';
-import { RESOLVE_TRIES_MAX, SETTLED_MAX, WRITTEN_BYTES_MAX } from './limits.ts';
-import type { Mark, Participants, PartitionStep } from './participants.ts';
+import { Decisions } from './decisions.ts';
+import { WRITTEN_BYTES_MAX } from './limits.ts';
+import { type Mark, type Participants, type PartitionStep, stepAlone } from './participants.ts';
 import { withStagedValue } from './staging.ts';
 import { RemoteRequester } from './remote-requester.ts';
 import { fetchedOf, outcomeOf } from './step-replies.ts';
@@ -66,13 +65,13 @@ export class TwoPhaseClient {
   /** The position at which `#byGroup` last put each group. */
   readonly #positions: number[] = [];
   readonly #closed = new ClosedTimestamps();
-  /** Decisions that are carried out everywhere; their anchors forget them with the next commit. */
-  readonly #settled = new Map<GroupId, TransactionId[]>();
 
+  readonly decisions: Decisions;
   readonly remoteRequester: RemoteRequester;
 
   constructor(participants: Participants) {
     this.#participants = participants;
+    this.decisions = new Decisions(participants);
     this.remoteRequester = new RemoteRequester(participants, {
       newId: () => this.#newId(),
       goesOn: (attempt) => {
@@ -287,11 +286,11 @@ export class TwoPhaseClient {
     if (refusal !== undefined) return this.#abort(attempt, others, refusal);
     const timestampMin = Math.max(0, ...prepared.map((outcome) => (outcome as Outcome).timestamp));
     const commitMark = this.#participants.newMark();
-    const settled = this.#takeSettled(anchor);
+    const settled = this.decisions.takeSettled(anchor);
     const request = { timestampMin, participants: others, settled, intent: intentOf(anchor) };
     const decided = await this.#stepOnce(anchor, commitSpec, request, attempt, commitMark);
     if (decided instanceof ErrorReply || !decided.isDone) {
-      this.#remember(anchor, settled);
+      this.decisions.addSettled(anchor, settled);
       if (decided instanceof ErrorReply && isUncertain(decided)) {
         this.#participants.stats.uncertain++;
         this.#settleUnknown(attempt, anchor, { others, decideByMs }).catch((error: unknown) => {
@@ -304,7 +303,7 @@ export class TwoPhaseClient {
     this.#participants.stats.committed++;
     attempt.sessionMark.wrote(commitMark.group, commitMark.index);
     this.release(attempt, [...others, anchor]);
-    this.#settle(id, anchor, { others, timestamp: decided.timestamp });
+    this.decisions.commit(id, anchor, others, decided.timestamp);
     return decided.timestamp;
   }
 
@@ -323,32 +322,11 @@ export class TwoPhaseClient {
 
   #abort(attempt: Attempt, others: readonly GroupId[], why: Outcome | ErrorReply): ErrorReply | typeof CONFLICT {
     this.#participants.stats.conflicts++;
-    for (const group of others) {
-      this.#resolve(group, attempt.id, 0).catch((error: unknown) => {
-        this.#participants.log.error('aborting a transaction failed', { error });
-      });
-    }
+    this.decisions.abort(attempt.id, others);
     this.release(attempt, others);
     if (!(why instanceof ErrorReply)) return CONFLICT;
     if (isTransient(why) && this.#nowMs < attempt.deadlineMs) return CONFLICT;
     return isUncertain(why) ? tryAgain('a partition did not answer in time; nothing was applied') : why;
-  }
-
-  /** After the answer: sends the decision to all participants, then notes that the anchor may forget it. */
-  #settle(
-    id: TransactionId,
-    anchor: GroupId,
-    { others, timestamp }: { readonly others: readonly GroupId[]; readonly timestamp: Timestamp },
-  ): void {
-    if (others.length === 0) return;
-    Promise.all(others.map((group) => this.#resolve(group, id, timestamp))).then(
-      (known) => {
-        if (known.every((isKnown) => isKnown)) this.#remember(anchor, [id]);
-      },
-      (error: unknown) => {
-        this.#participants.log.error('settling a transaction failed', { error });
-      },
-    );
   }
 
   /**
@@ -362,49 +340,11 @@ export class TwoPhaseClient {
     { others, decideByMs }: { readonly others: readonly GroupId[]; readonly decideByMs: number },
   ): Promise<void> {
     const { id } = attempt;
-    const to = { deadlineMs: this.#laterMs, mark: this.#participants.newMark() };
-    const status = outcomeOf(await this.#participants.step(anchor, statusSpec, { id, decideByMs }, to));
+    const status = outcomeOf(await stepAlone(this.#participants, anchor, statusSpec, { id, decideByMs }));
     this.release(attempt, others);
     if (status instanceof ErrorReply) return;
-    if (status.isDone) this.#settle(id, anchor, { others, timestamp: status.timestamp });
-    else await Promise.all(others.map((group) => this.#resolve(group, id, 0)));
-  }
-
-  async #resolve(group: GroupId, id: TransactionId, timestamp: Timestamp): Promise<boolean> {
-    for (let tries = 0; tries < RESOLVE_TRIES_MAX; tries++) {
-      const to = { deadlineMs: this.#laterMs, mark: this.#participants.newMark() };
-      const reply = await this.#participants.step(group, resolveSpec, { id, timestamp }, to);
-      if (!(reply instanceof ErrorReply)) return true;
-    }
-    return false;
-  }
-
-  // -------------------------------------------------------------------------------------------------------------
-  // Decisions that are carried out everywhere
-
-  #takeSettled(anchor: GroupId): readonly TransactionId[] {
-    const settled = this.#settled.get(anchor) ?? [];
-    this.#settled.delete(anchor);
-    return settled;
-  }
-
-  #remember(anchor: GroupId, ids: readonly TransactionId[]): void {
-    if (ids.length === 0) return;
-    const settled = this.#settled.get(anchor) ?? [];
-    settled.push(...ids);
-    this.#settled.set(anchor, settled);
-    if (settled.length >= SETTLED_MAX) this.forgetSettled();
-    else this.#participants.settledLater();
-  }
-
-  /** Tells anchors to forget the decisions that no commit has mentioned. */
-  forgetSettled(): void {
-    for (const [anchor, ids] of this.#settled) {
-      // If this fails, recovery repeats the decision and then has it forgotten.
-      const to = { deadlineMs: this.#laterMs, mark: this.#participants.newMark() };
-      void this.#participants.step(anchor, forgetSpec, ids, to);
-    }
-    this.#settled.clear();
+    if (status.isDone) this.decisions.commit(id, anchor, others, status.timestamp);
+    else this.decisions.abort(id, others);
   }
 
   // -------------------------------------------------------------------------------------------------------------

@@ -91,7 +91,7 @@ describe('a coordinator of reads', () => {
     assert.equal(await world.run(['MSETNX', ...pairs]), ':1');
     assert.equal(await other, ':2');
     assert.ok(world.nowMs >= 20_000);
-    world.twoPhase.forgetSettled();
+    world.twoPhase.decisions.forgetSettled();
     await world.settle();
     assert.deepEqual(world.leftovers, []);
   });
@@ -229,7 +229,7 @@ describe('a coordinator of writes', () => {
       '2 RESOLVE commit',
     ]);
     assert.deepEqual([world.forgetsAsked, world.leftovers], [1, ['1: 1 records']]);
-    world.twoPhase.forgetSettled();
+    world.twoPhase.decisions.forgetSettled();
     await world.settle();
     assert.deepEqual(world.leftovers, []);
     assert.equal(await world.run(['MGET', '1a', '2b', '3c']), '*3 $1 6 $1 1 $-1');
@@ -312,7 +312,7 @@ describe('a coordinator of writes', () => {
     const aborts = world.lines.filter((line) => line.includes('abort'));
     assert.deepEqual(aborts, ['2 RESOLVE abort', '3 RESOLVE abort']);
     assert.equal(await world.run(['MGET', '1a', '2b', '3c']), '*3 $1 1 $1 8 $1 1');
-    world.twoPhase.forgetSettled();
+    world.twoPhase.decisions.forgetSettled();
     await world.settle();
     assert.deepEqual(world.leftovers, []);
   });
@@ -337,7 +337,7 @@ describe('a coordinator of writes', () => {
       answerFirst(world, pattern, answer);
       assert.equal(await world.run(['INCR', '1a'], ['INCR', '2b']), '*2 :1 :1');
       assert.ok(world.lines.includes('2 RESOLVE abort'));
-      world.twoPhase.forgetSettled();
+      world.twoPhase.decisions.forgetSettled();
       await world.settle();
       assert.deepEqual(world.leftovers, []);
     }
@@ -534,11 +534,11 @@ describe('a coordinator', () => {
       '1 COMMIT read a write a with 2 forgets 1',
     );
     await world.run(['INCR', '2b'], ['INCR', '1a']);
-    world.twoPhase.forgetSettled();
+    world.twoPhase.decisions.forgetSettled();
     await world.settle();
     assert.deepEqual(world.lines.slice(-2), ['1 FORGET 1', '2 FORGET 1']);
     assert.deepEqual(world.leftovers, []);
-    world.twoPhase.forgetSettled();
+    world.twoPhase.decisions.forgetSettled();
     assert.equal(world.lines.at(-1), '2 FORGET 1', 'nothing is left to forget');
   });
 
@@ -589,7 +589,7 @@ describe('a coordinator', () => {
     );
     assert.equal(reply, '+OK');
     assert.equal(await world.run(['MGET', '1a', '2b', '3c']), '*3 $-1 $-1 $-1');
-    world.twoPhase.forgetSettled();
+    world.twoPhase.decisions.forgetSettled();
     await world.settle();
     assert.deepEqual(world.leftovers, []);
   });

@@ -43,7 +43,7 @@ describe('a command that needs large collections of several partitions', () => {
       `*3 :1 +OK :${MANY}`,
     );
     assert.equal(await world.run(['SDIFF', '3copy', '1moved']), '*0');
-    world.twoPhase.forgetSettled();
+    world.twoPhase.decisions.forgetSettled();
     await world.settle();
     assert.deepEqual(world.leftovers, []);
   });
@@ -127,7 +127,7 @@ describe('a command that needs large collections of several partitions', () => {
     assert.equal(await world.run(['RENAME', '1all', '2moved']), '+OK');
     await world.leader(2).takeOver();
     assert.deepEqual([await world.ask('EXISTS', '1all'), await world.ask('SCARD', '2moved')], [':0', `:${MANY + 5}`]);
-    world.twoPhase.forgetSettled();
+    world.twoPhase.decisions.forgetSettled();
     await world.settle();
     assert.deepEqual(world.leftovers, []);
   });

@@ -27,7 +27,7 @@ async function all(world: Partitions, reply: Reply): Promise<void> {
   for (const key of ['1key0', '2key1', '1key1998', '2key1999']) {
     assert.equal(await world.ask('GET', key), reply, key);
   }
-  world.twoPhase.forgetSettled();
+  world.twoPhase.decisions.forgetSettled();
   await world.settle();
   assert.deepEqual(world.leftovers, []);
 }

@@ -52,7 +52,7 @@ describe('a transaction with a remote large collection', () => {
     assert.ok(Math.max(...bytes) < 250, `${bytes.join(' ')} bytes`);
     assert.equal(await world.ask('HMGET', '2hash', 'f7', 'f8', 'more'), '*3 $3 new $5 of f8 $1 y');
     assert.equal(await world.ask('HLEN', '2hash'), `:${MANY + 1}`);
-    world.twoPhase.forgetSettled();
+    world.twoPhase.decisions.forgetSettled();
     await world.settle();
     assert.deepEqual(world.leftovers, []);
   });

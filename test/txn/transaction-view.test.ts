@@ -152,7 +152,7 @@ async function agree(steps: readonly Step[]): Promise<void> {
     if (name.length > 300) continue;
     for (const verb of ['GET', 'PEXPIRETIME', 'TYPE']) await both([[verb, name]]);
   }
-  partitions.twoPhase.forgetSettled();
+  partitions.twoPhase.decisions.forgetSettled();
   await partitions.settle();
   assert.deepEqual([partitions.leftovers, partitions.failures], [[], []]);
 }

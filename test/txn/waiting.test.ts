@@ -23,7 +23,7 @@ describe('a request that waits for keys of several partitions', () => {
 
   afterEach(async () => {
     await world.settle();
-    world.twoPhase.forgetSettled();
+    world.twoPhase.decisions.forgetSettled();
     await world.settle();
     assert.deepEqual([world.leftovers, world.failures], [[], []]);
   });

@@ -278,7 +278,7 @@ export class DistributedTransactions implements Participants {
     this.#isForgetting = true;
     this.#host.timers.after(SETTLED_KEPT_MS, () => {
       this.#isForgetting = false;
-      if (!this.#isClosed) this.#twoPhase.forgetSettled();
+      if (!this.#isClosed) this.#twoPhase.decisions.forgetSettled();
     });
   }
 
