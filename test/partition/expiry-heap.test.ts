@@ -3,7 +3,7 @@
  */
 import { strict as assert } from 'node:assert';
 import fc from 'fast-check';
-import { ResidentKey } from '../../src/partition/evaluate/resident.ts';
+import { ResidentKey } from '../../src/partition/evaluate/resident-key.ts';
 import { ExpiryHeap } from '../../src/partition/leader/expiry-heap.ts';
 
 const KEYS = 6;

@@ -3,7 +3,7 @@
  */
 import { strict as assert } from 'node:assert';
 import { KeyTable } from '../../src/partition/evaluate/key-table.ts';
-import { ResidentKey } from '../../src/partition/evaluate/resident.ts';
+import { ResidentKey } from '../../src/partition/evaluate/resident-key.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 
 function filled(count: number): { readonly table: KeyTable; readonly keys: ResidentKey[] } {

@@ -1,5 +1,6 @@
 /** The naive twin of the memory accounting: counts all keys in memory anew, element by element. */
-import type { MemoryBudget, ResidentKey } from '../../src/partition/evaluate/resident.ts';
+import type { MemoryBudget } from '../../src/partition/evaluate/resident.ts';
+import type { ResidentKey } from '../../src/partition/evaluate/resident-key.ts';
 import { LargeCollection } from '../../src/values/collections/large.ts';
 import { residentBytes } from '../../src/values/memory.ts';
 import { NAMESPACE_COUNT, type Value } from '../../src/values/value.ts';

@@ -2,7 +2,8 @@
  * Resident keys: the keys that may leave memory, their order, and their size.
  */
 import { strict as assert } from 'node:assert';
-import { MemoryBudget, type ResidentKey, ResidentTable } from '../../src/partition/evaluate/resident.ts';
+import { MemoryBudget, ResidentTable } from '../../src/partition/evaluate/resident.ts';
+import type { ResidentKey } from '../../src/partition/evaluate/resident-key.ts';
 import { KeyLocks } from '../../src/partition/records/key-locks.ts';
 
 function add(table: ResidentTable, key: string, fields: Partial<ResidentKey> = {}): ResidentKey {
@@ -17,6 +18,28 @@ function names(table: ResidentTable): string[] {
 }
 
 describe('resident keys', () => {
+  it('are all keys of their namespace from the time when it was empty until one leaves memory', () => {
+    const table = new ResidentTable(new MemoryBudget(0), new KeyLocks(), 7);
+    // Asking changes nothing, even if the table is empty.
+    assert.deepEqual([table.isFullyLoaded(0), table.isFullyLoaded(0)], [false, false]);
+    table.noteEmpty(0);
+    table.drop(add(table, 'deleted', { value: undefined }));
+    const resident = add(table, 'k');
+    assert.deepEqual([table.isFullyLoaded(0), table.isFullyLoaded(1)], [true, false]);
+    table.drop(resident);
+    assert.equal(table.isFullyLoaded(0), false);
+  });
+
+  it('are charged nothing once they have left memory, even if their value still grows', () => {
+    const budget = new MemoryBudget(0);
+    const table = new ResidentTable(budget, new KeyLocks(), 7);
+    const resident = add(table, 'k');
+    table.drop(resident);
+    resident.value = 'v'.repeat(1_000);
+    table.charge(resident);
+    assert.deepEqual([budget.usedBytes, table.usedBytes], [0, 0]);
+  });
+
   it('leave memory until the budget is met, those that were not used first', () => {
     const budget = new MemoryBudget(0);
     const table = new ResidentTable(budget, new KeyLocks(), 7);

@@ -15,7 +15,7 @@ import type { Batch } from './batch.ts';
 import type { EventDemand } from './event-demand.ts';
 import type { KeyspaceStats } from './keyspace-stats.ts';
 import type { StagedContent } from './staged-content.ts';
-import type { ResidentKey } from './resident.ts';
+import type { ResidentKey } from './resident-key.ts';
 
 /** The disks of the replicas, as their leader sees them (replica/replica-disk.ts). */
 export interface PartitionDisks extends DiskView {

@@ -34,7 +34,8 @@ import {
   putElementRecord,
   putKeyRecords,
 } from './record-writer.ts';
-import type { ResidentKey, ResidentTable } from './resident.ts';
+import type { ResidentTable } from './resident.ts';
+import type { ResidentKey } from './resident-key.ts';
 import type { StagedString } from './staged-content.ts';
 import type { Namespaces } from './namespaces.ts';
 import { UndoLog, UndoMark, type UndoRecord } from './undo-log.ts';

@@ -16,7 +16,8 @@ import type { EvaluationContext } from './evaluation-context.ts';
 import type { ChangedState } from './key-changes.ts';
 import type { LocalParticipants } from './local-participants.ts';
 import type { Namespaces } from './namespaces.ts';
-import type { ResidentKey, ResidentTable } from './resident.ts';
+import type { ResidentTable } from './resident.ts';
+import type { ResidentKey } from './resident-key.ts';
 import type { NewestKey, StoredKeys } from './stored-keys.ts';
 
 export class KeyReads {

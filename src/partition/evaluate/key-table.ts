@@ -10,7 +10,7 @@
  */
 import { assert } from '../../base/assert.ts';
 import { hashOfName } from '../../base/name-hash.ts';
-import type { ResidentKey } from './resident.ts';
+import type { ResidentKey } from './resident-key.ts';
 
 const SEGMENT_BITS = 10;
 const SEGMENT_SIZE = 1 << SEGMENT_BITS;

@@ -13,7 +13,8 @@ import { afterSwap, type Databases, type SwapChange, UNSWAPPED } from '../record
 import type { PartitionState } from '../records/partition-state.ts';
 import type { Batch } from './batch.ts';
 import type { LeavingKeys } from './leaving-keys.ts';
-import type { ResidentKey, ResidentTable, NamespaceTable } from './resident.ts';
+import type { ResidentTable, NamespaceTable } from './resident.ts';
+import type { ResidentKey } from './resident-key.ts';
 
 /** Maximum number of keys that a flush turns into tombstones one by one. */
 const FLUSH_TOMBSTONES_MAX = 10_000;
@@ -45,6 +46,7 @@ export class Namespaces {
       this.#keyCounts[namespace] = state.keyCounts[namespace] ?? 0;
       this.#flushedAt[namespace] = state.flushedAt[namespace] ?? 0;
       this.#flushIndex[namespace] = 0;
+      if (this.keyCount(namespace) === 0) this.#residents.noteEmpty(namespace);
     }
     this.databases = state.databases;
     this.swapIndex = 0;
@@ -108,7 +110,9 @@ export class Namespaces {
   }
 
   #count(namespace: Namespace, change: number): void {
-    this.#keyCounts[namespace] = (this.#keyCounts[namespace] ?? 0) + change;
+    const count = this.keyCount(namespace) + change;
+    this.#keyCounts[namespace] = count;
+    if (count === 0) this.#residents.noteEmpty(namespace);
     this.#batch.countChange(namespace, change);
   }
 

@@ -6,7 +6,7 @@
  * values only while all pinned values fit into the budget.
  */
 import type { Job } from './job.ts';
-import type { ResidentKey } from './resident.ts';
+import type { ResidentKey } from './resident-key.ts';
 
 interface Pin {
   readonly resident: ResidentKey;

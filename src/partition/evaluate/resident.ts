@@ -2,8 +2,8 @@
  * The keys of one partition that are in memory, at its leader.
  *
  * Hot path (bench: compat/bench, SET and GET): one table per namespace maps the key (a string with one character per
- * byte) to an object, always of the same hidden class. Eviction is CLOCK (second chance) over the buckets of the table,
- * so an access costs one assignment and no change of a list.
+ * byte) to an object. Eviction is CLOCK (second chance) over the buckets of the table, so an access
+ * costs one assignment and no change of a list.
  *
  * Invariants:
  * - A key whose last change is not yet in LevelDB is here, even if it was deleted (`value` undefined), because LevelDB
@@ -13,72 +13,13 @@
  *   elements are charged when their load ends.
  */
 import type { LogIndex, Timestamp } from '../../base/ids.ts';
-import type { KeyObject } from '../../commands/framework/view.ts';
-import { isCollection } from '../../values/codec.ts';
-import { earlierOf } from '../../values/collections/field-ttl.ts';
 import { residentBytes } from '../../values/memory.ts';
-import { NAMESPACE_COUNT, type Namespace, TRANSACTION_NAMESPACE, type Value } from '../../values/value.ts';
-import type { KeyLock, KeyLocks } from '../records/key-locks.ts';
+import { NAMESPACE_COUNT, type Namespace, TRANSACTION_NAMESPACE } from '../../values/value.ts';
+import type { KeyLocks } from '../records/key-locks.ts';
 import { APPLY_EARLY_BYTES } from '../limits.ts';
 import { KeyTable } from './key-table.ts';
+import { ResidentKey } from './resident-key.ts';
 import { Tombstones } from './tombstones.ts';
-
-/** The content of a key's record. */
-export interface SavedKey {
-  readonly value: Value | undefined;
-  readonly version: Timestamp;
-}
-
-export class ResidentKey {
-  readonly namespace: Namespace;
-  readonly key: string;
-  /** Undefined: the key is known to be absent. */
-  value: Value | undefined = undefined;
-  /** Partition time in ms at which the key expires; 0 = never. */
-  expiresAtMs = 0;
-  /** Commit timestamp of the last change; 0 while absent and never changed under this leader. */
-  version: Timestamp = 0;
-  /** Log index of the entry that carries the last change; 0 if it was loaded and not changed since. */
-  changedIndex: LogIndex = 0;
-  memoryBytes = 0;
-  /** Partition time in whole seconds: fits where milliseconds would need a boxed number. */
-  accessedAtSeconds = 0;
-  /**
-   * The content of its present record, if a new one is to be written when the batch closes (key-changes.ts); null: the
-   * record is up to date.
-   */
-  unsaved: SavedKey | null = null;
-  /** Set by each access, cleared when the clock hand passes. */
-  isReferenced = false;
-  /** Time under which the expiry heap holds this key; 0 = not in the heap. */
-  scheduledAtMs = 0;
-  /** Number of requests that wait for other keys and will need this one: it stays in memory (pins.ts). */
-  pinCount = 0;
-  /** The key's lock, as in KeyLocks; null if it is free. */
-  lock: KeyLock | null = null;
-  /** True once it was removed from the table: holders of a reference must then look the key up again. */
-  isDropped = false;
-  /** Hash of its name, and the next key in the same bucket. */
-  hash = 0;
-  next: ResidentKey | undefined = undefined;
-
-  constructor(namespace: Namespace, key: string) {
-    this.namespace = namespace;
-    this.key = key;
-  }
-
-  /** When the key expires or one of its elements does, whichever is first; 0 = never. */
-  get dueAtMs(): number {
-    const { expiresAtMs, value } = this;
-    if (value === undefined || typeof value === 'string' || !isCollection(value)) return expiresAtMs;
-    return earlierOf(expiresAtMs, value.nextDueMs);
-  }
-}
-
-/** Narrows a resident key to one that is there. */
-export function isPresent(resident: ResidentKey): resident is ResidentKey & KeyObject {
-  return resident.value !== undefined;
-}
 
 /** Memory of the resident keys of all partitions of a node, limited by `maxmemory`. */
 export class MemoryBudget {
@@ -108,7 +49,7 @@ export class MemoryBudget {
 }
 
 /** The keys of one namespace, replaced as a whole by a flush. */
-class NamespaceTable {
+export class NamespaceTable {
   readonly keys: KeyTable;
   usedBytes = 0;
   /** True if the namespace has no key besides these. */
@@ -160,11 +101,12 @@ export class ResidentTable {
     return resident;
   }
 
-  /** Brings the charge of a key up to date with its value. */
+  /** Brings the charge of a key up to date with its value. This is the only place that counts a key's memory. */
   charge(resident: ResidentKey): void {
-    const value = resident.value;
-    const bytes = residentBytes(resident.key, value ?? '');
-    this.#account(this.#namespaceOf(resident.namespace), bytes - resident.memoryBytes);
+    const bytes = resident.isDropped ? 0 : residentBytes(resident.key, resident.value ?? '');
+    const change = bytes - resident.memoryBytes;
+    this.#namespaceOf(resident.namespace).usedBytes += change;
+    this.#budget.usedBytes += change;
     resident.memoryBytes = bytes;
   }
 
@@ -185,18 +127,17 @@ export class ResidentTable {
     const namespace = this.#namespaceOf(resident.namespace);
     if (resident.value !== undefined) namespace.isFullyLoaded = false;
     namespace.keys.remove(resident);
-    this.#account(namespace, -resident.memoryBytes);
-    resident.memoryBytes = 0;
+    this.charge(resident);
   }
 
-  /**
-   * True if all keys of the namespace are here: this holds from any time at which it is empty until the first key
-   * leaves memory. `keyCount`: the number of its keys now.
-   */
-  isFullyLoaded(namespace: Namespace, keyCount: number): boolean {
-    const table = this.#namespaceOf(namespace);
-    if (keyCount === 0) table.isFullyLoaded = true;
-    return table.isFullyLoaded;
+  /** True if all keys of the namespace are here. */
+  isFullyLoaded(namespace: Namespace): boolean {
+    return this.#namespaceOf(namespace).isFullyLoaded;
+  }
+
+  /** The namespace has no keys now. So it is fully loaded until the first of its future keys leaves memory. */
+  noteEmpty(namespace: Namespace): void {
+    this.#namespaceOf(namespace).isFullyLoaded = true;
   }
 
   countOf(namespace: Namespace): number {
@@ -210,15 +151,13 @@ export class ResidentTable {
   /** Removes all keys of a namespace, for a flush; `restore` undoes it. O(1). */
   takeOut(namespace: Namespace): NamespaceTable {
     const taken = this.#namespaceOf(namespace);
-    this.#budget.usedBytes -= taken.usedBytes;
-    this.#namespaces[namespace] = new NamespaceTable(this.#hashSeed);
+    this.restore(namespace, new NamespaceTable(this.#hashSeed));
     return taken;
   }
 
-  restore(namespace: Namespace, taken: NamespaceTable): void {
-    const present = this.#namespaceOf(namespace);
-    this.#budget.usedBytes += taken.usedBytes - present.usedBytes;
-    this.#namespaces[namespace] = taken;
+  restore(namespace: Namespace, table: NamespaceTable): void {
+    this.#budget.usedBytes += table.usedBytes - this.#namespaceOf(namespace).usedBytes;
+    this.#namespaces[namespace] = table;
   }
 
   /** This replica no longer leads. */
@@ -266,14 +205,7 @@ export class ResidentTable {
     return null;
   }
 
-  #account(namespace: NamespaceTable, bytes: number): void {
-    namespace.usedBytes += bytes;
-    this.#budget.usedBytes += bytes;
-  }
-
   #namespaceOf(namespace: Namespace): NamespaceTable {
     return this.#namespaces[namespace] as NamespaceTable;
   }
 }
-
-export type { NamespaceTable };

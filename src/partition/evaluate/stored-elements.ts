@@ -12,7 +12,8 @@ import { scoreIndexOf } from '../../values/collections/score-index.ts';
 import { countsOf, mayOrderPart, partialOrderOf } from '../../values/collections/stored-order.ts';
 import type { EvaluationContext, EvaluationHost } from './evaluation-context.ts';
 import { Suspend } from './evaluation-interrupts.ts';
-import type { ResidentKey, ResidentTable } from './resident.ts';
+import type { ResidentTable } from './resident.ts';
+import type { ResidentKey } from './resident-key.ts';
 
 /** Maximum number of elements whose index is built within the evaluation: about 5 ms. */
 const INDEXED_AT_ONCE_MAX = 4_000;

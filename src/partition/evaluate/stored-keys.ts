@@ -11,7 +11,8 @@ import type { CommitClock } from './commit-clock.ts';
 import type { EvaluationContext } from './evaluation-context.ts';
 import { Suspend } from './evaluation-interrupts.ts';
 import type { ChangedState } from './key-changes.ts';
-import type { ResidentKey, ResidentTable } from './resident.ts';
+import type { ResidentTable } from './resident.ts';
+import type { ResidentKey } from './resident-key.ts';
 import type { Namespaces } from './namespaces.ts';
 
 /** The newest state of a key. If it is absent, `version` is the time of its deletion, or a later one. */
@@ -70,8 +71,7 @@ export class StoredKeys {
 
   /** Asking LevelDB for an absent key takes longer than the rest of a pipelined SET, so it is avoided if possible. */
   #read(namespace: Namespace, key: string): LoadedKey | undefined {
-    if (!this.#residents.isFullyLoaded(namespace, this.#namespaces.keyCount(namespace)))
-      return this.#reader.readKey(namespace, key);
+    if (!this.#residents.isFullyLoaded(namespace)) return this.#reader.readKey(namespace, key);
     // Throws if another partition has the key.
     this.#context.host.slotOf(key);
     return undefined;

@@ -7,24 +7,40 @@
  * Versions of removed transaction records are never compared: they leave memory as soon as LevelDB has deleted them.
  */
 import type { LogIndex, Timestamp } from '../../base/ids.ts';
-import { TRANSACTION_NAMESPACE } from '../../values/value.ts';
+import { Queue } from '../../base/queue.ts';
+import { type Namespace, TRANSACTION_NAMESPACE } from '../../values/value.ts';
 import { BYTES_PER_TOMBSTONE, TOMBSTONES_MAX } from '../limits.ts';
-import type { MemoryBudget, ResidentKey, ResidentTable } from './resident.ts';
+import type { ResidentKey } from './resident-key.ts';
+
+const NO_NAMES: readonly string[] = [];
+
+interface Residents {
+  get(namespace: Namespace, key: string): ResidentKey | undefined;
+  drop(resident: ResidentKey): void;
+}
+
+/** Keys, oldest first, and beside them the versions that their removal gave them. */
+class Removals {
+  readonly residents = new Queue<ResidentKey>();
+  readonly versions = new Queue<Timestamp>();
+}
 
 export class Tombstones {
-  readonly #residents: ResidentTable;
-  readonly #budget: MemoryBudget;
+  readonly #residents: Residents;
+  readonly #budget: { readonly limitBytes: number };
   readonly #keys = new Removals();
   readonly #records = new Removals();
 
-  constructor(residents: ResidentTable, budget: MemoryBudget) {
+  constructor(residents: Residents, budget: { readonly limitBytes: number }) {
     this.#residents = residents;
     this.#budget = budget;
   }
 
   /** The key is absent from now on. */
   add(resident: ResidentKey): void {
-    (resident.namespace === TRANSACTION_NAMESPACE ? this.#records : this.#keys).push(resident);
+    const { residents, versions } = resident.namespace === TRANSACTION_NAMESPACE ? this.#records : this.#keys;
+    residents.push(resident);
+    versions.push(resident.version);
   }
 
   /** LevelDB holds everything up to `index`. Returns the names of transaction records that have left memory. */
@@ -32,58 +48,27 @@ export class Tombstones {
     const { limitBytes } = this.#budget;
     const kept = limitBytes === 0 ? TOMBSTONES_MAX : Math.min(TOMBSTONES_MAX, limitBytes / BYTES_PER_TOMBSTONE);
     this.#drop(this.#keys, kept, index);
-    if (this.#records.count === 0) return NO_NAMES;
-    return this.#drop(this.#records, 0, index);
+    return this.#records.residents.length === 0 ? NO_NAMES : this.#drop(this.#records, 0, index);
   }
 
-  #drop(removals: Removals, kept: number, index: LogIndex): readonly string[] {
+  #drop({ residents, versions }: Removals, kept: number, index: LogIndex): readonly string[] {
     const names: string[] = [];
-    while (removals.count > kept) {
-      const { resident, version } = removals;
-      const isSame = this.#residents.get(resident.namespace, resident.key) === resident && resident.version === version;
+    for (
+      let resident = residents.first;
+      resident !== undefined && residents.length > kept;
+      resident = residents.first
+    ) {
+      const isSame =
+        this.#residents.get(resident.namespace, resident.key) === resident && resident.version === versions.first;
       // The key may have been set again, or the removal undone.
       if (isSame && resident.value === undefined) {
         if (resident.changedIndex > index) break;
         this.#residents.drop(resident);
         names.push(resident.key);
       }
-      removals.shift();
+      residents.shift();
+      versions.shift();
     }
     return names;
-  }
-}
-
-const NO_NAMES: readonly string[] = [];
-
-/** Keys with the version that their removal gave them, oldest first. */
-class Removals {
-  #residents: ResidentKey[] = [];
-  #versions: Timestamp[] = [];
-  #first = 0;
-
-  get count(): number {
-    return this.#residents.length - this.#first;
-  }
-
-  push(resident: ResidentKey): void {
-    this.#residents.push(resident);
-    this.#versions.push(resident.version);
-  }
-
-  /** The oldest. There must be one. */
-  get resident(): ResidentKey {
-    return this.#residents[this.#first] as ResidentKey;
-  }
-
-  get version(): Timestamp {
-    return this.#versions[this.#first] as Timestamp;
-  }
-
-  shift(): void {
-    this.#first++;
-    if (this.#first * 2 <= this.#residents.length) return;
-    this.#residents = this.#residents.slice(this.#first);
-    this.#versions = this.#versions.slice(this.#first);
-    this.#first = 0;
   }
 }

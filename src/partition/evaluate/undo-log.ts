@@ -4,7 +4,7 @@
  */
 import type { LogIndex, Timestamp } from '../../base/ids.ts';
 import type { Value } from '../../values/value.ts';
-import type { ResidentKey, SavedKey } from './resident.ts';
+import type { ResidentKey, SavedKey } from './resident-key.ts';
 
 /** Number of records that are kept for reuse. */
 const RECORDS_KEPT = 10_000;

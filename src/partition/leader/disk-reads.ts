@@ -19,7 +19,7 @@ import { type DataNeed, WrongPartition } from '../evaluate/evaluation-interrupts
 import type { HistoryReads } from '../evaluate/history-reads.ts';
 import type { Job } from '../evaluate/job.ts';
 import { Pins } from '../evaluate/pins.ts';
-import type { ResidentKey } from '../evaluate/resident.ts';
+import type { ResidentKey } from '../evaluate/resident-key.ts';
 import { LOAD_ROUNDS_MAX } from '../limits.ts';
 import { type ElementSource, readElements, readMembers, readNames, readRange } from '../records/element-reads.ts';
 import type { KeyName } from '../records/key-locks.ts';

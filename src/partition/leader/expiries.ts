@@ -10,7 +10,7 @@ import type { LogIndex } from '../../base/ids.ts';
 import { isCollection } from '../../values/codec.ts';
 import type { Namespace } from '../../values/value.ts';
 import type { EvaluationView } from '../evaluate/evaluation-view.ts';
-import type { ResidentKey } from '../evaluate/resident.ts';
+import type { ResidentKey } from '../evaluate/resident-key.ts';
 import { EXPIRED_PER_CYCLE_MAX } from '../limits.ts';
 import type { Evaluator } from './evaluator.ts';
 import { ExpiryHeap } from './expiry-heap.ts';

@@ -6,7 +6,7 @@
  * new expiry again and again costs nothing here.
  */
 import type { Namespace } from '../../values/value.ts';
-import type { ResidentKey } from '../evaluate/resident.ts';
+import type { ResidentKey } from '../evaluate/resident-key.ts';
 
 /** Sample size for the average time to live; a few more keys may be read. */
 const TTL_SAMPLES = 1_000;

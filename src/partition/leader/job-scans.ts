@@ -12,7 +12,7 @@ import { typeOf } from '../../values/codec.ts';
 import { type Namespace, VALUE_TYPES } from '../../values/value.ts';
 import type { EvaluationView } from '../evaluate/evaluation-view.ts';
 import type { Job } from '../evaluate/job.ts';
-import type { ResidentKey } from '../evaluate/resident.ts';
+import type { ResidentKey } from '../evaluate/resident-key.ts';
 import { liveKeys, nameOfScan, type ScannedRange } from '../records/scanner.ts';
 import type { LeaderHost } from './leader-host.ts';
 

@@ -9,7 +9,7 @@ import { ORDER_END } from '../../values/collections/element-table.ts';
 import { type LargeCollection, newCollectionId } from '../../values/collections/large.ts';
 import type { Batch } from '../evaluate/batch.ts';
 import { moveMember } from '../evaluate/record-writer.ts';
-import type { ResidentKey } from '../evaluate/resident.ts';
+import type { ResidentKey } from '../evaluate/resident-key.ts';
 import type { Evaluator } from './evaluator.ts';
 import type { LeaderHost } from './leader-host.ts';
 import type { Scheduler, Task } from './scheduler.ts';
