@@ -10,7 +10,7 @@
  * Every change is logged, and undone if the evaluation fails, so a type needs no code for either.
  */
 import { mustExist } from '../../base/assert.ts';
-import type { InSteps } from '../../base/in-steps.ts';
+import { ENTRIES_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import { fail, STRING_TOO_LONG, WRONG_TYPE } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { isCollection } from '../../values/codec.ts';
@@ -30,8 +30,6 @@ import type { KeyObject, View } from '../framework/view.ts';
 
 /** Longest name, and longest payload: V8 has no strings for the 512 MB that Redis takes. */
 const TEXT_BYTES_MAX = 256 * 1024 * 1024;
-/** Elements that are copied per step; the evaluation may pause between steps. */
-const COPIED_PER_STEP = 128;
 
 export interface KeyRef {
   readonly namespace: Namespace;
@@ -402,7 +400,7 @@ function* copySteps(
     const payload = source.payloadAt(at);
     if (!hasFieldExpired(fieldExpiryOf(payload), nowMs))
       view.setElement(to.namespace, to.key, source.nameAt(at), payload);
-    if (at % COPIED_PER_STEP === 0) yield;
+    if (at % ENTRIES_PER_STEP === 0) yield;
   }
   return end();
 }

@@ -1,5 +1,5 @@
 /** How a collection type appears to Redis's tools. Each type has its form beside its commands; forms.ts lists them. */
-import type { InSteps } from '../../base/in-steps.ts';
+import { ELEMENTS_PER_STEP, ENTRIES_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import { BAD_DUMPED_VALUE, fail } from '../../resp/errors.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
 import type { ListpackWriter } from '../../values/rdb/listpack.ts';
@@ -9,10 +9,6 @@ import type { Collection } from '../../values/value.ts';
 import type { Elements, KeyRef } from '../collections/elements.ts';
 import type { AnswerSize } from '../framework/answer-size.ts';
 import type { View } from '../framework/view.ts';
-
-/** Elements per step; the evaluation may pause between steps. */
-export const DUMPED_PER_STEP = 500;
-const RESTORED_PER_STEP = 100;
 
 export type Writing = InSteps<DumpWriter>;
 export type Dumped<Type extends CollectionType> = DumpedValue & { readonly type: Type };
@@ -37,6 +33,6 @@ export function* addEach<T>(elements: Iterable<T>, add: (element: T) => boolean)
   let count = 0;
   for (const element of elements) {
     if (!add(element)) fail(BAD_DUMPED_VALUE);
-    if (++count % RESTORED_PER_STEP === 0) yield;
+    if (++count % ENTRIES_PER_STEP === 0) yield;
   }
 }

@@ -6,7 +6,7 @@
  * No other evaluation uses the view before the last step. But keys may leave memory during a pause: each step looks up
  * its keys itself.
  */
-import type { InSteps } from '../../base/in-steps.ts';
+import { ELEMENTS_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { Args } from './args.ts';
 import type { View } from './view.ts';
@@ -39,8 +39,6 @@ export function takeSteps(view: Pick<View, 'isPauseDue'>, steps: Steps): Reply {
 
 /** Arguments per step; a command with many arguments may pause between steps. */
 const ARGUMENTS_PER_STEP = 32;
-/** Elements of a collection per step. */
-const REPEATED_PER_STEP = 500;
 
 /** Calls `take`, which reads one argument or more, until all are read; then `end` makes the reply. */
 export function takeArguments(view: View, args: Args, take: () => void, end: () => Reply): Reply {
@@ -58,7 +56,7 @@ function* argumentSteps(args: Args, take: () => void, end: () => Reply): InSteps
 
 /** Calls `take` with each number from 0 up to, not including, `count`; then `end` makes the reply. */
 export function takeEach(view: View, count: number, take: (i: number) => void, end: () => Reply): Reply {
-  if (count > REPEATED_PER_STEP) return takeSteps(view, eachSteps(count, take, end));
+  if (count > ELEMENTS_PER_STEP) return takeSteps(view, eachSteps(count, take, end));
   for (let i = 0; i < count; i++) take(i);
   return end();
 }
@@ -71,7 +69,7 @@ function* eachSteps(count: number, take: (i: number) => void, end: () => Reply):
 /** The same as a part of longer work. */
 export function* eachInSteps(count: number, take: (i: number) => void): InSteps<void> {
   for (let i = 0; i < count; i++) {
-    if (i > 0 && i % REPEATED_PER_STEP === 0) yield;
+    if (i > 0 && i % ELEMENTS_PER_STEP === 0) yield;
     take(i);
   }
 }

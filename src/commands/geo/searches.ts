@@ -1,5 +1,5 @@
 /** Searches for members in an area (geo.c georadiusGeneric, Redis 7.2). */
-import type { InSteps } from '../../base/in-steps.ts';
+import { ELEMENTS_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { type Area, distanceInside, scoresAround } from '../../values/geo/area.ts';
 import { type Position, positionOf } from '../../values/geo/cell.ts';
@@ -17,9 +17,6 @@ import type { View } from '../framework/view.ts';
 import { distanceReply, positionReply, UNIT } from './position.ts';
 import { type Query, type QueryForm, readQuery } from './queries.ts';
 
-/** Members that are measured or returned per step; the evaluation may pause between steps. */
-const MEMBERS_PER_STEP = 256;
-
 interface Found extends Member {
   readonly position: Position;
   /** In metres. */
@@ -32,7 +29,7 @@ function* membersInside(tree: CountedTree, area: Area, countMax: number): InStep
     const end = tree.countWhile((score) => score < to);
     for (let rank = tree.countWhile((score) => score < from); rank < end; rank++) {
       if (found.length === countMax) return found;
-      if (rank % MEMBERS_PER_STEP === 0) yield;
+      if (rank % ELEMENTS_PER_STEP === 0) yield;
       const score = tree.numberAt(rank);
       const position = positionOf(score);
       const distance = distanceInside(area, position);
@@ -71,7 +68,7 @@ function* answerFound(view: View, found: readonly Found[], query: Query): InStep
   const hasDetails = withDistance || withCell || withPosition;
   const answer = new TextList(view, 'array', found.length);
   for (const [i, { name, score, position, distance }] of found.entries()) {
-    if (i % MEMBERS_PER_STEP === MEMBERS_PER_STEP - 1) yield;
+    if (i % ELEMENTS_PER_STEP === ELEMENTS_PER_STEP - 1) yield;
     const reply: Reply[] = [name];
     if (withDistance) reply.push(distanceReply(distance / unit));
     if (withCell) reply.push(BigInt(Math.trunc(score)));

@@ -1,8 +1,9 @@
 import { FORMS, VERSION_OF_FIELD_TTL } from '../../values/rdb/format.ts';
+import { ELEMENTS_PER_STEP } from '../../base/in-steps.ts';
 import { ListpackWriter } from '../../values/rdb/listpack.ts';
 import { DumpWriter } from '../../values/rdb/writer.ts';
 import { openElements } from '../collections/elements.ts';
-import { addEach, DUMPED_PER_STEP, packedDump, type RedisForm } from '../dumps/redis-form.ts';
+import { addEach, packedDump, type RedisForm } from '../dumps/redis-form.ts';
 import { expiryOfField } from './field-arguments.ts';
 import { hashEncoding, setExpiringField, setField } from './hash.ts';
 
@@ -24,7 +25,7 @@ export const hashForm: RedisForm<'hash'> = {
     if (firstEndMs !== 0) writer.time(firstEndMs + wallAheadMs);
     writer.length(fields.count);
     for (let at = 0; at < fields.count; at++) {
-      if (at % DUMPED_PER_STEP === 0) yield;
+      if (at % ELEMENTS_PER_STEP === 0) yield;
       const name = fields.nameAt(at);
       const payload = fields.payloadAt(at);
       size.add(name.length + payload.length);

@@ -1,7 +1,8 @@
 import { FORMS, NODE_LISTPACK } from '../../values/rdb/format.ts';
+import { ELEMENTS_PER_STEP } from '../../base/in-steps.ts';
 import { ListpackWriter } from '../../values/rdb/listpack.ts';
 import { DumpWriter } from '../../values/rdb/writer.ts';
-import { addEach, DUMPED_PER_STEP, type RedisForm } from '../dumps/redis-form.ts';
+import { addEach, type RedisForm } from '../dumps/redis-form.ts';
 import { List, listEncoding, openList } from './list.ts';
 import { LISTPACK_BYTES_MAX } from './packed-size.ts';
 
@@ -17,7 +18,7 @@ export const listForm: RedisForm<'list'> = {
     const isOneNode = elements.isSmall;
     let count = 0;
     for (const text of list.values()) {
-      if (++count % DUMPED_PER_STEP === 0) yield;
+      if (++count % ELEMENTS_PER_STEP === 0) yield;
       size.add(text.length);
       if (!isOneNode && node.count > 0 && node.byteLength + text.length + NODE_SLACK_BYTES > LISTPACK_BYTES_MAX) {
         nodes.push(Buffer.from(node.finish()));

@@ -1,5 +1,5 @@
 /** Intersections, unions and differences of sets (t_set.c, Redis 7.2). */
-import type { InSteps } from '../../base/in-steps.ts';
+import { ELEMENTS_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import { fail, KEY_COUNT_NOT_POSITIVE, KEY_COUNT_TOO_BIG, LIMIT_NEGATIVE, SYNTAX_ERROR } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { ElementTable } from '../../values/collections/element-table.ts';
@@ -17,8 +17,6 @@ import { TextList } from '../framework/text-list.ts';
 import type { View } from '../framework/view.ts';
 import { addMember, inOrder, type Members, membersOf } from './set.ts';
 
-/** Look-ups per step; the evaluation may pause between steps. */
-const LOOKUPS_PER_STEP = 500;
 /** Roughly how many members of a set can be loaded in bulk in the time of one look-up in the store. */
 const LOOKUPS_PER_LOADED = 8;
 
@@ -231,11 +229,11 @@ function* chosen(
   }: { readonly isWanted: (member: string) => boolean; readonly lookups: number; readonly limit?: number },
 ): InSteps<readonly string[]> {
   const found: string[] = [];
-  let left = LOOKUPS_PER_STEP;
+  let left = ELEMENTS_PER_STEP;
   for (let at = 0; at < members.count && found.length < limit; at++) {
     if (left <= 0) {
       yield;
-      left = LOOKUPS_PER_STEP;
+      left = ELEMENTS_PER_STEP;
     }
     left -= lookups;
     const member = members.nameAt(at);

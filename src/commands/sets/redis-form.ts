@@ -1,10 +1,11 @@
 import { parseInt64Text } from '../../values/integer.ts';
+import { ELEMENTS_PER_STEP } from '../../base/in-steps.ts';
 import { FORMS } from '../../values/rdb/format.ts';
 import { intsetOf } from '../../values/rdb/intset.ts';
 import { ListpackWriter } from '../../values/rdb/listpack.ts';
 import { DumpWriter } from '../../values/rdb/writer.ts';
 import { openElements } from '../collections/elements.ts';
-import { addEach, DUMPED_PER_STEP, packedDump, type RedisForm } from '../dumps/redis-form.ts';
+import { addEach, packedDump, type RedisForm } from '../dumps/redis-form.ts';
 import { addMember, membersOf, setEncoding } from './set.ts';
 
 export const setForm: RedisForm<'set'> = {
@@ -27,7 +28,7 @@ export const setForm: RedisForm<'set'> = {
     const writer = new DumpWriter(FORMS.set, 0);
     writer.length(members.count);
     for (let at = 0; at < members.count; at++) {
-      if (at % DUMPED_PER_STEP === 0) yield;
+      if (at % ELEMENTS_PER_STEP === 0) yield;
       const member = members.nameAt(at);
       size.add(member.length);
       writer.text(member);

@@ -3,7 +3,7 @@
  * member of a set has the score 1.
  */
 import { mustExist } from '../../base/assert.ts';
-import type { InSteps } from '../../base/in-steps.ts';
+import { ELEMENTS_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import { hashOfName } from '../../base/name-hash.ts';
 import {
   fail,
@@ -30,8 +30,6 @@ import { type Member, sorted, storeMembers } from './sorted-set.ts';
 
 type Operation = 'union' | 'intersection' | 'difference';
 
-/** Members that are looked at per step; the evaluation may pause between steps. */
-const MEMBERS_PER_STEP = 500;
 /** A union spreads its members over many maps: V8 rehashes a growing map all at once, which blocks all clients. */
 const MEMBERS_PER_MAP = 4_096;
 
@@ -125,7 +123,7 @@ function scoreFrom({ elements }: Source, payload: string): number {
 function* eachMember(source: Source, take: (name: string, score: number) => boolean): InSteps<void> {
   const list = source.elements?.all();
   for (let at = 0; at < (list?.count ?? 0); at++) {
-    if (at % MEMBERS_PER_STEP === MEMBERS_PER_STEP - 1) yield;
+    if (at % ELEMENTS_PER_STEP === ELEMENTS_PER_STEP - 1) yield;
     if (list !== undefined && !take(list.nameAt(at), scoreFrom(source, list.payloadAt(at)))) return;
   }
 }

@@ -1,14 +1,11 @@
 /** An answer of members, with or without their scores. */
-import type { InSteps } from '../../base/in-steps.ts';
+import { ELEMENTS_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import { DoubleReply, type Reply } from '../../resp/reply.ts';
 import type { CountedTree } from '../../values/collections/counted-tree.ts';
 import { SHORT_COUNT_MAX, shortList, TextList } from '../framework/text-list.ts';
 import type { View } from '../framework/view.ts';
 import type { RankRange } from './ranges.ts';
 import type { Member } from './sorted-set.ts';
-
-/** Members that are taken per step; the evaluation may pause between steps. */
-const MEMBERS_PER_STEP = 500;
 
 /** Members at these ranks of a tree, which does not change meanwhile; `isReverse`: from the last to the first. */
 function* takeMembers(
@@ -18,7 +15,7 @@ function* takeMembers(
   take: (name: string, score: number) => void,
 ): InSteps<void> {
   for (let i = 0; i < to - from; i++) {
-    if (i % MEMBERS_PER_STEP === MEMBERS_PER_STEP - 1) yield;
+    if (i % ELEMENTS_PER_STEP === ELEMENTS_PER_STEP - 1) yield;
     const rank = isReverse ? to - 1 - i : from + i;
     take(tree.textAt(rank), tree.numberAt(rank));
   }

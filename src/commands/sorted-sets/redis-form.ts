@@ -1,9 +1,10 @@
 import { formatDouble } from '../../resp/double.ts';
+import { ELEMENTS_PER_STEP } from '../../base/in-steps.ts';
 import { FORMS } from '../../values/rdb/format.ts';
 import { ListpackWriter } from '../../values/rdb/listpack.ts';
 import { DumpWriter } from '../../values/rdb/writer.ts';
 import { openElements } from '../collections/elements.ts';
-import { addEach, DUMPED_PER_STEP, packedDump, type RedisForm } from '../dumps/redis-form.ts';
+import { addEach, packedDump, type RedisForm } from '../dumps/redis-form.ts';
 import { membersInOrder, setScore, sortedSetEncoding } from './sorted-set.ts';
 
 const SCORE_BYTES = 8;
@@ -24,7 +25,7 @@ export const sortedSetForm: RedisForm<'zset'> = {
     writer.length(members.size);
     // Starts with the last one, since Redis adds each at the head of its list.
     for (let at = members.size - 1; at >= 0; at--) {
-      if (at % DUMPED_PER_STEP === 0) yield;
+      if (at % ELEMENTS_PER_STEP === 0) yield;
       const member = members.textAt(at);
       size.add(member.length + SCORE_BYTES);
       writer.text(member);

@@ -5,7 +5,7 @@
  * The members in order are a CountedTree. That of a large sorted set (score-index.ts) is built when a command first
  * asks for order, and follows all changes from then on. That of a small one is built for each command.
  */
-import type { InSteps } from '../../base/in-steps.ts';
+import { ELEMENTS_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import { fail, NOT_A_FLOAT } from '../../resp/errors.ts';
 import { CountedTree } from '../../values/collections/counted-tree.ts';
 import { scoreIndexOf } from '../../values/collections/score-index.ts';
@@ -28,8 +28,6 @@ import {
 } from './ranges.ts';
 
 const SKIPLIST = '\u0001';
-/** Members that are sorted or removed per step; the evaluation may pause between steps. */
-const MEMBERS_PER_STEP = 512;
 
 export interface Member {
   readonly name: string;
@@ -203,7 +201,7 @@ export function* sorted(members: Iterable<Member>): InSteps<CountedTree> {
   let run: Member[] = [];
   for (const member of members) {
     run.push(member);
-    if (run.length < MEMBERS_PER_STEP) continue;
+    if (run.length < ELEMENTS_PER_STEP) continue;
     addRun(tree, run);
     run = [];
     yield;
@@ -230,7 +228,7 @@ export function* storeMembers(view: View, keyRef: ChangedKeyRef, members: readon
   const isReplaced = view.remove(keyRef.namespace, keyRef.key);
   const zset = openSortedSet(view, keyRef);
   for (const [i, { name, score }] of members.entries()) {
-    if (i % MEMBERS_PER_STEP === MEMBERS_PER_STEP - 1) yield;
+    if (i % ELEMENTS_PER_STEP === ELEMENTS_PER_STEP - 1) yield;
     setScore(zset, name, score);
   }
   if (members.length > 0) zset.notify(keyRef.event);
@@ -249,7 +247,7 @@ export function* dropMembers(view: View, keyRef: ChangedKeyRef, members: readonl
     return;
   }
   for (const [i, { name }] of members.entries()) {
-    if (i % MEMBERS_PER_STEP === MEMBERS_PER_STEP - 1) yield;
+    if (i % ELEMENTS_PER_STEP === ELEMENTS_PER_STEP - 1) yield;
     zset.drop(name);
   }
   zset.notify(keyRef.event);

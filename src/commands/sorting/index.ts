@@ -1,5 +1,5 @@
 /** SORT and SORT_RO (sort.c, Redis 7.2). The keys that BY and GET name may lie in any partitions. */
-import type { InSteps } from '../../base/in-steps.ts';
+import { ELEMENTS_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import { fail, UNSORTABLE, WRONG_TYPE } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { isCollection } from '../../values/codec.ts';
@@ -20,8 +20,6 @@ import { patternDenial, readSortOptions, sortedKeys, type SortOptions } from './
 import { sortedInSteps } from './order.ts';
 import type { Pattern } from './pattern.ts';
 
-/** Elements that are looked up or read per step; the evaluation may pause between steps. */
-const ELEMENTS_PER_STEP = 500;
 /** Keys of other partitions that are fetched together. */
 const KEYS_PER_FETCH = 2000;
 const BLANK = 0x20;

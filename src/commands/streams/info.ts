@@ -1,5 +1,5 @@
 /** XINFO (t_stream.c, Redis 7.2). */
-import type { InSteps } from '../../base/in-steps.ts';
+import { ELEMENTS_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import { fail, noGroupOf, NO_SUCH_KEY, unknownSubcommandOrArity } from '../../resp/errors.ts';
 import { MapReply, type Reply } from '../../resp/reply.ts';
 import { clampToSafe } from '../../values/integer.ts';
@@ -19,7 +19,6 @@ import { findStream, showEntry, type Stream, USUAL_NODE_ENTRIES } from './stream
 
 /** Entries of each kind that FULL shows by default. */
 const USUAL_COUNT = 10;
-const PENDING_PER_STEP = 500;
 const NO_BYTES = new Uint8Array(0);
 
 type Field = readonly [name: string, value: Reply];
@@ -140,7 +139,7 @@ function* pendingSteps(
       list.count++;
       if (list.first.length < wanted) list.first.push(pending);
     }
-    if (at % PENDING_PER_STEP === 0) yield;
+    if (at % ELEMENTS_PER_STEP === 0) yield;
   }
   return { ...all, byConsumer };
 }

@@ -1,11 +1,9 @@
 /** Answers that list entries. */
-import type { InSteps } from '../../base/in-steps.ts';
+import { ENTRIES_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { AnswerSize } from '../framework/answer-size.ts';
 import type { IdRange } from './ids.ts';
 import { idOf, showEntry, type Stream } from './stream.ts';
-
-const ENTRIES_PER_STEP = 200;
 
 export interface Listing extends IdRange {
   readonly count: number;

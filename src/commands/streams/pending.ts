@@ -1,5 +1,5 @@
 /** The pending entries of consumer groups: XPENDING, XCLAIM and XAUTOCLAIM (t_stream.c, Redis 7.2). */
-import type { InSteps } from '../../base/in-steps.ts';
+import { ELEMENTS_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import { badClaimArgument, CLAIM_COUNT, fail, noGroup, SYNTAX_ERROR, unknownClaimOption } from '../../resp/errors.ts';
 import { NULL_ARRAY, type Reply } from '../../resp/reply.ts';
 import { clampToSafe, parseInt64 } from '../../values/integer.ts';
@@ -17,7 +17,6 @@ import { findGroup, type Group, pendingAt } from './group.ts';
 import { endId, exactId, type IdRange, maybeId, startId } from './ids.ts';
 import { findStream, idOf, showEntry, type Stream } from './stream.ts';
 
-const PENDING_PER_STEP = 500;
 /** XAUTOCLAIM looks at this many entries for each one that it may return. */
 const ATTEMPTS_PER_ENTRY = 10;
 /** Greatest COUNT of XAUTOCLAIM: 2^63 / 128. */
@@ -93,7 +92,7 @@ function* summarySteps(group: Group): InSteps<Reply> {
   for (let at = 0; at < all.count; at++) {
     const { consumer } = pendingAt(all, at);
     counts.set(consumer, (counts.get(consumer) ?? 0) + 1);
-    if (at % PENDING_PER_STEP === 0) yield;
+    if (at % ELEMENTS_PER_STEP === 0) yield;
   }
   const names = [...counts.keys()].sort((a, b) => (a < b ? -1 : 1));
   return [
@@ -118,7 +117,7 @@ function* pendingSteps(
     if ((consumer === null || entry.consumer === consumer) && idleMs >= minIdleMs) {
       found.push([formatStreamId(entry.id), entry.consumer, idleMs, entry.count]);
     }
-    if (at % PENDING_PER_STEP === 0) yield;
+    if (at % ELEMENTS_PER_STEP === 0) yield;
   }
   return found;
 }
@@ -252,7 +251,7 @@ function* claimSteps(
   for (const [i, id] of ids.entries()) {
     const claimed = claimEntry(membership, id, claim);
     if (typeof claimed !== 'string') found.push(claimed.reply);
-    if (i % PENDING_PER_STEP === PENDING_PER_STEP - 1) yield;
+    if (i % ELEMENTS_PER_STEP === ELEMENTS_PER_STEP - 1) yield;
   }
   membership.group.saw(claim.consumer, claim.nowMs, found.length > 0);
   return found;
@@ -315,7 +314,7 @@ function* autoclaimSteps(
     const claimed = claimEntry(membership, id, claim);
     if (claimed === 'deleted') deleted.push(formatStreamId(id));
     else if (claimed !== 'left') found.push(claimed.reply);
-    if (looked % PENDING_PER_STEP === 0) yield;
+    if (looked % ELEMENTS_PER_STEP === 0) yield;
   }
   group.saw(claim.consumer, claim.nowMs, found.length > 0);
   return [formatStreamId(ids[looked] ?? ID_MIN), found, deleted];

@@ -1,5 +1,5 @@
 /** XREAD and XREADGROUP (t_stream.c, Redis 7.2). */
-import type { InSteps } from '../../base/in-steps.ts';
+import { ENTRIES_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import {
   DOLLAR_IN_GROUP,
   fail,
@@ -37,8 +37,6 @@ import { advance, findGroup, type Group, pendingAt } from './group.ts';
 import { exactId } from './ids.ts';
 import { entrySteps } from './listing.ts';
 import { findStream, idOf, showEntry, type Stream } from './stream.ts';
-
-const ENTRIES_PER_STEP = 100;
 
 interface Request {
   readonly sources: readonly Source[];

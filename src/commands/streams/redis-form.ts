@@ -1,4 +1,4 @@
-import type { InSteps } from '../../base/in-steps.ts';
+import { ENTRIES_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import { FORMS } from '../../values/rdb/format.ts';
 import { malformed } from '../../values/rdb/malformed.ts';
 import { type DumpedGroup, StreamNodes, writeStream } from '../../values/rdb/stream-form.ts';
@@ -11,9 +11,6 @@ import { Group, groupsOf, pendingAt } from './group.ts';
 import { idOf, openStream, Stream } from './stream.ts';
 import type { Dumped, RedisForm } from '../dumps/redis-form.ts';
 import type { View } from '../framework/view.ts';
-
-/** Entries per step; the evaluation may pause between steps. */
-const ENTRIES_PER_STEP = 100;
 
 export const streamForm: RedisForm<'stream'> = { encoding: () => 'stream', dump: dumpStream, restore: restoreStream };
 

@@ -4,14 +4,11 @@
  * position.
  */
 import { mustExist } from '../../base/assert.ts';
-import type { InSteps } from '../../base/in-steps.ts';
+import { ELEMENTS_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import { scoreOf } from '../score.ts';
 import { CountedTree } from './counted-tree.ts';
 import { ORDER_END } from './element-table.ts';
 import type { ElementIndex, LargeCollection } from './large.ts';
-
-/** Members that are added per step; the work may pause between steps. */
-const MEMBERS_PER_STEP = 512;
 
 export class ScoreIndex implements ElementIndex {
   /** Holds all members once `isComplete`. */
@@ -36,7 +33,7 @@ export class ScoreIndex implements ElementIndex {
     const { tree } = this;
     while (!this.isComplete) {
       const { indexes, next } = mustExist(
-        this.#zset.page(this.#reached, MEMBERS_PER_STEP),
+        this.#zset.page(this.#reached, ELEMENTS_PER_STEP),
         'all members are in memory',
       );
       const members = indexes.map((at) => ({ name: this.#zset.nameAt(at), score: scoreOf(this.#zset.payloadAt(at)) }));
