@@ -8,11 +8,13 @@ import { type Announcement, isKeyEvent } from '../../src/commands/framework/publ
 import { hasPublications, splitPublications } from '../../src/partition/records/publications.ts';
 import { AnnouncementsOfEntries } from '../../src/partition/replica/entry-announcements.ts';
 import { OK } from '../../src/resp/reply.ts';
-import { TestLeader } from './leader.ts';
+import { specOf, TestLeader } from './leader.ts';
 
 const ALL = 'KEg$lshzxetd';
 /** The node of the requests. */
 const CLIENTS = 2;
+/** Like a step of a transaction, its answer carries no events. */
+const INTERNAL_GET = { ...specOf(['GET']), origin: 'node' } as const;
 
 async function leaderFor(letters: string): Promise<TestLeader> {
   const leader = await TestLeader.create();
@@ -101,6 +103,8 @@ describe('a key that expires', () => {
     await leader.ask('SET', 'k', 'v', 'PX', '100');
     leader.pass(101);
     leader.endTurn();
+    assert.equal(leader.announced.size, 0);
+    leader.commit();
     assert.deepEqual(
       [...leader.announced].map(([index, all]) => [index, named(all)]),
       [[leader.entries.length, ['expired k']]],
@@ -110,19 +114,39 @@ describe('a key that expires', () => {
     assert.equal(leader.announced.size, 1);
   });
 
+  it('is handed to the replica if leadership ends before its entry has committed', async () => {
+    const leader = await leaderFor('Kx');
+    await leader.ask('SET', 'k', 'v', 'PX', '100');
+    leader.pass(101);
+    leader.endTurn();
+    leader.term++;
+    leader.leaderState.end();
+    assert.deepEqual(
+      leader.handedOver.map(({ index, term, announcements }) => [index, term, named(announcements)]),
+      [[leader.entries.length, 1, ['expired k']]],
+    );
+  });
+
   for (const [finder, find] of [
     ['the timer', (leader: TestLeader): unknown => leader.pass(50)],
     ['a command that fails', (leader: TestLeader): unknown => leader.submit('fails', ['RENAME', 'k', 'other'])],
+    [
+      'a request of another node',
+      (leader: TestLeader): unknown => leader.submitSpec('node', INTERNAL_GET, ['GET', 'k']),
+    ],
   ] as const) {
     it(`is told after the SET that is still in the open batch, if ${finder} finds it`, async () => {
       const leader = await leaderFor(ALL);
       leader.submit('set', ['SET', 'k', 'v', 'PX', '2']);
       leader.nowMs += 5;
       leader.leaderState.time.pass();
+      const events: string[] = [];
+      leader.onAnswer = (name) => events.push(...eventsWith(leader, name));
+      leader.onPublish = (announcements) => events.push(...named(announcements));
       find(leader);
+      leader.submit('again', ['SET', 'k', 'w']);
       await leader.settle();
-      const [setIndex] = leader.indices.filter((index) => index !== 0);
-      assert.deepEqual([[...leader.announced.keys()], allAnnounced(leader)], [[setIndex + 1], ['expired k']]);
+      assert.deepEqual([events, allAnnounced(leader)], [['set k', 'expire k', 'expired k', 'set k'], ['expired k']]);
     });
   }
 

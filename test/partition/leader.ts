@@ -104,7 +104,7 @@ export class TestLeader implements LeaderHost {
   voterCount = 3;
   commitIndex: LogIndex = 0;
   readonly entries: Uint8Array[] = [];
-  /** Messages that leave with entries, by the index of the entry. */
+  /** Messages that have left with entries, by the index of the entry. */
   readonly announced = new Map<LogIndex, readonly Announcement[]>();
   nowMs = 0;
   /** Total steps of the wall clock. */
@@ -123,14 +123,23 @@ export class TestLeader implements LeaderHost {
   /** The last reply for each name, undecoded. */
   readonly replies = new Map<string, Reply>();
   onAnswer: ((name: string, reply: Reply, index: LogIndex) => void) | null = null;
+  onPublish: ((announcements: readonly Announcement[]) => void) | null = null;
+  /** Messages of entries that were uncommitted when the leader state ended. */
+  readonly handedOver: { index: LogIndex; term: number; announcements: readonly Announcement[] }[] = [];
   readonly retried: Job[] = [];
   leaderState: LeaderState;
   #counter = 0;
   /** Log index of the write behind each of `answers`; 0 = none. */
   readonly indices: number[] = [];
   readonly #names = new Map<Job, string>();
-  announce(announcements: readonly Announcement[]): void {
-    this.announced.set(this.lastIndex, announcements);
+
+  publish(announcements: readonly Announcement[]): void {
+    this.announced.set(this.commitIndex, announcements);
+    this.onPublish?.(announcements);
+  }
+
+  announce(index: LogIndex, term: number, announcements: readonly Announcement[]): void {
+    this.handedOver.push({ index, term, announcements });
   }
 
   readonly #owner: JobOwner = {

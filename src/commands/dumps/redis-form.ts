@@ -1,5 +1,5 @@
 /** How a collection type appears to Redis's tools. Each type has its form beside its commands; forms.ts lists them. */
-import { ELEMENTS_PER_STEP, ENTRIES_PER_STEP, type InSteps } from '../../base/in-steps.ts';
+import { ENTRIES_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import { BAD_DUMPED_VALUE, fail } from '../../resp/errors.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
 import type { ListpackWriter } from '../../values/rdb/listpack.ts';

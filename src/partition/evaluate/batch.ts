@@ -101,6 +101,12 @@ class Scratch {
   }
 }
 
+/** Events that no answer carries. They are sent after the first `jobCount` answers, which carry the earlier events. */
+export interface Announced {
+  readonly jobCount: number;
+  readonly announcements: readonly Announcement[];
+}
+
 export class Batch {
   /** Log index that this batch will have: nothing else is proposed while it is open. */
   index: LogIndex = 0;
@@ -108,8 +114,7 @@ export class Batch {
   lastTimestamp: Timestamp = 0;
   /** Requests that are answered when the entry commits, in order of evaluation. */
   jobs: Job[] = [];
-  /** Messages that no answer carries. They are sent when the entry commits. */
-  announcements: Announcement[] = [];
+  announced: Announced[] = [];
   readonly #changes = new Scratch(HEAD_BYTES_MAX);
   /** Known checksums of long ranges of the changes, by position; ascending. */
   #sums: { readonly at: number; readonly end: number; readonly sum: number }[] = [];
@@ -283,7 +288,7 @@ export class Batch {
   }
 
   announce(announcements: readonly Announcement[]): void {
-    for (const one of announcements) this.announcements.push(one);
+    this.announced.push({ jobCount: this.jobs.length, announcements });
   }
 
   /** Records the answer to a request, so that a repetition is answered and not applied again. */
@@ -348,7 +353,7 @@ export class Batch {
   reset(): void {
     this.index = 0;
     this.jobs = [];
-    if (this.announcements.length !== 0) this.announcements = [];
+    if (this.announced.length !== 0) this.announced = [];
     this.#changes.reset();
     if (this.#sums.length > 0) this.#sums = [];
     this.#answers.reset();

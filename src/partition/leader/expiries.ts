@@ -67,22 +67,12 @@ export class Expiries {
     const { own } = view.participants;
     if (expired.length === 0) return 0;
     view.expired = [];
-    this.#begin();
+    this.#evaluator.beginInBackground();
     view.participants.own = own;
     this.#deleteEach(expired);
     const index = view.reads.evaluatedIndex;
     if (view.hasChanged) this.#evaluator.keepChanges();
     return index;
-  }
-
-  /**
-   * An entry's own events are sent before its answers, which carry the events of earlier changes. To keep events in
-   * order, those changes must go into an earlier entry.
-   */
-  #begin(): void {
-    const { batch } = this.#evaluator;
-    if (this.#host.eventDemand.classes !== 0 && batch.jobs.length > 0) this.#evaluator.closeBatch();
-    this.#evaluator.beginInBackground();
   }
 
   #deleteEach(expired: EvaluationView['expired']): void {
@@ -100,7 +90,7 @@ export class Expiries {
   #deleteDue(): void {
     const { view } = this.#evaluator;
     const { locks } = view.participants;
-    this.#begin();
+    this.#evaluator.beginInBackground();
     for (let count = 0; count < EXPIRED_PER_CYCLE_MAX; ) {
       const resident = this.#heap.takeDue(view.nowMs);
       if (resident === undefined) break;

@@ -1,4 +1,4 @@
-import type { LogIndex, NodeId } from '../../base/ids.ts';
+import type { LogIndex, NodeId, Term } from '../../base/ids.ts';
 import type { Announcement } from '../../commands/framework/publication.ts';
 import type { DataStore, RecordRange } from '../../storage/data/types.ts';
 import type { EvaluationHost } from '../evaluate/evaluation-context.ts';
@@ -49,8 +49,10 @@ export interface LeaderHost extends EvaluationHost {
   readonly isReported: boolean;
   /** Appends to the log; returns the index. Never refuses while the leader state is active. */
   propose(entry: Uint8Array): LogIndex;
-  /** These messages leave once the last proposed entry has committed. */
-  announce(announcements: readonly Announcement[]): void;
+  /** Sends messages of a committed entry to the subscribers. */
+  publish(announcements: readonly Announcement[]): void;
+  /** Leadership has ended: the replica sends these messages if the entry commits after all. */
+  announce(index: LogIndex, term: Term, announcements: readonly Announcement[]): void;
   /** Asks for a call at the end of this tick. */
   wake(): void;
   /** Asks for `runDue` at this monotonic time (ms), or soon after. */

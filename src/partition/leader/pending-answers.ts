@@ -10,14 +10,19 @@
  * Hot path (bench: compat/bench, GET and SET).
  */
 import { assert } from '../../base/assert.ts';
-import type { LogIndex, NodeId } from '../../base/ids.ts';
+import type { LogIndex, NodeId, Term } from '../../base/ids.ts';
 import { encodeReply } from '../../resp/encode.ts';
 import { uncertain } from '../../resp/errors.ts';
 import { EncodedReply, type ErrorReply, OK, type Reply } from '../../resp/reply.ts';
-import type { Batch } from '../evaluate/batch.ts';
+import type { Announced, Batch } from '../evaluate/batch.ts';
 import type { Job } from '../evaluate/job.ts';
-import { UNCOUNTED_ENTRY_BYTES, UNCOMMITTED_BYTES_MAX } from '../limits.ts';
-import { Inflight } from './inflight.ts';
+import {
+  INFLIGHT_BATCHES_MAX,
+  INFLIGHT_LARGE_BATCHES_MAX,
+  LARGE_BATCH_BYTES,
+  UNCOMMITTED_BYTES_MAX,
+  UNCOUNTED_ENTRY_BYTES,
+} from '../limits.ts';
 import { refusalOf } from './job-refusals.ts';
 import { ReadRounds } from './read-rounds.ts';
 import { Repetitions } from './repetitions.ts';
@@ -26,13 +31,24 @@ import type { LeaderTime } from './leader-time.ts';
 
 /** The answer to most writes. */
 const ENCODED_OK: Uint8Array = encodeReply(OK, 2);
+const NONE: readonly Announced[] = [];
+
+/** A batch that was proposed and has not committed. */
+interface InflightBatch {
+  readonly index: LogIndex;
+  readonly term: Term;
+  readonly jobs: readonly Job[];
+  readonly announced: readonly Announced[];
+  readonly bytes: number;
+}
 
 export class PendingAnswers {
   readonly reads = new ReadRounds();
   readonly #host: LeaderHost;
   readonly #time: LeaderTime;
   readonly #batch: Batch;
-  readonly #inflight = new Inflight();
+  readonly #inflight: InflightBatch[] = [];
+  #inflightBytes = 0;
   readonly #repetitions: Repetitions;
   /** No request here has an earlier deadline (monotonic ms), so that they need not all be checked every few ms. */
   #firstDeadlineMs = Number.POSITIVE_INFINITY;
@@ -50,7 +66,7 @@ export class PendingAnswers {
   /** True if the log accepts no writes, because too many bytes are uncommitted. */
   get isLogFull(): boolean {
     return (
-      this.#inflight.bytes + this.#batch.sizeBytes >= this.#host.budget.waitingBytesMax(UNCOMMITTED_BYTES_MAX) ||
+      this.#inflightBytes + this.#batch.sizeBytes >= this.#host.budget.waitingBytesMax(UNCOMMITTED_BYTES_MAX) ||
       this.#host.isBackedUp
     );
   }
@@ -58,7 +74,7 @@ export class PendingAnswers {
   /** The same for short writes: long entries do not count, so one long value does not stop short writes. */
   get isLogFullOfShort(): boolean {
     const openBytes = Math.min(this.#batch.sizeBytes, UNCOUNTED_ENTRY_BYTES);
-    const bytes = this.#inflight.bytes - this.#host.longUncommittedBytes + openBytes;
+    const bytes = this.#inflightBytes - this.#host.longUncommittedBytes + openBytes;
     return bytes >= this.#host.budget.waitingBytesMax(UNCOMMITTED_BYTES_MAX) || this.#host.isBackedUpByShort;
   }
 
@@ -83,23 +99,36 @@ export class PendingAnswers {
 
   /** False if the open batch should grow instead, because many batches are uncommitted. */
   get mayCloseBatch(): boolean {
-    return this.#inflight.takes(this.#batch.sizeBytes);
+    const isLarge = this.#batch.sizeBytes >= LARGE_BATCH_BYTES;
+    return this.#inflight.length < (isLarge ? INFLIGHT_LARGE_BATCHES_MAX : INFLIGHT_BATCHES_MAX);
   }
 
   /** Proposes the open batch and begins the next. Returns the index of the new entry. */
   closeBatch(): LogIndex {
-    const bytes = this.#batch.sizeBytes;
+    const { jobs, sizeBytes: bytes } = this.#batch;
+    // The next batch uses an empty list again.
+    const announced = this.#batch.announced.length === 0 ? NONE : this.#batch.announced;
     const index = this.#host.propose(this.#batch.encode());
     assert(index === this.#batch.index, `a batch meant for index ${this.#batch.index} became ${index}`);
-    this.#inflight.push({ index, jobs: this.#batch.jobs, bytes });
-    if (this.#batch.announcements.length !== 0) this.#host.announce(this.#batch.announcements);
+    this.#inflight.push({ index, term: this.#host.term, jobs, announced, bytes });
+    this.#inflightBytes += bytes;
     this.#batch.reset();
     return index;
   }
 
-  /** The entry has committed: answers its requests. */
+  /** The entry has committed: answers its requests and those of earlier entries, in order of evaluation. */
   committed(index: LogIndex): void {
-    this.#inflight.committed(index);
+    for (let batch = this.#inflight[0]; batch !== undefined && batch.index <= index; batch = this.#inflight[0]) {
+      this.#inflight.shift();
+      this.#inflightBytes -= batch.bytes;
+      let answered = 0;
+      for (const { jobCount, announcements } of batch.announced) {
+        completeWrites(batch, answered, jobCount);
+        answered = jobCount;
+        this.#host.publish(announcements);
+      }
+      completeWrites(batch, answered, batch.jobs.length);
+    }
   }
 
   /**
@@ -166,17 +195,26 @@ export class PendingAnswers {
   }
 
   #writes(): readonly Job[] {
-    return [...this.#inflight.jobs(), ...this.#batch.jobs];
+    return [...this.#inflight.flatMap(({ jobs }) => jobs), ...this.#batch.jobs];
   }
 
   /** Removes all requests and returns them unanswered. */
   clear(): readonly Job[] {
     const jobs = [...this.#writes(), ...this.reads.jobs()];
-    this.#inflight.clear();
+    for (const { index, term, announced } of this.#inflight.splice(0)) {
+      for (const { announcements } of announced) this.#host.announce(index, term, announcements);
+    }
     this.reads.clear();
     this.#batch.reset();
     this.#firstDeadlineMs = Number.POSITIVE_INFINITY;
     return jobs.filter((job) => job.state === 'answered');
+  }
+}
+
+function completeWrites({ jobs, index }: InflightBatch, from: number, to: number): void {
+  for (let at = from; at < to; at++) {
+    const job = jobs[at];
+    if (job?.state === 'answered') job.complete(job.reply, index);
   }
 }
 

@@ -1,6 +1,6 @@
 /**
- * Messages that belong to a log entry, not to the answer of a client: events of keys that have expired. They are sent
- * once the entry has committed, under whichever leader; never if another entry replaces it.
+ * Messages of entries that this replica proposed and had not committed when its leadership ended: events of keys that
+ * have expired. They are sent once the entry has committed; never if another entry replaces it.
  */
 import type { LogIndex, Term } from '../../base/ids.ts';
 import type { Announcement } from '../../commands/framework/publication.ts';

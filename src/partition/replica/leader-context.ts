@@ -185,8 +185,12 @@ export class LeaderContext implements LeadingReplica {
     return index;
   }
 
-  announce(announcements: readonly Announcement[]): void {
-    this.#parts.commits.announcements.add({ index: this.core.lastIndex, term: this.core.term, announcements });
+  publish(announcements: readonly Announcement[]): void {
+    this.#host.publish(announcements);
+  }
+
+  announce(index: LogIndex, term: Term, announcements: readonly Announcement[]): void {
+    this.#parts.commits.announcements.add({ index, term, announcements });
   }
 
   wakeAt(atMs: number): void {
