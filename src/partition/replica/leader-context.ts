@@ -186,7 +186,7 @@ export class LeaderContext implements LeadingReplica {
   }
 
   publish(announcements: readonly Announcement[]): void {
-    this.#host.publish(announcements);
+    this.#services.publish(announcements);
   }
 
   announce(index: LogIndex, term: Term, announcements: readonly Announcement[]): void {
