@@ -3,6 +3,7 @@ import { strict as assert } from 'node:assert';
 import { AssertionFailure } from '../../src/base/assert.ts';
 import { CopyChanges } from '../../src/partition/evaluate/overlay/copy-changes.ts';
 import { Suspend } from '../../src/partition/evaluate/evaluation-interrupts.ts';
+import { LONG_WRITE_BYTES } from '../../src/partition/limits.ts';
 import { INTERNAL_ERROR } from '../../src/resp/errors.ts';
 import { LargeCollection } from '../../src/values/collections/large.ts';
 import { Overlay } from '../../src/partition/evaluate/overlay/overlay.ts';
@@ -20,15 +21,19 @@ async function filled(): Promise<TestLeader> {
   return leader;
 }
 
-async function run(leader: TestLeader, argv: readonly string[]): Promise<unknown> {
-  leader.submit('long', argv);
-  for (let turns = 0; !leader.replies.has('long'); turns++) {
+async function untilAnswered(leader: TestLeader, name: string): Promise<void> {
+  for (let turns = 0; !leader.replies.has(name); turns++) {
     assert.ok(turns < 1_000, 'the request is answered');
     leader.leaderState.nextSlice();
     leader.endTurn();
     leader.commit();
     await drainPromises();
   }
+}
+
+async function run(leader: TestLeader, argv: readonly string[]): Promise<unknown> {
+  leader.submit('long', argv);
+  await untilAnswered(leader, 'long');
   leader.pauses = () => false;
   return leader.replies.get('long');
 }
@@ -58,7 +63,7 @@ function breakPreparation(thrown: unknown): Undo {
   });
 }
 
-describe('an evaluation on copies', () => {
+describe('a detached evaluation', () => {
   let mend: Undo = () => undefined;
   afterEach(() => {
     mend();
@@ -94,5 +99,43 @@ describe('an evaluation on copies', () => {
     mend = breakPreparation(new Suspend({ kind: 'elements', name: { namespace: 0, key: 'set' }, wanted: null }));
     await run(leader, write);
     assert.equal(await storedCount(leader), COUNT - POPPED);
+  });
+
+  /** Returns the number of collections that were copied since this call. */
+  function countCopies(): () => number {
+    let count = 0;
+    mend = method(LargeCollection.prototype, 'copy', (copy) => {
+      return function (this: LargeCollection) {
+        count++;
+        return copy.call(this);
+      };
+    });
+    return () => count;
+  }
+
+  it('of a write begins after the commit of the write before it, so neither starts over', async () => {
+    const leader = await filled();
+    const copies = countCopies();
+    for (const name of ['first', 'second']) leader.submit(name, ['SPOP', 'set', '600']);
+    await untilAnswered(leader, 'second');
+    assert.equal(copies(), 2);
+    leader.pauses = () => false;
+    assert.equal(await storedCount(leader), COUNT - 1_200);
+  });
+
+  it('takes no further step once its client is gone', async () => {
+    const leader = await filled();
+    const copies = countCopies();
+    leader.leaderState.cancel(leader.submit('gone', write));
+    await run(leader, write);
+    assert.equal(copies(), 1);
+    assert.equal(await storedCount(leader), COUNT - POPPED);
+  });
+
+  it('of many reads does not delay a write with a long argument', async () => {
+    const leader = await filled();
+    for (let i = 0; i < 20; i++) leader.submit(`read${i}`, read);
+    await run(leader, ['SET', 'k', 'x'.repeat(LONG_WRITE_BYTES)]);
+    assert.match(leader.answers[0] ?? '', /^long: \+OK/);
   });
 });
