@@ -68,7 +68,7 @@ class Bench implements EvaluationContext {
   // This test has no waiting requests, no scans, and no sweeper.
   readonly time = { wallAheadMs: 0, wakeAtTime: nothing };
   readonly waits = { released: nothing, waiterCount: () => 0, isAllAwaited: () => false };
-  readonly scans = { next: nothing, randomKey: nothing };
+  readonly scans = { page: () => assert.fail('nothing is scanned'), randomKey: nothing };
   readonly expiries = { schedule: nothing, averageTtlMs: () => 7 };
   readonly sweeper = { prioritize: nothing };
   readonly view: EvaluationView;

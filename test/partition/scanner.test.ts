@@ -5,7 +5,12 @@
 import { strict as assert } from 'node:assert';
 import fc from 'fast-check';
 import { tagOfSlot } from '../../src/base/slots.ts';
+import { Scanner } from '../../src/partition/records/scanner.ts';
+import { encodeRecordKey } from '../../src/storage/data/keys.ts';
+import { sealRecord } from '../../src/storage/data/records.ts';
+import { encodeKeyRecord } from '../../src/values/codec.ts';
 import { drainPromises } from '../doubles/stepping.ts';
+import { apply, Node } from '../storage/data/support.ts';
 import { TestLeader } from './leader.ts';
 
 /** Elements of `*2 $cursor <cursor> *n …`. */
@@ -180,6 +185,42 @@ describe('scanner', () => {
     const rest = page(await leader.ask('SCAN', cursor, 'COUNT', '100'));
     assert.equal(rest.cursor, '0');
     assert.deepEqual([...rest.keys].sort().length, 10 - keys.length);
+  });
+
+  it('ends a page early among deleted keys and other databases, and any leader continues from there', async () => {
+    const data = await new Node(1).open({ history: { retentionMs: 1, heldFloor: 0 } });
+    const change = (slot: number, namespace: number, name: string, isLive: boolean) => {
+      const key = encodeRecordKey(slot, namespace, name);
+      return { key, sealed: isLive ? sealRecord(key, 1, encodeKeyRecord('v', 0)) : null, timestamp: 1, replaces: 0 };
+    };
+    const deleted = Array.from({ length: 21_000 }, (_, i) => change(0, 0, `b${10_000 + i}`, false));
+    const others = Array.from({ length: 12_000 }, (_, i) => change(1 + i, 1, 'x', true));
+    const live = [change(0, 0, 'a', true), change(0, 0, 'c', true), change(16_000, 0, 'd', true)];
+    await apply(data, 1, [...deleted, ...others, ...live], 1);
+    const pages: string[][] = [];
+    let cursor = 0n;
+    do {
+      const scanner = new Scanner(data, { first: 0, last: 16_383 }, 16_383);
+      const { keys, next } = await scanner.scan({ namespace: 0, cursor, count: 10, matches: () => true, filter: '*' });
+      pages.push(keys.map(({ key }) => key));
+      cursor = next;
+    } while (cursor !== 0n && pages.length < 5);
+    assert.deepEqual(pages, [['a'], ['c'], ['d']]);
+  });
+
+  it('reads a page once for a transaction that asks for it repeatedly, and corrects it each time', async () => {
+    const leader = await TestLeader.create();
+    await leader.ask('SET', 'a', 'v');
+    const { scanner } = leader;
+    let readCount = 0;
+    scanner.scan = (request) => {
+      readCount++;
+      return Scanner.prototype.scan.call(scanner, request);
+    };
+    const keys = ['KEYS', '*'];
+    leader.submitTransaction('both', [keys, ['SET', 'b', 'v'], keys]);
+    await leader.settle();
+    assert.deepEqual([leader.answers.at(-1), readCount], ['both: *3 *1 $1 a +OK *2 $1 a $1 b', 1]);
   });
 
   it('gives cursors that a client may keep as floating-point numbers, as node-redis 4 does', async () => {

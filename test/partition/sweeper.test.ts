@@ -3,11 +3,14 @@
  * state that it leaves.
  */
 import { strict as assert } from 'node:assert';
-import { Sweeper } from '../../src/partition/leader/sweeper.ts';
+import { Sweeper, type Swept } from '../../src/partition/leader/sweeper.ts';
 import { SweptKeys } from '../../src/partition/leader/swept-keys.ts';
+import type { ScannedRecord } from '../../src/partition/records/scanned-record.ts';
 import { slotRange } from '../../src/storage/data/keys.ts';
+import { sealRecord } from '../../src/storage/data/records.ts';
+import { encodeKeyRecord } from '../../src/values/codec.ts';
 import { VirtualTime } from '../doubles/virtual-time.ts';
-import { apply, contents, key, Node, put, SLOT } from '../storage/data/support.ts';
+import { apply, contents, del, key, Node, put, SLOT } from '../storage/data/support.ts';
 import { TestLeader } from './leader.ts';
 
 const MINUTE_MS = 60_000;
@@ -70,6 +73,28 @@ describe('sweeper', () => {
     const collections = (await contents(snapshot, range)).length / members.length;
     snapshot.release();
     assert.ok(collections < 12, `the elements of ${collections} sets of 60 are stored`);
+  });
+
+  it('walks on after a step that has met nothing but deleted keys', async () => {
+    const data = await new Node(1).open({ history: { retentionMs: 1, heldFloor: 0 } });
+    const deleted = Array.from({ length: 21_000 }, (_, i) => del(`a${i}`, 10, 0));
+    const sealed = sealRecord(key('b'), 10, encodeKeyRecord('v', 0));
+    await apply(data, 1, [...deleted, { ...put('b', '', 10), sealed }], 1);
+    const found: string[] = [];
+    let stepped = (): void => undefined;
+    const sweep = (records: readonly ScannedRecord[]): Swept => {
+      found.push(...records.map((record) => record.key));
+      return { count: 0, mayHoldExpired: false, areLasting: true };
+    };
+    const target = { isOver: false, isBusy: false, appliedIndex: 1, sweep, wakeAt: () => stepped() };
+    const sweeper = new Sweeper({ data, range: slotRange(SLOT, SLOT), group: 1, clock: new VirtualTime() }, target);
+    for (const expected of [[], ['b']]) {
+      await new Promise<void>((resolve, reject) => {
+        stepped = resolve;
+        sweeper.tick(sweeper.nextMs, reject);
+      });
+      assert.deepEqual(found, expected);
+    }
   });
 
   it('leaves no iterator open when it meets an unreadable record', async () => {

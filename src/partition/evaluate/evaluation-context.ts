@@ -84,8 +84,8 @@ export interface EvaluationContext {
     readonly isTaking: boolean;
   };
   readonly scans: {
-    /** A page that was read for this evaluation, with all later changes; undefined if it must be read first. */
-    next(request: ScanRequest, nowMs: number): ScanPage | undefined;
+    /** A page of keys, exact at this time. Throws Suspend until it has been read. */
+    page(request: ScanRequest, nowMs: number): ScanPage;
     /** A live key of the namespace; undefined if none is found. */
     randomKey(namespace: Namespace): string | undefined;
   };

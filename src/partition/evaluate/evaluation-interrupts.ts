@@ -2,7 +2,7 @@
  * Exceptions that end an evaluation without an answer. They pass through command code; the leader or a coordinator
  * (txn/) catches them.
  */
-import { NotResident, type ScanRequest, type WantedElements } from '../../commands/framework/view.ts';
+import { NotResident, type WantedElements } from '../../commands/framework/view.ts';
 import type { ErrorReply } from '../../resp/reply.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
 import type { KeyName } from '../records/key-locks.ts';
@@ -34,8 +34,6 @@ export type DataNeed =
   | { readonly kind: 'key'; readonly name: KeyName }
   /** Elements of a large collection; all of them if `wanted` is null. */
   | { readonly kind: 'elements'; readonly name: KeyName; readonly wanted: WantedElements | null }
-  /** A page of keys. */
-  | { readonly kind: 'range'; readonly request: ScanRequest }
   /** Anything else. `read` keeps its result for the next evaluation of the job. */
   | { readonly kind: 'read'; readonly read: (job: Job) => Promise<void> };
 

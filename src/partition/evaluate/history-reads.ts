@@ -5,8 +5,8 @@
  * Problem. Older versions are in LevelDB and can only be read asynchronously; LevelDB lags behind what was evaluated;
  * and an answer about a timestamp T must stay true: no later leader may commit anything at or below T.
  *
- * Idea. If the evaluation needs a version that is not loaded, it is aborted, the version is loaded, and the evaluation
- * restarts, as with long values.
+ * Idea. If the evaluation needs a version that is not loaded, it is suspended until the version is read
+ * (read-results.ts).
  * - Before anything is read as of T, the clock passes T (CommitClock.promise). If no entry contains a timestamp of T or
  *   more yet, the open batch will, and the answer waits for its commit; every later leader starts from there. One such
  *   entry serves all reads of a tick.
@@ -24,7 +24,7 @@ import type { LogIndex, Slot, Timestamp } from '../../base/ids.ts';
 import type { Clock } from '../../base/platform.ts';
 import type { PastKey, PastView, ScanPage, ScanRequest } from '../../commands/framework/view.ts';
 import { fail, historyGone } from '../../resp/errors.ts';
-import { ErrorReply } from '../../resp/reply.ts';
+import type { ErrorReply } from '../../resp/reply.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import type { Namespace } from '../../values/value.ts';
@@ -39,15 +39,12 @@ import { fitting, liveAt, readHistory, readKeyAt, readRevision, readRevisionValu
 import { answerOf, type PastSource } from '../records/past-source.ts';
 import { nameOfScan, type Scanner } from '../records/scanner.ts';
 import type { SlotSpan } from '../records/splits.ts';
-import { Suspend } from './evaluation-interrupts.ts';
 import type { EvaluationView } from './evaluation-view.ts';
-import type { Job } from './job.ts';
+import type { ReadResults } from './read-results.ts';
 import type { NewestKey } from './stored-keys.ts';
 
 /** As the timestamp of a read: it needs everything that was evaluated so far. */
 const NOW = Number.MAX_SAFE_INTEGER;
-
-type Read = (source: PastSource) => Promise<unknown>;
 
 export interface HistoryHost {
   readonly clock: Clock;
@@ -61,9 +58,6 @@ export interface HistoryHost {
   readonly appliedState: PartitionState;
 }
 
-/** What was read for one job, by name. An ErrorReply stands for a refusal. */
-type Answers = Map<string, unknown>;
-
 interface Waiter {
   readonly index: LogIndex;
   readonly reached: () => void;
@@ -72,45 +66,13 @@ interface Waiter {
 export class HistoryReads implements PastView {
   readonly #host: HistoryHost;
   readonly #view: EvaluationView;
-  readonly #byJob = new Map<Job, Answers>();
-  #active: Answers | null = null;
+  readonly #results: ReadResults;
   #waiters: Waiter[] = [];
 
-  constructor(host: HistoryHost, view: EvaluationView) {
+  constructor(host: HistoryHost, view: EvaluationView, results: ReadResults) {
     this.#host = host;
     this.#view = view;
-  }
-
-  // -------------------------------------------------------------------------------------------------------------
-  // The life of an evaluation
-
-  begin(job: Job | null): void {
-    this.#active = job === null || this.#byJob.size === 0 ? null : (this.#byJob.get(job) ?? null);
-  }
-
-  finish(job: Job): void {
-    if (this.#byJob.size !== 0) this.#byJob.delete(job);
-  }
-
-  /** Reads the versions that the job's last evaluation lacked. Rejects if the data is damaged. */
-  async #load(job: Job, reads: ReadonlyMap<string, Read>, settledIndex: LogIndex): Promise<void> {
-    const answers = this.#byJob.get(job) ?? new Map<string, unknown>();
-    this.#byJob.set(job, answers);
-    // `settledIndex` may include changes of the evaluation itself. They were undone, and no entry may come for them.
-    await this.reached(Math.min(settledIndex, this.#view.reads.evaluatedIndex));
-    const { data, appliedState, slots } = this.#host;
-    const snapshot = data.snapshot();
-    const source = {
-      snapshot,
-      state: appliedState,
-      slots: { ...slots },
-      slotOf: (key: string) => this.#host.slotOf(key),
-    };
-    try {
-      for (const [name, read] of reads) answers.set(name, await answerOf(read(source)));
-    } finally {
-      snapshot.release();
-    }
+    this.#results = results;
   }
 
   /** LevelDB holds everything up to `index`. */
@@ -125,8 +87,6 @@ export class HistoryReads implements PastView {
   }
 
   clear(): void {
-    this.#byJob.clear();
-    this.#active = null;
     this.#waiters = [];
   }
 
@@ -137,7 +97,7 @@ export class HistoryReads implements PastView {
     this.#view.reads.promise(at, true);
     const wanted = { namespace: this.#namespaceAt(named, at), key };
     const name = nameOf('asOf', at, wanted);
-    const newest = this.#has(name) ? null : this.#view.reads.newest(wanted.namespace, key);
+    const newest = this.#results.has(name) ? null : this.#view.reads.newest(wanted.namespace, key);
     if (isAnswer(newest) && newest.version <= at) return liveAt(newest, at);
     return this.#answer(name, at, (source) => readKeyAt(source, wanted, at));
   }
@@ -146,19 +106,23 @@ export class HistoryReads implements PastView {
   keysAt(named: readonly KeyName[], at: Timestamp): readonly (PastKey | undefined)[] {
     this.#view.reads.promise(at);
     const found: (PastKey | undefined)[] = [];
-    const missing = new Map<string, Read>();
+    const missing = new Map<string, KeyName>();
     for (const { namespace, key } of named) {
       const wanted = { namespace: this.#namespaceAt(namespace, at), key };
       const name = nameOf('asOf', at, wanted);
-      const read = (source: PastSource): Promise<PastKey | undefined> => readKeyAt(source, wanted, at);
       const newest = this.#view.reads.newest(wanted.namespace, key);
-      if (this.#has(name)) found.push(this.#answer(name, at, read));
+      if (this.#results.has(name)) found.push(this.#answer(name, at, (source) => readKeyAt(source, wanted, at)));
       else if (isAnswer(newest) && newest.version <= at && !(newest.value instanceof LargeCollection))
         found.push(liveAt(newest, at));
-      else missing.set(name, read);
+      else missing.set(name, wanted);
     }
-    if (missing.size > 0) throw this.#missing(missing, at);
-    return found;
+    if (missing.size === 0) return found;
+    const readAll = async (source: PastSource): Promise<ReadonlyMap<string, unknown>> => {
+      const results = new Map<string, unknown>();
+      for (const [name, wanted] of missing) results.set(name, await answerOf(readKeyAt(source, wanted, at)));
+      return results;
+    };
+    throw this.#results.missing(this.#fromSnapshot(at, readAll));
   }
 
   revision(namespace: Namespace, key: string, revision: Timestamp): PastKey | undefined {
@@ -234,20 +198,26 @@ export class HistoryReads implements PastView {
     return namespaceAt(databases, namespace, at) ?? fail(historyGone(at, databases.earlierSwap));
   }
 
-  /** The result of `read`, which is stored under `name`. Throws Suspend if it was not called for this job yet. */
+  /** The result of `read`, which is kept under `name`. Throws Suspend until it has been read. */
   #answer<T>(name: string, at: Timestamp, read: (source: PastSource) => Promise<T>): T {
-    if (!this.#has(name)) throw this.#missing(new Map([[name, read]]), at);
-    const answer = this.#active?.get(name);
-    return answer instanceof ErrorReply ? fail(answer) : (answer as T);
+    const readOrRefuse = (source: PastSource): Promise<T | ErrorReply> => answerOf(read(source));
+    return this.#results.result<T>(name, this.#fromSnapshot(at, readOrRefuse));
   }
 
-  #missing(reads: ReadonlyMap<string, Read>, at: Timestamp): Suspend {
+  /** A function that calls `read` with a snapshot of everything that has been evaluated up to `at` by now. */
+  #fromSnapshot<T>(at: Timestamp, read: (source: PastSource) => Promise<T>): () => Promise<T> {
     const settledIndex = this.#view.reads.settledIndex(at);
-    return new Suspend({ kind: 'read', read: (job) => this.#load(job, reads, settledIndex) });
-  }
-
-  #has(name: string): boolean {
-    return this.#active?.has(name) === true;
+    return async () => {
+      // `settledIndex` may include changes of the evaluation itself. They were undone, and no entry may come for them.
+      await this.reached(Math.min(settledIndex, this.#view.reads.evaluatedIndex));
+      const { data, appliedState: state, slots } = this.#host;
+      const snapshot = data.snapshot();
+      try {
+        return await read({ snapshot, state, slots: { ...slots }, slotOf: (key) => this.#host.slotOf(key) });
+      } finally {
+        snapshot.release();
+      }
+    };
   }
 
   /** Resolves when LevelDB holds everything up to `index`; never resolves if leadership ends first. */

@@ -4,7 +4,7 @@ import type { Databases, Keyspace, ScanPage, ScanRequest } from '../../commands/
 import type { Namespace } from '../../values/value.ts';
 import { hasAllSlots } from '../records/splits.ts';
 import type { EvaluationContext } from './evaluation-context.ts';
-import { Suspend, WrongPartition } from './evaluation-interrupts.ts';
+import { WrongPartition } from './evaluation-interrupts.ts';
 import type { KeyChanges } from './key-changes.ts';
 import type { KeyReads } from './key-reads.ts';
 import type { LocalParticipants } from './local-participants.ts';
@@ -54,8 +54,7 @@ export class PartitionKeyspace implements Keyspace, Databases {
   }
 
   scan(request: ScanRequest): ScanPage {
-    const page = this.#context.scans.next(request, this.#nowMs());
-    if (page === undefined) throw new Suspend({ kind: 'range', request });
+    const page = this.#context.scans.page(request, this.#nowMs());
     this.#reads.observeAll();
     return page;
   }

@@ -3,8 +3,8 @@
  * again, from the start.
  *
  * Invariants:
- * - The data stays in memory until the request is evaluated again, unless it was changed (pins.ts, job-scans.ts,
- *   history-reads.ts). So the request makes progress in each round, and LOAD_ROUNDS_MAX rounds are enough.
+ * - The data stays in memory until the request is evaluated again, unless it was changed (pins.ts, read-results.ts).
+ *   So the request makes progress in each round, and LOAD_ROUNDS_MAX rounds are enough.
  * - Anything may have changed when a read ends, including the key, and leadership may have been lost.
  */
 import { mustExist, unreachable } from '../../base/assert.ts';
@@ -18,6 +18,7 @@ import { mayOrderPart, NO_ORDER, partialOrderOf } from '../../values/collections
 import { type DataNeed, WrongPartition } from '../evaluate/evaluation-interrupts.ts';
 import type { HistoryReads } from '../evaluate/history-reads.ts';
 import type { Job } from '../evaluate/job.ts';
+import type { ReadResults } from '../evaluate/read-results.ts';
 import { Pins } from '../evaluate/pins.ts';
 import type { ResidentKey } from '../evaluate/resident-key.ts';
 import { LOAD_ROUNDS_MAX } from '../limits.ts';
@@ -25,7 +26,6 @@ import { type ElementSource, readElements, readMembers, readNames, readRange } f
 import type { KeyName } from '../records/key-locks.ts';
 import type { Evaluator } from './evaluator.ts';
 import { refusalOf } from './job-refusals.ts';
-import type { JobScans } from './job-scans.ts';
 import type { LeaderHost } from './leader-host.ts';
 import type { Scheduler } from './scheduler.ts';
 import type { JobHolder, WaitTable } from './wait-table.ts';
@@ -34,7 +34,7 @@ interface DiskReadsParts {
   readonly evaluator: Evaluator;
   readonly waitTable: WaitTable;
   readonly scheduler: Scheduler;
-  readonly scans: JobScans;
+  readonly results: ReadResults;
   readonly past: HistoryReads;
 }
 
@@ -85,8 +85,6 @@ export class DiskReads implements JobHolder {
         return this.#loadKey(need.name, job);
       case 'elements':
         return this.#loadElements(need.name, need.wanted, job);
-      case 'range':
-        return this.#parts.scans.load(job, need.request);
       case 'read':
         // The data that it waits for may still be in the open batch.
         this.#host.wake();
@@ -194,7 +192,6 @@ export class DiskReads implements JobHolder {
   /** The job is done: releases its data. */
   finish(job: Job): void {
     this.#pins.release(job);
-    this.#parts.scans.finish(job);
-    this.#parts.past.finish(job);
+    this.#parts.results.finish(job);
   }
 }

@@ -20,7 +20,7 @@ import { bulkBytes, type Reply } from '../../resp/reply.ts';
 import type { Batch } from '../evaluate/batch.ts';
 import { RequestAborted } from '../evaluate/evaluation-interrupts.ts';
 import type { EvaluationView } from '../evaluate/evaluation-view.ts';
-import type { HistoryReads } from '../evaluate/history-reads.ts';
+import type { ReadResults } from '../evaluate/read-results.ts';
 import type { Job, JobCall } from '../evaluate/job.ts';
 import { runTransaction } from '../evaluate/multi-exec.ts';
 import { ANSWER_BYTES_PER_MS, BATCH_BYTES_MAX, LONG_ANSWER_BYTES } from '../limits.ts';
@@ -48,7 +48,7 @@ interface EvaluatorParts {
   readonly answers: PendingAnswers;
   readonly waits: KeyWaits;
   readonly scans: JobScans;
-  readonly past: HistoryReads;
+  readonly results: ReadResults;
 }
 
 export class Evaluator {
@@ -106,12 +106,11 @@ export class Evaluator {
 
   #begin(job: Job | null, tellsTime: boolean): void {
     assert(this.open === null, 'an evaluation that spans ticks has exclusive use of the view');
-    const { view, batch, time, waits, scans, past } = this.#parts;
+    const { view, batch, time, waits, results } = this.#parts;
     const { eventDemand } = this.#host;
     if (batch.isEmpty) batch.index = this.#host.lastIndex + 1;
     waits.begin(job);
-    scans.begin(job);
-    past.begin(job);
+    results.begin(job);
     view.begin(tellsTime ? time.renewed() : time.now(), job?.protocol ?? 2);
     view.eventClasses = eventDemand.classes === 0 ? 0 : eventsOf(job, eventDemand);
   }

@@ -1,7 +1,7 @@
 /**
- * Iterations over the keys of a partition, for evaluations, which cannot wait. A page is read from LevelDB while
- * the evaluation is suspended; then the evaluation starts again. The page is corrected by all changes since the read
- * began, committed or not, so it is exact at the time of the evaluation.
+ * Pages of the keys of a partition, for evaluations. A page is read from LevelDB while the evaluation is suspended
+ * (read-results.ts). It is corrected by all changes since the read began, committed or not, so it is exact at the time of
+ * the evaluation.
  *
  * Invariant: a change is remembered until LevelDB holds it and no page is older than it.
  */
@@ -11,7 +11,7 @@ import { encodeRecordKey, isWithin } from '../../storage/data/keys.ts';
 import { typeOf } from '../../values/codec.ts';
 import { type Namespace, VALUE_TYPES } from '../../values/value.ts';
 import type { EvaluationView } from '../evaluate/evaluation-view.ts';
-import type { Job } from '../evaluate/job.ts';
+import type { ReadResults } from '../evaluate/read-results.ts';
 import type { ResidentKey } from '../evaluate/resident-key.ts';
 import { liveKeys, nameOfScan, type ScannedRange } from '../records/scanner.ts';
 import type { LeaderHost } from './leader-host.ts';
@@ -24,15 +24,6 @@ interface Page extends ScannedRange {
   readonly appliedIndex: LogIndex;
 }
 
-/** Pages read for one job. */
-interface Pages {
-  readonly byName: Map<string, Page>;
-  /** Applied index of the job's oldest page. Later changes are still needed. */
-  readonly floor: LogIndex;
-  /** Where RANDOMKEY started. */
-  randomCursor: bigint | null;
-}
-
 /** Keys changed by the entry at `index`. Until that entry is applied, LevelDB does not have these changes. */
 interface Touched {
   readonly index: LogIndex;
@@ -42,43 +33,21 @@ interface Touched {
 export class JobScans {
   readonly #host: LeaderHost;
   readonly #view: EvaluationView;
-  readonly #byJob = new Map<Job, Pages>();
-  /** Pages of the job that is being evaluated. */
-  #active: Pages | null = null;
-  /** The random cursor of the present evaluation. */
-  #randomCursor: bigint | null = null;
+  readonly #results: ReadResults;
   #touchedInBatch: ResidentKey[] = [];
   #touched: Touched[] = [];
 
-  constructor(host: LeaderHost, view: EvaluationView) {
+  constructor(host: LeaderHost, view: EvaluationView, results: ReadResults) {
     this.#host = host;
     this.#view = view;
-  }
-
-  // -------------------------------------------------------------------------------------------------------------
-  // The life of an evaluation
-
-  begin(job: Job | null): void {
-    this.#active = job === null || this.#byJob.size === 0 ? null : (this.#byJob.get(job) ?? null);
-    this.#randomCursor = null;
-  }
-
-  finish(job: Job): void {
-    this.#byJob.delete(job);
-  }
-
-  /** Reads the page that the job's last evaluation lacked. */
-  async load(job: Job, request: ScanRequest): Promise<void> {
-    const { appliedIndex, scanner } = this.#host;
-    const pages = this.#byJob.get(job) ?? { byName: new Map(), floor: appliedIndex, randomCursor: this.#randomCursor };
-    this.#byJob.set(job, pages);
-    pages.byName.set(nameOfScan(request), { ...(await scanner.scan(request)), appliedIndex });
+    this.#results = results;
   }
 
   /** RANDOMKEY: chooses from one page of keys, which begins at a random position. */
   randomKey(namespace: Namespace): string | undefined {
     const { random, scanner } = this.#host;
-    let cursor = this.#drawCursor();
+    // Each evaluation of a job must begin at the same cursor.
+    let cursor = this.#results.result<bigint>('random cursor', () => Promise.resolve(scanner.randomCursor(random)));
     for (let hasWrapped = false; ; ) {
       const page = this.#view.keyspace.scan({
         namespace,
@@ -98,23 +67,12 @@ export class JobScans {
     }
   }
 
-  /** The same cursor in every evaluation of a job. */
-  #drawCursor(): bigint {
-    const drawn =
-      this.#active?.randomCursor ?? this.#randomCursor ?? this.#host.scanner.randomCursor(this.#host.random);
-    if (this.#active !== null) this.#active.randomCursor = drawn;
-    this.#randomCursor = drawn;
-    return drawn;
-  }
-
-  /** The next page of the present evaluation; undefined if it has to be loaded. */
-  next(request: ScanRequest, nowMs: number): ScanPage | undefined {
-    const page = this.#active?.byName.get(nameOfScan(request));
-    return page === undefined ? undefined : this.#upToDate(page, request, nowMs);
-  }
-
-  /** Applies all changes since the page's applied index to the page. */
-  #upToDate(range: Page, request: ScanRequest, nowMs: number): ScanPage {
+  /** A page with all changes since it was read. Throws Suspend. */
+  page(request: ScanRequest, nowMs: number): ScanPage {
+    const range = this.#results.result<Page>(nameOfScan(request), async () => {
+      const { appliedIndex, scanner } = this.#host;
+      return { ...(await scanner.scan(request)), appliedIndex };
+    });
     const changed = new Set<string>();
     const lists: (readonly ResidentKey[])[] = this.#touched
       .filter((touched) => touched.index > range.appliedIndex)
@@ -151,16 +109,13 @@ export class JobScans {
 
   /** LevelDB holds everything up to `index`. */
   applied(index: LogIndex): void {
-    let floor = index;
-    for (const pages of this.#byJob.values()) floor = Math.min(floor, pages.floor);
+    const floor = Math.min(index, this.#results.oldestIndex);
     let count = 0;
     while (count < this.#touched.length && (this.#touched[count] as Touched).index <= floor) count++;
     if (count > 0) this.#touched.splice(0, count);
   }
 
   clear(): void {
-    this.#byJob.clear();
-    this.#active = null;
     this.#touched = [];
     this.#touchedInBatch = [];
   }

@@ -16,6 +16,7 @@ import { Batch } from '../evaluate/batch.ts';
 import type { EvaluationContext } from '../evaluate/evaluation-context.ts';
 import { EvaluationView } from '../evaluate/evaluation-view.ts';
 import { HistoryReads } from '../evaluate/history-reads.ts';
+import { ReadResults } from '../evaluate/read-results.ts';
 import type { DirectCall, Job, JobCall, Unblocking } from '../evaluate/job.ts';
 import { LeavingKeys } from '../evaluate/leaving-keys.ts';
 import { EVICTION_STEPS_PER_TICK } from '../limits.ts';
@@ -62,6 +63,7 @@ export class LeaderState implements EvaluationContext {
   readonly orders: StoredOrders;
   readonly #scheduler: Scheduler;
   readonly #evaluator: Evaluator;
+  readonly #results: ReadResults;
   readonly #diskReads: DiskReads;
   readonly #requests: RequestRunner;
 
@@ -73,16 +75,17 @@ export class LeaderState implements EvaluationContext {
     const answers = new PendingAnswers(host, time, batch);
     const waitTable = new WaitTable(host, { time, scheduler, answers });
     const view = new EvaluationView(this, host.budget);
-    const scans = new JobScans(host, view);
-    const past = new HistoryReads(host, view);
+    const results = new ReadResults(host);
+    const scans = new JobScans(host, view, results);
+    const past = new HistoryReads(host, view, results);
     // The deletion of expired keys may have waited for the transaction.
     const onRelease = (): void => {
       this.expiries.takeUpHeld();
     };
     const waits = new KeyWaits(host, { waitTable, residents: view.residents, locks, onRelease });
-    const evaluator = new Evaluator(host, { view, batch, time, scheduler, answers, waits, scans, past });
+    const evaluator = new Evaluator(host, { view, batch, time, scheduler, answers, waits, scans, results });
     const expiries = new Expiries(host, evaluator, time);
-    const diskReads = new DiskReads(host, { evaluator, waitTable, scheduler, scans, past });
+    const diskReads = new DiskReads(host, { evaluator, waitTable, scheduler, results, past });
     const staged = new StagedWrites(host, { evaluator, scheduler, sweeper: () => this.sweeper });
     const long = { evaluator, waitTable, scheduler, diskReads, staged, time, answers };
     this.#requests = new RequestRunner(host, {
@@ -106,6 +109,7 @@ export class LeaderState implements EvaluationContext {
     this.staged = staged;
     this.#scheduler = scheduler;
     this.#evaluator = evaluator;
+    this.#results = results;
     this.#diskReads = diskReads;
     view.reset(state);
     time.wakeAt(this.sweeper.nextMs);
@@ -310,6 +314,7 @@ export class LeaderState implements EvaluationContext {
     const jobs = [...this.answers.clear(), ...this.waitTable.clear()];
     for (const job of jobs) job.enter('outside');
     this.#scheduler.clear();
+    this.#results.clear();
     this.scans.clear();
     this.past.clear();
     this.expiries.clear();

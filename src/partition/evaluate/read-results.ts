@@ -1,0 +1,67 @@
+/**
+ * The results of asynchronous reads, for evaluations, which cannot wait. An evaluation asks for a result by a name. If
+ * it is missing, the evaluation is suspended, the result is read, and the evaluation starts again. A job keeps its
+ * results until it is done.
+ */
+import type { LogIndex } from '../../base/ids.ts';
+import { fail } from '../../resp/errors.ts';
+import { ErrorReply } from '../../resp/reply.ts';
+import { Suspend } from './evaluation-interrupts.ts';
+import type { Job } from './job.ts';
+
+/** By name. An ErrorReply stands for a refusal. */
+type Results = Map<string, unknown>;
+
+export class ReadResults {
+  readonly #host: { readonly appliedIndex: LogIndex };
+  /** With the applied index at the job's first read. */
+  readonly #byJob = new Map<Job, { readonly results: Results; readonly index: LogIndex }>();
+  /** The results of the job that is being evaluated. */
+  #active: Results | undefined;
+
+  constructor(host: { readonly appliedIndex: LogIndex }) {
+    this.#host = host;
+  }
+
+  /** Hot path: called for each evaluation. */
+  begin(job: Job | null): void {
+    this.#active = job === null || this.#byJob.size === 0 ? undefined : this.#byJob.get(job)?.results;
+  }
+
+  has(name: string): boolean {
+    return this.#active?.has(name) === true;
+  }
+
+  /** The result of `read`. Throws Suspend if it is missing, and ReplyError if it is a refusal. */
+  result<T>(name: string, read: () => Promise<T | ErrorReply>): T {
+    if (!this.has(name)) throw this.missing(async () => [[name, await read()]]);
+    const result = this.#active?.get(name);
+    return result instanceof ErrorReply ? fail(result) : (result as T);
+  }
+
+  /** The exception that suspends the evaluation until `read` has delivered several results. */
+  missing(read: () => Promise<Iterable<readonly [name: string, result: unknown]>>): Suspend {
+    const load = async (job: Job): Promise<void> => {
+      const reads = this.#byJob.get(job) ?? { results: new Map<string, unknown>(), index: this.#host.appliedIndex };
+      this.#byJob.set(job, reads);
+      for (const [name, result] of await read()) reads.results.set(name, result);
+    };
+    return new Suspend({ kind: 'read', read: load });
+  }
+
+  /** No result that is kept or being read is older than this applied index; Infinity if there is none. */
+  get oldestIndex(): LogIndex {
+    let oldest = Number.POSITIVE_INFINITY;
+    for (const { index } of this.#byJob.values()) oldest = Math.min(oldest, index);
+    return oldest;
+  }
+
+  finish(job: Job): void {
+    this.#byJob.delete(job);
+  }
+
+  clear(): void {
+    this.#byJob.clear();
+    this.#active = undefined;
+  }
+}
