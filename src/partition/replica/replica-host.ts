@@ -48,12 +48,12 @@ export interface NodeServices {
   noteProgress(group: GroupId): void;
   /** A transaction was prepared or decided here, and may have to be settled. */
   transactionOpened(): void;
+  /** Sends messages of committed entries to the subscribers. */
+  publish(announcements: readonly Announcement[]): void;
 }
 
 /** The node around a replica, as the replica uses it. */
 export interface ReplicaHost<Replica> extends NodeServices {
-  /** Sends messages of committed entries to the subscribers. */
-  publish(announcements: readonly Announcement[]): void;
   /** Schedules this replica's `handleReady` for the end of the current event-loop tick. */
   wake(replica: Replica): void;
   send(group: GroupId, message: Message): void;
