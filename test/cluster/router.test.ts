@@ -3,12 +3,17 @@
  */
 import { strict as assert } from 'node:assert';
 import type { NodeId } from '../../src/base/ids.ts';
+import { encode } from '../../src/base/schema.ts';
 import { type QuickRead, type Work, WriteMark } from '../../src/cluster/api.ts';
+import { RemoteLeaders } from '../../src/cluster/requests/remote-leaders.ts';
+import { UNBLOCK_ANSWER } from '../../src/cluster/requests/request-codec.ts';
 import type { Router } from '../../src/cluster/requests/router.ts';
 import type { EntryJob } from '../../src/cluster/route.ts';
 import type { DataCommand } from '../../src/commands/framework/spec.ts';
 import { dataCommands } from '../../src/commands/index.ts';
 import { EncodedReply, ErrorReply, type Reply } from '../../src/resp/reply.ts';
+import { VirtualTime } from '../doubles/virtual-time.ts';
+import { LinkDouble } from './link-double.ts';
 import { replicasOf, routerOf, topologyWith } from './routers.ts';
 
 const SELF = 1;
@@ -50,6 +55,9 @@ class World {
   readonly mark = new WriteMark();
   readonly router: Router;
   graceUntilMs = Number.NEGATIVE_INFINITY;
+  /** For CLIENT UNBLOCK, which goes through the real messages. */
+  readonly linkTime = new VirtualTime();
+  readonly link = new LinkDouble(this.linkTime);
 
   constructor(partitions = 1) {
     const topology = topologyWith(['a', 'b', 'c'], partitions);
@@ -66,6 +74,7 @@ class World {
       cancel: (job: EntryJob) => this.cancelled.push(`here ${job.counter}`),
       unblock: (job: EntryJob, how: string) => this.unblocked.push(`here ${job.counter} ${how}`) > 0,
     };
+    const remote = new RemoteLeaders(this.link.messenger, () => false);
     this.router = routerOf(topology, {
       clock: { monotonicMs: () => this.nowMs, wallMs: () => this.nowMs + this.suspendedMs },
       timers: { endOfTick: (callback) => this.#due.push(callback) },
@@ -81,7 +90,10 @@ class World {
           return true;
         },
         sendCancel: (to, counter) => this.cancelled.push(`${to} ${counter}`),
-        sendUnblock: (to, { counter, how }) => this.unblocked.push(`${to} ${counter} ${how}`),
+        sendUnblock: (job, how, ...rest) => {
+          this.unblocked.push(`${job.sentTo} ${job.counter} ${how}`);
+          remote.sendUnblock(job, how, ...rest);
+        },
       },
       alarm: {
         at: (atMs) => {
@@ -89,6 +101,10 @@ class World {
         },
       },
     });
+  }
+
+  answerUnblock(from: NodeId, id: number, wasWaiting: boolean): void {
+    this.link.messenger.received(from, UNBLOCK_ANSWER.kind, encode(UNBLOCK_ANSWER.schema, { id, wasWaiting }));
   }
 
   submit(name: string, text = name, more: Pick<Work, 'sinceMs'> = {}): Work {
@@ -427,8 +443,8 @@ describe('router', () => {
     const asked = world.router.unblock(work, 'timeout');
     assert.equal(await world.router.unblock(work, 'timeout'), false, 'it was asked for already');
     assert.deepEqual(world.unblocked, ['2 1 timeout']);
-    world.router.unblockAnswered(3, { counter: 1, wasWaiting: true });
-    world.router.unblockAnswered(2, { counter: 1, wasWaiting: true });
+    world.answerUnblock(3, 1, false);
+    world.answerUnblock(2, 1, true);
     assert.equal(await asked, true);
   });
 
@@ -436,7 +452,7 @@ describe('router', () => {
     const world = new World();
     world.router.leaderServes(GROUP, 2, 1);
     const asked = world.router.unblock(world.submit('KAHUNA.LOCK|ACQUIRE'), 'timeout');
-    world.router.unblockAnswered(2, { counter: 1, wasWaiting: true });
+    world.answerUnblock(2, 1, true);
     assert.equal(await asked, true);
     world.sent.length = 0;
     world.router.leaderServes(GROUP, 3, 2);
@@ -451,7 +467,7 @@ describe('router', () => {
     world.router.leaderServes(GROUP, 2, 1);
     const asked = world.router.unblock(world.submit('KAHUNA.LOCK|ACQUIRE'), 'error');
     world.router.leaderServes(GROUP, 3, 2);
-    world.router.unblockAnswered(2, { counter: 1, wasWaiting: true });
+    world.answerUnblock(2, 1, true);
     assert.equal(await asked, false);
     assert.equal(world.sent.at(-1)?.job.isUnblocked, false);
   });
@@ -460,7 +476,7 @@ describe('router', () => {
     const world = new World();
     world.router.leaderServes(GROUP, 2, 1);
     const asked = world.router.unblock(world.submit('KAHUNA.LOCK|ACQUIRE'), 'error');
-    world.pass(TIMEOUT_MS);
+    await world.linkTime.pass(TIMEOUT_MS);
     assert.equal(await asked, false);
   });
 

@@ -131,8 +131,8 @@ function requestExamples(): void {
   example('answer', (writer) => writeAnswer(writer, { ...answer, isRepeat: false }));
   example('answer to repeat', (writer) => writeAnswer(writer, { ...answer, isRepeat: true }));
   exampleOf('cancel', 7);
-  exampleOf('unblock', { counter: 7, how: 'error' });
-  exampleOf('unblockAnswer', { counter: 7, wasWaiting: true });
+  exampleOf('unblock', { id: 7, how: 'error' });
+  exampleOf('unblockAnswer', { id: 7, wasWaiting: true });
   const parts = [{ group: 2, term: 4, isSupported: true, payload: bytes('part') }];
   const reads = { id: 7, remainingMs: 900, name: '%TX-STEP', led: [{ group: 1, term: 3 }], parts };
   exampleOf('reads', reads);

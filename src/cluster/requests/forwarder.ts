@@ -9,7 +9,7 @@
 import type { GroupId, LogIndex, NodeId, Term } from '../../base/ids.ts';
 import { NumberMap } from '../../base/number-map.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
-import { Job, type JobOwner } from '../../partition/evaluate/job.ts';
+import { Job, type JobOwner, type Unblocking } from '../../partition/evaluate/job.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { encodeChunks } from '../../resp/encode.ts';
 import { tryAgain, uncertain } from '../../resp/errors.ts';
@@ -19,7 +19,6 @@ import {
   ANSWER,
   CANCEL,
   type DecodedRequest,
-  type DecodedUnblock,
   REQUEST,
   readRequest,
   UNBLOCK,
@@ -68,7 +67,7 @@ export class Forwarder implements JobOwner {
     const { messenger } = host;
     messenger.onPayload(REQUEST, (from, payload, isOwned) => this.received(from, payload, isOwned));
     messenger.on(CANCEL, (from, counter) => this.#cancelled(from, counter));
-    messenger.on(UNBLOCK, (from, unblock) => this.#unblock(from, unblock));
+    messenger.on(UNBLOCK, (from, { id, how }) => this.#unblock(from, id, how));
     messenger.onLinkDown((node) => this.#nodeLost(node));
   }
 
@@ -164,10 +163,10 @@ export class Forwarder implements JobOwner {
    * CLIENT UNBLOCK at the entry node. The answer to the blocked request is sent before this one, unless the request is
    * repeated at another leader.
    */
-  #unblock(from: NodeId, { counter, how }: DecodedUnblock): void {
+  #unblock(from: NodeId, counter: number, how: Unblocking): void {
     const job = this.#jobs.get(from)?.get(counter);
     const wasWaiting = job !== undefined && (this.#host.replicaOf(job.group)?.requests.unblock(job, how) ?? false);
-    this.#host.messenger.send(from, UNBLOCK_ANSWER, { counter, wasWaiting }, job?.sessionOrder);
+    this.#host.messenger.send(from, UNBLOCK_ANSWER, { id: counter, wasWaiting }, job?.sessionOrder);
   }
 
   /** The link to the node is gone, and with it the receiver of these answers. */

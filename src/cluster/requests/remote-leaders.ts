@@ -3,33 +3,30 @@
  * their answers back. Hot path (bench: compat/bench, SET through a follower).
  */
 import type { GroupId, NodeId, Term } from '../../base/ids.ts';
+import type { Infer } from '../../base/schema.ts';
+import type { Unblocking } from '../../partition/evaluate/job.ts';
 import type { Messenger } from '../messenger.ts';
+import { type CallOutcome, PeerCalls } from '../peer-calls.ts';
 import type { EntryJob, Route } from '../route.ts';
-import {
-  ANSWER,
-  CANCEL,
-  type DecodedUnblock,
-  REQUEST,
-  readAnswer,
-  UNBLOCK,
-  UNBLOCK_ANSWER,
-  writeRequest,
-} from './request-codec.ts';
+import { ANSWER, CANCEL, REQUEST, readAnswer, UNBLOCK, UNBLOCK_ANSWER, writeRequest } from './request-codec.ts';
 import type { RequestSender, Router } from './router.ts';
+
+type UnblockAnswer = Infer<typeof UNBLOCK_ANSWER.schema>;
 
 export class RemoteLeaders implements RequestSender {
   readonly #messenger: Messenger;
   readonly #supports: (group: GroupId, term: Term) => boolean;
+  readonly #unblocks: PeerCalls<UnblockAnswer>;
 
   /** `supports`: true if this node's replica of the group supports the leader of a term (raft/read-index.ts). */
   constructor(messenger: Messenger, supports: (group: GroupId, term: Term) => boolean) {
     this.#messenger = messenger;
     this.#supports = supports;
+    this.#unblocks = new PeerCalls(messenger, UNBLOCK_ANSWER);
   }
 
-  answerTo(router: Pick<Router, 'answered' | 'unblockAnswered' | 'nodeLost'>): void {
+  answerTo(router: Pick<Router, 'answered' | 'nodeLost'>): void {
     this.#messenger.onPayload(ANSWER, (from, payload, isOwned) => router.answered(from, readAnswer(payload), isOwned));
-    this.#messenger.on(UNBLOCK_ANSWER, (from, answer) => router.unblockAnswered(from, answer));
     this.#messenger.onLinkDown((node) => router.nodeLost(node));
   }
 
@@ -49,7 +46,10 @@ export class RemoteLeaders implements RequestSender {
     this.#messenger.send(to, CANCEL, counter, sessionOrder);
   }
 
-  sendUnblock(to: NodeId, what: DecodedUnblock, sessionOrder: number): void {
-    this.#messenger.send(to, UNBLOCK, what, sessionOrder);
+  sendUnblock(job: EntryJob, how: Unblocking, timeoutMs: number, answered: (wasWaiting: boolean) => void): void {
+    const done = (answer: CallOutcome<UnblockAnswer>): void =>
+      answered(typeof answer !== 'string' && answer.wasWaiting);
+    const caller = { timeoutMs, streamKey: job.sessionOrder, done };
+    if (!this.#unblocks.start(job.sentTo, UNBLOCK, { id: job.counter, how }, caller)) answered(false);
   }
 }

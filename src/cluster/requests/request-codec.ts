@@ -31,13 +31,13 @@ export const ANSWER = defineMessage({ name: 'answer', kind: 18, since: 3, stream
 /** The counter of a request whose client is gone. */
 export const CANCEL = defineMessage({ name: 'cancel', kind: 19, since: 3, stream: requestStream, schema: s.u64 });
 
-/** CLIENT UNBLOCK for a request that waits at the receiver. */
+/** CLIENT UNBLOCK for a request that waits at the receiver. The id is the counter of that request. */
 export const UNBLOCK = defineMessage({
   name: 'unblock',
   kind: 26,
   since: 3,
   stream: requestStream,
-  schema: s.struct({ counter: s.u64, how: s.enumeration(['timeout', 'error']) }),
+  schema: s.struct({ id: s.u64, how: s.enumeration(['timeout', 'error']) }),
 });
 
 /** `wasWaiting`: the request waited for a key, and waits no more. */
@@ -46,11 +46,8 @@ export const UNBLOCK_ANSWER = defineMessage({
   kind: 27,
   since: 3,
   stream: answerStream,
-  schema: s.struct({ counter: s.u64, wasWaiting: s.bool }),
+  schema: s.struct({ id: s.u64, wasWaiting: s.bool }),
 });
-
-export type DecodedUnblock = s.Infer<typeof UNBLOCK.schema>;
-export type DecodedUnblockAnswer = s.Infer<typeof UNBLOCK_ANSWER.schema>;
 
 const FLAG_RETRY = 1;
 const FLAG_TRANSACTION = 2;

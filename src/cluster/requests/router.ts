@@ -25,7 +25,7 @@ import { EncodedReply, type Reply } from '../../resp/reply.ts';
 import type { QuickRead, Work, WriteMark } from '../api.ts';
 import { EntryJob, Route } from '../route.ts';
 import { isAboutAllKeys } from './fan-out.ts';
-import type { DecodedAnswer, DecodedUnblock, DecodedUnblockAnswer } from './request-codec.ts';
+import type { DecodedAnswer } from './request-codec.ts';
 import type { RouteTable } from './route-table.ts';
 
 /** Writes the messages to leaders on other nodes. */
@@ -34,8 +34,8 @@ export interface RequestSender {
   sendRequest(to: NodeId, route: Route, job: EntryJob): boolean;
   /** Must arrive after the request itself, so it uses the request's session order. */
   sendCancel(to: NodeId, counter: number, sessionOrder: number): void;
-  /** Asks another node to end the wait of a job; `unblockAnswered` gets the answer. */
-  sendUnblock(to: NodeId, what: DecodedUnblock, sessionOrder: number): void;
+  /** Asks the node that has the job to end its wait. Without an answer, `wasWaiting` is false. */
+  sendUnblock(job: EntryJob, how: Unblocking, timeoutMs: number, answered: (wasWaiting: boolean) => void): void;
 }
 
 export interface RouterHost {
@@ -74,15 +74,6 @@ export interface RouterHost {
  */
 const HELD_AGAIN_MS = 20;
 
-interface PendingUnblock {
-  readonly job: EntryJob;
-  readonly sentTo: NodeId;
-  readonly sentTerm: Term;
-  /** Monotonic ms at which to give up waiting for an answer. */
-  readonly untilMs: number;
-  readonly resolve: (wasWaiting: boolean) => void;
-}
-
 export class Router implements JobOwner {
   readonly #host: RouterHost;
   readonly #routes: RouteTable;
@@ -94,8 +85,8 @@ export class Router implements JobOwner {
   #sessionOrder = 0;
   /** Work that waits for a key, so that it can be cancelled or unblocked. */
   readonly #blocking = new Map<Work, EntryJob>();
-  /** Jobs that another node was asked to unblock, by their count. */
-  readonly #unblocks = new Map<number, PendingUnblock>();
+  /** Jobs that another node was asked to unblock. */
+  readonly #unblocking = new Set<EntryJob>();
   /** Monotonic ms of the earliest call of `runDue` that was asked for. */
   #wakeAtMs = Number.POSITIVE_INFINITY;
   readonly #suspend: SuspendWatch;
@@ -200,28 +191,20 @@ export class Router implements JobOwner {
   /** See Cluster.unblock. A request that waits for a leader, not for a key, continues to wait: it ends by itself. */
   unblock(work: Work, how: Unblocking): Promise<boolean> {
     const job = this.#blocking.get(work);
-    if (job === undefined || this.#unblocks.has(job.counter)) return Promise.resolve(false);
-    const { route, counter } = job;
+    if (job === undefined || this.#unblocking.has(job)) return Promise.resolve(false);
+    const { route, counter, sentTo, sentTerm } = job;
     if (!route.inflight.has(counter))
       return Promise.resolve(this.#host.replicas.get(route.group)?.requests.unblock(job, how) ?? false);
+    this.#unblocking.add(job);
     return new Promise((resolve) => {
-      const untilMs = this.#host.clock.monotonicMs() + this.#host.commandTimeoutMs;
-      this.#unblocks.set(counter, { job, sentTo: job.sentTo, sentTerm: job.sentTerm, untilMs, resolve });
-      this.#wakeAt(untilMs);
-      this.#host.peers.sendUnblock(job.sentTo, { counter, how }, job.sessionOrder);
+      this.#host.peers.sendUnblock(job, how, this.#host.commandTimeoutMs, (wasWaiting) => {
+        this.#unblocking.delete(job);
+        // Another leader may have the job by now, and was not asked.
+        const hasEnded = wasWaiting && job.sentTo === sentTo && job.sentTerm === sentTerm;
+        if (hasEnded) job.isUnblocked = true;
+        resolve(hasEnded);
+      });
     });
-  }
-
-  /** Another node has answered whether the job waited there. */
-  unblockAnswered(from: NodeId, { counter, wasWaiting }: DecodedUnblockAnswer): void {
-    const pending = this.#unblocks.get(counter);
-    if (pending === undefined || pending.sentTo !== from) return;
-    this.#unblocks.delete(counter);
-    const { job } = pending;
-    // Another leader may have the job by now, and was not asked.
-    const isStillThere = job.sentTo === from && job.sentTerm === pending.sentTerm;
-    if (wasWaiting && isStillThere) job.isUnblocked = true;
-    pending.resolve(wasWaiting && isStillThere);
   }
 
   #dispatch(job: EntryJob): void {
@@ -409,14 +392,6 @@ export class Router implements JobOwner {
         const graceMs = this.#graceUntilMs(route);
         for (const job of route.inflight.values()) this.#wakeAt(Math.max(job.deadlineMs, graceMs));
       }
-    }
-    for (const [counter, pending] of this.#unblocks) {
-      if (pending.untilMs > now) {
-        this.#wakeAt(pending.untilMs);
-        continue;
-      }
-      this.#unblocks.delete(counter);
-      pending.resolve(false);
     }
     return this.#wakeAtMs;
   }
