@@ -16,7 +16,7 @@ import type { MessageSpec } from './message-table.ts';
 /** The payload is valid during the call only, unless `isOwned`: then it belongs to the handler. */
 type PayloadHandler = (from: NodeId, payload: Buffer, isOwned: boolean) => void;
 type LinkListener = (node: NodeId) => void;
-type Links = Pick<Transport, 'begin' | 'end' | 'flush' | 'isUp'>;
+type Links = Pick<Transport, 'begin' | 'end' | 'flush'>;
 
 export class Messenger {
   readonly platform: { readonly clock: Clock; readonly timers: Timers };
@@ -25,6 +25,7 @@ export class Messenger {
   readonly #handlers = new Array<PayloadHandler | null>(256).fill(null);
   readonly #upListeners: LinkListener[] = [];
   readonly #downListeners: LinkListener[] = [];
+  #connected: readonly NodeId[] = [];
   #isFlushScheduled = false;
 
   constructor(platform: Messenger['platform'], links: Links) {
@@ -32,8 +33,13 @@ export class Messenger {
     this.#links = links;
   }
 
+  /** The nodes to which there is a link. */
+  get connected(): readonly NodeId[] {
+    return this.#connected;
+  }
+
   isUp(node: NodeId): boolean {
-    return this.#links.isUp(node);
+    return this.#connected.includes(node);
   }
 
   /**
@@ -97,10 +103,12 @@ export class Messenger {
   }
 
   linkUp(node: NodeId): void {
+    this.#connected = [...this.#connected, node];
     for (const listener of this.#upListeners) listener(node);
   }
 
   linkDown(node: NodeId): void {
+    this.#connected = this.#connected.filter((other) => other !== node);
     for (const listener of this.#downListeners) listener(node);
   }
 }

@@ -16,9 +16,12 @@ class Node {
   readonly barrier = new AppliedBarrier({
     timers: this.time,
     messenger: this.link.messenger,
-    nodes: [2, 3],
     appliedIndexOf: () => this.applied,
   });
+
+  constructor() {
+    for (const node of [2, 3]) this.link.messenger.linkUp(node);
+  }
 
   wait(index: number): { isOver: boolean } {
     const waiting = { isOver: false };

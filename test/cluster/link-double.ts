@@ -37,10 +37,6 @@ export class LinkDouble {
     this.#open = null;
   }
 
-  isUp(node: number): boolean {
-    return !this.down.has(node);
-  }
-
   taken(): readonly Sent[] {
     return this.sent.splice(0);
   }

@@ -24,7 +24,6 @@ describe('the messenger', () => {
         },
         end: () => undefined,
         flush: () => calls.push('flush'),
-        isUp: () => true,
       },
     );
     messenger.send(2, PLAIN, 1, 5);
@@ -32,6 +31,18 @@ describe('the messenger', () => {
     assert.deepEqual(calls, ['2 200 false 0', '3 200 true 105']);
     await time.pass(1);
     assert.deepEqual(calls.slice(2), ['flush']);
+  });
+
+  it('knows the connected nodes by the time that it tells its listeners', () => {
+    const { messenger } = new LinkDouble();
+    const seen: string[] = [];
+    messenger.onLinkUp((node) => seen.push(`up ${node}: ${messenger.connected.join()}`));
+    messenger.onLinkDown((node) => seen.push(`down ${node}: ${messenger.connected.join()}`));
+    messenger.linkUp(2);
+    messenger.linkUp(3);
+    messenger.linkDown(2);
+    assert.deepEqual(seen, ['up 2: 2', 'up 3: 2,3', 'down 2: 3']);
+    assert.deepEqual([messenger.isUp(2), messenger.isUp(3)], [false, true]);
   });
 
   it('gives a message to its one handler, refuses a malformed one, and ignores an unknown one', () => {

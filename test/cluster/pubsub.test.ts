@@ -54,7 +54,6 @@ class World {
         messenger: link.messenger,
         log: silentLogger,
         node: id,
-        nodes: NODES.filter((other) => other !== id),
         eventDemand: mustExist(this.demands.get(id), 'each node has one'),
       });
       pubsub.attach(listeners);
@@ -166,7 +165,9 @@ describe('a message', () => {
 
   it('does not wait for a node whose version does not answer', () => {
     const world = new World();
-    for (const id of [1, 3]) world.node(id).link.messenger.linkDown(2);
+    // On the new link, node 2 does not announce that it answers.
+    world.node(1).link.messenger.linkDown(2);
+    world.node(1).link.messenger.linkUp(2);
     const replies = world.publish(1, 'm');
     world.deliver(2);
     assert.deepEqual(replies, [2]);

@@ -211,7 +211,7 @@ function partExamples(): void {
     isServing: true,
     core: { isBlank: true, role: 'leader', confState: { voters: [1] }, followers: () => [] },
   };
-  const peers = new Peers({ messenger, topology: { self: { id: 1 }, others: [] }, bootEpoch: 7 } as never);
+  const peers = new Peers({ messenger, node: 1, bootEpoch: 7 });
   peers.announce({ host: 'host', port: 6379, hostname: 'name' });
   sendGreeting(channelOver(link), VERSIONS);
   // These send when a link comes up.
@@ -220,7 +220,7 @@ function partExamples(): void {
   new Serving({ members, messenger, replicas: new Map([[2, replica]]) } as never);
   new Bootstrap({ clock: time, messenger, replicas: () => [replica] } as never);
   messenger.linkUp(2);
-  void new AppliedBarrier({ timers: time, messenger, nodes: [2], appliedIndexOf: () => 9 }).wait(2, 9);
+  void new AppliedBarrier({ timers: time, messenger, appliedIndexOf: () => 9 }).wait(2, 9);
   answerLast();
   const wait = new ReplicaWait({
     clock: time,
@@ -252,13 +252,12 @@ async function sideExamples(): Promise<void> {
   const platform = { clock: time, timers: time };
   const host = { ...platform, platform, node: 1, nodes: [2], messenger };
   const topology = { self: { id: 1 }, others: [2] };
-  new Peers({ messenger, topology, bootEpoch: 7 } as never).announce({
+  new Peers({ messenger, node: 1, bootEpoch: 7 }).announce({
     host: '',
     port: 0,
     hostname: '',
     tlsPort: 6380,
   });
-  link.sent.shift();
   new WorkProgress({
     ...host,
     topology: { self: { id: 1 } },
@@ -271,15 +270,15 @@ async function sideExamples(): Promise<void> {
   quarantine.tick();
   const leaderships = new Leaderships({ ...host, replicas: new Map() } as never);
   messenger.linkUp(2);
-  // The address and the TLS port have their examples already.
-  link.sent.splice(-2);
+  // The address has its example already; the TLS port follows it.
+  link.sent.splice(-2, 1);
   await leaderships.handOver(0);
   const requests = { takeCount: () => 40, samplesIn: ({ first, last }) => last - first + 1 };
   const replicas = new Map([[3, { group: 3, isServing: true, slots: { first: 0, last: 99 }, requests }]]);
   const limits = { splitBytes: () => 0, splitRequests: () => 1 };
   const data = { sizeOf: async () => 5_000 };
   await new LoadMetrics({ ...host, ...limits, topology, replicas, data } as never).report();
-  const queries = new SubscriptionQueries(host as never);
+  const queries = new SubscriptionQueries(messenger);
   queries.attach({ names: () => ['news'], counts: () => [300] } as never);
   const ask = (names: readonly string[] | null): void =>
     messenger.received(

@@ -109,11 +109,10 @@ export class MemoryCluster implements Cluster {
     this.pubsub = new ClusterPubSub({
       messenger: new Messenger(
         { timers, clock: { monotonicMs: () => 0, wallMs: () => 0 } },
-        { begin: () => null, end: () => undefined, flush: () => undefined, isUp: () => false },
+        { begin: () => null, end: () => undefined, flush: () => undefined },
       ),
       log: silentLogger,
       node: 1,
-      nodes: [],
       eventDemand: new EventDemand(),
     });
     this.nodeList = [memoryNode(1, true)];

@@ -5,7 +5,7 @@
  * asking the leader of the group before each run of a known script, because no script could run while that group elects
  * a leader.
  */
-import type { GroupId, LogIndex, NodeId } from '../../base/ids.ts';
+import type { GroupId, LogIndex } from '../../base/ids.ts';
 import type { TimerHandle, Timers } from '../../base/platform.ts';
 import * as s from '../../base/schema.ts';
 import { defineMessage } from '../message-table.ts';
@@ -28,7 +28,6 @@ const BARRIER_MS = 1_000;
 export interface AppliedBarrierHost {
   readonly timers: Timers;
   readonly messenger: Messenger;
-  readonly nodes: readonly NodeId[];
   /** Applied index of the group on this node; Infinity if it has no replica of it. */
   appliedIndexOf(group: GroupId): LogIndex;
 }
@@ -60,7 +59,7 @@ export class AppliedBarrier {
     const query = { id: this.#calls.nextId(), group, index };
     await Promise.all([
       new Promise((resolve) => this.#whenApplied(group, index, resolve)),
-      ...this.#host.nodes.map((node) => this.#calls.call(node, APPLIED_QUERY, query, BARRIER_MS)),
+      ...this.#host.messenger.connected.map((node) => this.#calls.call(node, APPLIED_QUERY, query, BARRIER_MS)),
     ]);
   }
 

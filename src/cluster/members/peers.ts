@@ -7,7 +7,6 @@ import type { NodeId } from '../../base/ids.ts';
 import * as s from '../../base/schema.ts';
 import { defineMessage } from '../message-table.ts';
 import type { Messenger } from '../messenger.ts';
-import type { LiveTopology } from '../topology.ts';
 
 export const ADDRESS = defineMessage({
   name: 'address',
@@ -35,7 +34,8 @@ const UNKNOWN: ClientAddress = { host: '', port: 0, hostname: '' };
 
 export interface PeersHost {
   readonly messenger: Messenger;
-  readonly topology: Pick<LiveTopology, 'self' | 'others'>;
+  /** This node. */
+  readonly node: NodeId;
   readonly bootEpoch: number;
 }
 
@@ -57,9 +57,8 @@ export class Peers {
 
   /** Tells the other nodes how clients reach this one. */
   announce(address: ClientAddress): void {
-    const { self, others } = this.#host.topology;
-    this.#addresses.set(self.id, address);
-    for (const node of others) this.#sendAddress(node);
+    this.#addresses.set(this.#host.node, address);
+    for (const node of this.#host.messenger.connected) this.#sendAddress(node);
   }
 
   /** The address at which clients reach a node; unknown fields are empty. */
@@ -73,8 +72,8 @@ export class Peers {
   }
 
   #sendAddress(to: NodeId): void {
-    const { messenger, bootEpoch, topology } = this.#host;
-    const { tlsPort = 0, ...address } = this.addressOf(topology.self.id);
+    const { messenger, bootEpoch, node } = this.#host;
+    const { tlsPort = 0, ...address } = this.addressOf(node);
     messenger.send(to, ADDRESS, { bootEpoch, ...address });
     if (tlsPort !== 0) messenger.send(to, TLS_PORT, tlsPort);
   }

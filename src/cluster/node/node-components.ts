@@ -191,7 +191,7 @@ export class NodeComponents {
       replicas,
     });
     const supports = (group: GroupId, term: Term): boolean => replicas.get(group)?.core.supports(term) ?? false;
-    this.peers = new Peers({ messenger, topology, bootEpoch });
+    this.peers = new Peers({ messenger, node, bootEpoch });
     const { peers } = this;
     this.progress = new WorkProgress({ clock, topology, transport, messenger, engine, routes });
     this.snapshotSender = new SnapshotSender({
@@ -211,15 +211,7 @@ export class NodeComponents {
       isFrozen: (replica) => isFrozen(replica, topology.list),
     });
     this.diskRelief = new DiskRelief({ clock, log, disks, replicas: durable.replicas, snapshots: this.snapshotSender });
-    this.pubsub = new ClusterPubSub({
-      log,
-      messenger,
-      node,
-      get nodes() {
-        return topology.others;
-      },
-      eventDemand: this.eventDemand,
-    });
+    this.pubsub = new ClusterPubSub({ log, messenger, node, eventDemand: this.eventDemand });
     const remoteLeaders = new RemoteLeaders(messenger, supports);
     this.router = new Router(routes, {
       clock,
@@ -324,9 +316,6 @@ export class NodeComponents {
     this.appliedBarrier = new AppliedBarrier({
       timers,
       messenger,
-      get nodes() {
-        return topology.others;
-      },
       appliedIndexOf: (group) => replicas.get(group)?.appliedIndex ?? Number.POSITIVE_INFINITY,
     });
     this.quarantine = new Quarantine({
@@ -526,7 +515,6 @@ export class NodeComponents {
   #listChanged(topology: LiveTopology, repartitioned: readonly GroupId[]): void {
     this.transport.setPeers(peersOf(topology));
     this.replicas.listChanged();
-    this.pubsub.nodesChanged();
     this.leaderships.preferenceChanged();
     if (repartitioned.length > 0) {
       this.router.partitionsRepartitioned(repartitioned);

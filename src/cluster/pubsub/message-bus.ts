@@ -67,8 +67,6 @@ export interface MessageBusHost {
   readonly messenger: Messenger;
   readonly log: Logger;
   readonly node: NodeId;
-  /** The other nodes. */
-  readonly nodes: readonly NodeId[];
   readonly eventDemand: EventDemand;
 }
 
@@ -82,6 +80,7 @@ interface Peer {
 export class MessageBus {
   readonly #host: MessageBusHost;
   readonly #calls: PeerCalls<Taken>;
+  /** The connected nodes. */
   #peers: readonly Peer[] = [];
   #subscribers: Pick<Subscribers, 'deliver'> = { deliver: () => 0 };
   /** Messages for later ticks, in order. */
@@ -101,18 +100,13 @@ export class MessageBus {
       messenger.send(from, TAKEN, { id, receivers: 0, bytes: 0 });
     });
     messenger.onLinkUp((node) => {
+      this.#peers = [...this.#peers, { node, isAnswering: false, untakenBytes: 0 }];
       messenger.send(node, TAKEN, { id: 0, receivers: 0, bytes: 0 });
       messenger.send(node, EVENT_DEMAND, { id: 0, bits: eventDemand.bitsOf(self) });
     });
     messenger.onLinkDown((node) => {
-      this.#peers = this.#peers.map((peer) => (peer.node === node ? newPeer(node) : peer));
+      this.#peers = this.#peers.filter((peer) => peer.node !== node);
     });
-    this.nodesChanged();
-  }
-
-  /** Follows the list of the other nodes. */
-  nodesChanged(): void {
-    this.#peers = this.#host.nodes.map((node) => this.#peerOf(node) ?? newPeer(node));
   }
 
   /** The server of this node has begun to accept subscribers. */
@@ -256,10 +250,6 @@ export class MessageBus {
     this.#isClosed = true;
     for (const { node } of this.#peers) this.#giveUp(node);
   }
-}
-
-function newPeer(node: NodeId): Peer {
-  return { node, isAnswering: false, untakenBytes: 0 };
 }
 
 const SLOW_NODE = tryAgain('a node takes its messages too slowly; nothing was published');

@@ -17,7 +17,7 @@ export class ClusterPubSub implements PubSub {
 
   constructor(host: MessageBusHost) {
     this.#bus = new MessageBus(host);
-    this.#queries = new SubscriptionQueries(host);
+    this.#queries = new SubscriptionQueries(host.messenger);
   }
 
   attach(subscribers: Subscribers): void {
@@ -61,11 +61,6 @@ export class ClusterPubSub implements PubSub {
 
   counts(of: Subscribed, names: readonly string[]): Promise<readonly number[]> {
     return this.#queries.counts(of, names);
-  }
-
-  /** The list of the other nodes has changed. */
-  nodesChanged(): void {
-    this.#bus.nodesChanged();
   }
 
   close(): void {

@@ -34,31 +34,25 @@ const ANSWER = defineMessage({
 /** Time for the other nodes to answer, in ms. */
 const ANSWER_MS = 2_000;
 
-export interface SubscriptionQueriesHost {
-  readonly messenger: Messenger;
-  /** The other nodes. */
-  readonly nodes: readonly NodeId[];
-}
-
 type Answer = s.Infer<typeof ANSWER.schema>;
 
 export class SubscriptionQueries {
-  readonly #host: SubscriptionQueriesHost;
+  readonly #messenger: Messenger;
   readonly #calls: PeerCalls<Answer>;
   #subscribers: Pick<Subscribers, 'names' | 'counts'> = {
     names: () => [],
     counts: (_, names) => names.map(() => 0),
   };
 
-  constructor(host: SubscriptionQueriesHost) {
-    this.#host = host;
-    this.#calls = new PeerCalls(host.messenger, ANSWER);
-    host.messenger.on(QUERY, (from, { id, of, names }) => {
+  constructor(messenger: Messenger) {
+    this.#messenger = messenger;
+    this.#calls = new PeerCalls(messenger, ANSWER);
+    messenger.on(QUERY, (from, { id, of, names }) => {
       const content =
         names === null
           ? s.encode(NAMES, [...this.#subscribers.names(of)])
           : s.encode(countsOf(names), this.#subscribers.counts(of, names));
-      host.messenger.send(from, ANSWER, { id, content });
+      messenger.send(from, ANSWER, { id, content });
     });
   }
 
@@ -92,7 +86,7 @@ export class SubscriptionQueries {
         };
         if (!this.#calls.start(node, QUERY, query, { timeoutMs: ANSWER_MS, done })) resolve();
       });
-    await Promise.all(this.#host.nodes.map(askOne));
+    await Promise.all(this.#messenger.connected.map(askOne));
     return contents;
   }
 
