@@ -1,13 +1,12 @@
 import { strict as assert } from 'node:assert';
 import { ByteWriter } from '../../src/base/bytes.ts';
-import { silentLogger } from '../../src/base/log.ts';
 import { decode, encode } from '../../src/base/schema.ts';
 import {
   SNAPSHOT_HEADER,
   SNAPSHOT_PURPOSES,
   type SnapshotHeader,
 } from '../../src/cluster/snapshots/snapshot-format.ts';
-import { SnapshotInstaller, type SnapshotInstallerOptions } from '../../src/cluster/snapshots/snapshot-installer.ts';
+import { installStaged } from '../../src/cluster/snapshots/staged-data.ts';
 import { CARRIED_ANSWERS } from '../../src/partition/records/carried-answers.ts';
 import { emptyPartitionState, encodePartitionState } from '../../src/partition/records/partition-state.ts';
 import { encodeMessage } from '../../src/raft/codec.ts';
@@ -66,10 +65,7 @@ describe('snapshot header', () => {
       assert.deepEqual([group, floor, sources.length], [3, 8, 0], 'what is held is held before anything is installed');
       return Promise.resolve();
     };
-    const installer = new SnapshotInstaller({
-      engine: { durable: { data, history: { holds: hold } } },
-      log: silentLogger,
-    } as unknown as SnapshotInstallerOptions);
+    const storage = { data, history: { holds: hold } } as never;
     const writer = new ByteWriter();
     encodeMessage(
       { ...draftMessage(MESSAGE_TYPES.snapshot, 1, 2, 4), snapshot: { index: 9, term: 4, confState: CONF } },
@@ -80,8 +76,8 @@ describe('snapshot header', () => {
       state: encodePartitionState({ ...emptyPartitionState(CONF), holds: { floor: 8, passed: 0, revision: 9 } }),
       answers: encode(CARRIED_ANSWERS, []),
     });
-    const installed = await installer.installStaged(
-      { group: 3, slots: { first: 0, last: 9 } },
+    const installed = await installStaged(
+      { group: 3, slots: { first: 0, last: 9 }, storage, isClosed: () => false },
       { header: staged, end: { chunkCount: 0, recordCount: 0 }, read: () => Promise.resolve([]) },
     );
     assert.equal(installed.index, 9);

@@ -1,7 +1,7 @@
 /**
  * How a node becomes a member. It connects to any member, proves that it knows the secret, and sends its name and
- * address. The member adds it to the list (members.ts) and answers with the list, from which the node starts like any
- * other.
+ * address. The member adds it to the list (admission.ts) and answers with the list, from which the node starts like
+ * any other.
  *
  * A member that has lost its disk asks in the same way, and gets its old number: Raft gives it no vote before it has
  * its data again (raft/amnesia.ts).

@@ -13,11 +13,12 @@ import { ReplyError } from '../../resp/reply.ts';
 import type { Channel } from '../../transport/channel.ts';
 import { defineMessage } from '../message-table.ts';
 import type { Messenger } from '../messenger.ts';
-import { decodeMembers, encodeMembers, NODES_MAX, withNode, withReplacement } from '../metadata/member-list.ts';
+import { decodeMembers, encodeMembers } from '../metadata/member-list.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
-import { type LiveTopology, type Member, type MemberList, repartitionedBetween } from '../topology.ts';
+import { type LiveTopology, type MemberList, repartitionedBetween } from '../topology.ts';
+import { ATTEMPTS_MAX, admit } from './admission.ts';
 import type { ClusterVersion } from './cluster-version.ts';
-import { type JoinAnswer, type JoinRequest, serveJoin } from './joining.ts';
+import { serveJoin } from './joining.ts';
 
 /** The list that the sender knows. Its revision is the epoch. */
 const MEMBERS = defineMessage({
@@ -36,9 +37,6 @@ export const UNFINISHED_RECOVERY =
   'A recovery into this directory has not finished. Empty the directory, and recover again.\n';
 /** Pause before the file is written again, in ms. */
 const STORE_AGAIN_MS = 5_000;
-/** Attempts to change the list while other nodes change it, too. */
-const ATTEMPTS_MAX = 20;
-const NAME_BYTES_MAX = 256;
 
 export interface MembersHost {
   readonly topology: LiveTopology;
@@ -50,7 +48,6 @@ export interface MembersHost {
   readonly process: ProcessControl;
   readonly log: Logger;
   readonly dataDirectory: string;
-  readonly isConnected: (node: NodeId) => boolean;
   /** The topology is about to change; these partitions give up keys. */
   readonly changing: (repartitioned: readonly GroupId[]) => void;
   /** It has changed. */
@@ -145,7 +142,7 @@ export class Members {
 
   /** A node has connected that wants to become a member. */
   receive(channel: Channel): void {
-    serveJoin(channel, (request, newestVersion) => this.admit(request, newestVersion));
+    serveJoin(channel, (request, newestVersion) => admit(this.#host, request, newestVersion));
   }
 
   /**
@@ -161,69 +158,12 @@ export class Members {
     throw new ReplyError(tryAgain('the members change too often'));
   }
 
-  /** Adds a node to the list, unless it is there already. `newestVersion` is the newest one that its build knows. */
-  async admit(request: JoinRequest, newestVersion: number): Promise<JoinAnswer> {
-    const { text, topology, isConnected, version } = this.#host;
-    try {
-      await text.refresh();
-      for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-        const { list } = topology;
-        const needed = Math.max(version.current, list.version ?? 0);
-        if (newestVersion < needed)
-          return refused(`it runs an earlier build, which does not know version ${needed} of the cluster`);
-        const lost = list.nodes.find(({ name, state }) => name === request.name && state === 'replacing');
-        const others = list.nodes.filter((node) => node !== lost);
-        if (others.some((node) => isSame(node, request))) return admitted(list);
-        const objection = objectionTo(others, request);
-        if (objection !== null) return refused(objection);
-        if (lost !== undefined && (lost.id === topology.self.id || isConnected(lost.id)))
-          return later(`the member ${lost.name} is still connected`);
-        const next = lost === undefined ? withNode(list, request) : withReplacement(list, lost.id, request);
-        await text.replace(text.revision, encodeMembers(next));
-      }
-      return later('the members change too often');
-    } catch (error) {
-      if (error instanceof ReplyError) return later(error.reply.text);
-      throw error;
-    }
-  }
-
   /** Resolves when the file is complete. */
   close(): Promise<void> {
     this.#isClosed = true;
     this.#again?.cancel();
     return this.#writing;
   }
-}
-
-function admitted(list: MemberList): JoinAnswer {
-  return { outcome: 'admitted', text: encodeMembers(list) };
-}
-
-function refused(text: string): JoinAnswer {
-  return { outcome: 'refused', text };
-}
-
-function later(text: string): JoinAnswer {
-  return { outcome: 'later', text };
-}
-
-/** A node that asks again, or has lost its disk. */
-function isSame(node: Member, { name, host, port }: Member): boolean {
-  return node.name === name && node.host === host && node.port === port;
-}
-
-function objectionTo(nodes: readonly Member[], { name, host, port }: JoinRequest): string | null {
-  if (name === '' || host === '' || port < 1 || port > 65_535) return 'it gives no name or address';
-  if (Buffer.byteLength(name) > NAME_BYTES_MAX || Buffer.byteLength(host) > NAME_BYTES_MAX)
-    return 'its name is too long';
-  const namesake = nodes.find((node) => node.name === name);
-  if (namesake !== undefined)
-    return `the member ${name} has another address, ${namesake.host}:${namesake.port}; see KAHUNA.CLUSTER REPLACE`;
-  const neighbour = nodes.find((node) => node.host === host && node.port === port);
-  if (neighbour !== undefined)
-    return `${neighbour.name} has the address ${host}:${port}; set cluster-host and cluster-port`;
-  return nodes.length >= NODES_MAX ? `a cluster has at most ${NODES_MAX} members` : null;
 }
 
 export function storeMembers(

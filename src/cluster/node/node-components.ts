@@ -375,7 +375,6 @@ export class NodeComponents {
       process: platform.process,
       log,
       dataDirectory,
-      isConnected: (id) => this.transport.isUp(id),
       stored: () => this.replicas.listChanged(),
       changing: (repartitioned) => this.changes.subscriptions.partitionsRepartitioned(repartitioned),
       changed: (repartitioned) => this.#listChanged(topology, repartitioned),

@@ -1,32 +1,26 @@
 /**
- * Receives partition data that other nodes send, and puts it into the data store.
+ * Takes the snapshots of other nodes from their connection to their installation.
  *
  * The stream is checked and staged in files (snapshot-reception.ts). Raft's core is asked only when all of it is there;
- * it hands the snapshot back through its Ready, and `install` then replaces the partition's data. A copy for damaged
- * data (quarantine.ts) comes the same way; it usually leaves the log as it is. An installation that a crash interrupts
- * is finished from the files at the next start.
+ * it hands the snapshot back through its Ready, and `install` then replaces the partition's data (staged-data.ts). A copy
+ * for damaged data (quarantine.ts) comes the same way; it usually leaves the log as it is.
  */
 import { assert } from '../../base/assert.ts';
-import { KahunaError } from '../../base/errors.ts';
 import type { GroupId, NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Platform } from '../../base/platform.ts';
-import { decode, encode } from '../../base/schema.ts';
-import { CARRIED_ANSWERS, carriedAnswersKey } from '../../partition/records/carried-answers.ts';
-import { decodePartitionState } from '../../partition/records/partition-state.ts';
-import { partitionRange } from '../../partition/records/ranges.ts';
+import { decodePartitionState, type PartitionState } from '../../partition/records/partition-state.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import type { StorageClass } from '../../partition/replica/storage-class.ts';
-import { decodeMessage } from '../../raft/codec.ts';
 import type { Message } from '../../raft/types.ts';
-import { sealRecord } from '../../storage/data/records.ts';
 import type { LogCheckpoint } from '../../storage/log/types.ts';
 import type { Channel } from '../../transport/channel.ts';
 import { KeepAlive } from '../members/keep-alive.ts';
 import { SNAPSHOT_PURPOSES, type SnapshotPurpose } from './snapshot-format.ts';
 import { type CheckedHeader, type SnapshotDestination, SnapshotReception } from './snapshot-reception.ts';
-import { SnapshotStage, type StagedSnapshot } from './snapshot-stage.ts';
+import { SnapshotStage } from './snapshot-stage.ts';
+import { type InstallTarget, installStaged, resumeInstallation } from './staged-data.ts';
 
 /**
  * Longest time that a staged copy waits until the local log is committed up to its index, and the time between two
@@ -188,7 +182,9 @@ export class SnapshotInstaller implements SnapshotDestination {
     if (this.#isClosed || replica.replacement.canRebuildFrom(at) !== 'now') return false;
     this.#installing.add(group);
     try {
-      const installed = await this.#waitedFor(this.#rebuildNow(replica));
+      const installed = await this.#waitedFor(
+        this.#replaceData(replica, (at, state) => replica.replacement.rebuildFrom(at, state)),
+      );
       this.#options.log.info('rebuilt a replica from a copy', { group, from: message.from, index: installed.index });
       return true;
     } catch (error) {
@@ -197,17 +193,6 @@ export class SnapshotInstaller implements SnapshotDestination {
     } finally {
       this.#installing.delete(group);
     }
-  }
-
-  async #rebuildNow(replica: Replica): Promise<LogCheckpoint> {
-    const stage = this.#stage(replica.group);
-    const staged = await stage.open();
-    assert(staged !== undefined, 'a copy is installed from its staged files');
-    await replica.applier.suspend();
-    const installed = await this.installStaged(replica, staged);
-    replica.replacement.rebuildFrom(installed, decodePartitionState(installed.state));
-    await stage.clear();
-    return installed;
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -244,49 +229,27 @@ export class SnapshotInstaller implements SnapshotDestination {
   }
 
   async #install(replica: Replica): Promise<void> {
+    const { index } = await this.#replaceData(
+      replica,
+      (at, state) => new Promise<void>((resolve) => replica.replacement.installed(at, state, resolve)),
+    );
+    this.#options.log.info('installed a snapshot', { group: replica.group, index });
+  }
+
+  /** The files are deleted only after `continueFrom` has let the replica go on from its new data. */
+  async #replaceData(
+    replica: Replica,
+    continueFrom: (at: LogCheckpoint, state: PartitionState) => Promise<void> | void,
+  ): Promise<LogCheckpoint> {
     const storage = this.#options.engine.storageOf(replica);
     const stage = this.#stage(replica.group, storage);
     const staged = await stage.open();
     assert(staged !== undefined, 'a snapshot is installed from its staged files');
     await replica.applier.suspend();
-    const checkpoint = await this.installStaged(replica, staged, storage);
-    const state = decodePartitionState(checkpoint.state);
-    await new Promise<void>((resolve) => {
-      replica.replacement.installed(checkpoint, state, resolve);
-    });
+    const checkpoint = await installStaged(this.#targetOf(replica, storage), staged);
+    await continueFrom(checkpoint, decodePartitionState(checkpoint.state));
     await stage.clear();
-    this.#options.log.info('installed a snapshot', { group: replica.group, index: checkpoint.index });
-  }
-
-  /** Puts a staged snapshot into the data store, durably. Also called at start, before there is a replica. */
-  async installStaged(
-    { group, slots }: Pick<Replica, 'group' | 'slots'>,
-    staged: StagedSnapshot,
-    { data, history }: StorageClass = this.#options.engine.durable,
-  ): Promise<LogCheckpoint> {
-    const metadata = decodeMessage(staged.header.message).snapshot;
-    assert(metadata !== null, 'a staged snapshot has metadata');
-    const { index, term } = metadata;
-    const state = Uint8Array.from(staged.header.state);
-    const { historyFloor } = staged.header;
-    // The snapshot contains versions that a hold protects: the hold must be in effect here before they arrive.
-    await history.holds(group, decodePartitionState(state).holds.floor);
-    const install = await data.beginInstall(group, [partitionRange(slots)], { historyFloor });
-    for (let chunk = 0; chunk < staged.end.chunkCount; chunk++) {
-      // The same as a crash here: the next start finishes the installation, or asks for another copy.
-      if (this.#isClosed) throw new Error('the node is being closed');
-      await install.write(await staged.read(chunk));
-    }
-    await install.finish({ index, term, state });
-    const answers = encode(CARRIED_ANSWERS, decode(CARRIED_ANSWERS, staged.header.answers));
-    const key = carriedAnswersKey(group);
-    const timestamp = decodePartitionState(state).lastTimestamp;
-    const change = { key, sealed: sealRecord(key, timestamp, answers), timestamp, replaces: 0 };
-    await new Promise<void>((resolve) => {
-      data.apply(group, [change], { index, term, state }, resolve);
-    });
-    await data.sync();
-    return { index, term, state };
+    return checkpoint;
   }
 
   /**
@@ -298,46 +261,13 @@ export class SnapshotInstaller implements SnapshotDestination {
   }
 
   /** At start: finishes an installation that was interrupted, and deletes incomplete snapshots. */
-  async resume(
-    group: GroupId,
-    slots: { readonly first: number; readonly last: number },
-  ): Promise<LogCheckpoint | undefined> {
-    const { data, raftLog } = this.#options.engine.durable;
-    const stage = this.#stage(group);
-    const staged = await this.#openIntact(stage, group);
-    const index = staged === undefined ? 0 : (decodeMessage(staged.header.message).snapshot?.index ?? 0);
-    const stored = raftLog.recovered.get(group);
-    const lastIndex = stored?.entries.at(-1)?.index ?? stored?.compacted.index ?? 0;
-    // The core had accepted it if the data is half replaced, or is ahead of a log that was not yet reset.
-    const inData = data.recovered.get(group)?.index ?? 0;
-    // A half-installed copy for damaged data is asked for again, because the replica is still marked as in quarantine.
-    const isCatchUp = staged?.header.purpose === SNAPSHOT_PURPOSES.catchUp;
-    const wasCutOff = lastIndex < index && (inData === index || (inData === 0 && isCatchUp));
-    let installed: LogCheckpoint | undefined;
-    if (staged !== undefined && wasCutOff && stored !== undefined) {
-      const checkpoint = await this.installStaged({ group, slots }, staged);
-      raftLog.stageReset(group, checkpoint);
-      await new Promise<void>((resolve) => {
-        raftLog.flush(resolve);
-      });
-      installed = checkpoint;
-      this.#options.log.info('finished the installation of a snapshot', { group, index });
-    }
-    await stage.clear();
-    return installed;
+  resume(group: GroupId, slots: Replica['slots']): Promise<LogCheckpoint | undefined> {
+    const { engine, log } = this.#options;
+    return resumeInstallation(this.#targetOf({ group, slots }, engine.durable), this.#stage(group), log);
   }
 
-  /**
-   * Ignores a damaged snapshot: either the old data is still there, or opening the replica notices that it is missing.
-   */
-  async #openIntact(stage: SnapshotStage, group: GroupId): Promise<StagedSnapshot | undefined> {
-    try {
-      return await stage.open();
-    } catch (error) {
-      if (!(error instanceof KahunaError) || error.code !== 'SNAPSHOT_DAMAGED') throw error;
-      this.#options.log.warn('a staged snapshot is damaged and thrown away', { group, error: error.message });
-      return undefined;
-    }
+  #targetOf({ group, slots }: Pick<Replica, 'group' | 'slots'>, storage: StorageClass): InstallTarget {
+    return { group, slots, storage, isClosed: () => this.#isClosed };
   }
 
   #stage(group: GroupId, { files }: StorageClass = this.#options.engine.durable): SnapshotStage {

@@ -1,0 +1,98 @@
+/**
+ * Puts a staged snapshot (snapshot-stage.ts) into the data store. An installation that a crash interrupts is finished from
+ * the files at the next start.
+ */
+import { assert } from '../../base/assert.ts';
+import { KahunaError } from '../../base/errors.ts';
+import type { GroupId } from '../../base/ids.ts';
+import type { Logger } from '../../base/log.ts';
+import { decode, encode } from '../../base/schema.ts';
+import { CARRIED_ANSWERS, carriedAnswersKey } from '../../partition/records/carried-answers.ts';
+import { decodePartitionState } from '../../partition/records/partition-state.ts';
+import { partitionRange } from '../../partition/records/ranges.ts';
+import type { Replica } from '../../partition/replica/replica.ts';
+import type { StorageClass } from '../../partition/replica/storage-class.ts';
+import { decodeMessage } from '../../raft/codec.ts';
+import { sealRecord } from '../../storage/data/records.ts';
+import type { LogCheckpoint } from '../../storage/log/types.ts';
+import { SNAPSHOT_PURPOSES } from './snapshot-format.ts';
+import type { SnapshotStage, StagedSnapshot } from './snapshot-stage.ts';
+
+export interface InstallTarget extends Pick<Replica, 'group' | 'slots'> {
+  readonly storage: StorageClass;
+  /** True once the node is being closed. */
+  readonly isClosed: () => boolean;
+}
+
+/** Resolves when the data is durable. */
+export async function installStaged(target: InstallTarget, staged: StagedSnapshot): Promise<LogCheckpoint> {
+  const { group, slots, storage, isClosed } = target;
+  const { data, history } = storage;
+  const metadata = decodeMessage(staged.header.message).snapshot;
+  assert(metadata !== null, 'a staged snapshot has metadata');
+  const { index, term } = metadata;
+  const state = Uint8Array.from(staged.header.state);
+  const { historyFloor } = staged.header;
+  // The snapshot contains versions that a hold protects: the hold must be in effect here before they arrive.
+  await history.holds(group, decodePartitionState(state).holds.floor);
+  const install = await data.beginInstall(group, [partitionRange(slots)], { historyFloor });
+  for (let chunk = 0; chunk < staged.end.chunkCount; chunk++) {
+    // The same as a crash here: the next start finishes the installation, or asks for another copy.
+    if (isClosed()) throw new Error('the node is being closed');
+    await install.write(await staged.read(chunk));
+  }
+  await install.finish({ index, term, state });
+  const answers = encode(CARRIED_ANSWERS, decode(CARRIED_ANSWERS, staged.header.answers));
+  const key = carriedAnswersKey(group);
+  const timestamp = decodePartitionState(state).lastTimestamp;
+  const change = { key, sealed: sealRecord(key, timestamp, answers), timestamp, replaces: 0 };
+  await new Promise<void>((resolve) => {
+    data.apply(group, [change], { index, term, state }, resolve);
+  });
+  await data.sync();
+  return { index, term, state };
+}
+
+/** At start, before there is a replica. Deletes the files, whether they were needed or not. */
+export async function resumeInstallation(
+  target: InstallTarget,
+  stage: SnapshotStage,
+  log: Logger,
+): Promise<LogCheckpoint | undefined> {
+  const { group, storage } = target;
+  const { data, raftLog } = storage;
+  const staged = await openIntact(stage, group, log);
+  const index = staged === undefined ? 0 : (decodeMessage(staged.header.message).snapshot?.index ?? 0);
+  const stored = raftLog.recovered.get(group);
+  const lastIndex = stored?.entries.at(-1)?.index ?? stored?.compacted.index ?? 0;
+  // The core had accepted it if the data is half replaced, or is ahead of a log that was not yet reset.
+  const inData = data.recovered.get(group)?.index ?? 0;
+  // A half-installed copy for damaged data is asked for again, because the replica is still marked as in quarantine.
+  const isCatchUp = staged?.header.purpose === SNAPSHOT_PURPOSES.catchUp;
+  const wasCutOff = lastIndex < index && (inData === index || (inData === 0 && isCatchUp));
+  let installed: LogCheckpoint | undefined;
+  if (staged !== undefined && wasCutOff && stored !== undefined) {
+    const checkpoint = await installStaged(target, staged);
+    raftLog.stageReset(group, checkpoint);
+    await new Promise<void>((resolve) => {
+      raftLog.flush(resolve);
+    });
+    installed = checkpoint;
+    log.info('finished the installation of a snapshot', { group, index });
+  }
+  await stage.clear();
+  return installed;
+}
+
+/**
+ * Ignores a damaged snapshot: either the old data is still there, or opening the replica notices that it is missing.
+ */
+async function openIntact(stage: SnapshotStage, group: GroupId, log: Logger): Promise<StagedSnapshot | undefined> {
+  try {
+    return await stage.open();
+  } catch (error) {
+    if (!(error instanceof KahunaError) || error.code !== 'SNAPSHOT_DAMAGED') throw error;
+    log.warn('a staged snapshot is damaged and thrown away', { group, error: error.message });
+    return undefined;
+  }
+}
