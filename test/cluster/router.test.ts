@@ -69,10 +69,12 @@ class World {
       term: 0,
       core: { resign: () => undefined },
       runDue: () => this.giveBack(),
-      submit: (job: EntryJob) => this.here.push(job),
-      readAtOnce: ({ argv }: QuickRead) => `read ${String(argv[1])}`,
-      cancel: (job: EntryJob) => this.cancelled.push(`here ${job.counter}`),
-      unblock: (job: EntryJob, how: string) => this.unblocked.push(`here ${job.counter} ${how}`) > 0,
+      requests: {
+        submit: (job: EntryJob) => this.here.push(job),
+        readAtOnce: ({ argv }: QuickRead) => `read ${String(argv[1])}`,
+        cancel: (job: EntryJob) => this.cancelled.push(`here ${job.counter}`),
+        unblock: (job: EntryJob, how: string) => this.unblocked.push(`here ${job.counter} ${how}`) > 0,
+      },
     };
     const remote = new RemoteLeaders(this.link.messenger, () => false);
     this.router = routerOf(topology, {
@@ -485,7 +487,10 @@ describe('router', () => {
     const across: Work[] = [];
     const router = routerOf(topology, {
       clock: { monotonicMs: () => 0, wallMs: () => 0 },
-      replicas: replicasOf(topology, () => ({ isServing: true, submit: () => assert.fail('it is sent nowhere') })),
+      replicas: replicasOf(topology, () => ({
+        isServing: true,
+        requests: { submit: () => assert.fail('it is sent nowhere') },
+      })),
       submitAcross: (work) => across.push(work),
     });
     const argv = ['MGET', 'a', 'b', 'c'].map((word) => Buffer.from(word));
