@@ -55,6 +55,7 @@ import { fail, HOLD_LAPSED, historyGone, stepMalformed, TOO_MANY_HOLDS } from '.
 import { ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';
 import { parseInt64 } from '../values/integer.ts';
 import { isStringValue, stringFromBytes, toBytes } from '../values/string.ts';
+import type { LiveTopology } from './topology.ts';
 
 const NAMESPACE = 1;
 const KEY = 'holds';
@@ -199,7 +200,7 @@ function store(view: View, holds: readonly Hold[], { id, at, expiresAtMs }: Omit
 }
 
 /** The list as this node has applied it; empty if the record is damaged, which the reader reports. */
-export function readHolds(reader: RecordReader): readonly Hold[] {
+function readHolds(reader: RecordReader): readonly Hold[] {
   try {
     const value = reader.readKey(NAMESPACE, KEY)?.value;
     return value === undefined || value === null || !isStringValue(value) ? [] : s.decode(HOLDS, toBytes(value));
@@ -219,24 +220,17 @@ function numberOf(args: Args): number {
 export interface HoldsHost {
   readonly clock: Clock;
   readonly log: Logger;
-  /** Partitions, without the metadata group. A different array instance means that one was split. */
-  readonly groups: readonly GroupId[];
+  readonly topology: Pick<LiveTopology, 'groups'>;
   retentionMs(): number;
-  /** Lets the leader of a group evaluate a command. */
-  call(
-    group: GroupId,
-    command: DataCommand,
-    args: readonly Buffer[],
-    options: { readonly deadlineMs?: number },
-  ): Promise<Reply>;
-  /** A timestamp that is not before anything acknowledged earlier. */
-  latest(deadlineMs: number): Promise<Timestamp>;
-  /** Resolves when no partition will commit anything at or below the timestamp. */
-  pass(at: Timestamp, deadlineMs: number): Promise<void>;
-  /** The metadata group on this node. */
-  metadata(): Replica | undefined;
-  /** The list in its record on this node; empty if there is none. */
-  stored(): readonly Hold[];
+  /** See GroupCalls. */
+  readonly calls: {
+    call(group: GroupId, spec: DataCommand, args: readonly Buffer[], options: { deadlineMs?: number }): Promise<Reply>;
+    latestTimestamp(deadlineMs: number): Promise<Timestamp>;
+    pass(at: Timestamp, deadlineMs: number): Promise<void>;
+  };
+  readonly replicas: ReadonlyMap<GroupId, Replica>;
+  /** Reads the records of the metadata group on this node. */
+  readonly reader: RecordReader;
 }
 
 /** The operations of KAHUNA.HOLD. All reject with ReplyError. */
@@ -273,7 +267,7 @@ export class Holds implements HoldsApi {
     { at, leaseMs }: { readonly at: Timestamp; readonly leaseMs: number },
     deadlineMs: number,
   ): Promise<{ readonly id: number; readonly at: Timestamp }> {
-    const wanted = at === 0 ? await this.#host.latest(deadlineMs) : at;
+    const wanted = at === 0 ? await this.#host.calls.latestTimestamp(deadlineMs) : at;
     const args = [Buffer.from(holder, 'latin1'), numeral(wanted), numeral(leaseMs)];
     const acquired = await this.#change(acquireSpec, args, deadlineMs);
     try {
@@ -282,11 +276,11 @@ export class Holds implements HoldsApi {
         if (kept > at) throw new ReplyError(historyGone(at, kept));
         return { id: acquired.id, at };
       }
-      const present = Math.max(kept, await this.#host.latest(deadlineMs));
+      const present = Math.max(kept, await this.#host.calls.latestTimestamp(deadlineMs));
       const moved = await this.#change(moveSpec, [numeral(acquired.id), numeral(present)], deadlineMs);
       if (moved.id === 0) throw new ReplyError(HOLD_LAPSED);
       // Changes that are requested after the answer must get a later timestamp.
-      await this.#host.pass(present, deadlineMs);
+      await this.#host.calls.pass(present, deadlineMs);
       return { id: acquired.id, at: present };
     } catch (error) {
       this.#undo(acquired, deadlineMs);
@@ -304,7 +298,7 @@ export class Holds implements HoldsApi {
   }
 
   async list(deadlineMs: number): ReturnType<HoldsApi['list']> {
-    const reply = await this.#host.call(METADATA_GROUP, listSpec, [], { deadlineMs });
+    const reply = await this.#host.calls.call(METADATA_GROUP, listSpec, [], { deadlineMs });
     return specsOf(reply).map(([id, holder, at, ttlMs]) => ({
       id: Number(id),
       holder: textOf(holder ?? null),
@@ -324,7 +318,7 @@ export class Holds implements HoldsApi {
 
   async #change(command: DataCommand, args: readonly Buffer[], deadlineMs?: number): Promise<Changed> {
     const options = deadlineMs === undefined ? {} : { deadlineMs };
-    const reply = await this.#host.call(METADATA_GROUP, command, args, options);
+    const reply = await this.#host.calls.call(METADATA_GROUP, command, args, options);
     const [id = 0, at = 0, revision = 0, floor = 0, expiresAtMs = 0, passed = 0] = specOf(reply).map(Number);
     return { id, at, revision, floor, expiresAtMs, passed };
   }
@@ -335,10 +329,10 @@ export class Holds implements HoldsApi {
    */
   async #tellAll(held: Changed, deadlineMs: number): Promise<Timestamp> {
     const wanted = held.at;
-    const { groups } = this.#host;
+    const { groups } = this.#host.topology;
     const timestamps = await Promise.all(groups.map((group) => this.#tell(group, held, deadlineMs)));
     // A partition that was split off meanwhile may not know the hold.
-    if (groups !== this.#host.groups) return this.#tellAll(held, deadlineMs);
+    if (groups !== this.#host.topology.groups) return this.#tellAll(held, deadlineMs);
     // If the metadata group kept no history before, it begins with this change of the list, or with an earlier hold,
     // even one that was not acknowledged.
     const isLater = timestamps.some((timestamp) => timestamp > wanted);
@@ -352,7 +346,7 @@ export class Holds implements HoldsApi {
     deadlineMs?: number,
   ): Promise<Timestamp> {
     const args = [numeral(revision), numeral(floor), numeral(this.#host.retentionMs())];
-    const reply = await this.#host.call(group, holdSpec, args, deadlineMs === undefined ? {} : { deadlineMs });
+    const reply = await this.#host.calls.call(group, holdSpec, args, deadlineMs === undefined ? {} : { deadlineMs });
     if (reply instanceof ErrorReply) throw new ReplyError(reply);
     return Number(reply);
   }
@@ -362,7 +356,7 @@ export class Holds implements HoldsApi {
 
   /** Removes expired holds, and informs partitions that lack the latest revision. */
   runDue(): void {
-    const metadata = this.#host.metadata();
+    const metadata = this.#host.replicas.get(METADATA_GROUP);
     if (metadata?.isServing !== true) {
       this.#told.clear();
       return;
@@ -370,8 +364,8 @@ export class Holds implements HoldsApi {
     const nowMs = this.#host.clock.monotonicMs();
     if (this.#isRunningDue || nowMs < this.#againMs) return;
     const { holds } = metadata.applier.state;
-    const isOver = this.#host.stored().some(({ expiresAtMs }) => expiresAtMs <= metadata.time.now());
-    const untold = this.#host.groups.filter((group) => (this.#told.get(group) ?? 0) < holds.revision);
+    const isOver = readHolds(this.#host.reader).some(({ expiresAtMs }) => expiresAtMs <= metadata.time.now());
+    const untold = this.#host.topology.groups.filter((group) => (this.#told.get(group) ?? 0) < holds.revision);
     if (!isOver && untold.length === 0) return;
     this.#isRunningDue = true;
     this.#againMs = nowMs + AGAIN_MS;

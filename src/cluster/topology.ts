@@ -304,6 +304,10 @@ export class LiveTopology implements Topology {
     return (group === METADATA_GROUP ? this.metadata.replicas : this.#list.replicas[group - 1]) ?? [];
   }
 
+  nameOf(node: NodeId): string {
+    return this.nodes.find(({ id }) => id === node)?.name ?? String(node);
+  }
+
   /** The node was a member once. */
   isRemoved(node: NodeId): boolean {
     return node < this.#list.nextId && !this.nodes.some(({ id }) => id === node);

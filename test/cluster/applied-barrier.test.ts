@@ -16,7 +16,7 @@ class Node {
   readonly barrier = new AppliedBarrier({
     timers: this.time,
     messenger: this.link.messenger,
-    appliedIndexOf: () => this.applied,
+    replicas: { get: () => ({ appliedIndex: this.applied }) },
   });
 
   constructor() {

@@ -35,8 +35,8 @@ class Place {
       clock: { monotonicMs: () => this.nowMs, wallMs: () => 0 },
       log: this.#logger(),
       messenger: this.link.messenger,
-      replicas: () => [this.replica],
-      nameOf: (id) => `n${id}`,
+      replicas: { values: () => [this.replica] },
+      topology: { nameOf: (id) => `n${id}` },
     });
   }
 

@@ -18,7 +18,8 @@ class World {
   readonly feed = new ClusterChangeFeed({
     clock: this.time,
     timers: this.time,
-    groups: GROUPS,
+    commandTimeoutMs: 5_000,
+    topology: { groups: GROUPS, groupOf: () => 1, groupOfSlot: () => 1 },
     subscriptions: {
       attach: (listener) => {
         this.#listener = listener;
@@ -27,21 +28,21 @@ class World {
       },
       fence: () => Promise.resolve(true),
     },
-    latestTimestamp: () => Promise.resolve(this.#last),
-    close: async () => {
-      this.closes++;
-      if (this.closeMs > 0) await new Promise<void>((resolve) => void this.time.after(this.closeMs, resolve));
-      return this.#last;
-    },
-    groupOf: () => 1,
-    groupsOf: () => GROUPS,
-    revisions: () => Promise.resolve([]),
-    page: (group, { after, upTo }) => {
-      this.searches++;
-      const changes = [];
-      for (let timestamp = after + 1; group === 1 && timestamp <= upTo; timestamp++)
-        changes.push({ key: 'a', timestamp, type: 1 });
-      return Promise.resolve({ changes, flushes: [], next: new Uint8Array(0) });
+    calls: {
+      latestTimestamp: () => Promise.resolve(this.#last),
+      close: async () => {
+        this.closes++;
+        if (this.closeMs > 0) await new Promise<void>((resolve) => void this.time.after(this.closeMs, resolve));
+        return this.#last;
+      },
+      revisions: () => Promise.resolve([]),
+      changes: (group, { after, upTo }) => {
+        this.searches++;
+        const changes = [];
+        for (let timestamp = after + 1; group === 1 && timestamp <= upTo; timestamp++)
+          changes.push({ key: 'a', timestamp, type: 1 });
+        return Promise.resolve({ changes, flushes: [], next: new Uint8Array(0) });
+      },
     },
   });
 

@@ -15,11 +15,13 @@ class World {
     {
       clock: this.time,
       timers: this.time,
-      groups: GROUPS,
-      close: (group) => Promise.resolve(this.closable.get(group) ?? 0),
-      fence: () => {
-        this.onFence();
-        return Promise.resolve(true);
+      topology: { groups: GROUPS },
+      calls: { close: (group) => Promise.resolve(this.closable.get(group) ?? 0) },
+      subscriptions: {
+        fence: () => {
+          this.onFence();
+          return Promise.resolve(true);
+        },
       },
     },
     0,

@@ -80,8 +80,8 @@ class World {
       groups: GROUPS,
       timers: this.time,
       messenger: link.messenger,
-      routeOf: (group) => routes.get(group) ?? assert.fail(),
-      replicaOf: (group) => replicas.get(group),
+      routes: { route: (group) => routes.get(group) ?? assert.fail() },
+      replicas: { get: (group) => replicas.get(group) },
     });
     return { link, changes, replicas, routes };
   }

@@ -13,7 +13,9 @@ describe('the check of clocks', () => {
       warn: (_: string, fields: unknown) => lines.push(`warn ${JSON.stringify(fields)}`),
       info: () => lines.push('info'),
     };
-    const check = new ClockCheck(log, () => times.map((time, i) => ({ group: i, time }) as unknown as Replica));
+    const check = new ClockCheck(log, {
+      values: () => times.map((time, i) => ({ group: i, time }) as unknown as Replica),
+    });
     const compare = (...aheadMs: readonly number[]): string[] => {
       aheadMs.forEach((ms, i) => Object.assign(times[i] ?? {}, { wallAheadMs: ms }));
       check.compare();

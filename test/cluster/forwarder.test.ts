@@ -75,14 +75,16 @@ class Bench {
     this.#remote = remote.transport;
     this.forwarder = new Forwarder({
       messenger: remote.messenger,
-      bootEpochOf: () => 7,
-      replicaOf: () => replica as unknown as Replica,
-      commandOf: (name) => (this.unknownCommands.has(name) ? undefined : specs.get(name)),
-      nowMs: () => this.time.monotonicMs(),
-      mustFetchScript: ({ call }, then) => {
-        const isUnknown = this.unknownScripts.has(call?.argv[1]?.toString() ?? '');
-        if (isUnknown) this.fetches.push(then);
-        return isUnknown;
+      peers: { bootEpochOf: () => 7 },
+      replicas: { get: () => replica as unknown as Replica },
+      commands: { get: (name) => (this.unknownCommands.has(name) ? undefined : specs.get(name)) },
+      clock: this.time,
+      metadata: {
+        mustFetch: ({ call }, then) => {
+          const isUnknown = this.unknownScripts.has(call?.argv[1]?.toString() ?? '');
+          if (isUnknown) this.fetches.push(then);
+          return isUnknown;
+        },
       },
     });
     const entry = this.nodes.node(1);

@@ -139,11 +139,11 @@ class Bench {
       node,
       bootEpoch: node,
       messenger,
-      routeOf: (group) => this.routes.get(group) ?? assert.fail(`no partition ${group}`),
-      nextCounter: () => ++this.counter,
-      bootEpochOf: (other) => other,
-      replicaOf: (group) => (LEADERS.get(group) === node ? asReplica(this.replicas.get(group)) : undefined),
-      commandOf: (name) => (this.isOld && node === 2 ? undefined : specs.get(name)),
+      routes: { route: (group) => this.routes.get(group) ?? assert.fail(`no partition ${group}`) },
+      router: { nextCounter: () => ++this.counter },
+      peers: { bootEpochOf: (other) => other },
+      replicas: { get: (group) => (LEADERS.get(group) === node ? asReplica(this.replicas.get(group)) : undefined) },
+      commands: { get: (name) => (this.isOld && node === 2 ? undefined : specs.get(name)) },
       supports: (group, term) => {
         this.supportAsked.push(`${group}: ${term}`);
         return this.isSupported;

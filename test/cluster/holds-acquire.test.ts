@@ -23,23 +23,25 @@ class Cluster {
   readonly holds = new Holds({
     clock: new VirtualTime(),
     log: silentLogger,
-    groups: [1],
+    topology: { groups: [1] },
     retentionMs: () => this.retentionMs,
-    call: (group, { name }, args): Promise<Reply> => {
-      this.asked.push(`${group} ${name} ${args.map(String).join(' ')}`);
-      if (group !== 0) this.told();
-      return Promise.resolve(group === 0 ? this.answer : this.keptFrom);
+    calls: {
+      call: (group, { name }, args): Promise<Reply> => {
+        this.asked.push(`${group} ${name} ${args.map(String).join(' ')}`);
+        if (group !== 0) this.told();
+        return Promise.resolve(group === 0 ? this.answer : this.keptFrom);
+      },
+      latestTimestamp: () => {
+        this.asked.push('latest');
+        return Promise.resolve(this.latest);
+      },
+      pass: (at) => {
+        this.asked.push(`pass ${at}`);
+        return Promise.resolve();
+      },
     },
-    latest: () => {
-      this.asked.push('latest');
-      return Promise.resolve(this.latest);
-    },
-    pass: (at) => {
-      this.asked.push(`pass ${at}`);
-      return Promise.resolve();
-    },
-    metadata: () => undefined,
-    stored: () => [],
+    replicas: new Map(),
+    reader: undefined as never,
   });
 }
 

@@ -22,9 +22,9 @@ describe('leaderships', () => {
     const leaderships = new Leaderships({
       messenger,
       node: 2,
-      hasSpace: () => true,
+      disks: { hasSpace: () => true },
       platform: { clock: { monotonicMs: () => nowMs } },
-      partitions: [{ id: 1, replicas: [1, 2, 3] }],
+      topology: { partitions: [{ id: 1, replicas: [1, 2, 3] }] },
       replicas: new Map([[1, replica]]),
     } as unknown as LeadershipsHost);
     messenger.linkUp(1);

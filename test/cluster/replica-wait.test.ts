@@ -24,13 +24,12 @@ class Node {
       followers: () => [...this.match].map(([id, match]) => ({ id, match })),
     };
     this.wait = new ReplicaWait({
-      successorOf: (group) => group,
       clock: time,
       timers: time,
       node,
       messenger: this.link.messenger,
-      replicaOf: () => ({ core }) as unknown as Replica,
-      leaderOf: () => this.leader,
+      replicas: { get: () => ({ core }) as unknown as Replica },
+      routes: { route: (group) => ({ group, leader: this.leader }) },
     });
   }
 

@@ -57,10 +57,10 @@ describe('the lag of partition time', () => {
       disk,
       log: silentLogger,
       dataDirectory: '/data',
-      replicas: () => [{ time: { lagMs: 0 } }, { time }],
+      replicas: { values: () => [{ time: { lagMs: 0 } }, { time }] },
     };
-    const lag = new TimeLag({ ...host, isAlone: true });
-    const member = new TimeLag({ ...host, isAlone: false });
+    const lag = new TimeLag({ ...host, topology: { others: [] } });
+    const member = new TimeLag({ ...host, topology: { others: [2] } });
     await lag.load();
     assert.equal(lag.ms, 0, 'a file that holds no number says nothing');
     for (const ms of [0, 1_900, 5_010, 5_090, 5_200, 100, 0, 7_000]) {
@@ -70,7 +70,7 @@ describe('the lag of partition time', () => {
       await lag.close();
     }
     assert.deepEqual(written, ['5000\n', '5200\n', '0\n', '7000\n']);
-    const next = new TimeLag({ ...host, isAlone: true });
+    const next = new TimeLag({ ...host, topology: { others: [] } });
     await Promise.all([next.load(), member.load()]);
     assert.deepEqual([next.ms, member.ms], [7_000, 0]);
   });

@@ -218,18 +218,21 @@ function partExamples(): void {
   new DiskReports({ level: 'low', writeBytesMax: 70_000 } as never, messenger);
   const members = new Members({ text: { revision: 7, text: 'list' }, topology: {}, messenger } as never);
   new Serving({ members, messenger, replicas: new Map([[2, replica]]) } as never);
-  new Bootstrap({ clock: time, messenger, replicas: () => [replica] } as never);
+  new Bootstrap({ clock: time, messenger, replicas: [replica] } as never);
   messenger.linkUp(2);
-  void new AppliedBarrier({ timers: time, messenger, appliedIndexOf: () => 9 }).wait(2, 9);
+  void new AppliedBarrier({
+    timers: time,
+    messenger,
+    replicas: { get: () => ({ appliedIndex: 9 }) },
+  }).wait(2, 9);
   answerLast();
   const wait = new ReplicaWait({
     clock: time,
     timers: time,
     node: 1,
     messenger,
-    replicaOf: () => replica as never,
-    leaderOf: () => 2,
-    successorOf: (group) => group,
+    replicas: { get: () => replica as never },
+    routes: { route: (group) => ({ group, leader: 2 }) },
   });
   void wait.wait(2, 9, { count: 1, timeoutMs: 100 });
   answerLast();
@@ -293,7 +296,7 @@ async function sideExamples(): Promise<void> {
   new ClusterChanges({ ...host, groups: [] } as never);
   const report = { group: 2, number: 7, content: { kind: 'changes', changes } };
   messenger.received(2, kindNamed('changes'), encodeAs('changes', report));
-  new ReplicaWait({ ...host, replicaOf: () => undefined, successorOf: (group) => group } as never);
+  new ReplicaWait({ ...host, replicas: new Map(), routes: { route: (group) => ({ group }) } } as never);
   messenger.received(2, kindNamed('waitQuery'), Buffer.from('010000000200000009000000000000000100000000000000', 'hex'));
   const snapshot = {
     index: 7,

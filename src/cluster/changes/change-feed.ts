@@ -6,13 +6,15 @@
  * The node listens to the changes of all partitions only while somebody asks.
  */
 import { timestampFromMs } from '../../base/hlc.ts';
-import type { GroupId, Timestamp } from '../../base/ids.ts';
-import type { TimerHandle } from '../../base/platform.ts';
+import type { Timestamp } from '../../base/ids.ts';
+import type { Clock, TimerHandle, Timers } from '../../base/platform.ts';
 import { databaseSwapped, fail, futureTimestamp, tryAgain } from '../../resp/errors.ts';
 import type { ChangeFeed, FeedPage, FeedRequest, KeyChange, KeyChanges } from '../api.ts';
+import type { GroupCalls } from '../requests/group-calls.ts';
+import type { LiveTopology } from '../topology.ts';
 import { ChangeLog, type ChangeLogHost, positionAfter } from './change-log.ts';
-import { type ChangeValuesHost, valuesOf } from './change-values.ts';
-import { type Found, PastSearch, type PastSearchHost } from './past-search.ts';
+import { valuesOf } from './change-values.ts';
+import { type Found, PastSearch } from './past-search.ts';
 
 /** The node stops listening this long after the last request, in ms. */
 const IDLE_MS = 60_000;
@@ -21,10 +23,13 @@ const SEARCH_MS = 1_000;
 /** Time between two rounds after a loss, in ms. */
 const AGAIN_MS = 50;
 
-export interface ChangeFeedHost extends Omit<ChangeLogHost, 'fence'>, PastSearchHost, ChangeValuesHost {
-  readonly subscriptions: Pick<KeyChanges, 'attach'> & { fence(group: GroupId): Promise<boolean> };
-  /** The latest time of any partition. Rejects with ReplyError. */
-  latestTimestamp(): Promise<Timestamp>;
+export interface ChangeFeedHost {
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly commandTimeoutMs: number;
+  readonly topology: Pick<LiveTopology, 'groups' | 'groupOf' | 'groupOfSlot'>;
+  readonly calls: Pick<GroupCalls, 'latestTimestamp' | 'close' | 'changes' | 'revisions'>;
+  readonly subscriptions: Pick<KeyChanges, 'attach'> & ChangeLogHost['subscriptions'];
 }
 
 export class ClusterChangeFeed implements ChangeFeed {
@@ -90,7 +95,7 @@ export class ClusterChangeFeed implements ChangeFeed {
   }
 
   async #mustBeOver(at: Timestamp): Promise<void> {
-    const now = await this.#host.latestTimestamp();
+    const now = await this.#host.calls.latestTimestamp(this.#host.clock.monotonicMs() + this.#host.commandTimeoutMs);
     if (at > now) fail(futureTimestamp(Math.ceil((at - now) / timestampFromMs(1))));
   }
 
@@ -129,19 +134,7 @@ export class ClusterChangeFeed implements ChangeFeed {
     const { clock, subscriptions } = this.#host;
     this.#usedMs = clock.monotonicMs();
     if (this.#log !== null) return this.#log;
-    const host = this.#host;
-    const log = new ChangeLog(
-      {
-        clock,
-        timers: host.timers,
-        get groups() {
-          return host.groups;
-        },
-        close: (group, at) => host.close(group, at),
-        fence: (group) => subscriptions.fence(group),
-      },
-      after ?? 0,
-    );
+    const log = new ChangeLog(this.#host, after ?? 0);
     this.#log = log;
     this.#detach = subscriptions.attach(log);
     this.#restLater(IDLE_MS);

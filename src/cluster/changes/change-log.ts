@@ -13,6 +13,7 @@ import type { Clock, Timers } from '../../base/platform.ts';
 import { whenSettled } from '../../base/when-settled.ts';
 import { bytesOfChange } from '../../partition/records/committed-changes.ts';
 import type { ChangeListener, KeyChange } from '../api.ts';
+import type { LiveTopology } from '../topology.ts';
 
 /** Memory of the ordered changes, and of those that are not in order yet. */
 const CHANGES_BYTES_MAX = 32 * 1024 * 1024;
@@ -30,15 +31,14 @@ const DROPPED_MAX = 10_000;
 export interface ChangeLogHost {
   readonly clock: Clock;
   readonly timers: Timers;
-  /** All partitions. A different array instance means that one was split. */
-  readonly groups: readonly GroupId[];
+  readonly topology: Pick<LiveTopology, 'groups'>;
   /**
    * Closes the partition up to this timestamp, or as far as is possible now. Returns the timestamp up to which it is
    * closed. Rejects with ReplyError.
    */
-  close(group: GroupId, at: Timestamp): Promise<Timestamp>;
+  readonly calls: { close(group: GroupId, at: Timestamp): Promise<Timestamp> };
   /** See ChangeSubscriptions. */
-  fence(group: GroupId): Promise<boolean>;
+  readonly subscriptions: { fence(group: GroupId): Promise<boolean> };
 }
 
 interface Waiting {
@@ -194,15 +194,15 @@ export class ChangeLog implements ChangeListener {
 
   async #close(): Promise<boolean> {
     const host = this.#host;
-    const { groups } = host;
+    const { groups } = host.topology;
     const losses = this.#losses;
-    const closed = await Promise.all(groups.map((group) => host.close(group, 0)));
+    const closed = await Promise.all(groups.map((group) => host.calls.close(group, 0)));
     // At least 1, even before the first write, because clients cannot resume from 0.
     const wanted = Math.max(1, ...closed);
-    const again = closed.map(async (at, i) => (at >= wanted ? at : host.close(groups[i] ?? 0, wanted)));
+    const again = closed.map(async (at, i) => (at >= wanted ? at : host.calls.close(groups[i] ?? 0, wanted)));
     const upTo = Math.min(...(await Promise.all(again)));
-    const have = await Promise.all(groups.map((group) => host.fence(group)));
-    if (losses !== this.#losses || have.includes(false) || groups !== host.groups) return false;
+    const have = await Promise.all(groups.map((group) => host.subscriptions.fence(group)));
+    if (losses !== this.#losses || have.includes(false) || groups !== host.topology.groups) return false;
     if (upTo > this.#closed) this.#order(upTo);
     return true;
   }

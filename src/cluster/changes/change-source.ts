@@ -45,7 +45,7 @@ export interface ChangeSourceHost {
   readonly node: NodeId;
   readonly timers: Timers;
   readonly messenger: Messenger;
-  replicaOf(group: GroupId): SourceReplica | undefined;
+  readonly replicas: Pick<ReadonlyMap<GroupId, SourceReplica>, 'get'>;
   /** A report for this node itself. */
   reported(report: Report): void;
 }
@@ -93,7 +93,7 @@ export class ChangeSource {
       this.#remove(group, from);
       return;
     }
-    const replica = this.#host.replicaOf(group);
+    const replica = this.#host.replicas.get(group);
     if (replica?.isServing !== true || replica.term !== term) {
       this.#send(group, [[from, number]], { kind: 'ended' });
       return;

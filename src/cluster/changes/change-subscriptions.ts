@@ -18,7 +18,7 @@ export interface ChangeSubscriptionsHost {
   /** All partitions at the start. */
   readonly groups: readonly GroupId[];
   /** The leader that this node knows; 0 = none. */
-  routeOf(group: GroupId): { readonly leader: NodeId; readonly term: Term };
+  readonly routes: { route(group: GroupId): { readonly leader: NodeId; readonly term: Term } };
   /** Subscribes at a node, or unsubscribes. */
   want(at: NodeId, wanted: Wanted): void;
   fence(at: NodeId, fence: Fence): void;
@@ -115,7 +115,7 @@ export class ChangeSubscriptions implements KeyChanges {
 
   #subscribe(group: GroupId): void {
     const subscription = this.#subscriptions.get(group);
-    const { leader, term } = this.#host.routeOf(group);
+    const { leader, term } = this.#host.routes.route(group);
     if (subscription === undefined || leader === 0) return;
     if (subscription.number !== 0 && subscription.leader === leader && subscription.term === term) return;
     this.#lose(group);

@@ -3,6 +3,7 @@ import type { GroupId } from '../../base/ids.ts';
 import type { KeyRevision, Revisions, RevisionValues } from '../../partition/records/past-changes-codec.ts';
 import { VALUE_TYPES } from '../../values/value.ts';
 import type { KeyChange } from '../api.ts';
+import type { LiveTopology } from '../topology.ts';
 
 /** Bytes after which no further values are read; those of one transaction stay together. */
 const VALUE_BYTES_MAX = 16 * 1024 * 1024;
@@ -10,9 +11,9 @@ const VALUE_BYTES_MAX = 16 * 1024 * 1024;
 const NAMES_MAX = 64;
 
 export interface ChangeValuesHost {
-  groupOf(key: string): GroupId;
+  readonly topology: Pick<LiveTopology, 'groupOf'>;
   /** Answers for the first of the names, at least one. Rejects with ReplyError. */
-  revisions(group: GroupId, wanted: Revisions): Promise<RevisionValues>;
+  readonly calls: { revisions(group: GroupId, wanted: Revisions): Promise<RevisionValues> };
 }
 
 /**
@@ -42,7 +43,7 @@ async function someValues(host: ChangeValuesHost, changes: readonly KeyChange[])
   changes.forEach((change, at) => {
     if (change.kind !== 'set' || change.type !== VALUE_TYPES.string) return;
     values[at] = undefined;
-    const group = host.groupOf(change.key);
+    const group = host.topology.groupOf(change.key);
     const names = named.get(group) ?? [];
     names.push({ at, name: { key: change.key, revision: change.timestamp } });
     named.set(group, names);
@@ -50,7 +51,7 @@ async function someValues(host: ChangeValuesHost, changes: readonly KeyChange[])
   const database = changes.find((change) => change.kind === 'set')?.database ?? 0;
   await Promise.all(
     [...named].map(async ([group, names]) => {
-      const found = await host.revisions(group, { database, names: names.map(({ name }) => name) });
+      const found = await host.calls.revisions(group, { database, names: names.map(({ name }) => name) });
       found.forEach((value, i) => {
         const at = names[i]?.at;
         if (at !== undefined) values[at] = value;

@@ -8,11 +8,13 @@
  */
 import { rethrowIfBug } from '../../base/assert.ts';
 import type { GroupId, Timestamp } from '../../base/ids.ts';
+import { slotOfKey, slotOfPrefix } from '../../base/slots.ts';
 import type { ChangesPage, KeyFilter } from '../../partition/records/past-changes.ts';
-import type { ChangesSince } from '../../partition/records/past-changes-codec.ts';
 import { tooManyChangesAt } from '../../resp/errors.ts';
 import { ReplyError } from '../../resp/reply.ts';
 import type { KeyChange } from '../api.ts';
+import type { GroupCalls } from '../requests/group-calls.ts';
+import type { LiveTopology } from '../topology.ts';
 import { inOrder } from './change-log.ts';
 
 const CHANGES_MAX = 20_000;
@@ -23,12 +25,8 @@ const TRANSACTION_CHANGES_MAX = 200_000;
 const SEARCHES_MAX = 8;
 
 export interface PastSearchHost {
-  /** A different array instance means that a partition was split. */
-  readonly groups: readonly GroupId[];
-  /** The partitions that can have such keys. */
-  groupsOf(filter: KeyFilter): readonly GroupId[];
-  /** Rejects with ReplyError. */
-  page(group: GroupId, since: ChangesSince): Promise<ChangesPage>;
+  readonly topology: Pick<LiveTopology, 'groups' | 'groupOfSlot'>;
+  readonly calls: Pick<GroupCalls, 'changes'>;
 }
 
 export interface Searched {
@@ -106,18 +104,19 @@ export class PastSearch {
   }
 
   async #search({ database, filter, after, upTo }: Searched): Promise<Found> {
-    const { groups } = this.#host;
+    const { groups } = this.#host.topology;
     const oldest = new OldestChanges(upTo);
     const read = async (group: GroupId): Promise<void> => {
       let start: Uint8Array = new Uint8Array(0);
       do {
-        const page = await this.#host.page(group, { database, filter, after, upTo: oldest.upTo, start });
+        const page = await this.#host.calls.changes(group, { database, filter, after, upTo: oldest.upTo, start });
         oldest.add(page, database);
         start = page.next;
       } while (start.length > 0);
     };
-    await Promise.all(this.#host.groupsOf(filter).map(read));
-    if (groups !== this.#host.groups) return this.#search({ database, filter, after, upTo });
+    const slot = filter.isPrefix ? slotOfPrefix(filter.text) : slotOfKey(filter.text);
+    await Promise.all((slot === null ? groups : [this.#host.topology.groupOfSlot(slot)]).map(read));
+    if (groups !== this.#host.topology.groups) return this.#search({ database, filter, after, upTo });
     oldest.trim();
     return { after, upTo: oldest.upTo, changes: oldest.changes };
   }

@@ -8,7 +8,7 @@ import type { Engine } from '../../partition/replica/engine.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { StorageClass } from '../../partition/replica/storage-class.ts';
 import { openDataStore } from '../../storage/data/state.ts';
-import type { RecoveredGroup } from '../../storage/log/types.ts';
+import { logBeginningAt, type RecoveredGroup } from '../../storage/log/types.ts';
 import { BTreeStore } from '../../storage/memory/btree-store.ts';
 import { MemoryFiles } from '../../storage/memory/memory-files.ts';
 import { NO_LOG } from '../../storage/memory/no-log.ts';
@@ -93,16 +93,9 @@ export class EphemeralReplica {
 
 /** The log begins after a first entry, so that every node without state gets a snapshot, which names the voters. */
 function firstLogOf(generation: Generation): RecoveredGroup {
-  const { index } = SPLIT_OFF_AT;
-  const term = firstTermOf(generation);
   const confState = { voters: generation.firstVoters, votersOutgoing: [], learners: [], learnersNext: [] };
   // So WATCH notices that a key of an earlier generation is gone.
   const lastTimestamp = timestampFromMs(generation.begunAtMs);
   const state = encodePartitionState({ ...emptyPartitionState(confState), lastTimestamp });
-  return {
-    hardState: { term, vote: 0, commit: index },
-    checkpoint: { index, term, state },
-    entries: [],
-    compacted: { index, term },
-  };
+  return logBeginningAt({ index: SPLIT_OFF_AT.index, term: firstTermOf(generation), state });
 }

@@ -28,8 +28,7 @@ const BARRIER_MS = 1_000;
 export interface AppliedBarrierHost {
   readonly timers: Timers;
   readonly messenger: Messenger;
-  /** Applied index of the group on this node; Infinity if it has no replica of it. */
-  appliedIndexOf(group: GroupId): LogIndex;
+  readonly replicas: Pick<ReadonlyMap<GroupId, { readonly appliedIndex: LogIndex }>, 'get'>;
 }
 
 interface Waiting {
@@ -65,12 +64,11 @@ export class AppliedBarrier {
 
   /** Called when the applied index of the group has advanced on this node. */
   applied(): void {
-    for (const waiting of this.#waiting)
-      if (this.#host.appliedIndexOf(waiting.group) >= waiting.index) this.#end(waiting, true);
+    for (const waiting of this.#waiting) if (this.#hasApplied(waiting.group, waiting.index)) this.#end(waiting, true);
   }
 
   #whenApplied(group: GroupId, index: LogIndex, end: Waiting['end']): void {
-    if (this.#host.appliedIndexOf(group) >= index) {
+    if (this.#hasApplied(group, index)) {
       end(true);
       return;
     }
@@ -83,5 +81,10 @@ export class AppliedBarrier {
     this.#waiting.delete(waiting);
     waiting.timer.cancel();
     waiting.end(isApplied);
+  }
+
+  /** Nobody waits for a node that has no replica of the group. */
+  #hasApplied(group: GroupId, index: LogIndex): boolean {
+    return (this.#host.replicas.get(group)?.appliedIndex ?? index) >= index;
   }
 }

@@ -16,6 +16,7 @@ import * as s from '../../base/schema.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { defineMessage } from '../message-table.ts';
 import type { Messenger } from '../messenger.ts';
+import type { LiveTopology } from '../topology.ts';
 
 /** The groups whose replicas at the sender are blank. */
 export const BLANK = defineMessage({ name: 'blank', kind: 28, since: 3, schema: s.list(s.groupId, s.u32) });
@@ -37,8 +38,8 @@ export interface BootstrapHost {
   readonly clock: Clock;
   readonly log: Logger;
   readonly messenger: Messenger;
-  readonly replicas: () => Iterable<BootstrapReplica>;
-  readonly nameOf: (node: NodeId) => string;
+  readonly replicas: { values(): Iterable<BootstrapReplica> };
+  readonly topology: Pick<LiveTopology, 'nameOf'>;
 }
 
 export class Bootstrap {
@@ -55,7 +56,7 @@ export class Bootstrap {
     this.#host = host;
     this.#sayAtMs = host.clock.monotonicMs() + SAY_AFTER_MS;
     host.messenger.onLinkUp((node) => {
-      const blank = [...host.replicas()].filter(({ core }) => core.isBlank).map(({ group }) => group);
+      const blank = [...host.replicas.values()].filter(({ core }) => core.isBlank).map(({ group }) => group);
       host.messenger.send(node, BLANK, blank);
     });
     host.messenger.on(BLANK, (from, groups) => this.#received(from, new Set(groups)));
@@ -63,7 +64,7 @@ export class Bootstrap {
 
   #received(from: NodeId, blank: ReadonlySet<GroupId>): void {
     let bootstrappedCount = 0;
-    for (const replica of this.#host.replicas()) {
+    for (const replica of this.#host.replicas.values()) {
       if (!replica.core.isAmnesiac || !replica.core.confState.voters.includes(from)) continue;
       if (!blank.has(replica.group)) this.#noteLoss(replica, from);
       else if (this.#noteBlank(replica, from)) bootstrappedCount++;
@@ -86,7 +87,7 @@ export class Bootstrap {
       'this replica has no memory, but others have: it gives no votes until a leader has restored it',
       {
         group: replica.group,
-        other: this.#host.nameOf(from),
+        other: this.#host.topology.nameOf(from),
       },
     );
   }
@@ -101,14 +102,14 @@ export class Bootstrap {
     const now = this.#host.clock.monotonicMs();
     if (now < this.#sayAtMs) return;
     this.#sayAtMs = now + SAY_AGAIN_MS;
-    for (const replica of this.#host.replicas()) {
+    for (const replica of this.#host.replicas.values()) {
       const { group, core } = replica;
       if (!core.isAmnesiac) continue;
       const { length: voterCount } = core.confState.voters;
       // The replica was moved to this node, and is receiving its data.
       if (voterCount === 0 && core.leader !== 0) continue;
       if (core.isBlank && voterCount > 0 && !this.#lost.has(group)) {
-        const members = this.#missing(replica).map((node) => this.#host.nameOf(node));
+        const members = this.#missing(replica).map((node) => this.#host.topology.nameOf(node));
         this.#host.log.warn('a first start needs every member once: still waiting for some', { group, members });
       } else {
         const advice = 'if no leader is elected, a majority has lost its memory, and only a copy of its data can help';

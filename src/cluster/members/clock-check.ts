@@ -11,17 +11,17 @@ const AGREED_MS = CLOCK_ERROR_MS / 2;
 
 export class ClockCheck {
   readonly #log: Logger;
-  readonly #replicas: () => Iterable<Replica>;
+  readonly #replicas: { values(): Iterable<Replica> };
   #haveParted = false;
 
-  constructor(log: Logger, replicas: () => Iterable<Replica>) {
+  constructor(log: Logger, replicas: { values(): Iterable<Replica> }) {
     this.#log = log;
     this.#replicas = replicas;
   }
 
   compare(): void {
     let worst = { group: 0, aheadMs: 0 };
-    for (const { group, time } of this.#replicas()) {
+    for (const { group, time } of this.#replicas.values()) {
       const aheadMs = Math.round(time.wallAheadMs);
       if (Math.abs(aheadMs) > Math.abs(worst.aheadMs)) worst = { group, aheadMs };
     }

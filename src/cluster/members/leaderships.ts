@@ -8,7 +8,8 @@ import * as s from '../../base/schema.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { defineMessage } from '../message-table.ts';
 import type { Messenger } from '../messenger.ts';
-import type { TopologyPartition } from '../topology.ts';
+import type { LiveTopology } from '../topology.ts';
+import type { DiskReports } from './disk-reports.ts';
 
 /** The sender shuts down, and takes no leadership any more. */
 const SHUTTING_DOWN = defineMessage({ name: 'shuttingDown', kind: 60, since: 3, schema: s.constant(null) });
@@ -29,11 +30,10 @@ const HAND_OVER_AGAIN_MS = 20;
 export interface LeadershipsHost {
   readonly node: NodeId;
   readonly platform: { readonly clock: Clock; readonly timers: Timers };
-  readonly partitions: readonly TopologyPartition[];
+  readonly topology: Pick<LiveTopology, 'partitions'>;
   readonly messenger: Messenger;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
-  /** False if the node's disk is below its reserve. */
-  hasSpace(node: NodeId): boolean;
+  readonly disks: Pick<DiskReports, 'hasSpace'>;
 }
 
 export class Leaderships {
@@ -62,10 +62,11 @@ export class Leaderships {
     const now = this.#nowMs;
     if (now - this.#lastMoveMs < MOVE_GAP_MS) return;
     this.#lastMoveMs = now;
-    for (const partition of this.#host.partitions) {
+    for (const partition of this.#host.topology.partitions) {
       const preferred = partition.replicas[0] ?? 0;
       const replica = this.#host.replicas.get(partition.id);
-      if (replica?.isServing !== true || preferred === this.#host.node || !this.#host.hasSpace(preferred)) continue;
+      if (replica?.isServing !== true || preferred === this.#host.node || !this.#host.disks.hasSpace(preferred))
+        continue;
       // A node that has just joined gets its vote later.
       if (!replica.core.confState.voters.includes(preferred)) continue;
       // Long requests that make progress would have to begin again.

@@ -43,10 +43,9 @@ export interface ReplicaWaitHost {
   readonly timers: Timers;
   readonly node: NodeId;
   readonly messenger: Messenger;
-  replicaOf(group: GroupId): Replica | undefined;
-  leaderOf(group: GroupId): NodeId;
-  /** The group itself, unless it was merged into another. */
-  successorOf(group: GroupId): GroupId;
+  readonly replicas: Pick<ReadonlyMap<GroupId, Replica>, 'get'>;
+  /** The route of a partition that was merged leads to the group that has got its slots. */
+  readonly routes: { route(group: GroupId): { readonly group: GroupId; readonly leader: NodeId } };
 }
 
 export class ReplicaWait {
@@ -82,7 +81,7 @@ export class ReplicaWait {
       const remaining = deadlineMs - this.#host.clock.monotonicMs();
       const roundMs = Math.max(0, Math.min(remaining, QUERY_MS));
       // A replica that has the first state of a merged group has all entries of the two source partitions.
-      const asked = this.#host.successorOf(group);
+      const asked = this.#host.routes.route(group).group;
       const at = asked === group ? index : MERGED_AT_INDEX;
       best = Math.max(best, await this.#ask(asked, at, want.count, roundMs));
       if (best >= want.count || remaining <= QUERY_MS || this.#isClosed) return best;
@@ -91,7 +90,7 @@ export class ReplicaWait {
 
   async #ask(group: GroupId, index: LogIndex, count: number, timeoutMs: number): Promise<number> {
     const deadlineMs = this.#host.clock.monotonicMs() + timeoutMs;
-    const leader = this.#host.leaderOf(group);
+    const leader = this.#host.routes.route(group).leader;
     if (leader !== this.#host.node && leader !== 0) {
       const id = this.#calls.nextId();
       const query = { id, group, index, count: Math.min(count, 1_000), timeoutMs: Math.ceil(timeoutMs) };
@@ -123,7 +122,7 @@ export class ReplicaWait {
   }
 
   #reached(waiter: Waiter): number {
-    const core = this.#host.replicaOf(waiter.group)?.core;
+    const core = this.#host.replicas.get(waiter.group)?.core;
     if (core === undefined) return 0;
     const { voters } = core.confState;
     return core.followers().filter(({ id, match }) => voters.includes(id) && match >= waiter.index).length;

@@ -16,6 +16,7 @@ import type { Logger } from '../../base/log.ts';
 import type { Disk } from '../../base/platform.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { CLOCK_ERROR_MS, steady } from '../../partition/wall-time.ts';
+import type { LiveTopology } from '../topology.ts';
 
 const FILE = 'time-lag';
 
@@ -23,8 +24,8 @@ export interface TimeLagHost {
   readonly disk: Pick<Disk, 'list' | 'readFile' | 'writeFileAtomically'>;
   readonly log: Logger;
   readonly dataDirectory: string;
-  readonly isAlone: boolean;
-  readonly replicas: () => Iterable<{ readonly time: Pick<Replica['time'], 'lagMs'> }>;
+  readonly topology: Pick<LiveTopology, 'others'>;
+  readonly replicas: { values(): Iterable<{ readonly time: Pick<Replica['time'], 'lagMs'> }> };
 }
 
 export class TimeLag {
@@ -39,8 +40,8 @@ export class TimeLag {
 
   /** At start, before any replica is opened. */
   async load(): Promise<void> {
-    const { disk, dataDirectory, isAlone } = this.#host;
-    if (!isAlone || !(await disk.list(dataDirectory)).includes(FILE)) return;
+    const { disk, dataDirectory, topology } = this.#host;
+    if (topology.others.length > 0 || !(await disk.list(dataDirectory)).includes(FILE)) return;
     const ms = Number((await disk.readFile(`${dataDirectory}/${FILE}`)).toString('latin1'));
     if (Number.isSafeInteger(ms) && ms > 0) this.#ms = ms;
   }
@@ -50,8 +51,8 @@ export class TimeLag {
   }
 
   update(): void {
-    if (!this.#host.isAlone) return;
-    const lagMs = Math.max(0, ...Array.from(this.#host.replicas(), ({ time }) => time.lagMs));
+    if (this.#host.topology.others.length > 0) return;
+    const lagMs = Math.max(0, ...Array.from(this.#host.replicas.values(), ({ time }) => time.lagMs));
     const ms = lagMs > CLOCK_ERROR_MS ? steady(lagMs, this.#ms) : 0;
     if (ms !== this.#ms) this.#keep(ms);
   }

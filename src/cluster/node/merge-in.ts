@@ -20,7 +20,7 @@ import { encodePartitionState } from '../../partition/records/partition-state.ts
 import { afterRecord } from '../../storage/data/keys.ts';
 import type { SlotSpan } from '../../partition/records/splits.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
-import type { RecoveredGroup } from '../../storage/log/types.ts';
+import { logBeginningAt, type RecoveredGroup } from '../../storage/log/types.ts';
 import { mergeOf, standingOf } from '../metadata/merge-list.ts';
 import { MERGE_STAGES, type MergeStage } from '../rebalancing/merge-stages.ts';
 import type { Merges } from '../rebalancing/merges.ts';
@@ -156,11 +156,11 @@ export class MergeIn {
     await engine.checkpointAll();
     // A replica may have turned out damaged meanwhile.
     if (applied.some(({ replica, index }) => replica.window.checkpointIndex < index)) return;
-    const hardState = { term, vote: 0, commit: MERGED_AT_INDEX };
+    const log = logBeginningAt(checkpoint);
     raftLog.stageReset(group, checkpoint);
-    raftLog.stageHardState(group, hardState);
-    await this.#flushed();
-    this.#begun.set(group, { hardState, checkpoint, entries: [], compacted: { index: MERGED_AT_INDEX, term } });
+    raftLog.stageHardState(group, log.hardState);
+    await engine.whenFlushed();
+    this.#begun.set(group, log);
   }
 
   async #absorb({ left, right, to }: ListedMerge, log: RecoveredGroup): Promise<void> {
@@ -195,19 +195,13 @@ export class MergeIn {
       this.#begun.delete(group);
       raftLog.stageRemoval(group);
     }
-    await this.#flushed();
+    await this.#components.engine.whenFlushed();
     for (const group of groups) {
       const answers = carriedAnswersKey(group);
       await new SnapshotStage(platform.disk, dataDirectory, group).clear();
       await data.removeGroup(group, [{ start: answers, end: afterRecord(answers) }]);
       this.#components.engine.durable.history.forget(group);
     }
-  }
-
-  #flushed(): Promise<void> {
-    return new Promise((resolve) => {
-      this.#components.engine.flushed(resolve);
-    });
   }
 
   /** Resolves when no work uses the stores. The engine must still run. */

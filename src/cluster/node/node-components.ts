@@ -4,7 +4,6 @@
  */
 import { Alarm } from '../../base/alarm.ts';
 import { type GroupId, METADATA_GROUP, type Term } from '../../base/ids.ts';
-import { slotOfKey, slotOfPrefix } from '../../base/slots.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import { floorSpec, holdSpec } from '../../partition/evaluate/hold-specs.ts';
 import { EventDemand } from '../../partition/evaluate/event-demand.ts';
@@ -20,7 +19,7 @@ import { type Peer, Transport } from '../../transport/transport.ts';
 import { ClusterChangeFeed } from '../changes/change-feed.ts';
 import { ClusterChanges } from '../changes/changes.ts';
 import { EphemeralClass } from '../ephemeral/ephemeral-class.ts';
-import { holdSpecs, Holds, readHolds } from '../holds.ts';
+import { holdSpecs, Holds } from '../holds.ts';
 import { AppliedBarrier } from '../members/applied-barrier.ts';
 import { ClockCheck } from '../members/clock-check.ts';
 import { ClusterVersion } from '../members/cluster-version.ts';
@@ -40,7 +39,6 @@ import { TimeLag } from '../members/time-lag.ts';
 import { Messenger } from '../messenger.ts';
 import { internalSpecs } from '../metadata/internal-specs.ts';
 import { ClusterMetadata } from '../metadata/cluster-metadata.ts';
-import { successorOf } from '../metadata/merge-list.ts';
 import { SnapshotHolds } from '../metadata/snapshot-holds.ts';
 import { ClusterPubSub } from '../pubsub/pubsub.ts';
 import { DistributedTransactions } from '../requests/distributed-transactions.ts';
@@ -65,6 +63,8 @@ import { RebalancingComponents } from './rebalancing-components.ts';
 
 /** Minimum time between two runs of due work, in ms. */
 const WAKE_GAP_MS = 20;
+/** The commands that nodes send each other. */
+const INTERNAL_SPECS = [...internalSpecs, ...holdSpecs, ...participantSpecs, ...asOfSpecs, holdSpec, floorSpec];
 
 export class NodeComponents {
   readonly keyspaceStats = new KeyspaceStats();
@@ -93,7 +93,6 @@ export class NodeComponents {
   readonly groupReads: GroupReads;
   readonly forwardedReads: ForwardedReads;
   readonly replicaWait: ReplicaWait;
-  readonly appliedBarrier: AppliedBarrier;
   readonly quarantine: Quarantine;
   readonly scrub: Scrub;
   readonly bootstrap: Bootstrap;
@@ -145,10 +144,7 @@ export class NodeComponents {
       data,
       topology,
       transport: () => this.transport,
-      // The first list waits until all groups have begun: a node that starts with a list bootstraps none.
-      mayDecide: () =>
-        replicas.get(METADATA_GROUP)?.isServing === true &&
-        (topology.list.epoch !== undefined || topology.groups.every((id) => routes.route(id).leader !== 0)),
+      mayDecide: () => replicas.get(METADATA_GROUP)?.isServing === true && routes.mayStoreList,
       changeMembers: (next) => this.members.change(next),
     });
     const { version } = this;
@@ -180,16 +176,7 @@ export class NodeComponents {
     this.messenger = messenger;
     this.disks = new DiskReports(options.space, messenger);
     const { disks } = this;
-    this.leaderships = new Leaderships({
-      hasSpace: (id) => this.disks.hasSpace(id),
-      node,
-      platform,
-      get partitions() {
-        return topology.partitions;
-      },
-      messenger,
-      replicas,
-    });
+    this.leaderships = new Leaderships({ node, platform, topology, messenger, replicas, disks });
     const supports = (group: GroupId, term: Term): boolean => replicas.get(group)?.core.supports(term) ?? false;
     this.peers = new Peers({ messenger, node, bootEpoch });
     const { peers } = this;
@@ -231,33 +218,11 @@ export class NodeComponents {
     });
     const { router } = this;
     remoteLeaders.answerTo(router);
-    this.changes = new ClusterChanges({
-      node,
-      groups: topology.groups,
-      timers,
-      messenger,
-      routeOf: (group) => routes.route(group),
-      replicaOf: (group) => replicas.get(group),
-    });
+    this.changes = new ClusterChanges({ node, groups: topology.groups, timers, messenger, routes, replicas });
     this.calls = new GroupCalls({ clock, commandTimeoutMs, topology, routes, router });
-    this.feed = new ClusterChangeFeed({
-      clock,
-      timers,
-      get groups() {
-        return topology.groups;
-      },
-      subscriptions: this.changes.subscriptions,
-      latestTimestamp: () => this.calls.latestTimestamp(clock.monotonicMs() + commandTimeoutMs),
-      close: (group, at) => this.calls.close(group, at),
-      page: (group, since) => this.calls.changes(group, since),
-      revisions: (group, wanted) => this.calls.revisions(group, wanted),
-      groupOf: (key) => topology.groupOf(key),
-      groupsOf: ({ isPrefix, text }) => {
-        const slot = isPrefix ? slotOfPrefix(text) : slotOfKey(text);
-        if (slot !== null) return [topology.groupOfSlot(slot)];
-        return topology.groups;
-      },
-    });
+    const { calls, commands } = this;
+    const { subscriptions } = this.changes;
+    this.feed = new ClusterChangeFeed({ clock, timers, commandTimeoutMs, topology, calls, subscriptions });
     this.transactions = new DistributedTransactions({
       node,
       bootEpoch,
@@ -279,45 +244,22 @@ export class NodeComponents {
       submit: (work) => this.requests.submit(work),
       readEach: (...asked) => this.groupReads.read(...asked),
     });
-    this.forwarder = new Forwarder({
-      messenger,
-      bootEpochOf: (node) => peers.bootEpochOf(node),
-      replicaOf: (group) => replicas.get(group),
-      commandOf: (name) => this.commands.get(name),
-      nowMs: () => clock.monotonicMs(),
-      mustFetchScript: (job, then) => this.metadata.mustFetch(job, then),
-    });
+    const appliedBarrier = new AppliedBarrier({ timers, messenger, replicas });
+    this.metadata = new ClusterMetadata({ platform, durable, calls, appliedBarrier });
+    const { metadata } = this;
+    this.forwarder = new Forwarder({ clock, messenger, peers, replicas, commands, metadata });
     this.groupReads = new GroupReads({
       node,
       bootEpoch,
       messenger,
-      routeOf: (group) => routes.route(group),
-      nextCounter: () => router.nextCounter(),
-      replicaOf: (group) => replicas.get(group),
+      routes,
+      router,
+      replicas,
       supports,
       submitAlone: (...part) => this.transactions.readAlone(...part),
     });
-    this.forwardedReads = new ForwardedReads({
-      messenger,
-      bootEpochOf: (node) => peers.bootEpochOf(node),
-      replicaOf: (group) => replicas.get(group),
-      commandOf: (name) => this.commands.get(name),
-      supports,
-    });
-    this.replicaWait = new ReplicaWait({
-      clock,
-      timers,
-      node,
-      messenger,
-      replicaOf: (group) => replicas.get(group),
-      leaderOf: (group) => routes.route(group).leader,
-      successorOf: (group) => successorOf(topology.list, group),
-    });
-    this.appliedBarrier = new AppliedBarrier({
-      timers,
-      messenger,
-      appliedIndexOf: (group) => replicas.get(group)?.appliedIndex ?? Number.POSITIVE_INFINITY,
-    });
+    this.forwardedReads = new ForwardedReads({ messenger, peers, replicas, commands, supports });
+    this.replicaWait = new ReplicaWait({ clock, timers, node, messenger, replicas, routes });
     this.quarantine = new Quarantine({
       clock,
       disk: platform.disk,
@@ -337,24 +279,9 @@ export class NodeComponents {
       messenger,
       replicas: () => durable.replicas,
     });
-    this.clockCheck = new ClockCheck(log, () => durable.replicas.values());
-    this.timeLag = new TimeLag({
-      disk: platform.disk,
-      log,
-      dataDirectory,
-      get isAlone() {
-        return topology.nodes.length === 1;
-      },
-      replicas: () => durable.replicas.values(),
-    });
-    this.bootstrap = new Bootstrap({
-      node,
-      clock,
-      log,
-      messenger,
-      replicas: () => durable.replicas.values(),
-      nameOf: (node) => topology.nodes.find(({ id }) => id === node)?.name ?? String(node),
-    });
+    this.clockCheck = new ClockCheck(log, durable.replicas);
+    this.timeLag = new TimeLag({ disk: platform.disk, log, dataDirectory, topology, replicas: durable.replicas });
+    this.bootstrap = new Bootstrap({ node, clock, log, topology, messenger, replicas: durable.replicas });
     const electionTicks = electionTicksOf(options);
     this.quiescer = new Quiescer({
       platform,
@@ -364,11 +291,10 @@ export class NodeComponents {
       electionTicks,
       idleHeartbeatTicks: idleHeartbeatTicksOf(electionTicks),
     });
-    this.metadata = new ClusterMetadata({ platform, durable, calls: this.calls, appliedBarrier: this.appliedBarrier });
     this.members = new Members({
       topology,
       messenger,
-      text: this.metadata.members,
+      text: metadata.members,
       version,
       disk: platform.disk,
       timers,
@@ -376,7 +302,7 @@ export class NodeComponents {
       log,
       dataDirectory,
       stored: () => this.replicas.listChanged(),
-      changing: (repartitioned) => this.changes.subscriptions.partitionsRepartitioned(repartitioned),
+      changing: (repartitioned) => subscriptions.partitionsRepartitioned(repartitioned),
       changed: (repartitioned) => this.#listChanged(topology, repartitioned),
     });
     const { members, forwarder, changes, earlyPreVote } = this;
@@ -398,7 +324,7 @@ export class NodeComponents {
       version,
       engine,
       alarm,
-      text: this.metadata.generation,
+      text: metadata.generation,
       route: routes.ephemeral,
       isUp: (id) => id === node || transport.isUp(id),
       bootEpochOf: (id) => (id === node ? bootEpoch : peers.bootEpochOf(id)),
@@ -408,45 +334,24 @@ export class NodeComponents {
     this.replicas = new NodeReplicas(options, {
       engine,
       alarm,
-      members: this.members,
-      memberText: this.metadata.members,
+      members,
+      memberText: metadata.members,
       snapshotInstaller: this.snapshotInstaller,
       quarantine: this.quarantine,
-      earlyPreVote: this.earlyPreVote,
+      earlyPreVote,
       merges: this.rebalancing.merges,
       hostOf: (storage) => this.#hostOf(options, storage),
     });
     const { transactions, ephemeral } = this;
     const { random } = platform;
     this.requests = new SessionRequests({ topology, random, log, routes, router, transactions, ephemeral });
-    this.holds = new Holds({
-      clock,
-      log,
-      get groups() {
-        return topology.groups;
-      },
-      retentionMs: options.history.retentionMs,
-      call: (...call) => this.calls.call(...call),
-      latest: (deadlineMs) => this.calls.latestTimestamp(deadlineMs),
-      pass: (at, deadlineMs) => this.calls.pass(at, deadlineMs),
-      metadata: () => replicas.get(METADATA_GROUP),
-      stored: () => readHolds(this.metadata.reader),
-    });
+    const { retentionMs } = options.history;
+    this.holds = new Holds({ clock, log, topology, calls, replicas, reader: metadata.reader, retentionMs });
     const holder = `snapshots of ${topology.self.name}`;
     this.snapshotHolds = new SnapshotHolds({ clock, holds: this.holds, holder });
-    this.dataCommands = options.dataCommands(this.metadata.scripts, this.metadata.functions);
-    for (const spec of [
-      ...this.dataCommands,
-      ...internalSpecs,
-      ...holdSpecs,
-      ...participantSpecs,
-      ...asOfSpecs,
-      holdSpec,
-      floorSpec,
-    ]) {
-      this.commands.set(spec.name, spec);
-      for (const sub of spec.subcommands) this.commands.set(sub.name, sub);
-    }
+    this.dataCommands = options.dataCommands(metadata.scripts, metadata.functions);
+    for (const spec of [...this.dataCommands, ...INTERNAL_SPECS])
+      for (const one of [spec, ...spec.subcommands]) commands.set(one.name, one);
   }
 
   #hostOf(

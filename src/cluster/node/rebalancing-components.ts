@@ -53,6 +53,7 @@ export class RebalancingComponents {
       timers: platform.timers,
       log,
       topology,
+      routes,
       isUp,
       members: components.members,
       text: components.metadata.members,
@@ -75,9 +76,7 @@ export class RebalancingComponents {
       ...host,
       stageOf,
       stages: new MergeStages({ node: topology.self.id, clock: platform.clock, messenger }),
-      carryOutDecisions: (replica) => {
-        components.transactions.carryOutDecisions(replica);
-      },
+      carryOutDecisions: (replica) => components.transactions.carryOutDecisions(replica),
     });
     const factsOf = (group: GroupId) => components.calls.call(group, mergeFactsSpec, []).then(mergeFactsOf);
     const merge = (pair: readonly [GroupId, GroupId]) =>

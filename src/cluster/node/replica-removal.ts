@@ -140,9 +140,7 @@ export class ReplicaRemoval {
       await quarantine.forget(group);
       engine.durable.history.forget(group);
     }
-    await new Promise<void>((resolve) => {
-      engine.flushed(resolve);
-    });
+    await engine.whenFlushed();
     await platform.disk.remove(this.#path);
     await platform.disk.syncDirectory(dataDirectory);
     for (const group of groups) log.info('removed a replica that has moved away', { group });

@@ -15,7 +15,7 @@ import { encodePartitionState } from '../../partition/records/partition-state.ts
 import { SPLIT_OFF_AT, type SplitEntry } from '../../partition/records/splits.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
-import type { RecoveredGroup } from '../../storage/log/types.ts';
+import { logBeginningAt } from '../../storage/log/types.ts';
 import { answersToHandOn, type InheritedState } from './inherited-state.ts';
 
 export class SplitOff {
@@ -39,13 +39,11 @@ export class SplitOff {
     if (handed === null) return false;
     const state = encodePartitionState(first);
     const present = raftLog.recovered.get(group);
-    const log = present ?? newLog(state, replica.core.isAmnesiac);
+    const log = present ?? logBeginningAt({ ...SPLIT_OFF_AT, state }, replica.core.isAmnesiac ? FORGOTTEN : 0);
     if (present === undefined) {
       raftLog.stageReset(group, log.checkpoint);
       raftLog.stageHardState(group, log.hardState);
-      await new Promise<void>((resolve) => {
-        this.#engine.flushed(resolve);
-      });
+      await this.#engine.whenFlushed();
     }
     await history.holds(group, first.holds.floor);
     const change = carriedAnswersRecord(group, handed.answers, first.lastTimestamp);
@@ -55,14 +53,4 @@ export class SplitOff {
     this.#begun.set(group, { log, timesBefore: [replica.time], generations: handed.generations });
     return true;
   }
-}
-
-function newLog(state: Uint8Array, hasForgotten: boolean): RecoveredGroup {
-  const { index, term } = SPLIT_OFF_AT;
-  return {
-    hardState: { term, vote: hasForgotten ? FORGOTTEN : 0, commit: index },
-    checkpoint: { index, term, state },
-    entries: [],
-    compacted: { index, term },
-  };
 }

@@ -44,6 +44,7 @@ export interface BalancerHost {
   readonly splits: Pick<Splits, 'begin'>;
   /** See requestMerge. */
   readonly merge: (pair: readonly [GroupId, GroupId]) => Promise<void>;
+  readonly routes: { readonly mayStoreList: boolean };
   readonly isUp: IsUp;
   readonly areAllUpgraded: () => boolean;
   readonly leaderOf: (group: GroupId) => NodeId;
@@ -67,14 +68,11 @@ export class Balancer {
 
   /** Begins a round if one is due. */
   tick(): void {
-    const { clock, settings, topology, isUp, members, areAllUpgraded, leaderOf } = this.#host;
+    const { clock, settings, topology, isUp, members, areAllUpgraded, routes } = this.#host;
     const nowMs = clock.monotonicMs();
     const away = topology.others.filter((node) => !isUp(node));
     this.#awaySinceMs = new Map(away.map((node) => [node, this.#awaySinceMs.get(node) ?? nowMs]));
-    // The first list waits until all groups have begun: a node that starts with a list bootstraps none.
-    const hasBegun = (): boolean =>
-      topology.list.epoch !== undefined || topology.groups.every((id) => leaderOf(id) !== 0);
-    if (topology.self.zone !== settings.zone() && areAllUpgraded() && hasBegun()) {
+    if (topology.self.zone !== settings.zone() && areAllUpgraded() && routes.mayStoreList) {
       this.#task.run(() => members.change((list) => withZone(list, topology.self.id, settings.zone())));
     } else if (settings.intervalMs() > 0 && nowMs - this.#roundMs >= settings.intervalMs()) {
       this.#roundMs = nowMs;

@@ -23,9 +23,9 @@ const REPLY_BYTES_MAX = 64 * 1024 * 1024;
 export interface ForwardedReadsHost {
   readonly messenger: Messenger;
   /** Boot epoch of a connected node. */
-  bootEpochOf(node: NodeId): number;
-  replicaOf(group: GroupId): Replica | undefined;
-  commandOf(name: string): DataCommand | undefined;
+  readonly peers: { bootEpochOf(node: NodeId): number };
+  readonly replicas: Pick<ReadonlyMap<GroupId, Replica>, 'get'>;
+  readonly commands: Pick<ReadonlyMap<string, DataCommand>, 'get'>;
   /** True if this node's replica of the group supports the leader of a term (raft/read-index.ts). */
   supports(group: GroupId, term: Term): boolean;
 }
@@ -59,7 +59,7 @@ export class ForwardedReads {
 
   #received(from: NodeId, { id, remainingMs, name, led, parts }: Reads): void {
     const host = this.#host;
-    const command = host.commandOf(name);
+    const command = host.commands.get(name);
     if (command === undefined) {
       // The request comes from a newer build. That node will send each sub-read alone, and the forwarder refuses that
       // by name.
@@ -74,9 +74,9 @@ export class ForwardedReads {
     const bundle: Bundle = { from, arrival, id, isSupported, replies: [], jobs: [], left: parts.length };
     this.#bundles.set(arrival, bundle);
     const deadlineMs = host.messenger.platform.clock.monotonicMs() + remainingMs;
-    const origin = { command, deadlineMs, node: from, epoch: host.bootEpochOf(from), counter: id };
+    const origin = { command, deadlineMs, node: from, epoch: host.peers.bootEpochOf(from), counter: id };
     parts.forEach((part, position) => {
-      const present = host.replicaOf(part.group);
+      const present = host.replicas.get(part.group);
       const replica = present?.term === part.term ? present : undefined;
       const subRead = { replica, payload: part.payload, supporter: part.isSupported ? from : 0 };
       const job = evaluateSubRead(origin, subRead, (outcome) => this.#finish(bundle, position, outcome));
@@ -100,7 +100,7 @@ export class ForwardedReads {
     for (const bundle of this.#bundles.values()) {
       if (bundle.from !== node) continue;
       this.#forget(bundle);
-      for (const { group, job } of bundle.jobs) this.#host.replicaOf(group)?.requests.cancel(job);
+      for (const { group, job } of bundle.jobs) this.#host.replicas.get(group)?.requests.cancel(job);
     }
   }
 

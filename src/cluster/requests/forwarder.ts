@@ -7,6 +7,7 @@
  * later requests that are already on their way would overtake them.
  */
 import type { GroupId, LogIndex, NodeId, Term } from '../../base/ids.ts';
+import type { Clock } from '../../base/platform.ts';
 import { NumberMap } from '../../base/number-map.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import { Job, type JobOwner, type Unblocking } from '../../partition/evaluate/job.ts';
@@ -45,12 +46,12 @@ class RemoteJob extends Job {
 export interface ForwarderHost {
   readonly messenger: Messenger;
   /** Boot epoch of a connected node, which is part of the ids of its requests. */
-  bootEpochOf(node: NodeId): number;
-  replicaOf(group: GroupId): Replica | undefined;
-  commandOf(name: string): DataCommand | undefined;
-  nowMs(): number;
+  readonly peers: { bootEpochOf(node: NodeId): number };
+  readonly replicas: Pick<ReadonlyMap<GroupId, Replica>, 'get'>;
+  readonly commands: Pick<ReadonlyMap<string, DataCommand>, 'get'>;
+  readonly clock: Clock;
   /** Fetches a script that this node lacks; false if it has the script. */
-  mustFetchScript(job: Job, then: () => void): boolean;
+  readonly metadata: { mustFetch(job: Job, then: () => void): boolean };
 }
 
 export class Forwarder implements JobOwner {
@@ -73,7 +74,7 @@ export class Forwarder implements JobOwner {
 
   /** A request arrived. Throws a coded error if it is malformed: the link is then closed. */
   received(from: NodeId, payload: Buffer, isOwned = false): void {
-    const request = readRequest(payload, (name) => this.#host.commandOf(name), isOwned);
+    const request = readRequest(payload, (name) => this.#host.commands.get(name), isOwned);
     const { group, term, counter } = request;
     if (request.unknownCommand !== null) {
       this.#refuseUnknown(from, request, request.unknownCommand);
@@ -85,10 +86,10 @@ export class Forwarder implements JobOwner {
         call: request.call,
         transaction: request.transaction,
         protocol: request.protocol,
-        deadlineMs: this.#host.nowMs() + request.remainingMs,
+        deadlineMs: this.#host.clock.monotonicMs() + request.remainingMs,
         sessionOrder: from * SESSION_ORDERS_PER_NODE + request.sessionOrder,
         node: from,
-        epoch: this.#host.bootEpochOf(from),
+        epoch: this.#host.peers.bootEpochOf(from),
         counter,
       },
       { group, term },
@@ -105,7 +106,7 @@ export class Forwarder implements JobOwner {
   /** The sending node is newer than this one. The link must stay, because it carries other requests as well. */
   #refuseUnknown(from: NodeId, request: DecodedRequest, name: string): void {
     const { group, term, counter, sessionOrder, isRetry, protocol } = request;
-    const replica = this.#host.replicaOf(group);
+    const replica = this.#host.replicas.get(group);
     // The next leader may know the command.
     const isRepeat = replica?.isServing !== true || replica.term !== term;
     const why = `the node that leads partition ${group} runs a version without ${name}`;
@@ -119,7 +120,7 @@ export class Forwarder implements JobOwner {
   #take(job: RemoteJob): void {
     const before = this.#behind.get(job.sessionOrder);
     if (before !== undefined) before.push(job);
-    else if (this.#host.mustFetchScript(job, () => this.#fetched(job))) this.#behind.set(job.sessionOrder, []);
+    else if (this.#host.metadata.mustFetch(job, () => this.#fetched(job))) this.#behind.set(job.sessionOrder, []);
     else this.#submit(job);
   }
 
@@ -132,7 +133,7 @@ export class Forwarder implements JobOwner {
 
   #submit(job: RemoteJob): void {
     if (job.isCancelled) return;
-    const replica = this.#host.replicaOf(job.group);
+    const replica = this.#host.replicas.get(job.group);
     if (replica === undefined || replica.term !== job.term) this.retry(job);
     else if (replica.isServing) replica.requests.submit(job);
     else if (replica.core.isTransferring && !replica.isQuarantined) this.#wait(job);
@@ -165,7 +166,7 @@ export class Forwarder implements JobOwner {
    */
   #unblock(from: NodeId, counter: number, how: Unblocking): void {
     const job = this.#jobs.get(from)?.get(counter);
-    const wasWaiting = job !== undefined && (this.#host.replicaOf(job.group)?.requests.unblock(job, how) ?? false);
+    const wasWaiting = job !== undefined && (this.#host.replicas.get(job.group)?.requests.unblock(job, how) ?? false);
     this.#host.messenger.send(from, UNBLOCK_ANSWER, { id: counter, wasWaiting }, job?.sessionOrder);
   }
 
@@ -178,7 +179,7 @@ export class Forwarder implements JobOwner {
 
   #cancel(job: RemoteJob): void {
     job.isCancelled = true;
-    this.#host.replicaOf(job.group)?.requests.cancel(job);
+    this.#host.replicas.get(job.group)?.requests.cancel(job);
   }
 
   // -------------------------------------------------------------------------------------------------------------

@@ -31,10 +31,10 @@ export interface GroupReadsHost {
   readonly node: NodeId;
   readonly bootEpoch: number;
   readonly messenger: Messenger;
-  routeOf(group: GroupId): Route;
+  readonly routes: { route(group: GroupId): Route };
   /** Returns a number that is unique among this node's requests. */
-  nextCounter(): number;
-  replicaOf(group: GroupId): Replica | undefined;
+  readonly router: { nextCounter(): number };
+  readonly replicas: Pick<ReadonlyMap<GroupId, Replica>, 'get'>;
   /** True if this node's replica of the group supports the leader of a term (raft/read-index.ts). */
   supports(group: GroupId, term: Term): boolean;
   /** Sends a sub-read as a request of its own. */
@@ -81,7 +81,7 @@ export class GroupReads {
       const asked: Asked = { command, parts, deadlineMs, left: parts.length, take, done };
       const byNode: { readonly to: NodeId; readonly positions: number[] }[] = [];
       for (let position = 0; position < parts.length; position++) {
-        const to = this.#host.routeOf((parts[position] as PartitionStep).group).leader;
+        const to = this.#host.routes.route((parts[position] as PartitionStep).group).leader;
         const present = byNode.find((one) => one.to === to);
         if (present === undefined) byNode.push({ to, positions: [position] });
         else present.positions.push(position);
@@ -99,7 +99,7 @@ export class GroupReads {
 
   #isQuorumWith(node: NodeId, { parts }: Asked, positions: readonly number[]): boolean {
     return positions.every((position) =>
-      this.#host.replicaOf((parts[position] as PartitionStep).group)?.core.isQuorumWith(node),
+      this.#host.replicas.get((parts[position] as PartitionStep).group)?.core.isQuorumWith(node),
     );
   }
 
@@ -107,10 +107,10 @@ export class GroupReads {
   #readHere(asked: Asked, positions: readonly number[], supporter: NodeId): void {
     const { node, bootEpoch: epoch } = this.#host;
     const { command, parts, deadlineMs } = asked;
-    const origin = { command, deadlineMs, node, epoch, counter: this.#host.nextCounter() };
+    const origin = { command, deadlineMs, node, epoch, counter: this.#host.router.nextCounter() };
     for (const position of positions) {
       const { group, payload } = parts[position] as PartitionStep;
-      const subRead = { replica: this.#host.replicaOf(group), payload, supporter };
+      const subRead = { replica: this.#host.replicas.get(group), payload, supporter };
       evaluateSubRead(origin, subRead, (outcome) => this.#outcome(asked, position, outcome));
     }
   }
@@ -119,13 +119,13 @@ export class GroupReads {
     const { asked, to, positions, own } = sent;
     const parts = positions.map((position) => {
       const { group, payload } = asked.parts[position] as PartitionStep;
-      const { term } = this.#host.routeOf(group);
+      const { term } = this.#host.routes.route(group);
       return { group, term, isSupported: this.#host.supports(group, term), payload };
     });
-    const led = own.map((position) => this.#host.routeOf((asked.parts[position] as PartitionStep).group));
+    const led = own.map((position) => this.#host.routes.route((asked.parts[position] as PartitionStep).group));
     const remainingMs = asked.deadlineMs - this.#host.messenger.platform.clock.monotonicMs();
     // The other node uses the id as the counter of a request.
-    const reads = { id: this.#host.nextCounter(), remainingMs, name: asked.command.name, led, parts };
+    const reads = { id: this.#host.router.nextCounter(), remainingMs, name: asked.command.name, led, parts };
     return this.#calls.start(to, READS, reads, {
       timeoutMs: remainingMs,
       done: (outcome) => this.#ended(sent, outcome),

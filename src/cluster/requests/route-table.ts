@@ -46,6 +46,12 @@ export class RouteTable {
     return mustExist(route, `group ${group} has no route`);
   }
 
+  /** The first member list must wait until all groups have begun, because a node that starts with a list bootstraps none. */
+  get mayStoreList(): boolean {
+    const { list, groups } = this.#topology;
+    return list.epoch !== undefined || groups.every((id) => this.route(id).leader !== 0);
+  }
+
   /** Routes by keys; work without keys goes to the first partition. */
   routeOf(work: Work): Route | ErrorReply | 'several' {
     if (this.only !== null) return this.only;

@@ -212,12 +212,14 @@ export class Engine {
     this.#maybeFlush();
   }
 
+  whenFlushed(): Promise<void> {
+    return new Promise((resolve) => this.flushed(resolve));
+  }
+
   /** Resolves when no entry that is applied now will be applied again after a crash, except by damaged replicas. */
   async checkpointAll(): Promise<void> {
     await this.durable.nextCheckpoint();
-    await new Promise<void>((resolve) => {
-      this.flushed(resolve);
-    });
+    await this.whenFlushed();
   }
 
   #maybeFlush(): void {

@@ -81,3 +81,9 @@ export interface RaftLog {
   heldBytes(group: GroupId): number;
   close(): Promise<void>;
 }
+
+/** The log of a new group, whose first state is that of the checkpoint. */
+export function logBeginningAt(checkpoint: LogCheckpoint, vote = 0): RecoveredGroup {
+  const { index, term } = checkpoint;
+  return { hardState: { term, vote, commit: index }, checkpoint, entries: [], compacted: { index, term } };
+}
