@@ -31,7 +31,7 @@ async function sentIn(...rounds: readonly Round[]): Promise<readonly boolean[]> 
     reports.set(2, { level, writeBytesMax: FITS_BYTES });
     const core = { followers: () => [{ id: 2, isFull, match: 1 }] };
     const data = { sizeOf: () => Promise.resolve(bytes) };
-    replicas.set(1, { group: 1, node: 1, term: 1, isActive: true, appliedIndex: 9, core, data });
+    replicas.set(1, { group: 1, node: 1, term: 1, leadership: { isActive: true }, appliedIndex: 9, core, data });
     relief.look();
     await setImmediate();
     round++;

@@ -83,7 +83,14 @@ describe('the leader of a group that moves', () => {
       commitIndex: COMMITTED,
       followers: () => [follower(2)],
     };
-    const replica = { group: 1, node: 1, term: 5, isServing: true, core, changeMembers: () => done.push('changes') };
+    const replica = {
+      group: 1,
+      node: 1,
+      term: 5,
+      isServing: true,
+      core,
+      members: { change: () => done.push('changes') },
+    };
     const reconciler = new ReplicaReconciler({
       topology: { list: { moves: { 1: [4] } }, replicasOf: () => wanted, metadata: { replicas: [1, 2, 3, 4] } },
       replicas: new Map([[1, replica]]),

@@ -71,15 +71,17 @@ class World {
       timers: { endOfTick: (callback) => void setImmediate(callback) },
       replicas: replicasOf(TOPOLOGY, (group) => ({
         isServing: true,
-        submit: (job: Job) => {
-          const held = this.held.get(group);
-          const answer = this.answer(job);
-          if (held !== undefined) held.push(job);
-          else if (answer === undefined) this.leader(group).leaderState.submit(job);
-          else job.owner.complete(job, answer, 0);
+        requests: {
+          submit: (job: Job) => {
+            const held = this.held.get(group);
+            const answer = this.answer(job);
+            if (held !== undefined) held.push(job);
+            else if (answer === undefined) this.leader(group).leaderState.submit(job);
+            else job.owner.complete(job, answer, 0);
+          },
+          cancel: (job: Job) => this.leader(group).leaderState.cancel(job),
+          unblock: () => false,
         },
-        cancel: (job: Job) => this.leader(group).leaderState.cancel(job),
-        unblock: () => false,
       })),
       submitAcross: (...work) => this.transactions.submit(...work),
       sessionIsIdle: (mark) => this.transactions.mayBegin(mark),

@@ -92,7 +92,7 @@ describe('the ephemeral class', () => {
       await world.time.until(() => replicaAt(name)?.role === 'follower');
       const damaged = replicaAt(name);
       const eventCount = world.events.length;
-      damaged.reader.fail(new KahunaError('DATA_DAMAGED', 'by the test'));
+      damaged?.reader.fail(new KahunaError('DATA_DAMAGED', 'by the test'));
       await world.time.until(() => replicaAt(name) !== damaged && replicaAt(name)?.role === 'follower');
       assert.ok(world.events.slice(eventCount).includes(`${name} info installed a snapshot`));
       assert.deepEqual(await world.finished(world.machine(name).disk.list('/data/quarantine')), []);

@@ -132,7 +132,8 @@ describe('a merge', () => {
       await scene.until(`${id}: 0-8191`, `${id + 1}: 8192-16383`);
       await scene.ask(`KAHUNA.CLUSTER MERGE ${id} ${id + 1}`);
       await scene.until(`${id + 2}: 0-16383`);
-      const { reader, requestWindowMs } = scene.replicaAt('n3', id + 2);
+      const { reader, window } = scene.replicaAt('n3', id + 2);
+      const { requestWindowMs } = window;
       const counts = reader.carriedAnswers(id + 2).map(({ reply }) => Number(Buffer.from(reply).toString().slice(1)));
       writtenMs.forEach((atMs, i) => {
         const ageMs = time.monotonicMs() - atMs;
@@ -206,7 +207,7 @@ describe('a merge', () => {
     await scene.cluster.time.until(
       () => components.replicas.mergeIn.stageOf({ left: 1, right: 2, to: 3 }) === MERGE_STAGES.prepared,
     );
-    cluster.engine.replicas.get(2).quarantine('by the test');
+    cluster.engine.replicas.get(2).replacement.quarantine('by the test');
     await scene.until('3: 0-16383');
     await scene.untilLogged('n3 info this replica was rebuilt');
     assert.ok(
