@@ -1,6 +1,8 @@
 /** Detached evaluations: their errors, and their order. Here all long work pauses wherever it may. */
 import { strict as assert } from 'node:assert';
 import { AssertionFailure } from '../../src/base/assert.ts';
+import type { DataCommand } from '../../src/commands/framework/spec.ts';
+import { takeEach } from '../../src/commands/framework/steps.ts';
 import { CopyChanges } from '../../src/partition/evaluate/overlay/copy-changes.ts';
 import { Suspend } from '../../src/partition/evaluate/evaluation-interrupts.ts';
 import { LONG_WRITE_BYTES } from '../../src/partition/limits.ts';
@@ -9,7 +11,7 @@ import { LargeCollection } from '../../src/values/collections/large.ts';
 import { Overlay } from '../../src/partition/evaluate/overlay/overlay.ts';
 import { drainPromises } from '../doubles/stepping.ts';
 import { method, type Undo } from '../simulation/planted/patch.ts';
-import { TestLeader } from './leader.ts';
+import { specOf, TestLeader } from './leader.ts';
 
 const COUNT = 1_500;
 const POPPED = 1_000;
@@ -93,6 +95,34 @@ describe('a detached evaluation', () => {
       assert.equal(await storedCount(leader), COUNT);
     });
   }
+
+  it('is undone before it is refused, so that the next request of its client sees nothing of it', async () => {
+    const leader = await filled();
+    leader.pauses = () => false;
+    await leader.ask('SADD', 'other', ...Array.from({ length: COUNT }, (_, i) => `other ${i}`));
+    leader.begin();
+    await leader.ask('SMEMBERS', 'set');
+    await leader.ask('SCARD', 'other');
+    leader.pauses = () => true;
+    leader.onAnswer = (name) => {
+      if (name === 'late') leader.submit('next', ['EXISTS', 'changed']);
+    };
+    const change: DataCommand['run'] = (view) => {
+      view.put(0, 'changed', 'v', 0);
+      return takeEach(
+        view,
+        COUNT,
+        () => undefined,
+        () => null,
+      );
+    };
+    // Its other set is not loaded, and there is no time left to load it.
+    leader.commandTimeoutMs = 0;
+    leader.submitSpec('late', { ...specOf(['SUNIONSTORE']), run: change }, ['SUNIONSTORE', 'changed', 'set', 'other']);
+    await leader.settle();
+    assert.match(leader.answers[0] ?? '', /^late: -TRYAGAIN .*could not be loaded in time/);
+    assert.deepEqual(leader.answers.slice(1), ['next: :0']);
+  });
 
   it('drops changes that are partly encoded, and leaves the write to an ordinary evaluation', async () => {
     const leader = await filled();

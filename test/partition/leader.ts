@@ -72,7 +72,7 @@ export interface JobFields {
 export class TestLeader implements LeaderHost {
   readonly group = GROUP;
   readonly node = 1;
-  readonly commandTimeoutMs = 5_000;
+  commandTimeoutMs = 5_000;
   readonly random: SeededRandom;
   readonly time: PartitionTime;
   readonly wallTime: WallTime;

@@ -90,6 +90,7 @@ export function defineCommand(
     mayDetach: COLLECTION_GROUPS.includes(group) && !flags.includes('blocking') && !name.startsWith('%'),
     storesArgument: definition.storesArgument ?? false,
     origin: name.startsWith('%') ? 'node' : 'client',
+    isStep: name.startsWith('%TX'),
     isReadonly: flags.includes('readonly'),
     mayBlock: flags.includes('blocking'),
     tellsTimeFrom: definition.tellsTimeFrom ?? (isQuickRead ? Infinity : 0),

@@ -218,6 +218,8 @@ export interface DataCommand extends CommandSpec {
   readonly storesArgument: boolean;
   /** Follows from the name, which starts with % unless clients call the command. */
   readonly origin: CommandOrigin;
+  /** A step of a cross-partition transaction, whose name starts with %TX. Steps have their own rules for waiting. */
+  readonly isStep: boolean;
   /** True if `flags` holds 'readonly': hot paths do not search the list. */
   readonly isReadonly: boolean;
   /** True if `flags` holds 'blocking'. */

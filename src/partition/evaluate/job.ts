@@ -4,9 +4,10 @@
  */
 import { AssertionFailure } from '../../base/assert.ts';
 import type { LogIndex, NodeId, Timestamp } from '../../base/ids.ts';
-import type { DataCommand } from '../../commands/framework/spec.ts';
+import type { CommandOrigin, DataCommand } from '../../commands/framework/spec.ts';
 import { TAKES } from '../../commands/framework/key-uses.ts';
-import type { Protocol, Reply } from '../../resp/reply.ts';
+import { tryAgain, uncertain } from '../../resp/errors.ts';
+import type { ErrorReply, Protocol, Reply } from '../../resp/reply.ts';
 import type { Namespace } from '../../values/value.ts';
 import type { RequestId } from '../records/entry-format.ts';
 import { type JobState, mayFollow } from './job-state.ts';
@@ -131,6 +132,19 @@ export class Job implements RequestId {
     this.owner.complete(this, reply, index);
   }
 
+  /** A repeated write may have been applied by an earlier attempt, so its refusal must not say that nothing was. */
+  refusal(reason: string): ErrorReply {
+    return this.isRetry && this.mayWrite ? uncertain(reason) : tryAgain(reason);
+  }
+
+  get origin(): CommandOrigin {
+    return this.call?.command.origin ?? 'client';
+  }
+
+  get isStep(): boolean {
+    return this.call?.command.isStep ?? false;
+  }
+
   /** Size of the arguments of all its commands. */
   get argumentBytes(): number {
     if (this.call !== null) return bytesOf(this.call.argv);
@@ -158,8 +172,8 @@ export class Job implements RequestId {
 
   /** False only if none of its commands can change anything; a script may write. */
   get mayWrite(): boolean {
-    if (this.call !== null) return !isReadOnly(this.call);
-    return this.transaction?.calls.some((call) => !isReadOnly(call)) ?? false;
+    if (this.call !== null) return !this.call.command.isReadonly;
+    return this.transaction?.calls.some(({ command }) => !command.isReadonly) ?? false;
   }
 }
 
@@ -167,8 +181,4 @@ function bytesOf(argv: readonly Uint8Array[]): number {
   let bytes = 0;
   for (const argument of argv) bytes += argument.length;
   return bytes;
-}
-
-function isReadOnly(call: JobCall): boolean {
-  return call.command.isReadonly;
 }

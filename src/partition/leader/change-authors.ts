@@ -5,7 +5,6 @@
  */
 import type { LogIndex } from '../../base/ids.ts';
 import type { Job } from '../evaluate/job.ts';
-import { isStep } from './job-refusals.ts';
 
 /** By key; 0 = nobody, or several. */
 export type Authors = ReadonlyMap<string, number>;
@@ -19,7 +18,7 @@ export function authorNumber(node: number, sessionOrder: number): number {
 
 /** 0 if no client's session has sent the job. */
 export function authorOf(job: Job): number {
-  return isStep(job) || job.sessionOrder % CLIENTS_PER_NODE === 0 ? 0 : authorNumber(job.node, job.sessionOrder);
+  return job.isStep || job.sessionOrder % CLIENTS_PER_NODE === 0 ? 0 : authorNumber(job.node, job.sessionOrder);
 }
 
 export class ChangeAuthors {

@@ -12,8 +12,8 @@
  *
  * Invariant: a result is kept only if all steps have succeeded, so partly prepared changes are never committed.
  */
-import { AssertionFailure } from '../../base/assert.ts';
-import type { InSteps } from '../../base/in-steps.ts';
+import { AssertionFailure, mustExist } from '../../base/assert.ts';
+import { ELEMENTS_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import { Args } from '../../commands/framework/args.ts';
 import { keyIndices, keyNamespace, keyUse } from '../../commands/framework/key-indices.ts';
 import { Unfinished } from '../../commands/framework/steps.ts';
@@ -49,8 +49,6 @@ const KEYS_MAX = 1_000;
  */
 const SHORT_ARGUMENTS = 20;
 const ARGUMENTS_MIN = 2_000;
-/** Items of an answer that are encoded between two points at which the work may pause. */
-const ITEMS_PER_STEP = 500;
 /** A shorter answer is encoded by its session, in a few ms at most. */
 const LONG_COUNT = 5_000;
 const TOO_LARGE = changesTooLarge(STAGED_WRITES_BYTES_MAX);
@@ -83,27 +81,30 @@ export class DetachedEvaluations implements JobHolder {
     this.#writes = new TaskQueue(parts.scheduler);
   }
 
-  /** True if the job, whose evaluation takes long, is suspended and evaluated again here. */
-  takes(job: Job): boolean {
-    const { waitTable, scheduler, diskReads } = this.#parts;
+  /** True if the job, whose evaluation takes long, can be evaluated again here. */
+  mayTake(job: Job): boolean {
     const { call } = job;
-    const tries = this.#tries.get(job) ?? 0;
-    if (call === null || !call.command.mayDetach || tries >= TRIES_MAX) return false;
+    if (call === null || !call.command.mayDetach || (this.#tries.get(job) ?? 0) >= TRIES_MAX) return false;
     const { isReadonly } = call.command;
     if (!isReadonly && !isLongWrite(call)) return false;
     const large = this.#largeInputsOf(call);
-    const partial = large.filter(({ value }) => value instanceof LargeCollection && !value.isFullyLoaded);
     // If it has loaded none of its collections fully, it does not need all of their elements.
-    if (partial.length === large.length && (isReadonly || large.length > 0)) return false;
-    if (partial[0] !== undefined) {
-      diskReads.load(job, { kind: 'elements', name: partial[0], wanted: null });
-      return true;
+    return large.length === 0 ? !isReadonly : !large.every(isPartial);
+  }
+
+  /** Suspends or refuses the job. Its evaluation must be undone first, because a refusal may start another one. */
+  take(job: Job): void {
+    const { waitTable, scheduler, diskReads } = this.#parts;
+    const call = mustExist(job.call, 'only single commands are detached');
+    const partial = this.#largeInputsOf(call).find(isPartial);
+    if (partial !== undefined) {
+      diskReads.load(job, { kind: 'elements', name: partial, wanted: null });
+      return;
     }
-    this.#tries.set(job, tries + 1);
+    this.#tries.set(job, (this.#tries.get(job) ?? 0) + 1);
     waitTable.suspend(job);
     waitTable.addHolder(job, this);
-    (isReadonly ? scheduler : this.#writes).add(whileSuspended(waitTable, job, this.#evaluate(job, call)));
-    return true;
+    (job.mayWrite ? this.#writes : scheduler).add(whileSuspended(waitTable, job, this.#evaluate(job, call)));
   }
 
   /** The keys with large collections that the call reads and that are in memory, fully or partly. */
@@ -213,6 +214,10 @@ export class DetachedEvaluations implements JobHolder {
   }
 }
 
+function isPartial({ value }: ResidentKey): boolean {
+  return value instanceof LargeCollection && !value.isFullyLoaded;
+}
+
 function isLongWrite({ command, argv }: JobCall): boolean {
   if (argv.length > SHORT_ARGUMENTS && argv.length < ARGUMENTS_MIN) return false;
   return keyIndices(command, argv).length <= KEYS_MAX;
@@ -237,7 +242,7 @@ function* encoded(reply: Reply, protocol: Protocol): InSteps<Reply> {
   buffer.write(new EncodedReply(Buffer.from(`*${items.length}\r\n`)), protocol);
   for (const [i, item] of items.entries()) {
     buffer.write(item, protocol);
-    if (i % ITEMS_PER_STEP === 0) yield;
+    if (i % ELEMENTS_PER_STEP === 0) yield;
   }
   return new EncodedReply(buffer.takeBuffer());
 }

@@ -25,7 +25,6 @@ import { LOAD_ROUNDS_MAX } from '../limits.ts';
 import { type ElementSource, readElements, readMembers, readNames, readRange } from '../records/element-reads.ts';
 import type { KeyName } from '../records/key-locks.ts';
 import type { Evaluator } from './evaluator.ts';
-import { refusalOf } from './job-refusals.ts';
 import type { LeaderHost } from './leader-host.ts';
 import type { Scheduler } from './scheduler.ts';
 import type { JobHolder, WaitTable } from './wait-table.ts';
@@ -58,7 +57,7 @@ export class DiskReads implements JobHolder {
       return;
     }
     if (job.deadlineMs <= this.#host.clock.monotonicMs()) {
-      waitTable.refuse(job, refusalOf(job, 'its keys could not be loaded in time'));
+      waitTable.refuse(job, job.refusal('its keys could not be loaded in time'));
       return;
     }
     waitTable.suspend(job);

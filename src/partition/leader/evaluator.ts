@@ -14,19 +14,21 @@ import { AssertionFailure, assert, mustExist } from '../../base/assert.ts';
 import type { LogIndex } from '../../base/ids.ts';
 import { Args } from '../../commands/framework/args.ts';
 import { mustHaveHeadroom } from '../../commands/framework/capacity.ts';
+import { KEY_EVENTS } from '../../commands/framework/key-events.ts';
 import { type Steps, Unfinished } from '../../commands/framework/steps.ts';
 import { encodeReply } from '../../resp/encode.ts';
 import { bulkBytes, type Reply } from '../../resp/reply.ts';
 import type { Batch } from '../evaluate/batch.ts';
 import { RequestAborted } from '../evaluate/evaluation-interrupts.ts';
-import type { EvaluationView } from '../evaluate/evaluation-view.ts';
+import type { EvaluationView, ExpiredKey } from '../evaluate/evaluation-view.ts';
 import type { ReadResults } from '../evaluate/read-results.ts';
+import type { EventDemand } from '../evaluate/event-demand.ts';
 import type { Job, JobCall } from '../evaluate/job.ts';
 import { runTransaction } from '../evaluate/multi-exec.ts';
+import { callSpec } from '../evaluate/steps/transaction-calls.ts';
 import { ANSWER_BYTES_PER_MS, BATCH_BYTES_MAX, LONG_ANSWER_BYTES } from '../limits.ts';
 import { withPublications } from '../records/publications.ts';
 import { authorOf, ChangeAuthors } from './change-authors.ts';
-import { distinctKeys, eventsOf, isInternal, isStep } from './job-refusals.ts';
 import type { JobScans } from './job-scans.ts';
 import type { KeyWaits } from './key-waits.ts';
 import type { LeaderHost } from './leader-host.ts';
@@ -152,7 +154,8 @@ export class Evaluator {
   /** The reply together with the messages that it carries. Throws RequestAborted if it or the changes are too large. */
   answerOf(job: Job, reply: Reply): Reply {
     const { outbox } = this.view;
-    const isCarrying = outbox.count !== 0 && !isInternal(job);
+    // The receiver of an internal request's answer does not look for messages.
+    const isCarrying = outbox.count !== 0 && job.origin !== 'node';
     const answer = isCarrying ? withPublications(outbox.takeAll(), encodeReply(reply, job.protocol)) : reply;
     this.#countAnswer(answer);
     this.#mustFitOnDisk(job);
@@ -170,7 +173,7 @@ export class Evaluator {
   #mustFitOnDisk(job: Job): void {
     if (!job.mayWrite || !this.view.hasChanged) return;
     const refusal = this.#host.disks?.refusalOfSize(this.batch.sizeBytes + this.view.changes.unsavedBytes) ?? null;
-    if (refusal !== null && !isStep(job)) throw new RequestAborted(refusal);
+    if (refusal !== null && !job.isStep) throw new RequestAborted(refusal);
   }
 
   countLookups(): void {
@@ -223,4 +226,21 @@ export class Evaluator {
 
 function tellsTime({ command, argv }: JobCall): boolean {
   return argv.length >= command.tellsTimeFrom;
+}
+
+/**
+ * The classes of events that an evaluation emits. The changes of an internal request have had their events already, so
+ * it emits only expiries, unless it evaluates commands of a transaction.
+ */
+function eventsOf(job: Job | null, demand: EventDemand): number {
+  const { classes } = demand;
+  if (job === null) return classes;
+  if (job.origin === 'node' && job.call?.command.name !== callSpec.name) return classes & KEY_EVENTS.expired;
+  return demand.takesEvents(job.node) ? classes : 0;
+}
+
+/** The number of keys that are gone. A key is listed once for each time that it was found expired. */
+function distinctKeys(expired: readonly ExpiredKey[]): number {
+  if (expired.length === 1) return expired[0]?.isGone === true ? 1 : 0;
+  return new Set(expired.filter(({ isGone }) => isGone).map(({ namespace, key }) => `${namespace}:${key}`)).size;
 }

@@ -14,10 +14,9 @@ import type { Job } from '../evaluate/job.ts';
 import type { ResidentTable } from '../evaluate/resident.ts';
 import { LOCK_GRACE_TIMEOUTS, PARKED_REQUESTS_MAX } from '../limits.ts';
 import { ALL_PARTICIPANTS, type KeyLocks, type KeyName } from '../records/key-locks.ts';
-import { refusalOf, TOO_MANY_WAITING } from './job-refusals.ts';
 import type { LeaderHost } from './leader-host.ts';
 import { Parked } from './parked.ts';
-import type { JobHolder, WaitTable } from './wait-table.ts';
+import { type JobHolder, TOO_MANY_WAITING, type WaitTable } from './wait-table.ts';
 
 interface ChangedKey extends KeyName {
   /** The name may stand for another key now: its waiters must check again. */
@@ -148,7 +147,7 @@ export class KeyWaits implements JobHolder {
     const latestMs = job.deadlineMs + LOCK_GRACE_TIMEOUTS * commandTimeoutMs;
     const leftMs = Math.max(job.deadlineMs, Math.min(graceUntilMs, latestMs)) - clock.monotonicMs();
     if (leftMs <= 0) {
-      this.#parts.waitTable.refuse(job, refusalOf(job, 'a transaction holds its keys'));
+      this.#parts.waitTable.refuse(job, job.refusal('a transaction holds its keys'));
       return;
     }
     if (job.waitsForAll && !isForAll) this.finish(job);
@@ -159,7 +158,7 @@ export class KeyWaits implements JobHolder {
   awaitChange(job: Job, { keys, deadlineMs, type }: Pick<ChangeNeed, 'keys' | 'deadlineMs' | 'type'>): void {
     const { waitTable } = this.#parts;
     if (!this.parked.isParked(job) && this.isFull) {
-      waitTable.refuse(job, refusalOf(job, TOO_MANY_WAITING));
+      waitTable.refuse(job, job.refusal(TOO_MANY_WAITING));
       return;
     }
     this.parked.park(job, keys, type);

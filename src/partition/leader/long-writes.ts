@@ -20,7 +20,6 @@ import { type StagedString, stagedString } from '../evaluate/staged-content.ts';
 import { CHANGES_BYTES_MAX, LONG_UNCOMMITTED_BYTES, LONG_WRITE_BYTES, PREPARED_BYTES_MIN } from '../limits.ts';
 import { hasSlot } from '../records/splits.ts';
 import type { Evaluator } from './evaluator.ts';
-import { isStep } from './job-refusals.ts';
 import { TaskQueue, whileSuspended } from './job-tasks.ts';
 import type { LeaderHost } from './leader-host.ts';
 import type { PendingAnswers } from './pending-answers.ts';
@@ -98,7 +97,7 @@ export class LongWrites implements JobHolder {
   /** Checked before anything is written for the job. Steps of transactions decide by themselves. */
   #diskRefusalOf(job: Job): ErrorReply | null {
     const { disks } = this.#host;
-    if (disks === undefined || isStep(job)) return null;
+    if (disks === undefined || job.isStep) return null;
     return (job.call === null ? null : disks.refusalOf(job.call.command)) ?? disks.refusalOfSize(job.argumentBytes);
   }
 

@@ -23,7 +23,6 @@ import {
   UNCOMMITTED_BYTES_MAX,
   UNCOUNTED_ENTRY_BYTES,
 } from '../limits.ts';
-import { refusalOf } from './job-refusals.ts';
 import { ReadRounds } from './read-rounds.ts';
 import { Repetitions } from './repetitions.ts';
 import type { LeaderHost } from './leader-host.ts';
@@ -191,7 +190,7 @@ export class PendingAnswers {
       else this.#awaitDeadline(job);
     };
     for (const job of this.#writes()) refuseIfLate(job, uncertain('no majority confirmed the write in time'));
-    for (const job of this.reads.jobs()) refuseIfLate(job, refusalOf(job, 'no majority confirmed the read in time'));
+    for (const job of this.reads.jobs()) refuseIfLate(job, job.refusal('no majority confirmed the read in time'));
   }
 
   #writes(): readonly Job[] {

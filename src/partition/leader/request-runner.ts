@@ -11,7 +11,7 @@
 import { AssertionFailure, assert } from '../../base/assert.ts';
 import type { NodeId } from '../../base/ids.ts';
 import { type Steps, takeSteps, Unfinished } from '../../commands/framework/steps.ts';
-import { NotResident } from '../../commands/framework/view.ts';
+import { NotResident, type ScriptKind } from '../../commands/framework/view.ts';
 import { INTERNAL_ERROR, SCRIPT_LEFT, UNBLOCKED, WRONG_PARTITION } from '../../resp/errors.ts';
 import { type ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
 import { ReplicaDamaged } from '../damage.ts';
@@ -21,14 +21,16 @@ import type { DetachedEvaluations } from './detached-evaluations.ts';
 import type { DiskReads } from './disk-reads.ts';
 import type { Evaluator, OpenEvaluation } from './evaluator.ts';
 import type { Expiries } from './expiries.ts';
-import { isStep, KILL_NAME, killedKind, mayRefuse, nameOf, refusalOf, TOO_MANY_WAITING } from './job-refusals.ts';
 import type { KeyWaits } from './key-waits.ts';
 import type { LeaderHost } from './leader-host.ts';
 import type { LeaderTime } from './leader-time.ts';
 import type { LongWrites } from './long-writes.ts';
 import type { PendingAnswers } from './pending-answers.ts';
 import type { Scheduler } from './scheduler.ts';
-import type { WaitTable } from './wait-table.ts';
+import { TOO_MANY_WAITING, type WaitTable } from './wait-table.ts';
+
+/** The internal command with which a node asks a leader to kill a script. */
+export const KILL_NAME = '%KILL';
 
 interface RunnerParts {
   readonly evaluator: Evaluator;
@@ -110,7 +112,7 @@ export class RequestRunner {
     const { waitTable, waits, scheduler } = this.#parts;
     job.enter('running');
     if (waitTable.hasEarlier(job)) {
-      if (waits.isFull) waitTable.refuse(job, refusalOf(job, TOO_MANY_WAITING));
+      if (waits.isFull) waitTable.refuse(job, job.refusal(TOO_MANY_WAITING));
       else waitTable.putBehind(job);
       return;
     }
@@ -203,7 +205,7 @@ export class RequestRunner {
     evaluator.beginJob(job);
     let answer: Reply;
     try {
-      if (participants.locks.exclusiveHolder !== null && !isStep(job)) participants.passExclusiveHolder();
+      if (participants.locks.exclusiveHolder !== null && !job.isStep) participants.passExclusiveHolder();
       answer = evaluator.answerOf(job, (isReady ? detached.commit(job) : undefined) ?? evaluator.run(job));
     } catch (thrown) {
       if (thrown instanceof Unfinished) this.#pause(job, thrown.steps);
@@ -255,7 +257,11 @@ export class RequestRunner {
     } else {
       // A command that throws an unexpected error has changed nothing. Only this request fails, and the log has the
       // cause.
-      this.#host.log.error('evaluation failed', { group: this.#host.group, command: nameOf(job), error: thrown });
+      this.#host.log.error('evaluation failed', {
+        group: this.#host.group,
+        command: job.call?.command.name ?? 'EXEC',
+        error: thrown,
+      });
       waitTable.refuse(job, INTERNAL_ERROR);
     }
   }
@@ -277,7 +283,7 @@ export class RequestRunner {
   /** The evaluation has used up its time and must continue in the next tick. */
   #pause(job: Job, steps: Steps): void {
     const { evaluator, waitTable, detached } = this.#parts;
-    const isDetached = detached.takes(job);
+    const isDetached = detached.mayTake(job);
     if (!isDetached && evaluator.view.changes.isAlone) {
       waitTable.pause(job);
       evaluator.open = { job, steps };
@@ -286,7 +292,10 @@ export class RequestRunner {
     }
     steps.return(null);
     evaluator.view.undoAll();
-    if (isDetached) return;
+    if (isDetached) {
+      detached.take(job);
+      return;
+    }
     // The batch holds changes of others, whose answers would have to wait: the evaluation starts again, in a batch of
     // its own.
     evaluator.closeBatch();
@@ -367,4 +376,14 @@ export class RequestRunner {
     if (isSlow && mayRefuse(job) && !job.isCancelled) waitTable.refuse(job, SCRIPT_LEFT);
     else waitTable.resume(job);
   }
+}
+
+/** Nodes without support for functions send no second argument. */
+function killedKind({ argv }: JobCall): ScriptKind {
+  return argv[1]?.toString('latin1') === 'FUNCTION' ? 'FUNCTION' : 'SCRIPT';
+}
+
+/** True for a client's request of which nothing was done at any node. Others wait for the end of a slow script. */
+function mayRefuse(job: Job): boolean {
+  return !job.isRetry && job.origin === 'client';
 }

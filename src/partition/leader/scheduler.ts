@@ -29,7 +29,7 @@ const IDLE_REST = 4;
  */
 export type Task<T = void> = Generator<undefined | 'stalled', T, undefined>;
 
-export type TaskPriority = 'background' | 'idle';
+type TaskPriority = 'background' | 'idle';
 
 type SchedulerHost = Pick<LeaderHost, 'clock' | 'wake' | 'noteProgress'>;
 
@@ -120,9 +120,9 @@ export class Scheduler {
   }
 
   /** Resolves when all steps are taken; never resolves if leadership ends first. */
-  run<T>(task: Task<T>, priority: TaskPriority = 'background'): Promise<T> {
+  run<T>(task: Task<T>): Promise<T> {
     return new Promise((done) => {
-      this.add(endingWith(task, done), priority);
+      this.add(endingWith(task, done));
     });
   }
 
@@ -154,15 +154,16 @@ export class Scheduler {
 
   /** False if all tasks are stalled. */
   #runFirst(tasks: Task[], startedMs: number): boolean {
-    for (const [at, task] of tasks.entries()) {
+    for (const task of tasks) {
       let step = task.next();
       if (step.value === 'stalled') continue;
       while (step.done !== true && step.value !== 'stalled') {
         if (isPauseDue(this.#host.clock, startedMs, BACKGROUND_SLICE_MS)) break;
         step = task.next();
       }
-      // A step may have ended the leader state, which removes all tasks.
-      if (tasks[at] !== task) return true;
+      // A step may have added tasks, or ended the leader state, which removes all.
+      const at = tasks.indexOf(task);
+      if (at === -1) return true;
       tasks.splice(at, 1);
       if (step.done !== true) tasks.splice(at + ROUND_ROBIN_MAX - 1, 0, task);
       return true;

@@ -10,11 +10,12 @@
  */
 import type { ErrorReply, Reply } from '../../resp/reply.ts';
 import type { Job } from '../evaluate/job.ts';
-import { refusalOf, TOO_MANY_WAITING } from './job-refusals.ts';
 import type { LeaderHost } from './leader-host.ts';
 import type { LeaderTime } from './leader-time.ts';
 import type { PendingAnswers } from './pending-answers.ts';
 import type { Scheduler } from './scheduler.ts';
+
+export const TOO_MANY_WAITING = 'too many requests are waiting';
 
 /** Holds something for jobs, such as pinned keys or positions in queues. */
 export interface JobHolder {
@@ -82,8 +83,8 @@ export class WaitTable {
   /** The job starts in a later slice, or is refused if too many do. */
   defer(job: Job): void {
     job.enter('deferred');
-    if (!this.#parts.scheduler.defer(job)) this.refuse(job, refusalOf(job, TOO_MANY_WAITING));
-    else this.#refuseIfLate(job, refusalOf(job, 'the request timed out in the queue'));
+    if (!this.#parts.scheduler.defer(job)) this.refuse(job, job.refusal(TOO_MANY_WAITING));
+    else this.#refuseIfLate(job, job.refusal('the request timed out in the queue'));
   }
 
   /** The job starts when the earlier requests of its session have left the table. */
