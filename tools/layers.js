@@ -16,7 +16,6 @@ import { fileURLToPath } from 'node:url';
  * @property {string[]} npm The npm packages that it may import.
  * @property {string[]} [sublayers] Its folders, from the top. Each may import those below it, and the files that are
  *   directly in the layer.
- * @property {boolean} [isAcyclic] Its files must not form an import cycle, not even through types.
  * @property {boolean} [isPure] It uses only ECMAScript, and no API of Node.js such as `Buffer`.
  * @property {string} advice What to do instead. It is shown when a rule is broken.
  */
@@ -114,7 +113,6 @@ export const LAYERS = {
     imports: ['config', 'resp', 'values', 'scripting', 'commands', 'txn', 'cluster'],
     node: ['node:buffer', 'node:crypto'],
     npm: [],
-    isAcyclic: true,
     advice: 'server/ serves clients and reaches data through cluster/api.ts only.',
   },
   node: {
@@ -152,7 +150,6 @@ export const LAYERS = {
     imports: ['values', 'raft', 'storage', 'partition', 'cluster', 'node', 'backup'],
     node: null,
     npm: [],
-    isAcyclic: true,
     advice: 'recovery/ makes a new node from the directories of stopped ones; only bin/ may import it.',
   },
   client: {
@@ -208,16 +205,6 @@ const sublayers = Object.entries(LAYERS).flatMap(([layer, { sublayers = [] }]) =
   })),
 );
 
-const cycles = Object.entries(LAYERS)
-  .filter(([, { isAcyclic }]) => isAcyclic)
-  .map(([layer]) => ({
-    name: `cycle-${layer}`,
-    severity: 'error',
-    comment: `Files of ${layer}/ must not form a cycle, not even through types: put what both need into a file below them.`,
-    from: { path: `^src/${layer}/` },
-    to: { circular: true },
-  }));
-
 const packages = [...layersByPackage].map(([name, layers]) => ({
   name: `package-${name}`,
   severity: 'error',
@@ -239,22 +226,14 @@ export default {
   forbidden: [
     ...directions,
     ...sublayers,
-    ...cycles,
     ...packages,
     ...nodeModules,
     {
       name: 'no-cycle',
       severity: 'error',
-      comment: 'These files import each other. Merge them, or move what they share into a third file.',
+      comment: 'These files import each other, perhaps only as types. Move what they share into a file below them.',
       from: { path: '^src/' },
-      to: { circular: true, viaOnly: { dependencyTypesNot: ['type-only'] } },
-    },
-    {
-      name: 'no-cycle-of-layers',
-      severity: 'error',
-      comment: 'Layers must not form a cycle, not even through types: see tools/layers.js.',
-      from: { path: '^src/([^/]+)/' },
-      to: { circular: true, path: '^src/', pathNot: '^src/$1/' },
+      to: { circular: true },
     },
     {
       name: 'src-without-test',
