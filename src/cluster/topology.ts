@@ -12,7 +12,7 @@ import { mustExist } from '../base/assert.ts';
 import { KahunaError } from '../base/errors.ts';
 import { type GroupId, METADATA_GROUP, type NodeId, SLOT_COUNT, type Slot } from '../base/ids.ts';
 import { slotOfKey } from '../base/slots.ts';
-import type { SlotSpan } from '../partition/records/splits.ts';
+import type { SlotSpan } from '../partition/records/slot-spans.ts';
 
 export interface Member {
   readonly name: string;

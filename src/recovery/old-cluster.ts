@@ -17,7 +17,7 @@ import { memberSpecs } from '../cluster/metadata/shared-text.ts';
 import { firstMembers, type MemberList, spansOf } from '../cluster/topology.ts';
 import { decodeEntry } from '../partition/records/entry-format.ts';
 import { decodePartitionState } from '../partition/records/partition-state.ts';
-import { hasSlot, type SlotSpan } from '../partition/records/splits.ts';
+import { hasSlot, type SlotSpan } from '../partition/records/slot-spans.ts';
 import { ENTRY_TYPES } from '../raft/types.ts';
 import { readEntries } from '../storage/data/key-value-store.ts';
 import { slotOfRecord, slotRange } from '../storage/data/keys.ts';

@@ -18,8 +18,8 @@ import { isPartitionLock } from '../partition/records/key-locks.ts';
 import { partitionWideChangeOf } from '../partition/records/open-transactions.ts';
 import type { PartitionState } from '../partition/records/partition-state.ts';
 import type { RecordReader } from '../partition/records/record-reader.ts';
-import { hasSlot, type SlotSpan } from '../partition/records/splits.ts';
-import type { ElementChanges, KeyWrite } from '../partition/records/transaction-messages.ts';
+import { hasSlot, type SlotSpan } from '../partition/records/slot-spans.ts';
+import type { ElementChanges, KeyWrite } from '../partition/records/transaction-parts.ts';
 import { entriesIn, type KeyValueStore, type StoreEntry, type StoreRange } from '../storage/data/key-value-store.ts';
 import {
   decodeRecordKey,

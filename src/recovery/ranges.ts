@@ -6,7 +6,7 @@
  * the survivors include a majority of the group's voters, that replica has every committed entry.
  */
 import type { Slot } from '../base/ids.ts';
-import { hasSlot, type SlotSpan } from '../partition/records/splits.ts';
+import { hasSlot, type SlotSpan } from '../partition/records/slot-spans.ts';
 import { METADATA_SLOT } from '../storage/data/keys.ts';
 import type { Replayed } from './replay.ts';
 

@@ -20,7 +20,8 @@ import {
   type PartitionState,
 } from '../partition/records/partition-state.ts';
 import { partitionRange } from '../partition/records/ranges.ts';
-import { afterSplit, hasSlot, type SlotSpan, SPLIT_OFF_AT, splitOff } from '../partition/records/splits.ts';
+import { hasSlot, type SlotSpan } from '../partition/records/slot-spans.ts';
+import { afterSplit, SPLIT_OFF_AT, splitOff } from '../partition/records/splits.ts';
 import { decodeMessage } from '../raft/codec.ts';
 import { ENTRY_TYPES } from '../raft/types.ts';
 import { type KeyValueStore, writeBatch } from '../storage/data/key-value-store.ts';

@@ -13,7 +13,8 @@ import { mergeOf } from '../cluster/metadata/merge-list.ts';
 import type { MemberList } from '../cluster/topology.ts';
 import { isPartitionLock, transactionName } from '../partition/records/key-locks.ts';
 import type { StoredTransactions } from '../partition/records/open-transactions.ts';
-import type { Intent, KeyWrite } from '../partition/records/transaction-messages.ts';
+import type { Intent } from '../partition/records/transaction-messages.ts';
+import type { KeyWrite } from '../partition/records/transaction-parts.ts';
 import { type Commit, KEYS_SHOWN } from './outcomes.ts';
 import type { Replayed } from './replay.ts';
 

@@ -1,9 +1,10 @@
 /** The coordinator's state for one attempt of a transaction. */
 import { assert, mustExist } from '../base/assert.ts';
 import type { GroupId, Term, Timestamp } from '../base/ids.ts';
-import { type KeyName, type TransactionId, transactionName } from '../partition/records/key-locks.ts';
-import { changeOf, type Fetched } from '../partition/records/transaction-messages.ts';
+import { transactionName } from '../partition/records/key-locks.ts';
+import type { Fetched } from '../partition/records/transaction-messages.ts';
 import { KeyMap } from '../partition/records/key-map.ts';
+import { changeOf, type KeyName, type TransactionId } from '../partition/records/transaction-parts.ts';
 import type { Mark } from './participants.ts';
 import type { TransactionView } from './transaction-view.ts';
 

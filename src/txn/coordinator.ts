@@ -36,8 +36,8 @@
  */
 import { TAKES } from '../commands/framework/key-uses.ts';
 import type { ChangeNeed } from '../partition/evaluate/evaluation-interrupts.ts';
-import type { KeyName } from '../partition/records/key-locks.ts';
 import { partitionLockKey, type PartitionWideChange } from '../partition/records/open-transactions.ts';
+import type { KeyName } from '../partition/records/transaction-parts.ts';
 import { INTERNAL_ERROR, tryAgain } from '../resp/errors.ts';
 import { isWrongPartition } from '../resp/wrong-partition.ts';
 import { ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';

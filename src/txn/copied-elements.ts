@@ -9,7 +9,7 @@ import { isPauseDue } from '../base/pause.ts';
 import { whenSettled } from '../base/when-settled.ts';
 import { copySpec } from '../partition/evaluate/steps/collection-copies.ts';
 import type { CopyAnswer } from '../partition/records/transaction-messages.ts';
-import type { TransactionId } from '../partition/records/key-locks.ts';
+import type { TransactionId } from '../partition/records/transaction-parts.ts';
 import { ErrorReply, ReplyError } from '../resp/reply.ts';
 import { LargeCollection } from '../values/collections/large.ts';
 import { scoreIndexOf } from '../values/collections/score-index.ts';

@@ -10,7 +10,7 @@ import { type ChangeNeed, isSuspend, RequestAborted } from '../partition/evaluat
 import type { JobCall, JobTransaction } from '../partition/evaluate/job.ts';
 import { runTransaction } from '../partition/evaluate/multi-exec.ts';
 import type { Overlay } from '../partition/evaluate/overlay/overlay.ts';
-import type { KeyName } from '../partition/records/key-locks.ts';
+import type { KeyName } from '../partition/records/transaction-parts.ts';
 import { INTERNAL_ERROR, tooManyCalls, tryAgain } from '../resp/errors.ts';
 import { type ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';
 import type { NotListed } from './all-keys/interrupts.ts';

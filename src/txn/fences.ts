@@ -8,7 +8,7 @@
  */
 import type { Logger } from '../base/log.ts';
 import type { JobCall } from '../partition/evaluate/job.ts';
-import type { KeyName } from '../partition/records/key-locks.ts';
+import type { KeyName } from '../partition/records/transaction-parts.ts';
 import { ErrorReply } from '../resp/reply.ts';
 import { LOCK_NAMESPACE } from '../values/value.ts';
 import { KeySet } from './attempt.ts';

@@ -19,14 +19,9 @@ import { type Databases, NotResident, type WantedElements } from '../commands/fr
 import type { KeySource, Refusable } from '../partition/evaluate/overlay/key-source.ts';
 import { isHead } from '../partition/evaluate/overlay/heads.ts';
 import type { Written } from '../partition/evaluate/overlay/write-set.ts';
-import type { KeyName } from '../partition/records/key-locks.ts';
 import { KeyMap } from '../partition/records/key-map.ts';
-import {
-  changeOf,
-  type Fetched,
-  type FetchedObject,
-  type KeyCheck,
-} from '../partition/records/transaction-messages.ts';
+import type { Fetched } from '../partition/records/transaction-messages.ts';
+import { changeOf, type FetchedObject, type KeyCheck, type KeyName } from '../partition/records/transaction-parts.ts';
 import { fail, notAcrossPartitions, PAST_ACROSS_PARTITIONS, remoteCollectionTooLarge } from '../resp/errors.ts';
 import { blobSize, type ValueBlob } from '../values/blob.ts';
 import { isCollection } from '../values/codec.ts';

@@ -1,5 +1,5 @@
 import type { GroupId } from '../base/ids.ts';
-import type { KeyName } from '../partition/records/key-locks.ts';
+import type { KeyName } from '../partition/records/transaction-parts.ts';
 
 /**
  * Sorts keys by partition, in order of first mention. `TwoPhaseClient` has its own faster version, which runs for each

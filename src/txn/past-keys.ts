@@ -11,8 +11,8 @@ import { type Keyspace, NotResident, type ScanPage, type ScanRequest } from '../
 import type { KeySource, Refusable } from '../partition/evaluate/overlay/key-source.ts';
 import { Snapshot } from '../partition/evaluate/overlay/snapshot.ts';
 import type { ObjectAt } from '../partition/records/as-of-codec.ts';
-import type { KeyName } from '../partition/records/key-locks.ts';
 import { cursorAtSlot } from '../partition/records/scanner.ts';
+import type { KeyName } from '../partition/records/transaction-parts.ts';
 import { AS_OF_NAMED, AS_OF_READ_ONLY, fail } from '../resp/errors.ts';
 import { fitted } from '../values/collections/large.ts';
 import type { Namespace } from '../values/value.ts';

@@ -12,9 +12,10 @@
  */
 import type { GroupId, LogIndex } from '../base/ids.ts';
 import { forgetSpec, resolveSpec, statusSpec } from '../partition/evaluate/steps/participant.ts';
-import type { TransactionId, Participant } from '../partition/records/key-locks.ts';
+import type { Participant } from '../partition/records/key-locks.ts';
 import { transactionName } from '../partition/records/key-locks.ts';
 import type { OpenDecision } from '../partition/records/open-transactions.ts';
+import type { TransactionId } from '../partition/records/transaction-parts.ts';
 import { ErrorReply } from '../resp/reply.ts';
 import { DECISION_GRACE_MS, SETTLE_SLACK_MS, SETTLEMENTS_MAX } from './limits.ts';
 import { type Participants, stepAlone } from './participants.ts';

@@ -6,7 +6,7 @@
  */
 import { mustExist } from '../base/assert.ts';
 import { callSpec } from '../partition/evaluate/steps/transaction-calls.ts';
-import type { KeyName, TransactionId } from '../partition/records/key-locks.ts';
+import type { KeyName, TransactionId } from '../partition/records/transaction-parts.ts';
 import { remoteCollectionTooLarge, tryAgain } from '../resp/errors.ts';
 import { ErrorReply, ReplyError } from '../resp/reply.ts';
 import type { Attempt } from './attempt.ts';

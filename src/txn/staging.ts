@@ -6,7 +6,7 @@
 import { STAGE_STATES, stageSpec } from '../partition/evaluate/steps/staged-values.ts';
 import { STAGED_ELEMENTS_MAX, STAGED_VALUES_BYTES_MAX } from '../partition/limits.ts';
 import { pageAt } from '../partition/records/element-pages.ts';
-import type { KeyWrite } from '../partition/records/transaction-messages.ts';
+import type { KeyWrite } from '../partition/records/transaction-parts.ts';
 import { ErrorReply } from '../resp/reply.ts';
 import { LargeCollection } from '../values/collections/large.ts';
 import { pack, type PackedCollection } from '../values/collections/packed.ts';

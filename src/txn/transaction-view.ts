@@ -6,7 +6,7 @@ import type { Args } from '../commands/framework/args.ts';
 import type { Runnable } from '../commands/framework/view.ts';
 import { Overlay } from '../partition/evaluate/overlay/overlay.ts';
 import type { WriteSet } from '../partition/evaluate/overlay/write-set.ts';
-import type { KeyWrite } from '../partition/records/transaction-messages.ts';
+import type { KeyWrite } from '../partition/records/transaction-parts.ts';
 import type { Protocol, Reply } from '../resp/reply.ts';
 import { FetchedKeys } from './fetched-keys.ts';
 import type { Participants } from './participants.ts';

@@ -17,15 +17,8 @@ import {
   statusSpec,
 } from '../partition/evaluate/steps/participant.ts';
 import type { Step } from '../partition/evaluate/steps/transaction-steps.ts';
-import type { KeyName, TransactionId } from '../partition/records/key-locks.ts';
-import {
-  CHECK_REQUEST,
-  type Intent,
-  KEY_NAMES,
-  type KeyCheck,
-  type KeyWrite,
-  type Outcome,
-} from '../partition/records/transaction-messages.ts';
+import { CHECK_REQUEST, type Intent, KEY_NAMES, type Outcome } from '../partition/records/transaction-messages.ts';
+import type { KeyCheck, KeyName, KeyWrite, TransactionId } from '../partition/records/transaction-parts.ts';
 import { transactionTooLarge, tryAgain } from '../resp/errors.ts';
 import { isWrongPartition } from '../resp/wrong-partition.ts';
 import { ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';

@@ -1,8 +1,7 @@
 /** Converts a transaction's change of a key to its form in messages. */
 import { headOf } from '../partition/evaluate/overlay/heads.ts';
 import type { Written } from '../partition/evaluate/overlay/write-set.ts';
-import type { KeyName } from '../partition/records/key-locks.ts';
-import type { KeyWrite } from '../partition/records/transaction-messages.ts';
+import type { KeyName, KeyWrite } from '../partition/records/transaction-parts.ts';
 
 export function writeOf({ namespace, key }: KeyName, { object, forgetsPast, elements }: Written): KeyWrite {
   const past = forgetsPast ? { forgetsPast } : {};

@@ -7,7 +7,8 @@ import {
   type PartitionWideChange,
   partitionLockKey,
 } from '../../src/partition/records/open-transactions.ts';
-import { type KeyCheck, type KeyWrite, TRANSACTION_IDS } from '../../src/partition/records/transaction-messages.ts';
+import { TRANSACTION_IDS } from '../../src/partition/records/transaction-messages.ts';
+import type { KeyCheck, KeyWrite } from '../../src/partition/records/transaction-parts.ts';
 import { TRANSACTION_NAMESPACE } from '../../src/values/value.ts';
 import { A, B, C, put, valuesOf, WAITING, World } from './transaction-world.ts';
 

@@ -4,9 +4,9 @@
  */
 import { strict as assert } from 'node:assert';
 import { encode } from '../../src/base/schema.ts';
-import type { TransactionId } from '../../src/partition/records/key-locks.ts';
 import { GRANT_LEASE_MS } from '../../src/partition/limits.ts';
 import { AWAIT_REQUEST, type AwaitRequest, TRANSACTION_IDS } from '../../src/partition/records/transaction-messages.ts';
+import type { TransactionId } from '../../src/partition/records/transaction-parts.ts';
 import type { Reply } from '../../src/resp/reply.ts';
 import type { JobFields } from './leader.ts';
 import { A, B, put, shown, valuesOf, WAITING, World } from './transaction-world.ts';

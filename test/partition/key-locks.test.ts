@@ -5,15 +5,9 @@
 import { strict as assert } from 'node:assert';
 import fc from 'fast-check';
 import { AssertionFailure } from '../../src/base/assert.ts';
-import {
-  type KeyLock,
-  KeyLocks,
-  type LockMode,
-  type TransactionId,
-  type Participant,
-  transactionName,
-} from '../../src/partition/records/key-locks.ts';
-import type { Intent } from '../../src/partition/records/transaction-messages.ts';
+import { type KeyLock, KeyLocks, type Participant, transactionName } from '../../src/partition/records/key-locks.ts';
+import type { Intent, LockMode } from '../../src/partition/records/transaction-messages.ts';
+import type { TransactionId } from '../../src/partition/records/transaction-parts.ts';
 
 const KEYS = [
   { namespace: 0, key: 'a' },

@@ -6,9 +6,9 @@ import { strict as assert } from 'node:assert';
 import { timestampFromMs } from '../../src/base/hlc.ts';
 import { encode } from '../../src/base/schema.ts';
 import { ABORT_KEPT_MS, PRIORITY_LEASE_MS } from '../../src/partition/limits.ts';
-import type { TransactionId } from '../../src/partition/records/key-locks.ts';
 import { partitionLockKey } from '../../src/partition/records/open-transactions.ts';
 import { COMMIT_REQUEST, INTENT, TRANSACTION_IDS } from '../../src/partition/records/transaction-messages.ts';
+import type { TransactionId } from '../../src/partition/records/transaction-parts.ts';
 import { TRANSACTION_NAMESPACE } from '../../src/values/value.ts';
 import { A, B, C, outcomeOf, put, shown, valuesOf, WAITING, World } from './transaction-world.ts';
 

@@ -1,7 +1,6 @@
 /** A leader, and coordinators that send it the steps of transactions across partitions. */
 import { strict as assert } from 'node:assert';
 import { decode, encode } from '../../src/base/schema.ts';
-import type { TransactionId } from '../../src/partition/records/key-locks.ts';
 import {
   CHECK_REQUEST,
   COMMIT_REQUEST,
@@ -10,7 +9,6 @@ import {
   type Intent,
   INTENT,
   KEY_NAMES,
-  type KeyCheck,
   LOCK_REQUEST,
   type Outcome,
   OUTCOME,
@@ -18,6 +16,7 @@ import {
   STATUS_REQUEST,
   TRANSACTION_IDS,
 } from '../../src/partition/records/transaction-messages.ts';
+import type { KeyCheck, TransactionId } from '../../src/partition/records/transaction-parts.ts';
 import { decodeReplies } from '../../src/resp/decode.ts';
 import { EncodedReply, ErrorReply, type Reply, Status } from '../../src/resp/reply.ts';
 import { type Namespace, TRANSACTION_NAMESPACE } from '../../src/values/value.ts';

@@ -5,7 +5,7 @@
  */
 import { type GroupId, METADATA_GROUP, type NodeId } from '../../base/ids.ts';
 import { decodePartitionState } from '../../partition/records/partition-state.ts';
-import type { SlotSpan } from '../../partition/records/splits.ts';
+import type { SlotSpan } from '../../partition/records/slot-spans.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import type { RecoveredGroup } from '../../storage/log/types.ts';

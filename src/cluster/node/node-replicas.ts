@@ -6,7 +6,7 @@ import { WrongPartition } from '../../partition/evaluate/evaluation-interrupts.t
 import { LOG_FILES_PER_MEMORY } from '../../partition/limits.ts';
 import { RecordReader } from '../../partition/records/record-reader.ts';
 import { Scanner } from '../../partition/records/scanner.ts';
-import { hasSlot, type SlotSpan } from '../../partition/records/splits.ts';
+import { hasSlot, type SlotSpan } from '../../partition/records/slot-spans.ts';
 import type { ReplicaHost } from '../../partition/replica/replica-host.ts';
 import { Replica } from '../../partition/replica/replica.ts';
 import type { StorageClass } from '../../partition/replica/storage-class.ts';

@@ -12,8 +12,8 @@
 import { type GroupId, METADATA_GROUP } from '../../base/ids.ts';
 import { carriedAnswersKey } from '../../partition/records/carried-answers.ts';
 import { partitionRange } from '../../partition/records/ranges.ts';
+import type { SlotSpan } from '../../partition/records/slot-spans.ts';
 import { afterRecord } from '../../storage/data/keys.ts';
-import type { SlotSpan } from '../../partition/records/splits.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { ReplyError } from '../../resp/reply.ts';
 import { standingOf } from '../metadata/merge-list.ts';

@@ -6,7 +6,7 @@ import { type GroupId, METADATA_GROUP, type Slot } from '../../base/ids.ts';
 import type { Clock } from '../../base/platform.ts';
 import * as s from '../../base/schema.ts';
 import { partitionRange } from '../../partition/records/ranges.ts';
-import type { SlotSpan } from '../../partition/records/splits.ts';
+import type { SlotSpan } from '../../partition/records/slot-spans.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import { defineMessage } from '../message-table.ts';

@@ -13,9 +13,14 @@ import { answerTooLarge, changesTooLarge } from '../../resp/errors.ts';
 import { DATABASE_COUNT, NAMESPACE_COUNT, type Namespace } from '../../values/value.ts';
 import { CHANGES_BYTES_MAX, ENTRY_BYTES_MAX } from '../limits.ts';
 import type { SwapChange } from '../records/databases.ts';
-import { CHANGE_OPS, ENTRY_FORMAT, EXPIRING_COUNTER, type RequestId } from '../records/entry-format.ts';
-import type { Freeze } from '../records/merges.ts';
-import type { HoldState } from '../records/partition-state.ts';
+import {
+  CHANGE_OPS,
+  ENTRY_FORMAT,
+  EXPIRING_COUNTER,
+  type Freeze,
+  type HoldState,
+  type RequestId,
+} from '../records/entry-format.ts';
 import { RequestAborted } from './evaluation-interrupts.ts';
 import type { Job } from './job.ts';
 

@@ -5,7 +5,7 @@
 import { NotResident, type WantedElements } from '../../commands/framework/view.ts';
 import type { ErrorReply } from '../../resp/reply.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
-import type { KeyName } from '../records/key-locks.ts';
+import type { KeyName } from '../records/transaction-parts.ts';
 import type { Job } from './job.ts';
 
 /** A blocking command needs one of its keys to change. */

@@ -33,8 +33,8 @@ import { fieldExpiryOf, hasFieldExpired } from '../../values/collections/field-t
 import { fitted, type LargeCollection } from '../../values/collections/large.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
 import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Namespace, type Value } from '../../values/value.ts';
-import type { KeyName } from '../records/key-locks.ts';
 import type { PartitionState } from '../records/partition-state.ts';
+import type { KeyName } from '../records/transaction-parts.ts';
 import { CommitClock } from './commit-clock.ts';
 import type { EvaluationContext } from './evaluation-context.ts';
 import { RequestAborted, untilChanged } from './evaluation-interrupts.ts';

@@ -19,8 +19,8 @@ import { LargeCollection, newCollectionId, type StoredOrder } from '../../values
 import { PackedCollection, SMALL_BYTES_MAX } from '../../values/collections/packed.ts';
 import { PagedString, pagesIdOf } from '../../values/string.ts';
 import { type Collection, DATABASE_COUNT, type Namespace, type Value } from '../../values/value.ts';
-import { ALL_DATABASES } from '../records/entry-format.ts';
-import { type HoldState, NO_HOLDS } from '../records/partition-state.ts';
+import { ALL_DATABASES, type HoldState } from '../records/entry-format.ts';
+import { NO_HOLDS } from '../records/partition-state.ts';
 import type { Batch } from './batch.ts';
 import type { CommitClock } from './commit-clock.ts';
 import type { EvaluationContext, EvaluationHost } from './evaluation-context.ts';

@@ -5,7 +5,7 @@
  */
 import type { LogIndex } from '../../base/ids.ts';
 import { DATABASE_COUNT, NAMESPACE_COUNT, type Namespace } from '../../values/value.ts';
-import type { KeyCounts } from '../records/splits.ts';
+import type { KeyCounts } from '../records/entry-format.ts';
 
 export class LeavingKeys {
   /** The last entry whose changes are not counted here. */

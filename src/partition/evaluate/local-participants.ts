@@ -14,18 +14,16 @@ import type { Namespace } from '../../values/value.ts';
 import { PRIORITY_LEASE_MS } from '../limits.ts';
 import {
   ALL_PARTICIPANTS,
-  type StagedValue,
   isPartitionLock,
   type KeyLock,
   type KeyLocks,
-  type KeyName,
-  type LockMode,
-  type TransactionId,
   type Participant,
+  type StagedValue,
   transactionName,
 } from '../records/key-locks.ts';
 import { decisionKey, lastSlotIn, type OpenDecision, type StoredTransactions } from '../records/open-transactions.ts';
-import type { Intent } from '../records/transaction-messages.ts';
+import type { Intent, LockMode } from '../records/transaction-messages.ts';
+import type { KeyName, TransactionId } from '../records/transaction-parts.ts';
 import type { CommitClock } from './commit-clock.ts';
 import type { EvaluationContext } from './evaluation-context.ts';
 import { type Suspend, untilReleased, WrongPartition } from './evaluation-interrupts.ts';

@@ -2,7 +2,7 @@
 import { SLOT_COUNT } from '../../base/ids.ts';
 import type { Databases, Keyspace, ScanPage, ScanRequest } from '../../commands/framework/view.ts';
 import type { Namespace } from '../../values/value.ts';
-import { hasAllSlots } from '../records/splits.ts';
+import { hasAllSlots } from '../records/slot-spans.ts';
 import type { EvaluationContext } from './evaluation-context.ts';
 import { WrongPartition } from './evaluation-interrupts.ts';
 import type { KeyChanges } from './key-changes.ts';

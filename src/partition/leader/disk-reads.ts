@@ -23,7 +23,7 @@ import { Pins } from '../evaluate/pins.ts';
 import type { ResidentKey } from '../evaluate/resident-key.ts';
 import { LOAD_ROUNDS_MAX } from '../limits.ts';
 import { type ElementSource, readElements, readMembers, readNames, readRange } from '../records/element-reads.ts';
-import type { KeyName } from '../records/key-locks.ts';
+import type { KeyName } from '../records/transaction-parts.ts';
 import type { Evaluator } from './evaluator.ts';
 import type { LeaderHost } from './leader-host.ts';
 import type { Scheduler } from './scheduler.ts';

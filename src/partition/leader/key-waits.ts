@@ -13,7 +13,8 @@ import type { ChangeNeed, ReleaseNeed } from '../evaluate/evaluation-interrupts.
 import type { Job } from '../evaluate/job.ts';
 import type { ResidentTable } from '../evaluate/resident.ts';
 import { LOCK_GRACE_TIMEOUTS, PARKED_REQUESTS_MAX } from '../limits.ts';
-import { ALL_PARTICIPANTS, type KeyLocks, type KeyName } from '../records/key-locks.ts';
+import { ALL_PARTICIPANTS, type KeyLocks } from '../records/key-locks.ts';
+import type { KeyName } from '../records/transaction-parts.ts';
 import type { LeaderHost } from './leader-host.ts';
 import { Parked } from './parked.ts';
 import { type JobHolder, TOO_MANY_WAITING, type WaitTable } from './wait-table.ts';

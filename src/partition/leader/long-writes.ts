@@ -18,7 +18,7 @@ import type { Job } from '../evaluate/job.ts';
 import { recordBytes } from '../evaluate/record-writer.ts';
 import { type StagedString, stagedString } from '../evaluate/staged-content.ts';
 import { CHANGES_BYTES_MAX, LONG_UNCOMMITTED_BYTES, LONG_WRITE_BYTES, PREPARED_BYTES_MIN } from '../limits.ts';
-import { hasSlot } from '../records/splits.ts';
+import { hasSlot } from '../records/slot-spans.ts';
 import type { Evaluator } from './evaluator.ts';
 import { TaskQueue, whileSuspended } from './job-tasks.ts';
 import type { LeaderHost } from './leader-host.ts';

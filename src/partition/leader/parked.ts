@@ -8,7 +8,8 @@ import { mustExist } from '../../base/assert.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
 import type { Namespace } from '../../values/value.ts';
 import type { Job } from '../evaluate/job.ts';
-import { ALL_PARTICIPANTS, type KeyName } from '../records/key-locks.ts';
+import { ALL_PARTICIPANTS } from '../records/key-locks.ts';
+import type { KeyName } from '../records/transaction-parts.ts';
 
 interface Waiter {
   readonly job: Job;

@@ -5,8 +5,9 @@ import { selectKeys } from '../../storage/data/selectors.ts';
 import type { DataSnapshot } from '../../storage/data/types.ts';
 import { decodeKeyRecord } from '../../values/codec.ts';
 import { DATABASE_COUNT, NAMESPACE_COUNT } from '../../values/value.ts';
+import type { KeyCounts } from './entry-format.ts';
 import type { PartitionState } from './partition-state.ts';
-import type { KeyCounts, SlotSpan } from './splits.ts';
+import type { SlotSpan } from './slot-spans.ts';
 
 /** `state`: that of the partition when the snapshot was taken. */
 export async function countKeys(

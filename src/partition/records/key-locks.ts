@@ -27,8 +27,6 @@ import { type Namespace, TRANSACTION_NAMESPACE } from '../../values/value.ts';
 import type { Intent, LockMode } from './transaction-messages.ts';
 import type { KeyName, TransactionId } from './transaction-parts.ts';
 
-export type { KeyName, LockMode, TransactionId };
-
 export function transactionName({ node, epoch, counter }: TransactionId): string {
   return `${node}.${epoch}.${counter}`;
 }

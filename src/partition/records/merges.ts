@@ -10,8 +10,6 @@ import { ALL_DATABASES, type HoldState } from './entry-format.ts';
 import type { PartitionState } from './partition-state.ts';
 import type { SlotSpan } from './slot-spans.ts';
 
-export type { Freeze } from './entry-format.ts';
-
 /** The log of the new group continues from this index. */
 export const MERGED_AT_INDEX = 1;
 

@@ -14,9 +14,10 @@ import { selectKeys } from '../../storage/data/selectors.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import { isStringValue, toBytes } from '../../values/string.ts';
 import { DATABASE_COUNT, TRANSACTION_NAMESPACE } from '../../values/value.ts';
-import { type TransactionId, transactionName } from './key-locks.ts';
+import { transactionName } from './key-locks.ts';
 import type { RecordReader } from './record-reader.ts';
 import { type Decision, DECISION, type Intent, INTENT } from './transaction-messages.ts';
+import type { TransactionId } from './transaction-parts.ts';
 
 /** A commit that some participant may not know. */
 export interface OpenDecision extends Decision {

@@ -40,8 +40,6 @@ import {
 } from './entry-format.ts';
 import type { SlotSpan } from './slot-spans.ts';
 
-export type { HoldState };
-
 const FROZEN_FORMAT = 8;
 const STATE_FORMAT = 7;
 /** Without the slots. */

@@ -11,7 +11,7 @@ import type { RecordRange } from '../../storage/data/types.ts';
 import type { Namespace } from '../../values/value.ts';
 import { flushesOf } from './partition-state.ts';
 import { flushesIn, type PastSource } from './past-source.ts';
-import type { SlotSpan } from './splits.ts';
+import type { SlotSpan } from './slot-spans.ts';
 
 /** The work for one page. Writing and reading its message takes some milliseconds at most. */
 export const CHANGES_BUDGET: Readonly<Budget> = { entries: 2_000, bytes: 16 * 1024 * 1024 };

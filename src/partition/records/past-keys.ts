@@ -20,11 +20,11 @@ import { PackedCollection } from '../../values/collections/packed.ts';
 import { latin1, PAGE_BYTES, PagedString } from '../../values/string.ts';
 import type { Namespace, Value } from '../../values/value.ts';
 import { HISTORY_BYTES_MAX } from '../limits.ts';
-import type { KeyName } from './key-locks.ts';
 import { flushesOf } from './partition-state.ts';
 import type { KeyRevision, RevisionValues } from './past-changes-codec.ts';
 import { answerOf, flushedAsOf, type PastSource } from './past-source.ts';
 import { elementPayload, missingPage, pageIn, pageKeyOf } from './subrecords.ts';
+import type { KeyName } from './transaction-parts.ts';
 
 /** Number of values that are read concurrently, and the total size after which reading stops. */
 const REVISIONS_PER_READ = 16;

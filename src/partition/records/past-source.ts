@@ -11,7 +11,7 @@ import type { DataSnapshot } from '../../storage/data/types.ts';
 import { HistoryGone } from '../../storage/data/versions.ts';
 import type { Namespace } from '../../values/value.ts';
 import { flushedBefore, flushesOf, type PartitionState } from './partition-state.ts';
-import type { SlotSpan } from './splits.ts';
+import type { SlotSpan } from './slot-spans.ts';
 
 /** Its parts are as of the same log index. */
 export interface PastSource {

@@ -29,7 +29,7 @@ import { hasFieldExpired } from '../../values/collections/field-ttl.ts';
 import { SCAN_CURSORS_MAX } from '../limits.ts';
 import { flushedAsOf, type PastSource } from './past-source.ts';
 import { type ScannedRecord, scannedRecord } from './scanned-record.ts';
-import type { SlotSpan } from './splits.ts';
+import type { SlotSpan } from './slot-spans.ts';
 
 const HASH_BITS = 39n;
 const HASH_MASK = (1n << HASH_BITS) - 1n;

@@ -8,9 +8,6 @@ import type { LogIndex } from '../../base/ids.ts';
 import type { Split } from './entry-format.ts';
 import type { PartitionState } from './partition-state.ts';
 
-export { hasAllSlots, hasSlot, type SlotSpan } from './slot-spans.ts';
-export type { KeyCounts, Split } from './entry-format.ts';
-
 /** The entry that splits a partition, as it is about to be applied. */
 export interface SplitEntry {
   /** Earlier entries may be applied in the same batch, so the applied index does not determine this. */

@@ -10,9 +10,6 @@ import { BLOB } from '../../values/blob.ts';
 import { PackedCollection } from '../../values/collections/packed.ts';
 import { FETCHED_OBJECT, KEY_CHECK, KEY_NAME, KEY_WRITE, NAMESPACE, TRANSACTION_ID } from './transaction-parts.ts';
 
-export type { ElementChanges, FetchedObject, KeyCheck, KeyWrite } from './transaction-parts.ts';
-export { changeOf } from './transaction-parts.ts';
-
 export const TRANSACTION_IDS = s.list(TRANSACTION_ID);
 export const KEY_NAMES = s.list(KEY_NAME);
 const KEY_CHECKS = s.list(KEY_CHECK);

@@ -18,9 +18,9 @@ import { type ConfState, ENTRY_TYPES, type Entry } from '../../raft/types.ts';
 import type { AppliedState, DataStore, LongChanges, RecordChange } from '../../storage/data/types.ts';
 import { isDamage } from '../damage.ts';
 import { APPLY_BATCH_BYTES_MAX, APPLY_EARLY_BYTES, LONG_ENTRY_BYTES } from '../limits.ts';
-import { decodeEntry, decodeLongEntry } from '../records/entry-format.ts';
-import { afterEntry, type HoldState, type PartitionState, PartitionStateEncoder } from '../records/partition-state.ts';
-import { afterSplit, type Split, type SplitEntry, splitOff } from '../records/splits.ts';
+import { decodeEntry, decodeLongEntry, type HoldState, type Split } from '../records/entry-format.ts';
+import { afterEntry, type PartitionState, PartitionStateEncoder } from '../records/partition-state.ts';
+import { afterSplit, type SplitEntry, splitOff } from '../records/splits.ts';
 import type { ApplyPace } from './apply-pace.ts';
 
 export interface ApplierEvents {

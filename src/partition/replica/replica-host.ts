@@ -11,10 +11,11 @@ import type { RaftLog } from '../../storage/log/types.ts';
 import type { EventDemand } from '../evaluate/event-demand.ts';
 import type { KeyspaceStats } from '../evaluate/keyspace-stats.ts';
 import type { MemoryBudget } from '../evaluate/resident.ts';
-import type { HoldState, PartitionState } from '../records/partition-state.ts';
+import type { HoldState, Split } from '../records/entry-format.ts';
+import type { PartitionState } from '../records/partition-state.ts';
 import type { RecordReader } from '../records/record-reader.ts';
 import type { Scanner } from '../records/scanner.ts';
-import type { Split, SplitEntry } from '../records/splits.ts';
+import type { SplitEntry } from '../records/splits.ts';
 import type { ApplyPace } from './apply-pace.ts';
 import type { ClusterDisks } from './replica-disk.ts';
 

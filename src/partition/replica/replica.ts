@@ -22,7 +22,7 @@ import { PartitionTime } from '../partition-time.ts';
 import { encodePartitionState, type PartitionState } from '../records/partition-state.ts';
 import { partitionRange } from '../records/ranges.ts';
 import type { RecordReader } from '../records/record-reader.ts';
-import type { SlotSpan } from '../records/splits.ts';
+import type { SlotSpan } from '../records/slot-spans.ts';
 import { WallTime } from '../wall-time.ts';
 import { Applier, type ApplierEvents } from './applier.ts';
 import { CommittedEntries } from './committed-entries.ts';

@@ -6,7 +6,7 @@ import type { Slot } from '../../base/ids.ts';
 import { slotOfKey } from '../../base/slots.ts';
 import { firstKeyOf } from '../../commands/framework/key-indices.ts';
 import type { JobCall } from '../evaluate/job.ts';
-import { hasSlot, type SlotSpan } from '../records/splits.ts';
+import { hasSlot, type SlotSpan } from '../records/slot-spans.ts';
 
 /**
  * One in so many requests is looked at. A prime, so that clients that repeat a few requests are not always sampled at

@@ -9,9 +9,9 @@
  */
 import type { GroupId, Slot } from '../../base/ids.ts';
 import type { Timers } from '../../base/platform.ts';
+import type { KeyCounts } from '../records/entry-format.ts';
 import { countKeys } from '../records/key-count.ts';
 import { decodePartitionState } from '../records/partition-state.ts';
-import type { KeyCounts } from '../records/splits.ts';
 import { whileDraining } from './draining.ts';
 import type { Replica } from './replica.ts';
 import { type DataAtIndex, whenAppliedExactly } from './scrub-point.ts';

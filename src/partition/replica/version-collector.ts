@@ -5,7 +5,7 @@ import { StoredDamage } from '../../storage/data/damage.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import type { DiskSpace } from '../../storage/space/disk-space.ts';
 import { isDamage } from '../damage.ts';
-import { hasSlot } from '../records/splits.ts';
+import { hasSlot } from '../records/slot-spans.ts';
 import type { HistoryKeeper } from './history-keeper.ts';
 import type { Replica } from './replica.ts';
 

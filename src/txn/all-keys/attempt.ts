@@ -21,14 +21,13 @@
  * past step 1 at a time, in the whole cluster.
  */
 import { WriteSet } from '../../partition/evaluate/overlay/write-set.ts';
-import type { KeyName } from '../../partition/records/key-locks.ts';
 import {
   globalLockKey,
   type PartitionWideChange,
   partitionLockKey,
   type LockablePartition,
 } from '../../partition/records/open-transactions.ts';
-import type { KeyWrite } from '../../partition/records/transaction-messages.ts';
+import type { KeyName, KeyWrite } from '../../partition/records/transaction-parts.ts';
 import { allKeysTooLong } from '../../resp/errors.ts';
 import { ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
 import { TRANSACTION_NAMESPACE } from '../../values/value.ts';

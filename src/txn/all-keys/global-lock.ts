@@ -15,8 +15,8 @@ import {
   stillSpec,
 } from '../../partition/evaluate/partition-wide/global-lock-specs.ts';
 import type { Step } from '../../partition/evaluate/steps/transaction-steps.ts';
-import type { KeyName } from '../../partition/records/key-locks.ts';
 import { cursorAtSlot, slotOfCursor } from '../../partition/records/scanner.ts';
+import type { KeyName } from '../../partition/records/transaction-parts.ts';
 import { allKeysTooLarge } from '../../resp/errors.ts';
 import { ReplyError } from '../../resp/reply.ts';
 import type { Attempt } from '../attempt.ts';

@@ -3,7 +3,7 @@
  */
 import type { ScanPage, ScanRequest } from '../../commands/framework/view.ts';
 import type { NamespaceCensus } from '../../partition/records/global-lock-codec.ts';
-import type { KeyName } from '../../partition/records/key-locks.ts';
+import type { KeyName } from '../../partition/records/transaction-parts.ts';
 import type { Namespace } from '../../values/value.ts';
 import { KeyMap } from '../../partition/records/key-map.ts';
 import { NotListed } from './interrupts.ts';

@@ -5,9 +5,8 @@
 import { SLOT_COUNT } from '../../base/ids.ts';
 import type { DatabaseNames, Databases, Keyspace, ScanPage, ScanRequest } from '../../commands/framework/view.ts';
 import { DELETED, type WriteSet, type WrittenKey } from '../../partition/evaluate/overlay/write-set.ts';
-import type { KeyName } from '../../partition/records/key-locks.ts';
 import { cursorAtSlot } from '../../partition/records/scanner.ts';
-import type { FetchedObject } from '../../partition/records/transaction-messages.ts';
+import type { FetchedObject, KeyName } from '../../partition/records/transaction-parts.ts';
 import type { ValueBlob } from '../../values/blob.ts';
 import { typeOf } from '../../values/codec.ts';
 import { DATABASE_COUNT, type Namespace, VALUE_TYPES } from '../../values/value.ts';

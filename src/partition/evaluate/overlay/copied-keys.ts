@@ -14,7 +14,7 @@ import { type DatabaseNames, type KeyObject, NotResident, type View } from '../.
 import type { ValueBlob } from '../../../values/blob.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
 import type { Namespace } from '../../../values/value.ts';
-import type { KeyName } from '../../records/key-locks.ts';
+import type { KeyName } from '../../records/transaction-parts.ts';
 import type { JobCall } from '../job.ts';
 import type { KeySource } from './key-source.ts';
 import { Snapshot } from './snapshot.ts';

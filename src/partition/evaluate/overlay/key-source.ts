@@ -5,8 +5,7 @@ import type { EncodingLimits } from '../../../commands/framework/encoding-limits
 import type { Capabilities, DatabaseNames, Time, View, WantedElements } from '../../../commands/framework/view.ts';
 import type { LargeCollection } from '../../../values/collections/large.ts';
 import type { Namespace } from '../../../values/value.ts';
-import type { KeyName } from '../../records/key-locks.ts';
-import type { FetchedObject } from '../../records/transaction-messages.ts';
+import type { FetchedObject, KeyName } from '../../records/transaction-parts.ts';
 import type { EventDemand } from '../event-demand.ts';
 import type { Written } from './write-set.ts';
 

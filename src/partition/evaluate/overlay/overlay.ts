@@ -26,7 +26,7 @@ import { fitted, LargeCollection } from '../../../values/collections/large.ts';
 import type { CollectionType } from '../../../values/collections/types.ts';
 import { residentBytes } from '../../../values/memory.ts';
 import { DATABASE_COUNT, type Namespace, type Value } from '../../../values/value.ts';
-import type { KeyName } from '../../records/key-locks.ts';
+import type { KeyName } from '../../records/transaction-parts.ts';
 import { RequestAborted, untilChanged } from '../evaluation-interrupts.ts';
 import { Outbox } from '../outbox.ts';
 import { headOf, isHead } from './heads.ts';

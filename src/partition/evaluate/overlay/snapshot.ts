@@ -2,9 +2,8 @@
 import type { Timestamp } from '../../../base/ids.ts';
 import type { LargeCollection } from '../../../values/collections/large.ts';
 import type { Namespace } from '../../../values/value.ts';
-import type { KeyName } from '../../records/key-locks.ts';
 import { KeyMap } from '../../records/key-map.ts';
-import type { FetchedObject } from '../../records/transaction-messages.ts';
+import type { FetchedObject, KeyName } from '../../records/transaction-parts.ts';
 
 export abstract class Snapshot {
   readonly nowMs: number;

@@ -3,8 +3,8 @@ import { mustExist } from '../../../base/assert.ts';
 import { blobSize, type ValueBlob } from '../../../values/blob.ts';
 import type { LargeCollection } from '../../../values/collections/large.ts';
 import type { Namespace } from '../../../values/value.ts';
-import type { KeyName } from '../../records/key-locks.ts';
 import { KeyMap } from '../../records/key-map.ts';
+import type { KeyName } from '../../records/transaction-parts.ts';
 
 /** A change of a key; the same object stands for the same change in later evaluations of a transaction. */
 export interface Written {

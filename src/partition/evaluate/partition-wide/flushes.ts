@@ -7,7 +7,7 @@
  */
 import { isPartitionLock } from '../../records/key-locks.ts';
 import { partitionWideChangeOf } from '../../records/open-transactions.ts';
-import type { KeyWrite } from '../../records/transaction-messages.ts';
+import type { KeyWrite } from '../../records/transaction-parts.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
 
 /** The flushes come first among the writes. Returns the remaining writes. */

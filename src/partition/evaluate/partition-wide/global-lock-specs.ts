@@ -30,8 +30,7 @@ import {
   LIST_REQUEST,
   SINGLE_ID,
 } from '../../records/global-lock-codec.ts';
-import type { TransactionId } from '../../records/key-locks.ts';
-import type { FetchedObject } from '../../records/transaction-messages.ts';
+import type { FetchedObject, TransactionId } from '../../records/transaction-parts.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
 import { everyFew, fetchedIn, located, spec } from '../steps/transaction-steps.ts';
 

@@ -5,7 +5,7 @@
  */
 import { DISK_LOW, fail } from '../../../resp/errors.ts';
 import { blobSize } from '../../../values/blob.ts';
-import type { KeyWrite } from '../../records/transaction-messages.ts';
+import type { KeyWrite } from '../../records/transaction-parts.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
 
 /** Throws ReplyError. The keys must be free, or held by this transaction. `bytes`: the size of the encoded writes. */

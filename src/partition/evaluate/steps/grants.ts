@@ -16,8 +16,8 @@ import { hasNews } from '../../../commands/streams/reading.ts';
 import { isCollection } from '../../../values/codec.ts';
 import { LOCK_NAMESPACE } from '../../../values/value.ts';
 import { GRANT_LEASE_MS } from '../../limits.ts';
-import type { KeyName, TransactionId } from '../../records/key-locks.ts';
-import { AWAIT_REQUEST, type AwaitRequest, KEY_NAMES, type KeyCheck } from '../../records/transaction-messages.ts';
+import { AWAIT_REQUEST, type AwaitRequest, KEY_NAMES } from '../../records/transaction-messages.ts';
+import type { KeyCheck, KeyName, TransactionId } from '../../records/transaction-parts.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
 import { located, spec } from './transaction-steps.ts';
 

@@ -32,13 +32,7 @@ import { TRANSACTION_NAMESPACE } from '../../../values/value.ts';
 import type { ValueBlob } from '../../../values/blob.ts';
 import { ABORT_KEPT_MS, LOCK_LEASE_MAX_MS, PREPARING_LEASE_MS } from '../../limits.ts';
 import { UNSWAPPED } from '../../records/databases.ts';
-import {
-  isPartitionLock,
-  type KeyName,
-  type TransactionId,
-  type Participant,
-  transactionName,
-} from '../../records/key-locks.ts';
+import { isPartitionLock, type Participant, transactionName } from '../../records/key-locks.ts';
 import { decisionKey, preparedKey } from '../../records/open-transactions.ts';
 import {
   CHECK_REQUEST,
@@ -46,11 +40,9 @@ import {
   type CommitRequest,
   DECISION,
   FETCHED,
-  type FetchedObject,
   type Intent,
   INTENT,
   KEY_NAMES,
-  type KeyCheck,
   LOCK_REQUEST,
   type LockRequest,
   OUTCOME,
@@ -60,6 +52,7 @@ import {
   STATUS_REQUEST,
   TRANSACTION_IDS,
 } from '../../records/transaction-messages.ts';
+import type { FetchedObject, KeyCheck, KeyName, TransactionId } from '../../records/transaction-parts.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
 import { callSpec } from './transaction-calls.ts';
 import { copySpec } from './collection-copies.ts';

@@ -21,15 +21,9 @@ import { type Reply, ReplyError } from '../../../resp/reply.ts';
 import { LargeCollection, packAll } from '../../../values/collections/large.ts';
 import type { Value } from '../../../values/value.ts';
 import { blobSize } from '../../../values/blob.ts';
-import type { KeyName } from '../../records/key-locks.ts';
-import {
-  CALL_ANSWER,
-  CALL_REQUEST,
-  type CallRequest,
-  type KeyWrite,
-  type SentCall,
-} from '../../records/transaction-messages.ts';
+import { CALL_ANSWER, CALL_REQUEST, type CallRequest, type SentCall } from '../../records/transaction-messages.ts';
 import { withPublications } from '../../records/publications.ts';
+import type { KeyName, KeyWrite } from '../../records/transaction-parts.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
 import { replyOfFailure, runCall } from '../multi-exec.ts';
 import type { ChangedKey } from '../undo-log.ts';

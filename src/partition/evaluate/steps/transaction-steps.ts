@@ -16,9 +16,9 @@ import { PackedCollection } from '../../../values/collections/packed.ts';
 import { TRANSACTION_NAMESPACE } from '../../../values/value.ts';
 import type { ValueBlob } from '../../../values/blob.ts';
 import { UNSWAPPED } from '../../records/databases.ts';
-import type { KeyName } from '../../records/key-locks.ts';
 import { type PartitionWideChange, partitionWideChangeOf } from '../../records/open-transactions.ts';
-import type { ElementChanges, Fetched, FetchedObject, KeyWrite } from '../../records/transaction-messages.ts';
+import type { Fetched } from '../../records/transaction-messages.ts';
+import type { ElementChanges, FetchedObject, KeyName, KeyWrite } from '../../records/transaction-parts.ts';
 import { EvaluationView } from '../evaluation-view.ts';
 import { applyFlushes } from '../partition-wide/flushes.ts';
 
