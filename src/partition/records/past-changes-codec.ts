@@ -2,20 +2,23 @@
 import * as s from '../../base/schema.ts';
 import { DATABASE_NUMBER } from './databases.ts';
 
+/** Where a page begins. */
+const POSITION: s.Schema<Uint8Array> = s.buffer;
+
 /** ChangesWanted (past-changes.ts), with the number of the database instead of its namespace. */
 export const CHANGES_SINCE = s.struct({
   after: s.timestamp,
   upTo: s.timestamp,
   database: DATABASE_NUMBER,
   filter: s.struct({ isPrefix: s.bool, text: s.latin1 }),
-  start: s.buffer as s.Schema<Uint8Array>,
+  start: POSITION,
 });
 export type ChangesSince = s.Infer<typeof CHANGES_SINCE>;
 
 export const CHANGES_PAGE = s.struct({
   changes: s.list(s.struct({ key: s.latin1, timestamp: s.timestamp, type: s.u8 })),
   flushes: s.list(s.timestamp),
-  next: s.buffer as s.Schema<Uint8Array>,
+  next: POSITION,
 });
 
 const KEY_REVISION = s.struct({ key: s.latin1, revision: s.timestamp });

@@ -46,7 +46,7 @@ const IDENTITY_FIELDS = s.struct({ format: s.varint, nodeId: s.varint, clusterId
 export type StoredIdentity = s.Infer<typeof IDENTITY_FIELDS>;
 
 export const STORED_IDENTITY: s.Schema<StoredIdentity> = {
-  write: IDENTITY_FIELDS.write,
+  write: (writer, identity) => IDENTITY_FIELDS.write(writer, identity),
   read(reader) {
     const identity = IDENTITY_FIELDS.read(reader);
     // A newer format may have more fields: it is refused because of its number, not as damage.

@@ -63,7 +63,9 @@ function compareTexts(a: string, b: string): number {
   return a === b ? 0 : a < b ? -1 : 1;
 }
 
-export const writeEntry = ENTRY.write;
+export function writeEntry(writer: ByteWriter, entry: Entry): void {
+  ENTRY.write(writer, entry);
+}
 
 /** The bodies refer to `bytes`. Throws KahunaError. */
 export function* entriesIn(bytes: Uint8Array): Generator<Entry, void> {
