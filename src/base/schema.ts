@@ -116,11 +116,17 @@ export const varint: Schema<number> = {
   read: (reader) => reader.varint(),
 };
 
+/** @alias */
 export const slot: Schema<Slot> = u16;
+/** @alias */
 export const groupId: Schema<GroupId> = u32;
+/** @alias */
 export const nodeId: Schema<NodeId> = u32;
+/** @alias */
 export const term: Schema<Term> = u64;
+/** @alias */
 export const logIndex: Schema<LogIndex> = u64;
+/** @alias */
 export const timestamp: Schema<Timestamp> = u64;
 
 /** One byte: the position of the value in `values`, plus `first`. */
@@ -155,7 +161,7 @@ export function constant<const T>(value: T): Schema<T> {
   };
 }
 
-/** Bytes after their number. The result is a view of the input: see `copied`. */
+/** Bytes after their number. The result is a view of the input: see `buffer`. */
 export function bytesAfter(length: Schema<number>): Schema<Uint8Array> {
   return {
     write(writer, value) {
@@ -167,7 +173,7 @@ export function bytesAfter(length: Schema<number>): Schema<Uint8Array> {
 }
 
 /** The result has its own memory, and so outlives the input. */
-export function copied(schema: Schema<Uint8Array>): Schema<Buffer> {
+function copied(schema: Schema<Uint8Array>): Schema<Buffer> {
   return map(
     schema,
     (view): Buffer => Buffer.from(view),

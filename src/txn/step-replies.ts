@@ -26,7 +26,7 @@ const UNREADABLE = 'what a partition answered cannot be read';
 const NOT_APPLIED = tryAgain(`${UNREADABLE}; nothing was applied`);
 
 /** The content of an answer; undefined if it cannot be read. */
-export function contentOf<T>(schema: Pick<s.Schema<T>, 'read'>, reply: Reply): T | undefined {
+function contentOf<T>(schema: Pick<s.Schema<T>, 'read'>, reply: Reply): T | undefined {
   // The recorded answer to a repeated step comes as text.
   const bytes = typeof reply === 'string' ? Buffer.from(reply, 'latin1') : reply;
   if (!(bytes instanceof Uint8Array)) return undefined;

@@ -5,6 +5,7 @@ import { strict as assert } from 'node:assert';
 import { KahunaError } from '../../../src/base/errors.ts';
 import {
   BOOT_KEY,
+  chunkKey,
   decodeGroup,
   encodeGroup,
   groupKey,
@@ -15,6 +16,7 @@ import {
   replacementKey,
   sealMetadata,
   STORED_BOOT,
+  STORED_CHUNK,
   STORED_HISTORY,
   STORED_IDENTITY,
   STORED_REPLACEMENT,
@@ -42,6 +44,7 @@ describe("data store: the store's own records", () => {
         group: hex(encodeGroup(groupKey(258), GROUP)),
         replacementKey: hex(replacementKey(258)),
         install: hex(sealMetadata(replacementKey(258), STORED_REPLACEMENT, { isInstall: true, ranges: RANGES })),
+        chunk: hex(sealMetadata(chunkKey(1), STORED_CHUNK, 300)),
         removal: hex(sealMetadata(replacementKey(258), STORED_REPLACEMENT, { isInstall: false, ranges: [] })),
       },
       {
@@ -52,6 +55,7 @@ describe("data store: the store's own records", () => {
         group: 'f42a5664ac0202c0843d05047374617465',
         replacementKey: '820000000000000102',
         install: '285ed5d7010101610162',
+        chunk: '8c1afa68ac02',
         removal: 'b98e32ff0000',
       },
     );
