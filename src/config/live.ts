@@ -123,6 +123,11 @@ type Changes = readonly (readonly [name: string, text: string])[];
 /** Redis allows changes of these only if it was started with that option; in Kahuna they are always fixed. */
 const PROTECTED: ReadonlySet<SettingName> = new Set(['dir', 'dbfilename']);
 
+/** The settings that a component reads. It reads `values` at each use, because CONFIG SET replaces them. */
+export interface CurrentSettings<Name extends SettingName = SettingName> {
+  readonly values: Pick<SettingValues, Name>;
+}
+
 /** One per node. */
 export class Settings {
   /** `set` replaces the object, so a reference to it keeps the earlier values. */

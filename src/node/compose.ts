@@ -25,7 +25,7 @@ import { createServer, type Server } from '../server/server.ts';
 import { noTls, type Tls } from '../server/tls.ts';
 import { isOutOfSpace } from '../storage/space/disk-space.ts';
 import { ADDRESS_SETTINGS, clientAddressOf } from './client-address.ts';
-import { clusterSettingsOf, listenAddressOf, listening } from './cluster-settings.ts';
+import { listenAddressOf, listening } from './cluster-port.ts';
 import { checkMembership, presentTopology } from './membership.ts';
 import type { MemoryCeiling } from './memory-ceiling.ts';
 import { openDirectory, openStores, type StoreOptions } from './open-stores.ts';
@@ -109,7 +109,8 @@ async function buildNode(options: NodeOptions): Promise<RunningNode> {
   // Different for every start, because it is part of the ids of requests.
   const bootEpoch = random.u32() * 2 ** 20 + (random.u32() >>> 12);
   const clusterOptions: ClusterNodeOptions = {
-    ...clusterSettingsOf(settings),
+    settings,
+    dataDirectory: directory,
     platform: amongNodes,
     topology,
     mayGrow,

@@ -15,7 +15,7 @@ import { openRaftLog } from '../storage/log/open.ts';
 import type { RaftLog } from '../storage/log/types.ts';
 import { DiskSpace } from '../storage/space/disk-space.ts';
 import { ReclaimingStore } from '../storage/space/reclaiming-store.ts';
-import { listenAddressOf, listening } from './cluster-settings.ts';
+import { listenAddressOf, listening } from './cluster-port.ts';
 
 export interface StoreOptions {
   readonly platform: Platform;

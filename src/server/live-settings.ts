@@ -2,24 +2,11 @@
  * The settings that are read for each command or byte, as plain numbers that CONFIG SET keeps up to date. (Hot path:
  * read by the reader's guard, the sessions and the dispatcher.)
  */
-import type { Settings } from '../config/live.ts';
-import { type SettingName, type SettingValues, clientBytesMax } from '../config/settings.ts';
+import { SETTING_NAMES, type Settings } from '../config/live.ts';
+import { type SettingValues, clientBytesMax } from '../config/settings.ts';
 import type { RequestLimits } from '../resp/requests.ts';
 import { CLIENTS_BYTES_DEFAULT, SLOWLOG_ENTRIES_MAX } from './limits.ts';
 import type { OutputLimit } from './output-guard.ts';
-
-const WATCHED: readonly SettingName[] = [
-  'proto-max-bulk-len',
-  'client-query-buffer-limit',
-  'maxmemory-clients',
-  'maxmemory',
-  'command-timeout',
-  'timeout',
-  'client-output-buffer-limit',
-  'slowlog-log-slower-than',
-  'slowlog-max-len',
-  'latency-monitor-threshold',
-];
 
 export class LiveSettings implements RequestLimits {
   bulkBytesMax = 0;
@@ -41,7 +28,7 @@ export class LiveSettings implements RequestLimits {
 
   constructor(settings: Settings) {
     this.#read(settings.values);
-    for (const name of WATCHED) {
+    for (const name of SETTING_NAMES) {
       settings.onChange(name, (values) => {
         this.#read(values);
       });

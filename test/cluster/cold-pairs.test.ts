@@ -26,7 +26,7 @@ function dueAfter({
         return { bytes: id * 100, requestsPerSecond: requests(round), lastSlot, sizeSlot: 0, requestSlot: 0 };
       },
     },
-    settings: { mergeBytes: () => merge, splitBytes: () => split, splitRequests: () => load },
+    settings: { values: { 'merge-size': merge, 'split-size': split, 'split-load': load } },
   });
   for (; round <= COLD_ROUNDS; round++) pairs.countRound();
   return pairs.due;

@@ -37,13 +37,18 @@ class Bench {
       return { group: i + 1, slots, range: partitionRange(slots), isServing: true, isQuarantined: false, term: 1 };
     });
     const byGroup = new Map(this.replicas.map((replica) => [replica.group, replica as unknown as Replica]));
+    const intervalMs = () => this.intervalMs;
     this.rounds = new ScrubRounds({
       platform: {
         clock: { monotonicMs: () => this.time.monotonicMs(), wallMs: () => this.time.wallMs() },
         random: new SeededRandom(seed),
       },
       log: silentLogger,
-      settings: { bytesPerSecond: () => 1, intervalMs: () => this.intervalMs },
+      settings: {
+        get values() {
+          return { 'scrub-rate': 1, 'scrub-interval': intervalMs() };
+        },
+      },
       replicas: () => byGroup,
     });
   }

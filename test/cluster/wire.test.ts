@@ -238,10 +238,13 @@ function partExamples(): void {
   answerLast();
   new MergeStages({ node: 1, clock: time, messenger }).tell([2], 7, MERGE_STAGES.prepared);
   const text = { revision: 7, text: 'record', told: () => undefined };
-  const voterProbe = new VoterProbe({ node: 1, messenger, text, electionTimeoutMs: 100, bootEpochOf: () => 7 }, () => ({
-    hasMemory: true,
-    hasLeader: false,
-  }));
+  const voterProbe = new VoterProbe(
+    { node: 1, messenger, text, settings: { values: { 'election-timeout': 100 } }, bootEpochOf: () => 7 },
+    () => ({
+      hasMemory: true,
+      hasLeader: false,
+    }),
+  );
   void voterProbe.ask([2]);
   answerLast();
   sentBy(link);
@@ -278,7 +281,7 @@ async function sideExamples(): Promise<void> {
   await leaderships.handOver(0);
   const requests = { sample: { takeCount: () => 40, samplesIn: ({ first, last }) => last - first + 1 } };
   const replicas = new Map([[3, { group: 3, isServing: true, slots: { first: 0, last: 99 }, requests }]]);
-  const limits = { splitBytes: () => 0, splitRequests: () => 1 };
+  const limits = { settings: { values: { 'split-size': 0, 'split-load': 1 } } };
   const data = { sizeOf: async () => 5_000 };
   await new LoadMetrics({ ...host, ...limits, topology, replicas, data } as never).report();
   const queries = new SubscriptionQueries(messenger);

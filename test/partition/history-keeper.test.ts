@@ -36,9 +36,11 @@ class Bench {
       historyFloor: 40,
       isSameBoot,
     };
+    const settings = () => this.settings;
     this.keeper = new HistoryKeeper(this.data as unknown as DataStore, {
-      retentionMs: () => this.settings.retentionMs,
-      versionsMax: () => this.settings.versionsMax,
+      get values() {
+        return { 'version-retention': settings().retentionMs, 'version-retention-count': settings().versionsMax };
+      },
     });
   }
 }

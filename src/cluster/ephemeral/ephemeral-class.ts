@@ -33,9 +33,9 @@ const LOOK_MS = 50;
 const RESTORING_MS_MAX = 60_000;
 
 export interface EphemeralHost extends GenerationChangeHost, VoterProbeHost, EphemeralReplicaHost {
+  readonly settings: GenerationChangeHost['settings'];
   readonly text: SharedText;
   readonly version: Pick<ClusterVersion, 'has'>;
-  readonly bytesMax: () => number;
   /** Runs `look`. */
   readonly alarm: Pick<Alarm, 'at'>;
 }
@@ -101,7 +101,7 @@ export class EphemeralClass implements EphemeralView {
   refusal(): ErrorReply | undefined {
     const { route, version } = this.#host;
     if (route.leader !== 0 || !this.#generation.isEnded) return undefined;
-    if (this.#host.bytesMax() === 0) return EPHEMERAL_OFF;
+    if (this.#host.settings.values['ephemeral-memory'] === 0) return EPHEMERAL_OFF;
     return version.has('ephemeral') ? undefined : EPHEMERAL_TOO_EARLY;
   }
 
@@ -134,7 +134,7 @@ export class EphemeralClass implements EphemeralView {
   // EphemeralView
 
   get isFull(): boolean {
-    return (this.#here?.usedBytes ?? 0) > this.#host.bytesMax();
+    return (this.#here?.usedBytes ?? 0) > this.#host.settings.values['ephemeral-memory'];
   }
 
   tokenAfter(last: number): number {

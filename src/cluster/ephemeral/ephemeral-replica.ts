@@ -72,7 +72,7 @@ export class EphemeralReplica {
       data,
       files,
       checkpointIntervalMs: CHECKPOINT_MS,
-      history: { retentionMs: () => 0, versionsMax: () => 0 },
+      history: { values: { 'version-retention': 0, 'version-retention-count': 0 } },
       hasTerm: (term) => isTermOf(generation, term),
       wakeAt: (atMs) => engine.wakeAt(atMs),
     });

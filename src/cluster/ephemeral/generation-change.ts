@@ -5,6 +5,7 @@
 import type { NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
+import type { CurrentSettings } from '../../config/live.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
 import type { Route } from '../route.ts';
 import type { LiveTopology } from '../topology.ts';
@@ -33,8 +34,7 @@ export interface GenerationChangeHost {
   readonly log: Logger;
   readonly topology: LiveTopology;
   readonly text: Pick<SharedText, 'revision' | 'text' | 'refresh' | 'replace'>;
-  readonly electionTimeoutMs: number;
-  readonly usesLeases: boolean;
+  readonly settings: CurrentSettings;
   isUp(node: NodeId): boolean;
   /** Of this node, or of a connected one; 0 if it is unknown. */
   bootEpochOf(node: NodeId): number;
@@ -71,7 +71,8 @@ export class GenerationChange {
    * Two equal rounds show that the same processes lacked their state at the same time.
    */
   async #maybeEnd(generation: Generation, revision: number): Promise<void> {
-    const { clock, text, log, electionTimeoutMs } = this.#host;
+    const { clock, text, log, settings } = this.#host;
+    const electionTimeoutMs = settings.values['election-timeout'];
     const first = await this.#look(generation);
     // Giving up is useful only if the next generation can begin.
     if (first.verdict === 'alive' || (first.verdict === 'waiting' && this.#initialMembers() === null)) return;
@@ -99,7 +100,9 @@ export class GenerationChange {
     const informed = (await this.#voterProbe.ask(holdersOf(ended))).map(({ node }) => node);
     if (!blockEveryMajority([...informed, ...this.#removedOf(ended)], ended)) return;
     // A leader that is cut off answers reads until its lease ends.
-    if (host.usesLeases && informed.length < holdersOf(ended).length) await this.#pause(host.electionTimeoutMs);
+    const { values } = host.settings;
+    if (values['read-consistency'] === 'lease' && informed.length < holdersOf(ended).length)
+      await this.#pause(values['election-timeout']);
     const initialMembers = this.#initialMembers();
     if (this.#isClosed || initialMembers === null) return;
     const voters = wantedVoters(host.topology);

@@ -4,6 +4,7 @@
  */
 import type { NodeId } from '../../base/ids.ts';
 import * as s from '../../base/schema.ts';
+import type { CurrentSettings } from '../../config/live.ts';
 import { defineMessage } from '../message-table.ts';
 import type { Messenger } from '../messenger.ts';
 import { PeerCalls } from '../peer-calls.ts';
@@ -29,7 +30,7 @@ export interface VoterProbeHost {
   readonly messenger: Messenger;
   readonly text: Pick<SharedText, 'revision' | 'text' | 'told'>;
   /** Longest wait for an answer, in ms. */
-  readonly electionTimeoutMs: number;
+  readonly settings: CurrentSettings<'election-timeout'>;
   /** Of this node, or of a connected one; 0 if it is unknown. */
   bootEpochOf(node: NodeId): number;
 }
@@ -65,7 +66,8 @@ export class VoterProbe {
 
   #askOne(node: NodeId): Promise<Memory | null> {
     const { revision, text } = this.#host.text;
-    return this.#calls.call(node, QUERY, { id: this.#calls.nextId(), revision, text }, this.#host.electionTimeoutMs);
+    const timeoutMs = this.#host.settings.values['election-timeout'];
+    return this.#calls.call(node, QUERY, { id: this.#calls.nextId(), revision, text }, timeoutMs);
   }
 
   close(): void {

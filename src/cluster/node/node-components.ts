@@ -116,18 +116,22 @@ export class NodeComponents {
     const { platform, data, log, topology } = options;
     const { clock, timers } = platform;
     const { node, bootEpoch } = options.identity;
-    const { dataDirectory, commandTimeoutMs } = options;
+    const { dataDirectory, settings } = options;
+    const { values } = settings;
+    const commandTimeoutMs = values['command-timeout'];
     const alarm = new Alarm(platform, { gapMs: WAKE_GAP_MS, ring: runDue });
     this.alarm = alarm;
     const durable = new StorageClass({
       ...options,
       files: platform.disk,
+      history: settings,
+      checkpointIntervalMs: values['checkpoint-interval'],
       wakeAt: (atMs) => this.engine.wakeAt(atMs),
     });
     this.engine = new Engine({
       platform,
       durable,
-      tickMs: options.heartbeatMs,
+      tickMs: values['heartbeat-interval'],
       events: {
         flushMessages: () => this.transport.flush(),
         progressed: (group) => this.progress.noteProgress(group),
@@ -152,7 +156,7 @@ export class NodeComponents {
       platform,
       version,
       identity: options.identity,
-      secret: options.secret,
+      secret: values['cluster-secret'],
       listen: options.listen,
       peers: peersOf(topology),
       isOpen: options.mayGrow,
@@ -187,7 +191,7 @@ export class NodeComponents {
       dataDirectory,
       log,
       transport: () => transport,
-      bytesPerSecond: options.snapshotBytesPerSecond,
+      bytesPerSecond: () => settings.values['snapshot-rate'],
     });
     this.snapshotInstaller = new SnapshotInstaller({
       platform,
@@ -232,7 +236,7 @@ export class NodeComponents {
       log,
       keyspaceStats: this.keyspaceStats,
       eventDemand: this.eventDemand,
-      encodingLimits: options.encodingLimits,
+      encodingLimits: () => settings.values,
       commandTimeoutMs,
       topology,
       version,
@@ -275,14 +279,14 @@ export class NodeComponents {
       node,
       platform,
       log,
-      settings: options.scrub,
+      settings,
       messenger,
       replicas: () => durable.replicas,
     });
     this.clockCheck = new ClockCheck(log, durable.replicas);
     this.timeLag = new TimeLag({ disk: platform.disk, log, dataDirectory, topology, replicas: durable.replicas });
     this.bootstrap = new Bootstrap({ node, clock, log, topology, messenger, replicas: durable.replicas });
-    const electionTicks = electionTicksOf(options);
+    const electionTicks = electionTicksOf(values);
     this.quiescer = new Quiescer({
       platform,
       engine,
@@ -317,9 +321,7 @@ export class NodeComponents {
       timers,
       log,
       topology,
-      electionTimeoutMs: options.electionTimeoutMs,
-      usesLeases: options.readConsistency === 'lease',
-      bytesMax: options.ephemeralBytesMax,
+      settings,
       messenger,
       version,
       engine,
@@ -345,7 +347,7 @@ export class NodeComponents {
     const { transactions, ephemeral } = this;
     const { random } = platform;
     this.requests = new SessionRequests({ topology, random, log, routes, router, transactions, ephemeral });
-    const { retentionMs } = options.history;
+    const retentionMs = (): number => settings.values['version-retention'];
     this.holds = new Holds({ clock, log, topology, calls, replicas, reader: metadata.reader, retentionMs });
     const holder = `snapshots of ${topology.self.name}`;
     this.snapshotHolds = new SnapshotHolds({ clock, holds: this.holds, holder });
@@ -355,7 +357,7 @@ export class NodeComponents {
   }
 
   #hostOf(
-    { platform, topology, log, budget, encodingLimits }: ClusterNodeOptions,
+    { platform, topology, log, budget, settings }: ClusterNodeOptions,
     storage: StorageClass,
   ): ReplicaHost<Replica> {
     const { clock, timers, random } = platform;
@@ -374,7 +376,7 @@ export class NodeComponents {
       applyPace: new ApplyPace(clock, timers),
       keyspaceStats: this.keyspaceStats,
       eventDemand: this.eventDemand,
-      encodingLimits,
+      encodingLimits: () => settings.values,
       get timeLagMs() {
         return isDurable ? timeLag.ms : 0;
       },

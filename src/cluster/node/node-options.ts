@@ -1,15 +1,14 @@
 /**
  * The inputs from which a node of the cluster is built: platform, stores, topology and settings.
  */
-import type { EncodingLimits } from '../../commands/framework/encoding-limits.ts';
 import type { Alarm } from '../../base/alarm.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Platform } from '../../base/platform.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import type { FunctionSource } from '../../commands/scripts/functions.ts';
+import type { CurrentSettings } from '../../config/live.ts';
 import type { MemoryBudget } from '../../partition/evaluate/resident.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
-import type { HistorySettings } from '../../partition/replica/history-keeper.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import type { RaftLog } from '../../storage/log/types.ts';
 import type { DiskSpace } from '../../storage/space/disk-space.ts';
@@ -20,11 +19,11 @@ import type { Members } from '../members/members.ts';
 import type { Quarantine } from '../members/quarantine.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
 import type { SnapshotInstaller } from '../snapshots/snapshot-installer.ts';
-import type { ScrubSettings } from '../scrub/scrub-rounds.ts';
-import type { BalanceSettings } from '../rebalancing/balancer.ts';
 import type { LiveTopology } from '../topology.ts';
 
-export interface ClusterNodeOptions extends ClusterSettings {
+export interface ClusterNodeOptions {
+  readonly settings: CurrentSettings;
+  readonly dataDirectory: string;
   readonly platform: Platform;
   readonly topology: LiveTopology;
   /** Further nodes may join: a single node then opens its port for them. */
@@ -38,26 +37,6 @@ export interface ClusterNodeOptions extends ClusterSettings {
   readonly listen: { readonly host: string; readonly port: number };
   readonly dataCommands: (scripts: ScriptCatalog, functions: FunctionSource) => readonly DataCommand[];
   readonly budget: MemoryBudget;
-}
-
-/** Functions are called at each use, because their settings can change. */
-export interface ClusterSettings {
-  readonly secret: string;
-  readonly dataDirectory: string;
-  readonly readConsistency: 'quorum' | 'lease';
-  readonly electionTimeoutMs: number;
-  readonly heartbeatMs: number;
-  readonly commandTimeoutMs: number;
-  readonly logMemoryBytes: number;
-  readonly checkpointIntervalMs: number;
-  readonly history: HistorySettings;
-  readonly encodingLimits: () => EncodingLimits;
-  /** Memory for the ephemeral class; with 0 no new generation begins. */
-  readonly ephemeralBytesMax: () => number;
-  readonly scrub: ScrubSettings;
-  readonly balance: BalanceSettings;
-  /** For all snapshots that this node sends; 0 = no limit. */
-  readonly snapshotBytesPerSecond: () => number;
 }
 
 /** The components that opening, merging and removing replicas need. */

@@ -219,6 +219,7 @@ export class NodeReplicas {
     { host = this.#durableHost, ephemeral, installed, begun, isLate = false, firstTimeout }: Opening,
   ): Replica {
     const { platform, topology } = this.#options;
+    const { values } = this.#options.settings;
     const { node, data, raftLog, random } = host;
     const isMetadata = group === METADATA_GROUP;
     const hasLog = hasTakenPart(raftLog.recovered.get(group));
@@ -240,10 +241,10 @@ export class NodeReplicas {
       installed,
       begun,
       quarantine: installed === undefined ? quarantine : null,
-      electionTicks: electionTicksOf(this.#options),
+      electionTicks: electionTicksOf(values),
       firstTimeout,
       // A new group has had no leader, so there is no lease to wait for.
-      usesLeases: this.#options.readConsistency === 'lease' && (begun === undefined || hasLog),
+      usesLeases: values['read-consistency'] === 'lease' && (begun === undefined || hasLog),
     });
     const slots = { ...(stored.applied.state.slots ?? (hasLog ? topology.firstSpan(group) : undefined) ?? placed) };
     const slotOf = isMetadata ? (): Slot => METADATA_SLOT : slotWithin(slots);
@@ -257,7 +258,7 @@ export class NodeReplicas {
         scanner: new Scanner(data, slots, isMetadata ? METADATA_SLOT : SLOT_COUNT - 1),
         slotOf,
         ...replicaSettings(this.#options),
-        logFileBytes: LOG_FILES_PER_MEMORY * this.#options.logMemoryBytes * this.#placementCount,
+        logFileBytes: LOG_FILES_PER_MEMORY * values['log-memory-size'] * this.#placementCount,
         applied: stored.applied,
         earlier: stored.earlier,
         damage: stored.damage,

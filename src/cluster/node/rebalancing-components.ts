@@ -42,7 +42,7 @@ export class RebalancingComponents {
   readonly operations: Operations;
 
   constructor(
-    { platform, topology, log, data, balance }: ClusterNodeOptions,
+    { platform, topology, log, data, settings }: ClusterNodeOptions,
     components: OtherComponents,
     stageOf: MergesHost['stageOf'],
   ) {
@@ -81,8 +81,8 @@ export class RebalancingComponents {
     const factsOf = (group: GroupId) => components.calls.call(group, mergeFactsSpec, []).then(mergeFactsOf);
     const merge = (pair: readonly [GroupId, GroupId]) =>
       requestMerge({ ...host, areAllReady: areAllReadyFor('merges'), factsOf }, pair);
-    this.loadMetrics = new LoadMetrics({ ...host, ...balance, data, messenger });
-    this.balancer = new Balancer({ ...host, settings: balance, loads: this.loadMetrics, splits: this.splits, merge });
+    this.loadMetrics = new LoadMetrics({ ...host, settings, data, messenger });
+    this.balancer = new Balancer({ ...host, settings, loads: this.loadMetrics, splits: this.splits, merge });
     this.operations = new Operations({
       ...host,
       loads: this.loadMetrics,

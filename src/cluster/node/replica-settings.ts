@@ -13,14 +13,16 @@ const REQUEST_WINDOW_SLACK_MS = 5_000;
 export function replicaSettings(
   options: ClusterNodeOptions,
 ): Pick<ReplicaOptions, 'readConsistency' | 'leaseMs' | 'commandTimeoutMs' | 'requestWindowMs' | 'logMemoryBytes'> {
-  const { readConsistency, heartbeatMs, commandTimeoutMs, logMemoryBytes, topology, mayGrow } = options;
+  const { topology, mayGrow } = options;
+  const { values } = options.settings;
+  const commandTimeoutMs = values['command-timeout'];
   return {
-    readConsistency,
+    readConsistency: values['read-consistency'] === 'lease' ? 'lease' : 'quorum',
     // The other nodes count whole ticks, the first of which may be short.
-    leaseMs: ((electionTicksOf(options) - 1) * heartbeatMs * LEASE_PER_MILLE) / 1_000,
+    leaseMs: ((electionTicksOf(values) - 1) * values['heartbeat-interval'] * LEASE_PER_MILLE) / 1_000,
     commandTimeoutMs,
     // A single node never retries requests: if it fails, its clients' requests fail with it.
     requestWindowMs: topology.nodes.length === 1 && !mayGrow ? 0 : commandTimeoutMs + REQUEST_WINDOW_SLACK_MS,
-    logMemoryBytes,
+    logMemoryBytes: values['log-memory-size'],
   };
 }

@@ -5,6 +5,7 @@
 import { type GroupId, METADATA_GROUP, type NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Clock } from '../../base/platform.ts';
+import type { CurrentSettings } from '../../config/live.ts';
 import type { Members } from '../members/members.ts';
 import { withZone } from '../metadata/member-list.ts';
 import { activeNodes, isMoving, type IsUp, nameOf } from '../metadata/placement.ts';
@@ -21,23 +22,10 @@ const STEPS_MAX = 16;
 /** Rounds for which a partition stays where a step has put it, however the load changes. */
 const RESTING_ROUNDS = 30;
 
-/** Each is read again at each use. */
-export interface BalanceSettings {
-  /** Time between two rounds, in ms; 0 = none. */
-  readonly intervalMs: () => number;
-  /** Time after which a node that is down loses its replicas, in ms; 0 = never. */
-  readonly repairAfterMs: () => number;
-  readonly splitBytes: () => number;
-  readonly splitRequests: () => number;
-  readonly mergeBytes: () => number;
-  /** The zone of this node; empty if it has none. */
-  readonly zone: () => string;
-}
-
 export interface BalancerHost {
   readonly clock: Clock;
   readonly log: Logger;
-  readonly settings: BalanceSettings;
+  readonly settings: CurrentSettings;
   readonly topology: LiveTopology;
   readonly loads: Pick<LoadMetrics, 'of' | 'report'>;
   readonly members: Pick<Members, 'change'>;
@@ -72,9 +60,12 @@ export class Balancer {
     const nowMs = clock.monotonicMs();
     const away = topology.others.filter((node) => !isUp(node));
     this.#awaySinceMs = new Map(away.map((node) => [node, this.#awaySinceMs.get(node) ?? nowMs]));
-    if (topology.self.zone !== settings.zone() && areAllUpgraded() && routes.mayStoreList) {
-      this.#task.run(() => members.change((list) => withZone(list, topology.self.id, settings.zone())));
-    } else if (settings.intervalMs() > 0 && nowMs - this.#roundMs >= settings.intervalMs()) {
+    if (topology.self.zone !== settings.values.zone && areAllUpgraded() && routes.mayStoreList) {
+      this.#task.run(() => members.change((list) => withZone(list, topology.self.id, settings.values.zone)));
+    } else if (
+      settings.values['balance-interval'] > 0 &&
+      nowMs - this.#roundMs >= settings.values['balance-interval']
+    ) {
       this.#roundMs = nowMs;
       this.#task.run(() => this.#round());
     }
@@ -140,7 +131,7 @@ export class Balancer {
       const load = this.#host.loads.of(partition);
       if (load !== undefined) loads.set(partition.id, load);
     }
-    const restedMs = clock.monotonicMs() - RESTING_ROUNDS * settings.intervalMs();
+    const restedMs = clock.monotonicMs() - RESTING_ROUNDS * settings.values['balance-interval'];
     const isResting = (partition: GroupId): boolean => (this.#steppedMs.get(partition) ?? restedMs) > restedMs;
     return { list, loads, isUp, isResting, coldPair: this.#coldPairs.due, isLost: (node) => this.#isLost(node) };
   }
@@ -148,7 +139,7 @@ export class Balancer {
   #isLost(node: NodeId): boolean {
     const { clock, settings } = this.#host;
     const sinceMs = this.#awaySinceMs.get(node);
-    const graceMs = settings.repairAfterMs();
+    const graceMs = settings.values['repair-after'];
     return sinceMs !== undefined && graceMs > 0 && clock.monotonicMs() - sinceMs >= graceMs;
   }
 
@@ -156,7 +147,7 @@ export class Balancer {
   get #stopped(): string | null {
     const { topology, settings, areAllUpgraded } = this.#host;
     if (topology.list.isPaused === true) return 'paused';
-    if (settings.intervalMs() === 0) return 'off: balance-interval is 0';
+    if (settings.values['balance-interval'] === 0) return 'off: balance-interval is 0';
     return areAllUpgraded() ? null : 'waiting: a member runs an earlier build';
   }
 

@@ -6,6 +6,7 @@
  * of requests resets that count.
  */
 import type { GroupId } from '../../base/ids.ts';
+import type { CurrentSettings } from '../../config/live.ts';
 import { hasNumbersToMerge } from '../metadata/merge-list.ts';
 import { factorOf } from '../metadata/placement.ts';
 import type { LiveTopology, TopologyPartition } from '../topology.ts';
@@ -19,7 +20,7 @@ export interface ColdPairsHost {
   readonly topology: Pick<LiveTopology, 'list' | 'partitions' | 'firstSpan'>;
   readonly loads: Pick<LoadMetrics, 'of'>;
   /** 0 = never. */
-  readonly settings: Readonly<Record<'mergeBytes' | 'splitBytes' | 'splitRequests', () => number>>;
+  readonly settings: CurrentSettings<'merge-size' | 'split-size' | 'split-load'>;
 }
 
 interface ColdPair {
@@ -47,7 +48,7 @@ export class ColdPairs {
   /** The partitions were measured. */
   countRound(): void {
     const { partitions, list } = this.#host.topology;
-    if (this.#host.settings.mergeBytes() === 0 || !hasNumbersToMerge(list)) {
+    if (this.#host.settings.values['merge-size'] === 0 || !hasNumbersToMerge(list)) {
       this.#pairs.clear();
       return;
     }
@@ -73,9 +74,9 @@ export class ColdPairs {
     const [a, b] = [loads.of(left), loads.of(right)];
     if (a === undefined || b === undefined || factorOf(list, left.id) !== factorOf(list, right.id)) return null;
     if (list.pinned?.some((id) => id === left.id || id === right.id) === true) return null;
-    const isSmall = a.bytes + b.bytes < Math.min(settings.mergeBytes(), halfOf(settings.splitBytes()));
+    const isSmall = a.bytes + b.bytes < Math.min(settings.values['merge-size'], halfOf(settings.values['split-size']));
     const isIdle =
-      a.requestsPerSecond + b.requestsPerSecond < Math.min(COLD_REQUESTS, halfOf(settings.splitRequests()));
+      a.requestsPerSecond + b.requestsPerSecond < Math.min(COLD_REQUESTS, halfOf(settings.values['split-load']));
     if (!isSmall || !isIdle) return null;
     return a.bytes >= b.bytes ? [left.id, right.id] : [right.id, left.id];
   }

@@ -5,6 +5,7 @@
 import { type GroupId, METADATA_GROUP, type Slot } from '../../base/ids.ts';
 import type { Clock } from '../../base/platform.ts';
 import * as s from '../../base/schema.ts';
+import type { CurrentSettings } from '../../config/live.ts';
 import { partitionRange } from '../../partition/records/ranges.ts';
 import type { SlotSpan } from '../../partition/records/slot-spans.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
@@ -51,9 +52,7 @@ export interface LoadsHost {
   readonly data: Pick<DataStore, 'sizeOf'>;
   readonly messenger: Messenger;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
-  /** Bytes, and requests per second, above which a partition is to be split; 0 = never. */
-  readonly splitBytes: () => number;
-  readonly splitRequests: () => number;
+  readonly settings: CurrentSettings<'split-size' | 'split-load'>;
 }
 
 export class LoadMetrics {
@@ -90,15 +89,17 @@ export class LoadMetrics {
   }
 
   async #measure(replica: Replica, rate: number): Promise<Load> {
-    const { data, splitBytes, splitRequests } = this.#host;
+    const { data, settings } = this.#host;
     const slots = { ...replica.slots };
     const before = this.of({ id: replica.group, lastSlot: slots.last })?.requestsPerSecond ?? 0;
     const requestsPerSecond = Math.floor(before + NEW_SHARE * (rate - before));
     const sizeOf = (span: SlotSpan): Promise<number> => data.sizeOf(partitionRange(span));
     const samplesIn = (span: SlotSpan): Promise<number> => Promise.resolve(replica.requests.sample.samplesIn(span));
     const bytes = await sizeOf(slots);
-    const sizeSlot = exceeds(bytes, splitBytes()) ? await middleOf(slots, sizeOf) : 0;
-    const requestSlot = exceeds(requestsPerSecond, splitRequests()) ? await middleOf(slots, samplesIn) : 0;
+    const sizeSlot = exceeds(bytes, settings.values['split-size']) ? await middleOf(slots, sizeOf) : 0;
+    const requestSlot = exceeds(requestsPerSecond, settings.values['split-load'])
+      ? await middleOf(slots, samplesIn)
+      : 0;
     return { lastSlot: slots.last, bytes, requestsPerSecond, sizeSlot, requestSlot };
   }
 }

@@ -9,6 +9,7 @@ import { equalBytes } from '../../base/bytes.ts';
 import type { GroupId, NodeId, Term } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Clock, Random } from '../../base/platform.ts';
+import type { CurrentSettings } from '../../config/live.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { slotRange } from '../../storage/data/keys.ts';
 import type { RecordRange } from '../../storage/data/types.ts';
@@ -34,18 +35,10 @@ const TRY_AGAIN_MS = 500;
 /** Maximum number of comparisons of a range if a replica does not answer, or if there is no majority. */
 const TRIES_MAX = 3;
 
-/** Read again each time, because they change while the node runs. */
-export interface ScrubSettings {
-  /** Maximum cost of comparisons in bytes per second; 0 = no comparisons. */
-  readonly bytesPerSecond: () => number;
-  /** Pause between two rounds of a partition, in ms. */
-  readonly intervalMs: () => number;
-}
-
 export interface ScrubRoundsHost {
   readonly platform: { readonly clock: Clock; readonly random: Random };
   readonly log: Logger;
-  readonly settings: ScrubSettings;
+  readonly settings: CurrentSettings<'scrub-rate' | 'scrub-interval'>;
   readonly replicas: () => ReadonlyMap<GroupId, Replica>;
 }
 
@@ -111,7 +104,7 @@ export class ScrubRounds {
     const now = this.#nowMs;
     const rounds = [...this.#rounds.values()].sort((a, b) => a.replica.group - b.replica.group);
     // An operator who lowers the interval does not want to wait for the end of the old one.
-    const intervalMs = this.#host.settings.intervalMs();
+    const intervalMs = this.#host.settings.values['scrub-interval'];
     for (const round of rounds)
       if (round.startedMs === null) round.dueMs = Math.min(round.dueMs, round.plannedMs + intervalMs);
     const due = rounds.filter(({ dueMs }) => dueMs <= now);
@@ -143,7 +136,7 @@ export class ScrubRounds {
       cursor: from,
       hasWrapped: false,
       plannedMs: this.#nowMs,
-      dueMs: this.#nowMs + Math.min(afterMs, this.#host.settings.intervalMs()),
+      dueMs: this.#nowMs + Math.min(afterMs, this.#host.settings.values['scrub-interval']),
       startedMs: null,
       ranges: 0,
       records: 0,

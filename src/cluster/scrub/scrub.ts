@@ -125,7 +125,7 @@ export class Scrub {
     // The replica here gives no result if the request of another node has replaced its own.
     if (this.#comparison !== null && this.#nowMs - this.#comparison.startedMs > ANSWER_MAX_MS + IDLE_MS)
       this.#end(this.#comparison);
-    const rate = this.#host.settings.bytesPerSecond();
+    const rate = this.#host.settings.values['scrub-rate'];
     if (this.#comparison !== null || rate === 0) {
       this.#tickAfter(IDLE_MS);
       return;

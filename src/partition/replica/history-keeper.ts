@@ -20,15 +20,11 @@
  */
 import { timestampFromMs } from '../../base/hlc.ts';
 import type { GroupId, LogIndex, Term, Timestamp } from '../../base/ids.ts';
+import type { CurrentSettings } from '../../config/live.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import { decodePartitionState } from '../records/partition-state.ts';
 
-export interface HistorySettings {
-  /** Older versions are kept for this time, in ms; read again at each use. 0 = history is off. */
-  readonly retentionMs: () => number;
-  /** Maximum number of older versions per key; 0 = no limit. */
-  readonly versionsMax: () => number;
-}
+export type HistorySettings = CurrentSettings<'version-retention' | 'version-retention-count'>;
 
 /** An entry of a group's log. */
 export interface Extent {
@@ -72,17 +68,17 @@ export class HistoryKeeper {
    * it.
    */
   get lagMs(): number {
-    const retentionMs = this.#settings.retentionMs();
+    const retentionMs = this.#settings.values['version-retention'];
     if (retentionMs === 0) return Number.POSITIVE_INFINITY;
     return Math.min(LAG_MAX_MS, Math.max(LAG_MIN_MS, retentionMs / LAG_DIVISOR));
   }
 
   settingsChanged(): void {
     this.#data.setHistory({
-      retentionMs: this.#settings.retentionMs(),
+      retentionMs: this.#settings.values['version-retention'],
       // 0 would mean that there is no hold.
       heldFloor: this.#mayKnowTooLittle ? Math.max(1, this.#data.historyFloor) : this.heldFloor,
-      versionsMax: this.#settings.versionsMax(),
+      versionsMax: this.#settings.values['version-retention-count'],
     });
   }
 
@@ -129,7 +125,7 @@ export class HistoryKeeper {
    */
   collectFloor(timesMs: readonly number[], retentionMsMax = Number.POSITIVE_INFINITY): Timestamp | null {
     if (!this.#data.hasHistory) return null;
-    const retentionMs = Math.min(this.#settings.retentionMs(), retentionMsMax);
+    const retentionMs = Math.min(this.#settings.values['version-retention'], retentionMsMax);
     const oldMs =
       retentionMs === 0 || timesMs.length === 0 ? Number.POSITIVE_INFINITY : Math.min(...timesMs) - retentionMs;
     const old = oldMs === Number.POSITIVE_INFINITY ? oldMs : timestampFromMs(Math.max(0, oldMs));
