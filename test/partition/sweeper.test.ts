@@ -94,6 +94,7 @@ describe('sweeper', () => {
         sweeper.tick(sweeper.nextMs, reject);
       });
       assert.deepEqual(found, expected);
+      assert.ok(sweeper.nextMs < MINUTE_MS, 'the walk has not ended');
     }
   });
 

@@ -1,7 +1,7 @@
 /**
  * Pages of the keys of a partition, for evaluations. A page is read from LevelDB while the evaluation is suspended
- * (read-results.ts). It is corrected by all changes since the read began, committed or not, so it is exact at the time of
- * the evaluation.
+ * (read-results.ts). It is corrected by all changes since the read began, committed or not, so it is exact at the time
+ * of the evaluation.
  *
  * Invariant: a change is remembered until LevelDB holds it and no page is older than it.
  */

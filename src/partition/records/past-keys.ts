@@ -1,5 +1,6 @@
 /**
- * Reads the earlier values of a key from a snapshot. All functions reject with HistoryGone if the versions are not kept.
+ * Reads the earlier values of a key from a snapshot. All functions reject with HistoryGone if the versions are not
+ * kept.
  *
  * A key that had expired by a timestamp is absent at that timestamp, whenever its deletion was committed.
  */

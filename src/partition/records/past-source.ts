@@ -1,8 +1,8 @@
 /**
  * A partition as it is stored, for readers of its past.
  *
- * A flush deletes no records: those that it kills are deleted later, step by step. So the partition's state contains the
- * timestamps of the latest flushes (partition-state.ts), and a time before those cannot be read.
+ * A flush deletes no records: those that it kills are deleted later, step by step. So the partition's state contains
+ * the timestamps of the latest flushes (partition-state.ts), and a time before those cannot be read.
  */
 import type { Slot, Timestamp } from '../../base/ids.ts';
 import { historyGone } from '../../resp/errors.ts';

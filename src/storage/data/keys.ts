@@ -55,7 +55,7 @@ export type RecordKind = keyof typeof RECORD_KINDS;
 const SUB_KEY_BYTES: readonly (number | null)[] = [0, 4, null];
 
 /** The namespace of the elements of collections; no key can be in it. On disk. */
-export const ELEMENT_NAMESPACE = 0x20;
+const ELEMENT_NAMESPACE = 0x20;
 
 /** Stands in for the slot in the records of the metadata group, which has no slot. */
 export const METADATA_SLOT = SLOT_COUNT;

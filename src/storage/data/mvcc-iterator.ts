@@ -8,8 +8,8 @@
  *
  * Idea. The iterator keeps one position, before which no entry is wanted. The position moves past the versions that are
  * too new, past the rest of a record once its last wanted version is found, and to wherever the caller's selector
- * points. Entries before the position are dropped. If a whole chunk is dropped, the iterator seeks to the position. So a
- * short run costs no seek, and a long one costs at most two chunks.
+ * points. Entries before the position are dropped. If a whole chunk is dropped, the iterator seeks to the position. So
+ * a short run costs no seek, and a long one costs at most two chunks.
  *
  * Invariants:
  * - The iterator stops only between two records, and only after it has visited one. So a cursor always makes progress.
