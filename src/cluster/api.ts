@@ -130,7 +130,7 @@ export interface ChangeFeed {
 
 /** The operations of KAHUNA.BACKUP. Both reject with ReplyError. */
 export interface Backups {
-  /** As `Cluster.timestamp`, but changes of users, functions and scripts count too. */
+  /** As `PartitionCalls.timestamp`, but changes of users, functions and scripts count too. */
   timestamp(deadlineMs: number): Promise<Timestamp>;
   /** Entries (partition/records/backup/entries.ts) as of a timestamp. The first and the last cursor are '0'. */
   page(
@@ -147,6 +147,27 @@ export interface Backups {
     cursor: string,
     deadlineMs: number,
   ): ReturnType<Backups['page']>;
+}
+
+/** Calls to the leaders of all partitions. A query rejects with ReplyError if one of them does not answer in time. */
+export interface PartitionCalls {
+  /** Key counts of a database over these partitions, or over all. */
+  keyspaceCounts(asked: {
+    readonly database: number;
+    readonly deadlineMs: number;
+    readonly groups?: readonly GroupId[] | undefined;
+  }): Promise<KeyspaceCounts>;
+  /** SCRIPT KILL or FUNCTION KILL. */
+  killScripts(kind: ScriptKind, deadlineMs: number): Promise<Reply>;
+  /**
+   * Current timestamp of the whole cluster (KAHUNA.TIME): not before anything acknowledged earlier, and before
+   * everything that is requested after the answer.
+   */
+  timestamp(deadlineMs: number): Promise<Timestamp>;
+  /** The latest time of any partition: greater timestamps lie in the future. */
+  latestTimestamp(deadlineMs: number): Promise<Timestamp>;
+  /** Oldest timestamp as of which every key can be read at the current leaders. */
+  historyFloor(deadlineMs: number): Promise<Timestamp>;
 }
 
 export interface Cluster {
@@ -185,17 +206,6 @@ export interface Cluster {
    */
   unblock(work: Work, how: Unblocking): Promise<boolean>;
 
-  /**
-   * Key counts of a database over these partitions, or over all if it is null. Rejects with ReplyError if a partition
-   * does not answer in time.
-   */
-  keyspaceCounts(
-    database: number,
-    deadlineMs: number,
-    partitions: readonly PartitionDescription[] | null,
-  ): Promise<KeyspaceCounts>;
-  /** SCRIPT KILL or FUNCTION KILL in all partitions, whichever nodes lead them. */
-  killScripts(kind: ScriptKind, deadlineMs: number): Promise<Reply>;
   /** Counters of the leaders on this node. */
   readonly keyspaceStats: KeyspaceStats;
   readonly transactionStats: TransactionStats;
@@ -203,24 +213,13 @@ export interface Cluster {
    * Number of voters besides the leader that have fsynced the session's last acknowledged write. Waits as WAIT does.
    */
   waitForReplicas(session: WriteMark, count: number, timeoutMs: number): Promise<number>;
-  /**
-   * Current timestamp of the whole cluster (KAHUNA.TIME): not before anything acknowledged earlier, and before
-   * everything that is requested after the answer. Rejects with ReplyError if a partition does not answer in time.
-   */
-  timestamp(deadlineMs: number): Promise<Timestamp>;
-  /** The same, and everything can be read as of this timestamp or later for `keepMs`. */
+  readonly calls: PartitionCalls;
+  /** As `calls.timestamp`, and everything can be read as of this timestamp or later for `keepMs`. */
   keptTimestamp(keepMs: number, deadlineMs: number): Promise<Timestamp>;
-  /**
-   * Oldest timestamp as of which every key of all partitions can be read at the current leaders. Rejects with
-   * ReplyError.
-   */
-  historyFloor(deadlineMs: number): Promise<Timestamp>;
   /** The past timestamps that this node can read. */
   readonly historyReport: HistoryReport;
   readonly holds: HoldsApi;
   readonly backups: Backups;
-  /** The latest time of any partition: greater timestamps lie in the future. Rejects with ReplyError. */
-  latestTimestamp(deadlineMs: number): Promise<Timestamp>;
 
   readonly scripts: ScriptCatalog;
   readonly users: TextCatalog;

@@ -117,20 +117,15 @@ export interface Topology {
   readonly metadata: TopologyPartition;
 }
 
-export interface TopologyOptions {
+interface TopologyOptions {
   readonly members: readonly Member[];
-  readonly selfName: string;
   readonly partitions: number;
   /** Maximum number of replicas per partition; fewer if there are fewer nodes. */
   readonly replicationFactor: number;
 }
 
-export function buildTopology(options: TopologyOptions): Topology {
-  return topologyOf(firstMembers(options), options.selfName);
-}
-
 /** The members with which a cluster starts. */
-export function firstMembers(options: Omit<TopologyOptions, 'selfName'>): MemberList {
+export function firstMembers(options: TopologyOptions): MemberList {
   const { replicationFactor } = options;
   const members = [...options.members].sort((a, b) => (a.name < b.name ? -1 : 1));
   const nodes = members.map(({ name, host, port }, i) => ({ id: i + 1, name, host, port }));

@@ -5,10 +5,14 @@ import { strict as assert } from 'node:assert';
 import fc from 'fast-check';
 import { SLOT_COUNT } from '../../src/base/ids.ts';
 import { withNode } from '../../src/cluster/metadata/member-list.ts';
-import { buildTopology, firstMembers, partitionOfSlot, type Topology, topologyOf } from '../../src/cluster/topology.ts';
+import { firstMembers, partitionOfSlot, type Topology, topologyOf } from '../../src/cluster/topology.ts';
 
 const names = ['n1', 'n2', 'n3', 'n4', 'n5'];
 const member = (name: string): { name: string; host: string; port: number } => ({ name, host: name, port: 7000 });
+
+function buildTopology(options: Parameters<typeof firstMembers>[0] & { readonly selfName: string }): Topology {
+  return topologyOf(firstMembers(options), options.selfName);
+}
 
 function topology(count: number, partitions: number, replicationFactor: number, selfName = 'n1'): Topology {
   return buildTopology({ members: names.slice(0, count).map(member), selfName, partitions, replicationFactor });

@@ -258,7 +258,9 @@ export class MemoryCluster implements Cluster {
     return Promise.resolve(true);
   }
 
-  keyspaceCounts(database: number): Promise<KeyspaceCounts> {
+  readonly calls: Cluster['calls'] = this;
+
+  keyspaceCounts({ database }: { readonly database: number }): Promise<KeyspaceCounts> {
     const keys = [...this.#values.keys()].filter((key) => key.startsWith(`${database}/`)).length;
     return Promise.resolve({ keys, expiring: 0, averageTtlMs: 0 });
   }

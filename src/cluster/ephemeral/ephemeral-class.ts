@@ -17,10 +17,10 @@ import type { EphemeralStatus } from '../api.ts';
 import type { ClusterVersion } from '../members/cluster-version.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
 import { SingleBackgroundTask } from '../rebalancing/single-background-task.ts';
-import { awaitedOf, TRANSFER_AGAIN_MS } from '../rebalancing/replica-reconciler.ts';
+import { groupNowOf, takeStep } from '../rebalancing/replica-reconciler.ts';
 import { EphemeralReplica, type EphemeralReplicaHost } from './ephemeral-replica.ts';
 import { VoterProbe, type VoterProbeHost } from './voter-probe.ts';
-import { decodeGeneration, firstTermOf, type Generation, holdersOf, TOKEN_BLOCK } from './generation.ts';
+import { decodeGeneration, type Generation, holdersOf, TOKEN_BLOCK } from './generation.ts';
 import { GenerationChange, type GenerationChangeHost, wantedVoters } from './generation-change.ts';
 import { areSame, nextVoterStep } from './voter-steps.ts';
 
@@ -53,7 +53,6 @@ export class EphemeralClass implements EphemeralView {
   readonly #examining = new SingleBackgroundTask();
   readonly #leading = new SingleBackgroundTask();
   readonly #reserving = new SingleBackgroundTask();
-  #transferredMs = Number.NEGATIVE_INFINITY;
   #isClosed = false;
 
   constructor(host: EphemeralHost) {
@@ -111,7 +110,6 @@ export class EphemeralClass implements EphemeralView {
     this.#place();
     const { replica } = this;
     if (replica?.isServing === true) return this.#lead(replica) ? LOOK_MS : Number.POSITIVE_INFINITY;
-    if (replica !== undefined) this.#maybeStand(replica);
     const { isEnded } = this.#generation;
     const isAwaited = host.route.held.length > 0;
     if (!isEnded && !host.text.isCurrent) this.#examining.run(() => host.text.refresh());
@@ -119,7 +117,7 @@ export class EphemeralClass implements EphemeralView {
       this.#examining.run(() => this.#generationChange.examine());
     else return Number.POSITIVE_INFINITY;
     // Unless a request is waiting, this is not urgent.
-    return isAwaited || this.#isFirstCandidate ? LOOK_MS : Number.POSITIVE_INFINITY;
+    return isAwaited ? LOOK_MS : Number.POSITIVE_INFINITY;
   }
 
   async close(): Promise<void> {
@@ -181,22 +179,6 @@ export class EphemeralClass implements EphemeralView {
     this.#closing.add(closing);
   }
 
-  get #isFirstCandidate(): boolean {
-    const generation = this.#generation;
-    const isNew = this.replica === undefined || this.replica.term === firstTermOf(generation);
-    return isNew && this.#here?.hasMemory === true && generation.founders[0]?.[0] === this.#host.node;
-  }
-
-  /**
-   * The first election need not wait for a timeout. The other initial members may open their replicas later than this
-   * one.
-   */
-  #maybeStand(replica: Replica): void {
-    if (!this.#isFirstCandidate) return;
-    replica.core.campaign();
-    replica.wake();
-  }
-
   // -------------------------------------------------------------------------------------------------------------
   // The leader
 
@@ -206,32 +188,24 @@ export class EphemeralClass implements EphemeralView {
     const generation = this.#generation;
     const isStored = generation.nextVoters === undefined && areSame(voters, generation.voters);
     if (isStored && learners.length === 0 && areSame(voters, wantedVoters(this.#host.topology))) return false;
-    if (!isStored || this.#stepOf(replica) !== null) this.#leading.run(() => this.#takeStep(replica));
+    if (!isStored || this.#stepOf(replica) !== null) this.#leading.run(() => this.#takeNextStep(replica));
     return true;
   }
 
   #stepOf(replica: Replica): ReturnType<typeof nextVoterStep> {
     if (!replica.isServing || replica.members.isChanging) return null;
-    const { node, topology } = this.#host;
-    const { confState: conf, commitIndex } = replica.core;
-    const wanted = wantedVoters(topology);
-    const awaited = awaitedOf({ conf, wanted }, topology, (id) => this.#host.isUp(id));
-    const now = { node, conf, commitIndex, followers: replica.core.followers(), awaited };
-    return nextVoterStep(this.#generation, now, wanted);
+    const wanted = wantedVoters(this.#host.topology);
+    return nextVoterStep(this.#generation, groupNowOf(replica, wanted, this.#host), wanted);
   }
 
-  async #takeStep(replica: Replica): Promise<void> {
+  async #takeNextStep(replica: Replica): Promise<void> {
     const { term } = replica;
     // An earlier leader may have stored changes that this node has not read yet.
     await this.#host.text.refresh();
     const step = replica === this.replica && replica.term === term ? this.#stepOf(replica) : null;
     if (step === null) return;
     if ('store' in step) await this.#store(step.store);
-    else if ('change' in step) replica.members.change(step.change);
-    else if (this.#host.clock.monotonicMs() - this.#transferredMs >= TRANSFER_AGAIN_MS) {
-      this.#transferredMs = this.#host.clock.monotonicMs();
-      replica.leadership.transfer(step.successor);
-    }
+    else takeStep(replica, step);
   }
 
   /** Does nothing if the record has changed since this node has read it. */

@@ -1,5 +1,6 @@
 /** This node's replica in one generation of the ephemeral class, with a storage class in memory (storage/memory/). */
 import { timestampFromMs } from '../../base/hlc.ts';
+import { EPHEMERAL_GROUP } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Platform } from '../../base/platform.ts';
 import { emptyPartitionState, encodePartitionState } from '../../partition/records/partition-state.ts';
@@ -12,6 +13,7 @@ import { logBeginningAt, type RecoveredGroup } from '../../storage/log/types.ts'
 import { BTreeStore } from '../../storage/memory/btree-store.ts';
 import { MemoryFiles } from '../../storage/memory/memory-files.ts';
 import { NO_LOG } from '../../storage/memory/no-log.ts';
+import { electFirstLeader } from '../rebalancing/first-election.ts';
 import type { LiveTopology } from '../topology.ts';
 import { firstTermOf, type Generation, isTermOf } from './generation.ts';
 
@@ -77,6 +79,8 @@ export class EphemeralReplica {
       wakeAt: (atMs) => engine.wakeAt(atMs),
     });
     this.replica = this.#host.openReplica(storage, this.#isInitialMember ? firstLogOf(generation) : undefined);
+    if (this.#isInitialMember && generation.founders[0]?.[0] === topology.self.id)
+      electFirstLeader({ timers: platform.timers, replicas: storage.replicas }, EPHEMERAL_GROUP);
   }
 
   /**

@@ -35,7 +35,7 @@ export interface GenerationChangeHost {
   readonly topology: LiveTopology;
   readonly text: Pick<SharedText, 'revision' | 'text' | 'refresh' | 'replace'>;
   readonly settings: CurrentSettings;
-  isUp(node: NodeId): boolean;
+  readonly isUp: (node: NodeId) => boolean;
   /** Of this node, or of a connected one; 0 if it is unknown. */
   bootEpochOf(node: NodeId): number;
   /** Requests of this node wait in it while the class has no leader. */

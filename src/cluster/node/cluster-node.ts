@@ -3,9 +3,7 @@
  * the server `ClusterNode`, which presents them as cluster/api.ts describes.
  */
 import type { Slot, Timestamp } from '../../base/ids.ts';
-import type { ScriptKind } from '../../commands/framework/view.ts';
 import type { Unblocking } from '../../partition/evaluate/job.ts';
-import type { KeyspaceCounts } from '../../partition/evaluate/keyspace-stats.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { TransactionOptions } from '../../txn/interactive.ts';
@@ -35,6 +33,7 @@ export class ClusterNode implements Cluster {
   readonly scripts: Cluster['scripts'];
   readonly users: Cluster['users'];
   readonly functions: Cluster['functions'];
+  readonly calls: Cluster['calls'];
   readonly holds: Cluster['holds'];
   readonly backups: BackupRequests;
   readonly keyspaceStats: Cluster['keyspaceStats'];
@@ -55,6 +54,7 @@ export class ClusterNode implements Cluster {
     this.scripts = components.metadata.scripts;
     this.users = components.metadata.users;
     this.functions = components.metadata.functions;
+    this.calls = components.calls;
     this.holds = components.holds;
     this.backups = new BackupRequests(components.calls, options.topology);
     this.keyspaceStats = components.keyspaceStats;
@@ -161,34 +161,9 @@ export class ClusterNode implements Cluster {
     return this.#components.requests.unblock(work, how);
   }
 
-  keyspaceCounts(
-    database: number,
-    deadlineMs: number,
-    partitions: readonly PartitionDescription[] | null,
-  ): Promise<KeyspaceCounts> {
-    const groups = partitions?.map(({ id }) => id);
-    return this.#components.calls.keyspaceCounts({ database, deadlineMs, ...(groups === undefined ? {} : { groups }) });
-  }
-
-  killScripts(kind: ScriptKind, deadlineMs: number): Promise<Reply> {
-    return this.#components.calls.killScripts(kind, deadlineMs);
-  }
-
-  timestamp(deadlineMs: number): Promise<Timestamp> {
-    return this.#components.calls.timestamp(deadlineMs);
-  }
-
   async keptTimestamp(keepMs: number, deadlineMs: number): Promise<Timestamp> {
     const from = await this.#components.snapshotHolds.keep(keepMs, deadlineMs);
-    return Math.max(from, await this.timestamp(deadlineMs));
-  }
-
-  latestTimestamp(deadlineMs: number): Promise<Timestamp> {
-    return this.#components.calls.latestTimestamp(deadlineMs);
-  }
-
-  historyFloor(deadlineMs: number): Promise<Timestamp> {
-    return this.#components.calls.historyFloor(deadlineMs);
+    return Math.max(from, await this.calls.timestamp(deadlineMs));
   }
 
   get historyReport(): HistoryReport {

@@ -146,13 +146,10 @@ export class NodeReplicas {
 
   /** Opens the replica of the ephemeral class. Its generation, not the member list, says when it belongs here. */
   openEphemeral(storage: StorageClass, begun: RecoveredGroup | undefined, ephemeral: EphemeralView): Replica {
-    const { engine, alarm } = this.#components;
+    const { engine } = this.#components;
     const placement = { id: EPHEMERAL_GROUP, slots: ALL_SLOTS, hasOthers: true };
     const replica = this.#open(placement, { host: this.#components.hostOf(storage), begun, ephemeral });
     engine.add(replica, storage);
-    if (replica.isSoleMember) replica.core.campaign();
-    engine.wake(replica);
-    alarm.at(0);
     return replica;
   }
 

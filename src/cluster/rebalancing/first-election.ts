@@ -1,4 +1,4 @@
-/** Elects the first leader of a group that a split or a merge has begun, without waiting for an election timeout. */
+/** Elects the first leader of a new group without waiting for an election timeout. */
 import type { GroupId } from '../../base/ids.ts';
 import type { Timers } from '../../base/platform.ts';
 import type { Replica } from '../../partition/replica/replica.ts';

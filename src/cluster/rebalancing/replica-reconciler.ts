@@ -14,7 +14,6 @@
  *   later one.
  */
 import { type GroupId, METADATA_GROUP, type NodeId, type Term } from '../../base/ids.ts';
-import type { Clock } from '../../base/platform.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { isJoint } from '../../raft/membership.ts';
 import type { FollowerProgress } from '../../raft/progress.ts';
@@ -31,7 +30,7 @@ const LAG_MAX = 100;
 /** Time between two checks while a group does not match the list, in ms. */
 const LOOK_MS = 50;
 /** Time between two attempts to hand over the leadership of a group, in ms: during one, no node serves. */
-export const TRANSFER_AGAIN_MS = 3_000;
+const TRANSFER_AGAIN_MS = 3_000;
 
 type Follower = Pick<FollowerProgress, 'id' | 'match' | 'state' | 'isThere' | 'hasMemory'>;
 
@@ -91,17 +90,33 @@ export function changing(changes: ConfChange['changes']): Step {
 
 const NOTHING = new Uint8Array(0);
 
-/** See GroupNow.awaited. Only the removal of a node may leave a group with fewer voters. */
-export function awaitedOf(
-  { conf, wanted }: { readonly conf: ConfState; readonly wanted: readonly NodeId[] },
-  { metadata }: LiveTopology,
-  isUp: IsUp,
-): readonly NodeId[] {
-  return conf.voters.some((id) => !metadata.replicas.includes(id)) ? wanted.filter(isUp) : wanted;
+/** A group as its leader here sees it. */
+export function groupNowOf(
+  { node, core }: Replica,
+  wanted: readonly NodeId[],
+  { topology, isUp }: { readonly topology: LiveTopology; readonly isUp: IsUp },
+): GroupNow {
+  const { confState: conf, commitIndex } = core;
+  // Only the removal of a node may leave a group with fewer voters.
+  const awaited = conf.voters.some((id) => !topology.metadata.replicas.includes(id)) ? wanted.filter(isUp) : wanted;
+  return { node, conf, commitIndex, followers: core.followers(), awaited };
+}
+
+/** When each leader last tried to hand its group over (monotonic ms). */
+const transferredMs = new WeakMap<Replica, number>();
+
+export function takeStep(replica: Replica, step: Step): void {
+  if ('change' in step) {
+    replica.members.change(step.change);
+    return;
+  }
+  const nowMs = replica.clock.monotonicMs();
+  if (nowMs - (transferredMs.get(replica) ?? Number.NEGATIVE_INFINITY) < TRANSFER_AGAIN_MS) return;
+  transferredMs.set(replica, nowMs);
+  replica.leadership.transfer(step.successor);
 }
 
 export interface ReplicaReconcilerHost {
-  readonly clock: Clock;
   readonly topology: LiveTopology;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly text: Pick<SharedText, 'refresh'>;
@@ -119,7 +134,6 @@ export class ReplicaReconciler {
   readonly #host: ReplicaReconcilerHost;
   /** The term in which each leader here has read the list. */
   readonly #informed = new WeakMap<Replica, Term>();
-  readonly #transferredMs = new WeakMap<Replica, number>();
   readonly #reading = new SingleBackgroundTask();
   readonly #settling = new SingleBackgroundTask();
 
@@ -188,25 +202,15 @@ export class ReplicaReconciler {
   }
 
   #go(replica: Replica): void {
-    const { topology, clock, isUp, termOf } = this.#host;
-    const { core, group, node } = replica;
+    const { topology, termOf } = this.#host;
+    const { group } = replica;
     if (replica.members.isChanging) return;
     // A replica that leaves may not have begun the group that was split off, and that one may need it for its first
     // election.
     if (topology.list.splits?.some(({ from, to }) => from === group && termOf(to) === 0) === true) return;
     const wanted = topology.replicasOf(group);
-    const { confState: conf, commitIndex } = core;
-    const awaited = awaitedOf({ conf, wanted }, topology, isUp);
-    const step = nextStep({ node, conf, commitIndex, followers: core.followers(), awaited }, wanted);
-    if (step === null) return;
-    if ('change' in step) {
-      replica.members.change(step.change);
-      return;
-    }
-    const now = clock.monotonicMs();
-    if (now - (this.#transferredMs.get(replica) ?? Number.NEGATIVE_INFINITY) < TRANSFER_AGAIN_MS) return;
-    this.#transferredMs.set(replica, now);
-    replica.leadership.transfer(step.successor);
+    const step = nextStep(groupNowOf(replica, wanted, this.#host), wanted);
+    if (step !== null) takeStep(replica, step);
   }
 
   /** A node is leaving, and no group needs it any more. */

@@ -44,7 +44,7 @@ export interface CallOptions {
   readonly deadlineMs?: number;
   readonly mark?: WriteMark;
   /** The partitions to ask; absent: all. */
-  readonly groups?: readonly GroupId[];
+  readonly groups?: readonly GroupId[] | undefined;
 }
 
 export class GroupCalls {

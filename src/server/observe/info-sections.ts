@@ -18,7 +18,7 @@ export interface InfoSection {
   readonly fields: (server: ServerComponents, asked: InfoAsked) => InfoFields;
 }
 
-export type KeyspaceCounts = Awaited<ReturnType<Cluster['keyspaceCounts']>>;
+export type KeyspaceCounts = Awaited<ReturnType<Cluster['calls']['keyspaceCounts']>>;
 
 /** Facts for INFO that depend on the caller, or come from other nodes. */
 export interface InfoAsked {

@@ -60,7 +60,9 @@ async function countKeys(
   const deadlineMs = platform.clock.monotonicMs() + KEYSPACE_TIMEOUT_MS;
   const partitions = partitionsFor(session);
   const counting = Promise.allSettled(
-    databases.map((database) => cluster.keyspaceCounts(database, deadlineMs, partitions)),
+    databases.map((database) =>
+      cluster.calls.keyspaceCounts({ database, deadlineMs, groups: partitions?.map(({ id }) => id) }),
+    ),
   );
   const counts = await new Promise<Awaited<typeof counting>>((resolve, reject) => {
     const timer = platform.timers.after(KEYSPACE_TIMEOUT_MS, () => {

@@ -27,7 +27,7 @@ const time = sessionCommand({
   arity: 1,
   args: [],
   isAfterEarlier: true,
-  run: (session) => session.context.cluster.timestamp(session.nowMs + session.commandTimeoutMs),
+  run: (session) => session.context.cluster.calls.timestamp(session.nowMs + session.commandTimeoutMs),
 });
 
 const explain = sessionCommand({

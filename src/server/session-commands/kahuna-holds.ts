@@ -40,7 +40,7 @@ const acquire = sessionCommand({
     const leaseMs = leaseAt(argv, 4);
     const { cluster } = session.context;
     const deadlineMs = deadlineOf(session);
-    const now = at === 0 ? 0 : await cluster.latestTimestamp(deadlineMs);
+    const now = at === 0 ? 0 : await cluster.calls.latestTimestamp(deadlineMs);
     if (at > now) return fail(futureTimestamp(Math.ceil((at - now) / timestampFromMs(1))));
     const hold = await cluster.holds.acquire(holder, { at, leaseMs }, deadlineMs);
     return new MapReply([
@@ -111,7 +111,7 @@ const floor = sessionCommand({
   flags: ['noscript', 'no_multi'],
   arity: 2,
   args: [],
-  run: (session): Promise<Reply> => session.context.cluster.historyFloor(deadlineOf(session)),
+  run: (session): Promise<Reply> => session.context.cluster.calls.historyFloor(deadlineOf(session)),
 });
 
 const help = helpCommand('KAHUNA.HOLD', { group: 'kahuna', since: '0.1.0' });

@@ -140,7 +140,9 @@ async function openAtTimestamp(session: Session, options: Options): Promise<Repl
   const { cluster } = session.context;
   const deadlineMs = session.nowMs + session.commandTimeoutMs;
   const isPresent = options.timestamp === 0;
-  const now = await (isPresent ? cluster.keptTimestamp(options.timeoutMs, deadlineMs) : cluster.timestamp(deadlineMs));
+  const now = await (isPresent
+    ? cluster.keptTimestamp(options.timeoutMs, deadlineMs)
+    : cluster.calls.timestamp(deadlineMs));
   if (options.timestamp > now) return fail(futureTimestamp(Math.ceil((options.timestamp - now) / timestampFromMs(1))));
   if (session.isClosed) return null;
   return open(session, isPresent ? { ...options, timestamp: now } : options);

@@ -80,7 +80,7 @@ export async function killScripts(
 ): Promise<Reply> {
   const deadlineMs = platform.clock.monotonicMs() + settings.values['command-timeout'];
   const here = [...pausedScripts].map((script) => script.kill(kind));
-  return mostTelling([...here, await cluster.killScripts(kind, deadlineMs)]);
+  return mostTelling([...here, await cluster.calls.killScripts(kind, deadlineMs)]);
 }
 
 const debug = sessionCommand({

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { silentLogger } from '../../../src/base/log.ts';
 import { encode } from '../../../src/base/schema.ts';
 import { SNAPSHOT_END, SNAPSHOT_HEADER, SNAPSHOT_PURPOSES } from '../../../src/cluster/snapshots/snapshot-format.ts';
-import { buildTopology } from '../../../src/cluster/topology.ts';
+import { firstMembers } from '../../../src/cluster/topology.ts';
 import { CARRIED_ANSWERS } from '../../../src/partition/records/carried-answers.ts';
 import { emptyPartitionState, encodePartitionState } from '../../../src/partition/records/partition-state.ts';
 import { decodeMessage } from '../../../src/raft/codec.ts';
@@ -145,9 +145,8 @@ const SERVING_BYTES = 12;
  */
 class Liar {
   readonly #world: SmallCluster;
-  readonly #clusterId = buildTopology({
+  readonly #clusterId = firstMembers({
     members: MEMBERS.map((name) => ({ name, host: name, port: CLUSTER_PORT })),
-    selfName: 'n3',
     partitions: 1,
     replicationFactor: 3,
   }).clusterId;
