@@ -90,7 +90,7 @@ export async function openStores(
     eventLoop: platform,
     directory: dataDirectory,
     log,
-    // The storage class sets the history, because it knows which timestamps are held (partition/replica/history-keeper.ts).
+    // The storage class sets the history, because it knows the held timestamps (partition/replica/history-keeper.ts).
     history: null,
     checkpoints,
   });

@@ -1,6 +1,6 @@
 /**
- * This folder builds the cluster layer of a node. node/compose.ts runs its components through `NodeLifecycle`, and gives
- * the server `ClusterNode`, which presents them as cluster/api.ts describes.
+ * This folder builds the cluster layer of a node. node/compose.ts runs its components through `NodeLifecycle`, and
+ * gives the server `ClusterNode`, which presents them as cluster/api.ts describes.
  */
 import type { Slot, Timestamp } from '../../base/ids.ts';
 import type { Unblocking } from '../../partition/evaluate/job.ts';

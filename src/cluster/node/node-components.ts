@@ -1,7 +1,4 @@
-/**
- * Creates the components of a node and connects them: each component is given exactly the functions and objects of
- * others that it needs.
- */
+/** Builds the components of a node. Each gets its collaborators, and a function for one that is built after it. */
 import { Alarm } from '../../base/alarm.ts';
 import { type GroupId, METADATA_GROUP, type Term } from '../../base/ids.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';

@@ -46,7 +46,7 @@ export class RouteTable {
     return mustExist(route, `group ${group} has no route`);
   }
 
-  /** The first member list must wait until all groups have begun, because a node that starts with a list bootstraps none. */
+  /** The first member list must wait until all groups have begun: a node that starts with a list bootstraps none. */
   get mayStoreList(): boolean {
     const { list, groups } = this.#topology;
     return list.epoch !== undefined || groups.every((id) => this.route(id).leader !== 0);

@@ -341,8 +341,8 @@ export class Router implements JobOwner {
     if (route === undefined || term < route.term || (term === route.term && route.leader === node)) return;
     const isNew = term > route.term;
     if (isNew) {
-      // All earlier requests must go to the new leader before any later one. The replica here would notice that leader by
-      // itself, but perhaps not in this tick.
+      // All earlier requests must go to the new leader before any later one. The replica here would notice that leader
+      // by itself, but perhaps not in this tick.
       const replica = this.#host.replicas.get(group);
       if (node !== this.#host.node && replica !== undefined && replica.term <= term) resign(replica);
       route.recallInflight(this.#host.clock.monotonicMs());

@@ -25,7 +25,7 @@ export interface StorageClassOptions {
   /** Longest time between checkpoints while entries arrive, in ms. */
   readonly checkpointIntervalMs: number;
   readonly history: HistorySettings;
-  /** False for the terms of other groups with the same number (cluster/ephemeral/generation.ts). Absent: there are none. */
+  /** False for the terms of earlier or later groups with the same number (cluster/ephemeral/generation.ts). */
   readonly hasTerm?: (term: Term) => boolean;
   /** Asks for `runDue` at this monotonic time (ms), or soon after. */
   readonly wakeAt: (atMs: number) => void;
