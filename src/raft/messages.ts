@@ -4,8 +4,8 @@
  * monomorphic; hence the mutable message under construction and the four positional parameters.
  */
 import type { NodeId, Term } from '../base/ids.ts';
-import { ENTRY_TYPES, MESSAGE_TYPES } from './types.ts';
-import type { ConfChange, ConfState, Entry, Message, MessageType, SnapshotMetadata } from './types.ts';
+import { MESSAGE_TYPES } from './types.ts';
+import type { ConfChange, Entry, Message, MessageType } from './types.ts';
 
 /** A message whose fields are still being set. */
 export type MessageDraft = { -readonly [Field in keyof Message]: Message[Field] };
@@ -66,42 +66,9 @@ export function isResponse(type: MessageType): boolean {
   return type === MESSAGE_TYPES.appendResponse || type === MESSAGE_TYPES.heartbeatResponse;
 }
 
-/**
- * One line for logs and scenarios: `1->2 append term 3 log 7@2 commit 5 entries 8@3`. Fields that are 0 or absent are
- * omitted.
- */
-export function formatMessage(m: Message): string {
-  let line = `${m.from}->${m.to} ${messageName(m.type) ?? `type ${m.type}`} term ${m.term}`;
-  if (m.index !== 0 || m.logTerm !== 0 || m.entries.length > 0) line += ` log ${m.index}@${m.logTerm}`;
-  if (m.reject) line += m.rejectHint === 0 ? ' reject' : ` reject hint ${m.rejectHint}`;
-  if (m.commit !== 0) line += isResponse(m.type) ? ` amnesia ${m.commit}` : ` commit ${m.commit}`;
-  if (m.context !== 0) line += ` context ${m.context}`;
-  if (m.entries.length > 0) line += ` entries ${m.entries.map(formatEntry).join(' ')}`;
-  if (m.snapshot !== null) line += ` ${formatSnapshot(m.snapshot)}`;
-  return line;
-}
-
-export function formatEntry(entry: Entry): string {
-  const kind = entry.type === ENTRY_TYPES.confChange ? ':conf' : entry.data.length === 0 ? ':empty' : '';
-  return `${entry.index}@${entry.term}${kind}`;
-}
-
-export function formatSnapshot(snapshot: SnapshotMetadata): string {
-  return `snapshot ${snapshot.index}@${snapshot.term} ${formatConfState(snapshot.confState)}`;
-}
-
 /** The nodes of a change by their new roles, as fields of a log line. */
 export function fieldsOfChange({ changes }: ConfChange): Readonly<Record<string, readonly NodeId[]>> {
   const named = (kind: ConfChange['changes'][number]['kind']): readonly NodeId[] =>
     changes.filter((one) => one.kind === kind).map(({ node }) => node);
   return { learners: named('addLearner'), voters: named('addVoter'), removed: named('remove') };
-}
-
-/** `voters 1,2,3 outgoing 1,2 learners 4 next 2`, without empty parts. */
-export function formatConfState(conf: ConfState): string {
-  let text = `voters ${conf.voters.join(',')}`;
-  if (conf.votersOutgoing.length > 0) text += ` outgoing ${conf.votersOutgoing.join(',')}`;
-  if (conf.learners.length > 0) text += ` learners ${conf.learners.join(',')}`;
-  if (conf.learnersNext.length > 0) text += ` next ${conf.learnersNext.join(',')}`;
-  return text;
 }

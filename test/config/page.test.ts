@@ -3,8 +3,9 @@
  */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
-import { configurationPage, helpText } from '../../src/config/describe.ts';
+import { helpText } from '../../src/config/describe.ts';
 import { specOf, SETTING_NAMES } from '../../src/config/live.ts';
+import { configurationPage } from './settings-page.ts';
 
 const page = new URL('../../docs/reference/settings.md', import.meta.url);
 

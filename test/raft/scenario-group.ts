@@ -4,7 +4,7 @@
  * node n waits electionTicks + n - 1 ticks.
  */
 import assert from 'node:assert/strict';
-import { formatConfState, formatEntry, formatMessage, formatSnapshot } from '../../src/raft/messages.ts';
+import { formatConfState, formatEntry, formatMessage, formatSnapshot } from './format.ts';
 import { BLANK_CONF } from '../../src/raft/membership.ts';
 import { ENTRY_TYPES } from '../../src/raft/types.ts';
 import type { Entry, Message, RaftConfig, Ready, SnapshotMetadata } from '../../src/raft/types.ts';

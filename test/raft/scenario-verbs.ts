@@ -4,7 +4,8 @@
  * Arguments are words; `name=value` gives an option. Lists of nodes are written 1,2,3.
  */
 import assert from 'node:assert/strict';
-import { formatConfState, formatMessage, messageName } from '../../src/raft/messages.ts';
+import { messageName } from '../../src/raft/messages.ts';
+import { formatConfState, formatMessage } from './format.ts';
 import { BLANK_CONF } from '../../src/raft/membership.ts';
 import { encodeConfChange } from '../../src/raft/conf-codec.ts';
 import { ENTRY_TYPES, MESSAGE_TYPES } from '../../src/raft/types.ts';

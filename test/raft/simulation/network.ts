@@ -2,7 +2,7 @@
 import { ByteWriter } from '../../../src/base/bytes.ts';
 import type { NodeId } from '../../../src/base/ids.ts';
 import { decodeMessage, encodeMessage } from '../../../src/raft/codec.ts';
-import { formatMessage } from '../../../src/raft/messages.ts';
+import { formatMessage } from '../format.ts';
 import type { Message } from '../../../src/raft/types.ts';
 import type { World } from './world.ts';
 

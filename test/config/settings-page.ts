@@ -1,0 +1,100 @@
+/** Generates docs/reference/settings.md from the specs of the settings. */
+import { GROUPS, namesIn, shownDefault } from '../../src/config/describe.ts';
+import { specOf } from '../../src/config/live.ts';
+import type { SettingGroup } from '../../src/config/specs.ts';
+
+export function configurationPage(): string {
+  const lines = [
+    '# Settings',
+    '',
+    '<!-- Generated from src/config/settings.ts. To regenerate: REWRITE=1 npx mocha test/config/page.test.ts -->',
+    '',
+    'This page lists every setting of `kahuna-server`. `kahuna-server --help` prints the same descriptions.',
+    '',
+    '## Sources',
+    '',
+    '```sh',
+    'kahuna-server [file] [--name value]…',
+    '```',
+    '',
+    'The server reads three sources in the following order. A later source overrides an earlier one, and an overridden',
+    'value is not validated. Unknown or invalid settings abort startup, and the error lists each of them with its reason.',
+    '',
+    '1. **The configuration file** has the format of `redis.conf`, with one setting per line. A line that begins with `#` is',
+    '   a comment, words may be quoted (`"a b"`, `"\\x00"`, `\'a b\'`), and `include path` reads another file. You can use an',
+    '   existing `redis.conf`: the log names the settings that have no effect and, where it matters, says what Kahuna does',
+    '   instead.',
+    '2. **Environment variables** are named `KAHUNA_` followed by the setting in upper case with underscores, for example',
+    '   `KAHUNA_NODE_ID=n1`. The variables that Kubernetes and Docker define for a service named `kahuna`, such as',
+    '   `KAHUNA_PORT=tcp://…` and `KAHUNA_SERVICE_HOST`, are ignored.',
+    '3. **Flags** are written as `--node-id n1` or `--node-id=n1`.',
+    '',
+    '## Units',
+    '',
+    '- A **size** is a number of bytes, or has a suffix: `kb`, `mb` and `gb` are powers of 1024, and `k`, `m` and `g` are',
+    '  powers of 1000.',
+    '- A **duration** is a number of milliseconds, or has a suffix, as in `500ms`, `5s`, `10m`, `1h` and `7d`.',
+    '- Settings that also exist in Redis keep the unit that they have there.',
+    '',
+    '## Changing settings at run time',
+    '',
+    '`CONFIG SET` changes the settings that are marked *live* below. If one call names several settings, it changes either',
+    'all of them or none. `CONFIG REWRITE` writes the current settings back to the configuration file. `CONFIG GET` shows',
+    'asterisks in place of secrets.',
+    '',
+    'The mark *Redis* means that Redis has a setting of the same name. Further names in the first column are aliases.',
+  ];
+  for (const [group, title] of GROUPS) {
+    lines.push('', `## ${title}`, '');
+    if (group === 'fixed') lines.push(...factTable());
+    else if (group === 'inert') lines.push(...inertTable());
+    else lines.push(...settingTable(group));
+  }
+  lines.push('');
+  return lines.join('\n');
+}
+
+function settingTable(group: SettingGroup): string[] {
+  const lines = ['| Setting | Value | Default | Marks | Description |', '|---|---|---|---|---|'];
+  for (const name of namesIn(group)) {
+    const { aliases, kind, isLive, isRedis, doc } = specOf(name);
+    const names = [name, ...aliases].map((alias) => `\`${alias}\``).join(', ');
+    const marks = [isLive ? 'live' : '', isRedis ? 'Redis' : ''].filter((mark) => mark !== '').join(', ');
+    const shown = shownDefault(name);
+    lines.push(`| ${names} | ${kind.description} | ${shown === '' ? '' : `\`${shown}\``} | ${marks} | ${doc} |`);
+  }
+  return lines;
+}
+
+function factTable(): string[] {
+  const lines = [
+    'Kahuna rejects any other value of these settings, because ignoring it would silently break a deployment that relies on',
+    'it. For the same reason, it rejects the directives `user`, `rename-command`, `loadmodule` and `sentinel` in a file.',
+    '',
+    '| Setting | Value | Reason |',
+    '|---|---|---|',
+  ];
+  for (const name of namesIn('fixed'))
+    lines.push(`| \`${name}\` | \`"${shownDefault(name)}"\` | ${specOf(name).doc} |`);
+  return lines;
+}
+
+/** One row per reason, because many settings share a few reasons. */
+function inertTable(): string[] {
+  const byReason = new Map<string, string[]>();
+  for (const name of namesIn('inert')) {
+    const { aliases, doc, instead } = specOf(name);
+    const reason =
+      instead === '' ? doc : `${doc} Changing the value logs a warning that says what Kahuna does instead.`;
+    const names = [name, ...aliases].map((alias) => `\`${alias}\``);
+    byReason.set(reason, [...(byReason.get(reason) ?? []), ...names]);
+  }
+  return [
+    'These settings are validated, stored and returned as in Redis 7.2, so that configuration files and clients that set them',
+    'keep working. None of them changes the behavior of the server.',
+    '',
+    '| Settings | Why they have no effect |',
+    '|---|---|',
+    ...[...byReason].map(([reason, names]) => `| ${names.join(', ')} | ${reason} |`),
+  ];
+}
