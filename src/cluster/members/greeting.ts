@@ -1,11 +1,11 @@
 /**
- * The first messages of a link, by which two nodes find out whether their builds can run in one cluster. Neither handles
- * or sends anything else before it has read the other's greeting.
+ * The first messages of a link, by which two nodes find out whether their builds can run in one cluster. Neither
+ * handles or sends anything else before it has read the other's greeting.
  *
  * The cluster's version at the sender comes first (transport/channel.ts); it is absent up to version 3.
  *
- * Release 0.2.0 sends the same, after its address and its blank groups. Release 0.1.0 sends no greeting. It is recognised
- * by any other message, at the latest by its first keep-alive message.
+ * Release 0.2.0 sends the same, after its address and its blank groups. Release 0.1.0 sends no greeting. It is
+ * recognised by any other message, at the latest by its first keep-alive message.
  */
 import * as s from '../../base/schema.ts';
 import type { Channel } from '../../transport/channel.ts';

@@ -1,7 +1,7 @@
 /**
- * This folder handles the relations between nodes: membership, leaderships, clocks, and replicas that are new or damaged.
- * `Peers` exchanges the client addresses and boot epochs of the nodes. node/ creates these components; snapshots/ uses
- * `KeepAlive`.
+ * This folder handles the relations between nodes: membership, leaderships, clocks, and replicas that are new or
+ * damaged. `Peers` exchanges the client addresses and boot epochs of the nodes. node/ creates these components;
+ * snapshots/ uses `KeepAlive`.
  */
 import type { NodeId } from '../../base/ids.ts';
 import * as s from '../../base/schema.ts';

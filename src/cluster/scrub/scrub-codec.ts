@@ -1,8 +1,8 @@
 /**
  * The messages between the replicas of a partition while they are compared (scrub.ts).
  *
- * The hash is that of storage/data/scrub.ts. Another hash needs messages of its own, since hashes of two kinds must never
- * be compared.
+ * The hash is that of storage/data/scrub.ts. Another hash needs messages of its own, since hashes of two kinds must
+ * never be compared.
  */
 import { compareBytes, copyBytes } from '../../base/bytes.ts';
 import * as s from '../../base/schema.ts';
@@ -27,8 +27,8 @@ function scrubSchema<T>(schema: s.Schema<T>): s.Schema<T> {
 }
 
 /**
- * A leader asks a replica to hash a range as of an applied index. The hash ends after `bytesMax` bytes of newest records,
- * even before the end of the range.
+ * A leader asks a replica to hash a range as of an applied index. The hash ends after `bytesMax` bytes of newest
+ * records, even before the end of the range.
  */
 export const SCRUB_REQUEST = defineMessage({
   name: 'scrubRequest',

@@ -2,8 +2,8 @@
  * Takes the snapshots of other nodes from their connection to their installation.
  *
  * The stream is checked and staged in files (snapshot-reception.ts). Raft's core is asked only when all of it is there;
- * it hands the snapshot back through its Ready, and `install` then replaces the partition's data (staged-data.ts). A copy
- * for damaged data (quarantine.ts) comes the same way; it usually leaves the log as it is.
+ * it hands the snapshot back through its Ready, and `install` then replaces the partition's data (staged-data.ts). A
+ * copy for damaged data (quarantine.ts) comes the same way; it usually leaves the log as it is.
  */
 import { assert } from '../../base/assert.ts';
 import type { GroupId, NodeId } from '../../base/ids.ts';

@@ -1,6 +1,6 @@
 /**
- * Puts a staged snapshot (snapshot-stage.ts) into the data store. An installation that a crash interrupts is finished from
- * the files at the next start.
+ * Puts a staged snapshot (snapshot-stage.ts) into the data store. An installation that a crash interrupts is finished
+ * from the files at the next start.
  */
 import { assert } from '../../base/assert.ts';
 import { KahunaError } from '../../base/errors.ts';
