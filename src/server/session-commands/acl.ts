@@ -24,7 +24,6 @@ const whoAmI = sessionCommand({
   summary: 'Names the user of this connection.',
   complexity: 'O(1)',
   flags: ['noscript', 'loading', 'stale'],
-  arity: 2,
   args: [],
   run: ({ user }) => latin1(user.name),
 });
@@ -36,7 +35,6 @@ const users = sessionCommand({
   summary: 'Names the users.',
   complexity: 'O(N). Where N is the number of configured users.',
   flags: ['admin', 'noscript', 'loading', 'stale'],
-  arity: 2,
   args: [],
   run: ({ context }) => context.users.all().map(({ name }) => latin1(name)),
 });
@@ -48,7 +46,6 @@ const list = sessionCommand({
   summary: "Shows each user's rules.",
   complexity: 'O(N). Where N is the number of configured users.',
   flags: ['admin', 'noscript', 'loading', 'stale'],
-  arity: 2,
   args: [],
   run: ({ context }) => context.users.all().map(({ name, rules }) => latin1(`user ${name} ${describeRules(rules)}`)),
 });
@@ -60,7 +57,6 @@ const getUser = sessionCommand({
   summary: 'Shows the rules of a user.',
   complexity: 'O(N). Where N is the number of password, command and pattern rules that the user has.',
   flags: ['admin', 'noscript', 'loading', 'stale'],
-  arity: 3,
   args: [text('username')],
   run: ({ context }, argv) => {
     const rules = context.users.get(textAt(argv, 2))?.rules;
@@ -93,7 +89,6 @@ const categories = sessionCommand({
   summary: 'Names the categories, or the commands of one category.',
   complexity: 'O(1) since the categories and commands are a fixed set.',
   flags: ['noscript', 'loading', 'stale'],
-  arity: -2,
   args: [optional(text('categoryname'))],
   run: (_session, argv, { table }) => {
     if (argv.length > 3) return fail(unknownSubcommandOrArity('ACL', argv[1] ?? Buffer.alloc(0)));
@@ -119,7 +114,6 @@ const generatePassword = sessionCommand({
   summary: 'Makes a random password.',
   complexity: 'O(1)',
   flags: ['noscript', 'loading', 'stale'],
-  arity: -2,
   args: [optional(integer('bits'))],
   run: ({ context }, argv) => {
     if (argv.length > 3) return fail(unknownSubcommandOrArity('ACL', argv[1] ?? Buffer.alloc(0)));
@@ -140,7 +134,6 @@ const log = sessionCommand({
   summary: 'Shows the newest refusals for lack of rights.',
   complexity: 'O(N) with N being the number of entries shown.',
   flags: ['admin', 'noscript', 'loading', 'stale'],
-  arity: -2,
   args: [optional(oneOf('operation', integer('count'), token('RESET')))],
   run: ({ context }, argv) => {
     if (argv.length > 3) return fail(unknownSubcommandOrArity('ACL', argv[1] ?? Buffer.alloc(0)));
@@ -160,7 +153,6 @@ const dryRun = sessionCommand({
   summary: 'Checks whether a user may run a command, without running it.',
   complexity: 'O(1).',
   flags: ['admin', 'noscript', 'loading', 'stale'],
-  arity: -4,
   args: [text('username'), text('command'), optional(many(text('arg')))],
   isShownInAudit: (_words, at) => at <= 3,
   run: ({ context }, argv, { table }) => {
@@ -192,7 +184,6 @@ const setUser = sessionCommand({
   summary: 'Makes a user, or changes its rules, on all nodes.',
   complexity: 'O(N). Where N is the number of rules provided.',
   flags: ['admin', 'noscript', 'loading', 'stale'],
-  arity: -3,
   args: [text('username'), optional(many(text('rule')))],
   secretsOf: (argv) => argv.map((_, i) => i).slice(3),
   isShownInAudit: (words, at) => (at === 2 ? !/^[><#!]/.test(words[at] ?? '') : PLAIN_RULE.test(words[at] ?? '')),
@@ -212,7 +203,6 @@ const deleteUser = sessionCommand({
   summary: 'Deletes users on all nodes, and ends their connections.',
   complexity: 'O(1) amortized time considering the typical user.',
   flags: ['admin', 'noscript', 'loading', 'stale'],
-  arity: -3,
   args: [many(text('username'))],
   run: (session, argv): Reply | Promise<Reply> => {
     const names = argv.slice(2).map((name) => name.toString('latin1'));
@@ -228,7 +218,6 @@ const load = sessionCommand({
   summary: 'Replaces the users of all nodes by those in the file of the setting aclfile.',
   complexity: 'O(N). Where N is the number of configured users.',
   flags: ['admin', 'noscript', 'loading', 'stale'],
-  arity: 2,
   args: [],
   run: async ({ context: { usersFile } }): Promise<Reply> => {
     if (!usersFile.isThere) return fail(NO_FILE);
@@ -244,7 +233,6 @@ const save = sessionCommand({
   summary: 'Writes the users into the file of the setting aclfile.',
   complexity: 'O(N). Where N is the number of configured users.',
   flags: ['admin', 'noscript', 'loading', 'stale'],
-  arity: 2,
   args: [],
   run: async ({ context: { usersFile, log: logger } }): Promise<Reply> => {
     if (!usersFile.isThere) return fail(NO_FILE);

@@ -45,7 +45,6 @@ const list = sessionCommand({
   summary: 'Describes the connected clients.',
   complexity: 'O(N) where N is the number of client connections',
   flags: ['admin', 'noscript', 'loading', 'stale'],
-  arity: -2,
   args: [
     optional(
       after(
@@ -191,7 +190,6 @@ const pause = sessionCommand({
   summary: 'Pauses the commands of clients for some time.',
   complexity: 'O(1)',
   flags: ['admin', 'noscript', 'loading', 'stale'],
-  arity: -3,
   args: [integer('timeout'), optional(oneOf('mode', token('WRITE'), token('ALL')))],
   run: (_session, argv, { dispatcher, pause: running, platform }) => {
     if (argv.length > 4) return fail(unknownSubcommandOrArity('CLIENT', argv[1] ?? Buffer.alloc(0)));
@@ -211,7 +209,6 @@ const unpause = sessionCommand({
   summary: 'Ends CLIENT PAUSE.',
   complexity: 'O(N) Where N is the number of paused clients',
   flags: ['admin', 'noscript', 'loading', 'stale'],
-  arity: 2,
   args: [],
   run: (session) => {
     session.context.pause.end();
@@ -226,7 +223,6 @@ const unblock = sessionCommand({
   summary: 'Unblocks another client.',
   complexity: 'O(log N) where N is the number of client connections',
   flags: ['admin', 'noscript', 'loading', 'stale'],
-  arity: -3,
   args: [integer('client-id'), optional(oneOf('timeout_error', token('TIMEOUT'), token('ERROR')))],
   run: (_session, argv, server) => {
     const reason = argv[3];

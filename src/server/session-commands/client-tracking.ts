@@ -38,7 +38,6 @@ const trackingSpec = sessionCommand({
   summary: 'Notifies the client when keys that it has read change.',
   complexity: 'O(1). Some options may introduce additional complexity.',
   flags: ['noscript', 'loading', 'stale'],
-  arity: -3,
   args: [
     oneOf('status', token('ON'), token('OFF')),
     optional(after('REDIRECT', integer('client-id'))),
@@ -135,7 +134,6 @@ const caching = sessionCommand({
   summary: 'Decides whether the keys of the next command are tracked.',
   complexity: 'O(1)',
   flags: ['noscript', 'loading', 'stale'],
-  arity: 3,
   args: [oneOf('mode', token('YES'), token('NO'))],
   run: ({ tracking }, argv) => {
     if (tracking === null) return fail(CLIENT_CACHING_NOT_TRACKING);
@@ -153,7 +151,6 @@ const trackingInfo = sessionCommand({
   summary: 'Shows how this connection tracks keys for a client-side cache.',
   complexity: 'O(1)',
   flags: ['noscript', 'loading', 'stale'],
-  arity: 2,
   args: [],
   run: ({ tracking }) =>
     new MapReply([
@@ -180,7 +177,6 @@ const getRedirection = sessionCommand({
   summary: 'Returns the id of the client that receives the invalidations.',
   complexity: 'O(1)',
   flags: ['noscript', 'loading', 'stale'],
-  arity: 2,
   args: [],
   run: ({ tracking }) => tracking?.options.redirect ?? -1,
 });

@@ -20,7 +20,6 @@ const id = sessionCommand({
   summary: 'Returns the id of this connection.',
   complexity: 'O(1)',
   flags: ['noscript', 'loading', 'stale'],
-  arity: 2,
   args: [],
   run: (session) => session.id,
 });
@@ -32,7 +31,6 @@ const info = sessionCommand({
   summary: 'Describes this connection.',
   complexity: 'O(1)',
   flags: ['noscript', 'loading', 'stale'],
-  arity: 2,
   args: [],
   run: (session) => new VerbatimReply('txt', `${describeClient(session)}\n`),
 });
@@ -44,7 +42,6 @@ const getName = sessionCommand({
   summary: 'Returns the name of this connection.',
   complexity: 'O(1)',
   flags: ['noscript', 'loading', 'stale'],
-  arity: 2,
   args: [],
   run: (session) => (session.name === '' ? null : session.name),
 });
@@ -56,7 +53,6 @@ const setName = sessionCommand({
   summary: 'Names this connection.',
   complexity: 'O(1)',
   flags: ['noscript', 'loading', 'stale'],
-  arity: 3,
   args: [text('connection-name')],
   run: (session, argv) => {
     session.name = mustClientName(argv[2] ?? Buffer.alloc(0));
@@ -71,7 +67,6 @@ const setInfo = sessionCommand({
   summary: 'Sets the name or version of the client library.',
   complexity: 'O(1)',
   flags: ['noscript', 'loading', 'stale'],
-  arity: 4,
   args: [oneOf('attr', after('LIB-NAME', text('libname')), after('LIB-VER', text('libver')))],
   run: (session, argv) => {
     const attribute = textAt(argv, 2).toLowerCase();
@@ -91,7 +86,6 @@ const reply = sessionCommand({
   summary: 'Turns the replies to this connection on or off.',
   complexity: 'O(1)',
   flags: ['noscript', 'loading', 'stale'],
-  arity: 3,
   args: [oneOf('on_off_skip', token('ON'), token('OFF'), token('SKIP'))],
   run: (session, argv) => {
     switch (upperAt(argv, 2)) {
@@ -117,7 +111,6 @@ const noEvict = sessionCommand({
   summary: 'Protects this connection from being closed when clients use too much memory.',
   complexity: 'O(1)',
   flags: ['admin', 'noscript', 'loading', 'stale'],
-  arity: 3,
   args: [oneOf('enabled', token('ON'), token('OFF'))],
   run: (session, argv) => {
     session.isNoEvict = mustOnOff(argv);
@@ -132,7 +125,6 @@ const noTouch = sessionCommand({
   summary: "Decides whether this connection's reads count as a use of the key.",
   complexity: 'O(1)',
   flags: ['noscript', 'loading', 'stale'],
-  arity: 3,
   args: [oneOf('enabled', token('ON'), token('OFF'))],
   run: (session, argv) => {
     session.isNoTouch = mustOnOff(argv);

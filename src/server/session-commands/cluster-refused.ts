@@ -22,7 +22,6 @@ const countKeysInSlot = sessionCommand({
   summary: 'Refused: keys are not indexed by slot.',
   complexity: 'O(1)',
   flags: ['stale'],
-  arity: 3,
   args: [integer('slot')],
   run: refuse('COUNTKEYSINSLOT', BY_SLOT),
 });
@@ -34,7 +33,6 @@ const getKeysInSlot = sessionCommand({
   summary: 'Refused: keys are not indexed by slot.',
   complexity: 'O(log(N)) where N is the number of requested keys',
   flags: ['stale'],
-  arity: 4,
   args: [integer('slot'), integer('count')],
   run: refuse('GETKEYSINSLOT', BY_SLOT),
 });
@@ -46,7 +44,6 @@ const addSlots = sessionCommand({
   summary: 'Refused: slots belong to partitions. Use KAHUNA.CLUSTER SPLIT, MERGE or MOVE.',
   complexity: 'O(N) where N is the total number of hash slot arguments',
   flags: ['admin', 'stale'],
-  arity: -3,
   args: [many(integer('slot'))],
   run: refuse('ADDSLOTS', BY_PARTITION),
 });
@@ -58,7 +55,6 @@ const addSlotsRange = sessionCommand({
   summary: 'Refused: slots belong to partitions. Use KAHUNA.CLUSTER SPLIT, MERGE or MOVE.',
   complexity: 'O(N) where N is the total number of the slots between the start slot and end slot arguments.',
   flags: ['admin', 'stale'],
-  arity: -4,
   args: [many(block('start-slot_end-slot', integer('start-slot'), integer('end-slot')))],
   run: refuse('ADDSLOTSRANGE', BY_PARTITION),
 });
@@ -70,7 +66,6 @@ const bumpEpoch = sessionCommand({
   summary: 'Refused: each partition manages its own Raft term.',
   complexity: 'O(1)',
   flags: ['admin', 'stale'],
-  arity: 2,
   args: [],
   run: refuse('BUMPEPOCH', BY_ELECTION),
 });
@@ -82,7 +77,6 @@ const deleteSlots = sessionCommand({
   summary: 'Refused: slots belong to partitions. Use KAHUNA.CLUSTER SPLIT, MERGE or MOVE.',
   complexity: 'O(N) where N is the total number of hash slot arguments',
   flags: ['admin', 'stale'],
-  arity: -3,
   args: [many(integer('slot'))],
   run: refuse('DELSLOTS', BY_PARTITION),
 });
@@ -94,7 +88,6 @@ const deleteSlotsRange = sessionCommand({
   summary: 'Refused: slots belong to partitions. Use KAHUNA.CLUSTER SPLIT, MERGE or MOVE.',
   complexity: 'O(N) where N is the total number of the slots between the start slot and end slot arguments.',
   flags: ['admin', 'stale'],
-  arity: -4,
   args: [many(block('start-slot_end-slot', integer('start-slot'), integer('end-slot')))],
   run: refuse('DELSLOTSRANGE', BY_PARTITION),
 });
@@ -106,7 +99,6 @@ const failover = sessionCommand({
   summary: 'Refused: failover is automatic. Use KAHUNA.CLUSTER TRANSFER to choose a leader.',
   complexity: 'O(1)',
   flags: ['admin', 'stale'],
-  arity: -2,
   args: [optional(oneOf('options', token('FORCE'), token('TAKEOVER')))],
   run: refuse('FAILOVER', BY_ELECTION),
 });
@@ -118,7 +110,6 @@ const flushSlots = sessionCommand({
   summary: 'Refused: slots belong to partitions. Use KAHUNA.CLUSTER SPLIT, MERGE or MOVE.',
   complexity: 'O(1)',
   flags: ['admin', 'stale'],
-  arity: 2,
   args: [],
   run: refuse('FLUSHSLOTS', BY_PARTITION),
 });
@@ -130,7 +121,6 @@ const forget = sessionCommand({
   summary: 'Refused: use KAHUNA.CLUSTER REMOVE to remove a node.',
   complexity: 'O(1)',
   flags: ['admin', 'stale'],
-  arity: 3,
   args: [text('node-id')],
   run: refuse('FORGET', BY_MEMBERSHIP),
 });
@@ -142,7 +132,6 @@ const meet = sessionCommand({
   summary: 'Refused: start the new node with the setting join instead.',
   complexity: 'O(1)',
   flags: ['admin', 'stale'],
-  arity: -4,
   args: [text('ip'), integer('port'), optional(integer('cluster_bus_port'))],
   run: refuse('MEET', BY_MEMBERSHIP),
 });
@@ -154,7 +143,6 @@ const replicate = sessionCommand({
   summary: 'Refused: the balancer assigns replicas. Use KAHUNA.CLUSTER MOVE or REPLICATION.',
   complexity: 'O(1)',
   flags: ['admin', 'stale'],
-  arity: 3,
   args: [text('node-id')],
   run: refuse('REPLICATE', BY_BALANCER),
 });
@@ -166,7 +154,6 @@ const reset = sessionCommand({
   summary: 'Refused: use KAHUNA.CLUSTER REMOVE to remove a node.',
   complexity: 'O(N) where N is the number of known nodes. The command may execute a FLUSHALL as a side effect.',
   flags: ['admin', 'noscript', 'stale'],
-  arity: -2,
   args: [optional(oneOf('hard_soft', token('HARD'), token('SOFT')))],
   run: refuse('RESET', BY_MEMBERSHIP),
 });
@@ -178,7 +165,6 @@ const setConfigEpoch = sessionCommand({
   summary: 'Refused: each partition manages its own Raft term.',
   complexity: 'O(1)',
   flags: ['admin', 'stale'],
-  arity: 3,
   args: [integer('config-epoch')],
   run: refuse('SET-CONFIG-EPOCH', BY_ELECTION),
 });
@@ -190,7 +176,6 @@ const setSlot = sessionCommand({
   summary: 'Refused: slots belong to partitions. Use KAHUNA.CLUSTER SPLIT, MERGE or MOVE.',
   complexity: 'O(1)',
   flags: ['admin', 'stale'],
-  arity: -4,
   args: [
     integer('slot'),
     oneOf(

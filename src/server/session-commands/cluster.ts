@@ -32,7 +32,6 @@ const slots = sessionCommand({
   summary: 'Shows which nodes serve which slots.',
   complexity: 'O(N) where N is the total number of Cluster nodes',
   flags: ['loading', 'stale'],
-  arity: 2,
   args: [],
   run: (session) => {
     const view = new ClusterView(session);
@@ -51,7 +50,6 @@ const shards = sessionCommand({
   summary: 'Shows which nodes serve which slots, with their health.',
   complexity: 'O(N) where N is the total number of cluster nodes',
   flags: ['loading', 'stale'],
-  arity: 2,
   args: [],
   run: (session) => {
     const view = new ClusterView(session);
@@ -92,7 +90,6 @@ const nodes = sessionCommand({
   summary: 'Describes the nodes as lines of text.',
   complexity: 'O(N) where N is the total number of Cluster nodes',
   flags: ['stale'],
-  arity: 2,
   args: [],
   run: (session) => {
     const view = new ClusterView(session);
@@ -107,7 +104,6 @@ const info = sessionCommand({
   summary: 'Summarizes the state of the cluster.',
   complexity: 'O(1)',
   flags: ['stale'],
-  arity: 2,
   args: [],
   run: ({ context: { cluster } }) => {
     const health = clusterHealth(cluster);
@@ -136,7 +132,6 @@ const keySlot = sessionCommand({
   summary: 'Returns the slot of a key.',
   complexity: 'O(N) where N is the number of bytes in the key',
   flags: ['stale'],
-  arity: 3,
   args: [text('key')],
   run: (_session, argv) => slotOfKey(textAt(argv, 2)),
 });
@@ -148,7 +143,6 @@ const myId = sessionCommand({
   summary: 'Returns the id of this node.',
   complexity: 'O(1)',
   flags: ['stale'],
-  arity: 2,
   args: [],
   run: ({ context }) => context.cluster.self.hexId,
 });
@@ -160,7 +154,6 @@ const myShardId = sessionCommand({
   summary: 'Returns the id of the shard that this node belongs to.',
   complexity: 'O(1)',
   flags: ['stale'],
-  arity: 2,
   args: [],
   run: (session) => {
     const view = new ClusterView(session);
@@ -179,7 +172,6 @@ const links = sessionCommand({
   summary: 'Describes the connections to the other nodes.',
   complexity: 'O(N) where N is the total number of Cluster nodes',
   flags: ['stale'],
-  arity: 2,
   args: [],
   run: ({ context: { cluster } }) =>
     cluster
@@ -213,7 +205,6 @@ const replicas = sessionCommand({
   summary: 'Describes the replicas of a node.',
   complexity: 'O(1)',
   flags: ['admin', 'stale'],
-  arity: 3,
   args: [text('node-id')],
   run: (session, argv) => replicasOf(session, textAt(argv, 2)),
 });
@@ -225,7 +216,6 @@ const slaves = sessionCommand({
   summary: 'The old name of CLUSTER REPLICAS.',
   complexity: 'O(1)',
   flags: ['admin', 'stale'],
-  arity: 3,
   args: [text('node-id')],
   run: (session, argv) => replicasOf(session, textAt(argv, 2)),
 });
@@ -237,7 +227,6 @@ const countFailureReports = sessionCommand({
   summary: 'Returns 0: nodes do not collect reports about each other.',
   complexity: 'O(N) where N is the number of failure reports',
   flags: ['admin', 'stale'],
-  arity: 3,
   args: [text('node-id')],
   run: ({ context }, argv) => {
     const hexId = textAt(argv, 2);
@@ -255,7 +244,6 @@ const saveConfig = sessionCommand({
   summary: "Does nothing: the cluster's settings are always on disk.",
   complexity: 'O(1)',
   flags: ['admin', 'stale'],
-  arity: 2,
   args: [],
   run: () => OK,
 });
@@ -278,7 +266,6 @@ const readOnly = sessionCommand({
   summary: 'Accepted for cluster clients; every node always reads the latest write.',
   complexity: 'O(1)',
   flags: ['loading', 'stale', 'fast'],
-  arity: 1,
   categories: ['connection'],
   args: [],
   run: (session) => {
@@ -295,7 +282,6 @@ const readWrite = sessionCommand({
   summary: 'Accepted for cluster clients; undoes READONLY.',
   complexity: 'O(1)',
   flags: ['loading', 'stale', 'fast'],
-  arity: 1,
   categories: ['connection'],
   args: [],
   run: (session) => {
@@ -312,7 +298,6 @@ const asking = sessionCommand({
   summary: 'Accepted for cluster clients; it changes nothing.',
   complexity: 'O(1)',
   flags: ['fast'],
-  arity: 1,
   categories: ['connection'],
   args: [],
   run: (session) => {

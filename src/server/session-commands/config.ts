@@ -32,7 +32,6 @@ const get = sessionCommand({
   summary: 'Shows the settings whose names match.',
   complexity: 'O(N) when N is the number of configuration parameters provided',
   flags: ['admin', 'noscript', 'loading', 'stale'],
-  arity: -3,
   args: [many(block('parameter', text('parameter')))],
   isAudited: false,
   run: (session, argv) => {
@@ -72,7 +71,6 @@ const set = sessionCommand({
   summary: 'Changes settings.',
   complexity: 'O(N) when N is the number of configuration parameters provided',
   flags: ['admin', 'noscript', 'loading', 'stale'],
-  arity: -4,
   args: [many(block('parameter_value', text('parameter'), text('value')))],
   secretsOf: (argv) => argv.flatMap((_, i) => (isSecretValue(argv, i) ? [i] : [])),
   isShownInAudit: (words, at) => {
@@ -197,7 +195,6 @@ const resetStat = sessionCommand({
   summary: 'Sets the counters of INFO back to 0.',
   complexity: 'O(1)',
   flags: ['admin', 'noscript', 'loading', 'stale'],
-  arity: 2,
   args: [],
   run: (_session, _argv, { cluster, stats, table }) => {
     stats.reset();
@@ -215,7 +212,6 @@ const rewrite = sessionCommand({
   summary: 'Writes the current settings into the configuration file.',
   complexity: 'O(1)',
   flags: ['admin', 'noscript', 'loading', 'stale'],
-  arity: 2,
   args: [],
   run: async (session): Promise<Reply> => {
     const { rewriteConfiguration } = session.context;

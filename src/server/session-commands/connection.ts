@@ -31,7 +31,6 @@ const ping = sessionCommand({
   summary: 'Returns PONG, or the given text.',
   complexity: 'O(1)',
   flags: ['fast'],
-  arity: -1,
   args: [optional(text('message'))],
   runsWhileSubscribed: true,
   run: (session, argv) => {
@@ -49,7 +48,6 @@ const echo = sessionCommand({
   summary: 'Returns the same text.',
   complexity: 'O(1)',
   flags: ['loading', 'stale', 'fast'],
-  arity: 2,
   args: [text('message')],
   run: (_session, argv) => argv[1] ?? '',
 });
@@ -61,7 +59,6 @@ const auth = sessionCommand({
   summary: 'Logs in.',
   complexity: 'O(N) where N is the number of passwords defined for the user',
   flags: ['noscript', 'loading', 'stale', 'fast', 'no_auth', 'allow_busy'],
-  arity: -2,
   args: [optional(text('username')), text('password')],
   secretsOf: (argv) => argv.map((_, i) => i).slice(1),
   credentialsOf: authCredentials,
@@ -106,7 +103,6 @@ const hello = sessionCommand({
   summary: 'Chooses the protocol, and may log in and name the connection.',
   complexity: 'O(1)',
   flags: ['noscript', 'loading', 'stale', 'fast', 'no_auth', 'allow_busy'],
-  arity: -1,
   args: [
     optional(
       block(
@@ -185,7 +181,6 @@ const select = sessionCommand({
     'Chooses the database of this connection: 0 to 15, or 255 for ephemeral keys, which are kept in memory only.',
   complexity: 'O(1)',
   flags: ['loading', 'stale', 'fast'],
-  arity: 2,
   args: [integer('index')],
   databaseOf: selectedDatabase,
   run: (session, argv) => {
@@ -220,7 +215,6 @@ const reset = sessionCommand({
   summary: 'Resets the connection to its initial state.',
   complexity: 'O(1)',
   flags: ['noscript', 'loading', 'stale', 'fast', 'no_auth', 'allow_busy'],
-  arity: 1,
   args: [],
   isImmediateInMulti: true,
   runsWhileSubscribed: true,

@@ -30,7 +30,6 @@ const monitor = sessionCommand({
   summary: 'Shows every command as it arrives.',
   complexity: 'O(1)',
   flags: ['admin', 'noscript', 'loading', 'stale'],
-  arity: 1,
   args: [],
   run: (session, _argv, { dispatcher, monitors }) => {
     if (session.isInExec) return fail(MONITOR_IN_EXEC);

@@ -13,7 +13,6 @@ export function helpCommand(container: string, spec: HelpSpec): SessionCommand {
     name: `${container}|HELP`,
     summary: 'Lists the subcommands with their arguments.',
     complexity: 'O(1)',
-    arity: 2,
     args: [],
     ...forScriptsToo((_asker, _argv, { table }) => {
       const subcommands = table.findByFullName(container)?.subcommands?.values() ?? [];

@@ -17,7 +17,6 @@ const info = sessionCommand({
   summary: 'Describes the server and what it has done.',
   complexity: 'O(1)',
   flags: ['loading', 'stale'],
-  arity: -1,
   categories: ['dangerous'],
   args: [optional(many(text('section')))],
   run: async (session, argv, server) => {

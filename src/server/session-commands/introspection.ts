@@ -30,7 +30,6 @@ const count = sessionCommand({
   summary: 'Counts the commands.',
   complexity: 'O(1)',
   flags: ['loading', 'stale'],
-  arity: 2,
   categories: ['connection'],
   args: [],
   ...forScriptsToo((_asker, _argv, { table }) => table.size),
@@ -43,7 +42,6 @@ const list = sessionCommand({
   summary: 'Names the commands.',
   complexity: 'O(N) where N is the total number of Redis commands',
   flags: ['loading', 'stale'],
-  arity: -2,
   categories: ['connection'],
   args: [
     optional(
@@ -81,7 +79,6 @@ const info = sessionCommand({
   summary: 'Describes commands: arity, flags, keys.',
   complexity: 'O(N) where N is the number of commands to look up',
   flags: ['loading', 'stale'],
-  arity: -2,
   categories: ['connection'],
   args: [optional(many(text('command-name')))],
   run: (session, argv, { table }) => {
@@ -127,7 +124,6 @@ const docs = sessionCommand({
   summary: 'Shows summary and arguments of commands.',
   complexity: 'O(N) where N is the number of commands to look up',
   flags: ['loading', 'stale'],
-  arity: -2,
   categories: ['connection'],
   args: [optional(many(text('command-name')))],
   ...forScriptsToo((_asker, argv, { table }) => {

@@ -15,7 +15,6 @@ const asof = sessionCommand({
   summary: 'Makes this connection read a snapshot of all keys at a timestamp. OFF returns to current data.',
   complexity: 'O(1), and one round trip inside the cluster',
   flags: ['noscript', 'no_multi'],
-  arity: 2,
   args: [oneOf('moment', integer('timestamp'), token('OFF'))],
   isAfterEarlier: true,
   run: (session, argv): Reply | Promise<Reply> => {

@@ -37,7 +37,6 @@ const create = sessionCommand({
   name: 'KAHUNA.BACKUP|CREATE',
   summary: 'Backs up the whole cluster to a target named in backup-place, and replies when it is done.',
   complexity: 'O(N) where N is the size of all data',
-  arity: -3,
   args: [text('place'), optional(token('INCREMENTAL')), optional(after('RATE', text('bytes-per-second')))],
   run: (session, argv, server): Promise<Reply> => {
     const entry = mustExist(server.table.findByFullName('kahuna.backup|create'), 'a command that runs is in the table');
@@ -60,7 +59,6 @@ const list = sessionCommand({
   name: 'KAHUNA.BACKUP|LIST',
   summary: 'Lists the backups and archives in a backup target.',
   complexity: 'O(N) where N is the number of backups and segments',
-  arity: 3,
   args: [text('place')],
   run: (_session, argv, server): Promise<Reply> => runAt(server, argv, (location) => ({ action: 'list', location })),
 });
@@ -70,7 +68,6 @@ const verify = sessionCommand({
   name: 'KAHUNA.BACKUP|VERIFY',
   summary: 'Verifies a backup and its base backups. Without an id, verifies the newest backup and the archive.',
   complexity: 'O(N) where N is the size of the files',
-  arity: -3,
   args: [text('place'), optional(text('id'))],
   run: (_session, argv, server): Promise<Reply> => {
     if (argv.length > 4) fail(SYNTAX_ERROR);
@@ -84,7 +81,6 @@ const remove = sessionCommand({
   name: 'KAHUNA.BACKUP|DELETE',
   summary: 'Deletes a backup, unless another backup is based on it.',
   complexity: 'O(N) where N is the number of backups and of its files',
-  arity: 4,
   args: [text('place'), text('id')],
   run: (session, argv, server): Promise<Reply> => {
     mustWriteAllKeys(session, argv, server);
@@ -98,7 +94,6 @@ const status = sessionCommand({
   name: 'KAHUNA.BACKUP|STATUS',
   summary: 'Shows the CREATE, VERIFY or DELETE running on this node, and the last one that finished.',
   complexity: 'O(1)',
-  arity: 2,
   args: [],
   isAudited: false,
   run: (_session, _argv, { backupJobs }): Reply =>
@@ -110,7 +105,6 @@ const cancel = sessionCommand({
   name: 'KAHUNA.BACKUP|CANCEL',
   summary: 'Cancels the CREATE, VERIFY or DELETE running on this node. Returns 1, or 0 if none is running.',
   complexity: 'O(1)',
-  arity: 2,
   args: [],
   run: async (_session, _argv, { backupJobs }): Promise<Reply> => ((await backupJobs.cancel()) ? 1 : 0),
 });

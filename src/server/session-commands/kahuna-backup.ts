@@ -24,7 +24,6 @@ const timestamp = sessionCommand({
   summary: 'Returns the current timestamp of all keys, users, functions and scripts. Acquire a hold first.',
   complexity: 'O(N) where N is the number of partitions',
   flags: ['admin', 'noscript', 'no_multi'],
-  arity: 2,
   args: [],
   isAfterEarlier: true,
   run: (session): Promise<Reply> => session.context.cluster.backups.timestamp(session.nowMs + session.commandTimeoutMs),
@@ -36,7 +35,6 @@ const page = sessionCommand({
   summary: 'Returns the next cursor and a page of all data that existed at a held timestamp.',
   complexity: 'O(N) where N is the size of the page, about 512 KiB',
   flags: ['admin', 'noscript', 'no_multi'],
-  arity: 4,
   args: [integer('timestamp'), text('cursor')],
   isAfterEarlier: true,
   run: async (session, argv, server): Promise<Reply> => {
@@ -57,7 +55,6 @@ const changes = sessionCommand({
   summary: 'Returns the next cursor and a page of the changes after a held timestamp, up to a later one.',
   complexity: 'O(N) for all pages, where N is the number of keys and of the elements of changed keys',
   flags: ['admin', 'noscript', 'no_multi'],
-  arity: 5,
   args: [integer('after'), integer('timestamp'), text('cursor')],
   isAfterEarlier: true,
   run: async (session, argv, server): Promise<Reply> => {

@@ -24,7 +24,6 @@ const time = sessionCommand({
   summary: 'Returns a timestamp that covers all writes acknowledged before the call and none sent after it.',
   complexity: 'O(N) where N is the number of partitions: two round trips, and a small write in each',
   flags: ['noscript', 'fast'],
-  arity: 1,
   args: [],
   isAfterEarlier: true,
   run: (session) => session.context.cluster.calls.timestamp(session.nowMs + session.commandTimeoutMs),
@@ -37,7 +36,6 @@ const explain = sessionCommand({
   summary: 'Shows where a command would run, without running it.',
   complexity: 'O(N) where N is the number of keys',
   flags: ['loading', 'stale'],
-  arity: -2,
   args: [text('command'), optional(many(text('arg')))],
   run: ({ context }, argv, { table }) => {
     const request = argv.slice(1);
@@ -89,7 +87,6 @@ const nodes = sessionCommand({
   summary: 'Returns the members of the cluster, one map for each.',
   complexity: 'O(N) where N is the number of nodes',
   flags: ['loading', 'stale'],
-  arity: 2,
   args: [],
   run: (session) =>
     new ClusterView(session).nodes.map(
@@ -122,7 +119,6 @@ const partitions = sessionCommand({
   summary: 'Returns the partitions with their slots, replicas and leaders, one map for each.',
   complexity: 'O(N) where N is the number of partitions',
   flags: ['loading', 'stale'],
-  arity: 2,
   args: [],
   run: ({ context: { cluster } }) => {
     const names = new Map(cluster.nodes().map((node) => [node.id, node.name]));

@@ -29,7 +29,6 @@ const acquire = sessionCommand({
   summary: 'Retains history from a timestamp onward while the lease is renewed. Timestamp 0 means now.',
   complexity: 'O(N) where N is the number of partitions: a small write in each',
   flags: ['noscript', 'no_multi'],
-  arity: 6,
   args: [text('holder'), integer('timestamp'), after('PX', integer('lease'))],
   isAfterEarlier: true,
   run: async (session, argv): Promise<Reply> => {
@@ -57,7 +56,6 @@ const renew = sessionCommand({
   summary: 'Renews the lease of a hold. Returns 1, or 0 if it no longer exists.',
   complexity: 'O(1)',
   flags: ['noscript', 'no_multi'],
-  arity: 5,
   args: [integer('id'), after('PX', integer('lease'))],
   run: async (session, argv): Promise<Reply> => {
     const id = idAt(argv);
@@ -73,7 +71,6 @@ const release = sessionCommand({
   summary: 'Releases a hold. Returns 1, or 0 if it no longer exists.',
   complexity: 'O(1)',
   flags: ['noscript', 'no_multi'],
-  arity: 3,
   args: [integer('id')],
   run: async (session, argv): Promise<Reply> =>
     (await session.context.cluster.holds.release(idAt(argv), deadlineOf(session))) ? 1 : 0,
@@ -86,7 +83,6 @@ const list = sessionCommand({
   summary: 'Lists the holds with their holders, timestamps and leases.',
   complexity: 'O(N) where N is the number of holds',
   flags: ['noscript', 'no_multi'],
-  arity: 2,
   args: [],
   run: async (session): Promise<Reply> => {
     const holds = await session.context.cluster.holds.list(deadlineOf(session));
@@ -109,7 +105,6 @@ const floor = sessionCommand({
   summary: 'Returns the oldest timestamp at which all keys can be read.',
   complexity: 'O(N) where N is the number of partitions',
   flags: ['noscript', 'no_multi'],
-  arity: 2,
   args: [],
   run: (session): Promise<Reply> => session.context.cluster.calls.historyFloor(deadlineOf(session)),
 });

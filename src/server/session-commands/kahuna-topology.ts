@@ -24,7 +24,6 @@ const nodeCommands = NODE_CHANGES.map(([change, summary]) =>
     ...CHANGE,
     name: `KAHUNA.CLUSTER|${change.toUpperCase()}`,
     summary,
-    arity: 3,
     args: [text('node')],
     run: ({ context: { cluster } }, argv) => okAfter(cluster.rebalancing[change](textAt(argv, 2))),
   }),
@@ -34,7 +33,6 @@ const move = sessionCommand({
   ...CHANGE,
   name: 'KAHUNA.CLUSTER|MOVE',
   summary: 'Moves a replica of a partition to another node and pins it there, so the balancer does not move it.',
-  arity: 7,
   args: [integer('partition'), after('FROM', text('source')), after('TO', text('target'))],
   run: ({ context: { cluster } }, argv) => {
     if (upperAt(argv, 3) !== 'FROM' || upperAt(argv, 5) !== 'TO') return SYNTAX_ERROR;
@@ -46,7 +44,6 @@ const replication = sessionCommand({
   ...CHANGE,
   name: 'KAHUNA.CLUSTER|REPLICATION',
   summary: 'Sets the replication factor of all partitions, or of one.',
-  arity: -3,
   args: [integer('factor'), optional(after('PARTITION', integer('partition')))],
   run: ({ context: { cluster } }, argv) => {
     const isOfOne = argv.length === 5 && upperAt(argv, 3) === 'PARTITION';
@@ -60,7 +57,6 @@ const split = sessionCommand({
   name: 'KAHUNA.CLUSTER|SPLIT',
   summary: 'Splits a partition in two, before the given slot or in the middle of its slot range.',
   complexity: 'O(N) where N is the number of keys that get a new partition',
-  arity: -3,
   args: [integer('partition'), optional(integer('slot'))],
   run: ({ context: { cluster } }, argv) => {
     if (argv.length > 4) return SYNTAX_ERROR;
@@ -75,7 +71,6 @@ const merge = sessionCommand({
   name: 'KAHUNA.CLUSTER|MERGE',
   summary: 'Merges two partitions with adjacent slots into a new one, on the nodes of the first.',
   complexity: 'O(1), plus a move of the other partition if it is on other nodes',
-  arity: 4,
   args: [integer('partition'), integer('other')],
   run: ({ context: { cluster } }, argv) =>
     okAfter(cluster.rebalancing.merge(mustIntegerAt(argv, 2), mustIntegerAt(argv, 3))),
@@ -85,7 +80,6 @@ const transfer = sessionCommand({
   ...CHANGE,
   name: 'KAHUNA.CLUSTER|TRANSFER',
   summary: 'Transfers the leadership of a partition to a node, which remains the preferred leader after restarts.',
-  arity: 4,
   args: [integer('partition'), text('node')],
   run: (session, argv) => {
     const deadlineMs = session.nowMs + session.commandTimeoutMs;
@@ -97,7 +91,6 @@ const balance = sessionCommand({
   ...CHANGE,
   name: 'KAHUNA.CLUSTER|BALANCE',
   summary: 'Shows the plan of the balancer, pauses or resumes it, or removes the pins set by MOVE and TRANSFER.',
-  arity: 3,
   args: [oneOf('action', token('PLAN'), token('PAUSE'), token('RESUME'), token('UNPIN'))],
   run: ({ context: { cluster } }, argv) => {
     const action = upperAt(argv, 2);

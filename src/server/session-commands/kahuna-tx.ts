@@ -30,7 +30,6 @@ const begin = sessionCommand({
   summary: 'Begins a transaction. The commands of this connection run inside it until COMMIT or ROLLBACK.',
   complexity: 'O(1)',
   flags: ['noscript', 'no_multi'],
-  arity: -2,
   args: [
     optional(oneOf('mode', token('OPTIMISTIC'), token('PESSIMISTIC'))),
     optional(oneOf('isolation', token('SERIALIZABLE'), token('SNAPSHOT'))),
@@ -67,7 +66,6 @@ const commit = sessionCommand({
   summary: 'Commits the transaction atomically and returns its timestamp, or fails with CONFLICT without effect.',
   complexity: 'O(N) where N is the number of keys, and two round trips inside the cluster',
   flags: ['noscript', 'no_multi'],
-  arity: 2,
   args: [],
   ends: 'KAHUNA.TX',
   commits: true,
@@ -87,7 +85,6 @@ const rollback = sessionCommand({
   summary: 'Rolls back the transaction and discards its writes.',
   complexity: 'O(1)',
   flags: ['noscript', 'no_multi'],
-  arity: 2,
   args: [],
   ends: 'KAHUNA.TX',
   run: (session) => {
@@ -104,7 +101,6 @@ const status = sessionCommand({
   summary: 'Shows the state of the transaction on this connection.',
   complexity: 'O(N) where N is the number of keys',
   flags: ['noscript', 'no_multi'],
-  arity: 2,
   args: [],
   run: (session): Reply => {
     const now = mustBeOpen(session).status();

@@ -19,7 +19,6 @@ const latencyLatest = sessionCommand({
   summary: 'Shows the newest and the longest sample of each event.',
   complexity: 'O(1)',
   flags: ['admin', 'noscript', 'loading', 'stale'],
-  arity: 2,
   args: [],
   isAudited: false,
   run: (session) =>
@@ -36,7 +35,6 @@ const latencyHistory = sessionCommand({
   summary: 'Lists the samples of an event.',
   complexity: 'O(1)',
   flags: ['admin', 'noscript', 'loading', 'stale'],
-  arity: 3,
   args: [text('event')],
   isAudited: false,
   run: (session, argv) => {
@@ -52,7 +50,6 @@ const latencyReset = sessionCommand({
   summary: 'Forgets the samples of events.',
   complexity: 'O(1)',
   flags: ['admin', 'noscript', 'loading', 'stale'],
-  arity: -2,
   args: [optional(many(text('event')))],
   run: (session, argv) => session.context.latency.reset(argv.slice(2).map((_, i) => textAt(argv, i + 2))),
 });
@@ -64,7 +61,6 @@ const latencyGraph = sessionCommand({
   summary: 'Draws the samples of an event.',
   complexity: 'O(1)',
   flags: ['admin', 'noscript', 'loading', 'stale'],
-  arity: 3,
   args: [text('event')],
   run: (session, argv) => {
     const name = textAt(argv, 2);
@@ -95,7 +91,6 @@ const latencyDoctor = sessionCommand({
   summary: 'Explains in words what took long.',
   complexity: 'O(1)',
   flags: ['admin', 'noscript', 'loading', 'stale'],
-  arity: 2,
   args: [],
   run: (session) => {
     const { latency, live } = session.context;
@@ -129,7 +124,6 @@ const latencyHistogram = sessionCommand({
   summary: 'Shows how the times of commands are distributed.',
   complexity: 'O(N) where N is the number of commands with latency information being retrieved.',
   flags: ['admin', 'noscript', 'loading', 'stale'],
-  arity: -2,
   args: [optional(many(text('command')))],
   isAudited: false,
   run: (_session, argv, { table }) => {

@@ -13,7 +13,6 @@ const memoryDoctor = sessionCommand({
   summary: 'Explains in words how memory is used.',
   complexity: 'O(1)',
   flags: [],
-  arity: 2,
   args: [],
   run: (session) => {
     const report = memoryReport(session.context);
@@ -35,7 +34,6 @@ const memoryStats = sessionCommand({
   summary: 'Shows what memory is used for.',
   complexity: 'O(1)',
   flags: [],
-  arity: 2,
   args: [],
   run: (session) => {
     const report = memoryReport(session.context);
@@ -91,7 +89,6 @@ const memoryMallocStats = sessionCommand({
   summary: 'Returns the heap statistics of the JavaScript engine.',
   complexity: 'Depends on how much memory is allocated, could be slow',
   flags: [],
-  arity: 2,
   args: [],
   run: (session) => {
     const memory = session.context.facts.memory();
@@ -110,7 +107,6 @@ const memoryPurge = sessionCommand({
   summary: 'Gives unused memory back to the system.',
   complexity: 'Depends on how much memory is allocated, could be slow',
   flags: [],
-  arity: 2,
   args: [],
   run: () => OK,
 });

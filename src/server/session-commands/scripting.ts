@@ -18,7 +18,6 @@ const load = sessionCommand({
   summary: 'Stores a script and returns its SHA1.',
   complexity: 'O(N) with N being the length in bytes of the script body.',
   flags: ['noscript', 'stale'],
-  arity: 3,
   args: [text('script')],
   run: ({ context }, argv): Reply | Promise<Reply> => {
     const body = argv[2] ?? Buffer.alloc(0);
@@ -34,7 +33,6 @@ const exists = sessionCommand({
   summary: 'Checks which scripts are stored.',
   complexity: 'O(N) with N being the number of scripts to check (so checking a single script is an O(1) operation).',
   flags: ['noscript'],
-  arity: -3,
   args: [many(text('sha1'))],
   run: async ({ context }, argv): Promise<Reply> => {
     const digests = argv.slice(2).map((_, i) => textAt(argv, i + 2).toLowerCase());
@@ -49,7 +47,6 @@ const flush = sessionCommand({
   summary: 'Forgets all stored scripts.',
   complexity: 'O(N) with N being the number of scripts in cache',
   flags: ['noscript'],
-  arity: -2,
   args: [optional(oneOf('async', token('ASYNC'), token('SYNC')))],
   isAudited: true,
   run: async ({ context }, argv): Promise<Reply> => {
@@ -67,7 +64,6 @@ const kill = sessionCommand({
   summary: 'Ends a script that runs too long.',
   complexity: 'O(1)',
   flags: ['noscript', 'allow_busy'],
-  arity: 2,
   args: [],
   isAudited: true,
   run: ({ context }) => killScripts(context, 'SCRIPT'),
@@ -90,7 +86,6 @@ const debug = sessionCommand({
   summary: 'Refused: scripts have no debugger.',
   complexity: 'O(1)',
   flags: ['noscript'],
-  arity: 3,
   args: [oneOf('mode', token('YES'), token('SYNC'), token('NO'))],
   run: (session, argv) => {
     if (session.isInExec || session.hasUnanswered || session.outputBytes > 0) {

@@ -17,7 +17,6 @@ const time = sessionCommand({
   summary: 'Returns the time of the server.',
   complexity: 'O(1)',
   flags: ['loading', 'stale', 'fast'],
-  arity: 1,
   args: [],
   run: (session) => {
     const wallMs = session.context.platform.clock.wallMs();
@@ -46,7 +45,6 @@ const lastSave = sessionCommand({
   summary: 'Refused: no RDB file is written. See KAHUNA.BACKUP STATUS and LIST.',
   complexity: 'O(1)',
   flags: ['loading', 'stale', 'fast'],
-  arity: 1,
   categories: ['admin', 'dangerous'],
   args: [],
   run: () => fail(NO_LAST_SAVE),
@@ -59,7 +57,6 @@ const save = sessionCommand({
   summary: 'Refused: acknowledged writes are already on disk. Use KAHUNA.BACKUP CREATE for a backup.',
   complexity: 'O(N) where N is the total number of keys in all databases',
   flags: ['admin', 'noscript', 'no_multi'],
-  arity: 1,
   args: [],
   run: () => fail(NO_SAVE),
 });
@@ -71,7 +68,6 @@ const backgroundSave = sessionCommand({
   summary: 'Refused: acknowledged writes are already on disk. Use KAHUNA.BACKUP CREATE for a backup.',
   complexity: 'O(1)',
   flags: ['admin', 'noscript'],
-  arity: -1,
   args: [optional(token('SCHEDULE'))],
   run: (_session, argv) => {
     const [, option] = argv;
@@ -87,7 +83,6 @@ const backgroundRewrite = sessionCommand({
   summary: 'Refused: every acknowledged write is already in the log.',
   complexity: 'O(1)',
   flags: ['admin', 'noscript'],
-  arity: 1,
   args: [],
   run: () => fail(NO_REWRITE),
 });
@@ -100,7 +95,6 @@ const role = sessionCommand({
   summary: 'Returns the role of this node, in the format of Redis.',
   complexity: 'O(1)',
   flags: ['noscript', 'loading', 'stale', 'fast'],
-  arity: 1,
   categories: ['admin', 'dangerous'],
   args: [],
   run: () => ['master', 0, []],
@@ -118,7 +112,6 @@ const replicaOf = sessionCommand({
   summary: 'Refused: replication is built in. Start a new node with the setting join instead.',
   complexity: 'O(1)',
   flags: ['admin', 'noscript', 'stale'],
-  arity: 3,
   args: [oneOf('args', block('host-port', text('host'), integer('port')), block('no-one', token('NO'), token('ONE')))],
   run: (_session, argv) => refuseReplication(argv),
 });
@@ -130,7 +123,6 @@ const slaveOf = sessionCommand({
   summary: 'Refused: replication is built in. Start a new node with the setting join instead.',
   complexity: 'O(1)',
   flags: ['admin', 'noscript', 'stale'],
-  arity: 3,
   args: [oneOf('args', block('host-port', text('host'), integer('port')), block('no-one', token('NO'), token('ONE')))],
   run: (_session, argv) => refuseReplication(argv),
 });
@@ -159,7 +151,6 @@ const sync = sessionCommand({
   summary: 'Refused: nodes replicate with Raft, so Redis replicas cannot follow them.',
   complexity: 'O(1)',
   flags: ['admin', 'noscript', 'no_multi'],
-  arity: 1,
   args: [],
   run: () => fail(NO_SYNC),
 });
@@ -171,7 +162,6 @@ const failover = sessionCommand({
   summary: 'Hands the leadership of partitions to another node.',
   complexity: 'O(1)',
   flags: ['admin', 'noscript', 'stale'],
-  arity: -1,
   args: [
     optional(after('TO', block('target', text('host'), integer('port'), optional(token('FORCE'))))),
     optional(token('ABORT')),
@@ -214,7 +204,6 @@ const shutdown = sessionCommand({
   summary: 'Stops the server; every acknowledged write is already on disk.',
   complexity: 'O(N) when saving, where N is the total number of keys in all databases when saving data, otherwise O(1)',
   flags: ['admin', 'noscript', 'loading', 'stale', 'no_multi', 'allow_busy'],
-  arity: -1,
   args: [
     optional(oneOf('nosave_save', token('NOSAVE'), token('SAVE'))),
     optional(token('NOW')),
@@ -255,7 +244,6 @@ const lolwut = sessionCommand({
   summary: 'Draws a picture.',
   complexity: 'O(1)',
   flags: ['readonly', 'fast'],
-  arity: -1,
   args: [optional(after('VERSION', integer('version')))],
   run: (session, argv) => {
     if (argv.length > 2 && upperAt(argv, 1) === 'VERSION') {
@@ -278,7 +266,6 @@ const moduleList = sessionCommand({
   summary: 'Returns an empty list: there are no modules.',
   complexity: 'O(N) where N is the number of loaded modules.',
   flags: ['admin', 'noscript'],
-  arity: 2,
   args: [],
   run: () => [],
 });
@@ -290,7 +277,6 @@ const moduleLoad = sessionCommand({
   summary: 'Refused: there are no modules.',
   complexity: 'O(1)',
   flags: ['admin', 'noscript'],
-  arity: -3,
   args: [text('path'), optional(many(text('arg')))],
   run: () => fail(NO_MODULES),
 });
@@ -302,7 +288,6 @@ const moduleLoadEx = sessionCommand({
   summary: 'Refused: there are no modules.',
   complexity: 'O(1)',
   flags: ['admin', 'noscript'],
-  arity: -3,
   args: [
     text('path'),
     optional(many(after('CONFIG', block('configs', text('name'), text('value'))))),
@@ -318,7 +303,6 @@ const moduleUnload = sessionCommand({
   summary: 'Refused: there are no modules.',
   complexity: 'O(1)',
   flags: ['admin', 'noscript'],
-  arity: 3,
   args: [text('name')],
   run: () => fail(genericError('Error unloading module: no such module with that name')),
 });

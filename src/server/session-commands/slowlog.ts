@@ -16,7 +16,6 @@ const slowLogGet = sessionCommand({
   summary: 'Shows the newest slow commands.',
   complexity: 'O(N) where N is the number of entries returned',
   flags: ['admin', 'loading', 'stale'],
-  arity: -2,
   args: [optional(integer('count'))],
   isAudited: false,
   run: (session, argv) => {
@@ -35,7 +34,6 @@ const slowLogLen = sessionCommand({
   summary: 'Counts the slow commands.',
   complexity: 'O(1)',
   flags: ['admin', 'loading', 'stale'],
-  arity: 2,
   args: [],
   isAudited: false,
   run: (session) => session.context.slowLog.length,
@@ -48,7 +46,6 @@ const slowLogReset = sessionCommand({
   summary: 'Forgets the slow commands.',
   complexity: 'O(N) where N is the number of entries in the slowlog',
   flags: ['admin', 'loading', 'stale'],
-  arity: 2,
   args: [],
   run: (session) => {
     session.context.slowLog.reset();
