@@ -17,11 +17,13 @@ interface Sample {
 }
 
 interface Metric {
+  /** By the convention of Prometheus, the names of counters end in `_total`. All other metrics are gauges. */
   readonly name: string;
-  readonly type: 'counter' | 'gauge';
   readonly help: string;
   readonly read: (server: ServerComponents) => number | readonly Sample[];
 }
+
+const typeOf = ({ name }: Metric): string => (name.endsWith('_total') ? 'counter' : 'gauge');
 
 const perCommand =
   (read: (entry: CommandEntry) => number) =>
@@ -50,82 +52,69 @@ const perPartition =
 const METRICS: readonly Metric[] = [
   {
     name: 'kahuna_up_seconds',
-    type: 'gauge',
     help: 'Time since the server started.',
     read: ({ platform, startedMs }) => (platform.clock.monotonicMs() - startedMs) / 1000,
   },
   {
     name: 'kahuna_ready',
-    type: 'gauge',
     help: '1 if every partition on this node has a known leader.',
     read: ({ cluster }) => (cluster.isReady ? 1 : 0),
   },
   {
     name: 'kahuna_ephemeral_generation',
-    type: 'gauge',
     help: 'Increases each time ephemeral storage starts empty; 0 if it has never been used.',
     read: ({ cluster }) => cluster.ephemeral.generation,
   },
   {
     name: 'kahuna_ephemeral_bytes',
-    type: 'gauge',
     help: 'Memory of the ephemeral keys and locks on this node, as counted against ephemeral-memory.',
     read: ({ cluster }) => cluster.ephemeral.usedBytes,
   },
   {
     name: 'kahuna_disk_low',
-    type: 'gauge',
     help: '1 while the free space of the disk is below disk-reserve.',
     read: ({ cluster }) => (cluster.disk.level === 'ok' ? 0 : 1),
   },
   {
     name: 'kahuna_disk_free_bytes',
-    type: 'gauge',
     help: 'Free space on the disk that holds the data directory.',
     read: ({ cluster }) => cluster.disk.freeBytes,
   },
   {
     name: 'kahuna_disk_total_bytes',
-    type: 'gauge',
     help: 'Size of the disk that holds the data directory; 0 if its file system reports none.',
     read: ({ cluster }) => cluster.disk.totalBytes,
   },
   {
     name: 'kahuna_disk_reserve_bytes',
-    type: 'gauge',
     help: 'Free space below which writes that add data are rejected.',
     read: ({ cluster }) => cluster.disk.reserveBytes,
   },
   {
     name: 'kahuna_info',
-    type: 'gauge',
     help: 'Always 1. The labels give the software version, the node name and the cluster id.',
     read: ({ cluster, version }) => [
       { labels: { version, node: cluster.self.name, cluster: cluster.clusterId }, value: 1 },
     ],
   },
-  { name: 'kahuna_clients', type: 'gauge', help: 'Open client connections.', read: ({ clients }) => clients.count },
+  { name: 'kahuna_clients', help: 'Open client connections.', read: ({ clients }) => clients.count },
   {
     name: 'kahuna_clients_blocked',
-    type: 'gauge',
     help: 'Clients that are waiting in a blocking command.',
     read: ({ clients }) => clients.blockedCount(),
   },
   {
     name: 'kahuna_connections_total',
-    type: 'counter',
     help: 'Client connections received, whether accepted or refused.',
     read: ({ stats }) => stats.connectionsReceived,
   },
   {
     name: 'kahuna_connections_refused_total',
-    type: 'counter',
     help: 'Client connections refused because of maxclients, protected mode or user-limits.',
     read: ({ stats }) => stats.connectionsRejected,
   },
   {
     name: 'kahuna_disconnections_total',
-    type: 'counter',
     help: 'Connections closed by the server, by reason: output-limit, idle, protocol or failure.',
     read: ({ stats }) => [
       { labels: { reason: 'output-limit' }, value: stats.outputLimitDisconnects },
@@ -136,55 +125,46 @@ const METRICS: readonly Metric[] = [
   },
   {
     name: 'kahuna_authentication_failures_total',
-    type: 'counter',
     help: 'Failed logins with AUTH or HELLO AUTH.',
     read: ({ stats }) => stats.authFailures,
   },
   {
     name: 'kahuna_client_input_bytes_total',
-    type: 'counter',
     help: 'Bytes received from clients.',
     read: ({ stats }) => stats.inputBytes,
   },
   {
     name: 'kahuna_client_output_bytes_total',
-    type: 'counter',
     help: 'Bytes sent to clients.',
     read: ({ stats }) => stats.outputBytes,
   },
   {
     name: 'kahuna_commands_total',
-    type: 'counter',
     help: 'Commands answered, by command.',
     read: perCommand((entry) => entry.stats.calls),
   },
   {
     name: 'kahuna_commands_failed_total',
-    type: 'counter',
     help: 'Commands answered with an error, by command.',
     read: perCommand((entry) => entry.stats.failed),
   },
   {
     name: 'kahuna_commands_rejected_total',
-    type: 'counter',
     help: 'Commands rejected before execution, by command.',
     read: perCommand((entry) => entry.stats.rejected),
   },
   {
     name: 'kahuna_command_blocking',
-    type: 'gauge',
     help: '1 for each command in kahuna_command_seconds whose latency may include a wait requested by the client.',
     read: perCommand((entry) => (entry.stats.histogram !== null && entry.mayTakeLong ? 1 : 0)),
   },
   {
     name: 'kahuna_errors_total',
-    type: 'counter',
     help: 'Error replies, by error prefix.',
     read: ({ stats }) => [...stats.errorsByPrefix].map(([prefix, value]) => ({ labels: { prefix }, value })),
   },
   {
     name: 'kahuna_memory_bytes',
-    type: 'gauge',
     help:
       'Memory, by kind: process (resident set), used (JavaScript heap and buffers), values (cached keys and ' +
       'values), values-max (their limit, maxmemory) or clients.',
@@ -201,7 +181,6 @@ const METRICS: readonly Metric[] = [
   },
   {
     name: 'kahuna_cpu_seconds_total',
-    type: 'counter',
     help: 'CPU time of the process, by mode: user or system.',
     read: ({ facts }) => {
       const { systemSeconds, userSeconds } = facts.cpu();
@@ -213,7 +192,6 @@ const METRICS: readonly Metric[] = [
   },
   {
     name: 'kahuna_lookups_total',
-    type: 'counter',
     help: 'Keys looked up for reading by leaders on this node, by result: hit (the key exists) or miss.',
     read: ({ cluster: { keyspaceStats } }) => [
       { labels: { result: 'hit' }, value: keyspaceStats.hits },
@@ -222,31 +200,26 @@ const METRICS: readonly Metric[] = [
   },
   {
     name: 'kahuna_expired_keys_total',
-    type: 'counter',
     help: 'Expired keys deleted by leaders on this node.',
     read: ({ cluster }) => cluster.keyspaceStats.expiredKeys,
   },
   {
     name: 'kahuna_transactions_committed_total',
-    type: 'counter',
     help: 'Cross-partition transactions committed by this node.',
     read: ({ cluster }) => cluster.transactionStats.committed,
   },
   {
     name: 'kahuna_transactions_conflicts_total',
-    type: 'counter',
     help: 'Attempts at cross-partition transactions that were aborted by a conflict. Most are retried.',
     read: ({ cluster }) => cluster.transactionStats.conflicts,
   },
   {
     name: 'kahuna_transactions_settled_total',
-    type: 'counter',
     help: 'Transactions resolved by leaders on this node because the coordinator did not respond.',
     read: ({ cluster }) => cluster.transactionStats.settled,
   },
   {
     name: 'kahuna_timestamps_refused_total',
-    type: 'counter',
     help:
       'Commit timestamps rejected for being too far ahead of the time on this node, which indicates a wrong ' +
       'clock.',
@@ -254,31 +227,26 @@ const METRICS: readonly Metric[] = [
   },
   {
     name: 'kahuna_resident_evictions_total',
-    type: 'counter',
     help: 'Values dropped from memory by leaders on this node to make room for others. They remain on disk.',
     read: ({ cluster }) => cluster.keyspaceStats.residentEvictions,
   },
   {
     name: 'kahuna_slots_unserved',
-    type: 'gauge',
     help: 'Hash slots whose partition has no known leader.',
     read: ({ cluster }) => clusterHealth(cluster).slotsUnserved,
   },
   {
     name: 'kahuna_cluster_version',
-    type: 'gauge',
     help: 'Cluster version, which determines the data format and the messages in use.',
     read: ({ cluster }) => cluster.version,
   },
   {
     name: 'kahuna_node_newest_version',
-    type: 'gauge',
     help: 'Highest cluster version that the software on this node supports.',
     read: ({ cluster }) => cluster.self.newestVersion,
   },
   {
     name: 'kahuna_node_connected',
-    type: 'gauge',
     help: '1 if this node is connected to the peer.',
     read: ({ cluster }) =>
       cluster
@@ -287,13 +255,11 @@ const METRICS: readonly Metric[] = [
   },
   {
     name: 'kahuna_partition_replicas_connected',
-    type: 'gauge',
     help: 'Replicas of the partition that are on this node or on nodes connected to it.',
     read: perPartition(({ connected }) => connected),
   },
   {
     name: 'kahuna_partition_replicas_missing',
-    type: 'gauge',
     help:
       'How many connected replicas the partition is short of its replication factor, or of the number of nodes ' +
       'if that is lower.',
@@ -301,91 +267,76 @@ const METRICS: readonly Metric[] = [
   },
   {
     name: 'kahuna_partition_moving',
-    type: 'gauge',
     help: '1 while a replica of the partition is being added, moved or removed.',
     read: perPartition(({ state }) => (state === 'moving' ? 1 : 0)),
   },
   {
     name: 'kahuna_partition_splitting',
-    type: 'gauge',
     help: '1 while the partition is being split.',
     read: perPartition(({ state }) => (state === 'splitting' ? 1 : 0)),
   },
   {
     name: 'kahuna_partition_merging',
-    type: 'gauge',
     help: '1 while the partition is being merged with another.',
     read: perPartition(({ state }) => (state === 'merging' ? 1 : 0)),
   },
   {
     name: 'kahuna_replica_leader',
-    type: 'gauge',
     help: '1 if the replica is the leader of its partition.',
     read: perReplica((replica) => (replica.role === 'leader' ? 1 : 0)),
   },
   {
     name: 'kahuna_replica_term',
-    type: 'gauge',
     help: 'Current Raft term of the replica.',
     read: perReplica((replica) => replica.term),
   },
   {
     name: 'kahuna_replica_commit_index',
-    type: 'gauge',
     help: 'Highest Raft log index known to be committed.',
     read: perReplica((replica) => replica.commitIndex),
   },
   {
     name: 'kahuna_replica_applied_index',
-    type: 'gauge',
     help: 'Highest Raft log index applied to the database.',
     read: perReplica((replica) => replica.appliedIndex),
   },
   {
     name: 'kahuna_replica_last_index',
-    type: 'gauge',
     help: 'Index of the last entry in the Raft log.',
     read: perReplica((replica) => replica.lastIndex),
   },
   {
     name: 'kahuna_replica_log_bytes',
-    type: 'gauge',
     help: 'Size of the Raft log held in memory.',
     read: perReplica((replica) => replica.logBytes),
   },
   {
     name: 'kahuna_replica_resident_keys',
-    type: 'gauge',
     help: 'Keys of the replica that are cached in memory.',
     read: perReplica((replica) => replica.residentKeys),
   },
   {
     name: 'kahuna_replica_quarantined',
-    type: 'gauge',
     help: '1 if the replica is damaged and is waiting to be rebuilt.',
     read: perReplica((replica) => (replica.isQuarantined ? 1 : 0)),
   },
   {
     name: 'kahuna_replica_clock_difference_seconds',
-    type: 'gauge',
     help: "How far the wall clock of this machine is ahead of the partition's time.",
     read: perReplica((replica) => replica.wallAheadMs / 1000),
   },
   {
     name: 'kahuna_backup_running',
-    type: 'gauge',
     help: '1 while KAHUNA.BACKUP CREATE, VERIFY or DELETE is running on this node.',
     read: ({ backupJobs }) => (backupJobs.running === null ? 0 : 1),
   },
   {
     name: 'kahuna_backup_failures_total',
-    type: 'counter',
     help: 'KAHUNA.BACKUP CREATE and VERIFY commands that failed or were canceled.',
     read: ({ backupJobs }) => backupJobs.failureCount,
   },
   {
     name: 'kahuna_backup_last_success_seconds',
-    type: 'gauge',
     help:
       'Unix time at which the last successful KAHUNA.BACKUP CREATE of this process started, by backup location; ' +
       '0 if there was none.',
@@ -397,31 +348,26 @@ const METRICS: readonly Metric[] = [
   },
   {
     name: 'kahuna_history_kept',
-    type: 'gauge',
     help: '1 if this node retains old versions of values.',
     read: ({ cluster }) => (cluster.historyReport.isKept ? 1 : 0),
   },
   {
     name: 'kahuna_history_floor_seconds',
-    type: 'gauge',
     help: 'Oldest point in time at which all data on this node can be read, as Unix time.',
     read: ({ cluster }) => msOfTimestamp(cluster.historyReport.floor) / 1000,
   },
   {
     name: 'kahuna_history_held_floor_seconds',
-    type: 'gauge',
     help: 'Oldest point in time protected by a hold (KAHUNA.HOLD), as Unix time; 0 if there is no hold.',
     read: ({ cluster }) => msOfTimestamp(cluster.historyReport.heldFloor) / 1000,
   },
   {
     name: 'kahuna_scrub_rounds_total',
-    type: 'counter',
     help: 'Complete comparisons of a partition led by this node with its other replicas.',
     read: ({ cluster }) => cluster.scrub.report.rounds,
   },
   {
     name: 'kahuna_scrub_ranges_total',
-    type: 'counter',
     help: 'Key ranges compared, by result: complete, or incomplete if a replica did not take part.',
     read: ({ cluster: { scrub } }) => [
       { labels: { result: 'complete' }, value: scrub.report.ranges - scrub.report.incompleteRanges },
@@ -430,31 +376,26 @@ const METRICS: readonly Metric[] = [
   },
   {
     name: 'kahuna_scrub_records_total',
-    type: 'counter',
     help: 'Records compared between replicas.',
     read: ({ cluster }) => cluster.scrub.report.records,
   },
   {
     name: 'kahuna_scrub_mismatches_total',
-    type: 'counter',
     help: 'Key ranges in which replicas differed.',
     read: ({ cluster }) => cluster.scrub.report.mismatches,
   },
   {
     name: 'kahuna_scrub_undecided_total',
-    type: 'counter',
     help: 'Key ranges in which replicas differed and no majority agreed.',
     read: ({ cluster }) => cluster.scrub.report.undecided,
   },
   {
     name: 'kahuna_scrub_condemned_total',
-    type: 'counter',
     help: 'Replicas that differed from the majority and were told to rebuild.',
     read: ({ cluster }) => cluster.scrub.report.condemned,
   },
   {
     name: 'kahuna_scrub_last_round_seconds',
-    type: 'gauge',
     help: 'Unix time at which the last scrub round ended; 0 if none has.',
     read: ({ cluster }) => cluster.scrub.report.lastRoundAtMs / 1000,
   },
@@ -468,7 +409,7 @@ const COMMAND_LATENCY = {
 
 /** Every metric, for docs/reference/metrics.md. */
 export const METRIC_DESCRIPTIONS: readonly Readonly<Record<'name' | 'type' | 'help', string>>[] = [
-  ...METRICS,
+  ...METRICS.map((metric) => ({ ...metric, type: typeOf(metric) })),
   COMMAND_LATENCY,
 ];
 
@@ -478,7 +419,7 @@ export function renderMetrics(server: ServerComponents): string {
     const read = metric.read(server);
     const samples = typeof read === 'number' ? [{ value: read }] : read;
     if (samples.length === 0) continue;
-    lines += header(metric.name, metric.type, metric.help);
+    lines += header(metric.name, typeOf(metric), metric.help);
     for (const sample of samples) lines += line(metric.name, sample);
   }
   return lines + commandLatencies(server);
