@@ -17,10 +17,11 @@ import { helpCommand } from './help.ts';
 const PLAIN_RULE =
   /^\(?([-+~%&][^><#!]*|on|off|no(pass|commands)|all(keys|channels|commands)|reset(pass|keys|channels)?|clearselectors)\)?$/i;
 
+const ACL = { group: 'server', since: '6.0.0', flags: ['admin', 'noscript', 'loading', 'stale'] } as const;
+
 const whoAmI = sessionCommand({
+  ...ACL,
   name: 'ACL|WHOAMI',
-  group: 'server',
-  since: '6.0.0',
   summary: 'Names the user of this connection.',
   complexity: 'O(1)',
   flags: ['noscript', 'loading', 'stale'],
@@ -29,34 +30,28 @@ const whoAmI = sessionCommand({
 });
 
 const users = sessionCommand({
+  ...ACL,
   name: 'ACL|USERS',
-  group: 'server',
-  since: '6.0.0',
   summary: 'Names the users.',
   complexity: 'O(N). Where N is the number of configured users.',
-  flags: ['admin', 'noscript', 'loading', 'stale'],
   args: [],
   run: ({ context }) => context.users.all().map(({ name }) => latin1(name)),
 });
 
 const list = sessionCommand({
+  ...ACL,
   name: 'ACL|LIST',
-  group: 'server',
-  since: '6.0.0',
   summary: "Shows each user's rules.",
   complexity: 'O(N). Where N is the number of configured users.',
-  flags: ['admin', 'noscript', 'loading', 'stale'],
   args: [],
   run: ({ context }) => context.users.all().map(({ name, rules }) => latin1(`user ${name} ${describeRules(rules)}`)),
 });
 
 const getUser = sessionCommand({
+  ...ACL,
   name: 'ACL|GETUSER',
-  group: 'server',
-  since: '6.0.0',
   summary: 'Shows the rules of a user.',
   complexity: 'O(N). Where N is the number of password, command and pattern rules that the user has.',
-  flags: ['admin', 'noscript', 'loading', 'stale'],
   args: [text('username')],
   run: ({ context }, argv) => {
     const rules = context.users.get(textAt(argv, 2))?.rules;
@@ -83,9 +78,8 @@ function selectorFields(selector: Selector): [string, Reply][] {
 const latin1 = (text: string): Buffer => Buffer.from(text, 'latin1');
 
 const categories = sessionCommand({
+  ...ACL,
   name: 'ACL|CAT',
-  group: 'server',
-  since: '6.0.0',
   summary: 'Names the categories, or the commands of one category.',
   complexity: 'O(1) since the categories and commands are a fixed set.',
   flags: ['noscript', 'loading', 'stale'],
@@ -108,9 +102,8 @@ const GENPASS_RANGE = genericError(
 );
 
 const generatePassword = sessionCommand({
+  ...ACL,
   name: 'ACL|GENPASS',
-  group: 'server',
-  since: '6.0.0',
   summary: 'Makes a random password.',
   complexity: 'O(1)',
   flags: ['noscript', 'loading', 'stale'],
@@ -128,12 +121,10 @@ const generatePassword = sessionCommand({
 const ACL_LOG_DEFAULT_COUNT = 10;
 
 const log = sessionCommand({
+  ...ACL,
   name: 'ACL|LOG',
-  group: 'server',
-  since: '6.0.0',
   summary: 'Shows the newest refusals for lack of rights.',
   complexity: 'O(N) with N being the number of entries shown.',
-  flags: ['admin', 'noscript', 'loading', 'stale'],
   args: [optional(oneOf('operation', integer('count'), token('RESET')))],
   run: ({ context }, argv) => {
     if (argv.length > 3) return fail(unknownSubcommandOrArity('ACL', argv[1] ?? Buffer.alloc(0)));
@@ -147,12 +138,11 @@ const log = sessionCommand({
 });
 
 const dryRun = sessionCommand({
+  ...ACL,
   name: 'ACL|DRYRUN',
-  group: 'server',
   since: '7.0.0',
   summary: 'Checks whether a user may run a command, without running it.',
   complexity: 'O(1).',
-  flags: ['admin', 'noscript', 'loading', 'stale'],
   args: [text('username'), text('command'), optional(many(text('arg')))],
   isShownInAudit: (_words, at) => at <= 3,
   run: ({ context }, argv, { table }) => {
@@ -178,12 +168,10 @@ const NOT_SAVED = genericError(
 );
 
 const setUser = sessionCommand({
+  ...ACL,
   name: 'ACL|SETUSER',
-  group: 'server',
-  since: '6.0.0',
   summary: 'Makes a user, or changes its rules, on all nodes.',
   complexity: 'O(N). Where N is the number of rules provided.',
-  flags: ['admin', 'noscript', 'loading', 'stale'],
   args: [text('username'), optional(many(text('rule')))],
   secretsOf: (argv) => argv.map((_, i) => i).slice(3),
   isShownInAudit: (words, at) => (at === 2 ? !/^[><#!]/.test(words[at] ?? '') : PLAIN_RULE.test(words[at] ?? '')),
@@ -197,12 +185,10 @@ const setUser = sessionCommand({
 });
 
 const deleteUser = sessionCommand({
+  ...ACL,
   name: 'ACL|DELUSER',
-  group: 'server',
-  since: '6.0.0',
   summary: 'Deletes users on all nodes, and ends their connections.',
   complexity: 'O(1) amortized time considering the typical user.',
-  flags: ['admin', 'noscript', 'loading', 'stale'],
   args: [many(text('username'))],
   run: (session, argv): Reply | Promise<Reply> => {
     const names = argv.slice(2).map((name) => name.toString('latin1'));
@@ -212,12 +198,10 @@ const deleteUser = sessionCommand({
 });
 
 const load = sessionCommand({
+  ...ACL,
   name: 'ACL|LOAD',
-  group: 'server',
-  since: '6.0.0',
   summary: 'Replaces the users of all nodes by those in the file of the setting aclfile.',
   complexity: 'O(N). Where N is the number of configured users.',
-  flags: ['admin', 'noscript', 'loading', 'stale'],
   args: [],
   run: async ({ context: { usersFile } }): Promise<Reply> => {
     if (!usersFile.isThere) return fail(NO_FILE);
@@ -227,12 +211,10 @@ const load = sessionCommand({
 });
 
 const save = sessionCommand({
+  ...ACL,
   name: 'ACL|SAVE',
-  group: 'server',
-  since: '6.0.0',
   summary: 'Writes the users into the file of the setting aclfile.',
   complexity: 'O(N). Where N is the number of configured users.',
-  flags: ['admin', 'noscript', 'loading', 'stale'],
   args: [],
   run: async ({ context: { usersFile, log: logger } }): Promise<Reply> => {
     if (!usersFile.isThere) return fail(NO_FILE);

@@ -38,13 +38,14 @@ function mustClientType(argv: readonly Buffer[], index: number): ClientType {
 /** Connections between nodes are not client connections of this server. */
 const typeOf = (session: Session): ClientType => (session.subscriptions === null ? 'normal' : 'pubsub');
 
+const CLIENT_ADMIN = { group: 'connection', flags: ['admin', 'noscript', 'loading', 'stale'] } as const;
+
 const list = sessionCommand({
+  ...CLIENT_ADMIN,
   name: 'CLIENT|LIST',
-  group: 'connection',
   since: '2.4.0',
   summary: 'Describes the connected clients.',
   complexity: 'O(N) where N is the number of client connections',
-  flags: ['admin', 'noscript', 'loading', 'stale'],
   args: [
     optional(
       after(
@@ -84,12 +85,11 @@ interface KillFilter {
 const ANY_CLIENT: KillFilter = { id: null, type: null, address: null, localAddress: null, user: null, skipsMe: true };
 
 const kill = sessionCommand({
+  ...CLIENT_ADMIN,
   name: 'CLIENT|KILL',
-  group: 'connection',
   since: '2.4.0',
   summary: 'Closes connections of other clients.',
   complexity: 'O(N) where N is the number of client connections',
-  flags: ['admin', 'noscript', 'loading', 'stale'],
   arity: -3,
   args: [
     oneOf(
@@ -184,12 +184,11 @@ function isVictim(session: Session, client: Session, filter: KillFilter): boolea
 }
 
 const pause = sessionCommand({
+  ...CLIENT_ADMIN,
   name: 'CLIENT|PAUSE',
-  group: 'connection',
   since: '2.9.50',
   summary: 'Pauses the commands of clients for some time.',
   complexity: 'O(1)',
-  flags: ['admin', 'noscript', 'loading', 'stale'],
   args: [integer('timeout'), optional(oneOf('mode', token('WRITE'), token('ALL')))],
   run: (_session, argv, { dispatcher, pause: running, platform }) => {
     if (argv.length > 4) return fail(unknownSubcommandOrArity('CLIENT', argv[1] ?? Buffer.alloc(0)));
@@ -203,12 +202,11 @@ const pause = sessionCommand({
 });
 
 const unpause = sessionCommand({
+  ...CLIENT_ADMIN,
   name: 'CLIENT|UNPAUSE',
-  group: 'connection',
   since: '6.2.0',
   summary: 'Ends CLIENT PAUSE.',
   complexity: 'O(N) Where N is the number of paused clients',
-  flags: ['admin', 'noscript', 'loading', 'stale'],
   args: [],
   run: (session) => {
     session.context.pause.end();
@@ -217,12 +215,11 @@ const unpause = sessionCommand({
 });
 
 const unblock = sessionCommand({
+  ...CLIENT_ADMIN,
   name: 'CLIENT|UNBLOCK',
-  group: 'connection',
   since: '5.0.0',
   summary: 'Unblocks another client.',
   complexity: 'O(log N) where N is the number of client connections',
-  flags: ['admin', 'noscript', 'loading', 'stale'],
   args: [integer('client-id'), optional(oneOf('timeout_error', token('TIMEOUT'), token('ERROR')))],
   run: (_session, argv, server) => {
     const reason = argv[3];

@@ -31,13 +31,13 @@ const TOO_MANY_PREFIXES = genericError(
   `too many or too long prefixes (at most ${TRACKED_PREFIXES_MAX} for a connection, of ${TRACKED_PREFIX_BYTES_MAX} bytes)`,
 );
 
+const TRACKING = { group: 'connection', since: '6.0.0', flags: ['noscript', 'loading', 'stale'] } as const;
+
 const trackingSpec = sessionCommand({
+  ...TRACKING,
   name: 'CLIENT|TRACKING',
-  group: 'connection',
-  since: '6.0.0',
   summary: 'Notifies the client when keys that it has read change.',
   complexity: 'O(1). Some options may introduce additional complexity.',
-  flags: ['noscript', 'loading', 'stale'],
   args: [
     oneOf('status', token('ON'), token('OFF')),
     optional(after('REDIRECT', integer('client-id'))),
@@ -128,12 +128,10 @@ function overlaps(a: string, b: string): boolean {
 }
 
 const caching = sessionCommand({
+  ...TRACKING,
   name: 'CLIENT|CACHING',
-  group: 'connection',
-  since: '6.0.0',
   summary: 'Decides whether the keys of the next command are tracked.',
   complexity: 'O(1)',
-  flags: ['noscript', 'loading', 'stale'],
   args: [oneOf('mode', token('YES'), token('NO'))],
   run: ({ tracking }, argv) => {
     if (tracking === null) return fail(CLIENT_CACHING_NOT_TRACKING);
@@ -145,12 +143,11 @@ const caching = sessionCommand({
 });
 
 const trackingInfo = sessionCommand({
+  ...TRACKING,
   name: 'CLIENT|TRACKINGINFO',
-  group: 'connection',
   since: '6.2.0',
   summary: 'Shows how this connection tracks keys for a client-side cache.',
   complexity: 'O(1)',
-  flags: ['noscript', 'loading', 'stale'],
   args: [],
   run: ({ tracking }) =>
     new MapReply([
@@ -171,12 +168,10 @@ function flagsOf({ options, isCaching, isRedirectBroken }: ClientTracking): stri
 }
 
 const getRedirection = sessionCommand({
+  ...TRACKING,
   name: 'CLIENT|GETREDIR',
-  group: 'connection',
-  since: '6.0.0',
   summary: 'Returns the id of the client that receives the invalidations.',
   complexity: 'O(1)',
-  flags: ['noscript', 'loading', 'stale'],
   args: [],
   run: ({ tracking }) => tracking?.options.redirect ?? -1,
 });

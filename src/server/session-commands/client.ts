@@ -13,46 +13,44 @@ import { trackingCommands } from './client-tracking.ts';
 import { mustClientName } from './connection.ts';
 import { helpCommand } from './help.ts';
 
+const CLIENT = { group: 'connection', flags: ['noscript', 'loading', 'stale'] } as const;
+
 const id = sessionCommand({
+  ...CLIENT,
   name: 'CLIENT|ID',
-  group: 'connection',
   since: '5.0.0',
   summary: 'Returns the id of this connection.',
   complexity: 'O(1)',
-  flags: ['noscript', 'loading', 'stale'],
   args: [],
   run: (session) => session.id,
 });
 
 const info = sessionCommand({
+  ...CLIENT,
   name: 'CLIENT|INFO',
-  group: 'connection',
   since: '6.2.0',
   summary: 'Describes this connection.',
   complexity: 'O(1)',
-  flags: ['noscript', 'loading', 'stale'],
   args: [],
   run: (session) => new VerbatimReply('txt', `${describeClient(session)}\n`),
 });
 
 const getName = sessionCommand({
+  ...CLIENT,
   name: 'CLIENT|GETNAME',
-  group: 'connection',
   since: '2.6.9',
   summary: 'Returns the name of this connection.',
   complexity: 'O(1)',
-  flags: ['noscript', 'loading', 'stale'],
   args: [],
   run: (session) => (session.name === '' ? null : session.name),
 });
 
 const setName = sessionCommand({
+  ...CLIENT,
   name: 'CLIENT|SETNAME',
-  group: 'connection',
   since: '2.6.9',
   summary: 'Names this connection.',
   complexity: 'O(1)',
-  flags: ['noscript', 'loading', 'stale'],
   args: [text('connection-name')],
   run: (session, argv) => {
     session.name = mustClientName(argv[2] ?? Buffer.alloc(0));
@@ -61,12 +59,11 @@ const setName = sessionCommand({
 });
 
 const setInfo = sessionCommand({
+  ...CLIENT,
   name: 'CLIENT|SETINFO',
-  group: 'connection',
   since: '7.2.0',
   summary: 'Sets the name or version of the client library.',
   complexity: 'O(1)',
-  flags: ['noscript', 'loading', 'stale'],
   args: [oneOf('attr', after('LIB-NAME', text('libname')), after('LIB-VER', text('libver')))],
   run: (session, argv) => {
     const attribute = textAt(argv, 2).toLowerCase();
@@ -80,12 +77,11 @@ const setInfo = sessionCommand({
 });
 
 const reply = sessionCommand({
+  ...CLIENT,
   name: 'CLIENT|REPLY',
-  group: 'connection',
   since: '3.2.0',
   summary: 'Turns the replies to this connection on or off.',
   complexity: 'O(1)',
-  flags: ['noscript', 'loading', 'stale'],
   args: [oneOf('on_off_skip', token('ON'), token('OFF'), token('SKIP'))],
   run: (session, argv) => {
     switch (upperAt(argv, 2)) {
@@ -105,8 +101,8 @@ const reply = sessionCommand({
 });
 
 const noEvict = sessionCommand({
+  ...CLIENT,
   name: 'CLIENT|NO-EVICT',
-  group: 'connection',
   since: '7.0.0',
   summary: 'Protects this connection from being closed when clients use too much memory.',
   complexity: 'O(1)',
@@ -119,12 +115,11 @@ const noEvict = sessionCommand({
 });
 
 const noTouch = sessionCommand({
+  ...CLIENT,
   name: 'CLIENT|NO-TOUCH',
-  group: 'connection',
   since: '7.2.0',
   summary: "Decides whether this connection's reads count as a use of the key.",
   complexity: 'O(1)',
-  flags: ['noscript', 'loading', 'stale'],
   args: [oneOf('enabled', token('ON'), token('OFF'))],
   run: (session, argv) => {
     session.isNoTouch = mustOnOff(argv);

@@ -24,11 +24,12 @@ function slotsNode(session: Session, node: NodeDescription): Reply {
   return [endpointOf(session, node), node.clientPort, node.hexId, new MapReply(others)];
 }
 
+const CLUSTER = { group: 'cluster', since: '3.0.0' } as const;
+
 /** Redis leaves out replicas that have failed, and clients read from all that are named. */
 const slots = sessionCommand({
+  ...CLUSTER,
   name: 'CLUSTER|SLOTS',
-  group: 'cluster',
-  since: '3.0.0',
   summary: 'Shows which nodes serve which slots.',
   complexity: 'O(N) where N is the total number of Cluster nodes',
   flags: ['loading', 'stale'],
@@ -44,8 +45,8 @@ const slots = sessionCommand({
 });
 
 const shards = sessionCommand({
+  ...CLUSTER,
   name: 'CLUSTER|SHARDS',
-  group: 'cluster',
   since: '7.0.0',
   summary: 'Shows which nodes serve which slots, with their health.',
   complexity: 'O(N) where N is the total number of cluster nodes',
@@ -84,9 +85,8 @@ function shardPorts({ context }: Session, { id }: NodeDescription): (readonly [s
 }
 
 const nodes = sessionCommand({
+  ...CLUSTER,
   name: 'CLUSTER|NODES',
-  group: 'cluster',
-  since: '3.0.0',
   summary: 'Describes the nodes as lines of text.',
   complexity: 'O(N) where N is the total number of Cluster nodes',
   flags: ['stale'],
@@ -98,9 +98,8 @@ const nodes = sessionCommand({
 });
 
 const info = sessionCommand({
+  ...CLUSTER,
   name: 'CLUSTER|INFO',
-  group: 'cluster',
-  since: '3.0.0',
   summary: 'Summarizes the state of the cluster.',
   complexity: 'O(1)',
   flags: ['stale'],
@@ -126,9 +125,8 @@ const info = sessionCommand({
 });
 
 const keySlot = sessionCommand({
+  ...CLUSTER,
   name: 'CLUSTER|KEYSLOT',
-  group: 'cluster',
-  since: '3.0.0',
   summary: 'Returns the slot of a key.',
   complexity: 'O(N) where N is the number of bytes in the key',
   flags: ['stale'],
@@ -137,9 +135,8 @@ const keySlot = sessionCommand({
 });
 
 const myId = sessionCommand({
+  ...CLUSTER,
   name: 'CLUSTER|MYID',
-  group: 'cluster',
-  since: '3.0.0',
   summary: 'Returns the id of this node.',
   complexity: 'O(1)',
   flags: ['stale'],
@@ -148,8 +145,8 @@ const myId = sessionCommand({
 });
 
 const myShardId = sessionCommand({
+  ...CLUSTER,
   name: 'CLUSTER|MYSHARDID',
-  group: 'cluster',
   since: '7.2.0',
   summary: 'Returns the id of the shard that this node belongs to.',
   complexity: 'O(1)',
@@ -166,8 +163,8 @@ const myShardId = sessionCommand({
 
 /** Unknown fields of a link (its age, its buffers) are 0. */
 const links = sessionCommand({
+  ...CLUSTER,
   name: 'CLUSTER|LINKS',
-  group: 'cluster',
   since: '7.0.0',
   summary: 'Describes the connections to the other nodes.',
   complexity: 'O(N) where N is the total number of Cluster nodes',
@@ -199,8 +196,8 @@ function replicasOf(session: Session, hexId: string): Reply {
 }
 
 const replicas = sessionCommand({
+  ...CLUSTER,
   name: 'CLUSTER|REPLICAS',
-  group: 'cluster',
   since: '5.0.0',
   summary: 'Describes the replicas of a node.',
   complexity: 'O(1)',
@@ -210,9 +207,8 @@ const replicas = sessionCommand({
 });
 
 const slaves = sessionCommand({
+  ...CLUSTER,
   name: 'CLUSTER|SLAVES',
-  group: 'cluster',
-  since: '3.0.0',
   summary: 'The old name of CLUSTER REPLICAS.',
   complexity: 'O(1)',
   flags: ['admin', 'stale'],
@@ -221,9 +217,8 @@ const slaves = sessionCommand({
 });
 
 const countFailureReports = sessionCommand({
+  ...CLUSTER,
   name: 'CLUSTER|COUNT-FAILURE-REPORTS',
-  group: 'cluster',
-  since: '3.0.0',
   summary: 'Returns 0: nodes do not collect reports about each other.',
   complexity: 'O(N) where N is the number of failure reports',
   flags: ['admin', 'stale'],
@@ -238,9 +233,8 @@ const countFailureReports = sessionCommand({
 
 /** Nothing to save: every map that a node knows is durable. */
 const saveConfig = sessionCommand({
+  ...CLUSTER,
   name: 'CLUSTER|SAVECONFIG',
-  group: 'cluster',
-  since: '3.0.0',
   summary: "Does nothing: the cluster's settings are always on disk.",
   complexity: 'O(1)',
   flags: ['admin', 'stale'],
@@ -260,9 +254,8 @@ function mustBeCluster(session: Session): void {
 
 /** Any node serves any key, so nothing changes but what CLIENT LIST shows. */
 const readOnly = sessionCommand({
+  ...CLUSTER,
   name: 'READONLY',
-  group: 'cluster',
-  since: '3.0.0',
   summary: 'Accepted for cluster clients; every node always reads the latest write.',
   complexity: 'O(1)',
   flags: ['loading', 'stale', 'fast'],
@@ -276,9 +269,8 @@ const readOnly = sessionCommand({
 });
 
 const readWrite = sessionCommand({
+  ...CLUSTER,
   name: 'READWRITE',
-  group: 'cluster',
-  since: '3.0.0',
   summary: 'Accepted for cluster clients; undoes READONLY.',
   complexity: 'O(1)',
   flags: ['loading', 'stale', 'fast'],
@@ -292,9 +284,8 @@ const readWrite = sessionCommand({
 });
 
 const asking = sessionCommand({
+  ...CLUSTER,
   name: 'ASKING',
-  group: 'cluster',
-  since: '3.0.0',
   summary: 'Accepted for cluster clients; it changes nothing.',
   complexity: 'O(1)',
   flags: ['fast'],
@@ -310,28 +301,20 @@ export const clusterCommands = [
   asking,
   readOnly,
   readWrite,
-  sessionContainer(
-    {
-      name: 'CLUSTER',
-      group: 'cluster',
-      since: '3.0.0',
-      summary: 'Commands about the nodes and slots of the cluster.',
-    },
-    [
-      countFailureReports,
-      ...refusedClusterCommands,
-      help,
-      info,
-      keySlot,
-      links,
-      myId,
-      myShardId,
-      nodes,
-      replicas,
-      saveConfig,
-      shards,
-      slaves,
-      slots,
-    ],
-  ),
+  sessionContainer({ ...CLUSTER, name: 'CLUSTER', summary: 'Commands about the nodes and slots of the cluster.' }, [
+    countFailureReports,
+    ...refusedClusterCommands,
+    help,
+    info,
+    keySlot,
+    links,
+    myId,
+    myShardId,
+    nodes,
+    replicas,
+    saveConfig,
+    shards,
+    slaves,
+    slots,
+  ]),
 ] as const;

@@ -25,13 +25,13 @@ import { sessionContainer } from '../session/session-container.ts';
 import type { Tls } from '../tls.ts';
 import { helpCommand } from './help.ts';
 
+const CONFIG = { group: 'server', since: '2.0.0', flags: ['admin', 'noscript', 'loading', 'stale'] } as const;
+
 const get = sessionCommand({
+  ...CONFIG,
   name: 'CONFIG|GET',
-  group: 'server',
-  since: '2.0.0',
   summary: 'Shows the settings whose names match.',
   complexity: 'O(N) when N is the number of configuration parameters provided',
-  flags: ['admin', 'noscript', 'loading', 'stale'],
   args: [many(block('parameter', text('parameter')))],
   isAudited: false,
   run: (session, argv) => {
@@ -65,12 +65,10 @@ function spelling(
 const utf8 = (value: string): Buffer => Buffer.from(value, 'utf8');
 
 const set = sessionCommand({
+  ...CONFIG,
   name: 'CONFIG|SET',
-  group: 'server',
-  since: '2.0.0',
   summary: 'Changes settings.',
   complexity: 'O(N) when N is the number of configuration parameters provided',
-  flags: ['admin', 'noscript', 'loading', 'stale'],
   args: [many(block('parameter_value', text('parameter'), text('value')))],
   secretsOf: (argv) => argv.flatMap((_, i) => (isSecretValue(argv, i) ? [i] : [])),
   isShownInAudit: (words, at) => {
@@ -189,12 +187,10 @@ function isSecretValue(argv: readonly Buffer[], index: number): boolean {
 }
 
 const resetStat = sessionCommand({
+  ...CONFIG,
   name: 'CONFIG|RESETSTAT',
-  group: 'server',
-  since: '2.0.0',
   summary: 'Sets the counters of INFO back to 0.',
   complexity: 'O(1)',
-  flags: ['admin', 'noscript', 'loading', 'stale'],
   args: [],
   run: (_session, _argv, { cluster, stats, table }) => {
     stats.reset();
@@ -206,12 +202,11 @@ const resetStat = sessionCommand({
 });
 
 const rewrite = sessionCommand({
+  ...CONFIG,
   name: 'CONFIG|REWRITE',
-  group: 'server',
   since: '2.8.0',
   summary: 'Writes the current settings into the configuration file.',
   complexity: 'O(1)',
-  flags: ['admin', 'noscript', 'loading', 'stale'],
   args: [],
   run: async (session): Promise<Reply> => {
     const { rewriteConfiguration } = session.context;

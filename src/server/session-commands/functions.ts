@@ -16,10 +16,11 @@ import { sessionContainer } from '../session/session-container.ts';
 import { helpCommand } from './help.ts';
 import { killScripts } from './scripting.ts';
 
+const FUNCTION = { group: 'scripting', since: '7.0.0' } as const;
+
 const load = sessionCommand({
+  ...FUNCTION,
   name: 'FUNCTION|LOAD',
-  group: 'scripting',
-  since: '7.0.0',
   summary: 'Stores a library of functions, on all nodes.',
   complexity: 'O(1) (considering compilation time is redundant)',
   flags: ['write', 'denyoom', 'noscript'],
@@ -50,9 +51,8 @@ const load = sessionCommand({
 });
 
 const remove = sessionCommand({
+  ...FUNCTION,
   name: 'FUNCTION|DELETE',
-  group: 'scripting',
-  since: '7.0.0',
   summary: 'Deletes a library, on all nodes.',
   complexity: 'O(1)',
   flags: ['write', 'noscript'],
@@ -68,9 +68,8 @@ const remove = sessionCommand({
 });
 
 const flush = sessionCommand({
+  ...FUNCTION,
   name: 'FUNCTION|FLUSH',
-  group: 'scripting',
-  since: '7.0.0',
   summary: 'Deletes all libraries.',
   complexity: 'O(N) where N is the number of functions deleted',
   flags: ['write', 'noscript'],
@@ -87,9 +86,8 @@ const flush = sessionCommand({
 });
 
 const list = sessionCommand({
+  ...FUNCTION,
   name: 'FUNCTION|LIST',
-  group: 'scripting',
-  since: '7.0.0',
   summary: 'Shows the libraries and their functions.',
   complexity: 'O(N) where N is the number of functions',
   flags: ['noscript'],
@@ -128,9 +126,8 @@ const list = sessionCommand({
 });
 
 const dump = sessionCommand({
+  ...FUNCTION,
   name: 'FUNCTION|DUMP',
-  group: 'scripting',
-  since: '7.0.0',
   summary: "Returns all libraries in Redis's format, for FUNCTION RESTORE.",
   complexity: 'O(N) where N is the number of functions',
   flags: ['noscript'],
@@ -139,9 +136,8 @@ const dump = sessionCommand({
 });
 
 const restore = sessionCommand({
+  ...FUNCTION,
   name: 'FUNCTION|RESTORE',
-  group: 'scripting',
-  since: '7.0.0',
   summary: 'Stores the libraries that FUNCTION DUMP returned, here or in Redis.',
   complexity: 'O(N) where N is the number of functions on the payload',
   flags: ['write', 'denyoom', 'noscript'],
@@ -192,9 +188,8 @@ async function present({ cluster: { functions } }: ServerContext): Promise<Libra
 }
 
 const stats = sessionCommand({
+  ...FUNCTION,
   name: 'FUNCTION|STATS',
-  group: 'scripting',
-  since: '7.0.0',
   summary: 'Shows the function that runs long on this node, and the number of libraries.',
   complexity: 'O(1)',
   flags: ['noscript', 'allow_busy'],
@@ -224,9 +219,8 @@ const stats = sessionCommand({
 });
 
 const kill = sessionCommand({
+  ...FUNCTION,
   name: 'FUNCTION|KILL',
-  group: 'scripting',
-  since: '7.0.0',
   summary: 'Ends a function that runs too long.',
   complexity: 'O(1)',
   flags: ['noscript', 'allow_busy'],

@@ -23,26 +23,23 @@ import { forScriptsToo, sessionCommand } from '../session/session-command.ts';
 import type { Asker } from '../session/session-state.ts';
 import { helpCommand } from './help.ts';
 
+const COMMAND = { group: 'server', since: '2.8.13', flags: ['loading', 'stale'], categories: ['connection'] } as const;
+
 const count = sessionCommand({
+  ...COMMAND,
   name: 'COMMAND|COUNT',
-  group: 'server',
-  since: '2.8.13',
   summary: 'Counts the commands.',
   complexity: 'O(1)',
-  flags: ['loading', 'stale'],
-  categories: ['connection'],
   args: [],
   ...forScriptsToo((_asker, _argv, { table }) => table.size),
 });
 
 const list = sessionCommand({
+  ...COMMAND,
   name: 'COMMAND|LIST',
-  group: 'server',
   since: '7.0.0',
   summary: 'Names the commands.',
   complexity: 'O(N) where N is the total number of Redis commands',
-  flags: ['loading', 'stale'],
-  categories: ['connection'],
   args: [
     optional(
       after(
@@ -73,13 +70,10 @@ const LIST_FILTERS: Readonly<Record<string, (entry: CommandEntry, wanted: string
 };
 
 const info = sessionCommand({
+  ...COMMAND,
   name: 'COMMAND|INFO',
-  group: 'server',
-  since: '2.8.13',
   summary: 'Describes commands: arity, flags, keys.',
   complexity: 'O(N) where N is the number of commands to look up',
-  flags: ['loading', 'stale'],
-  categories: ['connection'],
   args: [optional(many(text('command-name')))],
   run: (session, argv, { table }) => {
     if (argv.length === 2) return allInfo(session, table);
@@ -118,13 +112,11 @@ function infoOf(
 }
 
 const docs = sessionCommand({
+  ...COMMAND,
   name: 'COMMAND|DOCS',
-  group: 'server',
   since: '7.0.0',
   summary: 'Shows summary and arguments of commands.',
   complexity: 'O(N) where N is the number of commands to look up',
-  flags: ['loading', 'stale'],
-  categories: ['connection'],
   args: [optional(many(text('command-name')))],
   ...forScriptsToo((_asker, argv, { table }) => {
     const entries =
@@ -136,27 +128,22 @@ const docs = sessionCommand({
 });
 
 const getKeys = sessionCommand({
+  ...COMMAND,
   name: 'COMMAND|GETKEYS',
-  group: 'server',
-  since: '2.8.13',
   summary: 'Finds the keys in a command.',
   complexity: 'O(N) where N is the number of arguments to the command',
-  flags: ['loading', 'stale'],
   arity: -3,
-  categories: ['connection'],
   args: [],
   ...forScriptsToo((_asker, argv, { table }) => keysIn(table, argv).keys),
 });
 
 const getKeysAndFlags = sessionCommand({
+  ...COMMAND,
   name: 'COMMAND|GETKEYSANDFLAGS',
-  group: 'server',
   since: '7.0.0',
   summary: 'Finds the keys in a command, and how it uses each.',
   complexity: 'O(N) where N is the number of arguments to the command',
-  flags: ['loading', 'stale'],
   arity: -3,
-  categories: ['connection'],
   args: [],
   ...forScriptsToo((_asker, argv, { table }) => {
     const { entry, keys } = keysIn(table, argv);
@@ -180,14 +167,11 @@ function keysIn(table: CommandTable, argv: readonly Buffer[]): { entry: CommandE
 const help = helpCommand('COMMAND', { group: 'server', since: '5.0.0', categories: ['connection'] });
 
 const command = sessionCommand({
+  ...COMMAND,
   name: 'COMMAND',
-  group: 'server',
-  since: '2.8.13',
   summary: 'Describes all commands: arity, flags, keys.',
   complexity: 'O(N) where N is the total number of Redis commands',
-  flags: ['loading', 'stale'],
   arity: -1,
-  categories: ['connection'],
   args: [],
   ...forScriptsToo((asker, _argv, { table }) => allInfo(asker, table)),
 });

@@ -24,7 +24,7 @@ import type { ServerComponents } from '../server-components.ts';
 import { sessionCommand } from '../session/session-command.ts';
 import type { Session } from '../session/session.ts';
 
-const SPEC = {
+export const BACKUP = {
   group: 'kahuna',
   since: '0.1.0',
   flags: ['admin', 'noscript', 'no_multi'],
@@ -33,15 +33,13 @@ const SPEC = {
 } as const;
 
 const create = sessionCommand({
-  ...SPEC,
+  ...BACKUP,
   name: 'KAHUNA.BACKUP|CREATE',
   summary: 'Backs up the whole cluster to a target named in backup-place, and replies when it is done.',
   complexity: 'O(N) where N is the size of all data',
   args: [text('place'), optional(token('INCREMENTAL')), optional(after('RATE', text('bytes-per-second')))],
   run: (session, argv, server): Promise<Reply> => {
-    const entry = mustExist(server.table.findByFullName('kahuna.backup|create'), 'a command that runs is in the table');
-    if (session.user.rights?.canReadAllKeys(entry, argv) === false)
-      fail(noPermission('A backup needs the right to read all keys'));
+    mustReadAllKeys(session, argv, server);
     let isIncremental = false;
     let bytesPerSecond = server.settings.values['backup-rate'];
     for (let i = 3; i < argv.length; i++) {
@@ -55,7 +53,7 @@ const create = sessionCommand({
 });
 
 const list = sessionCommand({
-  ...SPEC,
+  ...BACKUP,
   name: 'KAHUNA.BACKUP|LIST',
   summary: 'Lists the backups and archives in a backup target.',
   complexity: 'O(N) where N is the number of backups and segments',
@@ -64,7 +62,7 @@ const list = sessionCommand({
 });
 
 const verify = sessionCommand({
-  ...SPEC,
+  ...BACKUP,
   name: 'KAHUNA.BACKUP|VERIFY',
   summary: 'Verifies a backup and its base backups. Without an id, verifies the newest backup and the archive.',
   complexity: 'O(N) where N is the size of the files',
@@ -77,7 +75,7 @@ const verify = sessionCommand({
 });
 
 const remove = sessionCommand({
-  ...SPEC,
+  ...BACKUP,
   name: 'KAHUNA.BACKUP|DELETE',
   summary: 'Deletes a backup, unless another backup is based on it.',
   complexity: 'O(N) where N is the number of backups and of its files',
@@ -90,7 +88,7 @@ const remove = sessionCommand({
 });
 
 const status = sessionCommand({
-  ...SPEC,
+  ...BACKUP,
   name: 'KAHUNA.BACKUP|STATUS',
   summary: 'Shows the CREATE, VERIFY or DELETE running on this node, and the last one that finished.',
   complexity: 'O(1)',
@@ -101,7 +99,7 @@ const status = sessionCommand({
 });
 
 const cancel = sessionCommand({
-  ...SPEC,
+  ...BACKUP,
   name: 'KAHUNA.BACKUP|CANCEL',
   summary: 'Cancels the CREATE, VERIFY or DELETE running on this node. Returns 1, or 0 if none is running.',
   complexity: 'O(1)',
@@ -121,9 +119,15 @@ async function runAt(
   return replyOf(await backupJobs.run(target, taskAt(location)));
 }
 
+export function mustReadAllKeys(session: Session, argv: readonly Buffer[], { table }: ServerComponents): void {
+  const entry = mustExist(table.resolve(argv), 'a command that runs is in the table');
+  if (session.user.rights?.canReadAllKeys(entry, argv) === false)
+    fail(noPermission('A backup needs the right to read all keys'));
+}
+
 /** A user who may only read has `+kahuna.backup` to make backups. That must not let that user delete them. */
 function mustWriteAllKeys(session: Session, argv: readonly Buffer[], { table }: ServerComponents): void {
-  const entry = mustExist(table.findByFullName('kahuna.backup|delete'), 'a command that runs is in the table');
+  const entry = mustExist(table.resolve(argv), 'a command that runs is in the table');
   if (session.user.rights?.canWriteAllKeys(entry, argv) === false)
     fail(noPermission('Deleting a backup needs the right to write all keys'));
 }

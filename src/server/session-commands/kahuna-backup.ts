@@ -2,43 +2,36 @@
  * KAHUNA.BACKUP: serves a snapshot of the whole cluster, and what has changed since. kahuna-backup-targets.ts has the
  * sub-commands that store it.
  */
-import { mustExist } from '../../base/assert.ts';
 import type { Timestamp } from '../../base/ids.ts';
 import { integer, text } from '../../commands/framework/grammar.ts';
-import { BAD_TIMESTAMP, fail, noPermission, SYNTAX_ERROR } from '../../resp/errors.ts';
+import { BAD_TIMESTAMP, fail, SYNTAX_ERROR } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { parseInt64Text } from '../../values/integer.ts';
 import { textAt } from '../arguments.ts';
-import type { CommandEntry } from '../command-entry.ts';
 import { sessionCommand } from '../session/session-command.ts';
 import { sessionContainer } from '../session/session-container.ts';
-import type { Session } from '../session/session.ts';
 import { helpCommand } from './help.ts';
-import { backupTargetCommands } from './kahuna-backup-targets.ts';
+import { BACKUP, backupTargetCommands, mustReadAllKeys } from './kahuna-backup-targets.ts';
 
 const GROUP = { group: 'kahuna', since: '0.1.0', takesLong: 'working' } as const;
 
 const timestamp = sessionCommand({
-  ...GROUP,
+  ...BACKUP,
   name: 'KAHUNA.BACKUP|MOMENT',
   summary: 'Returns the current timestamp of all keys, users, functions and scripts. Acquire a hold first.',
   complexity: 'O(N) where N is the number of partitions',
-  flags: ['admin', 'noscript', 'no_multi'],
   args: [],
-  isAfterEarlier: true,
   run: (session): Promise<Reply> => session.context.cluster.backups.timestamp(session.nowMs + session.commandTimeoutMs),
 });
 
 const page = sessionCommand({
-  ...GROUP,
+  ...BACKUP,
   name: 'KAHUNA.BACKUP|PAGE',
   summary: 'Returns the next cursor and a page of all data that existed at a held timestamp.',
   complexity: 'O(N) where N is the size of the page, about 512 KiB',
-  flags: ['admin', 'noscript', 'no_multi'],
   args: [integer('timestamp'), text('cursor')],
-  isAfterEarlier: true,
   run: async (session, argv, server): Promise<Reply> => {
-    mustReadAllKeys(session, server.table.findByFullName('kahuna.backup|page'), argv);
+    mustReadAllKeys(session, argv, server);
     const deadlineMs = session.nowMs + session.commandTimeoutMs;
     const { next, entries } = await session.context.cluster.backups.page(
       timestampAt(argv, 2),
@@ -50,15 +43,13 @@ const page = sessionCommand({
 });
 
 const changes = sessionCommand({
-  ...GROUP,
+  ...BACKUP,
   name: 'KAHUNA.BACKUP|CHANGES',
   summary: 'Returns the next cursor and a page of the changes after a held timestamp, up to a later one.',
   complexity: 'O(N) for all pages, where N is the number of keys and of the elements of changed keys',
-  flags: ['admin', 'noscript', 'no_multi'],
   args: [integer('after'), integer('timestamp'), text('cursor')],
-  isAfterEarlier: true,
   run: async (session, argv, server): Promise<Reply> => {
-    mustReadAllKeys(session, server.table.findByFullName('kahuna.backup|changes'), argv);
+    mustReadAllKeys(session, argv, server);
     const interval = { after: timestampAt(argv, 2), upTo: timestampAt(argv, 3) };
     if (interval.after > interval.upTo) fail(SYNTAX_ERROR);
     const deadlineMs = session.nowMs + session.commandTimeoutMs;
@@ -66,11 +57,6 @@ const changes = sessionCommand({
     return [next, entries];
   },
 });
-
-function mustReadAllKeys(session: Session, found: CommandEntry | undefined, argv: readonly Buffer[]): void {
-  if (session.user.rights?.canReadAllKeys(mustExist(found, 'a command that runs is in the table'), argv) === false)
-    fail(noPermission('A backup needs the right to read all keys'));
-}
 
 function timestampAt(argv: readonly Buffer[], index: number): Timestamp {
   const at = parseInt64Text(textAt(argv, index));

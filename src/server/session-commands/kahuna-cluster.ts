@@ -17,10 +17,11 @@ import { sessionContainer } from '../session/session-container.ts';
 import { helpCommand } from './help.ts';
 import { topologyCommands } from './kahuna-topology.ts';
 
+const KAHUNA = { group: 'kahuna', since: '0.1.0' } as const;
+
 const time = sessionCommand({
+  ...KAHUNA,
   name: 'KAHUNA.TIME',
-  group: 'kahuna',
-  since: '0.1.0',
   summary: 'Returns a timestamp that covers all writes acknowledged before the call and none sent after it.',
   complexity: 'O(N) where N is the number of partitions: two round trips, and a small write in each',
   flags: ['noscript', 'fast'],
@@ -30,9 +31,8 @@ const time = sessionCommand({
 });
 
 const explain = sessionCommand({
+  ...KAHUNA,
   name: 'KAHUNA.EXPLAIN',
-  group: 'kahuna',
-  since: '0.1.0',
   summary: 'Shows where a command would run, without running it.',
   complexity: 'O(N) where N is the number of keys',
   flags: ['loading', 'stale'],
@@ -81,9 +81,8 @@ function pathOf(context: ServerContext, entry: CommandEntry, partitions: readonl
 }
 
 const nodes = sessionCommand({
+  ...KAHUNA,
   name: 'KAHUNA.CLUSTER|NODES',
-  group: 'kahuna',
-  since: '0.1.0',
   summary: 'Returns the members of the cluster, one map for each.',
   complexity: 'O(N) where N is the number of nodes',
   flags: ['loading', 'stale'],
@@ -113,9 +112,8 @@ const nodes = sessionCommand({
 });
 
 const partitions = sessionCommand({
+  ...KAHUNA,
   name: 'KAHUNA.CLUSTER|PARTITIONS',
-  group: 'kahuna',
-  since: '0.1.0',
   summary: 'Returns the partitions with their slots, replicas and leaders, one map for each.',
   complexity: 'O(N) where N is the number of partitions',
   flags: ['loading', 'stale'],
@@ -149,18 +147,13 @@ function placementFields({ state, factor, isPinned, load }: Placement): readonly
   ];
 }
 
-const help = helpCommand('KAHUNA.CLUSTER', { group: 'kahuna', since: '0.1.0' });
+const help = helpCommand('KAHUNA.CLUSTER', KAHUNA);
 
 export const kahunaClusterCommands = [
   explain,
   time,
   sessionContainer(
-    {
-      name: 'KAHUNA.CLUSTER',
-      group: 'kahuna',
-      since: '0.1.0',
-      summary: 'A container for commands that inspect and change the cluster.',
-    },
+    { ...KAHUNA, name: 'KAHUNA.CLUSTER', summary: 'A container for commands that inspect and change the cluster.' },
     [help, nodes, partitions, ...topologyCommands],
   ),
 ] as const;

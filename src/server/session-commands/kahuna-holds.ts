@@ -22,13 +22,13 @@ const HOLDER_BYTES_MAX = 128;
 const LEASE_MIN_MS = 1_000;
 const LEASE_MAX_MS = 30 * 24 * 3_600_000;
 
+const HOLD = { group: 'kahuna', since: '0.1.0', flags: ['noscript', 'no_multi'] } as const;
+
 const acquire = sessionCommand({
+  ...HOLD,
   name: 'KAHUNA.HOLD|ACQUIRE',
-  group: 'kahuna',
-  since: '0.1.0',
   summary: 'Retains history from a timestamp onward while the lease is renewed. Timestamp 0 means now.',
   complexity: 'O(N) where N is the number of partitions: a small write in each',
-  flags: ['noscript', 'no_multi'],
   args: [text('holder'), integer('timestamp'), after('PX', integer('lease'))],
   isAfterEarlier: true,
   run: async (session, argv): Promise<Reply> => {
@@ -50,12 +50,10 @@ const acquire = sessionCommand({
 });
 
 const renew = sessionCommand({
+  ...HOLD,
   name: 'KAHUNA.HOLD|RENEW',
-  group: 'kahuna',
-  since: '0.1.0',
   summary: 'Renews the lease of a hold. Returns 1, or 0 if it no longer exists.',
   complexity: 'O(1)',
-  flags: ['noscript', 'no_multi'],
   args: [integer('id'), after('PX', integer('lease'))],
   run: async (session, argv): Promise<Reply> => {
     const id = idAt(argv);
@@ -65,24 +63,20 @@ const renew = sessionCommand({
 });
 
 const release = sessionCommand({
+  ...HOLD,
   name: 'KAHUNA.HOLD|RELEASE',
-  group: 'kahuna',
-  since: '0.1.0',
   summary: 'Releases a hold. Returns 1, or 0 if it no longer exists.',
   complexity: 'O(1)',
-  flags: ['noscript', 'no_multi'],
   args: [integer('id')],
   run: async (session, argv): Promise<Reply> =>
     (await session.context.cluster.holds.release(idAt(argv), deadlineOf(session))) ? 1 : 0,
 });
 
 const list = sessionCommand({
+  ...HOLD,
   name: 'KAHUNA.HOLD|LIST',
-  group: 'kahuna',
-  since: '0.1.0',
   summary: 'Lists the holds with their holders, timestamps and leases.',
   complexity: 'O(N) where N is the number of holds',
-  flags: ['noscript', 'no_multi'],
   args: [],
   run: async (session): Promise<Reply> => {
     const holds = await session.context.cluster.holds.list(deadlineOf(session));
@@ -99,12 +93,10 @@ const list = sessionCommand({
 });
 
 const floor = sessionCommand({
+  ...HOLD,
   name: 'KAHUNA.HOLD|FLOOR',
-  group: 'kahuna',
-  since: '0.1.0',
   summary: 'Returns the oldest timestamp at which all keys can be read.',
   complexity: 'O(N) where N is the number of partitions',
-  flags: ['noscript', 'no_multi'],
   args: [],
   run: (session): Promise<Reply> => session.context.cluster.calls.historyFloor(deadlineOf(session)),
 });

@@ -23,13 +23,13 @@ import { sessionContainer } from '../session/session-container.ts';
 import type { Session } from '../session/session.ts';
 import { helpCommand } from './help.ts';
 
+const TX = { group: 'kahuna', since: '0.1.0', flags: ['noscript', 'no_multi'] } as const;
+
 const begin = sessionCommand({
+  ...TX,
   name: 'KAHUNA.TX|BEGIN',
-  group: 'kahuna',
-  since: '0.1.0',
   summary: 'Begins a transaction. The commands of this connection run inside it until COMMIT or ROLLBACK.',
   complexity: 'O(1)',
-  flags: ['noscript', 'no_multi'],
   args: [
     optional(oneOf('mode', token('OPTIMISTIC'), token('PESSIMISTIC'))),
     optional(oneOf('isolation', token('SERIALIZABLE'), token('SNAPSHOT'))),
@@ -60,12 +60,10 @@ const begin = sessionCommand({
 });
 
 const commit = sessionCommand({
+  ...TX,
   name: 'KAHUNA.TX|COMMIT',
-  group: 'kahuna',
-  since: '0.1.0',
   summary: 'Commits the transaction atomically and returns its timestamp, or fails with CONFLICT without effect.',
   complexity: 'O(N) where N is the number of keys, and two round trips inside the cluster',
-  flags: ['noscript', 'no_multi'],
   args: [],
   ends: 'KAHUNA.TX',
   commits: true,
@@ -79,12 +77,10 @@ const commit = sessionCommand({
 });
 
 const rollback = sessionCommand({
+  ...TX,
   name: 'KAHUNA.TX|ROLLBACK',
-  group: 'kahuna',
-  since: '0.1.0',
   summary: 'Rolls back the transaction and discards its writes.',
   complexity: 'O(1)',
-  flags: ['noscript', 'no_multi'],
   args: [],
   ends: 'KAHUNA.TX',
   run: (session) => {
@@ -95,12 +91,10 @@ const rollback = sessionCommand({
 });
 
 const status = sessionCommand({
+  ...TX,
   name: 'KAHUNA.TX|STATUS',
-  group: 'kahuna',
-  since: '0.1.0',
   summary: 'Shows the state of the transaction on this connection.',
   complexity: 'O(N) where N is the number of keys',
-  flags: ['noscript', 'no_multi'],
   args: [],
   run: (session): Reply => {
     const now = mustBeOpen(session).status();

@@ -12,13 +12,13 @@ import { sessionCommand } from '../session/session-command.ts';
 import { sessionContainer } from '../session/session-container.ts';
 import { helpCommand } from './help.ts';
 
+const LATENCY = { group: 'server', since: '2.8.13', flags: ['admin', 'noscript', 'loading', 'stale'] } as const;
+
 const latencyLatest = sessionCommand({
+  ...LATENCY,
   name: 'LATENCY|LATEST',
-  group: 'server',
-  since: '2.8.13',
   summary: 'Shows the newest and the longest sample of each event.',
   complexity: 'O(1)',
-  flags: ['admin', 'noscript', 'loading', 'stale'],
   args: [],
   isAudited: false,
   run: (session) =>
@@ -29,12 +29,10 @@ const latencyLatest = sessionCommand({
 });
 
 const latencyHistory = sessionCommand({
+  ...LATENCY,
   name: 'LATENCY|HISTORY',
-  group: 'server',
-  since: '2.8.13',
   summary: 'Lists the samples of an event.',
   complexity: 'O(1)',
-  flags: ['admin', 'noscript', 'loading', 'stale'],
   args: [text('event')],
   isAudited: false,
   run: (session, argv) => {
@@ -44,23 +42,19 @@ const latencyHistory = sessionCommand({
 });
 
 const latencyReset = sessionCommand({
+  ...LATENCY,
   name: 'LATENCY|RESET',
-  group: 'server',
-  since: '2.8.13',
   summary: 'Forgets the samples of events.',
   complexity: 'O(1)',
-  flags: ['admin', 'noscript', 'loading', 'stale'],
   args: [optional(many(text('event')))],
   run: (session, argv) => session.context.latency.reset(argv.slice(2).map((_, i) => textAt(argv, i + 2))),
 });
 
 const latencyGraph = sessionCommand({
+  ...LATENCY,
   name: 'LATENCY|GRAPH',
-  group: 'server',
-  since: '2.8.13',
   summary: 'Draws the samples of an event.',
   complexity: 'O(1)',
-  flags: ['admin', 'noscript', 'loading', 'stale'],
   args: [text('event')],
   run: (session, argv) => {
     const name = textAt(argv, 2);
@@ -85,12 +79,10 @@ function latencyBars(event: LatencyEvent): string {
 }
 
 const latencyDoctor = sessionCommand({
+  ...LATENCY,
   name: 'LATENCY|DOCTOR',
-  group: 'server',
-  since: '2.8.13',
   summary: 'Explains in words what took long.',
   complexity: 'O(1)',
-  flags: ['admin', 'noscript', 'loading', 'stale'],
   args: [],
   run: (session) => {
     const { latency, live } = session.context;
@@ -118,12 +110,11 @@ const latencyDoctor = sessionCommand({
 });
 
 const latencyHistogram = sessionCommand({
+  ...LATENCY,
   name: 'LATENCY|HISTOGRAM',
-  group: 'server',
   since: '7.0.0',
   summary: 'Shows how the times of commands are distributed.',
   complexity: 'O(N) where N is the number of commands with latency information being retrieved.',
-  flags: ['admin', 'noscript', 'loading', 'stale'],
   args: [optional(many(text('command')))],
   isAudited: false,
   run: (_session, argv, { table }) => {

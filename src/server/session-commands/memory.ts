@@ -6,13 +6,13 @@ import { sessionCommand } from '../session/session-command.ts';
 import { sessionContainer } from '../session/session-container.ts';
 import { helpCommand } from './help.ts';
 
+const MEMORY = { group: 'server', since: '4.0.0', flags: [] } as const;
+
 const memoryDoctor = sessionCommand({
+  ...MEMORY,
   name: 'MEMORY|DOCTOR',
-  group: 'server',
-  since: '4.0.0',
   summary: 'Explains in words how memory is used.',
   complexity: 'O(1)',
-  flags: [],
   args: [],
   run: (session) => {
     const report = memoryReport(session.context);
@@ -28,12 +28,10 @@ const memoryDoctor = sessionCommand({
 });
 
 const memoryStats = sessionCommand({
+  ...MEMORY,
   name: 'MEMORY|STATS',
-  group: 'server',
-  since: '4.0.0',
   summary: 'Shows what memory is used for.',
   complexity: 'O(1)',
-  flags: [],
   args: [],
   run: (session) => {
     const report = memoryReport(session.context);
@@ -83,12 +81,10 @@ const memoryStats = sessionCommand({
 });
 
 const memoryMallocStats = sessionCommand({
+  ...MEMORY,
   name: 'MEMORY|MALLOC-STATS',
-  group: 'server',
-  since: '4.0.0',
   summary: 'Returns the heap statistics of the JavaScript engine.',
   complexity: 'Depends on how much memory is allocated, could be slow',
-  flags: [],
   args: [],
   run: (session) => {
     const memory = session.context.facts.memory();
@@ -101,12 +97,10 @@ const memoryMallocStats = sessionCommand({
 });
 
 const memoryPurge = sessionCommand({
+  ...MEMORY,
   name: 'MEMORY|PURGE',
-  group: 'server',
-  since: '4.0.0',
   summary: 'Gives unused memory back to the system.',
   complexity: 'Depends on how much memory is allocated, could be slow',
-  flags: [],
   args: [],
   run: () => OK,
 });

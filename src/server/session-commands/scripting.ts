@@ -11,10 +11,11 @@ import { sessionCommand } from '../session/session-command.ts';
 import { sessionContainer } from '../session/session-container.ts';
 import { helpCommand } from './help.ts';
 
+const SCRIPT = { group: 'scripting', since: '2.6.0' } as const;
+
 const load = sessionCommand({
+  ...SCRIPT,
   name: 'SCRIPT|LOAD',
-  group: 'scripting',
-  since: '2.6.0',
   summary: 'Stores a script and returns its SHA1.',
   complexity: 'O(N) with N being the length in bytes of the script body.',
   flags: ['noscript', 'stale'],
@@ -27,9 +28,8 @@ const load = sessionCommand({
 });
 
 const exists = sessionCommand({
+  ...SCRIPT,
   name: 'SCRIPT|EXISTS',
-  group: 'scripting',
-  since: '2.6.0',
   summary: 'Checks which scripts are stored.',
   complexity: 'O(N) with N being the number of scripts to check (so checking a single script is an O(1) operation).',
   flags: ['noscript'],
@@ -41,9 +41,8 @@ const exists = sessionCommand({
 });
 
 const flush = sessionCommand({
+  ...SCRIPT,
   name: 'SCRIPT|FLUSH',
-  group: 'scripting',
-  since: '2.6.0',
   summary: 'Forgets all stored scripts.',
   complexity: 'O(N) with N being the number of scripts in cache',
   flags: ['noscript'],
@@ -58,9 +57,8 @@ const flush = sessionCommand({
 });
 
 const kill = sessionCommand({
+  ...SCRIPT,
   name: 'SCRIPT|KILL',
-  group: 'scripting',
-  since: '2.6.0',
   summary: 'Ends a script that runs too long.',
   complexity: 'O(1)',
   flags: ['noscript', 'allow_busy'],
@@ -80,8 +78,8 @@ export async function killScripts(
 }
 
 const debug = sessionCommand({
+  ...SCRIPT,
   name: 'SCRIPT|DEBUG',
-  group: 'scripting',
   since: '3.2.0',
   summary: 'Refused: scripts have no debugger.',
   complexity: 'O(1)',

@@ -2,10 +2,9 @@
 import { block, integer, many, oneOf, optional, text, token, after } from '../../commands/framework/grammar.ts';
 import { SYNTAX_ERROR, fail, genericError } from '../../resp/errors.ts';
 import { type ErrorReply, OK, VerbatimReply } from '../../resp/reply.ts';
-import type { Reply } from '../../resp/reply.ts';
 import { isKeyword, mustIntegerAt, upperAt } from '../arguments.ts';
 import { REDIS_VERSION } from '../context.ts';
-import { sessionCommand } from '../session/session-command.ts';
+import { sessionCommand, type SessionCommandSpec } from '../session/session-command.ts';
 import { sessionContainer } from '../session/session-container.ts';
 import { NO_REPLY } from '../session/session-reply.ts';
 import { helpCommand } from './help.ts';
@@ -105,32 +104,18 @@ const NO_REPLICAOF = genericError(
 );
 const NO_SYNC = genericError('replicas of Redis cannot follow this server; its nodes replicate among themselves');
 
-const replicaOf = sessionCommand({
-  name: 'REPLICAOF',
-  group: 'server',
-  since: '5.0.0',
-  summary: 'Refused: replication is built in. Start a new node with the setting join instead.',
-  complexity: 'O(1)',
-  flags: ['admin', 'noscript', 'stale'],
-  args: [oneOf('args', block('host-port', text('host'), integer('port')), block('no-one', token('NO'), token('ONE')))],
-  run: (_session, argv) => refuseReplication(argv),
-});
-
-const slaveOf = sessionCommand({
-  name: 'SLAVEOF',
-  group: 'server',
-  since: '1.0.0',
-  summary: 'Refused: replication is built in. Start a new node with the setting join instead.',
-  complexity: 'O(1)',
-  flags: ['admin', 'noscript', 'stale'],
-  args: [oneOf('args', block('host-port', text('host'), integer('port')), block('no-one', token('NO'), token('ONE')))],
-  run: (_session, argv) => refuseReplication(argv),
-});
-
 /** Accepts only NO ONE: the node is never a replica in Redis's sense. */
-function refuseReplication(argv: readonly Buffer[]): Reply {
-  return upperAt(argv, 1) === 'NO' && upperAt(argv, 2) === 'ONE' ? OK : fail(NO_REPLICAOF);
-}
+const REPLICA_OF: Omit<SessionCommandSpec, 'name' | 'since'> = {
+  group: 'server',
+  summary: 'Refused: replication is built in. Start a new node with the setting join instead.',
+  complexity: 'O(1)',
+  flags: ['admin', 'noscript', 'stale'],
+  args: [oneOf('args', block('host-port', text('host'), integer('port')), block('no-one', token('NO'), token('ONE')))],
+  run: (_session, argv) => (upperAt(argv, 1) === 'NO' && upperAt(argv, 2) === 'ONE' ? OK : fail(NO_REPLICAOF)),
+};
+
+const replicaOf = sessionCommand({ ...REPLICA_OF, name: 'REPLICAOF', since: '5.0.0' });
+const slaveOf = sessionCommand({ ...REPLICA_OF, name: 'SLAVEOF', since: '1.0.0' });
 
 const psync = sessionCommand({
   name: 'PSYNC',
@@ -259,35 +244,32 @@ const lolwut = sessionCommand({
 
 const NO_MODULES = genericError('modules cannot be loaded into this server');
 
+const MODULE = { group: 'server', since: '4.0.0', flags: ['admin', 'noscript'] } as const;
+
 const moduleList = sessionCommand({
+  ...MODULE,
   name: 'MODULE|LIST',
-  group: 'server',
-  since: '4.0.0',
   summary: 'Returns an empty list: there are no modules.',
   complexity: 'O(N) where N is the number of loaded modules.',
-  flags: ['admin', 'noscript'],
   args: [],
   run: () => [],
 });
 
 const moduleLoad = sessionCommand({
+  ...MODULE,
   name: 'MODULE|LOAD',
-  group: 'server',
-  since: '4.0.0',
   summary: 'Refused: there are no modules.',
   complexity: 'O(1)',
-  flags: ['admin', 'noscript'],
   args: [text('path'), optional(many(text('arg')))],
   run: () => fail(NO_MODULES),
 });
 
 const moduleLoadEx = sessionCommand({
+  ...MODULE,
   name: 'MODULE|LOADEX',
-  group: 'server',
   since: '7.0.0',
   summary: 'Refused: there are no modules.',
   complexity: 'O(1)',
-  flags: ['admin', 'noscript'],
   args: [
     text('path'),
     optional(many(after('CONFIG', block('configs', text('name'), text('value'))))),
@@ -297,12 +279,10 @@ const moduleLoadEx = sessionCommand({
 });
 
 const moduleUnload = sessionCommand({
+  ...MODULE,
   name: 'MODULE|UNLOAD',
-  group: 'server',
-  since: '4.0.0',
   summary: 'Refused: there are no modules.',
   complexity: 'O(1)',
-  flags: ['admin', 'noscript'],
   args: [text('name')],
   run: () => fail(genericError('Error unloading module: no such module with that name')),
 });

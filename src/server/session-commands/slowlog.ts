@@ -9,13 +9,13 @@ import { helpCommand } from './help.ts';
 
 const SLOWLOG_DEFAULT_COUNT = 10;
 
+const SLOWLOG = { group: 'server', since: '2.2.12', flags: ['admin', 'loading', 'stale'] } as const;
+
 const slowLogGet = sessionCommand({
+  ...SLOWLOG,
   name: 'SLOWLOG|GET',
-  group: 'server',
-  since: '2.2.12',
   summary: 'Shows the newest slow commands.',
   complexity: 'O(N) where N is the number of entries returned',
-  flags: ['admin', 'loading', 'stale'],
   args: [optional(integer('count'))],
   isAudited: false,
   run: (session, argv) => {
@@ -28,24 +28,20 @@ const slowLogGet = sessionCommand({
 });
 
 const slowLogLen = sessionCommand({
+  ...SLOWLOG,
   name: 'SLOWLOG|LEN',
-  group: 'server',
-  since: '2.2.12',
   summary: 'Counts the slow commands.',
   complexity: 'O(1)',
-  flags: ['admin', 'loading', 'stale'],
   args: [],
   isAudited: false,
   run: (session) => session.context.slowLog.length,
 });
 
 const slowLogReset = sessionCommand({
+  ...SLOWLOG,
   name: 'SLOWLOG|RESET',
-  group: 'server',
-  since: '2.2.12',
   summary: 'Forgets the slow commands.',
   complexity: 'O(N) where N is the number of entries in the slowlog',
-  flags: ['admin', 'loading', 'stale'],
   args: [],
   run: (session) => {
     session.context.slowLog.reset();
