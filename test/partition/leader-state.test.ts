@@ -923,7 +923,7 @@ describe('leader state', () => {
     });
   });
 
-  it('hands over a request whose turn has come when the answer to the one before it ends the leader state', async () => {
+  it('hands over a released request if the answer to the one before it ends the leader state', async () => {
     const leader = await TestLeader.create();
     leader.isLeaseValid = true;
     await leader.ask(...HOLD);

@@ -40,21 +40,21 @@ export type DataNeed =
 export type Need = ChangeNeed | ReleaseNeed | DataNeed;
 
 /** The evaluation is undone, and starts again when its need is met, also within EXEC and scripts. */
-export class Suspend<N extends Need = Need> extends NotResident {
+export class Suspend extends NotResident {
   override readonly kind = 'suspend';
-  readonly need: N;
-  constructor(need: N) {
+  readonly need: Need;
+  constructor(need: Need) {
     super();
     this.need = need;
   }
 }
 
-/** True if the exception suspends the evaluation, for a need of this kind if one is given. */
+/** True if the exception suspends the evaluation for a need of this kind. */
 export function isSuspend<K extends Need['kind']>(
   thrown: unknown,
-  kind?: K,
-): thrown is Suspend<Extract<Need, { readonly kind: K }>> {
-  return thrown instanceof Suspend && (kind === undefined || thrown.need.kind === kind);
+  kind: K,
+): thrown is Suspend & { readonly need: { readonly kind: K } } {
+  return thrown instanceof Suspend && thrown.need.kind === kind;
 }
 
 export function untilChanged(

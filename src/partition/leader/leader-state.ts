@@ -86,15 +86,15 @@ export class LeaderState implements EvaluationContext {
     const expiries = new Expiries(host, evaluator, time);
     const diskReads = new DiskReads(host, { evaluator, waitTable, scheduler, results, past });
     const staged = new StagedWrites(host, { evaluator, scheduler, sweeper: () => this.sweeper });
-    const long = { evaluator, waitTable, scheduler, diskReads, staged, time, answers };
+    const parts = { evaluator, waitTable, scheduler, diskReads, staged, time, answers };
     this.#requests = new RequestRunner(host, {
-      ...long,
+      ...parts,
       waits,
       expiries,
-      detached: new DetachedEvaluations(host, long),
-      longWrites: new LongWrites(host, long),
+      detached: new DetachedEvaluations(host, parts),
+      longWrites: new LongWrites(host, parts),
     });
-    this.orders = new StoredOrders(host, long);
+    this.orders = new StoredOrders(host, parts);
     this.swept = new SweptKeys(host, evaluator, { time, diskReads, staged });
     this.sweeper = new Sweeper(host, this.swept);
     this.time = time;

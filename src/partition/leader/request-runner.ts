@@ -15,7 +15,7 @@ import { NotResident, type ScriptKind } from '../../commands/framework/view.ts';
 import { INTERNAL_ERROR, SCRIPT_LEFT, UNBLOCKED, WRONG_PARTITION } from '../../resp/errors.ts';
 import { type ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
 import { ReplicaDamaged } from '../damage.ts';
-import { isSuspend, type Need, RequestAborted, WrongPartition } from '../evaluate/evaluation-interrupts.ts';
+import { type Need, RequestAborted, Suspend, WrongPartition } from '../evaluate/evaluation-interrupts.ts';
 import type { DirectCall, Job, JobCall, Unblocking } from '../evaluate/job.ts';
 import type { DetachedEvaluations } from './detached-evaluations.ts';
 import type { DiskReads } from './disk-reads.ts';
@@ -241,7 +241,7 @@ export class RequestRunner {
 
   #interrupted(job: Job, thrown: unknown): void {
     const { evaluator, expiries, waitTable } = this.#parts;
-    if (isSuspend(thrown)) {
+    if (thrown instanceof Suspend) {
       this.#await(job, thrown.need);
     } else if (thrown instanceof ReplyError || thrown instanceof RequestAborted) {
       evaluator.countLookups();
