@@ -84,7 +84,6 @@ export interface LuaExports {
   lua_createtable(L: LuaState, arrayItems: number, hashItems: number): void;
   lua_newuserdata(L: LuaState, bytes: number): number;
   lua_gettable(L: LuaState, index: number): void;
-  lua_settable(L: LuaState, index: number): void;
   lua_rawget(L: LuaState, index: number): void;
   lua_rawset(L: LuaState, index: number): void;
   lua_rawgeti(L: LuaState, index: number, item: number): void;

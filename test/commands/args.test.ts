@@ -3,6 +3,7 @@
  */
 import assert from 'node:assert/strict';
 import { Args, isToken } from '../../src/commands/framework/args.ts';
+import { MUST_BE_POSITIVE } from '../../src/resp/errors.ts';
 import { ReplyError } from '../../src/resp/reply.ts';
 
 function reader(...words: string[]): Args {
@@ -23,6 +24,17 @@ function textOf(run: () => unknown): string {
 }
 
 describe('arguments', () => {
+  it('are counts if they are integers from a least value on', () => {
+    const count = (word: string): number => reader(word).atLeast(1, MUST_BE_POSITIVE);
+    assert.equal(count('1'), 1);
+    assert.equal(count('9223372036854775807'), Number.MAX_SAFE_INTEGER);
+    for (const word of ['0', '-1', '1.5', 'x'])
+      assert.equal(
+        textOf(() => count(word)),
+        MUST_BE_POSITIVE.text,
+      );
+  });
+
   it('are read from left to right, one character a byte', () => {
     const args = reader('k\xff', 'v', '12', '9223372036854775807', 'x');
     assert.equal(args.database, 3);

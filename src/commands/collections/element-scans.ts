@@ -2,23 +2,43 @@
 import type { Reply } from '../../resp/reply.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
 import type { Args } from '../framework/args.ts';
-import { type ElementList, type Elements, findElements, readKeyRef } from './elements.ts';
 import { readScanCursor, readScanFilters } from '../keys/scans.ts';
 import { takeEach } from '../framework/steps.ts';
 import type { View } from '../framework/view.ts';
+import type { CommandDefinition, DataCommand } from '../framework/spec.ts';
+import { defineCommand } from '../framework/define.ts';
+import { key, integer, optional, after, pattern, token } from '../framework/grammar.ts';
+import { type ElementList, type Elements, findElements, readKeyRef } from './elements.ts';
 
-interface ElementScan {
+interface ElementScan extends Pick<CommandDefinition, 'name' | 'group' | 'summary'> {
   readonly type: CollectionType;
   readonly takesNoValues: boolean;
   /** Formats one element for the reply. */
   readonly shown: (name: string, payload: string, noValues: boolean, elements: Elements) => readonly Reply[];
 }
 
+export function defineScan(scan: ElementScan): DataCommand {
+  return defineCommand({
+    ...scan,
+    since: '2.8.0',
+    complexity: 'O(1) per call; O(N) for a complete iteration over N elements.',
+    flags: ['readonly'],
+    args: [
+      key(),
+      integer('cursor'),
+      optional(after('MATCH', pattern())),
+      optional(after('COUNT', integer('count'))),
+      ...(scan.takesNoValues ? [optional(token('NOVALUES'))] : []),
+    ],
+    run: (view, args) => scanElements(view, args, scan),
+  });
+}
+
 /**
  * Reads `key cursor [MATCH pattern] [COUNT count]` and replies with a page of elements. A small collection is returned
  * in one page, as in Redis.
  */
-export function scanElements(view: View, args: Args, { type, takesNoValues, shown }: ElementScan): Reply {
+function scanElements(view: View, args: Args, { type, takesNoValues, shown }: ElementScan): Reply {
   const keyRef = readKeyRef(args);
   const cursor = readScanCursor(args);
   const elements = findElements(view, keyRef, type);

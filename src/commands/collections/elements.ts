@@ -355,6 +355,13 @@ export function openElements(view: View, keyRef: KeyRef, type: CollectionType): 
   );
 }
 
+/** Removes the key instead of its elements one by one, with the same events. */
+export function dropAllElements(view: View, { namespace, key }: KeyRef, event: KeyEventName): void {
+  view.remove(namespace, key);
+  view.notify(event, namespace, key);
+  view.notify('del', namespace, key);
+}
+
 function asCollection(value: Value, type: CollectionType, otherType = type): Collection {
   if (typeof value === 'string' || !isCollection(value)) return fail(WRONG_TYPE);
   return value.type === type || value.type === otherType ? value : fail(WRONG_TYPE);

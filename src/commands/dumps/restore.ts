@@ -98,7 +98,7 @@ function readExpiry(
   if (ttl < 0) fail(INVALID_TTL);
   if (ttl === 0) return 0;
   if (isAbsolute) return fromWall(view, clampToSafe(ttl), keyRef);
-  return absoluteMs(ttl, { inSeconds: false, fromMs: view.nowMs }) ?? Number.MAX_SAFE_INTEGER;
+  return absoluteMs(view, ttl, 'PX') ?? Number.MAX_SAFE_INTEGER;
 }
 
 interface Restored {

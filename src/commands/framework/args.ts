@@ -6,8 +6,9 @@
  * argument of the wrong form throws ReplyError with Redis's text.
  */
 import { NOT_AN_INTEGER, NOT_A_FLOAT, SYNTAX_ERROR, fail } from '../../resp/errors.ts';
+import type { ErrorReply } from '../../resp/reply.ts';
 import { type LongDouble, parseLongDouble } from '../../values/float.ts';
-import { type Int64, parseInt64 } from '../../values/integer.ts';
+import { clampToSafe, type Int64, parseInt64 } from '../../values/integer.ts';
 import { stringFromBytes } from '../../values/string.ts';
 import type { Namespace, StringValue } from '../../values/value.ts';
 
@@ -75,6 +76,12 @@ export class Args {
   /** Any 64-bit integer. */
   integer(): Int64 {
     return parseInt64(this.bytes()) ?? fail(NOT_AN_INTEGER);
+  }
+
+  /** An integer from `least` on, limited to the safe ones; anything else fails with `error`. */
+  atLeast(least: number, error: ErrorReply): number {
+    const number = parseInt64(this.bytes());
+    return number === undefined || number < least ? fail(error) : clampToSafe(number);
   }
 
   longDouble(): LongDouble {

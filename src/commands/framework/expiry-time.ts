@@ -8,6 +8,8 @@ import { type Int64, addInt64, clampToSafe, multiplyInt64, parseInt64 } from '..
 import type { Namespace } from '../../values/value.ts';
 import type { Args } from './args.ts';
 import type { View } from './view.ts';
+import type { ArgSpec } from './spec.ts';
+import { integer, unixTime } from './grammar.ts';
 
 export type ExpiryUnit = 'EX' | 'PX' | 'EXAT' | 'PXAT';
 
@@ -17,7 +19,7 @@ export interface ExpiryOption {
   readonly argument: Buffer;
 }
 
-const UNITS: readonly ExpiryUnit[] = ['EX', 'PX', 'EXAT', 'PXAT'];
+export const UNITS: readonly ExpiryUnit[] = ['EX', 'PX', 'EXAT', 'PXAT'];
 
 /** Takes `EX seconds` and the like if they come next; a word without its number is left for the caller to refuse. */
 export function maybeExpiryOption(args: Args): ExpiryOption | null {
@@ -26,8 +28,49 @@ export function maybeExpiryOption(args: Args): ExpiryOption | null {
   return null;
 }
 
-export function isRelative({ unit }: ExpiryOption): boolean {
+export function isRelative(unit: ExpiryUnit): boolean {
   return unit === 'EX' || unit === 'PX';
+}
+
+export function isInSeconds(unit: ExpiryUnit): boolean {
+  return unit === 'EX' || unit === 'EXAT';
+}
+
+/** The argument of a command whose name fixes the unit, such as EXPIRE. */
+export function timeGrammar(unit: ExpiryUnit): ArgSpec {
+  return isRelative(unit) ? integer(nameOf(unit)) : unixTime(`unix-time-${nameOf(unit)}`);
+}
+
+/** The summary of a command that sets or returns a time in this unit. */
+export function timeSummary(
+  verb: 'Sets' | 'Returns',
+  subject: 'a key' | 'fields' | 'hash fields',
+  unit: ExpiryUnit,
+): string {
+  if (isRelative(unit)) return `${verb} the time to live of ${subject} in ${nameOf(unit)}.`;
+  return `${verb} when ${subject} ${subject === 'a key' ? 'expires' : 'expire'}, in Unix ${nameOf(unit)}.`;
+}
+
+function nameOf(unit: ExpiryUnit): string {
+  return isInSeconds(unit) ? 'seconds' : 'milliseconds';
+}
+
+/** A time, or the word that a command takes instead of one: KEEPTTL or PERSIST. */
+export interface ExpiryChoice {
+  expiry: ExpiryOption | null;
+  hasWord: boolean;
+}
+
+/** Takes a time or `word`. Either may be repeated; returns false for anything that contradicts the choice so far. */
+export function takeExpiryChoice(args: Args, choice: ExpiryChoice, word: 'KEEPTTL' | 'PERSIST'): boolean {
+  if (choice.expiry === null && args.maybeToken(word)) {
+    choice.hasWord = true;
+    return true;
+  }
+  const next = maybeExpiryOption(args);
+  if (next === null || choice.hasWord || (choice.expiry !== null && choice.expiry.unit !== next.unit)) return false;
+  choice.expiry = next;
+  return true;
 }
 
 /** The key that is to expire, and the command for the error's text. */
@@ -54,10 +97,8 @@ export function notifyExpiry(
 export function expiryOf(view: View, option: ExpiryOption, { namespace, key, command }: Expiring): number {
   const amount = parseInt64(option.argument) ?? fail(NOT_AN_INTEGER);
   if (amount <= 0) fail(invalidExpireTime(command));
-  const inSeconds = option.unit === 'EX' || option.unit === 'EXAT';
-  const atMs =
-    absoluteMs(amount, { inSeconds, fromMs: isRelative(option) ? view.nowMs : 0 }) ?? fail(invalidExpireTime(command));
-  return isRelative(option) ? atMs : fromWall(view, atMs, { namespace, key });
+  const atMs = absoluteMs(view, amount, option.unit) ?? fail(invalidExpireTime(command));
+  return isRelative(option.unit) ? atMs : fromWall(view, atMs, { namespace, key });
 }
 
 /**
@@ -73,13 +114,20 @@ export function toWall(view: View, atMs: number, { namespace, key }: Pick<Expiri
   return Math.min(Number.MAX_SAFE_INTEGER, atMs + view.wallAheadOf(namespace, key));
 }
 
+/** A time of expiry in ms as a command returns it: the time that is left, or the wall-clock time. */
+export function shownMs(
+  view: View,
+  atMs: number,
+  keyRef: Pick<Expiring, 'namespace' | 'key'>,
+  unit: ExpiryUnit,
+): number {
+  return isRelative(unit) ? Math.max(0, atMs - view.nowOf(keyRef.namespace, keyRef.key)) : toWall(view, atMs, keyRef);
+}
+
 /** Undefined if the computation overflows 64 bits. The result may be in the past, or negative. */
-export function absoluteMs(
-  amount: Int64,
-  form: { readonly inSeconds: boolean; readonly fromMs: number },
-): number | undefined {
-  const ms = form.inSeconds ? multiplyInt64(amount, 1000) : amount;
+export function absoluteMs(view: View, amount: Int64, unit: ExpiryUnit): number | undefined {
+  const ms = isInSeconds(unit) ? multiplyInt64(amount, 1000) : amount;
   if (ms === undefined) return undefined;
-  const at = addInt64(ms, form.fromMs);
+  const at = addInt64(ms, isRelative(unit) ? view.nowMs : 0);
   return at === undefined ? undefined : clampToSafe(at);
 }

@@ -13,6 +13,13 @@ export function findString(view: View, namespace: Namespace, key: string): Strin
   return object === undefined ? undefined : asString(object.value);
 }
 
+/** Deletes the key and emits `del`; false if it was absent. */
+export function deleteKey(view: View, namespace: Namespace, key: string): boolean {
+  if (!view.remove(namespace, key)) return false;
+  view.notify('del', namespace, key);
+  return true;
+}
+
 /** The value if it is a string, else WRONGTYPE. */
 export function asString(value: Value): StringValue {
   return isString(value) ? value : fail(WRONG_TYPE);

@@ -280,3 +280,6 @@ export function acceptsArguments({ arity, hasExtraWords }: Arity, argv: readonly
   if (arity >= 0) return argv.length === arity;
   return argv.length >= -arity && hasExtraWords?.(argv) !== true;
 }
+
+/** What each command of a family has of its own; the function that defines the family supplies the rest. */
+export type Heading = Pick<CommandDefinition, 'name' | 'since' | 'summary'>;

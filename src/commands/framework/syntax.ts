@@ -2,8 +2,8 @@
  * Syntax lines from the argument grammar: what HELP and the documentation show. `SET key value [NX | XX] [EX seconds]`
  */
 import { type Reply, Status } from '../../resp/reply.ts';
-import { defineCommand } from './define.ts';
-import type { ArgSpec, CommandSpec, DataCommand } from './spec.ts';
+import { defineCommand, defineContainer } from './define.ts';
+import type { ArgSpec, CommandSpec, DataCommand, Heading, CommandDefinition } from './spec.ts';
 
 /** The name as users type it, and its arguments. */
 export function syntaxOf(command: CommandSpec): string {
@@ -33,22 +33,22 @@ export function helpLines(container: string, subcommands: readonly CommandSpec[]
   ].map((line) => new Status(line));
 }
 
-/** The spec `CONTAINER|HELP` of a container whose subcommands are all data commands. */
-export function defineHelp(
-  container: string,
-  group: DataCommand['group'],
-  since: string,
+/** A container whose subcommands are all data commands, with `HELP` as the last one. */
+export function defineContainerWithHelp(
+  container: Heading & Pick<CommandDefinition, 'group' | 'groupCategory'>,
   subcommands: readonly DataCommand[],
+  helpSince = container.since,
 ): DataCommand {
-  const reply = helpLines(container, subcommands);
-  return defineCommand({
-    name: `${container}|HELP`,
-    group,
-    since,
+  const reply = helpLines(container.name, subcommands);
+  const help = defineCommand({
+    name: `${container.name}|HELP`,
+    group: container.group,
+    since: helpSince,
     summary: 'Lists the subcommands with their arguments.',
     complexity: 'O(1)',
     flags: ['loading', 'stale'],
     args: [],
     run: () => reply,
   });
+  return defineContainer({ ...container, complexity: 'That of the subcommand.' }, [...subcommands, help]);
 }

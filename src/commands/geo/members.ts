@@ -1,16 +1,18 @@
 /** Setting and reading the positions of members (geo.c, Redis 7.2). A position is a score of a sorted set. */
 import { fail, SYNTAX_ERROR } from '../../resp/errors.ts';
 import { NULL_ARRAY, type Reply } from '../../resp/reply.ts';
-import { cellAt, geohashOf } from '../../values/geo/cell.ts';
+import { cellAt, geohashOf, positionOf } from '../../values/geo/cell.ts';
 import { distanceBetween } from '../../values/geo/distance.ts';
 import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
-import { type Elements, readElement, readKeyRef } from '../collections/elements.ts';
+import { readElement, readKeyRef } from '../collections/elements.ts';
 import { block, double, key, many, oneOf, optional, text, token } from '../framework/grammar.ts';
 import { UPDATES } from '../framework/key-uses.ts';
 import { findSortedSet, openSortedSet, readScores, scoreIn, setScore } from '../sorted-sets/sorted-set.ts';
 import { takeArguments } from '../framework/steps.ts';
 import type { View } from '../framework/view.ts';
+import type { DataCommand } from '../framework/spec.ts';
+import { answerNamed } from '../collections/named-elements.ts';
 import { distanceReply, positionIn, positionReply, readPosition, readUnit, UNIT } from './position.ts';
 
 const geoadd = defineCommand({
@@ -87,45 +89,33 @@ const geodist = defineCommand({
   },
 });
 
-const geohash = defineCommand({
-  name: 'GEOHASH',
-  group: 'geo',
-  since: '3.2.0',
-  summary: 'Returns the positions of members as geohash strings.',
-  complexity: 'O(N) for N members.',
-  flags: ['readonly'],
-  args: [key(), optional(many(text('member')))],
-  run: (view, args): Reply =>
-    tellEach(view, args, (zset, name) => {
-      const score = scoreIn(zset, name);
-      return score === undefined ? null : geohashOf(score);
-    }),
-});
-
-const geopos = defineCommand({
-  name: 'GEOPOS',
-  group: 'geo',
-  since: '3.2.0',
-  summary: 'Returns the longitudes and latitudes of members.',
-  complexity: 'O(N) for N members.',
-  flags: ['readonly'],
-  args: [key(), optional(many(text('member')))],
-  run: (view, args): Reply =>
-    tellEach(view, args, (zset, name) => {
-      const position = positionIn(zset, name);
-      return position === undefined ? NULL_ARRAY : positionReply(view, position);
-    }),
-});
-
-function tellEach(view: View, args: Args, tell: (zset: Elements | undefined, name: string) => Reply): Reply {
-  const zset = findSortedSet(view, readKeyRef(args));
-  const replies: Reply[] = [];
-  return takeArguments(
-    view,
-    args,
-    () => replies.push(tell(zset, readElement(args))),
-    () => replies,
-  );
+/** Defines a command that replies with what `answer` makes of the score of each member, undefined if it is absent. */
+function defineLookup(
+  name: string,
+  summary: string,
+  answer: (score: number | undefined, view: View) => Reply,
+): DataCommand {
+  return defineCommand({
+    name,
+    group: 'geo',
+    since: '3.2.0',
+    summary,
+    complexity: 'O(N) for N members.',
+    flags: ['readonly'],
+    args: [key(), optional(many(text('member')))],
+    run: (view, args): Reply => {
+      const zset = findSortedSet(view, readKeyRef(args));
+      return answerNamed(view, args, (member) => answer(scoreIn(zset, member), view));
+    },
+  });
 }
+
+const geohash = defineLookup('GEOHASH', 'Returns the positions of members as geohash strings.', (score) =>
+  score === undefined ? null : geohashOf(score),
+);
+
+const geopos = defineLookup('GEOPOS', 'Returns the longitudes and latitudes of members.', (score, view) =>
+  score === undefined ? NULL_ARRAY : positionReply(view, positionOf(score)),
+);
 
 export const geoMemberCommands = [geoadd, geodist, geohash, geopos];

@@ -16,7 +16,7 @@ import { AnswerSize } from '../framework/answer-size.ts';
 import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import { type Elements, openElements, readElement, readKeyRef } from '../collections/elements.ts';
-import type { ExpiryUnit } from '../framework/expiry-time.ts';
+import { UNITS } from '../framework/expiry-time.ts';
 import { block, expiration, key, oneOf, optional, text, token } from '../framework/grammar.ts';
 import { TAKES, UPDATES } from '../framework/key-uses.ts';
 import type { View } from '../framework/view.ts';
@@ -33,8 +33,6 @@ import {
   takeFields,
 } from './field-arguments.ts';
 import { setExpiringField } from './hash.ts';
-
-const UNITS: readonly ExpiryUnit[] = ['EX', 'PX', 'EXAT', 'PXAT'];
 
 const hgetdel = defineCommand({
   name: 'HGETDEL',
@@ -194,7 +192,7 @@ function readOptions(view: View, args: Args, command: 'HGETEX' | 'HSETEX'): Fiel
       if (time !== null || isKept) fail(expirationsConflict(keeps));
       if (unit === undefined) isKept = true;
       else if (args.remaining === 0) fail(MISSING_EXPIRE_TIME);
-      else time = readFieldTime(view, args.bytes(), { ...unitForm(unit), command });
+      else time = readFieldTime(view, args.bytes(), unit, command);
     } else if (args.maybeToken('FIELDS')) {
       if (fields !== null) fail(FIELDS_TWICE);
       if (args.remaining === 0) fail(wrongArity(command));
@@ -209,10 +207,6 @@ function readOptions(view: View, args: Args, command: 'HGETEX' | 'HSETEX'): Fiel
 function maybePresence(args: Args): Presence | null {
   if (args.maybeToken('FXX')) return 'FXX';
   return args.maybeToken('FNX') ? 'FNX' : null;
-}
-
-function unitForm(unit: ExpiryUnit): { readonly inSeconds: boolean; readonly isRelative: boolean } {
-  return { inSeconds: unit === 'EX' || unit === 'EXAT', isRelative: unit === 'EX' || unit === 'PX' };
 }
 
 export const expiringFieldCommands = [hgetdel, hgetex, hsetex];

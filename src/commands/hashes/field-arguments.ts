@@ -11,15 +11,14 @@ import {
   fail,
   invalidExpireTime,
 } from '../../resp/errors.ts';
-import type { ErrorReply } from '../../resp/reply.ts';
+import type { ErrorReply, Reply } from '../../resp/reply.ts';
 import { parseInt64 } from '../../values/integer.ts';
 import type { Args } from '../framework/args.ts';
 import type { ArgSpec } from '../framework/spec.ts';
 import type { KeyRef } from '../collections/elements.ts';
-import { fromWall } from '../framework/expiry-time.ts';
+import { fromWall, isRelative, isInSeconds, type ExpiryUnit } from '../framework/expiry-time.ts';
 import { after, block, integer, many, text } from '../framework/grammar.ts';
 import { takeEach } from '../framework/steps.ts';
-import type { Reply } from '../../resp/reply.ts';
 import type { View } from '../framework/view.ts';
 
 /** Latest time in ms since 1970: Redis keeps it in 46 bits (ebuckets.h). */
@@ -69,22 +68,17 @@ export interface FieldTime {
   readonly isRelative: boolean;
 }
 
-export function readFieldTime(
-  view: View,
-  argument: Buffer,
-  form: { readonly inSeconds: boolean; readonly isRelative: boolean; readonly command: string },
-): FieldTime {
-  const { inSeconds, isRelative, command } = form;
+export function readFieldTime(view: View, argument: Buffer, unit: ExpiryUnit, command: string): FieldTime {
   const amount = parseInt64(argument) ?? fail(NOT_AN_INTEGER);
   if (amount < 0) fail(NEGATIVE_EXPIRE_TIME);
-  const ms = inSeconds ? Number(amount) * 1000 : Number(amount);
-  if (ms > TIME_MAX_MS - (isRelative ? view.wallMs : 0)) fail(invalidExpireTime(command));
-  return { ms, isRelative };
+  const ms = isInSeconds(unit) ? Number(amount) * 1000 : Number(amount);
+  if (ms > TIME_MAX_MS - (isRelative(unit) ? view.wallMs : 0)) fail(invalidExpireTime(command));
+  return { ms, isRelative: isRelative(unit) };
 }
 
 /** The time of the key's partition at which the field expires; null if that time has passed. */
-export function expiryOfField(view: View, keyRef: KeyRef, { ms, isRelative }: FieldTime): number | null {
-  if (isRelative) return ms === 0 ? null : view.nowMs + ms;
-  const fieldExpiresAtMs = fromWall(view, ms, keyRef);
+export function expiryOfField(view: View, keyRef: KeyRef, time: FieldTime): number | null {
+  if (time.isRelative) return time.ms === 0 ? null : view.nowMs + time.ms;
+  const fieldExpiresAtMs = fromWall(view, time.ms, keyRef);
   return fieldExpiresAtMs <= view.nowOf(keyRef.namespace, keyRef.key) ? null : fieldExpiresAtMs;
 }

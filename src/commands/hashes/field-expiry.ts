@@ -14,9 +14,9 @@ import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import type { DataCommand } from '../framework/spec.ts';
 import { type Elements, openElements, readElement, readKeyRef } from '../collections/elements.ts';
-import { toWall } from '../framework/expiry-time.ts';
+import { isInSeconds, timeGrammar, timeSummary, shownMs, type ExpiryUnit } from '../framework/expiry-time.ts';
 import { conditionGrammar, Conditions, passes } from '../keys/expiry.ts';
-import { integer, key, unixTime } from '../framework/grammar.ts';
+import { key } from '../framework/grammar.ts';
 import { UPDATES } from '../framework/key-uses.ts';
 import type { View } from '../framework/view.ts';
 import {
@@ -39,37 +39,24 @@ const NOT_MET = 0;
 const DONE = 1;
 const DELETED = 2;
 
-interface ExpireForm {
-  readonly name: string;
-  readonly summary: string;
-  readonly inSeconds: boolean;
-  readonly isRelative: boolean;
-}
-
-function defineExpire(form: ExpireForm): DataCommand {
-  const argument = form.inSeconds ? 'seconds' : 'milliseconds';
+function defineExpire(name: string, unit: ExpiryUnit): DataCommand {
   return defineCommand({
-    name: form.name,
+    name,
     group: 'hash',
     since: '7.4.0',
-    summary: form.summary,
+    summary: timeSummary('Sets', 'hash fields', unit),
     complexity: 'O(N) for N fields.',
     flags: ['write', 'fast'],
     keyUses: [UPDATES],
-    args: [
-      key(),
-      form.isRelative ? integer(argument) : unixTime(`unix-time-${argument}`),
-      conditionGrammar,
-      fieldsGrammar(),
-    ],
-    run: (view, args) => expireFields(view, args, form),
+    args: [key(), timeGrammar(unit), conditionGrammar, fieldsGrammar()],
+    run: (view, args) => expireFields(view, args, name, unit),
   });
 }
 
-function expireFields(view: View, args: Args, form: ExpireForm): Reply {
+function expireFields(view: View, args: Args, command: string, unit: ExpiryUnit): Reply {
   const keyRef = readKeyRef(args);
   const hash = openElements(view, keyRef, 'hash');
-  const time = readFieldTime(view, args.bytes(), { ...form, command: form.name });
+  const time = readFieldTime(view, args.bytes(), unit, command);
   const { conditions, fields } = readExpireOptions(args);
   const fieldExpiresAtMs = hash.heldCount === 0 ? null : expiryOfField(view, keyRef, time);
   const reply: number[] = [];
@@ -116,42 +103,15 @@ function readExpireOptions(args: Args): { readonly conditions: Conditions; reado
   return { conditions, fields };
 }
 
-const expireCommands = [
-  defineExpire({
-    name: 'HEXPIRE',
-    summary: 'Sets the time to live of hash fields in seconds.',
-    inSeconds: true,
-    isRelative: true,
-  }),
-  defineExpire({
-    name: 'HPEXPIRE',
-    summary: 'Sets the time to live of hash fields in milliseconds.',
-    inSeconds: false,
-    isRelative: true,
-  }),
-  defineExpire({
-    name: 'HEXPIREAT',
-    summary: 'Sets when hash fields expire, in Unix seconds.',
-    inSeconds: true,
-    isRelative: false,
-  }),
-  defineExpire({
-    name: 'HPEXPIREAT',
-    summary: 'Sets when hash fields expire, in Unix milliseconds.',
-    inSeconds: false,
-    isRelative: false,
-  }),
-];
-
 // ---------------------------------------------------------------------------------------------------------------
 
 /** Defines a command that replies with a number for each field; `show` gets the time at which the field expires. */
-function defineTtl(form: ExpireForm): DataCommand {
+function defineTtl(name: string, unit: ExpiryUnit): DataCommand {
   return defineCommand({
-    name: form.name,
+    name,
     group: 'hash',
     since: '7.4.0',
-    summary: form.summary,
+    summary: timeSummary('Returns', 'fields', unit),
     complexity: 'O(N) for N fields.',
     flags: ['readonly', 'fast'],
     args: [key(), fieldsGrammar()],
@@ -165,43 +125,14 @@ function defineTtl(form: ExpireForm): DataCommand {
         if (fieldExpiresAtMs === undefined) reply.push(NO_FIELD);
         else if (fieldExpiresAtMs === 0) reply.push(NO_EXPIRY);
         else {
-          const ms = form.isRelative
-            ? Math.max(0, fieldExpiresAtMs - view.nowOf(keyRef.namespace, keyRef.key))
-            : toWall(view, fieldExpiresAtMs, keyRef);
-          reply.push(form.inSeconds ? Math.ceil(ms / 1000) : ms);
+          const ms = shownMs(view, fieldExpiresAtMs, keyRef, unit);
+          reply.push(isInSeconds(unit) ? Math.ceil(ms / 1000) : ms);
         }
       };
       return takeFields(view, args, fields, take, () => reply);
     },
   });
 }
-
-const ttlCommands = [
-  defineTtl({
-    name: 'HTTL',
-    summary: 'Returns the time to live of fields in seconds.',
-    inSeconds: true,
-    isRelative: true,
-  }),
-  defineTtl({
-    name: 'HPTTL',
-    summary: 'Returns the time to live of fields in milliseconds.',
-    inSeconds: false,
-    isRelative: true,
-  }),
-  defineTtl({
-    name: 'HEXPIRETIME',
-    summary: 'Returns when fields expire, in Unix seconds.',
-    inSeconds: true,
-    isRelative: false,
-  }),
-  defineTtl({
-    name: 'HPEXPIRETIME',
-    summary: 'Returns when fields expire, in Unix milliseconds.',
-    inSeconds: false,
-    isRelative: false,
-  }),
-];
 
 const hpersist = defineCommand({
   name: 'HPERSIST',
@@ -233,4 +164,14 @@ const hpersist = defineCommand({
   },
 });
 
-export const fieldExpiryCommands = [...expireCommands, ...ttlCommands, hpersist];
+export const fieldExpiryCommands = [
+  defineExpire('HEXPIRE', 'EX'),
+  defineExpire('HPEXPIRE', 'PX'),
+  defineExpire('HEXPIREAT', 'EXAT'),
+  defineExpire('HPEXPIREAT', 'PXAT'),
+  defineTtl('HTTL', 'EX'),
+  defineTtl('HPTTL', 'PX'),
+  defineTtl('HEXPIRETIME', 'EXAT'),
+  defineTtl('HPEXPIRETIME', 'PXAT'),
+  hpersist,
+];

@@ -7,12 +7,13 @@ import { AnswerSize } from '../framework/answer-size.ts';
 import type { Args } from '../framework/args.ts';
 import { defineCommand, NEEDS_NO_CLOCK } from '../framework/define.ts';
 import type { DataCommand } from '../framework/spec.ts';
-import { type ElementList, readElement } from '../collections/elements.ts';
+import { readElement } from '../collections/elements.ts';
 import { block, key, many, text } from '../framework/grammar.ts';
 import { EXTENDS, INSPECTS, REMOVES_FROM, UPDATES } from '../framework/key-uses.ts';
 import { takeArguments, takeEach } from '../framework/steps.ts';
-import { type ListShape, TextList } from '../framework/text-list.ts';
+import { TextList } from '../framework/text-list.ts';
 import type { View } from '../framework/view.ts';
+import { dropNamed, answerNamed } from '../collections/named-elements.ts';
 import { findHash, openHash, setField } from './hash.ts';
 
 const pairs = many(block('data', text('field'), text('value')));
@@ -90,17 +91,7 @@ const hdel = defineCommand({
   flags: ['write', 'fast'],
   keyUses: [REMOVES_FROM],
   args: [key(), many(text('field'))],
-  run: (view, args): Reply => {
-    const hash = openHash(view, args);
-    let count = 0;
-    const take = (): void => {
-      if (hash.drop(readElement(args))) count++;
-    };
-    return takeArguments(view, args, take, () => {
-      if (count > 0) hash.notify('hdel');
-      return count;
-    });
-  },
+  run: (view, args): Reply => dropNamed(view, args, openHash(view, args), 'hdel'),
 });
 
 // ---------------------------------------------------------------------------------------------------------------
@@ -128,14 +119,11 @@ const hmget = defineCommand({
   run: (view, args): Reply => {
     const hash = findHash(view, args);
     const size = new AnswerSize(view);
-    const values: Reply[] = [];
-    const take = (): void => {
-      const field = readElement(args);
+    return answerNamed(view, args, (field) => {
       const value = hash?.get(field) ?? null;
       size.add(value?.length ?? 0);
-      values.push(value);
-    };
-    return takeArguments(view, args, take, () => values);
+      return value;
+    });
   },
 });
 
@@ -178,68 +166,32 @@ const hlen = defineCommand({
 // ---------------------------------------------------------------------------------------------------------------
 // All fields
 
-function defineAll(spec: {
-  readonly name: string;
-  readonly summary: string;
-  readonly shape: ListShape;
-  readonly textsPerField: number;
-  /** Adds the field at an index to the reply. */
-  readonly add: (reply: TextList, fields: ElementList, at: number) => void;
-}): DataCommand {
+/** Defines a command that replies with the names of all fields, their values, or both. */
+function defineAll(name: string, summary: string, shown: 'names' | 'values' | 'both'): DataCommand {
   return defineCommand({
-    name: spec.name,
+    name,
     group: 'hash',
     since: '2.0.0',
-    summary: spec.summary,
+    summary,
     complexity: 'O(N) for a hash of N fields.',
     flags: ['readonly'],
     args: [key()],
     run: (view, args): Reply => {
       const fields = findHash(view, args)?.all();
       const count = fields?.count ?? 0;
-      const reply = new TextList(view, spec.shape, count * spec.textsPerField);
+      const reply = shown === 'both' ? new TextList(view, 'map', count * 2) : new TextList(view, 'array', count);
       if (fields === undefined) return reply.end();
-      return takeEach(
-        view,
-        count,
-        (at) => {
-          spec.add(reply, fields, at);
-        },
-        () => reply.end(),
-      );
+      const take = (at: number): void => {
+        if (shown !== 'values') reply.add(fields.nameAt(at));
+        if (shown !== 'names') reply.add(fields.payloadAt(at));
+      };
+      return takeEach(view, count, take, () => reply.end());
     },
   });
 }
 
-const hgetall = defineAll({
-  name: 'HGETALL',
-  summary: 'Returns the fields of a hash with their values.',
-  shape: 'map',
-  textsPerField: 2,
-  add: (reply, fields, at) => {
-    reply.add(fields.nameAt(at));
-    reply.add(fields.payloadAt(at));
-  },
-});
-
-const hkeys = defineAll({
-  name: 'HKEYS',
-  summary: 'Returns the fields of a hash.',
-  shape: 'array',
-  textsPerField: 1,
-  add: (reply, fields, at) => {
-    reply.add(fields.nameAt(at));
-  },
-});
-
-const hvals = defineAll({
-  name: 'HVALS',
-  summary: 'Returns the values of a hash.',
-  shape: 'array',
-  textsPerField: 1,
-  add: (reply, fields, at) => {
-    reply.add(fields.payloadAt(at));
-  },
-});
+const hgetall = defineAll('HGETALL', 'Returns the fields of a hash with their values.', 'both');
+const hkeys = defineAll('HKEYS', 'Returns the fields of a hash.', 'names');
+const hvals = defineAll('HVALS', 'Returns the values of a hash.', 'values');
 
 export const fieldCommands = [hset, hmset, hsetnx, hdel, hget, hmget, hexists, hstrlen, hlen, hgetall, hkeys, hvals];

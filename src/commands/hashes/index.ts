@@ -2,14 +2,12 @@ import { counterCommands } from './counters.ts';
 import { expiringFieldCommands } from './expiring-fields.ts';
 import { fieldExpiryCommands } from './field-expiry.ts';
 import { fieldCommands } from './fields.ts';
-import { randomCommands } from './random.ts';
-import { scanCommands } from './scan.ts';
+import { walkCommands } from './walks.ts';
 
 export const hashCommands = [
   ...fieldCommands,
   ...counterCommands,
-  ...randomCommands,
-  ...scanCommands,
+  ...walkCommands,
   ...fieldExpiryCommands,
   ...expiringFieldCommands,
 ];

@@ -12,46 +12,45 @@ import { parseInt64 } from '../../values/integer.ts';
 import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import type { DataCommand } from '../framework/spec.ts';
-import { absoluteMs, fromWall, toWall } from '../framework/expiry-time.ts';
-import { integer, key, oneOf, optional, token, unixTime } from '../framework/grammar.ts';
+import {
+  absoluteMs,
+  fromWall,
+  isRelative,
+  isInSeconds,
+  timeGrammar,
+  timeSummary,
+  shownMs,
+  type ExpiryUnit,
+} from '../framework/expiry-time.ts';
+import { key, oneOf, optional, token } from '../framework/grammar.ts';
 import { UPDATES } from '../framework/key-uses.ts';
 import type { View } from '../framework/view.ts';
+import { readKeyRef } from '../collections/elements.ts';
 
 /** The words that `Conditions` reads. */
 export const conditionGrammar = optional(oneOf('condition', token('NX'), token('XX'), token('GT'), token('LT')));
 
-interface ExpireForm {
-  readonly name: string;
-  readonly since: string;
-  readonly summary: string;
-  readonly inSeconds: boolean;
-  readonly isRelative: boolean;
-}
-
-function defineExpire(form: ExpireForm): DataCommand {
-  const argument = form.inSeconds ? 'seconds' : 'milliseconds';
+function defineExpire(name: string, since: string, unit: ExpiryUnit): DataCommand {
   return defineCommand({
-    name: form.name,
+    name,
     group: 'generic',
-    since: form.since,
-    summary: form.summary,
+    since,
+    summary: timeSummary('Sets', 'a key', unit),
     complexity: 'O(1)',
     flags: ['write', 'fast'],
     keyUses: [UPDATES],
-    args: [key(), form.isRelative ? integer(argument) : unixTime(`unix-time-${argument}`), conditionGrammar],
-    run: (view, args) => expire(view, args, form),
+    args: [key(), timeGrammar(unit), conditionGrammar],
+    run: (view, args) => expire(view, args, name, unit),
   });
 }
 
-function expire(view: View, args: Args, form: ExpireForm): Reply {
+function expire(view: View, args: Args, command: string, unit: ExpiryUnit): Reply {
   const name = args.key();
   const argument = args.bytes();
   const conditions = readConditions(args);
   const amount = parseInt64(argument) ?? fail(NOT_AN_INTEGER);
-  const atMs =
-    absoluteMs(amount, { inSeconds: form.inSeconds, fromMs: form.isRelative ? view.nowMs : 0 }) ??
-    fail(invalidExpireTime(form.name));
-  const expiresAtMs = form.isRelative ? atMs : fromWall(view, atMs, { namespace: args.database, key: name });
+  const atMs = absoluteMs(view, amount, unit) ?? fail(invalidExpireTime(command));
+  const expiresAtMs = isRelative(unit) ? atMs : fromWall(view, atMs, { namespace: args.database, key: name });
   const object = view.find(args.database, name);
   if (object === undefined || !passes(conditions, expiresAtMs, object.expiresAtMs)) return 0;
   if (expiresAtMs <= view.nowMs) view.remove(args.database, name);
@@ -93,100 +92,27 @@ export function passes(conditions: Conditions, expiresAtMs: number, present: num
   return !(conditions.lt && present !== 0 && expiresAtMs >= present);
 }
 
-const expireCommands = [
-  defineExpire({
-    name: 'EXPIRE',
-    since: '1.0.0',
-    summary: 'Sets the time to live of a key in seconds.',
-    inSeconds: true,
-    isRelative: true,
-  }),
-  defineExpire({
-    name: 'PEXPIRE',
-    since: '2.6.0',
-    summary: 'Sets the time to live of a key in milliseconds.',
-    inSeconds: false,
-    isRelative: true,
-  }),
-  defineExpire({
-    name: 'EXPIREAT',
-    since: '1.2.0',
-    summary: 'Sets when a key expires, in Unix seconds.',
-    inSeconds: true,
-    isRelative: false,
-  }),
-  defineExpire({
-    name: 'PEXPIREAT',
-    since: '2.6.0',
-    summary: 'Sets when a key expires, in Unix milliseconds.',
-    inSeconds: false,
-    isRelative: false,
-  }),
-];
-
-interface TtlForm {
-  readonly name: string;
-  readonly since: string;
-  readonly summary: string;
-  readonly inSeconds: boolean;
-  readonly isRelative: boolean;
-}
-
-function defineTtl(form: TtlForm): DataCommand {
+function defineTtl(name: string, since: string, unit: ExpiryUnit): DataCommand {
   return defineCommand({
-    name: form.name,
+    name,
     group: 'generic',
-    since: form.since,
-    summary: form.summary,
+    since,
+    summary: timeSummary('Returns', 'a key', unit),
     complexity: 'O(1)',
     flags: ['readonly', 'fast'],
     tellsTimeFrom: 0,
     args: [key()],
     runsAtElements: false,
     run: (view, args): Reply => {
-      const name = args.key();
-      const object = view.peek(args.database, name);
+      const keyRef = readKeyRef(args);
+      const object = view.peek(keyRef.namespace, keyRef.key);
       if (object === undefined) return -2;
       if (object.expiresAtMs === 0) return -1;
-      const { expiresAtMs } = object;
-      const ms = form.isRelative
-        ? Math.max(0, expiresAtMs - view.nowOf(args.database, name))
-        : toWall(view, expiresAtMs, { namespace: args.database, key: name });
-      return form.inSeconds ? Math.floor((ms + 500) / 1000) : ms;
+      const ms = shownMs(view, object.expiresAtMs, keyRef, unit);
+      return isInSeconds(unit) ? Math.floor((ms + 500) / 1000) : ms;
     },
   });
 }
-
-const ttlCommands = [
-  defineTtl({
-    name: 'TTL',
-    since: '1.0.0',
-    summary: 'Returns the time to live of a key in seconds.',
-    inSeconds: true,
-    isRelative: true,
-  }),
-  defineTtl({
-    name: 'PTTL',
-    since: '2.6.0',
-    summary: 'Returns the time to live of a key in milliseconds.',
-    inSeconds: false,
-    isRelative: true,
-  }),
-  defineTtl({
-    name: 'EXPIRETIME',
-    since: '7.0.0',
-    summary: 'Returns when a key expires, in Unix seconds.',
-    inSeconds: true,
-    isRelative: false,
-  }),
-  defineTtl({
-    name: 'PEXPIRETIME',
-    since: '7.0.0',
-    summary: 'Returns when a key expires, in Unix milliseconds.',
-    inSeconds: false,
-    isRelative: false,
-  }),
-];
 
 const persist = defineCommand({
   name: 'PERSIST',
@@ -207,4 +133,14 @@ const persist = defineCommand({
   },
 });
 
-export const expiryCommands = [...expireCommands, ...ttlCommands, persist];
+export const expiryCommands = [
+  defineExpire('EXPIRE', '1.0.0', 'EX'),
+  defineExpire('PEXPIRE', '2.6.0', 'PX'),
+  defineExpire('EXPIREAT', '1.2.0', 'EXAT'),
+  defineExpire('PEXPIREAT', '2.6.0', 'PXAT'),
+  defineTtl('TTL', '1.0.0', 'EX'),
+  defineTtl('PTTL', '2.6.0', 'PX'),
+  defineTtl('EXPIRETIME', '7.0.0', 'EXAT'),
+  defineTtl('PEXPIRETIME', '7.0.0', 'PXAT'),
+  persist,
+];

@@ -18,92 +18,70 @@ import { typeOf } from '../../values/codec.ts';
 import { absentBytes } from '../../values/memory.ts';
 import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Namespace } from '../../values/value.ts';
 import type { Args } from '../framework/args.ts';
-import { defineCommand, defineContainer } from '../framework/define.ts';
-import type { DataCommand } from '../framework/spec.ts';
+import { defineCommand } from '../framework/define.ts';
+import type { DataCommand, Heading, CommandDefinition } from '../framework/spec.ts';
 import { copyKey } from '../collections/elements.ts';
 import { after, integer, key, many, oneOf, optional, token } from '../framework/grammar.ts';
 import { CREATES, INSPECTS, READS, REMOVES, REPLACES, TAKES } from '../framework/key-uses.ts';
-import { encodingOf } from './encodings.ts';
-import { defineHelp } from '../framework/syntax.ts';
+import { defineContainerWithHelp } from '../framework/syntax.ts';
 import { takeArguments } from '../framework/steps.ts';
 import type { KeyObject, View } from '../framework/view.ts';
+import { deleteKey } from '../framework/lookup.ts';
+import { encodingOf } from './encodings.ts';
 
 const INT32_MAX = 2_147_483_647;
 
-function defineDelete(spec: {
-  readonly name: string;
-  readonly since: string;
-  readonly summary: string;
-  readonly isFast: boolean;
-}): DataCommand {
+/** Defines a command that calls `counts` for each key, and replies how often it returned true. */
+function defineKeyCount(
+  spec: Heading & Pick<CommandDefinition, 'complexity' | 'flags' | 'keyUses'>,
+  counts: (view: View, namespace: Namespace, key: string) => boolean,
+): DataCommand {
   return defineCommand({
-    name: spec.name,
+    ...spec,
     group: 'generic',
-    since: spec.since,
-    summary: spec.summary,
-    complexity: 'O(N) where N is the number of keys that will be removed.',
-    flags: spec.isFast ? ['write', 'fast'] : ['write'],
-    keyUses: [REMOVES],
     args: [many(key())],
     runsAtElements: false,
     run: (view, args): Reply => {
       let count = 0;
       const take = (): void => {
-        const name = args.key();
-        if (!view.remove(args.database, name)) return;
-        view.notify('del', args.database, name);
-        count += 1;
+        if (counts(view, args.database, args.key())) count += 1;
       };
       return takeArguments(view, args, take, () => count);
     },
   });
 }
 
-const del = defineDelete({
-  name: 'DEL',
-  since: '1.0.0',
-  summary: 'Deletes keys. Returns how many of them existed.',
-  isFast: false,
-});
-const unlink = defineDelete({ name: 'UNLINK', since: '4.0.0', summary: 'Deletes keys, as DEL does.', isFast: true });
+const DELETION = {
+  complexity: 'O(N) where N is the number of keys that will be removed.',
+  keyUses: [REMOVES],
+} as const;
+const INSPECTION = { complexity: 'O(N) for N keys.', flags: ['readonly', 'fast'], keyUses: [INSPECTS] } as const;
 
-const exists = defineCommand({
-  name: 'EXISTS',
-  group: 'generic',
-  since: '1.0.0',
-  summary: 'Counts how many of the keys exist.',
-  complexity: 'O(N) for N keys.',
-  flags: ['readonly', 'fast'],
-  keyUses: [INSPECTS],
-  args: [many(key())],
-  runsAtElements: false,
-  run: (view, args): Reply => {
-    let count = 0;
-    const take = (): void => {
-      if (view.peek(args.database, args.key()) !== undefined) count += 1;
-    };
-    return takeArguments(view, args, take, () => count);
+const del = defineKeyCount(
+  {
+    ...DELETION,
+    name: 'DEL',
+    since: '1.0.0',
+    summary: 'Deletes keys. Returns how many of them existed.',
+    flags: ['write'],
   },
-});
+  deleteKey,
+);
 
-const touch = defineCommand({
-  name: 'TOUCH',
-  group: 'generic',
-  since: '3.2.1',
-  summary: 'Marks keys as used and counts those that exist.',
-  complexity: 'O(N) for N keys.',
-  flags: ['readonly', 'fast'],
-  keyUses: [INSPECTS],
-  args: [many(key())],
-  runsAtElements: false,
-  run: (view, args): Reply => {
-    let count = 0;
-    const take = (): void => {
-      if (view.touch(args.database, args.key())) count += 1;
-    };
-    return takeArguments(view, args, take, () => count);
-  },
-});
+const unlink = defineKeyCount(
+  { ...DELETION, name: 'UNLINK', since: '4.0.0', summary: 'Deletes keys, as DEL does.', flags: ['write', 'fast'] },
+  deleteKey,
+);
+
+const exists = defineKeyCount(
+  { ...INSPECTION, name: 'EXISTS', since: '1.0.0', summary: 'Counts how many of the keys exist.' },
+  (view, namespace, name) => view.peek(namespace, name) !== undefined,
+);
+
+const touch = defineKeyCount(
+  { ...INSPECTION, name: 'TOUCH', since: '3.2.1', summary: 'Marks keys as used and counts those that exist.' },
+  (view, namespace, name) => view.touch(namespace, name),
+);
 
 const NONE = new Status('none');
 
@@ -258,37 +236,30 @@ const dbsize = defineCommand({
   run: (view, args): Reply => view.keyspace.keyCount(args.database),
 });
 
-const flushType = optional(oneOf('flush-type', token('ASYNC'), token('SYNC')));
+function defineFlush(name: string, summary: string, isAll: boolean): DataCommand {
+  return defineCommand({
+    name,
+    group: 'server',
+    groupCategory: 'keyspace',
+    categories: ['dangerous'],
+    since: '1.0.0',
+    summary,
+    complexity: 'O(1); the space is reclaimed in the background.',
+    flags: ['write'],
+    args: [optional(oneOf('flush-type', token('ASYNC'), token('SYNC')))],
+    allKeys: { kind: 'changed' },
+    isAudited: true,
+    run: (view, args): Reply => {
+      if (!args.maybeToken('ASYNC')) args.maybeToken('SYNC');
+      args.end();
+      view.databases.flush(isAll ? 'all' : args.database);
+      return OK;
+    },
+  });
+}
 
-const flushdb = defineCommand({
-  name: 'FLUSHDB',
-  group: 'server',
-  groupCategory: 'keyspace',
-  categories: ['dangerous'],
-  since: '1.0.0',
-  summary: 'Deletes the keys of this database.',
-  complexity: 'O(1); the space is reclaimed in the background.',
-  flags: ['write'],
-  args: [flushType],
-  allKeys: { kind: 'changed' },
-  isAudited: true,
-  run: (view, args): Reply => flush(view, args, args.database),
-});
-
-const flushall = defineCommand({
-  name: 'FLUSHALL',
-  group: 'server',
-  groupCategory: 'keyspace',
-  categories: ['dangerous'],
-  since: '1.0.0',
-  summary: 'Deletes the keys of all databases.',
-  complexity: 'O(1); the space is reclaimed in the background.',
-  flags: ['write'],
-  args: [flushType],
-  allKeys: { kind: 'changed' },
-  isAudited: true,
-  run: (view, args): Reply => flush(view, args, 'all'),
-});
+const flushdb = defineFlush('FLUSHDB', 'Deletes the keys of this database.', false);
+const flushall = defineFlush('FLUSHALL', 'Deletes the keys of all databases.', true);
 
 const swapdb = defineCommand({
   name: 'SWAPDB',
@@ -317,32 +288,20 @@ function readSwapped(args: Args, error: ErrorReply): number {
   return typeof number === 'number' && number <= INT32_MAX && number >= -INT32_MAX - 1 ? number : fail(error);
 }
 
-function flush(view: View, args: Args, target: Namespace | 'all'): Reply {
-  if (args.remaining > 1) fail(SYNTAX_ERROR);
-  if (args.remaining === 1 && !args.maybeToken('ASYNC') && !args.maybeToken('SYNC')) fail(SYNTAX_ERROR);
-  view.databases.flush(target);
-  return OK;
-}
-
 // ---------------------------------------------------------------------------------------------------------------
 // OBJECT, MEMORY USAGE
 
 /** Redis shares the objects of these integers, and reports so. */
 const SHARED_INTEGERS = 10_000;
 
-interface ObjectForm {
-  readonly name: string;
-  readonly since: string;
-  readonly summary: string;
+interface ObjectForm extends Heading {
   readonly of: (object: KeyObject, view: View) => Reply;
 }
 
 function defineObject(form: ObjectForm): DataCommand {
   return defineCommand({
-    name: form.name,
+    ...form,
     group: 'generic',
-    since: form.since,
-    summary: form.summary,
     complexity: 'O(1)',
     flags: ['readonly'],
     keyUses: [INSPECTS],
@@ -386,15 +345,15 @@ const objectSubcommands = [
   }),
 ];
 
-const objectCommand = defineContainer(
+const objectCommand = defineContainerWithHelp(
   {
     name: 'OBJECT',
     group: 'generic',
     since: '2.2.3',
     summary: 'A container for commands that inspect how a value is stored.',
-    complexity: 'That of the subcommand.',
   },
-  [...objectSubcommands, defineHelp('OBJECT', 'generic', '6.2.0', objectSubcommands)],
+  objectSubcommands,
+  '6.2.0',
 );
 
 const memoryUsage = defineCommand({

@@ -4,7 +4,7 @@ import { OK, type Reply } from '../../resp/reply.ts';
 import { clampToSafe } from '../../values/integer.ts';
 import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
-import { readElement, readKeyRef } from '../collections/elements.ts';
+import { readElement, readKeyRef, dropAllElements } from '../collections/elements.ts';
 import { integer, key, text } from '../framework/grammar.ts';
 import { REMOVES_FROM, UPDATES } from '../framework/key-uses.ts';
 import { takeEach } from '../framework/steps.ts';
@@ -106,9 +106,7 @@ const ltrim = defineCommand({
     const { count } = list;
     const { start, end } = rangeOf(range, count);
     if (start === end) {
-      view.remove(keyRef.namespace, keyRef.key);
-      view.notify('ltrim', keyRef.namespace, keyRef.key);
-      view.notify('del', keyRef.namespace, keyRef.key);
+      dropAllElements(view, keyRef, 'ltrim');
       return OK;
     }
     const take = (i: number): void => {

@@ -1,25 +1,27 @@
-/** LMOVE, RPOPLPUSH and LMPOP (t_list.c, Redis 7.2). */
+/** LMOVE, RPOPLPUSH and LMPOP, with what their blocking forms share (t_list.c, Redis 7.2). */
 import { fail, SYNTAX_ERROR } from '../../resp/errors.ts';
-import { NULL_ARRAY, type Reply } from '../../resp/reply.ts';
+import type { Reply } from '../../resp/reply.ts';
 import { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
-import type { ArgSpec, ByKey } from '../framework/spec.ts';
+import type { ArgSpec, ByKey, Heading, DataCommand } from '../framework/spec.ts';
 import { type KeyRef, readKeyRef } from '../collections/elements.ts';
-import { after, integer, key, many, oneOf, optional, token } from '../framework/grammar.ts';
+import { key, oneOf, token, double } from '../framework/grammar.ts';
 import { EXTENDS, TAKES } from '../framework/key-uses.ts';
-import { type MultiPop, readMultiPop } from '../collections/multi-pops.ts';
+import { defineMultiPop, type MultiPopFamily } from '../collections/multi-pops.ts';
 import type { View } from '../framework/view.ts';
+import { waitForElements } from '../framework/blocking.ts';
+import { blockedMsOf, readTimeoutMs } from '../framework/waiting-time.ts';
 import { popMany } from './push-pop.ts';
 import { findList, openList, POPS, PUSHES, type Side } from './list.ts';
 
-export const side = (name: string): ArgSpec => oneOf(name, token('LEFT'), token('RIGHT'));
+const side = (name: string): ArgSpec => oneOf(name, token('LEFT'), token('RIGHT'));
 
 function readSide(args: Args): Side {
   if (args.maybeToken('LEFT')) return 'LEFT';
   return args.maybeToken('RIGHT') ? 'RIGHT' : fail(SYNTAX_ERROR);
 }
 
-export interface Move {
+interface Move {
   readonly from: KeyRef;
   readonly to: KeyRef;
   readonly fromSide: Side;
@@ -27,7 +29,7 @@ export interface Move {
 }
 
 /** Replies with the element; undefined if there is none. */
-export function moveElement(view: View, { from, to, fromSide, toSide }: Move): string | undefined {
+function moveElement(view: View, { from, to, fromSide, toSide }: Move): string | undefined {
   const source = findList(view, from);
   if (source === undefined) return undefined;
   if (from.key === to.key) {
@@ -49,17 +51,17 @@ export function moveElement(view: View, { from, to, fromSide, toSide }: Move): s
 }
 
 /** `source destination LEFT|RIGHT LEFT|RIGHT` */
-export function readMove(args: Args): Move {
+function readMove(args: Args): Move {
   return { from: readKeyRef(args), to: readKeyRef(args), fromSide: readSide(args), toSide: readSide(args) };
 }
 
 /** `source destination` */
-export function readRotation(args: Args): Move {
+function readRotation(args: Args): Move {
   return { from: readKeyRef(args), to: readKeyRef(args), fromSide: 'RIGHT', toSide: 'LEFT' };
 }
 
 /** A move as a pop followed by a push. */
-export function moveByKey(read: (args: Args) => Move): ByKey {
+function moveByKey(read: (args: Args) => Move): ByKey {
   return (argv, call) => {
     const { fromSide, toSide } = read(new Args().reset(argv, 0));
     const [, from, to] = argv as readonly [Buffer, Buffer, Buffer];
@@ -71,56 +73,64 @@ export function moveByKey(read: (args: Args) => Move): ByKey {
   };
 }
 
-const lmove = defineCommand({
+/** A move whose arguments name the ends has `hasSides`; one that `blocks` has a timeout as its last argument. */
+export function defineMove(spec: Heading & { readonly hasSides: boolean; readonly blocks: boolean }): DataCommand {
+  const read = spec.hasSides ? readMove : readRotation;
+  const grammar = [key('source'), key('destination'), ...(spec.hasSides ? [side('wherefrom'), side('whereto')] : [])];
+  return defineCommand({
+    ...spec,
+    group: 'list',
+    complexity: 'O(1)',
+    flags: spec.blocks ? ['write', 'denyoom', 'blocking'] : ['write', 'denyoom'],
+    keyUses: [TAKES, EXTENDS],
+    args: spec.blocks ? [...grammar, double('timeout')] : grammar,
+    ...(spec.blocks && { waitMsOf: blockedMsOf(-1) }),
+    byKey: moveByKey(read),
+    run: (view, args): Reply => {
+      const move = read(args);
+      if (!spec.blocks) return moveElement(view, move) ?? null;
+      const timeoutMs = readTimeoutMs(args.bytes());
+      return (
+        moveElement(view, move) ?? waitForElements(view, { keys: [move.from], type: 'list', timeoutMs, atOnce: null })
+      );
+    },
+  });
+}
+
+const lmove = defineMove({
   name: 'LMOVE',
-  group: 'list',
   since: '6.2.0',
   summary: 'Moves an element from an end of one list to an end of another, and returns it.',
-  complexity: 'O(1)',
-  flags: ['write', 'denyoom'],
-  keyUses: [TAKES, EXTENDS],
-  args: [key('source'), key('destination'), side('wherefrom'), side('whereto')],
-  byKey: moveByKey(readMove),
-  run: (view, args): Reply => moveElement(view, readMove(args)) ?? null,
+  hasSides: true,
+  blocks: false,
 });
 
-const rpoplpush = defineCommand({
+const rpoplpush = defineMove({
   name: 'RPOPLPUSH',
-  group: 'list',
   since: '1.2.0',
   summary: 'Moves the last element of a list to the front of another, and returns it.',
-  complexity: 'O(1)',
-  flags: ['write', 'denyoom'],
-  keyUses: [TAKES, EXTENDS],
-  args: [key('source'), key('destination')],
-  byKey: moveByKey(readRotation),
-  run: (view, args): Reply => moveElement(view, readRotation(args)) ?? null,
+  hasSides: false,
+  blocks: false,
 });
 
-export function readListPop(args: Args): MultiPop<Side> {
-  return readMultiPop(args, readSide);
-}
-
-/** Replies with the first list that has elements, and the elements; undefined if none has. */
-export function popFromFirst(view: View, { keyRefs, end: side, count }: MultiPop<Side>): Reply | undefined {
-  for (const keyRef of keyRefs) {
-    const list = findList(view, keyRef);
-    if (list !== undefined) return popMany(view, { keyRef, list, side, count }, (texts) => [keyRef.key, texts]);
-  }
-  return undefined;
-}
-
-const lmpop = defineCommand({
-  name: 'LMPOP',
+export const LIST_POPS: MultiPopFamily<Side> = {
   group: 'list',
-  since: '7.0.0',
-  summary: 'Removes and returns elements from one end of the first non-empty list.',
+  type: 'list',
   complexity: 'O(N+M) for N keys and M elements.',
-  flags: ['write'],
-  keyUses: [TAKES],
-  args: [integer('numkeys'), many(key()), side('where'), optional(after('COUNT', integer('count')))],
-  byKey: 'one key',
-  run: (view, args): Reply => popFromFirst(view, readListPop(args)) ?? NULL_ARRAY,
+  ends: ['LEFT', 'RIGHT'],
+  pop: (view, keys, { end, count }, otherwise) => {
+    for (const keyRef of keys) {
+      const list = findList(view, keyRef);
+      if (list !== undefined) return popMany(view, { keyRef, list, side: end, count }, (texts) => [keyRef.key, texts]);
+    }
+    return otherwise();
+  },
+};
+
+const lmpop = defineMultiPop(LIST_POPS, {
+  name: 'LMPOP',
+  summary: 'Removes and returns elements from one end of the first non-empty list.',
+  blocks: false,
 });
 
 export const moveCommands = [lmove, rpoplpush, lmpop];

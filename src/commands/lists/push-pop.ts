@@ -1,10 +1,9 @@
 /** Pushing and popping at the ends of lists (t_list.c, Redis 7.2). A hot path (benchmark: compat/bench). */
 import { fail, MUST_BE_POSITIVE, wrongArity } from '../../resp/errors.ts';
 import { NULL_ARRAY, type Reply } from '../../resp/reply.ts';
-import { clampToSafe, parseInt64 } from '../../values/integer.ts';
 import { defineCommand, NEEDS_NO_CLOCK } from '../framework/define.ts';
-import type { DataCommand } from '../framework/spec.ts';
-import { type KeyRef, readElement, readKeyRef } from '../collections/elements.ts';
+import type { DataCommand, Heading } from '../framework/spec.ts';
+import { type KeyRef, readElement, readKeyRef, dropAllElements } from '../collections/elements.ts';
 import { integer, key, many, optional, text } from '../framework/grammar.ts';
 import { EXTENDS, INSPECTS, TAKES } from '../framework/key-uses.ts';
 import { takeArguments, takeEach } from '../framework/steps.ts';
@@ -12,19 +11,16 @@ import { TextList } from '../framework/text-list.ts';
 import type { View } from '../framework/view.ts';
 import { findList, type List, openList, POPS, PUSHES, type Side } from './list.ts';
 
-function definePush(spec: {
-  readonly name: string;
-  readonly since: string;
-  readonly summary: string;
+interface PushForm extends Heading {
   readonly side: Side;
   /** Absent lists stay absent. */
   readonly needsList: boolean;
-}): DataCommand {
+}
+
+function definePush(spec: PushForm): DataCommand {
   return defineCommand({
-    name: spec.name,
+    ...spec,
     group: 'list',
-    since: spec.since,
-    summary: spec.summary,
     complexity: 'O(N) for N arguments.',
     ...NEEDS_NO_CLOCK,
     flags: ['write', 'denyoom', 'fast'],
@@ -100,8 +96,7 @@ function definePop(name: string, summary: string, side: Side): DataCommand {
         return found === undefined ? null : popOne(found, side);
       }
       if (args.remaining > 1) fail(wrongArity(name));
-      const count = clampToSafe(parseInt64(args.bytes()) ?? fail(MUST_BE_POSITIVE));
-      if (count < 0) fail(MUST_BE_POSITIVE);
+      const count = args.atLeast(0, MUST_BE_POSITIVE);
       const list = findList(view, keyRef);
       return list === undefined ? NULL_ARRAY : popMany(view, { keyRef, list, side, count });
     },
@@ -114,20 +109,17 @@ export function popOne(list: List, side: Side): string {
   return value;
 }
 
+interface ListPop {
+  readonly keyRef: KeyRef;
+  readonly list: List;
+  readonly side: Side;
+  readonly count: number;
+}
+
 /** Replies with that many elements, or with all if there are fewer. */
 export function popMany(
   view: View,
-  {
-    keyRef,
-    list,
-    side,
-    count: wanted,
-  }: {
-    readonly keyRef: KeyRef;
-    readonly list: List;
-    readonly side: Side;
-    readonly count: number;
-  },
+  { keyRef, list, side, count: wanted }: ListPop,
   end = (texts: Reply): Reply => texts,
 ): Reply {
   const count = Math.min(wanted, list.count);
@@ -138,13 +130,8 @@ export function popMany(
     else reply.add(list.at(side === 'LEFT' ? i : count - 1 - i));
   };
   return takeEach(view, count, take, () => {
-    if (!isAll) {
-      if (count > 0) list.notify(POPS[side]);
-      return end(reply.end());
-    }
-    view.remove(keyRef.namespace, keyRef.key);
-    view.notify(POPS[side], keyRef.namespace, keyRef.key);
-    view.notify('del', keyRef.namespace, keyRef.key);
+    if (isAll) dropAllElements(view, keyRef, POPS[side]);
+    else if (count > 0) list.notify(POPS[side]);
     return end(reply.end());
   });
 }

@@ -1,8 +1,8 @@
 /** Elements of lists by their value (t_list.c, Redis 7.2). */
 import type { InSteps } from '../../base/in-steps.ts';
 import { COUNT_NEGATIVE, fail, MAXLEN_NEGATIVE, RANK_ZERO, rangeError, SYNTAX_ERROR } from '../../resp/errors.ts';
-import type { ErrorReply, Reply } from '../../resp/reply.ts';
-import { clampToSafe, INT64_MAX, parseInt64 } from '../../values/integer.ts';
+import type { Reply } from '../../resp/reply.ts';
+import { clampToSafe, INT64_MAX } from '../../values/integer.ts';
 import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import { readElement, readKeyRef } from '../collections/elements.ts';
@@ -114,8 +114,8 @@ function readSearch(args: Args): Search {
   while (args.remaining > 0) {
     if (args.remaining === 1) fail(SYNTAX_ERROR);
     if (args.maybeToken('RANK')) rank = readRank(args);
-    else if (args.maybeToken('COUNT')) count = readPositive(args, COUNT_NEGATIVE);
-    else if (args.maybeToken('MAXLEN')) length = readPositive(args, MAXLEN_NEGATIVE);
+    else if (args.maybeToken('COUNT')) count = args.atLeast(0, COUNT_NEGATIVE);
+    else if (args.maybeToken('MAXLEN')) length = args.atLeast(0, MAXLEN_NEGATIVE);
     else fail(SYNTAX_ERROR);
   }
   return { value, rank, count, length };
@@ -125,11 +125,6 @@ function readRank(args: Args): number {
   const rank = args.integer();
   if (rank < -INT64_MAX) fail(rangeError(-INT64_MAX, INT64_MAX));
   return rank === 0 ? fail(RANK_ZERO) : clampToSafe(rank);
-}
-
-function readPositive(args: Args, error: ErrorReply): number {
-  const number = parseInt64(args.bytes());
-  return number === undefined || number < 0 ? fail(error) : clampToSafe(number);
 }
 
 function* searchSteps(list: List, search: Search): InSteps<Reply> {

@@ -30,13 +30,13 @@ import { clampToSafe, parseInt64 } from '../../values/integer.ts';
 import { Lock } from '../../values/locks/lock.ts';
 import { LOCK_NAMESPACE } from '../../values/value.ts';
 import { Args, isToken } from '../framework/args.ts';
-import { defineCommand, defineContainer } from '../framework/define.ts';
+import { defineCommand } from '../framework/define.ts';
 import { toWall } from '../framework/expiry-time.ts';
 import { after, integer, key, many, optional, pattern, text, token as word } from '../framework/grammar.ts';
-import { findLock, isHeld, nextToken, putLock } from './lock-tokens.ts';
 import { readScanOptions } from '../keys/scans.ts';
-import { defineHelp } from '../framework/syntax.ts';
+import { defineContainerWithHelp } from '../framework/syntax.ts';
 import type { View } from '../framework/view.ts';
+import { findLock, isHeld, nextToken, putLock } from './lock-tokens.ts';
 
 const QUEUE_RECHECK_MS = 50;
 const EPHEMERAL = optional(word('EPHEMERAL'));
@@ -361,18 +361,16 @@ function renew(view: View, resource: string, renewal: { readonly lock: Lock; rea
   return token;
 }
 
-const lockSubcommands = [acquire, macquire, extend, release, info, tokenCommand, list];
-
-const lockCommand = defineContainer(
+const lockCommand = defineContainerWithHelp(
   {
     name: 'KAHUNA.LOCK',
     group: 'kahuna',
     since: '0.1.0',
     summary: 'A container for commands on locks with fencing tokens.',
-    complexity: 'That of the subcommand.',
     groupCategory: 'kahuna',
   },
-  [...lockSubcommands, defineHelp('KAHUNA.LOCK', 'kahuna', '1.0.0', lockSubcommands)],
+  [acquire, macquire, extend, release, info, tokenCommand, list],
+  '1.0.0',
 );
 
 export const lockCommands = [lockCommand, fence];

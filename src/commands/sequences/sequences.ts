@@ -28,11 +28,11 @@ import {
 } from '../../values/sequences/sequence.ts';
 import { SEQUENCE_NAMESPACE } from '../../values/value.ts';
 import type { Args } from '../framework/args.ts';
-import { defineCommand, defineContainer } from '../framework/define.ts';
+import { defineCommand } from '../framework/define.ts';
 import { after, integer, key, optional, pattern, text } from '../framework/grammar.ts';
 import { REMOVES } from '../framework/key-uses.ts';
 import { readScanOptions } from '../keys/scans.ts';
-import { defineHelp } from '../framework/syntax.ts';
+import { defineContainerWithHelp } from '../framework/syntax.ts';
 import type { View } from '../framework/view.ts';
 
 const alwaysDurable = (): boolean => false;
@@ -204,18 +204,16 @@ function findSequence(view: View, name: string): Sequence | undefined {
   return value instanceof Sequence ? value : undefined;
 }
 
-const sequenceSubcommands = [create, next, reserve, get, deleteCommand, list];
-
-const sequenceCommand = defineContainer(
+const sequenceCommand = defineContainerWithHelp(
   {
     name: 'KAHUNA.SEQ',
     group: 'kahuna',
     since: '0.1.0',
     summary: 'A container for commands on durable sequences.',
-    complexity: 'That of the subcommand.',
     groupCategory: 'kahuna',
   },
-  [...sequenceSubcommands, defineHelp('KAHUNA.SEQ', 'kahuna', '1.0.0', sequenceSubcommands)],
+  [create, next, reserve, get, deleteCommand, list],
+  '1.0.0',
 );
 
 export const sequenceCommands = [sequenceCommand];

@@ -3,7 +3,6 @@ import { ELEMENTS_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import { fail, KEY_COUNT_NOT_POSITIVE, KEY_COUNT_TOO_BIG, LIMIT_NEGATIVE, SYNTAX_ERROR } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { ElementTable } from '../../values/collections/element-table.ts';
-import { clampToSafe, parseInt64 } from '../../values/integer.ts';
 import type { Namespace } from '../../values/value.ts';
 import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
@@ -120,22 +119,14 @@ const sintercard = defineCommand({
   flags: ['readonly'],
   args: [integer('numkeys'), many(key()), optional(after('LIMIT', integer('limit')))],
   run: (view, args): Reply => {
-    const keyCount = parseInt64(args.bytes());
-    if (keyCount === undefined || keyCount < 1) return fail(KEY_COUNT_NOT_POSITIVE);
+    const keyCount = args.atLeast(1, KEY_COUNT_NOT_POSITIVE);
     if (keyCount > args.remaining) return fail(KEY_COUNT_TOO_BIG);
-    const keys = readKeys(args, Number(keyCount));
-    return takeSteps(view, countSteps(view, { namespace: args.database, keys, limit: readLimit(args) }));
+    const keys = readKeys(args, keyCount);
+    return takeSteps(view, countSteps(view, args.database, keys, readLimit(args)));
   },
 });
 
-function* countSteps(
-  view: View,
-  {
-    namespace,
-    keys,
-    limit,
-  }: { readonly namespace: Namespace; readonly keys: readonly string[]; readonly limit: number },
-): InSteps<Reply> {
+function* countSteps(view: View, namespace: Namespace, keys: readonly string[], limit: number): InSteps<Reply> {
   const found = yield* intersection(yield* findSets(view, namespace, keys), limit);
   return found.length;
 }
@@ -145,8 +136,7 @@ function readLimit(args: Args): number {
   let limit = 0;
   while (args.remaining > 0) {
     if (args.remaining < 2 || !args.maybeToken('LIMIT')) fail(SYNTAX_ERROR);
-    const given = parseInt64(args.bytes());
-    limit = given === undefined || given < 0 ? fail(LIMIT_NEGATIVE) : clampToSafe(given);
+    limit = args.atLeast(0, LIMIT_NEGATIVE);
   }
   return limit === 0 ? Number.POSITIVE_INFINITY : limit;
 }

@@ -1,6 +1,5 @@
 import { combinationCommands } from './combinations.ts';
 import { memberCommands } from './members.ts';
-import { randomCommands } from './random.ts';
-import { scanCommands } from './scan.ts';
+import { walkCommands } from './walks.ts';
 
-export const setCommands = [...memberCommands, ...randomCommands, ...scanCommands, ...combinationCommands];
+export const setCommands = [...memberCommands, ...walkCommands, ...combinationCommands];

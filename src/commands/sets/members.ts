@@ -6,6 +6,7 @@ import { key, many, text } from '../framework/grammar.ts';
 import { EXTENDS, INSPECTS, REMOVES_FROM, TAKES } from '../framework/key-uses.ts';
 import { takeArguments, takeEach } from '../framework/steps.ts';
 import { TextList } from '../framework/text-list.ts';
+import { dropNamed, answerNamed } from '../collections/named-elements.ts';
 import { addMember, findSet, membersOf, openSet } from './set.ts';
 
 const sadd = defineCommand({
@@ -42,17 +43,7 @@ const srem = defineCommand({
   flags: ['write', 'fast'],
   keyUses: [REMOVES_FROM],
   args: [key(), many(text('member'))],
-  run: (view, args): Reply => {
-    const set = openSet(view, args);
-    let count = 0;
-    const take = (): void => {
-      if (set.drop(readElement(args))) count++;
-    };
-    return takeArguments(view, args, take, () => {
-      if (count > 0) set.notify('srem');
-      return count;
-    });
-  },
+  run: (view, args): Reply => dropNamed(view, args, openSet(view, args), 'srem'),
 });
 
 const smove = defineCommand({
@@ -119,12 +110,7 @@ const smismember = defineCommand({
   args: [key(), many(text('member'))],
   run: (view, args): Reply => {
     const set = findSet(view, args);
-    const found: number[] = [];
-    const take = (): void => {
-      const member = readElement(args);
-      found.push(set?.get(member) === undefined ? 0 : 1);
-    };
-    return takeArguments(view, args, take, () => found);
+    return answerNamed(view, args, (member) => (set?.get(member) === undefined ? 0 : 1));
   },
 });
 

@@ -18,7 +18,7 @@ import { parseInt64Text } from '../../values/integer.ts';
 import { parseScore, scoreOf } from '../../values/score.ts';
 import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
-import type { ArgSpec, DataCommand } from '../framework/spec.ts';
+import type { ArgSpec, DataCommand, Heading } from '../framework/spec.ts';
 import { type Elements, findElements, readKeyRef } from '../collections/elements.ts';
 import { after, integer, key, many, oneOf, optional, token } from '../framework/grammar.ts';
 import type { KeyEventName } from '../framework/key-events.ts';
@@ -213,22 +213,13 @@ function* answerSteps(view: View, operation: Operation, combination: Combination
   return yield* answerMembers(view, tree, { ranks: { from: 0, to: tree.size }, isReverse: false, withScores });
 }
 
-function defineStore(
-  operation: Operation,
-  {
-    name,
-    event,
-    since,
-    summary,
-  }: { readonly name: string; readonly event: KeyEventName; readonly since: string; readonly summary: string },
-): DataCommand {
+function defineStore(operation: Operation, spec: Heading & { readonly event: KeyEventName }): DataCommand {
+  const { name, event } = spec;
   const weights = operation !== 'difference';
   const args: readonly ArgSpec[] = [key('destination'), integer('numkeys'), many(key()), ...(weights ? WEIGHTS : [])];
   return defineCommand({
-    name,
+    ...spec,
     group: 'sorted-set',
-    since,
-    summary,
     complexity: COMPLEXITIES[operation],
     flags: ['write', 'denyoom'],
     keyUses: [REPLACES, READS],

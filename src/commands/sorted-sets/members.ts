@@ -18,6 +18,7 @@ import { block, double, integer, key, many, oneOf, optional, text, token } from 
 import { INSPECTS, REMOVES_FROM, UPDATES } from '../framework/key-uses.ts';
 import { takeArguments } from '../framework/steps.ts';
 import type { View } from '../framework/view.ts';
+import { dropNamed, answerNamed } from '../collections/named-elements.ts';
 import { findSortedSet, openSortedSet, readScores, scoreIn, setScore } from './sorted-set.ts';
 
 interface AddOptions {
@@ -125,17 +126,7 @@ const zrem = defineCommand({
   flags: ['write', 'fast'],
   keyUses: [REMOVES_FROM],
   args: [key(), many(text('member'))],
-  run: (view, args): Reply => {
-    const zset = openSortedSet(view, readKeyRef(args));
-    let count = 0;
-    const take = (): void => {
-      if (zset.drop(readElement(args))) count++;
-    };
-    return takeArguments(view, args, take, () => {
-      if (count > 0) zset.notify('zrem');
-      return count;
-    });
-  },
+  run: (view, args): Reply => dropNamed(view, args, openSortedSet(view, readKeyRef(args)), 'zrem'),
 });
 
 const zcard = defineCommand({
@@ -171,13 +162,7 @@ const zmscore = defineCommand({
   args: [key(), many(text('member'))],
   run: (view, args): Reply => {
     const zset = findSortedSet(view, readKeyRef(args));
-    const scores: Reply[] = [];
-    return takeArguments(
-      view,
-      args,
-      () => scores.push(scoreReply(zset, readElement(args))),
-      () => scores,
-    );
+    return answerNamed(view, args, (name) => scoreReply(zset, name));
   },
 });
 

@@ -4,7 +4,7 @@ import { fail, SYNTAX_ERROR, wrongArity } from '../../resp/errors.ts';
 import { DoubleReply, NULL_ARRAY, type Reply } from '../../resp/reply.ts';
 import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
-import type { DataCommand } from '../framework/spec.ts';
+import type { DataCommand, Heading } from '../framework/spec.ts';
 import { type KeyRef, readElement, readKeyRef } from '../collections/elements.ts';
 import { double, key, optional, text, token } from '../framework/grammar.ts';
 import { takeSteps } from '../framework/steps.ts';
@@ -60,18 +60,15 @@ const zrevrank = defineRank({
   isReverse: true,
 });
 
-function defineCount(spec: {
-  readonly name: string;
-  readonly since: string;
-  readonly summary: string;
+interface CountForm extends Heading {
   readonly kind: RangeKind;
-}): DataCommand {
+}
+
+function defineCount(spec: CountForm): DataCommand {
   const limit = spec.kind === 'score' ? double : text;
   return defineCommand({
-    name: spec.name,
+    ...spec,
     group: 'sorted-set',
-    since: spec.since,
-    summary: spec.summary,
     complexity: 'O(log(N)) in a sorted set of N members.',
     flags: ['readonly', 'fast'],
     args: [key(), limit('min'), limit('max')],

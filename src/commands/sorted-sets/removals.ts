@@ -1,23 +1,21 @@
 /** Removing members by their position in the order: ZPOPMIN and its variants, ZREMRANGEBY… (t_zset.c, Redis 7.2). */
 import type { InSteps } from '../../base/in-steps.ts';
 import { fail, MUST_BE_POSITIVE, SYNTAX_ERROR } from '../../resp/errors.ts';
-import { DoubleReply, NULL_ARRAY, type Reply } from '../../resp/reply.ts';
-import { parseInt64Text } from '../../values/integer.ts';
-import type { Args } from '../framework/args.ts';
+import { DoubleReply, type Reply } from '../../resp/reply.ts';
 import { defineCommand } from '../framework/define.ts';
-import type { ArgSpec, DataCommand } from '../framework/spec.ts';
+import type { ArgSpec, DataCommand, Heading } from '../framework/spec.ts';
 import { type KeyRef, readKeyRef } from '../collections/elements.ts';
-import { after, double, integer, key, many, oneOf, optional, text, token } from '../framework/grammar.ts';
+import { double, integer, key, optional, text } from '../framework/grammar.ts';
 import type { KeyEventName } from '../framework/key-events.ts';
 import { REMOVES_FROM, TAKES } from '../framework/key-uses.ts';
-import { readMultiPop } from '../collections/multi-pops.ts';
+import { defineMultiPop, type MultiPopFamily } from '../collections/multi-pops.ts';
 import { takeSteps } from '../framework/steps.ts';
 import type { View } from '../framework/view.ts';
 import { membersAt } from './answer.ts';
 import { nearEnd, parseRange, type Range, type RangeKind } from './ranges.ts';
 import { type ChangedKeyRef, dropMembers, findSortedSet, type Member, membersIn, membersNear } from './sorted-set.ts';
 
-export interface Pop {
+interface Pop {
   /** The members with the highest scores, the highest first. */
   readonly isMax: boolean;
   readonly count: number;
@@ -50,8 +48,7 @@ function definePop(spec: { readonly name: string; readonly summary: string; read
       if (args.remaining > 2) fail(SYNTAX_ERROR);
       const keyRef = readKeyRef(args);
       const hasCount = args.remaining > 0;
-      const count = hasCount ? Number(parseInt64Text(args.text()) ?? -1) : 1;
-      if (count < 0) fail(MUST_BE_POSITIVE);
+      const count = hasCount ? args.atLeast(0, MUST_BE_POSITIVE) : 1;
       return takeSteps(view, popSteps(view, keyRef, { isMax: spec.isMax, count, hasCount }));
     },
   });
@@ -79,63 +76,42 @@ const zpopmax = definePop({
   isMax: true,
 });
 
-const zmpop = defineCommand({
-  name: 'ZMPOP',
+export const SORTED_SET_POPS: MultiPopFamily<'MIN' | 'MAX'> = {
   group: 'sorted-set',
-  since: '7.0.0',
-  summary: 'Removes and returns the members with the lowest or highest scores from the first non-empty sorted set.',
+  type: 'zset',
   complexity: 'O(K+M*log(N)) for K keys, and M members of N.',
-  flags: ['write'],
-  keyUses: [TAKES],
-  args: [
-    integer('numkeys'),
-    many(key()),
-    oneOf('where', token('MIN'), token('MAX')),
-    optional(after('COUNT', integer('count'))),
-  ],
-  byKey: 'one key',
-  run: (view, args): Reply => {
-    const { keyRefs, pop } = readPopFromFirst(args);
-    return takeSteps(view, popFromFirst(view, keyRefs, pop));
-  },
+  ends: ['MIN', 'MAX'],
+  pop: (view, keys, { end, count }, otherwise) =>
+    takeSteps(view, popFromFirst(view, keys, { isMax: end === 'MAX', count }, otherwise)),
+};
+
+const zmpop = defineMultiPop(SORTED_SET_POPS, {
+  name: 'ZMPOP',
+  summary: 'Removes and returns the members with the lowest or highest scores from the first non-empty sorted set.',
+  blocks: false,
 });
 
-/** `numkeys key [key …] MIN|MAX [COUNT count]` */
-export function readPopFromFirst(args: Args): { readonly keyRefs: readonly KeyRef[]; readonly pop: Pop } {
-  const { keyRefs, end: isMax, count } = readMultiPop(args, readIsMax);
-  return { keyRefs, pop: { isMax, count } };
-}
-
-function readIsMax(args: Args): boolean {
-  if (args.maybeToken('MAX')) return true;
-  return args.maybeToken('MIN') ? false : fail(SYNTAX_ERROR);
-}
-
-/** The key and its members; a null array if all keys are absent. */
-export function* popFromFirst(view: View, keyRefs: readonly KeyRef[], pop: Pop): InSteps<Reply> {
+function* popFromFirst(view: View, keyRefs: readonly KeyRef[], pop: Pop, otherwise: () => Reply): InSteps<Reply> {
   for (const keyRef of keyRefs) {
     const members = yield* popMembers(view, keyRef, pop);
     if (members !== null) return [keyRef.key, members.map(pairOf)];
   }
-  return NULL_ARRAY;
+  return otherwise();
 }
 
 // ---------------------------------------------------------------------------------------------------------------
 // Ranges
 
-function defineRemoval(spec: {
-  readonly name: string;
-  readonly since: string;
-  readonly summary: string;
+interface RemovalForm extends Heading {
   readonly kind: RangeKind;
   readonly event: KeyEventName;
   readonly args: readonly ArgSpec[];
-}): DataCommand {
+}
+
+function defineRemoval(spec: RemovalForm): DataCommand {
   return defineCommand({
-    name: spec.name,
+    ...spec,
     group: 'sorted-set',
-    since: spec.since,
-    summary: spec.summary,
     complexity: 'O(M*log(N)) for M members of N.',
     flags: ['write'],
     keyUses: [REMOVES_FROM],

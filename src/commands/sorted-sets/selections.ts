@@ -5,7 +5,7 @@ import type { Reply } from '../../resp/reply.ts';
 import { parseInt64Text } from '../../values/integer.ts';
 import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
-import type { ArgSpec, DataCommand } from '../framework/spec.ts';
+import type { ArgSpec, DataCommand, Heading } from '../framework/spec.ts';
 import { type KeyRef, readKeyRef } from '../collections/elements.ts';
 import { after, block, double, integer, key, oneOf, optional, text, token } from '../framework/grammar.ts';
 import { READS, REPLACES } from '../framework/key-uses.ts';
@@ -71,20 +71,16 @@ const SORT_BY = [optional(oneOf('sortby', token('BYSCORE'), token('BYLEX'))), op
 const RANKED = 'O(log(N)+M) for M members of N.';
 const LIMITED = 'O(log(N)+M) for M members of N; what LIMIT passes over costs nothing.';
 
-function defineSelection(spec: {
-  readonly name: string;
-  readonly since: string;
-  readonly summary: string;
+interface SelectionForm extends Heading {
   readonly complexity: string;
   readonly args: readonly ArgSpec[];
   readonly fixed: Fixed;
-}): DataCommand {
+}
+
+function defineSelection(spec: SelectionForm): DataCommand {
   return defineCommand({
-    name: spec.name,
+    ...spec,
     group: 'sorted-set',
-    since: spec.since,
-    summary: spec.summary,
-    complexity: spec.complexity,
     flags: ['readonly'],
     args: [key(), ...spec.args],
     run: (view, args): Reply => {

@@ -12,7 +12,14 @@ import { scoreIndexOf } from '../../values/collections/score-index.ts';
 import { orderKeyOf } from '../../values/collections/stored-order.ts';
 import { parseScore, scoreOf, scorePayload, sortedScore } from '../../values/score.ts';
 import type { Args } from '../framework/args.ts';
-import { type ElementList, type Elements, findElements, type KeyRef, openElements } from '../collections/elements.ts';
+import {
+  type ElementList,
+  type Elements,
+  findElements,
+  type KeyRef,
+  openElements,
+  dropAllElements,
+} from '../collections/elements.ts';
 import type { KeyEventName } from '../framework/key-events.ts';
 import type { View } from '../framework/view.ts';
 import {
@@ -241,9 +248,7 @@ export function* dropMembers(view: View, keyRef: ChangedKeyRef, members: readonl
   if (members.length === 0) return;
   const zset = openSortedSet(view, keyRef);
   if (members.length === zset.count) {
-    view.remove(keyRef.namespace, keyRef.key);
-    view.notify(keyRef.event, keyRef.namespace, keyRef.key);
-    view.notify('del', keyRef.namespace, keyRef.key);
+    dropAllElements(view, keyRef, keyRef.event);
     return;
   }
   for (const [i, { name }] of members.entries()) {

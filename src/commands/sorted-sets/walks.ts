@@ -4,8 +4,8 @@ import { DoubleReply, type Reply } from '../../resp/reply.ts';
 import { scoreOf } from '../../values/score.ts';
 import { defineCommand } from '../framework/define.ts';
 import { drawElements } from '../collections/element-draws.ts';
-import { scanElements } from '../collections/element-scans.ts';
-import { after, block, integer, key, optional, pattern, token } from '../framework/grammar.ts';
+import { defineScan } from '../collections/element-scans.ts';
+import { block, integer, key, optional, token } from '../framework/grammar.ts';
 import { sortedSetEncoding } from './sorted-set.ts';
 
 const zrandmember = defineCommand({
@@ -24,23 +24,16 @@ const zrandmember = defineCommand({
     }),
 });
 
-const zscan = defineCommand({
+const zscan = defineScan({
   name: 'ZSCAN',
   group: 'sorted-set',
-  since: '2.8.0',
   summary: 'Iterates over the members of a sorted set with their scores.',
-  complexity: 'O(1) per call; O(N) for a complete iteration over N elements.',
-  flags: ['readonly'],
-  args: [key(), integer('cursor'), optional(after('MATCH', pattern())), optional(after('COUNT', integer('count')))],
-  run: (view, args): Reply =>
-    scanElements(view, args, {
-      type: 'zset',
-      takesNoValues: false,
-      shown: (name, payload, _, zset) => {
-        const format = sortedSetEncoding(zset) === 'skiplist' ? formatDigits : formatDouble;
-        return [name, format(scoreOf(payload))];
-      },
-    }),
+  type: 'zset',
+  takesNoValues: false,
+  shown: (name, payload, _, zset) => {
+    const format = sortedSetEncoding(zset) === 'skiplist' ? formatDigits : formatDouble;
+    return [name, format(scoreOf(payload))];
+  },
 });
 
 export const walkCommands = [zrandmember, zscan];

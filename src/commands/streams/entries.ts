@@ -116,12 +116,14 @@ const xlen = defineCommand({
   run: (view, args): Reply => findStream(view, readKeyRef(args))?.length ?? 0,
 });
 
-function defineRange(spec: Pick<DataCommand, 'name' | 'summary' | 'complexity'>, isReverse: boolean): DataCommand {
+function defineRange(name: string, summary: string, isReverse: boolean): DataCommand {
   const [first, second] = isReverse ? (['end', 'start'] as const) : (['start', 'end'] as const);
   return defineCommand({
-    ...spec,
+    name,
     group: 'stream',
     since: '5.0.0',
+    summary,
+    complexity: 'O(N) for N entries in the reply.',
     flags: ['readonly'],
     args: [key(), text(first), text(second), optional(after('COUNT', integer('count')))],
     run: (view, args): Reply => {
@@ -141,21 +143,10 @@ function defineRange(spec: Pick<DataCommand, 'name' | 'summary' | 'complexity'>,
   });
 }
 
-const xrange = defineRange(
-  {
-    name: 'XRANGE',
-    summary: 'Returns the entries of a stream whose ids lie in an interval.',
-    complexity: 'O(N) for N entries in the reply.',
-  },
-  false,
-);
-
+const xrange = defineRange('XRANGE', 'Returns the entries of a stream whose ids lie in an interval.', false);
 const xrevrange = defineRange(
-  {
-    name: 'XREVRANGE',
-    summary: 'Returns the entries of a stream whose ids lie in an interval, the latest first.',
-    complexity: 'O(N) for N entries in the reply.',
-  },
+  'XREVRANGE',
+  'Returns the entries of a stream whose ids lie in an interval, the latest first.',
   true,
 );
 

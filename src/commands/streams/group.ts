@@ -6,8 +6,9 @@ import { NAMES_END } from '../../values/collections/name-ranges.ts';
 import { varint } from '../../values/collections/packed.ts';
 import { type Int64, parseInt64Text } from '../../values/integer.ts';
 import { ID_BYTES, ID_MAX, ID_MIN, type StreamId } from '../../values/streams/stream-id.ts';
-import type { ElementList } from '../collections/elements.ts';
-import { idOf, type Stream } from './stream.ts';
+import type { ElementList, KeyRef } from '../collections/elements.ts';
+import type { View } from '../framework/view.ts';
+import { idOf, type Stream, findStream } from './stream.ts';
 
 const GROUP = '\x01';
 const CONSUMER = '\x02';
@@ -206,4 +207,16 @@ export function lagOf(group: Group, stream: Stream): number | null {
   const isKnown = group.entriesRead !== UNKNOWN && !hasGapFrom(stream, group.lastId);
   const read = isKnown ? group.entriesRead : entriesUpTo(stream, group.lastId);
   return read === UNKNOWN ? null : Number(entriesAdded) - Number(read);
+}
+
+export interface Membership {
+  readonly stream: Stream;
+  readonly group: Group;
+}
+
+/** Undefined if the stream or the group is absent. */
+export function findMembership(view: View, keyRef: KeyRef, name: string): Membership | undefined {
+  const stream = findStream(view, keyRef);
+  const group = stream === undefined ? undefined : findGroup(stream, name);
+  return stream === undefined || group === undefined ? undefined : { stream, group };
 }

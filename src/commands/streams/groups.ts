@@ -11,14 +11,14 @@ import { OK, type Reply } from '../../resp/reply.ts';
 import type { Int64 } from '../../values/integer.ts';
 import { ID_MIN } from '../../values/streams/stream-id.ts';
 import type { Args } from '../framework/args.ts';
-import { defineCommand, defineContainer } from '../framework/define.ts';
+import { defineCommand } from '../framework/define.ts';
 import { type KeyRef, readKeyRef } from '../collections/elements.ts';
 import { after, integer, key, many, oneOf, optional, text, token } from '../framework/grammar.ts';
 import { EXTENDS, REMOVES_FROM, UPDATES } from '../framework/key-uses.ts';
 import { takeEach } from '../framework/steps.ts';
-import { defineHelp } from '../framework/syntax.ts';
+import { defineContainerWithHelp } from '../framework/syntax.ts';
 import type { View } from '../framework/view.ts';
-import { findGroup, Group, pendingAt, UNKNOWN } from './group.ts';
+import { findGroup, Group, pendingAt, UNKNOWN, findMembership, type Membership } from './group.ts';
 import { exactId, looseId, readIds } from './ids.ts';
 import { findStream, openStream, type Stream } from './stream.ts';
 
@@ -156,7 +156,7 @@ function dropAll(view: View, stream: Stream, names: readonly string[], end: () =
   return takeEach(view, names.length, drop, end);
 }
 
-function mustFind(view: View, keyRef: KeyRef, name: string): { readonly stream: Stream; readonly group: Group } {
+function mustFind(view: View, keyRef: KeyRef, name: string): Membership {
   const stream = findStream(view, keyRef) ?? fail(GROUP_NEEDS_KEY);
   return { stream, group: findGroup(stream, name) ?? fail(noGroupOf(name, keyRef.key)) };
 }
@@ -192,8 +192,7 @@ const xack = defineCommand({
   keyUses: [UPDATES],
   args: [key(), text('group'), many(text('id'))],
   run: (view, args): Reply => {
-    const stream = findStream(view, readKeyRef(args));
-    const group = stream === undefined ? undefined : findGroup(stream, args.text());
+    const group = findMembership(view, readKeyRef(args), args.text())?.group;
     if (group === undefined) return 0;
     const ids = readIds(args);
     let count = 0;
@@ -204,17 +203,14 @@ const xack = defineCommand({
   },
 });
 
-const subcommands = [create, setId, destroy, createConsumer, deleteConsumer];
-
-const xgroup = defineContainer(
+const xgroup = defineContainerWithHelp(
   {
     name: 'XGROUP',
     group: 'stream',
     since: '5.0.0',
     summary: 'A container for commands on consumer groups.',
-    complexity: 'That of the subcommand.',
   },
-  [...subcommands, defineHelp('XGROUP', 'stream', '5.0.0', subcommands)],
+  [create, setId, destroy, createConsumer, deleteConsumer],
 );
 
 export const groupCommands = [xgroup, xack];

@@ -6,12 +6,12 @@ import { clampToSafe } from '../../values/integer.ts';
 import { formatStreamId, ID_MAX, ID_MIN, type StreamId } from '../../values/streams/stream-id.ts';
 import { AnswerSize } from '../framework/answer-size.ts';
 import type { Args } from '../framework/args.ts';
-import { defineCommand, defineContainer } from '../framework/define.ts';
+import { defineCommand } from '../framework/define.ts';
 import { type KeyRef, readKeyRef } from '../collections/elements.ts';
 import { toWall } from '../framework/expiry-time.ts';
 import { after, block, integer, key, optional, text, token } from '../framework/grammar.ts';
 import { takeSteps } from '../framework/steps.ts';
-import { defineHelp } from '../framework/syntax.ts';
+import { defineContainerWithHelp } from '../framework/syntax.ts';
 import type { View } from '../framework/view.ts';
 import { findGroup, type Group, groupsOf, lagOf, pendingAt, type PendingEntry, UNKNOWN } from './group.ts';
 import { entrySteps } from './listing.ts';
@@ -197,17 +197,14 @@ function* consumerSteps(group: Group, nowMs: number): InSteps<Reply> {
   });
 }
 
-const subcommands = [streamInfo, groupsInfo, consumersInfo];
-
-const xinfo = defineContainer(
+const xinfo = defineContainerWithHelp(
   {
     name: 'XINFO',
     group: 'stream',
     since: '5.0.0',
     summary: 'A container for commands that inspect streams.',
-    complexity: 'That of the subcommand.',
   },
-  [...subcommands, defineHelp('XINFO', 'stream', '5.0.0', subcommands)],
+  [streamInfo, groupsInfo, consumersInfo],
 );
 
 export const infoCommands = [xinfo];

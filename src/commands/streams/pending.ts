@@ -13,24 +13,17 @@ import { after, block, integer, key, many, optional, text, token, unixTime } fro
 import { REMOVES_FROM, UPDATES } from '../framework/key-uses.ts';
 import { takeSteps } from '../framework/steps.ts';
 import type { View } from '../framework/view.ts';
-import { findGroup, type Group, pendingAt } from './group.ts';
+import { type Group, pendingAt, findMembership, type Membership } from './group.ts';
 import { endId, exactId, type IdRange, maybeId, startId } from './ids.ts';
-import { findStream, idOf, showEntry, type Stream } from './stream.ts';
+import { idOf, showEntry } from './stream.ts';
 
 /** XAUTOCLAIM looks at this many entries for each one that it may return. */
 const ATTEMPTS_PER_ENTRY = 10;
 /** Greatest COUNT of XAUTOCLAIM: 2^63 / 128. */
 const CLAIM_COUNT_MAX = 2 ** 56;
 
-interface Membership {
-  readonly stream: Stream;
-  readonly group: Group;
-}
-
 function mustFind(view: View, keyRef: KeyRef, name: string): Membership {
-  const stream = findStream(view, keyRef);
-  const group = stream === undefined ? undefined : findGroup(stream, name);
-  return stream === undefined || group === undefined ? fail(noGroup(keyRef.key, name)) : { stream, group };
+  return findMembership(view, keyRef, name) ?? fail(noGroup(keyRef.key, name));
 }
 
 const xpending = defineCommand({

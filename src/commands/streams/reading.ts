@@ -33,7 +33,7 @@ import { after, block, integer, key, many, optional, text, token } from '../fram
 import { READS } from '../framework/key-uses.ts';
 import { takeSteps } from '../framework/steps.ts';
 import type { View } from '../framework/view.ts';
-import { advance, findGroup, type Group, pendingAt } from './group.ts';
+import { advance, pendingAt, findMembership, type Membership } from './group.ts';
 import { exactId } from './ids.ts';
 import { entrySteps } from './listing.ts';
 import { findStream, idOf, showEntry, type Stream } from './stream.ts';
@@ -277,26 +277,16 @@ function shown(view: View, found: readonly Found[]): Reply {
 // ---------------------------------------------------------------------------------------------------------------
 // XREADGROUP
 
-function mustFind(
-  view: View,
-  source: Source,
-  { group: name }: Reader,
-): { readonly stream: Stream; readonly group: Group } {
-  const stream = findStream(view, source);
-  const group = stream === undefined ? undefined : findGroup(stream, name);
-  if (stream === undefined || group === undefined) {
-    return fail(noGroup(source.key, name, ' in XREADGROUP with GROUP option'));
-  }
-  return { stream, group };
+function mustFind(view: View, source: Source, { group }: Reader): Membership {
+  return findMembership(view, source, group) ?? fail(noGroup(source.key, group, ' in XREADGROUP with GROUP option'));
 }
 
 /** True if the group has something to deliver from the stream, or if a reader must learn that one of them is gone. */
 export function hasNews(view: View, keyRef: KeyRef, groupName: string): boolean {
-  const stream = findStream(view, keyRef);
-  const group = stream === undefined ? undefined : findGroup(stream, groupName);
-  if (stream === undefined || group === undefined) return true;
-  const from = nextStreamId(group.lastId);
-  return from !== undefined && hasFrom(stream, from);
+  const found = findMembership(view, keyRef, groupName);
+  if (found === undefined) return true;
+  const from = nextStreamId(found.group.lastId);
+  return from !== undefined && hasFrom(found.stream, from);
 }
 
 /** `starts`: what is pending after these ids is repeated; null: new entries are wanted. */
@@ -329,9 +319,7 @@ function nothingToDeliver(view: View, { sources, timeoutMs, reader }: Request): 
   return waitForElements(view, { keys: sources, type: null, group: reader?.group ?? '', timeoutMs });
 }
 
-interface Delivery {
-  readonly stream: Stream;
-  readonly group: Group;
+interface Delivery extends Membership {
   readonly reader: Reader;
   readonly count: number;
   readonly size: AnswerSize;

@@ -16,8 +16,7 @@ import { type Args, isToken } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import { block, integer, key, many, oneOf, optional, token } from '../framework/grammar.ts';
 import { READS, REPLACES } from '../framework/key-uses.ts';
-import { STRING_BYTES_MAX, asString, findString } from '../framework/lookup.ts';
-import type { View } from '../framework/view.ts';
+import { STRING_BYTES_MAX, asString, findString, deleteKey } from '../framework/lookup.ts';
 
 const indexUnit = optional(oneOf('unit', token('BYTE'), token('BIT')));
 
@@ -178,26 +177,18 @@ const bitop = defineCommand({
     const sources: StringValue[] = [];
     view.countsLookups = true;
     while (args.remaining > 0) sources.push(findString(view, args.database, args.key()) ?? '');
-    return storeResult(view, args, { destination, value: bitOperation(operation, sources) });
+    const value = bitOperation(operation, sources);
+    if (byteLength(value) > 0) {
+      view.put(args.database, destination, value, 0);
+      view.notify('set', args.database, destination);
+    } else deleteKey(view, args.database, destination);
+    return byteLength(value);
   },
 });
 
 function readOperation(args: Args): BitOperation {
   for (const operation of OPERATIONS) if (args.maybeToken(operation)) return operation;
   return fail(SYNTAX_ERROR);
-}
-
-function storeResult(
-  view: View,
-  args: Args,
-  result: { readonly destination: string; readonly value: StringValue },
-): Reply {
-  const length = byteLength(result.value);
-  if (length > 0) {
-    view.put(args.database, result.destination, result.value, 0);
-    view.notify('set', args.database, result.destination);
-  } else if (view.remove(args.database, result.destination)) view.notify('del', args.database, result.destination);
-  return length;
 }
 
 export const bitmapCommands = [getbit, setbit, bitcount, bitpos, bitop];

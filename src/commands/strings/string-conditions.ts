@@ -10,7 +10,7 @@ import { xxh3Hex } from '../../values/xxh3.ts';
 import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import { after, key, oneOf, optional, text } from '../framework/grammar.ts';
-import { findString, isString } from '../framework/lookup.ts';
+import { findString, isString, deleteKey } from '../framework/lookup.ts';
 import type { View } from '../framework/view.ts';
 
 export type ConditionKind = 'IFEQ' | 'IFNE' | 'IFDEQ' | 'IFDNE';
@@ -47,15 +47,13 @@ export function holds(condition: Condition, value: StringValue | undefined): boo
   return kind === 'IFEQ' || kind === 'IFDEQ' ? isEqual : !isEqual;
 }
 
-const condition = optional(
-  oneOf(
-    'condition',
-    after('IFEQ', text('ifeq-value')),
-    after('IFNE', text('ifne-value')),
-    after('IFDEQ', text('ifdeq-digest')),
-    after('IFDNE', text('ifdne-digest')),
-  ),
-);
+/** The words that `maybeCondition` reads. */
+export const COMPARISONS = [
+  after('IFEQ', text('ifeq-value')),
+  after('IFNE', text('ifne-value')),
+  after('IFDEQ', text('ifdeq-digest')),
+  after('IFDNE', text('ifdne-digest')),
+];
 
 const digest = defineCommand({
   name: 'DIGEST',
@@ -78,16 +76,12 @@ const delex = defineCommand({
   summary: 'Deletes a key, optionally only if its string value meets a condition.',
   complexity: 'O(1) for IFEQ/IFNE, O(N) for IFDEQ/IFDNE where N is the length of the string value.',
   flags: ['write', 'fast'],
-  args: [key(), condition],
+  args: [key(), optional(oneOf('condition', ...COMPARISONS))],
   run: (view, args): Reply => {
     const count = args.remaining;
     if (count !== 1 && count !== 3) fail(wrongArity('DELEX'));
     const name = args.key();
-    if (count === 1) {
-      if (!view.remove(args.database, name)) return 0;
-      view.notify('del', args.database, name);
-      return 1;
-    }
+    if (count === 1) return deleteKey(view, args.database, name) ? 1 : 0;
     return deleteIf(view, args, name);
   },
 });
@@ -100,8 +94,7 @@ function deleteIf(view: View, args: Args, name: string): Reply {
   const wanted = maybeCondition(args) ?? fail(BAD_CONDITION);
   checkCondition(wanted);
   if (!holds(wanted, object.value)) return 0;
-  view.remove(args.database, name);
-  view.notify('del', args.database, name);
+  deleteKey(view, args.database, name);
   return 1;
 }
 
@@ -117,8 +110,7 @@ const delifeq = defineCommand({
     const name = args.key();
     const value = findString(view, args.database, name);
     if (value === undefined || !equalsBytes(value, args.bytes())) return 0;
-    view.remove(args.database, name);
-    view.notify('del', args.database, name);
+    deleteKey(view, args.database, name);
     return 1;
   },
 });

@@ -46,58 +46,44 @@ import { after, double, expiration, integer, key, oneOf, optional, text, token }
 import { asString } from '../framework/lookup.ts';
 import type { KeyObject, View } from '../framework/view.ts';
 
-const incr = defineCommand({
-  name: 'INCR',
+const COUNTER = {
   group: 'string',
   since: '1.0.0',
-  summary: 'Adds one to a number; an absent key counts as 0.',
   complexity: 'O(1)',
   ...NEEDS_NO_CLOCK,
   flags: ['write', 'denyoom', 'fast'],
+} as const;
+
+const incr = defineCommand({
+  ...COUNTER,
+  name: 'INCR',
+  summary: 'Adds one to a number; an absent key counts as 0.',
   args: [key()],
   run: (view, args): Reply => addTo(view, args, args.key(), 1),
 });
 
 const decr = defineCommand({
+  ...COUNTER,
   name: 'DECR',
-  group: 'string',
-  since: '1.0.0',
   summary: 'Subtracts one from a number; an absent key counts as 0.',
-  complexity: 'O(1)',
-  ...NEEDS_NO_CLOCK,
-  flags: ['write', 'denyoom', 'fast'],
   args: [key()],
   run: (view, args): Reply => addTo(view, args, args.key(), -1),
 });
 
 const incrby = defineCommand({
+  ...COUNTER,
   name: 'INCRBY',
-  group: 'string',
-  since: '1.0.0',
   summary: 'Adds an amount to a number; an absent key counts as 0.',
-  complexity: 'O(1)',
-  ...NEEDS_NO_CLOCK,
-  flags: ['write', 'denyoom', 'fast'],
   args: [key(), integer('increment')],
-  run: (view, args): Reply => {
-    const name = args.key();
-    return addTo(view, args, name, args.integer());
-  },
+  run: (view, args): Reply => addTo(view, args, args.key(), args.integer()),
 });
 
 const decrby = defineCommand({
+  ...COUNTER,
   name: 'DECRBY',
-  group: 'string',
-  since: '1.0.0',
   summary: 'Subtracts an amount from a number; an absent key counts as 0.',
-  complexity: 'O(1)',
-  ...NEEDS_NO_CLOCK,
-  flags: ['write', 'denyoom', 'fast'],
   args: [key(), integer('decrement')],
-  run: (view, args): Reply => {
-    const name = args.key();
-    return addTo(view, args, name, negateInt64(args.integer()) ?? fail(DECREMENT_OVERFLOW));
-  },
+  run: (view, args): Reply => addTo(view, args, args.key(), negateInt64(args.integer()) ?? fail(DECREMENT_OVERFLOW)),
 });
 
 function addTo(view: View, args: Args, name: string, by: Int64): Int64 {

@@ -7,7 +7,7 @@ import { byteLength, toReply } from '../../values/string.ts';
 import { AnswerSize } from '../framework/answer-size.ts';
 import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
-import { type ExpiryOption, expiryOf, isRelative, maybeExpiryOption, notifyExpiry } from '../framework/expiry-time.ts';
+import { expiryOf, isRelative, notifyExpiry, takeExpiryChoice, type ExpiryChoice } from '../framework/expiry-time.ts';
 import { block, expiration, integer, key, many, oneOf, optional, text, token } from '../framework/grammar.ts';
 import { CREATES, REPLACES } from '../framework/key-uses.ts';
 import { isString } from '../framework/lookup.ts';
@@ -52,7 +52,12 @@ const mset = defineCommand({
   args: [many(block('data', key(), text('value')))],
   run: (view, args): Reply => {
     if (args.remaining % 2 !== 0) fail(wrongArity('MSET'));
-    return putPairs(view, args, OK);
+    const take = (): void => {
+      const name = args.key();
+      view.put(args.database, name, args.value(), 0);
+      view.notify('set', args.database, name);
+    };
+    return takeArguments(view, args, take, () => OK);
   },
 });
 
@@ -68,33 +73,13 @@ const msetnx = defineCommand({
   args: [many(block('data', key(), text('value')))],
   run: (view, args): Reply => {
     if (args.remaining % 2 !== 0) fail(wrongArity('MSETNX'));
-    return takeSteps(view, setIfAbsent(view, args));
+    const pairs = { from: 1, end: args.argv.length };
+    return takeSteps(
+      view,
+      setPairs(view, args, { ...pairs, presence: 'NX', keepsTtl: false, expiresAtMs: () => 0, isExpiring: false }),
+    );
   },
 });
-
-/** Takes the rest of the arguments as keys and values. */
-function putPairs(view: View, args: Args, reply: Reply): Reply {
-  const take = (): void => {
-    const name = args.key();
-    view.put(args.database, name, args.value(), 0);
-    view.notify('set', args.database, name);
-  };
-  return takeArguments(view, args, take, () => reply);
-}
-
-function* setIfAbsent(view: View, args: Args): InSteps<Reply> {
-  for (let at = 1; at < args.argv.length; at += 2) {
-    if (exists(view, args, at)) return 0;
-    yield;
-  }
-  while (args.remaining > 0) {
-    const name = args.key();
-    view.put(args.database, name, args.value(), 0);
-    view.notify('set', args.database, name);
-    yield;
-  }
-  return 1;
-}
 
 function exists(view: View, args: Args, at: number): boolean {
   const name = args.argv[at];
@@ -121,14 +106,13 @@ const msetex = defineCommand({
     if (count * 2 > args.remaining) fail(BAD_PAIR_COUNT);
     const pairs = { from: 2, end: 2 + count * 2 };
     args.skip(count * 2);
-    const options = readMsetexOptions(args);
-    const { expiry, presence, keepsTtl } = options;
+    const { expiry, presence, hasWord: keepsTtl } = readMsetexOptions(args);
     const expiryAt = (key: string): number =>
       expiry === null ? 0 : expiryOf(view, expiry, { namespace: args.database, key, command: 'MSETEX' });
     // A bad time is an error whether or not the keys are to be set. A wall-clock time maps to a different partition
     // time in each partition.
     const first = expiryAt(args.argv[pairs.from]?.toString('latin1') ?? '');
-    const expiresAtMs = expiry === null || isRelative(expiry) ? (): number => first : expiryAt;
+    const expiresAtMs = expiry === null || isRelative(expiry.unit) ? (): number => first : expiryAt;
     return takeSteps(
       view,
       setPairs(view, args, { ...pairs, presence, keepsTtl, expiresAtMs, isExpiring: expiry !== null }),
@@ -163,23 +147,15 @@ function* setPairs(view: View, args: Args, set: PairsToSet): InSteps<Reply> {
   return 1;
 }
 
-function readMsetexOptions(
-  args: Args,
-): Pick<PairsToSet, 'presence' | 'keepsTtl'> & { readonly expiry: ExpiryOption | null } {
+function readMsetexOptions(args: Args): Pick<PairsToSet, 'presence'> & ExpiryChoice {
   let presence: 'NX' | 'XX' | null = null;
-  let keepsTtl = false;
-  let expiry: ExpiryOption | null = null;
+  const choice: ExpiryChoice = { expiry: null, hasWord: false };
   while (args.remaining > 0) {
     if (presence !== 'XX' && args.maybeToken('NX')) presence = 'NX';
     else if (presence !== 'NX' && args.maybeToken('XX')) presence = 'XX';
-    else if (expiry === null && args.maybeToken('KEEPTTL')) keepsTtl = true;
-    else {
-      const next: ExpiryOption | null = maybeExpiryOption(args);
-      if (next === null || keepsTtl || (expiry !== null && expiry.unit !== next.unit)) fail(SYNTAX_ERROR);
-      expiry = next;
-    }
+    else if (!takeExpiryChoice(args, choice, 'KEEPTTL')) fail(SYNTAX_ERROR);
   }
-  return { presence, keepsTtl, expiry };
+  return { presence, ...choice };
 }
 
 export const stringListCommands = [mget, mset, msetnx, msetex];

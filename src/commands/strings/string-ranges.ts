@@ -9,6 +9,7 @@ import { integer, key, text } from '../framework/grammar.ts';
 import { EXTENDS, INSPECTS, UPDATES } from '../framework/key-uses.ts';
 import { STRING_BYTES_MAX, asString, findString } from '../framework/lookup.ts';
 import type { View } from '../framework/view.ts';
+import type { Heading, DataCommand } from '../framework/spec.ts';
 
 const appendCommand = defineCommand({
   name: 'APPEND',
@@ -69,27 +70,19 @@ const setrange = defineCommand({
   },
 });
 
-const getrange = defineCommand({
-  name: 'GETRANGE',
-  group: 'string',
-  since: '2.4.0',
-  summary: 'Reads a part of a string.',
-  complexity: 'O(N) where N is the length of the returned string.',
-  flags: ['readonly'],
-  args: [key(), integer('start'), integer('end')],
-  run: (view, args): Reply => readRange(view, args),
-});
+function defineGetRange(heading: Heading): DataCommand {
+  return defineCommand({
+    ...heading,
+    group: 'string',
+    complexity: 'O(N) where N is the length of the returned string.',
+    flags: ['readonly'],
+    args: [key(), integer('start'), integer('end')],
+    run: readRange,
+  });
+}
 
-const substr = defineCommand({
-  name: 'SUBSTR',
-  group: 'string',
-  since: '1.0.0',
-  summary: 'The old name of GETRANGE.',
-  complexity: 'O(N) where N is the length of the returned string.',
-  flags: ['readonly'],
-  args: [key(), integer('start'), integer('end')],
-  run: (view, args): Reply => readRange(view, args),
-});
+const getrange = defineGetRange({ name: 'GETRANGE', since: '2.4.0', summary: 'Reads a part of a string.' });
+const substr = defineGetRange({ name: 'SUBSTR', since: '1.0.0', summary: 'The old name of GETRANGE.' });
 
 /** Negative positions count from the end; what lies outside is cut off. */
 function readRange(view: View, args: Args): Reply {

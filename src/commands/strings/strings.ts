@@ -9,18 +9,20 @@ import type { StringValue } from '../../values/value.ts';
 import { type Args, isToken } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import {
-  type ExpiryOption,
   type ExpiryUnit,
   expiryOf,
-  maybeExpiryOption,
   notifyExpiry,
+  timeGrammar,
+  takeExpiryChoice,
+  type ExpiryChoice,
 } from '../framework/expiry-time.ts';
-import { after, expiration, integer, key, oneOf, optional, text, token } from '../framework/grammar.ts';
+import { expiration, key, oneOf, optional, text, token } from '../framework/grammar.ts';
 import { CREATES, READS_AND_UPDATES, REPLACES, TAKES } from '../framework/key-uses.ts';
 import { grantByKey } from '../locks/lock-tokens.ts';
-import { asString, findString } from '../framework/lookup.ts';
+import { asString, findString, deleteKey } from '../framework/lookup.ts';
 import type { View } from '../framework/view.ts';
-import { type Condition, checkCondition, holds, maybeCondition } from './string-conditions.ts';
+import type { Heading, DataCommand } from '../framework/spec.ts';
+import { type Condition, checkCondition, holds, maybeCondition, COMPARISONS } from './string-conditions.ts';
 
 const get = defineCommand({
   name: 'GET',
@@ -53,17 +55,7 @@ const set = defineCommand({
   args: [
     key(),
     text('value'),
-    optional(
-      oneOf(
-        'condition',
-        token('NX'),
-        token('XX'),
-        after('IFEQ', text('ifeq-value')),
-        after('IFNE', text('ifne-value')),
-        after('IFDEQ', text('ifdeq-digest')),
-        after('IFDNE', text('ifdne-digest')),
-      ),
-    ),
+    optional(oneOf('condition', token('NX'), token('XX'), ...COMPARISONS)),
     optional(token('GET')),
     expiration(token('KEEPTTL')),
   ],
@@ -77,17 +69,15 @@ const set = defineCommand({
   },
 });
 
-interface SetOptions {
+interface SetOptions extends ExpiryChoice {
   presence: 'NX' | 'XX' | null;
   condition: Condition | null;
   wantsOld: boolean;
-  keepsTtl: boolean;
-  expiry: ExpiryOption | null;
 }
 
 /** A word may come twice, and then counts once; words that exclude each other are a syntax error. */
 function readSetOptions(args: Args): SetOptions {
-  const options: SetOptions = { presence: null, condition: null, wantsOld: false, keepsTtl: false, expiry: null };
+  const options: SetOptions = { presence: null, condition: null, wantsOld: false, hasWord: false, expiry: null };
   while (args.remaining > 0) if (!readSetOption(args, options)) fail(SYNTAX_ERROR);
   return options;
 }
@@ -99,19 +89,9 @@ function readSetOption(args: Args, options: SetOptions): boolean {
     options.presence = 'XX';
   } else if (args.maybeToken('GET')) {
     options.wantsOld = true;
-  } else if (options.expiry === null && args.maybeToken('KEEPTTL')) {
-    options.keepsTtl = true;
   } else {
-    return readExpiry(args, options) || readCondition(args, options);
+    return takeExpiryChoice(args, options, 'KEEPTTL') || readCondition(args, options);
   }
-  return true;
-}
-
-function readExpiry(args: Args, options: { keepsTtl: boolean; expiry: ExpiryOption | null }): boolean {
-  const expiry = maybeExpiryOption(args);
-  if (expiry === null || options.keepsTtl || (options.expiry !== null && options.expiry.unit !== expiry.unit))
-    return false;
-  options.expiry = expiry;
   return true;
 }
 
@@ -144,7 +124,7 @@ function setWithOptions(view: View, args: Args, target: { readonly name: string;
         : condition === null || holds(condition, oldString);
   if (!isWanted) return oldReply;
 
-  if (options.keepsTtl && old !== undefined) expiresAtMs = old.expiresAtMs;
+  if (options.hasWord && old !== undefined) expiresAtMs = old.expiresAtMs;
   view.put(args.database, target.name, target.value, expiresAtMs);
   view.notify('set', args.database, target.name);
   if (options.expiry !== null) notifyExpiry(view, { namespace: args.database, key: target.name }, expiresAtMs);
@@ -171,45 +151,34 @@ const setnx = defineCommand({
   },
 });
 
-const setex = defineCommand({
-  name: 'SETEX',
-  group: 'string',
-  since: '2.0.0',
-  summary: 'Sets a string and its time to live in seconds.',
-  complexity: 'O(1)',
-  flags: ['write', 'denyoom'],
-  storesArgument: true,
-  keyUses: [REPLACES],
-  args: [key(), integer('seconds'), text('value')],
-  run: (view, args): Reply => setExpiring(view, args, 'EX'),
-});
-
-const psetex = defineCommand({
-  name: 'PSETEX',
-  group: 'string',
-  since: '2.6.0',
-  summary: 'Sets a string and its time to live in milliseconds.',
-  complexity: 'O(1)',
-  flags: ['write', 'denyoom'],
-  storesArgument: true,
-  keyUses: [REPLACES],
-  args: [key(), integer('milliseconds'), text('value')],
-  run: (view, args): Reply => setExpiring(view, args, 'PX'),
-});
-
-function setExpiring(view: View, args: Args, unit: ExpiryUnit): Reply {
-  const name = args.key();
-  const command = unit === 'EX' ? 'SETEX' : 'PSETEX';
-  const expiresAtMs = expiryOf(
-    view,
-    { unit, argument: args.bytes() },
-    { namespace: args.database, key: name, command },
-  );
-  view.put(args.database, name, args.value(), expiresAtMs);
-  view.notify('set', args.database, name);
-  notifyExpiry(view, { namespace: args.database, key: name }, expiresAtMs);
-  return OK;
+function defineSetExpiring(heading: Heading, unit: ExpiryUnit): DataCommand {
+  return defineCommand({
+    ...heading,
+    group: 'string',
+    complexity: 'O(1)',
+    flags: ['write', 'denyoom'],
+    storesArgument: true,
+    keyUses: [REPLACES],
+    args: [key(), timeGrammar(unit), text('value')],
+    run: (view, args): Reply => {
+      const expiring = { namespace: args.database, key: args.key(), command: heading.name };
+      const expiresAtMs = expiryOf(view, { unit, argument: args.bytes() }, expiring);
+      view.put(args.database, expiring.key, args.value(), expiresAtMs);
+      view.notify('set', args.database, expiring.key);
+      notifyExpiry(view, expiring, expiresAtMs);
+      return OK;
+    },
+  });
 }
+
+const setex = defineSetExpiring(
+  { name: 'SETEX', since: '2.0.0', summary: 'Sets a string and its time to live in seconds.' },
+  'EX',
+);
+const psetex = defineSetExpiring(
+  { name: 'PSETEX', since: '2.6.0', summary: 'Sets a string and its time to live in milliseconds.' },
+  'PX',
+);
 
 const getset = defineCommand({
   name: 'GETSET',
@@ -244,8 +213,7 @@ const getdel = defineCommand({
     const name = args.key();
     const old = findString(view, args.database, name);
     if (old === undefined) return null;
-    view.remove(args.database, name);
-    view.notify('del', args.database, name);
+    deleteKey(view, args.database, name);
     return toReply(old);
   },
 });
@@ -262,7 +230,8 @@ const getex = defineCommand({
   args: [key(), expiration(token('PERSIST'))],
   run: (view, args): Reply => {
     const name = args.key();
-    const options = readGetexOptions(args);
+    const options: ExpiryChoice = { expiry: null, hasWord: false };
+    while (args.remaining > 0) if (!takeExpiryChoice(args, options, 'PERSIST')) fail(SYNTAX_ERROR);
     // Redis checks the number only if the key exists: GETEX of an absent key is null for any number.
     const object = view.find(args.database, name);
     if (object === undefined) return null;
@@ -272,27 +241,12 @@ const getex = defineCommand({
       const expiresAtMs = expiryOf(view, options.expiry, expiring);
       view.put(args.database, name, value, expiresAtMs);
       view.notify(expiresAtMs <= view.nowOf(args.database, name) ? 'del' : 'expire', args.database, name);
-    } else if (options.persists && object.expiresAtMs !== 0) {
+    } else if (options.hasWord && object.expiresAtMs !== 0) {
       view.put(args.database, name, value, 0);
       view.notify('persist', args.database, name);
     }
     return toReply(value);
   },
 });
-
-function readGetexOptions(args: Args): { readonly persists: boolean; readonly expiry: ExpiryOption | null } {
-  let persists = false;
-  let expiry: ExpiryOption | null = null;
-  while (args.remaining > 0) {
-    if (expiry === null && args.maybeToken('PERSIST')) {
-      persists = true;
-      continue;
-    }
-    const next: ExpiryOption | null = maybeExpiryOption(args);
-    if (next === null || persists || (expiry !== null && expiry.unit !== next.unit)) fail(SYNTAX_ERROR);
-    expiry = next;
-  }
-  return { persists, expiry };
-}
 
 export const stringCommands = [get, set, setnx, setex, psetex, getset, getdel, getex];

@@ -1,17 +1,17 @@
-/** SPOP and SRANDMEMBER (t_set.c, Redis 7.2). */
+/** SPOP, SRANDMEMBER and SSCAN (t_set.c and db.c, Redis 7.2). */
 import type { InSteps } from '../../base/in-steps.ts';
 import { fail, MUST_BE_POSITIVE, SYNTAX_ERROR } from '../../resp/errors.ts';
 import { type Reply, SetReply } from '../../resp/reply.ts';
-import { parseInt64 } from '../../values/integer.ts';
 import { AnswerSize } from '../framework/answer-size.ts';
 import { defineCommand } from '../framework/define.ts';
 import { drawElements, DRAWN_BYTES } from '../collections/element-draws.ts';
-import { type Elements, findElements, type KeyRef, readKeyRef } from '../collections/elements.ts';
+import { type Elements, findElements, type KeyRef, readKeyRef, dropAllElements } from '../collections/elements.ts';
 import { integer, key, optional } from '../framework/grammar.ts';
 import { TAKES } from '../framework/key-uses.ts';
 import { randomIndexes } from '../collections/random-indexes.ts';
 import { eachInSteps, takeSteps } from '../framework/steps.ts';
 import type { View } from '../framework/view.ts';
+import { defineScan } from '../collections/element-scans.ts';
 
 const srandmember = defineCommand({
   name: 'SRANDMEMBER',
@@ -48,11 +48,10 @@ const spop = defineCommand({
       set.notify('spop');
       return member;
     }
-    const count = parseInt64(args.bytes());
-    if (count === undefined || count < 0) return fail(MUST_BE_POSITIVE);
+    const count = args.atLeast(0, MUST_BE_POSITIVE);
     const set = findElements(view, keyRef, 'set');
     if (set === undefined) return new SetReply([]);
-    return takeSteps(view, popSteps(view, keyRef, { set, count: Number(count) }));
+    return takeSteps(view, popSteps(view, keyRef, { set, count }));
   },
 });
 
@@ -71,9 +70,7 @@ function* popSteps(
     members.push(member);
   });
   if (indexes.count === set.count) {
-    view.remove(keyRef.namespace, keyRef.key);
-    view.notify('spop', keyRef.namespace, keyRef.key);
-    view.notify('del', keyRef.namespace, keyRef.key);
+    dropAllElements(view, keyRef, 'spop');
   } else if (indexes.count > 0) {
     yield* eachInSteps(indexes.count, (i) => set.drop(members[i] ?? ''));
     set.notify('spop');
@@ -81,4 +78,13 @@ function* popSteps(
   return new SetReply(members);
 }
 
-export const randomCommands = [srandmember, spop];
+const sscan = defineScan({
+  name: 'SSCAN',
+  group: 'set',
+  summary: 'Iterates over the members of a set.',
+  type: 'set',
+  takesNoValues: false,
+  shown: (member) => [member],
+});
+
+export const walkCommands = [srandmember, spop, sscan];

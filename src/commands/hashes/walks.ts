@@ -1,8 +1,9 @@
-/** HRANDFIELD (t_hash.c, Redis 7.2). */
+/** HRANDFIELD and HSCAN (t_hash.c and db.c, Redis 7.2; NOVALUES of 7.4). */
 import type { Reply } from '../../resp/reply.ts';
 import { defineCommand } from '../framework/define.ts';
+import { key, integer, optional, token, block } from '../framework/grammar.ts';
+import { defineScan } from '../collections/element-scans.ts';
 import { drawElements } from '../collections/element-draws.ts';
-import { block, integer, key, optional, token } from '../framework/grammar.ts';
 
 const hrandfield = defineCommand({
   name: 'HRANDFIELD',
@@ -16,4 +17,13 @@ const hrandfield = defineCommand({
     drawElements(view, args, { type: 'hash', token: 'WITHVALUES', shownPayload: (value) => value }),
 });
 
-export const randomCommands = [hrandfield];
+const hscan = defineScan({
+  name: 'HSCAN',
+  group: 'hash',
+  summary: 'Iterates over the fields of a hash with their values.',
+  type: 'hash',
+  takesNoValues: true,
+  shown: (field, value, noValues) => (noValues ? [field] : [field, value]),
+});
+
+export const walkCommands = [hrandfield, hscan];
