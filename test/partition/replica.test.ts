@@ -81,6 +81,8 @@ class Group {
       eventDemand: new EventDemand(),
       encodingLimits: () => DEFAULT_ENCODING_LIMITS,
       random,
+      timeLagMs: () => 0,
+      readsNewFormat: () => false,
       publish: nothing,
       wake: nothing,
       wakeAt: (atMs) => {

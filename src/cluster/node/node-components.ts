@@ -353,6 +353,7 @@ export class NodeComponents {
       for (const one of [spec, ...spec.subcommands]) commands.set(one.name, one);
   }
 
+  /** Hot path. V8 would store an object literal with getters as a hash table, so this one has none. */
   #hostOf(
     { platform, topology, log, budget, settings }: ClusterNodeOptions,
     storage: StorageClass,
@@ -374,12 +375,8 @@ export class NodeComponents {
       keyspaceStats: this.keyspaceStats,
       eventDemand: this.eventDemand,
       encodingLimits: () => settings.values,
-      get timeLagMs() {
-        return isDurable ? timeLag.ms : 0;
-      },
-      get readsNewFormat() {
-        return version.has('indirectRecords');
-      },
+      timeLagMs: () => (isDurable ? timeLag.ms : 0),
+      readsNewFormat: () => version.has('indirectRecords'),
       publish: (announcements) => this.pubsub.publishAll(announcements),
       wake: (replica) => engine.wake(replica),
       wakeAt: (atMs) => engine.wakeAt(atMs),

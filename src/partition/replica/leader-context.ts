@@ -151,7 +151,7 @@ export class LeaderContext implements LeadingReplica {
   }
 
   get readsNewFormat(): boolean {
-    return this.#services.readsNewFormat;
+    return this.#services.readsNewFormat();
   }
 
   get isReported(): boolean {

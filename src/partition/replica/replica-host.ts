@@ -38,13 +38,13 @@ export interface NodeServices {
    * By how much partition time was behind the wall clock when this node last ran, in ms; 0 if other nodes can supply
    * the time.
    */
-  readonly timeLagMs: number;
+  timeLagMs(): number;
   /** Asks for `runDue` at this monotonic time (ms), or soon after. */
   wakeAt(atMs: number): void;
   /** Monotonic ms at which long work of the group last made progress; -Infinity if none did. */
   lastProgressMs(group: GroupId): number;
   /** The version of the cluster allows long strings under an id, and stored orders of sorted sets. */
-  readonly readsNewFormat: boolean;
+  readsNewFormat(): boolean;
   /** Long work of the group makes progress on this node. */
   noteProgress(group: GroupId): void;
   /** A transaction was prepared or decided here, and may have to be settled. */

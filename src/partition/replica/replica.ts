@@ -75,7 +75,7 @@ export class Replica {
     const { group, core, reader, applied } = options;
     const { node, clock, data, raftLog } = host;
     const { quiescence, wake } = this;
-    const time = new PartitionTime(clock, host.timeLagMs);
+    const time = new PartitionTime(clock, host.timeLagMs());
     time.logged(applied.state.timeMs);
     const wallTime = new WallTime(clock, time);
     const disks = host.disks === undefined ? undefined : new ReplicaDisk(host.disks, { node, group, core, clock });
