@@ -1,5 +1,5 @@
 /**
- * Everything that the server may use of the cluster. src/server imports no other file of this layer.
+ * What the server may ask of the cluster. work.ts describes its requests, and status.ts the reports that it gets.
  */
 import type { GroupId, Slot, Timestamp } from '../base/ids.ts';
 import type { FunctionSource } from '../commands/scripts/functions.ts';
@@ -25,9 +25,6 @@ import type {
   ScrubReport,
 } from './status.ts';
 import type { Call, QuickRead, Work, WriteMark } from './work.ts';
-
-export type * from './status.ts';
-export * from './work.ts';
 
 /** Shard channels are separate from the others, and have no patterns. */
 export type Subscribed = 'channels' | 'patterns' | 'shardChannels';

@@ -74,6 +74,15 @@ export class Messenger {
     this.#links.flush();
   }
 
+  /** Sends the messages of `write` right after it, which saves an idle node another tick of the event loop. */
+  sendAtOnce(write: () => void): void {
+    const wasScheduled = this.#isFlushScheduled;
+    this.#isFlushScheduled = true;
+    write();
+    this.#isFlushScheduled = wasScheduled;
+    this.flush();
+  }
+
   /** Byte arrays in the message are valid during the call only, unless its schema copies them. */
   on<T>(spec: MessageSpec<T>, handle: (from: NodeId, message: T) => void): void {
     this.onPayload(spec, (from, payload) => handle(from, decode(spec.schema, payload)));

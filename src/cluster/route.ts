@@ -10,7 +10,7 @@
 import { EPHEMERAL_GROUP, type GroupId, type NodeId, type Term } from '../base/ids.ts';
 import { NumberMap } from '../base/number-map.ts';
 import { Job, type JobOwner } from '../partition/evaluate/job.ts';
-import type { Work } from './api.ts';
+import type { Work } from './work.ts';
 
 /** A request of a client of this node to one partition. */
 export class EntryJob extends Job {

@@ -4,7 +4,8 @@
  */
 import type { Platform } from '../base/platform.ts';
 import { tagOfSlot } from '../base/slots.ts';
-import { type Cluster, WriteMark } from '../cluster/api.ts';
+import type { Cluster } from '../cluster/api.ts';
+import { WriteMark } from '../cluster/work.ts';
 import type { DataCommand } from '../commands/framework/spec.ts';
 
 const RELEASE = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) else return 0 end";

@@ -155,10 +155,6 @@ export const noQuorum = (reason: string): ErrorReply => error(`NOQUORUM ${reason
 export const tryAgain = (reason: string): ErrorReply => error(`TRYAGAIN ${reason}`);
 export const clusterDown = (reason: string): ErrorReply => error(`CLUSTERDOWN ${reason}`);
 
-/** The outcome was not known before the deadline: the write may have been applied, or may still be. */
-export const UNCERTAIN = error(
-  'UNCERTAIN The outcome was not known before the deadline; the command may have been applied',
-);
 export const uncertain = (reason: string): ErrorReply => error(`UNCERTAIN ${reason}`);
 
 // ---------------------------------------------------------------------------------------------------------------

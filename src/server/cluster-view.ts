@@ -12,7 +12,8 @@
  * map changes only when nodes come and go, or partitions move.
  */
 import type { NodeId, Slot } from '../base/ids.ts';
-import type { Cluster, NodeDescription, PartitionDescription } from '../cluster/api.ts';
+import type { Cluster } from '../cluster/api.ts';
+import type { NodeDescription, PartitionDescription } from '../cluster/status.ts';
 import { hostOf, isLoopback } from './addresses.ts';
 import type { SessionState } from './session/session-state.ts';
 

@@ -12,7 +12,7 @@
  */
 import { assert, mustExist } from '../base/assert.ts';
 import { slotOfKey } from '../base/slots.ts';
-import type { Call, WatchedKey } from '../cluster/api.ts';
+import type { Call, WatchedKey } from '../cluster/work.ts';
 import { compactReply, encodeReply } from '../resp/encode.ts';
 import {
   EXEC_ABORT,

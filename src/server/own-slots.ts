@@ -5,7 +5,7 @@
  * kind: cluster clients read the map through one connection and scan through others. A plain client that was mistaken
  * for a cluster client would silently miss keys.
  */
-import type { PartitionDescription } from '../cluster/api.ts';
+import type { PartitionDescription } from '../cluster/status.ts';
 import { ClusterView } from './cluster-view.ts';
 import type { SessionState } from './session/session-state.ts';
 

@@ -3,7 +3,7 @@
  * refused.
  */
 import { strict as assert } from 'node:assert';
-import { type Work, WriteMark } from '../../src/cluster/api.ts';
+import { type Work, WriteMark } from '../../src/cluster/work.ts';
 import { fanOut, type FanOutHost } from '../../src/cluster/requests/fan-out.ts';
 import type { DataCommand } from '../../src/commands/framework/spec.ts';
 import { dataCommands } from '../../src/commands/index.ts';

@@ -3,7 +3,7 @@
  * real links between them in a network in memory.
  */
 import { strict as assert } from 'node:assert';
-import { type Work, WriteMark } from '../../src/cluster/api.ts';
+import { type Work, WriteMark } from '../../src/cluster/work.ts';
 import { Forwarder } from '../../src/cluster/requests/forwarder.ts';
 import { RemoteLeaders } from '../../src/cluster/requests/remote-leaders.ts';
 import type { Router } from '../../src/cluster/requests/router.ts';

@@ -81,7 +81,8 @@ describe('the catalogue of functions', () => {
     const functions = new ReplicatedFunctions(text);
     const isFetched = (name: string, revision: number): boolean => {
       const sender = encodeSender({ revision, rights: Buffer.alloc(0) });
-      const job = { call: { command: { name }, argv: [sender] }, transaction: null } as unknown as Job;
+      const command = name === 'GET' ? { script: null, origin: 'client' } : { script: 'function', origin: 'node for client' };
+      const job = { call: { command, argv: [sender] }, transaction: null } as unknown as Job;
       return functions.mustFetch(job, () => undefined);
     };
     assert.deepEqual([isFetched('%FCALL', 2), isFetched('%FCALL', 3), isFetched('GET', 3)], [false, true, false]);

@@ -4,7 +4,7 @@
 import { strict as assert } from 'node:assert';
 import { EPHEMERAL_GROUP, type GroupId } from '../../src/base/ids.ts';
 import { decode } from '../../src/base/schema.ts';
-import type { Work } from '../../src/cluster/api.ts';
+import type { Work } from '../../src/cluster/work.ts';
 import { timestampSpec } from '../../src/cluster/metadata/internal-specs.ts';
 import { GroupCalls } from '../../src/cluster/requests/group-calls.ts';
 import { Route } from '../../src/cluster/route.ts';

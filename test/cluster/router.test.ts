@@ -4,7 +4,7 @@
 import { strict as assert } from 'node:assert';
 import type { NodeId } from '../../src/base/ids.ts';
 import { encode } from '../../src/base/schema.ts';
-import { type QuickRead, type Work, WriteMark } from '../../src/cluster/api.ts';
+import { type QuickRead, type Work, WriteMark } from '../../src/cluster/work.ts';
 import { RemoteLeaders } from '../../src/cluster/requests/remote-leaders.ts';
 import { UNBLOCK_ANSWER } from '../../src/cluster/requests/request-codec.ts';
 import type { Router } from '../../src/cluster/requests/router.ts';

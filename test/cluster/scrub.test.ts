@@ -5,7 +5,7 @@
  */
 import { strict as assert } from 'node:assert';
 import { slotOfKey } from '../../src/base/slots.ts';
-import type { ScrubReport } from '../../src/cluster/api.ts';
+import type { ScrubReport } from '../../src/cluster/status.ts';
 import type { SettingValues } from '../../src/config/settings.ts';
 import type { RunningNode } from '../../src/node/compose.ts';
 import type { Replica } from '../../src/partition/replica/replica.ts';

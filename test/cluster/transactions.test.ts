@@ -8,7 +8,7 @@ import { strict as assert } from 'node:assert';
 import type { GroupId } from '../../src/base/ids.ts';
 import type { LogFields } from '../../src/base/log.ts';
 import { silentLogger } from '../../src/base/log.ts';
-import { type Work, WriteMark } from '../../src/cluster/api.ts';
+import { type Work, WriteMark } from '../../src/cluster/work.ts';
 import { DistributedTransactions } from '../../src/cluster/requests/distributed-transactions.ts';
 import type { Router } from '../../src/cluster/requests/router.ts';
 import type { View } from '../../src/commands/framework/view.ts';

@@ -136,6 +136,7 @@ describe('three nodes that are put together', () => {
     const follower = nodes.find((node) => !isLeader(node));
     assert.ok(leader !== undefined && follower !== undefined);
     const body = Buffer.from('return "\xe9\xff\0"', 'latin1');
+    await world.finished(follower.cluster.engine.replicas.get(0).applier.suspend());
     const sha = await world.finished(leader.cluster.scripts.load(body));
     assert.equal(follower.cluster.scripts.get(sha), undefined, 'it lags');
     assert.deepEqual(await world.finished(follower.cluster.scripts.find(sha)), body);

@@ -3,7 +3,7 @@
  * the client can use.
  */
 import assert from 'node:assert/strict';
-import type { NodeDescription } from '../../src/cluster/api.ts';
+import type { NodeDescription } from '../../src/cluster/status.ts';
 import { partitionsForCommand } from '../../src/server/own-slots.ts';
 import type { Session } from '../../src/server/session/session.ts';
 import { memoryNode } from '../doubles/memory-cluster.ts';

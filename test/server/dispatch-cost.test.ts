@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import type { Connection, ConnectionHandler, Platform, Timers } from '../../src/base/platform.ts';
 import { silentLogger } from '../../src/base/log.ts';
-import type { Work } from '../../src/cluster/api.ts';
+import type { Work } from '../../src/cluster/work.ts';
 import { Settings } from '../../src/config/live.ts';
 import { createServer } from '../../src/server/server.ts';
 import { MemoryCluster } from '../doubles/memory-cluster.ts';

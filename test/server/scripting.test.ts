@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { ErrorReply } from '../../src/resp/reply.ts';
-import type { PartitionDescription } from '../../src/cluster/api.ts';
+import type { PartitionDescription } from '../../src/cluster/status.ts';
 import { dataCommandsByName } from '../../src/commands/index.ts';
 import { CommandLookup } from '../../src/commands/scripts/script-lookup.ts';
 import type { CompileScript } from '../../src/server/context.ts';

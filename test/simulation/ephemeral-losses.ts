@@ -2,7 +2,7 @@
  * The ephemeral class may be lost only when no majority of its voters has kept its memory, or when those that have cannot
  * reach each other. An observer of all nodes knows which processes have had the memory of a generation.
  */
-import type { EphemeralStatus } from '../../src/cluster/api.ts';
+import type { EphemeralStatus } from '../../src/cluster/status.ts';
 import type { SimMachine } from '../doubles/sim-platform.ts';
 
 import type { World } from './world.ts';

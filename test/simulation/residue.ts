@@ -4,7 +4,7 @@
  */
 import { queryObjects } from 'node:v8';
 import { Alarm } from '../../src/base/alarm.ts';
-import { WriteMark } from '../../src/cluster/api.ts';
+import { WriteMark } from '../../src/cluster/work.ts';
 import { KeepAlive } from '../../src/cluster/members/keep-alive.ts';
 import { ClusterNode } from '../../src/cluster/node/cluster-node.ts';
 import { SnapshotReception } from '../../src/cluster/snapshots/snapshot-reception.ts';
@@ -64,7 +64,8 @@ function bounds(clients: number): readonly (readonly [kind: Kind, most: number])
     // One for each present leadership.
     [LeaderState, GROUPS],
     [RequestLedger, GROUPS],
-    [Alarm, NODES * 2],
+    // The engine's, the node's, and one for each of the eight kinds of calls to peers.
+    [Alarm, NODES * 10],
     [Channel, LINKS],
     [KeepAlive, 0],
     [SnapshotReception, 0],

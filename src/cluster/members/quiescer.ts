@@ -113,14 +113,16 @@ export class Quiescer {
 
   /** Called before the replicas that are awake get this tick. */
   tick(): void {
-    const { engine, electionTicks, idleHeartbeatTicks } = this.#host;
+    const { engine, messenger, electionTicks, idleHeartbeatTicks } = this.#host;
     // The shortest timeout of a follower ends with this tick.
     for (const partner of this.#partners.values())
       if (this.#ticks - partner.heardTick >= electionTicks - 1) this.#unquiesceAll(partner);
     this.#ticks++;
     for (const replica of engine.ticking) if (replica.quiescence.quietTicks >= electionTicks) this.#maybeLull(replica);
-    if (this.#ticks % idleHeartbeatTicks === 0)
+    if (this.#ticks % idleHeartbeatTicks !== 0) return;
+    messenger.sendAtOnce(() => {
       for (const partner of this.#partners.values()) this.#sendCoalescedHeartbeat(partner);
+    });
   }
 
   // -------------------------------------------------------------------------------------------------------------

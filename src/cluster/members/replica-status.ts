@@ -1,5 +1,5 @@
 import type { Replica } from '../../partition/replica/replica.ts';
-import type { ReplicaStatus } from '../api.ts';
+import type { ReplicaStatus } from '../status.ts';
 
 /** The state of a replica on this node, for INFO and metrics. */
 export function statusOf(replica: Replica): ReplicaStatus {

@@ -7,7 +7,7 @@ import { RecordReader } from '../../partition/records/record-reader.ts';
 import type { StorageClass } from '../../partition/replica/storage-class.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { METADATA_SLOT } from '../../storage/data/keys.ts';
-import { WriteMark } from '../api.ts';
+import { WriteMark } from '../work.ts';
 import { ReplicatedFunctions } from './function-catalog.ts';
 import { type MetadataGroup, ReplicatedScripts } from './script-catalog.ts';
 import { functionSpecs, generationSpecs, memberSpecs, SharedText, type TextGroup, userSpecs } from './shared-text.ts';

@@ -34,7 +34,7 @@ import type { EndOfWait, Participants, Request, StepOptions, PartitionStep } fro
 import { type LedPartition, Recovery } from '../../txn/recovery.ts';
 import { TwoPhaseClient } from '../../txn/two-phase-client.ts';
 import { TransactionStats } from '../../txn/transaction-stats.ts';
-import { type QueuedWork, type Work, WriteMark } from '../api.ts';
+import { type QueuedWork, type Work, WriteMark } from '../work.ts';
 import type { LiveTopology } from '../topology.ts';
 import type { Feature } from '../versions.ts';
 import { decodedReply, UNREADABLE } from './decoded-reply.ts';

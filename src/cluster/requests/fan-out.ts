@@ -10,7 +10,8 @@ import type { Random } from '../../base/platform.ts';
 import type { AllKeys } from '../../commands/framework/spec.ts';
 import { cursorAtSlot, slotOfCursor } from '../../partition/records/scanner.ts';
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
-import type { Call, PartitionDescription, Work } from '../api.ts';
+import type { PartitionDescription } from '../status.ts';
+import type { Call, Work } from '../work.ts';
 import type { LiveTopology } from '../topology.ts';
 import { decodedReply } from './decoded-reply.ts';
 

@@ -23,7 +23,7 @@ import { NOT_BUSY } from '../../resp/errors.ts';
 import { ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
 import { answerOf } from '../../txn/step-replies.ts';
 import { EPHEMERAL_DATABASE } from '../../values/value.ts';
-import { WriteMark } from '../api.ts';
+import { WriteMark } from '../work.ts';
 import { joinKeyspaces, keyspaceOf, keyspaceSpec, killSpec, timestampSpec } from '../metadata/internal-specs.ts';
 import type { LiveTopology } from '../topology.ts';
 import { decodedReply, UNREADABLE } from './decoded-reply.ts';

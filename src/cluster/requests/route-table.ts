@@ -8,7 +8,7 @@ import { EPHEMERAL_GROUP, type GroupId, METADATA_GROUP } from '../../base/ids.ts
 import { keyIndices } from '../../commands/framework/key-indices.ts';
 import { type ErrorReply, ReplyError } from '../../resp/reply.ts';
 import { EPHEMERAL_DATABASE } from '../../values/value.ts';
-import type { Call, Work } from '../api.ts';
+import type { Call, Work } from '../work.ts';
 import { successorOf } from '../metadata/merge-list.ts';
 import { type EntryJob, Route } from '../route.ts';
 import type { LiveTopology } from '../topology.ts';

@@ -22,7 +22,7 @@ import type { Replica } from '../../partition/replica/replica.ts';
 import { clusterDown, WRONG_PARTITION, tryAgain, uncertain } from '../../resp/errors.ts';
 import { isWrongPartition } from '../../resp/wrong-partition.ts';
 import { EncodedReply, type Reply } from '../../resp/reply.ts';
-import type { QuickRead, Work, WriteMark } from '../api.ts';
+import type { QuickRead, Work, WriteMark } from '../work.ts';
 import { EntryJob, Route } from '../route.ts';
 import { isAboutAllKeys } from './fan-out.ts';
 import type { DecodedAnswer } from './request-codec.ts';

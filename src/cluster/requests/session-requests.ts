@@ -9,7 +9,7 @@ import type { Unblocking } from '../../partition/evaluate/job.ts';
 import { CROSS_CLASS, notEphemeral, tryAgain } from '../../resp/errors.ts';
 import type { ErrorReply, Reply } from '../../resp/reply.ts';
 import { EPHEMERAL_DATABASE } from '../../values/value.ts';
-import type { Work } from '../api.ts';
+import type { Work } from '../work.ts';
 import type { DistributedTransactions } from './distributed-transactions.ts';
 import { answerOfNoKeys, fanOut, type FanOutHost } from './fan-out.ts';
 import type { RouteTable } from './route-table.ts';

@@ -13,7 +13,7 @@ import type { CurrentSettings } from '../../config/live.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { slotRange } from '../../storage/data/keys.ts';
 import type { RecordRange } from '../../storage/data/types.ts';
-import type { ScrubReport } from '../api.ts';
+import type { ScrubReport } from '../status.ts';
 import type { ScrubHash } from './scrub-codec.ts';
 
 /**

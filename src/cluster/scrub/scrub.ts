@@ -29,7 +29,7 @@
  */
 import type { NodeId } from '../../base/ids.ts';
 import type { Clock, Random, TimerHandle, Timers } from '../../base/platform.ts';
-import type { ScrubReport } from '../api.ts';
+import type { ScrubReport } from '../status.ts';
 import type { Messenger } from '../messenger.ts';
 import { type CallOutcome, PeerCalls } from '../peer-calls.ts';
 import { SCRUB_FINDING, SCRUB_REQUEST, SCRUB_VERDICT, type ScrubFinding, type ScrubRequest } from './scrub-codec.ts';

@@ -20,7 +20,7 @@ import type { Slot, Timestamp } from '../../base/ids.ts';
 import type { Random } from '../../base/platform.ts';
 import type { ScanPage, ScanRequest } from '../../commands/framework/view.ts';
 import { READ_BYTES_MAX } from '../../storage/data/key-value-store.ts';
-import { afterRecord, keysEnd, recordKeyLength, slotEnd, slotOfRecord, slotStart } from '../../storage/data/keys.ts';
+import { afterRecord, encodeRecordKey, keysEnd, recordKeyLength, slotEnd, slotOfRecord, slotStart } from '../../storage/data/keys.ts';
 import { type Cursor, MvccIterator, type Query } from '../../storage/data/mvcc-iterator.ts';
 import { selectKeys } from '../../storage/data/selectors.ts';
 import { chunksOf } from '../../storage/data/snapshot.ts';
@@ -162,8 +162,12 @@ export function nameOfScan({ namespace, cursor, count, type = -1, filter }: Scan
   return `scan ${namespace} ${cursor} ${count} ${type} ${filter}`;
 }
 
-/** The cursor that continues after a record. */
-export function cursorAfter(slot: Slot, recordKey: Uint8Array): bigint {
+/** The cursor that continues after a key. */
+export function cursorAfterKey(slot: Slot, namespace: number, key: string): bigint {
+  return cursorAfter(slot, encodeRecordKey(slot, namespace, key));
+}
+
+function cursorAfter(slot: Slot, recordKey: Uint8Array): bigint {
   const low = crc32(recordKey);
   const high = crc32(recordKey, low) & 0x7f;
   const hash = (BigInt(high) << 32n) | BigInt(low);

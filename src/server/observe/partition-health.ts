@@ -1,5 +1,5 @@
 /** How many replicas a partition has and lacks, as this node sees it. Metrics and console share the rule. */
-import type { NodeDescription } from '../../cluster/api.ts';
+import type { NodeDescription } from '../../cluster/status.ts';
 
 /** A cluster with fewer nodes than the replication factor lacks nothing while each node has a replica. */
 export function missingReplicas(counts: {

@@ -1,7 +1,7 @@
 /** CLUSTER, in the terms of Redis Cluster (cluster-view.ts explains how partitions map to them). */
 import { createHash } from 'node:crypto';
 import { slotOfKey } from '../../base/slots.ts';
-import type { NodeDescription } from '../../cluster/api.ts';
+import type { NodeDescription } from '../../cluster/status.ts';
 import { text } from '../../commands/framework/grammar.ts';
 import { CLUSTER_DISABLED, cString, fail, genericError } from '../../resp/errors.ts';
 import { MapReply, OK, VerbatimReply } from '../../resp/reply.ts';

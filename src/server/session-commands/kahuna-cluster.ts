@@ -1,6 +1,6 @@
 /** Kahuna's own commands about the cluster: its time, its map, and where a command would run. */
 import { slotOfKey } from '../../base/slots.ts';
-import type { PartitionDescription } from '../../cluster/api.ts';
+import type { PartitionDescription } from '../../cluster/status.ts';
 import { slotWithoutKeys } from '../../cluster/requests/fan-out.ts';
 import type { Placement } from '../../cluster/rebalancing-api.ts';
 import { many, optional, text } from '../../commands/framework/grammar.ts';

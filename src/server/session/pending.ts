@@ -7,7 +7,8 @@
  */
 import { mustExist } from '../../base/assert.ts';
 import type { Timestamp } from '../../base/ids.ts';
-import type { Call, PartitionDescription, WatchedKey, Work, WriteMark } from '../../cluster/api.ts';
+import type { PartitionDescription } from '../../cluster/status.ts';
+import type { Call, WatchedKey, Work, WriteMark } from '../../cluster/work.ts';
 import { decodedReply } from '../../cluster/requests/decoded-reply.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import { databaseOfCall } from '../../commands/framework/ephemeral.ts';

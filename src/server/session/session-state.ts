@@ -4,7 +4,9 @@
  */
 import type { Timestamp } from '../../base/ids.ts';
 import type { Connection } from '../../base/platform.ts';
-import { type OpenTransaction, type PartitionDescription, type WatchedKey, WriteMark } from '../../cluster/api.ts';
+import type { OpenTransaction } from '../../cluster/api.ts';
+import type { PartitionDescription } from '../../cluster/status.ts';
+import { type WatchedKey, WriteMark } from '../../cluster/work.ts';
 import type { Protocol } from '../../resp/reply.ts';
 import type { User } from '../access/users.ts';
 import type { ServerContext } from '../context.ts';

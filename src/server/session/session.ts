@@ -16,7 +16,7 @@
  */
 import { assert } from '../../base/assert.ts';
 import type { Connection, ConnectionHandler, TimerHandle } from '../../base/platform.ts';
-import type { Call, Work } from '../../cluster/api.ts';
+import type { Call, Work } from '../../cluster/work.ts';
 import { compactReply, encodeReply } from '../../resp/encode.ts';
 import { EncodedReply, type Protocol, type Reply, bulkBytes } from '../../resp/reply.ts';
 import { EPHEMERAL_DATABASE } from '../../values/value.ts';

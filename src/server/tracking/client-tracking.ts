@@ -1,5 +1,5 @@
 /** The options of CLIENT TRACKING that one client has set. */
-import type { WriteMark } from '../../cluster/api.ts';
+import type { WriteMark } from '../../cluster/work.ts';
 import type { Protocol, Reply } from '../../resp/reply.ts';
 import { upperAt } from '../arguments.ts';
 import type { CommandEntry } from '../command-entry.ts';

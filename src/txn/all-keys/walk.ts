@@ -16,8 +16,7 @@ import { mustExist } from '../../base/assert.ts';
 import { SLOT_COUNT, type Slot } from '../../base/ids.ts';
 import { slotOfKey } from '../../base/slots.ts';
 import type { ScanPage } from '../../commands/framework/view.ts';
-import { cursorAfter, FROM_SLOT_START, positionOfCursor, slotOfCursor } from '../../partition/records/scanner.ts';
-import { encodeRecordKey } from '../../storage/data/keys.ts';
+import { cursorAfterKey, FROM_SLOT_START, positionOfCursor, slotOfCursor } from '../../partition/records/scanner.ts';
 import type { Namespace } from '../../values/value.ts';
 
 const STRETCH_GROWTH = 4;
@@ -130,8 +129,7 @@ export class Walk {
 
   #cursorAfter(position: string): bigint {
     const key = position.slice(SLOT_LENGTH);
-    const slot = slotOfKey(key);
-    return cursorAfter(slot, encodeRecordKey(slot, this.#storedAs, key));
+    return cursorAfterKey(slotOfKey(key), this.#storedAs, key);
   }
 }
 
