@@ -81,7 +81,8 @@ describe('the catalogue of functions', () => {
     const functions = new ReplicatedFunctions(text);
     const isFetched = (name: string, revision: number): boolean => {
       const sender = encodeSender({ revision, rights: Buffer.alloc(0) });
-      const command = name === 'GET' ? { script: null, origin: 'client' } : { script: 'function', origin: 'node for client' };
+      const command =
+        name === 'GET' ? { script: null, origin: 'client' } : { script: 'function', origin: 'node for client' };
       const job = { call: { command, argv: [sender] }, transaction: null } as unknown as Job;
       return functions.mustFetch(job, () => undefined);
     };

@@ -7,7 +7,15 @@ import type { Slot, Timestamp } from '../../src/base/ids.ts';
 import { silentLogger } from '../../src/base/log.ts';
 import type { Timers } from '../../src/base/platform.ts';
 import type { Cluster, OpenTransaction, ScriptCatalog, TextCatalog } from '../../src/cluster/api.ts';
-import type { DiskStatus, EphemeralStatus, HistoryReport, NodeDescription, PartitionDescription, ReplicaStatus, ScrubReport } from '../../src/cluster/status.ts';
+import type {
+  DiskStatus,
+  EphemeralStatus,
+  HistoryReport,
+  NodeDescription,
+  PartitionDescription,
+  ReplicaStatus,
+  ScrubReport,
+} from '../../src/cluster/status.ts';
 import type { Call, QuickRead, WatchedKey, Work, WriteMark } from '../../src/cluster/work.ts';
 import type { HoldsApi } from '../../src/cluster/holds.ts';
 import { ReplicatedFunctions } from '../../src/cluster/metadata/function-catalog.ts';

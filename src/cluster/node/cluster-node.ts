@@ -8,7 +8,13 @@ import type { Engine } from '../../partition/replica/engine.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { TransactionOptions } from '../../txn/interactive.ts';
 import type { Cluster, OpenTransaction } from '../api.ts';
-import type { EphemeralStatus, HistoryReport, NodeDescription, PartitionDescription, ReplicaStatus } from '../status.ts';
+import type {
+  EphemeralStatus,
+  HistoryReport,
+  NodeDescription,
+  PartitionDescription,
+  ReplicaStatus,
+} from '../status.ts';
 import type { QuickRead, Work, WriteMark } from '../work.ts';
 import { statusOf } from '../members/replica-status.ts';
 import { BackupRequests } from '../requests/backup-requests.ts';

@@ -3,7 +3,7 @@
  * expire.c expireGenericCommand, Redis 7.2). Times that fit 64 bits but not 2^53 - 1 ms (beyond the year 287,000) are
  * kept as that bound.
  */
-import { NOT_AN_INTEGER, fail, invalidExpireTime } from '../../resp/errors.ts';
+import { fail, invalidExpireTime, NOT_AN_INTEGER, SYNTAX_ERROR } from '../../resp/errors.ts';
 import { type Int64, addInt64, clampToSafe, multiplyInt64, parseInt64 } from '../../values/integer.ts';
 import type { Namespace } from '../../values/value.ts';
 import type { Args } from './args.ts';
@@ -68,7 +68,8 @@ export function takeExpiryChoice(args: Args, choice: ExpiryChoice, word: 'KEEPTT
     return true;
   }
   const next = maybeExpiryOption(args);
-  if (next === null || choice.hasWord || (choice.expiry !== null && choice.expiry.unit !== next.unit)) return false;
+  if (next === null) return false;
+  if (choice.hasWord || (choice.expiry !== null && choice.expiry.unit !== next.unit)) fail(SYNTAX_ERROR);
   choice.expiry = next;
   return true;
 }

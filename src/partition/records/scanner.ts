@@ -20,7 +20,15 @@ import type { Slot, Timestamp } from '../../base/ids.ts';
 import type { Random } from '../../base/platform.ts';
 import type { ScanPage, ScanRequest } from '../../commands/framework/view.ts';
 import { READ_BYTES_MAX } from '../../storage/data/key-value-store.ts';
-import { afterRecord, encodeRecordKey, keysEnd, recordKeyLength, slotEnd, slotOfRecord, slotStart } from '../../storage/data/keys.ts';
+import {
+  afterRecord,
+  encodeRecordKey,
+  keysEnd,
+  recordKeyLength,
+  slotEnd,
+  slotOfRecord,
+  slotStart,
+} from '../../storage/data/keys.ts';
 import { type Cursor, MvccIterator, type Query } from '../../storage/data/mvcc-iterator.ts';
 import { selectKeys } from '../../storage/data/selectors.ts';
 import { chunksOf } from '../../storage/data/snapshot.ts';
