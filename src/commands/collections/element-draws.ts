@@ -8,7 +8,7 @@ import { INT64_MAX } from '../../values/integer.ts';
 import { AnswerSize } from '../framework/answer-size.ts';
 import type { Args } from '../framework/args.ts';
 import { type Elements, findElements, readKeyRef } from './elements.ts';
-import { randomIndexes } from './random-indexes.ts';
+import { randomElements, randomName } from './random-elements.ts';
 import { takeEach } from '../framework/steps.ts';
 import type { View } from '../framework/view.ts';
 
@@ -26,8 +26,8 @@ interface ElementDraw {
 export function drawElements(view: View, args: Args, draw: ElementDraw): Reply {
   const keyRef = readKeyRef(args);
   if (args.remaining === 0) {
-    const elements = findElements(view, keyRef, draw.type)?.all();
-    return elements === undefined ? null : elements.nameAt(view.random.u32() % elements.count);
+    const elements = findElements(view, keyRef, draw.type);
+    return elements === undefined ? null : randomName(view, elements);
   }
   const count = args.integer();
   if (count < -INT64_MAX) fail(rangeError(-INT64_MAX, INT64_MAX));
@@ -45,17 +45,17 @@ function someElements(
   elements: Elements,
   { count, shownPayload }: { readonly count: number; readonly shownPayload: ElementDraw['shownPayload'] | null },
 ): Reply {
-  const list = elements.all();
-  const indexes = randomIndexes(view, list.count, count);
+  const drawn = randomElements(view, elements, count);
+  const { list } = drawn;
   const reply: Reply[] = [];
   const size = new AnswerSize(view);
-  const take = (i: number): void => {
-    const at = indexes.at(i);
+  const take = (): void => {
+    const at = drawn.next();
     const name = list.nameAt(at);
     size.add(DRAWN_BYTES + name.length + (shownPayload === null ? 0 : list.payloadAt(at).length));
     if (shownPayload === null) reply.push(name);
     else if (view.protocol === 3) reply.push([name, shownPayload(list.payloadAt(at))]);
     else reply.push(name, shownPayload(list.payloadAt(at)));
   };
-  return takeEach(view, indexes.count, take, () => reply);
+  return takeEach(view, drawn.count, take, () => reply);
 }

@@ -19,6 +19,7 @@ import { LargeCollection } from '../../values/collections/large.ts';
 import { emptyCollection, type PackedCollection } from '../../values/collections/packed.ts';
 import { NAMES_END, type WantedRange } from '../../values/collections/name-ranges.ts';
 import type { OrderCounts } from '../../values/collections/order-counts.ts';
+import { isWorthSampling, takeSample } from '../../values/collections/samples.ts';
 import { countsOf, mayOrderPart, partialOrderOf } from '../../values/collections/stored-order.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
 import type { Collection, Namespace, Value } from '../../values/value.ts';
@@ -194,6 +195,16 @@ export class Elements {
     const value = this.#value;
     if (!(value instanceof LargeCollection)) return new PackedList([...value.entries()]);
     return value.nextFieldExpiryMs === 0 ? this.large() : new EndingList(this.large(), this.#endedUntil(value));
+  }
+
+  /** Elements from which to draw that many different ones: all, or a random subset that has more than that. */
+  candidates(drawCount: number): ElementList {
+    const value = this.#value;
+    if (!(value instanceof LargeCollection) || this.#endedUntil(value) !== 0 || !isWorthSampling(value, { drawCount }))
+      return this.all();
+    const large = this.#view.allElements(this.#keyRef.namespace, this.#keyRef.key, { drawCount });
+    if (large.isFullyLoaded) return this.all();
+    return new PackedList(takeSample(large).map((at) => [large.nameAt(at), large.payloadAt(at)]));
   }
 
   /** A page of a scan, if the collection is not small; see LargeCollection.page. */

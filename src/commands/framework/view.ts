@@ -10,6 +10,7 @@ import type { Random } from '../../base/platform.ts';
 import type { ErrorReply, Protocol, Reply } from '../../resp/reply.ts';
 import type { LargeCollection } from '../../values/collections/large.ts';
 import type { WantedRange } from '../../values/collections/name-ranges.ts';
+import type { WantedSample } from '../../values/collections/samples.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
 import type { Namespace, Value } from '../../values/value.ts';
 import type { Args } from './args.ts';
@@ -37,10 +38,10 @@ export interface ElementPage {
 }
 
 /**
- * The part of a large collection that must be in memory: a page of a scan, a range of names, all of it with its index
- * (by score, for example), or the counts in its stored order (values/collections/order-counts.ts).
+ * The part of a large collection that must be in memory: a page of a scan, a range of names, a random sample, all of it
+ * with its index (by score, for example), or the counts in its stored order (values/collections/order-counts.ts).
  */
-export type WantedElements = ElementPage | WantedRange | WantedMembers | 'index' | 'counts';
+export type WantedElements = ElementPage | WantedRange | WantedMembers | WantedSample | 'index' | 'counts';
 
 /** Members of a sorted set in a range of their stored order; see values/collections/stored-order.ts. */
 export interface WantedMembers {

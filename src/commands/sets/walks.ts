@@ -8,7 +8,7 @@ import { drawElements, DRAWN_BYTES } from '../collections/element-draws.ts';
 import { type Elements, findElements, type KeyRef, readKeyRef, dropAllElements } from '../collections/elements.ts';
 import { integer, key, optional } from '../framework/grammar.ts';
 import { TAKES } from '../framework/key-uses.ts';
-import { randomIndexes } from '../collections/random-indexes.ts';
+import { randomElements, randomName } from '../collections/random-elements.ts';
 import { eachInSteps, takeSteps } from '../framework/steps.ts';
 import type { View } from '../framework/view.ts';
 import { defineScan } from '../collections/element-scans.ts';
@@ -42,8 +42,7 @@ const spop = defineCommand({
     if (args.remaining === 0) {
       const set = findElements(view, keyRef, 'set');
       if (set === undefined) return null;
-      const members = set.all();
-      const member = members.nameAt(view.random.u32() % members.count);
+      const member = randomName(view, set);
       set.drop(member);
       set.notify('spop');
       return member;
@@ -60,19 +59,18 @@ function* popSteps(
   keyRef: KeyRef,
   { set, count: wanted }: { readonly set: Elements; readonly count: number },
 ): InSteps<Reply> {
-  const all = set.all();
-  const indexes = randomIndexes(view, all.count, wanted);
+  const drawn = randomElements(view, set, wanted);
   const members: string[] = [];
   const size = new AnswerSize(view);
-  yield* eachInSteps(indexes.count, (i) => {
-    const member = all.nameAt(indexes.at(i));
+  yield* eachInSteps(drawn.count, () => {
+    const member = drawn.list.nameAt(drawn.next());
     size.add(DRAWN_BYTES + member.length);
     members.push(member);
   });
-  if (indexes.count === set.count) {
+  if (drawn.count === set.count) {
     dropAllElements(view, keyRef, 'spop');
-  } else if (indexes.count > 0) {
-    yield* eachInSteps(indexes.count, (i) => set.drop(members[i] ?? ''));
+  } else if (drawn.count > 0) {
+    yield* eachInSteps(drawn.count, (i) => set.drop(members[i] ?? ''));
     set.notify('spop');
   }
   return new SetReply(members);

@@ -8,6 +8,7 @@
 import { assert } from '../../base/assert.ts';
 import type { WantedElements } from '../../commands/framework/view.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
+import { hasSample } from '../../values/collections/samples.ts';
 import { scoreIndexOf } from '../../values/collections/score-index.ts';
 import { countsOf, mayOrderPart, partialOrderOf } from '../../values/collections/stored-order.ts';
 import type { EvaluationContext, EvaluationHost } from './evaluation-context.ts';
@@ -67,6 +68,7 @@ export class StoredElements {
       if (isReady && collection.storedOrder === null) this.#context.orders.want(resident, collection);
     } else if (wanted === 'counts') isReady ||= countsOf(collection)?.isComplete === true;
     else if (wanted !== undefined && 'members' in wanted) isReady ||= partialOrderOf(collection).holds(wanted.members);
+    else if (wanted !== undefined && 'drawCount' in wanted) isReady ||= hasSample(collection, wanted);
     else if (wanted !== undefined && 'from' in wanted) isReady = collection.holds(wanted);
     else if (wanted !== undefined) isReady = collection.page(wanted.cursor, wanted.count) !== undefined;
     // A new index is charged in full, although the command has yet to build it.

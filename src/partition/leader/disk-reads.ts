@@ -13,6 +13,7 @@ import { KahunaError } from '../../base/errors.ts';
 import { tryAgain, WRONG_PARTITION } from '../../resp/errors.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import { OrderCounts, type ReadOrderKeys } from '../../values/collections/order-counts.ts';
+import { isWorthSampling, type Sample, sampleSize, type WantedSample } from '../../values/collections/samples.ts';
 import { scoreIndexOf } from '../../values/collections/score-index.ts';
 import { mayOrderPart, NO_ORDER, partialOrderOf } from '../../values/collections/stored-order.ts';
 import { type DataNeed, WrongPartition } from '../evaluate/evaluation-interrupts.ts';
@@ -22,7 +23,7 @@ import type { ReadResults } from '../evaluate/read-results.ts';
 import { Pins } from '../evaluate/pins.ts';
 import type { ResidentKey } from '../evaluate/resident-key.ts';
 import { LOAD_ROUNDS_MAX } from '../limits.ts';
-import { type ElementSource, readElements, readMembers, readNames, readRange } from '../records/element-reads.ts';
+import { type ElementSource, readElements, readMembers, readNames, readRange, readSample } from '../records/element-reads.ts';
 import type { KeyName } from '../records/transaction-parts.ts';
 import type { Evaluator } from './evaluator.ts';
 import type { LeaderHost } from './leader-host.ts';
@@ -130,13 +131,11 @@ export class DiskReads implements JobHolder {
       if (!collection.isFullyLoaded) {
         const source = { data: this.#host.data, slot: this.#host.slotOf(key), isOver };
         if (wanted === 'counts') await this.#once(collection, () => this.#count(resident, collection, isOver));
-        else if (wanted !== null && wanted !== 'index' && 'from' in wanted) {
-          await readRange(source, collection, wanted);
-        } else if (wanted !== null && wanted !== 'index' && 'members' in wanted) {
-          await readMembers(source, collection, wanted.members);
-        } else if (wanted !== null && wanted !== 'index') {
-          await readElements(source, collection, wanted);
-        } else await this.#once(collection, () => this.#complete(source, collection));
+        else if (wanted === null || wanted === 'index') await this.#loadAll(source, collection);
+        else if ('from' in wanted) await readRange(source, collection, wanted);
+        else if ('members' in wanted) await readMembers(source, collection, wanted.members);
+        else if ('drawCount' in wanted) await this.#loadSamples(source, collection, wanted, job);
+        else collection.completeRange(await readElements(source, collection, wanted));
       }
       if (!isOver() && wanted === 'index') await scheduler.run(scoreIndexOf(collection).build());
     } finally {
@@ -151,6 +150,23 @@ export class DiskReads implements JobHolder {
     // Large collections take long to load, so a read gets a new deadline for whatever else it needs. A write must not
     // outlive its deadline.
     if (!job.mayWrite) waitTable.extendDeadline(job);
+  }
+
+  /**
+   * An evaluation that is undone has used up its samples, and other requests may take them too. So the number of
+   * samples doubles with each round, and a request that draws many times needs few rounds.
+   */
+  async #loadSamples(source: ElementSource, collection: LargeCollection, wanted: WantedSample, job: Job): Promise<void> {
+    const sampleCount = 2 ** (job.loads - 1);
+    if (!isWorthSampling(collection, wanted, sampleCount)) return this.#loadAll(source, collection);
+    const samples: Sample[] = [];
+    while (samples.length < sampleCount && !source.isOver())
+      samples.push(await readSample(source, collection, { cursor: this.#host.random.u32(), count: sampleSize(wanted) }));
+    collection.samples.push(...samples);
+  }
+
+  #loadAll(source: ElementSource, collection: LargeCollection): Promise<void> {
+    return this.#once(collection, () => this.#complete(source, collection));
   }
 
   /** Several requests that need the same long work share it. */

@@ -11,9 +11,10 @@ import { afterRecord, elementNameOf, elementRange, encodeElementKey } from '../.
 import { MvccIterator, type Query, type Version } from '../../storage/data/mvcc-iterator.ts';
 import type { RecordRange, RecordSource } from '../../storage/data/types.ts';
 import { ORDER_END } from '../../values/collections/element-table.ts';
-import { type LargeCollection, orderOfStored, storedOrder } from '../../values/collections/large.ts';
+import { type LargeCollection, type OrderRange, orderOfStored, storedOrder } from '../../values/collections/large.ts';
 import { NAMES_END, type NameRange, type WantedRange } from '../../values/collections/name-ranges.ts';
 import { FIRST_ORDER_KEY, type ReadOrderKeys } from '../../values/collections/order-counts.ts';
+import type { Sample } from '../../values/collections/samples.ts';
 import { mayOrderPart, memberAt, partialOrderOf } from '../../values/collections/stored-order.ts';
 import { elementPayload } from './subrecords.ts';
 
@@ -27,29 +28,43 @@ export interface ElementSource {
   readonly isOver: () => boolean;
 }
 
-/** Loads all elements, or those of a page. */
-export function readElements(
+/** Loads all elements, or those of a page. Returns the range of orders that the page covers. */
+export async function readElements(
   source: ElementSource,
   collection: LargeCollection,
   page: ElementPage | null,
-): Promise<void> {
+): Promise<OrderRange> {
   const { cursor, count } = page ?? { cursor: 0, count: Number.POSITIVE_INFINITY };
   const all = elementRange(source.slot, collection.id);
   const start = page === null ? all.start : encodeElementKey(source.slot, collection.id, storedOrder(cursor));
   let readCount = 0;
-  return read(source, { range: { start, end: all.end }, expectedCount: count + 1 }, (elements) => {
+  let end = cursor;
+  await read(source, { range: { start, end: all.end }, expectedCount: count + 1 }, (elements) => {
     // A page ends before the order of its last element, since others may have the same one.
-    let end = elements.length === 0 ? ORDER_END : cursor;
+    if (elements.length === 0) end = ORDER_END;
     for (const { key, payload } of elements) {
       const element = elementNameOf(key);
       if (element === '') continue;
       collection.admit(collection.nameOf(element), elementPayload(payload));
       if (page !== null) end = orderOfStored(element);
     }
-    if (page !== null) collection.completeRange({ start: cursor, end });
     readCount += elements.length;
     return readCount >= count && end > cursor;
   });
+  return { start: cursor, end };
+}
+
+/** Loads about `count` elements from `cursor` on, and continues at the first element if it reaches the last. */
+export async function readSample(
+  source: ElementSource,
+  collection: LargeCollection,
+  { cursor, count }: ElementPage,
+): Promise<Sample> {
+  const first = await readElements(source, collection, { cursor, count });
+  const missing = count - collection.heldIndexesIn(first).length;
+  if (first.end !== ORDER_END || missing <= 0) return [first];
+  const { end } = await readElements(source, collection, { cursor: 0, count: missing });
+  return [first, { start: 0, end: Math.min(end, cursor) }];
 }
 
 /** Loads a range of names, of a type that is sorted by name. */

@@ -99,6 +99,8 @@ export class LargeCollection implements CollectionHead {
   index: ElementIndex | null = null;
   /** Null: there is none. */
   storedOrder: StoredOrder | null;
+  /** Samples that were read and not used yet (samples.ts). */
+  readonly samples: (readonly OrderRange[])[] = [];
   readonly #table: ElementTable | SortedTable;
   /** Elements that are absent, whatever the store says; null if there is none, and while all are in memory. */
   #absent: Set<string> | null = null;
@@ -227,6 +229,11 @@ export class LargeCollection implements CollectionHead {
     if (cursor < start || cursor >= end) return undefined;
     const { indexes, next } = this.#scannedTable.page(cursor, count, end);
     return { indexes, next: next === ORDER_END ? 0 : next };
+  }
+
+  /** The indexes of the elements in memory whose orders are in a range. */
+  heldIndexesIn({ start, end }: OrderRange): readonly number[] {
+    return this.#scannedTable.page(start, Number.POSITIVE_INFINITY, end).indexes;
   }
 
   /**
@@ -404,6 +411,7 @@ export class LargeCollection implements CollectionHead {
     if (this.isFullyLoaded) {
       this.#absent = null;
       this.#earlierAbsent = null;
+      this.samples.length = 0;
       // The index was built for a partly loaded collection.
       this.index = null;
     }
