@@ -3,13 +3,13 @@ import { ELEMENTS_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { type Area, distanceInside, scoresAround } from '../../values/geo/area.ts';
 import { type Position, positionOf } from '../../values/geo/cell.ts';
-import type { CountedTree } from '../../values/collections/counted-tree.ts';
 import { defineCommand } from '../framework/define.ts';
 import type { ArgSpec, DataCommand } from '../framework/spec.ts';
-import { type KeyRef, readKeyRef } from '../collections/elements.ts';
+import { type Elements, type KeyRef, readKeyRef } from '../collections/elements.ts';
 import { after, block, double, integer, key, oneOf, optional, text, token } from '../framework/grammar.ts';
 import { READS, REPLACES } from '../framework/key-uses.ts';
-import { findSortedSet, type Member, membersInOrder, storeMembers } from '../sorted-sets/sorted-set.ts';
+import { scoresBetween } from '../sorted-sets/ranges.ts';
+import { findSortedSet, type Member, membersIn, membersInOrder, storeMembers } from '../sorted-sets/sorted-set.ts';
 import { sortedInSteps } from '../sorting/order.ts';
 import { takeSteps } from '../framework/steps.ts';
 import { TextList } from '../framework/text-list.ts';
@@ -23,11 +23,14 @@ interface Found extends Member {
   readonly distance: number;
 }
 
-function* membersInside(tree: CountedTree, area: Area, countMax: number): InSteps<Found[]> {
+function* membersInside(zset: Elements, area: Area, countMax: number): InSteps<Found[]> {
   const found: Found[] = [];
+  // The order of a small sorted set is built for each use, so the cells share it.
+  const all = zset.isSmall ? yield* membersInOrder(zset) : null;
   for (const { from, to } of scoresAround(area)) {
-    const end = tree.countWhile((score) => score < to);
-    for (let rank = tree.countWhile((score) => score < from); rank < end; rank++) {
+    const cell = scoresBetween({ score: from, isOpen: false }, { score: to, isOpen: true });
+    const { tree, ranks } = all === null ? yield* membersIn(zset, cell) : { tree: all, ranks: cell.ranks(all) };
+    for (let rank = ranks.from; rank < ranks.to; rank++) {
       if (found.length === countMax) return found;
       if (rank % ELEMENTS_PER_STEP === 0) yield;
       const score = tree.numberAt(rank);
@@ -53,8 +56,7 @@ function* searchSteps(view: View, source: KeyRef, query: Query): InSteps<Reply> 
   const zset = findSortedSet(view, source);
   let found: readonly Found[] = [];
   if (zset !== undefined && area !== null) {
-    const tree = yield* membersInOrder(zset);
-    const inside = yield* membersInside(tree, area, isAny ? count : Number.POSITIVE_INFINITY);
+    const inside = yield* membersInside(zset, area, isAny ? count : Number.POSITIVE_INFINITY);
     found = yield* firstInOrder(inside, order, count);
   }
   if (target === null) return yield* answerFound(view, found, query);

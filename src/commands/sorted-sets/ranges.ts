@@ -71,9 +71,16 @@ function rankRange(first: string, last: string, isReverse: boolean): Range {
   return { ranks, near: () => near, countedRanks: ranks };
 }
 
+interface ScoreLimit {
+  readonly score: number;
+  readonly isOpen: boolean;
+}
+
 function scoreRange(first: string, last: string): Range {
-  const min = parseScoreLimit(first);
-  const max = parseScoreLimit(last);
+  return scoresBetween(parseScoreLimit(first), parseScoreLimit(last));
+}
+
+export function scoresBetween(min: ScoreLimit, max: ScoreLimit): Range {
   const ranks = (tree: CountedTree): RankRange =>
     ranksBetween(
       tree.countWhile((score) => (min.isOpen ? score <= min.score : score < min.score)),
@@ -86,7 +93,7 @@ function scoreRange(first: string, last: string): Range {
   return { ranks, ...storedRange(() => bounds) };
 }
 
-function parseScoreLimit(text: string): { readonly score: number; readonly isOpen: boolean } {
+function parseScoreLimit(text: string): ScoreLimit {
   const isOpen = text.startsWith('(');
   return { score: parseScoreBound(isOpen ? text.slice(1) : text) ?? fail(BAD_SCORE_RANGE), isOpen };
 }
