@@ -47,10 +47,8 @@ export class StoredElements {
   /** The collection, ready for a change of this element. */
   toChange(resident: ResidentKey, name: string): LargeCollection {
     const collection = largeOf(resident);
-    // A load under way may have read elements that were removed since: their absence must be remembered.
-    const mayForget = collection.isForgetful && resident.pinCount === 0;
-    const forgets = mayForget && collection.forgetAbsent(resident.changedIndex, this.#host.appliedIndex);
-    if (collection.isForgetful && !forgets) throw new Suspend({ kind: 'elements', name: resident, wanted: null });
+    if (collection.isForgetful && !collection.forgetAbsent(resident.changedIndex, this.#host.appliedIndex))
+      throw new Suspend({ kind: 'elements', name: resident, wanted: null });
     if (this.get(resident, name) === undefined) collection.admitAbsence(name);
     return collection;
   }

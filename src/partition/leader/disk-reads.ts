@@ -126,6 +126,8 @@ export class DiskReads implements JobHolder {
     if (resident === undefined || !(collection instanceof LargeCollection)) return;
     const isOver = (): boolean =>
       evaluator.isOver || residents.get(namespace, key) !== resident || resident.value !== collection;
+    const { appliedIndex } = this.#host;
+    collection.readIndexes.push(appliedIndex);
     resident.pinCount++;
     try {
       if (!collection.isFullyLoaded) {
@@ -140,6 +142,7 @@ export class DiskReads implements JobHolder {
       if (!isOver() && wanted === 'index') await scheduler.run(scoreIndexOf(collection).build());
     } finally {
       resident.pinCount--;
+      collection.readIndexes.splice(collection.readIndexes.indexOf(appliedIndex), 1);
     }
     // Meanwhile the key may have been deleted, or set anew.
     if (isOver()) return;

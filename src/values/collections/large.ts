@@ -101,6 +101,8 @@ export class LargeCollection implements CollectionHead {
   storedOrder: StoredOrder | null;
   /** Samples that were read and not used yet (samples.ts). */
   readonly samples: (readonly OrderRange[])[] = [];
+  /** For each read of elements that is under way, the log index that the store had applied when it began. */
+  readonly readIndexes: LogIndex[] = [];
   readonly #table: ElementTable | SortedTable;
   /** Elements that are absent, whatever the store says; null if there is none, and while all are in memory. */
   #absent: Set<string> | null = null;
@@ -283,7 +285,7 @@ export class LargeCollection implements CollectionHead {
     return this.index === null ? ELEMENT_BYTES : ELEMENT_BYTES + INDEXED_BYTES;
   }
 
-  /** True if it remembers so many absent elements that it should be fully loaded. */
+  /** True if it remembers so many absent elements that it must forget some, or else be fully loaded. */
   get isForgetful(): boolean {
     return this.#absent !== null && this.#absent.size > ABSENT_MAX;
   }
@@ -392,12 +394,12 @@ export class LargeCollection implements CollectionHead {
   }
 
   /**
-   * Forgets some absent elements that the store no longer holds either; false if there are none. A type that is sorted
-   * by name never asks for elements that it has removed, so it can forget them without loading the collection.
+   * Forgets some absent elements that the store no longer holds either; false if there are none. A read that is under
+   * way may still return elements that were removed after it began, so their absence must be remembered.
    * `changedIndex`: the log index of the last change.
    */
   forgetAbsent(changedIndex: LogIndex, appliedIndex: LogIndex): boolean {
-    if (!isSorted(this.type) || this.#earlierIndex > appliedIndex) return false;
+    if (this.#earlierIndex > (this.readIndexes[0] ?? appliedIndex)) return false;
     this.#earlierAbsent = this.#absent;
     this.#earlierIndex = changedIndex;
     this.#absent = null;
