@@ -23,6 +23,15 @@ async function withSets(): Promise<Partitions> {
 }
 
 describe('a command that needs large collections of several partitions', () => {
+  it('may follow the renaming of one that is not in memory, within its slot', async () => {
+    const world = await Partitions.create();
+    await world.ask('SADD', '2{tag}a', ...Array.from({ length: 200 }, (_, i) => String(i)));
+    world.leader(2).begin();
+    const reply = await world.run(['RENAME', '2{tag}a', '2{tag}b'], ['SREM', '2{tag}b', '7'], ['SET', '3k', 'v']);
+    assert.equal(reply, '*3 +OK :1 +OK');
+    assert.equal(await world.ask('SCARD', '2{tag}b'), ':199');
+  });
+
   it('gets copies of them in pages @slow', async () => {
     const world = await withSets();
     assert.equal(await world.run(['SINTERCARD', '2', '2set', '3set']), `:${MANY - 5}`);

@@ -10,9 +10,7 @@
  * Every change is logged, and undone if the evaluation fails, so a type needs no code for either.
  */
 import { mustExist } from '../../base/assert.ts';
-import { ENTRIES_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import { fail, STRING_TOO_LONG, WRONG_TYPE } from '../../resp/errors.ts';
-import type { Reply } from '../../resp/reply.ts';
 import { isCollection } from '../../values/codec.ts';
 import { fieldExpiryOf, hasFieldExpired, valueOf, withFieldExpiry } from '../../values/collections/field-ttl.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
@@ -26,8 +24,7 @@ import type { Collection, Namespace, Value } from '../../values/value.ts';
 import type { Args } from '../framework/args.ts';
 import type { EncodingLimits } from '../framework/encoding-limits.ts';
 import type { KeyEventName } from '../framework/key-events.ts';
-import { takeSteps } from '../framework/steps.ts';
-import type { KeyObject, View } from '../framework/view.ts';
+import type { View } from '../framework/view.ts';
 
 /** Longest name, and longest payload: V8 has no strings for the 512 MB that Redis takes. */
 const TEXT_BYTES_MAX = 256 * 1024 * 1024;
@@ -387,38 +384,4 @@ export function readKeyRef(args: Args): KeyRef {
 export function readElement(args: Args): string {
   const bytes = args.bytes();
   return bytes.length > TEXT_BYTES_MAX ? fail(STRING_TOO_LONG) : bytes.toString('latin1');
-}
-
-/**
- * Copies the value of this key and its time to live to another key; then `end` builds the reply. A large collection
- * takes several steps.
- */
-export function copyKey(
-  view: View,
-  from: KeyRef & { readonly object: KeyObject },
-  to: KeyRef,
-  end: () => Reply,
-): Reply {
-  const { value, expiresAtMs } = from.object;
-  if (value instanceof LargeCollection) return takeSteps(view, copySteps(view, { from, to, expiresAtMs }, end));
-  view.put(to.namespace, to.key, value, expiresAtMs);
-  return end();
-}
-
-function* copySteps(
-  view: View,
-  { from, to, expiresAtMs }: { readonly from: KeyRef; readonly to: KeyRef; readonly expiresAtMs: number },
-  end: () => Reply,
-): InSteps<Reply> {
-  const source = view.allElements(from.namespace, from.key);
-  const nowMs = view.endedUntilMs;
-  const { type, seed, state } = source;
-  view.put(to.namespace, to.key, new LargeCollection(type, { id: '', seed, count: 0, bytes: 0, state }), expiresAtMs);
-  for (let at = 0; at < source.count; at++) {
-    const payload = source.payloadAt(at);
-    if (!hasFieldExpired(fieldExpiryOf(payload), nowMs))
-      view.setElement(to.namespace, to.key, source.nameAt(at), payload);
-    if (at % ENTRIES_PER_STEP === 0) yield;
-  }
-  return end();
 }

@@ -121,6 +121,11 @@ interface LargeElements {
    * caller removes the key.
    */
   setElement(namespace: Namespace, key: string, name: string, payload: string | undefined): LargeCollection;
+  /**
+   * Gives the collection and its expiry to another key, and deletes the first key. False, and nothing changes, if the
+   * elements would have to be copied.
+   */
+  moveElements?(from: KeyRef, to: KeyRef, collection: LargeCollection): boolean;
   /** Sets the state of the collection. */
   setElementState(namespace: Namespace, key: string, state: string): LargeCollection;
 }

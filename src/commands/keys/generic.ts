@@ -20,7 +20,7 @@ import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Namespace } from '../../values
 import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import type { DataCommand, Heading, CommandDefinition } from '../framework/spec.ts';
-import { copyKey } from '../collections/elements.ts';
+import { copyKey, moveKey } from './copies.ts';
 import { after, integer, key, many, oneOf, optional, token } from '../framework/grammar.ts';
 import { CREATES, INSPECTS, READS, REMOVES, REPLACES, TAKES } from '../framework/key-uses.ts';
 import { defineContainerWithHelp } from '../framework/syntax.ts';
@@ -133,8 +133,7 @@ function move(view: View, args: Args, options: { readonly onlyIfAbsent: boolean;
   const object = view.find(args.database, from) ?? fail(NO_SUCH_KEY);
   if (from === to) return onlyIfAbsent ? 0 : reply;
   if (onlyIfAbsent && view.find(args.database, to) !== undefined) return 0;
-  return copyKey(view, { namespace: args.database, key: from, object }, { namespace: args.database, key: to }, () => {
-    view.remove(args.database, from);
+  return moveKey(view, { namespace: args.database, key: from, object }, { namespace: args.database, key: to }, () => {
     view.notify('rename_from', args.database, from);
     view.notify('rename_to', args.database, to);
     return reply;
@@ -211,8 +210,7 @@ const moveCommand = defineCommand({
     if (database === args.database) fail(SAME_OBJECT);
     const object = view.find(args.database, name);
     if (object === undefined || view.find(database, name) !== undefined) return 0;
-    return copyKey(view, { namespace: args.database, key: name, object }, { namespace: database, key: name }, () => {
-      view.remove(args.database, name);
+    return moveKey(view, { namespace: args.database, key: name, object }, { namespace: database, key: name }, () => {
       view.notify('move_from', args.database, name);
       view.notify('move_to', database, name);
       return 1;

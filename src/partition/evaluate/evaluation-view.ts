@@ -70,6 +70,8 @@ export class EvaluationView implements View {
   mayPause = false;
   /** True if the evaluation must end at its first pause, because it has no job that could continue it. */
   hasPriority = false;
+  /** False if the changes are sent to a coordinator, which needs the elements of each new collection. */
+  mayMove = true;
   script: RunningScript | null = null;
   /** True if the answer may leave at once, because its receiver validates it before relying on it. */
   isUnconfirmed = false;
@@ -113,7 +115,7 @@ export class EvaluationView implements View {
     this.clock = clock;
     this.changes = new KeyChanges(context, { residents, namespaces, clock });
     this.stored = new StoredKeys(context, { residents, namespaces, clock });
-    this.#elements = new StoredElements(context, residents);
+    this.#elements = new StoredElements(context, residents, this.changes.undoLog);
     this.participants = new LocalParticipants(context, residents, clock);
     this.reads = new KeyReads(context, { residents, namespaces, clock }, this.stored, this.participants);
     const { reads, changes, participants } = this;
@@ -154,6 +156,7 @@ export class EvaluationView implements View {
     this.countsLookups = false;
     this.mayPause = false;
     this.hasPriority = false;
+    this.mayMove = true;
     this.#sliceSinceMs = -1;
     this.script = null;
     this.isUnconfirmed = false;
@@ -193,6 +196,7 @@ export class EvaluationView implements View {
 
   /** LevelDB holds everything up to `index`. */
   applied(index: LogIndex): void {
+    this.changes.moved.applied(index);
     for (const name of this.residents.tombstones.applied(index)) this.participants.recordGone(name);
   }
 
@@ -355,10 +359,7 @@ export class EvaluationView implements View {
    * until its expiry.
    */
   store(namespace: Namespace, key: string, value: Value, expiresAtMs: number, forgetsPast = false): void {
-    const present = this.reads.resident(namespace, key);
-    this.participants.passToChange(namespace, key, present);
-    if (this.eventClasses !== 0) this.#emitNew(namespace, key, present);
-    const resident = present ?? this.residents.add(namespace, key);
+    const resident = this.#toReplace(namespace, key);
     const forgets = forgetsPast && this.changes.holds.floor === 0;
     if (typeof value === 'string' || !isCollection(value)) this.changes.put(resident, value, expiresAtMs, forgets);
     else {
@@ -375,6 +376,13 @@ export class EvaluationView implements View {
     const hasExpired = isThere && present.expiresAtMs !== 0 && present.expiresAtMs <= this.nowMs;
     if (hasExpired) this.#emit('expired', namespace, key);
     if (hasExpired || !isThere) this.#emit('new', namespace, key);
+  }
+
+  #toReplace(namespace: Namespace, key: string): ResidentKey {
+    const present = this.reads.resident(namespace, key);
+    this.participants.passToChange(namespace, key, present);
+    if (this.eventClasses !== 0) this.#emitNew(namespace, key, present);
+    return present ?? this.residents.add(namespace, key);
   }
 
   element(namespace: Namespace, key: string, name: string): string | undefined {
@@ -405,6 +413,18 @@ export class EvaluationView implements View {
     const collection = this.#elements.toChange(resident, name);
     this.changes.setElement(resident, collection, [name, payload]);
     return collection;
+  }
+
+  moveElements(from: KeyName, to: KeyName, collection: LargeCollection): boolean {
+    const { host } = this.#context;
+    // The task that stores an order follows the key, not the collection.
+    const isOrderBegun = collection.storedOrder?.isComplete === false;
+    if (!this.mayMove || isOrderBegun || host.slotOf(from.key) !== host.slotOf(to.key)) return false;
+    const source = this.#toChange(from.namespace, from.key);
+    const target = this.#toReplace(to.namespace, to.key);
+    this.changes.move(collection, source, target);
+    this.#accessed(target);
+    return true;
   }
 
   /** Replaces the key's large collection with a changed copy; see KeyChanges. */

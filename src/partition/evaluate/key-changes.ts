@@ -24,6 +24,7 @@ import { NO_HOLDS } from '../records/partition-state.ts';
 import type { Batch } from './batch.ts';
 import type { CommitClock } from './commit-clock.ts';
 import type { EvaluationContext, EvaluationHost } from './evaluation-context.ts';
+import { MovedCollections } from './moved-collections.ts';
 import type { PreparedChanges } from './prepared-changes.ts';
 import {
   deleteElementRecord,
@@ -50,6 +51,11 @@ const OWNER = '';
 /** A value whose elements or pages are stored under an id. */
 type StoredApart = Pick<LargeCollection | PagedString, 'id'>;
 
+/** The elements of a collection, and its stored order if it has one. */
+function storedParts(collection: LargeCollection): readonly StoredApart[] {
+  return collection.storedOrder === null ? [collection] : [collection, collection.storedOrder];
+}
+
 /** The components of the leader state that a change affects. */
 export interface ChangedState {
   readonly residents: ResidentTable;
@@ -68,6 +74,7 @@ export class KeyChanges {
   stagedStrings: readonly StagedString[] = [];
   holds: HoldState = NO_HOLDS;
   readonly undoLog = new UndoLog();
+  readonly moved = new MovedCollections();
   readonly #context: EvaluationContext;
   readonly #host: EvaluationHost;
   readonly #batch: Batch;
@@ -198,7 +205,8 @@ export class KeyChanges {
     if (dueAtMs !== 0 && (scheduledAtMs === 0 || dueAtMs < scheduledAtMs)) this.#context.expiries.schedule(resident);
   }
 
-  delete(resident: ResidentKey): void {
+  /** `isMoved`: another key takes over the elements. */
+  delete(resident: ResidentKey, isMoved = false): void {
     const old = resident.value;
     assert(old !== undefined, 'only a key that is there can be deleted');
     const { timestamp } = this.#clock;
@@ -217,7 +225,8 @@ export class KeyChanges {
     resident.expiresAtMs = 0;
     resident.version = timestamp;
     resident.changedIndex = this.#batch.index;
-    if (old instanceof LargeCollection || (old instanceof PagedString && old.id !== '')) this.#leave(resident, old);
+    const isStoredApart = old instanceof LargeCollection || (old instanceof PagedString && old.id !== '');
+    if (isStoredApart && !isMoved) this.#leave(resident, old);
     this.#residents.charge(resident);
     this.touched.push(resident);
     this.#residents.tombstones.add(resident);
@@ -319,6 +328,14 @@ export class KeyChanges {
     this.schedule(resident);
   }
 
+  /** Gives a large collection and its expiry to another key of the same slot. The elements keep their records. */
+  move(collection: LargeCollection, from: ResidentKey, to: ResidentKey): void {
+    const { expiresAtMs } = from;
+    for (const { id } of storedParts(collection)) this.moved.add(id, this.#batch.index);
+    this.put(to, collection, expiresAtMs, false);
+    this.delete(from, true);
+  }
+
   /** Attaches the stored order of a sorted set to its key. Every member must have a record in that order. */
   keepOrder(resident: ResidentKey, collection: LargeCollection, order: StoredOrder): void {
     // The version stays: what the key holds does not change.
@@ -350,8 +367,12 @@ export class KeyChanges {
     return undo;
   }
 
-  /** Its elements, which were in memory only, get records, unless they were staged. */
+  /** Its elements, which were in memory only, get records, unless they were staged or come from another key. */
   #storeElements(resident: ResidentKey, collection: LargeCollection): void {
+    if (this.moved.has(collection.id)) {
+      for (const part of storedParts(collection)) this.#own(resident, part, true);
+      return;
+    }
     const isWritten = collection.id !== '';
     collection.storedOrder = null;
     assert(!isWritten || this.#context.staged.keeps(collection.id), 'two keys hold one collection');
@@ -365,13 +386,9 @@ export class KeyChanges {
   }
 
   /** Writes the owner record, which names the key that owns the elements or pages under an id. */
-  #own(resident: ResidentKey, value: StoredApart): ElementTarget {
-    const owner = this.#elementTarget(resident, value, OWNER);
-    putElementRecord(
-      this.#batch,
-      { ...owner, isReplaced: false },
-      String.fromCharCode(resident.namespace) + resident.key,
-    );
+  #own(resident: ResidentKey, value: StoredApart, isReplaced = false): ElementTarget {
+    const owner = this.#elementTarget(resident, value, OWNER, isReplaced);
+    putElementRecord(this.#batch, owner, String.fromCharCode(resident.namespace) + resident.key);
     return owner;
   }
 

@@ -15,6 +15,7 @@ import type { EvaluationContext, EvaluationHost } from './evaluation-context.ts'
 import { Suspend } from './evaluation-interrupts.ts';
 import type { ResidentTable } from './resident.ts';
 import type { ResidentKey } from './resident-key.ts';
+import type { UndoLog } from './undo-log.ts';
 
 /** Maximum number of elements whose index is built within the evaluation: about 5 ms. */
 const INDEXED_AT_ONCE_MAX = 4_000;
@@ -23,11 +24,13 @@ export class StoredElements {
   readonly #host: Pick<EvaluationHost, 'reader' | 'slotOf' | 'appliedIndex'>;
   readonly #context: Pick<EvaluationContext, 'orders'>;
   readonly #residents: ResidentTable;
+  readonly #undoLog: UndoLog;
 
-  constructor(context: Pick<EvaluationContext, 'host' | 'orders'>, residents: ResidentTable) {
+  constructor(context: Pick<EvaluationContext, 'host' | 'orders'>, residents: ResidentTable, undoLog: UndoLog) {
     this.#context = context;
     this.#host = context.host;
     this.#residents = residents;
+    this.#undoLog = undoLog;
   }
 
   /** The payload of an element; undefined if there is none. */
@@ -48,7 +51,7 @@ export class StoredElements {
   toChange(resident: ResidentKey, name: string): LargeCollection {
     const collection = largeOf(resident);
     if (collection.isForgetful && !collection.forgetAbsent(resident.changedIndex, this.#host.appliedIndex))
-      throw new Suspend({ kind: 'elements', name: resident, wanted: null });
+      throw this.#untilLoaded(resident, null);
     if (this.get(resident, name) === undefined) collection.admitAbsence(name);
     return collection;
   }
@@ -71,8 +74,13 @@ export class StoredElements {
     else if (wanted !== undefined) isReady = collection.page(wanted.cursor, wanted.count) !== undefined;
     // A new index is charged in full, although the command has yet to build it.
     if (collection.index !== index) this.#residents.charge(resident);
-    if (!isReady) throw new Suspend({ kind: 'elements', name: resident, wanted: wanted ?? null });
+    if (!isReady) throw this.#untilLoaded(resident, wanted ?? null);
     return collection;
+  }
+
+  /** The elements are loaded after the evaluation is undone, when a collection that it has moved is at its old key. */
+  #untilLoaded(resident: ResidentKey, wanted: WantedElements | null): Suspend {
+    return new Suspend({ kind: 'elements', name: this.#undoLog.firstHolderOf(largeOf(resident)) ?? resident, wanted });
   }
 }
 

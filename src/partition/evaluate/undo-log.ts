@@ -103,6 +103,12 @@ export class UndoLog {
     return changed.values();
   }
 
+  /** The first changed key that held this value, which holds it again once the evaluation is undone. */
+  firstHolderOf(value: Value): ResidentKey | null {
+    for (let i = 0; i < this.count; i++) if (this.at(i).value === value) return this.at(i).resident;
+    return null;
+  }
+
   /** The keys that this evaluation has changed; one may come several times. */
   *keys(): Generator<string, void, undefined> {
     for (let i = 0; i < this.count; i++) {

@@ -23,7 +23,14 @@ import type { ReadResults } from '../evaluate/read-results.ts';
 import { Pins } from '../evaluate/pins.ts';
 import type { ResidentKey } from '../evaluate/resident-key.ts';
 import { LOAD_ROUNDS_MAX } from '../limits.ts';
-import { type ElementSource, readElements, readMembers, readNames, readRange, readSample } from '../records/element-reads.ts';
+import {
+  type ElementSource,
+  readElements,
+  readMembers,
+  readNames,
+  readRange,
+  readSample,
+} from '../records/element-reads.ts';
 import type { KeyName } from '../records/transaction-parts.ts';
 import type { Evaluator } from './evaluator.ts';
 import type { LeaderHost } from './leader-host.ts';
@@ -124,8 +131,10 @@ export class DiskReads implements JobHolder {
     const resident = residents.get(namespace, key);
     const collection = resident?.value;
     if (resident === undefined || !(collection instanceof LargeCollection)) return;
+    // A read that has ended early is incomplete, even if the collection then returns to the key.
+    let wasOver = false;
     const isOver = (): boolean =>
-      evaluator.isOver || residents.get(namespace, key) !== resident || resident.value !== collection;
+      (wasOver ||= evaluator.isOver || residents.get(namespace, key) !== resident || resident.value !== collection);
     const { appliedIndex } = this.#host;
     collection.readIndexes.push(appliedIndex);
     resident.pinCount++;
@@ -139,7 +148,9 @@ export class DiskReads implements JobHolder {
         else if ('drawCount' in wanted) await this.#loadSamples(source, collection, wanted, job);
         else collection.completeRange(await readElements(source, collection, wanted));
       }
-      if (!isOver() && wanted === 'index') await scheduler.run(scoreIndexOf(collection).build());
+      // A shared load ends early if the collection has moved here from another key.
+      if (!isOver() && wanted === 'index' && collection.isFullyLoaded)
+        await scheduler.run(scoreIndexOf(collection).build());
     } finally {
       resident.pinCount--;
       collection.readIndexes.splice(collection.readIndexes.indexOf(appliedIndex), 1);
@@ -159,12 +170,19 @@ export class DiskReads implements JobHolder {
    * An evaluation that is undone has used up its samples, and other requests may take them too. So the number of
    * samples doubles with each round, and a request that draws many times needs few rounds.
    */
-  async #loadSamples(source: ElementSource, collection: LargeCollection, wanted: WantedSample, job: Job): Promise<void> {
+  async #loadSamples(
+    source: ElementSource,
+    collection: LargeCollection,
+    wanted: WantedSample,
+    job: Job,
+  ): Promise<void> {
     const sampleCount = 2 ** (job.loads - 1);
     if (!isWorthSampling(collection, wanted, sampleCount)) return this.#loadAll(source, collection);
     const samples: Sample[] = [];
     while (samples.length < sampleCount && !source.isOver())
-      samples.push(await readSample(source, collection, { cursor: this.#host.random.u32(), count: sampleSize(wanted) }));
+      samples.push(
+        await readSample(source, collection, { cursor: this.#host.random.u32(), count: sampleSize(wanted) }),
+      );
     collection.samples.push(...samples);
   }
 

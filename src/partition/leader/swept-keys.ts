@@ -80,7 +80,7 @@ export class SweptKeys implements SweepTarget {
       const { namespace, key } = record;
       if (record.dueAtMs !== 0) areLasting = false;
       if (isElement(record.recordKey)) {
-        if (this.#staged.keeps(key)) {
+        if (this.#staged.keeps(key) || view.changes.moved.has(key)) {
           areLasting = false;
           continue;
         }

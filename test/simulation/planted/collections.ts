@@ -4,6 +4,7 @@ import { Group } from '../../../src/commands/streams/group.ts';
 import { CopyChanges } from '../../../src/partition/evaluate/overlay/copy-changes.ts';
 import { EvaluationView } from '../../../src/partition/evaluate/evaluation-view.ts';
 import { KeyChanges } from '../../../src/partition/evaluate/key-changes.ts';
+import { MovedCollections } from '../../../src/partition/evaluate/moved-collections.ts';
 import { ResidentTable } from '../../../src/partition/evaluate/resident.ts';
 import { LocalParticipants } from '../../../src/partition/evaluate/local-participants.ts';
 import { RequestRunner } from '../../../src/partition/leader/request-runner.ts';
@@ -80,6 +81,20 @@ function copiesCountNothing(): Undo {
         return Number(memoryBytes.call(this)) - (missing.get(this) ?? 0);
       };
     }),
+  );
+}
+
+function sweepsMovedElements(): Undo {
+  let isMoving = false;
+  return all(
+    method(KeyChanges.prototype, 'move', (move) => {
+      return function (this: KeyChanges, collection, from, to) {
+        isMoving = true;
+        move.call(this, collection, from, to);
+        isMoving = false;
+      };
+    }),
+    method(MovedCollections.prototype, 'has', () => () => isMoving),
   );
 }
 
@@ -211,6 +226,12 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed({ ...hashing, workloads: ['members'] }),
+    firstSeed: 1,
+  },
+  {
+    name: 'the sweeper deletes the elements of a collection that has just been renamed',
+    plant: sweepsMovedElements,
+    options: aimed({ ...hashing, workloads: ['pool'], faults: ['transfer'], faultGapMs: 500, faultTimeMs: 4_000 }),
     firstSeed: 1,
   },
   {

@@ -30,6 +30,7 @@ import { LongStringWorkload } from './long-string.ts';
 import { MembersWorkload } from './members.ts';
 import { PairWorkload } from './pair.ts';
 import { PastWorkload } from './past.ts';
+import { PoolWorkload } from './pool.ts';
 import { RegisterWorkload } from './register.ts';
 import { ScanWorkload } from './scan.ts';
 import { ScriptWorkload } from './script.ts';
@@ -77,6 +78,7 @@ const CREATE: Readonly<Record<WorkloadName, new (stage: Stage) => Workload>> = {
   feed: FeedWorkload,
   ephemeral: EphemeralWorkload,
   trim: TrimWorkload,
+  pool: PoolWorkload,
 };
 
 export function createWorkload(name: WorkloadName, stage: Stage): Workload {

@@ -37,5 +37,6 @@ export const WORKLOADS = [
   'feed',
   'ephemeral',
   'trim',
+  'pool',
 ] as const;
 export type WorkloadName = (typeof WORKLOADS)[number];

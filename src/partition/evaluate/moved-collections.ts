@@ -1,0 +1,23 @@
+/**
+ * Large collections that have moved to another key of their slot, in entries that LevelDB does not hold yet. Until it
+ * does, their stored owner record names a key that no longer holds them, so the sweeper must not take them for deleted.
+ */
+import type { LogIndex } from '../../base/ids.ts';
+
+export class MovedCollections {
+  /** By the id under which the elements are stored, the entry of the last move. */
+  readonly #indexes = new Map<string, LogIndex>();
+
+  add(id: string, index: LogIndex): void {
+    this.#indexes.set(id, index);
+  }
+
+  has(id: string): boolean {
+    return this.#indexes.has(id);
+  }
+
+  /** LevelDB holds everything up to `appliedIndex`. */
+  applied(appliedIndex: LogIndex): void {
+    for (const [id, index] of this.#indexes) if (index <= appliedIndex) this.#indexes.delete(id);
+  }
+}

@@ -1,0 +1,75 @@
+/**
+ * Clients that share a large set, which always has the same members. They rename it within its slot, and pop random
+ * members and put them back. Each step is one script, which first finds the key that has the set.
+ */
+import type { Reply } from '../../../src/resp/reply.ts';
+import { Actor, actors, mustRead, type Workload } from '../workload.ts';
+import type { Request, Stage } from './stage.ts';
+
+const NAMES = ['{pool}a', '{pool}b', '{pool}c'];
+/** Enough that random members are drawn without loading the set. */
+const MEMBER_COUNT = 200;
+
+const FIND = `
+  local at
+  for i = 1, #KEYS do if redis.call('EXISTS', KEYS[i]) == 1 then at = i end end
+  if not at then
+    at = 1
+    for member = 1, ${MEMBER_COUNT} do redis.call('SADD', KEYS[1], member) end
+  end
+  local key = KEYS[at]`;
+const RENAME = `
+  key = KEYS[at % #KEYS + 1]
+  redis.call('RENAME', KEYS[at], key)`;
+/** Each script ends with one of these, which return MEMBER_COUNT. */
+const COUNT = `
+  return redis.call('SCARD', key)`;
+const READ = `
+  return #redis.call('SMEMBERS', key)`;
+const POP = `
+  local popped = redis.call('SPOP', key, 3)
+  return redis.call('SCARD', key) + redis.call('SADD', key, unpack(popped))`;
+
+function requestOf(steps: string): Request {
+  return ['EVAL', FIND + steps, NAMES.length, ...NAMES];
+}
+
+export class PoolWorkload implements Workload {
+  readonly name = 'pool';
+  okCount = 0;
+  readonly #stage: Stage;
+  readonly #broken: string[] = [];
+
+  constructor(stage: Stage) {
+    this.#stage = stage;
+  }
+
+  start(): readonly Promise<void>[] {
+    return actors(this.#stage, { name: 'pool' }, (actor) => this.#run(actor));
+  }
+
+  async #run(actor: Actor): Promise<void> {
+    while (await actor.think()) {
+      const steps = actor.random.pick([RENAME + COUNT, RENAME + COUNT, RENAME + POP, POP, POP, RENAME + READ]);
+      const { outcome } = await actor.call(...requestOf(steps));
+      if (outcome.kind === 'ok') this.#look(outcome.reply);
+    }
+  }
+
+  #look(count: Reply): void {
+    this.okCount++;
+    if (count !== MEMBER_COUNT) this.#broken.push(`pool: it has ${String(count)} members`);
+  }
+
+  async finish(): Promise<void> {
+    const actor = new Actor(this.#stage, 'pool-final');
+    for (const name of NAMES) {
+      const members = (await mustRead(actor, 'SMEMBERS', name)).reply as readonly Reply[];
+      if (members.length > 0) this.#look(members.length);
+    }
+  }
+
+  check(): readonly string[] {
+    return this.#broken;
+  }
+}
