@@ -69,8 +69,11 @@ export class StoredElements {
       if (isReady && collection.storedOrder === null) this.#context.orders.want(resident, collection);
     } else if (wanted === 'counts') isReady ||= countsOf(collection)?.isComplete === true;
     else if (wanted !== undefined && 'members' in wanted) isReady ||= partialOrderOf(collection).holds(wanted.members);
-    else if (wanted !== undefined && 'drawCount' in wanted) isReady ||= hasSample(collection, wanted);
-    else if (wanted !== undefined && 'from' in wanted) isReady = collection.holds(wanted);
+    else if (wanted !== undefined && 'drawCount' in wanted) {
+      // Samples may bring more members into memory than can be put in order at once.
+      if (mayOrderPart(collection)) partialOrderOf(collection);
+      isReady ||= hasSample(collection, wanted);
+    } else if (wanted !== undefined && 'from' in wanted) isReady = collection.holds(wanted);
     else if (wanted !== undefined) isReady = collection.page(wanted.cursor, wanted.count) !== undefined;
     // A new index is charged in full, although the command has yet to build it.
     if (collection.index !== index) this.#residents.charge(resident);

@@ -12,6 +12,7 @@ import type { WantedElements } from '../../commands/framework/view.ts';
 import { KahunaError } from '../../base/errors.ts';
 import { tryAgain, WRONG_PARTITION } from '../../resp/errors.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
+import { RANGES_MAX } from '../../values/collections/name-ranges.ts';
 import { OrderCounts, type ReadOrderKeys } from '../../values/collections/order-counts.ts';
 import { isWorthSampling, type Sample, sampleSize, type WantedSample } from '../../values/collections/samples.ts';
 import { scoreIndexOf } from '../../values/collections/score-index.ts';
@@ -50,6 +51,8 @@ export class DiskReads implements JobHolder {
   readonly #parts: DiskReadsParts;
   readonly #pins = new Pins();
   readonly #shared = new Map<LargeCollection, Promise<void>>();
+  /** How often each job has waited for elements, by the id of their collection. */
+  readonly #rounds = new WeakMap<Job, Map<string, number>>();
 
   constructor(host: LeaderHost, parts: DiskReadsParts) {
     this.#host = host;
@@ -141,11 +144,14 @@ export class DiskReads implements JobHolder {
     try {
       if (!collection.isFullyLoaded) {
         const source = { data: this.#host.data, slot: this.#host.slotOf(key), isOver };
+        const round = this.#nextRound(job, collection);
         if (wanted === 'counts') await this.#once(collection, () => this.#count(resident, collection, isOver));
         else if (wanted === null || wanted === 'index') await this.#loadAll(source, collection);
         else if ('from' in wanted) await readRange(source, collection, wanted);
+        // The order remembers only so many ranges. With more, each round would displace one that the job needs again.
+        else if ('members' in wanted && round >= RANGES_MAX) await this.#loadAll(source, collection);
         else if ('members' in wanted) await readMembers(source, collection, wanted.members);
-        else if ('drawCount' in wanted) await this.#loadSamples(source, collection, wanted, job);
+        else if ('drawCount' in wanted) await this.#loadSamples(source, collection, wanted, round);
         else collection.completeRange(await readElements(source, collection, wanted));
       }
       // A shared load ends early if the collection has moved here from another key.
@@ -166,6 +172,14 @@ export class DiskReads implements JobHolder {
     if (!job.mayWrite) waitTable.extendDeadline(job);
   }
 
+  /** Counts a round of the job for this collection, and returns the number of earlier ones. */
+  #nextRound(job: Job, { id }: LargeCollection): number {
+    const rounds = this.#rounds.get(job) ?? new Map<string, number>();
+    const round = rounds.get(id) ?? 0;
+    this.#rounds.set(job, rounds.set(id, round + 1));
+    return round;
+  }
+
   /**
    * An evaluation that is undone has used up its samples, and other requests may take them too. So the number of
    * samples doubles with each round, and a request that draws many times needs few rounds.
@@ -174,9 +188,9 @@ export class DiskReads implements JobHolder {
     source: ElementSource,
     collection: LargeCollection,
     wanted: WantedSample,
-    job: Job,
+    round: number,
   ): Promise<void> {
-    const sampleCount = 2 ** (job.loads - 1);
+    const sampleCount = 2 ** round;
     if (!isWorthSampling(collection, wanted, sampleCount)) return this.#loadAll(source, collection);
     const samples: Sample[] = [];
     while (samples.length < sampleCount && !source.isOver())

@@ -19,7 +19,7 @@ export interface WantedRange extends NameRange {
 }
 
 /** Beyond this number, ranges are forgotten, the oldest first. */
-const RANGES_MAX = 64;
+export const RANGES_MAX = 64;
 
 /** From the first up to, not including, the end. */
 export interface IndexRange {
