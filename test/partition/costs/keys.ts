@@ -1,0 +1,79 @@
+import { type CaseGroup, casesOn, type Exception, filling, type Fixture, PLACES } from './case.ts';
+import { set } from './sets.ts';
+
+export const database: Fixture = {
+  name: 'the database',
+  build: (size) => filling('MSET', size, (i) => [`key${i}`, '1']),
+};
+
+const locksAndSequences: Fixture = {
+  name: 'the number of locks and sequences',
+  build: (size) =>
+    Array.from({ length: size / 2 }, (_, i) => [
+      `KAHUNA.LOCK ACQUIRE lock${i} owner PX 60000`,
+      `KAHUNA.SEQ CREATE sequence${i}`,
+    ]).flat(),
+};
+
+const OTHER_SLOT: Exception = {
+  places: PLACES,
+  reason: 'The records of the elements begin with the slot of their key, so that a partition is one range of records.',
+};
+
+const held = ['KAHUNA.LOCK ACQUIRE lock$run owner PX 60000'];
+const sequence = ['KAHUNA.SEQ CREATE sequence$run'];
+
+export const keyCases: CaseGroup = {
+  cases: [
+    ...casesOn(database, [
+      'DBSIZE',
+      'RANDOMKEY',
+      'SCAN 0',
+      'KAHUNA.SCAN 0 PREFIX key',
+      'KAHUNA.GET key1',
+      'KAHUNA.SET key1 1',
+      'KAHUNA.HISTORY key1',
+      'COPY key1 new$run',
+      { request: 'SWAPDB 0 1', after: ['SWAPDB 0 1'] },
+      { request: 'FLUSHDB', isDestructive: true },
+      { request: 'FLUSHALL', isDestructive: true },
+      'OBJECT HELP',
+      ...held,
+      'KAHUNA.LOCK MACQUIRE 2 a$run b$run owner PX 60000',
+      ...[
+        'KAHUNA.LOCK EXTEND lock$run owner PX 90000',
+        'KAHUNA.LOCK RELEASE lock$run owner',
+        'KAHUNA.LOCK INFO lock$run',
+        'KAHUNA.LOCK TOKEN lock$run',
+        'KAHUNA.FENCE lock$run 1',
+      ].map((request) => ({ request, before: held })),
+      'KAHUNA.LOCK HELP',
+      ...sequence,
+      ...['NEXT sequence$run', 'RESERVE sequence$run 10', 'GET sequence$run', 'DELETE sequence$run'].map((words) => ({
+        request: `KAHUNA.SEQ ${words}`,
+        before: sequence,
+      })),
+      'KAHUNA.SEQ HELP',
+    ]),
+    ...casesOn(locksAndSequences, ['KAHUNA.LOCK LIST 0', 'KAHUNA.SEQ LIST 0']),
+    ...casesOn(set, [
+      ...['EXISTS', 'TOUCH', 'TYPE', 'OBJECT ENCODING', 'OBJECT REFCOUNT', 'MEMORY USAGE'].map((name) => `${name} k`),
+      { request: 'OBJECT IDLETIME k', reply: /^:/ },
+      { request: 'OBJECT FREQ k', reply: /^-ERR An LFU/ },
+      'EXPIRE k 1000',
+      'PEXPIRE k 1000000',
+      'EXPIREAT k 1800000000',
+      'PEXPIREAT k 1800000000000',
+      ...['TTL', 'PTTL', 'EXPIRETIME', 'PEXPIRETIME'].map((name) => `${name} k`),
+      { request: 'PERSIST k', before: ['EXPIRE k 1000'] },
+      { request: 'RENAME k {k}2', after: ['RENAME {k}2 k'] },
+      { request: 'RENAMENX k {k}2', after: ['RENAME {k}2 k'] },
+      { request: 'RENAME k other', after: ['RENAME other k'], exception: OTHER_SLOT },
+      { request: 'RENAMENX k other', after: ['RENAME other k'], exception: OTHER_SLOT },
+      { request: 'MOVE k 1', after: ['SWAPDB 0 1'] },
+      { request: 'DEL k', isDestructive: true },
+      { request: 'UNLINK k', isDestructive: true },
+    ]),
+  ],
+  dependOnSize: ['KEYS', 'DUMP', 'RESTORE', 'SORT', 'SORT_RO'],
+};
