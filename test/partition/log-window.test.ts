@@ -4,7 +4,6 @@
  */
 import { strict as assert } from 'node:assert';
 
-import type { LogWindowHost } from '../../src/partition/replica/log-window.ts';
 import { LogWindow } from '../../src/partition/replica/log-window.ts';
 import { Batch } from '../../src/partition/evaluate/batch.ts';
 import { RequestLedger } from '../../src/partition/records/request-ledger.ts';

@@ -3,7 +3,6 @@ import { silentLogger } from '../../src/base/log.ts';
 import type { Logger, LogFields } from '../../src/base/log.ts';
 import type { Connection, Platform } from '../../src/base/platform.ts';
 import { defineCommand } from '../../src/commands/framework/define.ts';
-import type { CommandDefinition } from '../../src/commands/framework/spec.ts';
 import { INSPECTS, READS, REPLACES } from '../../src/commands/framework/key-uses.ts';
 import { block, integer, key, many, optional, text } from '../../src/commands/framework/grammar.ts';
 import { timeoutMsOf } from '../../src/commands/framework/waiting-time.ts';
