@@ -45,15 +45,10 @@ import { TRANSACTION_NAMESPACE } from '../values/value.ts';
 import { AllKeysAttempt } from './all-keys/attempt.ts';
 import { AllKeysNeeded } from './all-keys/interrupts.ts';
 import { type Attempt, KeySet } from './attempt.ts';
-import { ANY_KEY, FetchedKeys } from './fetched-keys.ts';
-import { callsOf, declaredKeys, evaluate, evaluateAtOnce, type Evaluation, tooManyRounds } from './evaluate.ts';
-import {
-  CONFLICT_PAUSE_MAX_MS,
-  CONFLICT_PAUSE_STEP_MS,
-  FETCH_ROUNDS_MAX,
-  LOCK_FREE_READS_MS,
-  READ_ROUNDS_MAX,
-} from './limits.ts';
+import { FetchedKeys } from './fetched-keys.ts';
+import { declaredKeys, evaluateAtOnce, isReadOnly } from './evaluate.ts';
+import { evaluateCompletely, type FetchingAttempt } from './key-discovery.ts';
+import { CONFLICT_PAUSE_MAX_MS, CONFLICT_PAUSE_STEP_MS, LOCK_FREE_READS_MS, READ_ROUNDS_MAX } from './limits.ts';
 import type { Participants, Request } from './participants.ts';
 import { CONFLICT, type TwoPhaseClient } from './two-phase-client.ts';
 import { TransactionView } from './transaction-view.ts';
@@ -81,17 +76,9 @@ interface FirstAttempt {
   remembered: string;
 }
 
-/** An attempt that fetches the keys of its request. It takes no locks if `attempt.isConfirmed`. */
-interface KeyedAttempt {
-  readonly attempt: Attempt;
-  readonly keys: KeySet;
+interface KeyedAttempt extends FetchingAttempt {
   readonly first: FirstAttempt;
-  /** An earlier attempt had a conflict, so this one waits in the queues of its keys, in their order. */
-  readonly isOrdered: boolean;
 }
-
-/** An evaluation that lacks nothing. */
-type CompleteEvaluation = Extract<Evaluation, { readonly reply: Reply } | { readonly waitsFor: ChangeNeed }>;
 
 export class Coordinator {
   readonly #participants: Participants;
@@ -219,7 +206,7 @@ export class Coordinator {
     view.firstAttemptMs = first.ms;
     view.remembered = first.remembered;
     try {
-      const evaluation = await this.#evaluateCompletely(request, keyed);
+      const evaluation = await evaluateCompletely(this.#participants, this.#twoPhase, request, keyed);
       if (evaluation === CONFLICT || 'waitsFor' in evaluation) {
         this.#twoPhase.release(attempt);
         return evaluation === CONFLICT ? CONFLICT : this.#waitAfter(request, keyed, evaluation.waitsFor);
@@ -248,50 +235,6 @@ export class Coordinator {
     }
   }
 
-  /** Fetches what the evaluation lacks and repeats it, until it lacks nothing. */
-  async #evaluateCompletely(request: Request, keyed: KeyedAttempt): Promise<CompleteEvaluation | typeof CONFLICT> {
-    const { attempt, keys, isOrdered } = keyed;
-    let evaluation: Evaluation;
-    if (attempt.isConfirmed) evaluation = { missing: keys.names };
-    else if (isOrdered) evaluation = { missing: [keys.names[0] ?? ANY_KEY] };
-    // A request that only sets keys needs none of their values, unless it must queue for them.
-    else evaluation = await this.#evaluate(request, attempt);
-    for (let rounds = 0; 'missing' in evaluation || 'remoteRequests' in evaluation; rounds++) {
-      if (rounds > FETCH_ROUNDS_MAX) throw new ReplyError(tooManyRounds(evaluation));
-      if ('remoteRequests' in evaluation) {
-        this.#twoPhase.prolong(attempt);
-        const copied = (): Promise<boolean> => this.#unlockCopied(request, keyed);
-        if (!(await this.#twoPhase.remoteRequester.ask(attempt, evaluation.remoteRequests, copied))) return CONFLICT;
-      } else {
-        const isFirst = rounds === 0;
-        if (!isFirst || keys.names.length === 0) keys.addAll(evaluation.missing);
-        const names = isFirst ? keys.names : evaluation.missing;
-        if (attempt.isConfirmed) await this.#twoPhase.read(attempt, names);
-        else if (!(await this.#lock(attempt, names, isFirst && isOrdered))) return CONFLICT;
-      }
-      evaluation = await this.#evaluate(request, attempt);
-    }
-    return evaluation;
-  }
-
-  #lock(attempt: Attempt, names: readonly KeyName[], isOrdered: boolean): Promise<boolean> {
-    return isOrdered ? this.#twoPhase.lockInOrder(attempt, names) : this.#twoPhase.lockAtOnce(attempt, names);
-  }
-
-  /**
-   * Called once collections were copied, because fetching them may take long. No locks are held meanwhile, unless a
-   * concurrent change has made an earlier attempt fail. A read needs no locks once the present instant is confirmed as
-   * the snapshot of all that it has read. False if something has changed.
-   */
-  async #unlockCopied(request: Request, { attempt, isOrdered }: KeyedAttempt): Promise<boolean> {
-    if (isReadOnly(request)) {
-      attempt.isOfOneSnapshot ||= await this.#twoPhase.confirm(attempt, attempt.view.source.allFetched());
-      if (!attempt.isOfOneSnapshot) return false;
-    } else if (isOrdered) return true;
-    this.#twoPhase.release(attempt);
-    return true;
-  }
-
   /** `sinceMs`: when the request began. Each attempt queues for its keys as if it had come then. */
   #begin(
     { mark, deadlineMs: lastMs }: Request,
@@ -303,14 +246,6 @@ export class Coordinator {
     const view = new TransactionView(this.#participants, new FetchedKeys(this.#participants, keys.names[0]));
     view.source.partitions = this.#participants;
     return this.#twoPhase.begin(view, { sessionMark: mark, sinceMs, deadlineMs, isConfirmed });
-  }
-
-  #evaluate(request: Request, attempt: Attempt): Promise<Evaluation> {
-    attempt.view.begin(request.protocol);
-    return evaluate(request, attempt.view, this.#participants, () => {
-      this.#twoPhase.prolong(attempt);
-      return true;
-    });
   }
 
   #waitAfter(request: Request, { attempt: { view }, first }: KeyedAttempt, { keys, type, group }: ChangeNeed): Result {
@@ -334,8 +269,4 @@ function conflictAfterSplit(thrown: unknown): typeof CONFLICT {
 
 function takesFromFirst({ call }: Request): boolean {
   return call !== null && call.command.aboutOne !== null && call.command.keyUses[0] === TAKES;
-}
-
-function isReadOnly(request: Request): boolean {
-  return callsOf(request).every(({ command }) => command.flags.includes('readonly'));
 }

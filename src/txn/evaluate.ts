@@ -126,6 +126,10 @@ export function callsOf({ call, transaction }: Evaluated): readonly JobCall[] {
   return call === null ? (transaction?.calls ?? []) : [call];
 }
 
+export function isReadOnly(request: Evaluated): boolean {
+  return callsOf(request).every(({ command }) => command.flags.includes('readonly'));
+}
+
 /** Throws ReplyError if movable keys cannot be found in a malformed request. */
 export function declaredKeys(request: Evaluated): readonly KeyName[] {
   const names: KeyName[] = [];
