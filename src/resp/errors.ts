@@ -488,11 +488,16 @@ export const stepMalformed = (what: string): ErrorReply => error(`ERR a step of 
 export const WRONG_PARTITION = error('CROSSSLOT A key lies in another partition; nothing was applied');
 export const transactionTooLarge = (bytesMax: number): ErrorReply =>
   error(`ERR a transaction over several partitions may write at most ${bytesMax} bytes; nothing was applied`);
-/** For a script that uses large collections of other partitions in too many commands. */
-export const tooManyCalls = (callsMax: number): ErrorReply =>
+/** For a request that discovers keys one by one where it cannot be suspended. */
+export const tooManyRestarts = (restartsMax: number): ErrorReply =>
   error(
-    `ERR a script may send ${callsMax} commands to large collections in other partitions; nothing was applied. ` +
-      'Give its keys the same hash tag',
+    `ERR a request over several partitions may restart ${restartsMax} times to fetch keys; nothing was applied. ` +
+      'Declare its keys, or give them the same hash tag',
+  );
+export const discoveredKeysTooLarge = (bytesMax: number): ErrorReply =>
+  error(
+    `ERR a script over several partitions may read ${bytesMax} bytes of keys that it does not declare; ` +
+      'nothing was applied. Give its keys the same hash tag',
   );
 /** For a command that needs elements of collections which lie in other partitions than its other keys. */
 export const remoteCollectionTooLarge = (bytesMax: number): ErrorReply =>

@@ -23,6 +23,7 @@ import type { Lua } from './lua.ts';
 import type { ScriptThreads } from './threads.ts';
 import type { LuaState } from './wasm.ts';
 
+const MASK_RETURN = 2;
 const MASK_COUNT = 8;
 const GC_COLLECT = 2;
 const GC_COUNT = 3;
@@ -93,6 +94,8 @@ export class Budget {
   #ownLimit: TimeLimit | null = null;
   #checkedAtMs = 0;
   #work = 0;
+  /** See `onReturn`. */
+  #onReturn: ((L: LuaState) => void) | null = null;
   /** Memory in KiB at which the next complete collection starts. */
   #eagerKib: number;
 
@@ -103,7 +106,7 @@ export class Budget {
     this.#killedIn = killedIn;
     this.#eagerKib = this.#eagerFloorKib();
     this.#threads = { main: lua.main, current: lua.main };
-    this.#hook = lua.addHook((L) => this.#check(L));
+    this.#hook = lua.addHook((L) => (this.#onReturn === null ? this.#check(L) : this.#returned(L, this.#onReturn)));
     lua.onMemoryRefused = () => this.#memoryRefused();
     this.#interval = limits.instructionsPerCheck;
     this.#arm(lua.main, this.#interval);
@@ -116,6 +119,7 @@ export class Budget {
 
   begin(isKilled: (() => boolean) | null, isPauseDue: (() => boolean) | null, ownLimit: TimeLimit | null = null): void {
     this.#ownLimit = ownLimit;
+    this.#onReturn = null;
     this.#isKilled = isKilled;
     this.#isPauseDue = isPauseDue;
     this.#dueSinceMs = -1;
@@ -128,6 +132,22 @@ export class Budget {
   resume(): void {
     this.#dueSinceMs = -1;
     this.#checkedAtMs = this.#clock.monotonicMs();
+  }
+
+  /**
+   * Calls `finish` when the C function in which the thread has paused returns, which is the first thing that the thread
+   * does when it is resumed. The function is still on the stack then, so an error that `finish` raises is its error.
+   */
+  onReturn(L: LuaState, finish: (L: LuaState) => void): void {
+    this.#onReturn = finish;
+    this.#lua.api.lua_sethook(L, this.#hook, MASK_RETURN, 0);
+  }
+
+  #returned(L: LuaState, finish: (L: LuaState) => void): void {
+    this.#onReturn = null;
+    this.#arm(L, this.#interval);
+    this.#lua.allowHooks(L);
+    finish(L);
   }
 
   /** True once the run was aborted, whatever the script does. */
@@ -178,7 +198,7 @@ export class Budget {
     if (this.#work < WORK_PER_CHECK) return;
     this.#instructions += this.#work;
     this.#work = 0;
-    this.#checkLimits(L);
+    this.checkLimits(L);
   }
 
   get memoryBytesMax(): number {
@@ -200,7 +220,7 @@ export class Budget {
   #check(L: LuaState): void {
     if (this.#outcome !== null) this.continueAbort(L);
     this.#instructions += this.#interval;
-    this.#checkLimits(L);
+    this.checkLimits(L);
     this.#collectEagerly(L);
     if (this.#isPauseDue?.() === true) this.#pause(L);
   }
@@ -223,7 +243,8 @@ export class Budget {
     });
   }
 
-  #checkLimits(L: LuaState): void {
+  /** Ends the run if it was killed, or has exceeded its instructions or its time. */
+  checkLimits(L: LuaState): void {
     if (this.#isKilled?.() === true) {
       this.#end(L, { error: new ReplyError(this.#killedIn(L)), spoilsEngine: true });
     }

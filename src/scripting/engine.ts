@@ -96,7 +96,7 @@ export class LuaEngine {
     this.#lua = lua;
     this.#budget = new Budget(lua, { limits: options, clock: options.clock, killedIn: (L) => this.#killedIn(L) });
     this.#converter = new Converter(lua, this.#budget);
-    this.#api = new RedisApi(lua, this.#budget, this.#converter);
+    this.#api = new RedisApi(lua, this.#budget, this.#converter, () => this.#threads);
     this.#cjson = new CjsonLibrary(lua, this.#budget);
     this.#random = new RandomLibrary(lua);
     this.#scripts = new CompiledScripts(lua);
@@ -123,7 +123,21 @@ export class LuaEngine {
   /** Continues the paused script. */
   goOn(): Reply | typeof PAUSED {
     this.#budget.resume();
-    return this.#guarded(() => this.#execute());
+    return this.#guarded(() => (this.#api.isSuspended ? this.#finishCall() : this.#execute()));
+  }
+
+  /** Repeats the command in which the script has paused, and continues the script with its reply. */
+  #finishCall(): Reply | typeof PAUSED {
+    if (!this.#api.callAgain()) return PAUSED;
+    this.#isInLua = true;
+    const parameterCount = this.#threads.reenter();
+    if (parameterCount === 1) {
+      this.#budget.onReturn(this.#threads.current, (L) => {
+        this.#api.answerSuspended(L);
+        this.#lua.api.lua_replace(L, -2);
+      });
+    }
+    return this.#execute(parameterCount);
   }
 
   /** Drops the paused script. */

@@ -2,7 +2,7 @@
  * Runs Lua scripts and functions as Redis does, for one node. Callers see nothing of the engine, so it can be replaced.
  *
  * A script that has blocked the thread for long enough pauses, if its run allows it, and continues on request. It keeps
- * its engine; scripts that run meanwhile get another one.
+ * its engine; scripts that run meanwhile get another one. A script also pauses in a command that must wait for a key.
  *
  * Hot path (bench: compat/bench, EVALSHA). A run sets KEYS and ARGV, calls the compiled function in protected mode and
  * reads its result from Lua's memory. Compiled functions stay in the registry, by SHA1; the least recently used ones
@@ -75,12 +75,20 @@ export async function createScriptHost(options: ScriptHostOptions): Promise<Scri
   return new LuaScriptHost(await loadLuaModule(), options);
 }
 
+/** The runs that share an engine. */
+type EngineUse = EngineKind | `speculative ${EngineKind}`;
+
 class LuaScriptHost implements ScriptHost {
   readonly #module: LuaModule;
   /** The engines read their limits from this object, so a change has effect at once. */
   readonly #options: Required<ScriptHostOptions> & { timeLimitMs: number };
   /** Created when they are needed. */
-  readonly #engines: Record<EngineKind, LuaEngine | null> = { scripts: null, functions: null };
+  readonly #engines: Record<EngineUse, LuaEngine | null> = {
+    scripts: null,
+    functions: null,
+    'speculative scripts': null,
+    'speculative functions': null,
+  };
   #isRunning = false;
 
   constructor(module: LuaModule, options: ScriptHostOptions) {
@@ -98,7 +106,8 @@ class LuaScriptHost implements ScriptHost {
 
   run(run: ScriptRun, paused?: (script: PausedScript) => void): Reply | typeof PAUSED {
     assert(!this.#isRunning, 'a script runs within a script');
-    const kind = run.library === null ? 'scripts' : 'functions';
+    const real = run.library === null ? 'scripts' : 'functions';
+    const kind: EngineUse = run.isSpeculative ? `speculative ${real}` : real;
     const engine = this.#usableEngine(kind);
     const outcome = this.#guarded(kind, () => engine.run(run));
     if (outcome !== PAUSED) return outcome;
@@ -122,7 +131,7 @@ class LuaScriptHost implements ScriptHost {
     return PAUSED;
   }
 
-  #guarded<T>(kind: EngineKind, step: () => T): T {
+  #guarded<T>(kind: EngineUse, step: () => T): T {
     this.#isRunning = true;
     try {
       return step();
@@ -137,7 +146,7 @@ class LuaScriptHost implements ScriptHost {
   }
 
   /** Keeps one engine for further runs, with its compiled scripts. */
-  #takeBack(kind: EngineKind, engine: LuaEngine): void {
+  #takeBack(kind: EngineUse, engine: LuaEngine): void {
     if (!engine.isSpoiled) this.#engines[kind] = engine;
   }
 
@@ -151,8 +160,10 @@ class LuaScriptHost implements ScriptHost {
     return this.#guarded('functions', () => engine.load(code, log));
   }
 
-  #usableEngine(kind: EngineKind): LuaEngine {
-    const engine = this.#engines[kind] ?? new LuaEngine(this.#module, this.#options, kind);
+  #usableEngine(kind: EngineUse): LuaEngine {
+    const engine =
+      this.#engines[kind] ??
+      new LuaEngine(this.#module, this.#options, kind.endsWith('scripts') ? 'scripts' : 'functions');
     this.#engines[kind] = engine;
     return engine;
   }

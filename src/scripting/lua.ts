@@ -5,7 +5,8 @@
  * Lua's collector cannot run in between. Writing uses the C API, which informs the collector. The layout (lobject.h,
  * lstate.h of Lua 5.1 for 32-bit pointers) is fixed by the pinned binary and checked once by `verifyLayout`:
  *
- *   lua_State   8 top, 12 base, 32 stack, 52 nCcalls, 54 baseCcalls (16 bits each), 116 errfunc (offset of the error handler on the stack)
+ *   lua_State   8 top, 12 base, 32 stack, 52 nCcalls, 54 baseCcalls (16 bits each), 57 allowhook (8 bits),
+ *               116 errfunc (offset of the error handler on the stack)
  *   TValue      0 value (double, pointer or int), 8 type; 16 bytes
  *   TString     8 hash, 12 length, 16 bytes…
  *   Table       7 log2 of the number of nodes, 12 array, 16 nodes, 28 size of the array
@@ -43,6 +44,7 @@ const STATE_TOP = 8;
 const STATE_BASE = 12;
 const STATE_STACK = 32;
 const STATE_CALLS = 52;
+const STATE_ALLOW_HOOK = 57;
 const STATE_HANDLER = 116;
 const VALUE_BYTES = 16;
 const VALUE_TYPE = 8;
@@ -92,6 +94,11 @@ export class Lua extends LuaInstance {
   mayYield(L: LuaState): boolean {
     const calls = this.#word(L + STATE_CALLS);
     return (calls & 0xffff) === calls >>> 16;
+  }
+
+  /** Lua calls no hooks within a hook. After this call it does, so that a loop in an error handler can be stopped. */
+  allowHooks(L: LuaState): void {
+    this.u8[L + STATE_ALLOW_HOOK] = 1;
   }
 
   /**

@@ -1,6 +1,7 @@
 /**
  * The table `redis` (script_lua.c luaRegisterRedisAPI, eval.c). Hot path: `call` and `pcall`.
  */
+import { assert, mustExist } from '../base/assert.ts';
 import { SCRIPT_ARGUMENT_TYPE, SCRIPT_NO_ARGUMENTS } from '../resp/errors.ts';
 import { ErrorReply, type Protocol, type Reply, ReplyError } from '../resp/reply.ts';
 import type { Budget } from './budget.ts';
@@ -8,8 +9,9 @@ import type { Converter } from './convert.ts';
 import { type Lua, TYPE } from './lua.ts';
 import { formatArgument } from './numbers.ts';
 import type { LibraryEntries } from './sandbox.ts';
-import { type EngineKind, LOG_LEVELS, type ScriptRun } from './script-run.ts';
+import { type EngineKind, LOG_LEVELS, type ScriptRun, SUSPENDED } from './script-run.ts';
 import { sha1Hex } from './sha1.ts';
+import type { ScriptThreads } from './threads.ts';
 import type { LuaState } from './wasm.ts';
 
 const REPL_ALL = 3;
@@ -18,14 +20,24 @@ const COMMAND_UNITS = 100;
 
 type Calls = Pick<ScriptRun, 'call' | 'checkCommand' | 'log'>;
 
+/** A command in which the script has paused. */
+interface SuspendedCall {
+  readonly argv: Buffer[];
+  readonly raises: boolean;
+  reply: Reply | typeof SUSPENDED;
+}
+
 export class RedisApi {
   readonly #lua: Lua;
   readonly #budget: Budget;
   readonly #converter: Converter;
+  readonly #threads: () => Pick<ScriptThreads, 'mayLeave'>;
   #run: Calls | null = null;
+  #suspended: SuspendedCall | null = null;
   readonly mode: { protocol: Protocol; readOnly: boolean } = { protocol: 2, readOnly: false };
 
-  constructor(lua: Lua, budget: Budget, converter: Converter) {
+  constructor(lua: Lua, budget: Budget, converter: Converter, threads: () => Pick<ScriptThreads, 'mayLeave'>) {
+    this.#threads = threads;
     this.#lua = lua;
     this.#budget = budget;
     this.#converter = converter;
@@ -39,6 +51,34 @@ export class RedisApi {
 
   end(): void {
     this.#run = null;
+    this.#suspended = null;
+  }
+
+  /** True if the script has paused within a command. */
+  get isSuspended(): boolean {
+    return this.#suspended !== null;
+  }
+
+  /** Repeats that command, outside of Lua. False if it is suspended again. Throws what ends the run. */
+  callAgain(): boolean {
+    const call = mustExist(this.#suspended, 'a command is suspended');
+    try {
+      call.reply = this.#mustRun().call(call.argv, this.mode, true);
+    } catch (error) {
+      if (!(error instanceof ReplyError)) throw error;
+      call.reply = error.reply;
+    }
+    return call.reply !== SUSPENDED;
+  }
+
+  /** Pushes the reply of the repeated command, or raises its error. */
+  answerSuspended(L: LuaState): number {
+    const { reply, raises } = mustExist(this.#suspended, 'a command is suspended');
+    assert(reply !== SUSPENDED, 'a script continues once its command has a reply');
+    this.#suspended = null;
+    // The script may spend all its time waiting, and execute too few instructions for a check.
+    this.#budget.checkLimits(L);
+    return this.#answer(L, reply, raises);
   }
 
   /**
@@ -99,17 +139,24 @@ export class RedisApi {
 
   #call(L: LuaState, raises: boolean): number {
     if (this.#budget.isAborted) return this.#budget.continueAbort(L);
+    if (this.#suspended !== null) return this.answerSuspended(L);
     const argv = this.#arguments(L);
     if (argv instanceof ErrorReply) return this.#answerError(L, argv.text, raises);
     this.#budget.charge(L, COMMAND_UNITS);
-    let reply: Reply;
+    let reply: Reply | typeof SUSPENDED;
     try {
-      reply = this.#mustRun().call(argv, this.mode);
+      reply = this.#mustRun().call(argv, this.mode, this.#threads().mayLeave(L));
     } catch (error) {
       // The script receives a command's error; any other exception ends the run and goes to its caller.
       if (!(error instanceof ReplyError)) return this.#budget.abort(L, error);
       reply = error.reply;
     }
+    if (reply !== SUSPENDED) return this.#answer(L, reply, raises);
+    this.#suspended = { argv, raises, reply };
+    return this.#lua.api.lua_yield(L, 0);
+  }
+
+  #answer(L: LuaState, reply: Reply, raises: boolean): number {
     if (reply instanceof ErrorReply) {
       this.#converter.pushError(L, reply.text);
       this.#lua.pushLatin1(L, 'ignore_error_stats_update');

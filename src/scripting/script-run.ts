@@ -17,6 +17,9 @@ export interface CallMode {
   readonly readOnly: boolean;
 }
 
+/** The outcome of a command that must wait for a key. The script pauses, and the command is called again afterwards. */
+export const SUSPENDED = Symbol('suspended');
+
 export interface ScriptRun {
   /** SHA1 of the script's body in lower-case hexadecimal, or the name of the function. */
   readonly name: string;
@@ -28,11 +31,13 @@ export interface ScriptRun {
   readonly args: readonly Uint8Array[];
   /** True for EVAL_RO, EVALSHA_RO and FCALL_RO. */
   readonly readOnly: boolean;
+  /** True if the run sees guessed values. It gets an engine of its own, because a library may keep what it has seen. */
+  readonly isSpeculative: boolean;
   /**
    * Runs one command. The script receives a ReplyError, or a returned ErrorReply; any other exception ends the run and
-   * is thrown to its caller. The argument list belongs to the callee.
+   * is thrown to its caller. The argument list belongs to the callee. SUSPENDED is allowed only if `maySuspend`.
    */
-  readonly call: (argv: Buffer[], mode: CallMode) => Reply;
+  readonly call: (argv: Buffer[], mode: CallMode, maySuspend: boolean) => Reply | typeof SUSPENDED;
   /** True if the session's user may run the command; undefined if the command does not exist. */
   readonly checkCommand: (argv: Buffer[]) => boolean | undefined;
   readonly log: ScriptLog;

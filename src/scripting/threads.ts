@@ -10,6 +10,9 @@
  * pause within metamethods, comparisons of table.sort, callbacks of string.gsub, and its own coroutines (budget.ts
  * limits their time).
  *
+ * A C function may also leave the thread, to wait for something (`mayLeave`). Lua 5.1 cannot continue a C function: a
+ * resumed thread returns from it at once. `reenter` describes how the function gets its result.
+ *
  * Invariant: only `current` executes, and scripts have no reference to any of these threads.
  */
 import { type Lua, REGISTRY, STATUS, TYPE } from './lua.ts';
@@ -31,6 +34,8 @@ interface WantedCall {
 interface CallUnderWay {
   readonly caller: LuaState;
   readonly hasHandler: boolean;
+  /** The called function if it is a C function, otherwise 0. Lua 5.1 cannot resume a thread without a Lua function. */
+  readonly native: number;
 }
 
 export class ScriptThreads {
@@ -108,13 +113,36 @@ export class ScriptThreads {
     this.current = this.main;
   }
 
+  /** True if the C function that runs in this thread may leave it. */
+  mayLeave(L: LuaState): boolean {
+    return this.mayPause && L === this.current && this.#lua.mayYield(L);
+  }
+
+  /**
+   * Prepares to continue after a C function has left `current`, and returns the number of parameters for `run`.
+   * 1: the function will return nil, which a hook must replace. 0: it was called by pcall directly, and is called again
+   * in a new thread, without arguments.
+   */
+  reenter(): 0 | 1 {
+    const { api, main: L } = this.#lua;
+    const native = this.#calls.at(-1)?.native ?? 0;
+    if (native === 0) {
+      api.lua_pushnil(this.current);
+      return 1;
+    }
+    api.lua_settop(L, -2);
+    this.current = api.lua_newthread(L);
+    api.lua_pushcclosure(this.current, native, 0);
+    return 0;
+  }
+
   /**
    * Called by pcall and xpcall with their arguments on the stack. Returns the value that they return to Lua. If it is
    * null, they make the call themselves.
    */
   protect(L: LuaState, hasHandler: boolean): number | null {
     const lua = this.#lua;
-    if (!this.mayPause || L !== this.current || this.#calls.length >= DEPTH_MAX || !lua.mayYield(L)) return null;
+    if (!this.mayLeave(L) || this.#calls.length >= DEPTH_MAX || (this.#calls.at(-1)?.native ?? 0) !== 0) return null;
     const valueCount = lua.top(L);
     this.#wanted = { valueCount, hasHandler };
     return lua.api.lua_yield(L, valueCount);
@@ -128,11 +156,12 @@ export class ScriptThreads {
     const thread = api.lua_newthread(L);
     api.lua_checkstack(thread, valueCount);
     api.lua_xmove(caller, thread, valueCount);
+    const native = api.lua_tocfunction(thread, 1);
     if (hasHandler) {
       api.lua_insert(thread, 1);
       this.#lua.setHandler(thread, 1);
     }
-    this.#calls.push({ caller, hasHandler });
+    this.#calls.push({ caller, hasHandler, native });
     this.current = thread;
     return hasHandler ? 0 : valueCount - 1;
   }

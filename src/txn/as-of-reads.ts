@@ -15,11 +15,12 @@ import { FOUND_KEYS, type ObjectAt, OBJECTS_AT } from '../partition/records/as-o
 import type { KeyName } from '../partition/records/transaction-parts.ts';
 import { tryAgain } from '../resp/errors.ts';
 import { type Reply, ReplyError } from '../resp/reply.ts';
-import { declaredKeys, endOf, type Evaluation, runOverTicks } from './evaluate.ts';
+import { callsOf, declaredKeys } from './evaluate.ts';
+import { Evaluator } from './evaluator.ts';
 import { keysByGroup } from './keys-by-group.ts';
-import { FETCH_ROUNDS_MAX } from './limits.ts';
 import { PageNotFetched, type PageRequest, PastKeys } from './past-keys.ts';
 import type { Participants, Request, StepOptions } from './participants.ts';
+import { Reconnaissance } from './reconnaissance.ts';
 import { answerOf } from './step-replies.ts';
 
 const LATE = tryAgain('the read at a point in time did not finish before the deadline');
@@ -48,22 +49,42 @@ export class AsOfReads {
   }
 
   async #run(request: Request, at: Timestamp): Promise<Reply> {
-    const keys = new PastKeys(at, this.#participants.random);
+    const participants = this.#participants;
+    const keys = new PastKeys(at, participants.random);
     const view = new Overlay(keys);
-    const options = { deadlineMs: request.deadlineMs, mark: this.#participants.newMark() };
-    await this.#fetch(keys, declaredKeys(request), options);
-    for (let rounds = 0; rounds < FETCH_ROUNDS_MAX; rounds++) {
-      const outcome = await this.#evaluate(request, view);
-      if (outcome instanceof PageNotFetched)
-        keys.addPage(outcome.request, await this.#page(at, outcome.request, options));
-      else if ('missing' in outcome) await this.#fetch(keys, outcome.missing, options);
-      else {
-        this.#participants.keyspaceStats.count(view);
-        return 'reply' in outcome ? outcome.reply : null;
+    const mark = participants.newMark();
+    await this.#fetch(keys, declaredKeys(request), { deadlineMs: request.deadlineMs, mark });
+    const hooks = { begin: () => view.begin(request.protocol), isWanted: () => true };
+    const evaluator = new Evaluator(request, view, participants, hooks);
+    const reconnaissance = new Reconnaissance(request, view, participants);
+    // A script has a time limit of its own, so each of its rounds gets a new deadline.
+    const hasScript = callsOf(request).some(({ command }) => command.script !== null);
+    const options = (): StepOptions => ({
+      deadlineMs: hasScript ? participants.clock.monotonicMs() + participants.commandTimeoutMs : request.deadlineMs,
+      mark,
+    });
+    try {
+      for (;;) {
+        const outcome = await evaluator.next().catch(pageNotFetched);
+        if (outcome instanceof PageNotFetched) {
+          keys.addPage(outcome.request, await this.#page(at, outcome.request, options()));
+        } else if ('missing' in outcome) {
+          await this.#fetch(keys, outcome.missing, options());
+          const predicted = (await reconnaissance.predict(evaluator.work, () => undefined)).keys;
+          // The request may not need these keys, so a failure only ends the predictions.
+          await this.#fetch(keys, predicted, options()).catch((thrown: unknown) => {
+            if (!(thrown instanceof ReplyError)) throw thrown;
+            reconnaissance.stop();
+          });
+        } else {
+          participants.keyspaceStats.count(view);
+          return 'reply' in outcome ? outcome.reply : null;
+        }
+        if (!hasScript && participants.clock.monotonicMs() >= request.deadlineMs) return LATE;
       }
-      if (this.#participants.clock.monotonicMs() >= request.deadlineMs) return LATE;
+    } finally {
+      evaluator.close();
     }
-    return tryAgain('it names too many keys, one after the other, to be read at a point in time');
   }
 
   /** Keys as they were at a timestamp; null = absent. Throws ReplyError. */
@@ -75,15 +96,6 @@ export class AsOfReads {
     const target = { timestamp: at, add: (name: KeyName, object: ObjectAt) => found.set(name, object) };
     await this.#fetch(target, keys, { deadlineMs, mark: this.#participants.newMark() });
     return keys.map((name) => found.get(name) ?? null);
-  }
-
-  async #evaluate(request: Request, view: Overlay): Promise<Evaluation | PageNotFetched> {
-    view.begin(request.protocol);
-    try {
-      return { reply: await runOverTicks(request, view, this.#participants) };
-    } catch (thrown) {
-      return thrown instanceof PageNotFetched ? thrown : endOf(thrown, request, this.#participants.log);
-    }
   }
 
   async #fetch(
@@ -128,4 +140,9 @@ export class AsOfReads {
     } while (next !== 0n && left > 0 && count === Number.POSITIVE_INFINITY);
     return { keys, next };
   }
+}
+
+function pageNotFetched(thrown: unknown): PageNotFetched {
+  if (thrown instanceof PageNotFetched) return thrown;
+  throw thrown;
 }

@@ -3,7 +3,7 @@ import { mustExist, AssertionFailure } from '../base/assert.ts';
 import type { Logger } from '../base/log.ts';
 import { isPauseDue } from '../base/pause.ts';
 import { Args } from '../commands/framework/args.ts';
-import { keyIndices, keyNamespace } from '../commands/framework/key-indices.ts';
+import { keyNames } from '../commands/framework/key-indices.ts';
 import { takeSteps, Unfinished } from '../commands/framework/steps.ts';
 import { NotResident, type View } from '../commands/framework/view.ts';
 import { type ChangeNeed, isSuspend, RequestAborted } from '../partition/evaluate/evaluation-interrupts.ts';
@@ -11,10 +11,8 @@ import type { JobCall, JobTransaction } from '../partition/evaluate/job.ts';
 import { runTransaction } from '../partition/evaluate/multi-exec.ts';
 import type { Overlay } from '../partition/evaluate/overlay/overlay.ts';
 import type { KeyName } from '../partition/records/transaction-parts.ts';
-import { INTERNAL_ERROR, tooManyCalls, tryAgain } from '../resp/errors.ts';
-import { type ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';
-import type { NotListed } from './all-keys/interrupts.ts';
-import { FETCH_ROUNDS_MAX } from './limits.ts';
+import { INTERNAL_ERROR } from '../resp/errors.ts';
+import { type Reply, ReplyError } from '../resp/reply.ts';
 import { yieldTick } from './yield-tick.ts';
 import type { Participants } from './participants.ts';
 import type { RemoteRequest } from './remote-calls.ts';
@@ -26,49 +24,27 @@ export interface Evaluated {
   readonly transaction: JobTransaction | null;
 }
 
-/**
- * `missing`: keys to fetch; `remoteRequests`: to send to the partitions of large collections (remote-calls.ts). In both
- * cases, the evaluation must run again. `isAborted`: the command asked for the whole request to end with this error.
- * `waitsFor`: it waits for keys.
- */
+/** `missing`: keys to fetch; `remoteRequests`: to send to the partitions of large collections (remote-calls.ts). */
+export type Lack = { readonly missing: readonly KeyName[] } | { readonly remoteRequests: readonly RemoteRequest[] };
+
+/** `isAborted`: the whole request ends with this error. `waitsFor`: it waits for keys. */
 export type Evaluation =
   | { readonly reply: Reply; readonly isAborted?: true }
-  | { readonly missing: readonly KeyName[] }
-  | { readonly remoteRequests: readonly RemoteRequest[] }
+  | Lack
   | { readonly waitsFor: ChangeNeed };
 
 /**
- * Evaluates on top of the view's earlier changes; a failed evaluation changes nothing. `begin` of the view must have
- * been called. Long work continues in later ticks of the event loop; nothing else may change the view meanwhile.
- * `isWanted` is called before each of these ticks: once it is false, the work stops. Throws the exceptions of
- * all-keys/interrupts.ts.
+ * Calls `first`, and takes the remaining steps over as many ticks of the event loop as they need; nothing else may
+ * change the view meanwhile. Null if the answer is not wanted any more. Throws Unfinished if a script is suspended.
  */
-export async function evaluate(
-  request: Evaluated,
-  view: TransactionView,
-  participants: Pick<Participants, 'clock' | 'log' | 'after'>,
-  isWanted: () => boolean = () => true,
-): Promise<Evaluation> {
-  const start = view.savepoint();
-  view.remote.begin(request.transaction?.calls ?? []);
-  try {
-    return { reply: await runOverTicks(request, view, participants, isWanted) };
-  } catch (thrown) {
-    const remoteRequests = view.remote.remoteRequestsFor(thrown, view.protocol);
-    view.rollback(start);
-    return remoteRequests.length > 0 ? { remoteRequests } : endOf(thrown, request, participants.log);
-  }
-}
-
-/** Runs the request over as many ticks of the event loop as it takes. Null if the answer is not wanted any more. */
 export async function runOverTicks(
-  request: Evaluated,
+  first: () => Reply,
   view: Overlay,
   participants: Pick<Participants, 'clock' | 'after'>,
-  isWanted: () => boolean = () => true,
+  isWanted: () => boolean,
 ): Promise<Reply> {
   const { clock } = participants;
-  let goOn = (): Reply => run(request, view);
+  let goOn = first;
   for (;;) {
     const sinceMs = clock.monotonicMs();
     view.isSliceOver = () => isPauseDue(clock, sinceMs);
@@ -76,7 +52,7 @@ export async function runOverTicks(
     try {
       return goOn();
     } catch (thrown) {
-      if (!(thrown instanceof Unfinished)) throw thrown;
+      if (!(thrown instanceof Unfinished) || view.fetching?.isSuspended === true) throw thrown;
       const { steps } = thrown;
       goOn = () => (isWanted() ? takeSteps(view, steps) : (steps.return(null).value ?? null));
     } finally {
@@ -86,18 +62,18 @@ export async function runOverTicks(
   }
 }
 
-/** As `evaluate`, but in one tick: for commands that take little time. */
+/** Evaluates a command that takes little time, in one tick. A failed evaluation changes nothing. */
 export function evaluateAtOnce(request: Evaluated, view: TransactionView, log: Logger): Evaluation {
   const start = view.savepoint();
   try {
-    return { reply: run(request, view) };
+    return { reply: runRequest(request, view) };
   } catch (thrown) {
     view.rollback(start);
     return endOf(thrown, request, log);
   }
 }
 
-function run({ call, transaction }: Evaluated, view: View): Reply {
+export function runRequest({ call, transaction }: Evaluated, view: View): Reply {
   const args = new Args();
   if (call === null) return runTransaction(view, args, mustExist(transaction, 'a request has work'));
   args.reset(call.argv, call.database);
@@ -116,12 +92,6 @@ export function endOf(thrown: unknown, { call }: Evaluated, log: Logger): Evalua
   return { reply: INTERNAL_ERROR };
 }
 
-/** The error of a request whose evaluation still lacks something after FETCH_ROUNDS_MAX rounds. */
-export function tooManyRounds(evaluation: Evaluation | NotListed): ErrorReply {
-  if ('remoteRequests' in evaluation) return tooManyCalls(FETCH_ROUNDS_MAX);
-  return tryAgain('it needs too many keys that it does not name; nothing was applied');
-}
-
 export function callsOf({ call, transaction }: Evaluated): readonly JobCall[] {
   return call === null ? (transaction?.calls ?? []) : [call];
 }
@@ -134,10 +104,7 @@ export function isReadOnly(request: Evaluated): boolean {
 export function declaredKeys(request: Evaluated): readonly KeyName[] {
   const names: KeyName[] = [];
   for (const { command, argv, database } of callsOf(request)) {
-    const namespace = keyNamespace(command, database);
-    for (const i of keyIndices(command, argv)) {
-      names.push({ namespace, key: mustExist(argv[i], 'a key is an argument').toString('latin1') });
-    }
+    for (const name of keyNames(command, argv, database)) names.push(name);
   }
   for (const { database, key } of request.transaction?.watched ?? []) {
     names.push({ namespace: database, key: key.toString('latin1') });

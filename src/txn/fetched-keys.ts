@@ -1,7 +1,7 @@
 /**
  * The keys that a transaction has fetched from their leaders: the source of its overlay.
  *
- * A key that was not fetched interrupts the evaluation with NotFetched; the coordinator fetches it and evaluates again.
+ * A key that was not fetched interrupts the evaluation with NotFetched; the coordinator fetches it (evaluator.ts).
  * A large collection is fetched as its head only. Commands that use its elements are evaluated in its partition
  * (remote-calls.ts); those that need keys of other partitions as well get all elements, if these are not too many.
  *
@@ -29,7 +29,7 @@ import { fitted, LargeCollection, packAll, unpack } from '../values/collections/
 import { Lock } from '../values/locks/lock.ts';
 import type { Namespace } from '../values/value.ts';
 import { AllKeysNeeded } from './all-keys/interrupts.ts';
-import { FETCHED_ELEMENT_BYTES_MAX } from './limits.ts';
+import { FETCHED_ELEMENT_BYTES_MAX, FETCHED_KEY_BYTES } from './limits.ts';
 import type { Participants } from './participants.ts';
 
 /** The partition of this key gives the time to transactions that name no key. */
@@ -55,6 +55,20 @@ export class ElementsNotFetched extends NotFetched {
   }
 }
 
+/** A source of fetched keys, which can be inspected without counting as a read. */
+export interface KnownKeys extends KeySource {
+  objectAt(name: KeyName): ValueBlob | null;
+  loadedAt?(name: KeyName, written: Written | null): LargeCollection | null;
+}
+
+/** Estimated memory of these keys and their objects. */
+export function fetchedBytes(source: KnownKeys, names: readonly KeyName[]): number {
+  return names.reduce((sum, name) => {
+    const object = source.objectAt(name);
+    return sum + FETCHED_KEY_BYTES + name.key.length + (object === null ? 0 : blobSize(object));
+  }, 0);
+}
+
 interface FetchedKey extends KeyName {
   /** The object at its leader. */
   found: FetchedObject;
@@ -69,7 +83,7 @@ interface FetchedKey extends KeyName {
   fullyLoaded: { readonly of: Written | null; readonly collection: LargeCollection } | null;
 }
 
-export class FetchedKeys implements KeySource {
+export class FetchedKeys implements KnownKeys {
   readonly random: Random;
   readonly encodingLimits: EncodingLimits;
   readonly events: KeySource['events'];
@@ -86,6 +100,11 @@ export class FetchedKeys implements KeySource {
   hidesElements = false;
   /** Bytes of all elements that were fetched. */
   elementBytes = 0;
+  /**
+   * Set while a suspended script keeps the time still. Returns the ms that have passed since, which are subtracted from
+   * the times that partitions report.
+   */
+  stoppedForMs: (() => number) | null = null;
   #keys = new KeyMap<FetchedKey>();
   #fetched: FetchedKey[] = [];
   /** The keys that evaluations have read since `begin`. */
@@ -121,7 +140,7 @@ export class FetchedKeys implements KeySource {
       this.#fetched.push(state);
     }
     state.found = found;
-    state.baseMs = nowMs - this.#passedMs;
+    state.baseMs = (answer === undefined ? nowMs : this.#stopped(nowMs)) - this.#passedMs;
     state.wallAheadMs = wallMs - nowMs;
     state.checkedVersion = found.object === null ? Math.max(found.version, settled) : changeOf(found);
     if (isHead(found.object?.value)) this.hasHeads = true;
@@ -211,6 +230,11 @@ export class FetchedKeys implements KeySource {
     return loaded?.of === written ? loaded.collection : null;
   }
 
+  /** True if elements of the key were fetched, after whichever change. */
+  hasElements({ namespace, key }: KeyName): boolean {
+    return (this.#keys.get(namespace, key)?.fullyLoaded ?? null) !== null;
+  }
+
   elementsOf(name: KeyName, written: Written | null, wanted?: WantedElements): LargeCollection {
     const collection = this.hidesElements ? null : this.loadedAt(name, written);
     if (collection !== null) return collection;
@@ -296,9 +320,15 @@ export class FetchedKeys implements KeySource {
 
   /** Records the time of the partition that an object comes from, and its leader's wall clock, ms. */
   heard(nowMs: number, wallMs: number): void {
-    if (nowMs > this.#nowMs) this.#nowMs = nowMs;
+    this.#nowMs = Math.max(this.#nowMs, this.#stopped(nowMs));
+    if (this.stoppedForMs !== null && this.#wallMs !== 0) return;
     this.#wallMs = wallMs;
     this.#heardAtMs = 0;
+  }
+
+  /** A time that a partition reports now, as it was when the time of the transaction stopped. */
+  #stopped(nowMs: number): number {
+    return nowMs - Math.ceil(this.stoppedForMs?.() ?? 0);
   }
 
   /** The next command of the same transaction runs at this monotonic time (ms). */

@@ -37,9 +37,10 @@ import { ErrorReply, type Protocol, type Reply, ReplyError } from '../resp/reply
 import { LOCK_NAMESPACE } from '../values/value.ts';
 import { type Attempt, KeySet } from './attempt.ts';
 import { ANY_KEY } from './fetched-keys.ts';
-import { declaredKeys, evaluate } from './evaluate.ts';
+import { declaredKeys, type Lack } from './evaluate.ts';
+import { Evaluator } from './evaluator.ts';
 import { Fences } from './fences.ts';
-import { FETCH_ROUNDS_MAX, READ_BYTES_MAX, TRANSACTION_KEYS_MAX, WRITTEN_BYTES_MAX } from './limits.ts';
+import { READ_BYTES_MAX, TRANSACTION_KEYS_MAX, WRITTEN_BYTES_MAX } from './limits.ts';
 import type { AsOfReads } from './as-of-reads.ts';
 import type { Mark, Participants } from './participants.ts';
 import { CONFLICT, type TwoPhaseClient } from './two-phase-client.ts';
@@ -153,47 +154,75 @@ export class InteractiveTransaction {
     if (this.#options.isReadOnly && this.#options.timestamp !== 0) return this.#runAtTimestamp(call, protocol);
     const view = this.#view;
     view.remote.forget();
-    for (let rounds = 0; rounds < FETCH_ROUNDS_MAX; rounds++) {
+    const evaluator = new Evaluator({ call, transaction: null }, view, this.#participants, {
+      begin: () => {
+        view.next(protocol);
+        view.source.advance(this.#participants.clock.monotonicMs());
+      },
+      isWanted: () => this.#failure === null && !this.#isOver,
+    });
+    try {
+      return await this.#evaluate(call, evaluator);
+    } finally {
+      evaluator.close();
+    }
+  }
+
+  async #evaluate(call: JobCall, evaluator: Evaluator): Promise<Reply> {
+    const view = this.#view;
+    // The reads of a suspended script are compared once at its end: the client sees nothing of them before that.
+    let isUncompared = false;
+    for (;;) {
       this.#startStep();
-      view.next(protocol);
-      view.source.advance(this.#participants.clock.monotonicMs());
-      const isWanted = (): boolean => this.#failure === null && !this.#isOver;
-      const evaluation = await evaluate({ call, transaction: null }, view, this.#participants, isWanted);
+      const evaluation = await evaluator.next();
       if (this.#failure !== null) return this.#failure;
-      // Commands do not wait inside a transaction.
-      if ('waitsFor' in evaluation) return null;
-      if ('remoteRequests' in evaluation) {
-        if (!(await this.#twoPhase.remoteRequester.ask(this.#attempt, evaluation.remoteRequests)))
-          return this.#fail(await this.#fencedOr(CHANGED));
+      if ('missing' in evaluation || 'remoteRequests' in evaluation) {
+        isUncompared ||= evaluator.isSuspended;
+        const failure = await this.#supply(call, evaluation, !isUncompared);
+        if (failure !== null) return failure;
         continue;
       }
-      if (!('missing' in evaluation)) {
-        this.#participants.keyspaceStats.count(view);
-        if (evaluation.isAborted === true && evaluation.reply instanceof ErrorReply)
-          return this.#fail(evaluation.reply);
-        if (!(evaluation.reply instanceof ErrorReply)) this.#fences.note(call);
-        return this.#checked(evaluation.reply);
+      const isOptimistic = this.#options.mode === 'optimistic' && this.#options.timestamp === 0;
+      if (isUncompared && isOptimistic && !this.#attempt.isOfOneSnapshot) {
+        this.#startStep();
+        view.source.forgetUnread([]);
+        if (!(await this.#isStillSo(view.source.reads()))) return this.#fail(await this.#fencedOr(CHANGED));
+        const failure = this.#whyOver();
+        if (failure !== null) return failure;
       }
-      const names = new KeySet(declaredKeys({ call, transaction: null }).filter((name) => !view.source.has(name)));
-      const [missing] = evaluation.missing;
-      if (missing?.namespace !== ANY_KEY.namespace || missing.key !== '' || names.names.length === 0) {
-        names.addAll(evaluation.missing);
-      }
-      if (!(await this.#fetch(names.names))) {
-        return this.#fail(await this.#fencedOr(this.#options.timestamp === 0 ? CHANGED : TAKEN_LATE));
-      }
-      this.#readBytes += view.source.bytesOf(names.names);
-      // Meanwhile the transaction may have expired, or its client may have gone. Locks granted after that must be
-      // released.
-      const failure = this.#whyOver();
-      if (failure !== null) {
-        this.#twoPhase.release(this.#attempt);
-        return failure;
-      }
+      // Commands do not wait inside a transaction.
+      if ('waitsFor' in evaluation) return null;
+      this.#participants.keyspaceStats.count(view);
+      if (evaluation.isAborted === true && evaluation.reply instanceof ErrorReply) return this.#fail(evaluation.reply);
+      if (!(evaluation.reply instanceof ErrorReply)) this.#fences.note(call);
+      return this.#exceededLimit() ?? evaluation.reply;
     }
-    return this.#fail(
-      conflict('the command needs too many keys that it does not name; the transaction was rolled back'),
+  }
+
+  /** Fetches what the command lacks. Returns the error if the transaction has ended. */
+  async #supply(call: JobCall, lack: Lack, compares: boolean): Promise<ErrorReply | null> {
+    const { source } = this.#view;
+    this.#startStep();
+    if ('remoteRequests' in lack) {
+      const isCurrent = await this.#twoPhase.remoteRequester.ask(this.#attempt, lack.remoteRequests);
+      return isCurrent ? this.#failure : this.#fail(await this.#fencedOr(CHANGED));
+    }
+    const names = new KeySet(
+      compares ? declaredKeys({ call, transaction: null }).filter((name) => !source.has(name)) : [],
     );
+    const [missing] = lack.missing;
+    if (missing?.namespace !== ANY_KEY.namespace || missing.key !== '' || names.names.length === 0) {
+      names.addAll(lack.missing);
+    }
+    if (!(await this.#fetch(names.names, compares))) {
+      return this.#fail(await this.#fencedOr(this.#options.timestamp === 0 ? CHANGED : TAKEN_LATE));
+    }
+    this.#readBytes += source.bytesOf(names.names);
+    // Meanwhile the transaction may have expired, or its client may have gone. Locks granted after that must be
+    // released.
+    const failure = this.#whyOver();
+    if (failure !== null) this.#twoPhase.release(this.#attempt);
+    return failure ?? this.#exceededLimit();
   }
 
   /** This is a method because the compiler assumes that a field keeps its value over an await. */
@@ -208,8 +237,8 @@ export class InteractiveTransaction {
     return this.#asOfReads.run(request, this.#options.timestamp);
   }
 
-  /** False if a key that was read earlier has changed. */
-  async #fetch(names: readonly KeyName[]): Promise<boolean> {
+  /** False if a key that was read earlier has changed. An optimistic transaction checks that only if `compares`. */
+  async #fetch(names: readonly KeyName[], compares: boolean): Promise<boolean> {
     const { timestamp } = this.#options;
     if (timestamp !== 0) {
       if (this.#options.mode === 'pessimistic' && !(await this.#lockForSnapshot(names))) return false;
@@ -224,7 +253,7 @@ export class InteractiveTransaction {
     if (this.#attempt.participants.size === 0) this.#twoPhase.noteAllClosed(this.#attempt);
     await this.#twoPhase.read(this.#attempt, names);
     // Either all reads are current as of the first one, or the transaction is over.
-    if (this.#attempt.isOfOneSnapshot || this.#failure !== null) return true;
+    if (this.#attempt.isOfOneSnapshot || this.#failure !== null || !compares) return true;
     this.#view.source.forgetUnread(names);
     // Objects from one leader belong to one snapshot, so only the earlier reads must be checked against it.
     const earlier = this.#view.source.reads();
@@ -252,10 +281,11 @@ export class InteractiveTransaction {
     return locked && !view.source.hasChangedSince(this.#options.timestamp, names);
   }
 
-  #checked(reply: Reply): Reply {
+  /** Ends the transaction if it exceeds a limit, and returns the error then. */
+  #exceededLimit(): ErrorReply | null {
     const { source, writes } = this.#view;
     const isWithin = this.#readBytes + source.elementBytes <= READ_BYTES_MAX && writes.bytes <= WRITTEN_BYTES_MAX;
-    if (Math.max(source.count, writes.keyCount) <= TRANSACTION_KEYS_MAX && isWithin) return reply;
+    if (Math.max(source.count, writes.keyCount) <= TRANSACTION_KEYS_MAX && isWithin) return null;
     return this.#fail(
       genericError(
         `a transaction may touch at most ${TRANSACTION_KEYS_MAX} keys, read ${READ_BYTES_MAX} bytes and write ${WRITTEN_BYTES_MAX}; ` +

@@ -1,11 +1,29 @@
-/** Evaluates the request of one attempt at its coordinator, and fetches the keys that it turns out to need. */
+/**
+ * Evaluates the request of one attempt at its coordinator, and fetches the keys that it turns out to need.
+ *
+ * Only the first round of an attempt may wait for locks, in the global order. A key that is discovered later is locked
+ * without waiting, so no cycle of waiters can form. Locks only avoid conflicts, because the commit compares versions:
+ * - Keys that are merely predicted (reconnaissance.ts) are read without locks. So a wrong guess blocks nobody.
+ * - If a lock is refused after many rounds, the remaining keys are read without locks too. The attempt may fail at its
+ *   commit then, but it has discovered all keys, and the next one queues for all of them in its first round. Otherwise
+ *   each contended key would cost an attempt.
+ */
+import type { GroupId } from '../base/ids.ts';
+import { allWhenSettled } from '../base/when-settled.ts';
 import type { ChangeNeed } from '../partition/evaluate/evaluation-interrupts.ts';
+import { lockSpec, readSpec } from '../partition/evaluate/steps/participant.ts';
+import type { KeyName } from '../partition/records/transaction-parts.ts';
 import { type Reply, ReplyError } from '../resp/reply.ts';
 import type { Attempt, KeySet } from './attempt.ts';
-import { evaluate, type Evaluation, isReadOnly, tooManyRounds } from './evaluate.ts';
+import { callsOf, type Evaluation, isReadOnly } from './evaluate.ts';
+import { Evaluator } from './evaluator.ts';
 import { ANY_KEY } from './fetched-keys.ts';
-import { FETCH_ROUNDS_MAX } from './limits.ts';
+import { keysByGroup } from './keys-by-group.ts';
+import { DISCOVERY_TIMEOUTS_MAX, ROUNDS_BEFORE_RECONNAISSANCE } from './limits.ts';
 import type { Participants, Request } from './participants.ts';
+import { Reconnaissance } from './reconnaissance.ts';
+import type { RemoteRequest } from './remote-calls.ts';
+import { fetchedOf } from './step-replies.ts';
 import { CONFLICT, type TwoPhaseClient } from './two-phase-client.ts';
 
 /** An attempt that fetches the keys of its request. It takes no locks if `attempt.isConfirmed`. */
@@ -20,61 +38,186 @@ export interface FetchingAttempt {
 /** An evaluation that lacks nothing. */
 type CompleteEvaluation = Extract<Evaluation, { readonly reply: Reply } | { readonly waitsFor: ChangeNeed }>;
 
-/** Fetches what the evaluation lacks and repeats it, until it lacks nothing. */
-export async function evaluateCompletely(
+/** Fetches what the evaluation lacks, until it lacks nothing. */
+export function evaluateCompletely(
   participants: Participants,
   twoPhase: TwoPhaseClient,
   request: Request,
-  keyed: FetchingAttempt,
+  fetching: FetchingAttempt,
 ): Promise<CompleteEvaluation | typeof CONFLICT> {
-  const { attempt, keys, isOrdered } = keyed;
-  const evaluateOnce = (): Promise<Evaluation> => {
-    attempt.view.begin(request.protocol);
-    return evaluate(request, attempt.view, participants, () => {
-      twoPhase.prolong(attempt);
-      return true;
-    });
-  };
-  let evaluation: Evaluation;
-  if (attempt.isConfirmed) evaluation = { missing: keys.names };
-  else if (isOrdered) evaluation = { missing: [keys.names[0] ?? ANY_KEY] };
-  // A request that only sets keys needs none of their values, unless it must queue for them.
-  else evaluation = await evaluateOnce();
-  for (let rounds = 0; 'missing' in evaluation || 'remoteRequests' in evaluation; rounds++) {
-    if (rounds > FETCH_ROUNDS_MAX) throw new ReplyError(tooManyRounds(evaluation));
-    if ('remoteRequests' in evaluation) {
-      twoPhase.prolong(attempt);
-      const copied = (): Promise<boolean> => unlockCopied(twoPhase, request, keyed);
-      if (!(await twoPhase.remoteRequester.ask(attempt, evaluation.remoteRequests, copied))) return CONFLICT;
-    } else {
-      const isFirst = rounds === 0;
-      if (!isFirst || keys.names.length === 0) keys.addAll(evaluation.missing);
-      const names = isFirst ? keys.names : evaluation.missing;
-      if (attempt.isConfirmed) await twoPhase.read(attempt, names);
-      else if (
-        !(await (isFirst && isOrdered ? twoPhase.lockInOrder(attempt, names) : twoPhase.lockAtOnce(attempt, names)))
-      )
-        return CONFLICT;
-    }
-    evaluation = await evaluateOnce();
-  }
-  return evaluation;
+  return new KeyDiscovery(participants, twoPhase, request, fetching).run();
 }
 
-/**
- * Called once collections were copied, because fetching them may take long. No locks are held meanwhile, unless a
- * concurrent change has made an earlier attempt fail. A read needs no locks once the present instant is confirmed as
- * the snapshot of all that it has read. False if something has changed.
- */
-async function unlockCopied(
-  twoPhase: TwoPhaseClient,
-  request: Request,
-  { attempt, isOrdered }: FetchingAttempt,
-): Promise<boolean> {
-  if (isReadOnly(request)) {
-    attempt.isOfOneSnapshot ||= await twoPhase.confirm(attempt, attempt.view.source.allFetched());
-    if (!attempt.isOfOneSnapshot) return false;
-  } else if (isOrdered) return true;
-  twoPhase.release(attempt);
-  return true;
+class KeyDiscovery {
+  readonly #participants: Participants;
+  readonly #twoPhase: TwoPhaseClient;
+  readonly #request: Request;
+  readonly #attempt: Attempt;
+  readonly #keys: KeySet;
+  readonly #isOrdered: boolean;
+  readonly #evaluator: Evaluator;
+  readonly #reconnaissance: Reconnaissance;
+  #rounds = 0;
+  #isLockRefused = false;
+
+  constructor(participants: Participants, twoPhase: TwoPhaseClient, request: Request, fetching: FetchingAttempt) {
+    const { view } = fetching.attempt;
+    this.#participants = participants;
+    this.#twoPhase = twoPhase;
+    this.#request = request;
+    this.#attempt = fetching.attempt;
+    this.#keys = fetching.keys;
+    this.#isOrdered = fetching.isOrdered;
+    this.#reconnaissance = new Reconnaissance(request, view, participants);
+    this.#evaluator = new Evaluator(request, view, participants, {
+      begin: () => view.begin(request.protocol),
+      isWanted: this.#prolong,
+    });
+  }
+
+  async run(): Promise<CompleteEvaluation | typeof CONFLICT> {
+    const { clock } = this.#participants;
+    let firstFetchedMs = 0;
+    try {
+      let evaluation: Evaluation;
+      if (this.#attempt.isConfirmed) evaluation = { missing: this.#keys.names };
+      else if (this.#isOrdered) evaluation = { missing: [this.#keys.names[0] ?? ANY_KEY] };
+      // A request that only sets keys needs none of their values, unless it must queue for them.
+      else evaluation = await this.#evaluator.next();
+      for (; 'missing' in evaluation || 'remoteRequests' in evaluation; this.#rounds++) {
+        const isMet = await ('missing' in evaluation
+          ? this.#fetch(evaluation.missing)
+          : this.#ask(evaluation.remoteRequests));
+        if (!isMet) return CONFLICT;
+        if (this.#rounds === 0) firstFetchedMs = clock.monotonicMs();
+        evaluation = await this.#evaluator.next();
+      }
+      return evaluation;
+    } finally {
+      if (this.#rounds > 1 || callsOf(this.#request).some(({ command }) => command.script !== null))
+        this.#rememberKeys();
+      if (this.#rounds > ROUNDS_BEFORE_RECONNAISSANCE) this.#extendDeadline(clock.monotonicMs() - firstFetchedMs);
+      this.#evaluator.close();
+    }
+  }
+
+  /** A long discovery must leave time for the attempt that locks what it has found. */
+  #extendDeadline(ms: number): void {
+    const request = this.#request;
+    const lastMs = this.#attempt.sinceMs + DISCOVERY_TIMEOUTS_MAX * this.#participants.commandTimeoutMs;
+    request.deadlineMs = Math.max(request.deadlineMs, Math.min(request.deadlineMs + ms, lastMs));
+  }
+
+  /** The next attempt also queues for the predicted keys that were used, and for those that were only set. */
+  #rememberKeys(): void {
+    const { source, writes } = this.#attempt.view;
+    this.#keys.addAll(source.reads());
+    this.#keys.addAll(writes.keys());
+  }
+
+  readonly #prolong = (): boolean => {
+    this.#twoPhase.prolong(this.#attempt);
+    return true;
+  };
+
+  /** False after a conflict. */
+  async #fetch(missing: readonly KeyName[]): Promise<boolean> {
+    const keys = this.#keys;
+    const isFirst = this.#rounds === 0;
+    if (!isFirst || keys.names.length === 0) keys.addAll(missing);
+    if (!isFirst) this.#prolong();
+    const names = isFirst ? keys.names : missing;
+    if (this.#attempt.isConfirmed) await this.#twoPhase.read(this.#attempt, names);
+    else if (
+      !(await (isFirst && this.#isOrdered ? this.#twoPhase.lockInOrder(this.#attempt, names) : this.#lock(names)))
+    )
+      return false;
+    await this.#prefetch();
+    return true;
+  }
+
+  async #lock(names: readonly KeyName[]): Promise<boolean> {
+    if (!this.#isLockRefused && (await this.#twoPhase.lockAtOnce(this.#attempt, names))) return true;
+    if (this.#rounds < ROUNDS_BEFORE_RECONNAISSANCE) return false;
+    this.#isLockRefused = true;
+    return this.#readUnlocked(names, this.#attempt.deadlineMs);
+  }
+
+  /** False after a conflict. */
+  async #ask(remoteRequests: readonly RemoteRequest[]): Promise<boolean> {
+    this.#prolong();
+    if (!(await this.#twoPhase.remoteRequester.ask(this.#attempt, remoteRequests, () => this.#unlockCopied())))
+      return false;
+    if (remoteRequests.some(({ kind }) => kind === 'elements')) await this.#prefetch();
+    return true;
+  }
+
+  /** Reads what the request is expected to need. It may not need it, so a failure only ends the predictions. */
+  async #prefetch(): Promise<void> {
+    const prediction = await this.#reconnaissance.predict(this.#evaluator.work, this.#prolong);
+    if (prediction.keys.length + prediction.collections.length === 0) return;
+    const attempt = this.#attempt;
+    const { clock, commandTimeoutMs } = this.#participants;
+    this.#prolong();
+    try {
+      const elements = attempt.view.remote.elementRequestsFor(prediction.collections, this.#request.protocol);
+      const answers = await allWhenSettled([
+        this.#readUnlocked(prediction.keys, clock.monotonicMs() + commandTimeoutMs / 4),
+        this.#twoPhase.remoteRequester.ask(attempt, elements),
+      ]);
+      if (answers.includes(false)) this.#reconnaissance.stop();
+    } catch (thrown) {
+      if (!(thrown instanceof ReplyError)) throw thrown;
+      this.#reconnaissance.stop();
+    }
+    this.#prolong();
+  }
+
+  /** Reads the keys that the attempt lacks, without locks. False after a conflict. Throws ReplyError. */
+  async #readUnlocked(names: readonly KeyName[], deadlineMs: number): Promise<boolean> {
+    const attempt = this.#attempt;
+    const participants = this.#participants;
+    const lacking = names.filter((name) => !attempt.view.source.has(name));
+    const read = async ([group, own]: readonly [GroupId, readonly KeyName[]]): Promise<boolean> => {
+      if (!(await this.#join(group, deadlineMs))) return false;
+      const reply = await participants.step(group, readSpec, own, { deadlineMs, mark: participants.newMark() });
+      const fetched = fetchedOf(reply, own.length, false);
+      if (!attempt.take(group, own, fetched)) return false;
+      attempt.participant(group).heardMs = participants.clock.monotonicMs();
+      return true;
+    };
+    const groups = keysByGroup(lacking, (key) => participants.groupOf(key));
+    return !(await allWhenSettled([...groups].map(read))).includes(false);
+  }
+
+  /**
+   * Becomes a participant by locking no keys. Otherwise a read could wait for a flush that holds this partition, while
+   * the flush waits for the attempt in another one. False if the partition admits no new participant.
+   */
+  async #join(group: GroupId, deadlineMs: number): Promise<boolean> {
+    const { id, isConfirmed, leaseUntilMs, mark } = this.#attempt;
+    const participant = this.#attempt.participant(group);
+    if (isConfirmed || participant.isLocked) return true;
+    participant.isLocked = true;
+    const leaseMs = Math.max(1, Math.ceil(leaseUntilMs - this.#participants.clock.monotonicMs()));
+    const request = { id, waits: false, isConfirmed, leaseMs, keys: [] };
+    const reply = await this.#participants.step(group, lockSpec, request, { deadlineMs, mark });
+    participant.isLocked = fetchedOf(reply, 0, true).isGranted;
+    return participant.isLocked;
+  }
+
+  /**
+   * Called once collections were copied, because fetching them may take long. No locks are held meanwhile, unless a
+   * concurrent change has made an earlier attempt fail. A read needs no locks once the present instant is confirmed as
+   * the snapshot of all that it has read. False if something has changed.
+   */
+  async #unlockCopied(): Promise<boolean> {
+    const attempt = this.#attempt;
+    if (isReadOnly(this.#request)) {
+      attempt.isOfOneSnapshot ||= await this.#twoPhase.confirm(attempt, attempt.view.source.allFetched());
+      if (!attempt.isOfOneSnapshot) return false;
+    } else if (this.#isOrdered) return true;
+    this.#twoPhase.release(attempt);
+    return true;
+  }
 }

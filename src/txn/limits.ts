@@ -13,8 +13,8 @@ export const LOCK_FREE_READS_MS = 100;
  */
 export const WRITTEN_BYTES_MAX = 64 * 1024 * 1024;
 /**
- * Total size of what an interactive transaction reads, or one that concerns all keys, in bytes: it stays in memory
- * until the end.
+ * Total size of what an interactive transaction reads, or one that concerns all keys, or a script without declaring it,
+ * in bytes: it stays in memory until the end.
  */
 export const READ_BYTES_MAX = 256 * 1024 * 1024;
 /**
@@ -24,16 +24,28 @@ export const READ_BYTES_MAX = 256 * 1024 * 1024;
 export const GLOBAL_LOCK_TIMEOUTS_MAX = 4;
 /** Keys that an interactive transaction may read or write. */
 export const TRANSACTION_KEYS_MAX = 10_000;
+/** Restarts of an evaluation after which a script that lacks a key is suspended instead (evaluator.ts). */
+export const RESTARTS_BEFORE_SUSPENSION = 16;
+/** Restarts of an evaluation that cannot be suspended, in one attempt. Their cost is quadratic. */
+export const RESTARTS_MAX = 1_000;
+/** Rounds of fetching after which further keys are predicted (reconnaissance.ts). Most requests need no more. */
+export const ROUNDS_BEFORE_RECONNAISSANCE = 2;
 /**
- * Maximum number of evaluations in one attempt that each need one more key, as when a script computes key names one
- * after the other.
+ * The time in which a request discovers keys does not count against its deadline, up to this age of the request, in
+ * command timeouts.
  */
-export const FETCH_ROUNDS_MAX = 1_000;
+export const DISCOVERY_TIMEOUTS_MAX = 24;
 /**
  * Number of times that an evaluation waits for remote calls on large collections before it fetches the elements of
- * those that are not too large. A script sends its commands one by one.
+ * those that fit into one answer, and of all others. A script sends its commands one by one, and each carries all
+ * changes before it.
  */
 export const CALLS_BEFORE_ELEMENTS_MAX = 16;
+export const CALLS_BEFORE_COPY_MAX = 1_000;
+/** Total size of the predicted collections whose elements are fetched in one round, in bytes. */
+export const PREDICTED_ELEMENT_BYTES_MAX = 8 * 1024 * 1024;
+/** Memory of a fetched key besides its name and value, in bytes. */
+export const FETCHED_KEY_BYTES = 300;
 /**
  * Memory for the elements of large collections that all requests of a node together have fetched from other partitions,
  * in bytes: about five million members of ten characters. The results take the same amount again.

@@ -126,8 +126,8 @@ export interface Request {
   readonly transaction: JobTransaction | null;
   readonly protocol: Protocol;
   readonly isNoTouch: boolean;
-  /** Monotonic ms. */
-  readonly deadlineMs: number;
+  /** Monotonic ms. The discovery of keys may extend it (key-discovery.ts). */
+  deadlineMs: number;
   /** The mark of the session, which has no other request under way; it receives the position of the last write. */
   readonly mark: Mark;
 }

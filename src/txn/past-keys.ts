@@ -1,6 +1,6 @@
 /**
  * Keys of any partitions as they were at a timestamp (KAHUNA.ASOF), fetched from their leaders. What is missing
- * interrupts the evaluation with NotFetched or PageNotFetched; it is fetched, and the evaluation runs again. The time
+ * interrupts the evaluation with NotFetched or PageNotFetched; it is fetched, and the evaluation continues. The time
  * is that of the timestamp, so keys that had expired by then are absent.
  */
 import { msOfTimestamp } from '../base/hlc.ts';
@@ -8,15 +8,16 @@ import { SLOT_COUNT, type Timestamp } from '../base/ids.ts';
 import type { Random } from '../base/platform.ts';
 import { DEFAULT_ENCODING_LIMITS } from '../commands/framework/encoding-limits.ts';
 import { type Keyspace, NotResident, type ScanPage, type ScanRequest } from '../commands/framework/view.ts';
-import type { KeySource, Refusable } from '../partition/evaluate/overlay/key-source.ts';
+import type { Refusable } from '../partition/evaluate/overlay/key-source.ts';
 import { Snapshot } from '../partition/evaluate/overlay/snapshot.ts';
 import type { ObjectAt } from '../partition/records/as-of-codec.ts';
 import { cursorAtSlot } from '../partition/records/scanner.ts';
 import type { KeyName } from '../partition/records/transaction-parts.ts';
 import { AS_OF_NAMED, AS_OF_READ_ONLY, fail } from '../resp/errors.ts';
+import type { ValueBlob } from '../values/blob.ts';
 import { fitted } from '../values/collections/large.ts';
 import type { Namespace } from '../values/value.ts';
-import { NotFetched } from './fetched-keys.ts';
+import { type KnownKeys, NotFetched } from './fetched-keys.ts';
 
 /** A request for the keys that a namespace had at the timestamp, starting at a cursor. */
 export type PageRequest = Pick<ScanRequest, 'namespace' | 'cursor' | 'count' | 'type'>;
@@ -33,7 +34,7 @@ export class PageNotFetched extends NotResident {
 /** Keys from which RANDOMKEY chooses, starting at a random slot. */
 const RANDOM_PAGE_KEYS = 64;
 
-export class PastKeys extends Snapshot implements KeySource, Keyspace {
+export class PastKeys extends Snapshot implements KnownKeys, Keyspace {
   readonly random: Random;
   readonly encodingLimits = DEFAULT_ENCODING_LIMITS;
   /** Expired elements were not fetched. */
@@ -56,6 +57,10 @@ export class PastKeys extends Snapshot implements KeySource, Keyspace {
   add({ namespace, key }: KeyName, found: ObjectAt): void {
     const object = found === null ? null : { ...found, value: fitted(found.value, this.random) };
     this.objects.set(namespace, key, { object, version: found?.version ?? 0 });
+  }
+
+  objectAt({ namespace, key }: KeyName): ValueBlob | null {
+    return this.objects.get(namespace, key)?.object ?? null;
   }
 
   addPage(request: PageRequest, page: ScanPage): void {

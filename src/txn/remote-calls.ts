@@ -5,10 +5,11 @@
  * is never transferred.
  *
  * A command that was not sent yet interrupts the evaluation with NotAnswered. When its answer has arrived, the
- * evaluation runs again from its start and finds the answers in the same order. If a call differs from the one that was
- * answered, it is sent again: a script may take another branch, since it may use random numbers.
+ * command or the whole evaluation runs again (evaluator.ts), and finds the answers in the same order. If a call differs
+ * from the one that was answered, it is sent again: a script may take another branch, since it may use random numbers.
  *
- * A script that keeps making such calls fetches the elements instead, if there are few, and works on them locally.
+ * A script that keeps making such calls fetches the elements instead, sooner if there are few, and works on them
+ * locally.
  *
  * A command with keys in several partitions is evaluated here. Where it treats each key by itself, or only takes
  * elements from one key and gives them to another, it is replaced by commands that each have one key (`#runAcross`).
@@ -35,7 +36,12 @@ import { ErrorReply, type Protocol, type Reply, ReplyError } from '../resp/reply
 import { LargeCollection } from '../values/collections/large.ts';
 import type { Value } from '../values/value.ts';
 import { keysByGroup } from './keys-by-group.ts';
-import { CALLS_AT_ONCE_MAX, CALLS_BEFORE_ELEMENTS_MAX } from './limits.ts';
+import {
+  CALLS_AT_ONCE_MAX,
+  CALLS_BEFORE_COPY_MAX,
+  CALLS_BEFORE_ELEMENTS_MAX,
+  PREDICTED_ELEMENT_BYTES_MAX,
+} from './limits.ts';
 import type { Called, CalledReply } from './step-replies.ts';
 import { ElementsNotFetched, type FetchedKeys } from './fetched-keys.ts';
 import { writeOf } from './write-encoding.ts';
@@ -75,6 +81,16 @@ interface Answered {
   readonly changes: readonly (KeyName & { readonly written: Written })[];
 }
 
+/** How many answers an evaluation has used, and to how many remote requests they belong. */
+interface Position {
+  readonly used: number;
+  readonly remoteRequestCount: number;
+}
+
+export interface AnsweredCall extends Pick<Answered, 'reply' | 'changes'> {
+  readonly call: SentCall;
+}
+
 export class RemoteCalls {
   readonly #source: FetchedKeys;
   readonly #writes: WriteSet;
@@ -100,6 +116,40 @@ export class RemoteCalls {
     this.#begun = 0;
     this.#used = 0;
     this.#remoteRequestCount = 0;
+  }
+
+  get position(): Position {
+    return { used: this.#used, remoteRequestCount: this.#remoteRequestCount };
+  }
+
+  /** The commands since this position will be repeated. */
+  rewind({ used, remoteRequestCount }: Position): void {
+    this.#used = used;
+    this.#remoteRequestCount = remoteRequestCount;
+  }
+
+  /** The calls that were answered so far, in their order. */
+  answeredCalls(): readonly AnsweredCall[] {
+    return this.#answers.map((answer) => ({ call: callOf(answer), reply: answer.reply, changes: answer.changes }));
+  }
+
+  /** Requests for the stored elements of those collections that are short, unchanged and not fetched yet. */
+  elementRequestsFor(collections: readonly KeyName[], protocol: Protocol): readonly RemoteRequest[] {
+    // Until then, commands are sent to the collections.
+    if (this.#remoteRequestCount < CALLS_BEFORE_ELEMENTS_MAX) return [];
+    let bytes = 0;
+    const chosen = collections.filter((name) => {
+      if (this.#writtenAt(name) !== null || !this.#holdsHead(name) || !this.#isShort(name)) return false;
+      bytes += this.headAt(name).bytes;
+      return bytes <= PREDICTED_ELEMENT_BYTES_MAX && !this.#source.hasElements(name);
+    });
+    return [...keysByGroup(chosen, this.#groupOf).values()].map((names) => ({
+      kind: 'elements',
+      names,
+      written: names.map(() => null),
+      protocol,
+      calls: [],
+    }));
   }
 
   /** The answers so far are not needed again. */
@@ -166,8 +216,9 @@ export class RemoteCalls {
     const names = command === undefined ? [] : this.#elementKeys(command, sent);
     if (command === undefined || names.length === 0) return runnable.run(view, args);
     if (!this.#isOfOnePartition(names)) return this.#runAcross(command, { args, sent, names }, view);
-    const mayCallAgain = this.#remoteRequestCount < CALLS_BEFORE_ELEMENTS_MAX;
-    if (!mayCallAgain && names.every((name) => this.#isShort(name))) return command.run(view, args);
+    const isShort = names.every((name) => this.#isShort(name));
+    if (this.#remoteRequestCount >= (isShort ? CALLS_BEFORE_ELEMENTS_MAX : CALLS_BEFORE_COPY_MAX))
+      return command.run(view, args);
     return this.#send(sent, names, { view, at });
   }
 
@@ -210,8 +261,9 @@ export class RemoteCalls {
     return answer.reply;
   }
 
-  #isAnswerTo({ remoteRequest, at }: Answered, { name, argv, database }: SentCall, protocol: Protocol): boolean {
-    const asked = mustExist(remoteRequest.calls[at], 'an answer belongs to a call');
+  #isAnswerTo(answer: Answered, { name, argv, database }: SentCall, protocol: Protocol): boolean {
+    const { remoteRequest, at } = answer;
+    const asked = callOf(answer);
     const isSameCall =
       remoteRequest.protocol === protocol &&
       asked.name === name &&
@@ -357,6 +409,10 @@ export class RemoteCalls {
     for (const { namespace, key } of names) this.#source.read(namespace, key);
     return names.map((name) => this.#writtenAt(name));
   }
+}
+
+function callOf({ remoteRequest, at }: Answered): SentCall {
+  return mustExist(remoteRequest.calls[at], 'an answer belongs to a call');
 }
 
 /** A local change is made again in each evaluation. */

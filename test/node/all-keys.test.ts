@@ -72,6 +72,16 @@ describe('commands about all keys, within a transaction over several partitions'
     }
   });
 
+  it('leave a script to follow more keys than it could restart for', async () => {
+    const { client } = await open();
+    const keys = names('link', 1_101);
+    await client.call('MSET', ...keys.slice(1).flatMap((next, i) => [`link${i}`, next]));
+    const script = `local count, key = redis.call('DBSIZE'), 'link0'
+      for i = 1, count do key = redis.call('GETDEL', key) end
+      return {key, redis.call('DBSIZE')}`;
+    assert.deepEqual(await client.call('EVAL', script, '0'), ['link1100', 0]);
+  });
+
   it('cover all partitions, whichever keys a script declares', async () => {
     const { client } = await open();
     await fill(client, KEYS);

@@ -10,6 +10,7 @@ import { tryAgain } from '../../src/resp/errors.ts';
 import type { Reply } from '../../src/resp/reply.ts';
 import { InteractiveTransaction } from '../../src/txn/interactive.ts';
 import { AsOfReads } from '../../src/txn/as-of-reads.ts';
+import { CALLS_BEFORE_COPY_MAX } from '../../src/txn/limits.ts';
 import { Recovery } from '../../src/txn/recovery.ts';
 import { createTestHost } from '../scripting/script-client.ts';
 import { addSpecs, callOf, Partitions } from './partitions.ts';
@@ -155,14 +156,16 @@ describe('a transaction with a remote large collection', () => {
     assert.equal(await world.ask('HLEN', '2hash'), `:${MANY + 5}`);
   });
 
-  it('refuses a script that sends too many commands to a collection too large to fetch @slow', async () => {
+  it('copies a long collection for a script that has sent many commands to it @slow', async () => {
     await addScripts();
     const world = await withLarge();
     await world.ask('HSET', '2hash', 'long', 'x'.repeat(1024 * 1024));
-    const script = "for i = 1, 1001 do redis.call('HINCRBY', KEYS[2], 'n', 1) end redis.call('SET', KEYS[1], 'x')";
-    assert.match(await world.run(['EVAL', script, '2', '1a', '2hash']), /^-ERR a script may send 1000 commands/);
-    assert.deepEqual([await world.ask('HEXISTS', '2hash', 'n'), await world.ask('EXISTS', '1a')], [':0', ':0']);
-    assert.deepEqual(world.leftovers, []);
+    const script =
+      "for i = 1, 5000 do redis.call('HINCRBY', KEYS[2], 'n' .. i % 7, 1) end return redis.call('SET', KEYS[1], 'x')";
+    assert.equal(await world.run(['EVAL', script, '2', '1a', '2hash']), '+OK');
+    assert.equal(world.lines.filter((line) => line.includes('CALL')).length, CALLS_BEFORE_COPY_MAX);
+    assert.equal(await world.ask('HMGET', '2hash', 'n1', 'n6', 'f4'), '*3 $3 715 $3 714 $5 of f4');
+    assert.equal(await world.ask('HLEN', '2hash'), `:${MANY + 8}`);
   });
 
   it('moves elements between two large collections', async () => {

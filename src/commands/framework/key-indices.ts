@@ -1,4 +1,5 @@
 /** Finds the keys of a request, for routing, COMMAND GETKEYS and KAHUNA.EXPLAIN. */
+import { mustExist } from '../../base/assert.ts';
 import { ReplyError } from '../../resp/reply.ts';
 import { LOCK_NAMESPACE, SEQUENCE_NAMESPACE, type Namespace } from '../../values/value.ts';
 import type { CommandSpec } from './spec.ts';
@@ -13,6 +14,29 @@ export function keyIndices(spec: CommandSpec, argv: readonly Uint8Array[]): read
   const indices: number[] = [];
   for (let i = first; i <= end; i += step) indices.push(i);
   return indices;
+}
+
+/** The keys that the request names. Throws as `keyIndices` does. */
+export function keyNames(
+  spec: CommandSpec,
+  argv: readonly Buffer[],
+  database: Namespace,
+): { readonly namespace: Namespace; readonly key: string }[] {
+  const namespace = keyNamespace(spec, database);
+  return keyIndices(spec, argv).map((i) => ({
+    namespace,
+    key: mustExist(argv[i], 'a key is an argument').toString('latin1'),
+  }));
+}
+
+/** As `keyNames`, but none if the request is malformed: its evaluation says so. */
+export function keyNamesIfValid(...request: Parameters<typeof keyNames>): ReturnType<typeof keyNames> {
+  try {
+    return keyNames(...request);
+  } catch (thrown) {
+    if (thrown instanceof ReplyError) return [];
+    throw thrown;
+  }
 }
 
 /** The same request about the key at index `at` alone. */

@@ -206,6 +206,23 @@ interface Nesting {
   rollback(savepoint: Savepoint): void;
   /** The script in the middle of which the evaluation has paused; null if it is not within a script. */
   script: RunningScript | null;
+  /** Set if keys are fetched from other nodes. */
+  readonly fetching?: Fetching | undefined;
+}
+
+/** How a script runs on a view whose keys are fetched from other nodes (txn/evaluator.ts, txn/reconnaissance.ts). */
+export interface Fetching {
+  /** The view guesses the keys that it lacks. Nothing that the script does may be visible outside of the view. */
+  readonly isSpeculative: boolean;
+  /** True from a call of `suspendable` that has returned undefined until its need is met. */
+  readonly isSuspended: boolean;
+  /** Counts one unit of work: a command, or an interval of instructions. False if the script must stop. */
+  countWork(): boolean;
+  /**
+   * Calls `run`, which runs one command on `keys`. If the command lacks something, the view may undo it and return
+   * undefined instead of throwing NotResident. The caller must then pause, and repeat the command afterwards.
+   */
+  suspendable(run: () => Reply, keys: () => readonly KeyRef[]): Reply | undefined;
 }
 
 /** The request that is being evaluated. */

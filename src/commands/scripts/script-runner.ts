@@ -5,7 +5,8 @@
  * The commands of a script neither wait nor pause, and their replies take the protocol that the script chose. A script
  * that runs long pauses between two instructions, and continues in a later tick of the event loop (steps.ts). A command
  * that fails is undone by itself and the script continues; a key that is not resident aborts the whole run, which is
- * evaluated again from the start. A script that exceeds a limit is undone as a whole.
+ * evaluated again from the start. A coordinator may instead suspend the script in that command while it fetches the key
+ * (`View.fetching`). A script that exceeds a limit is undone as a whole.
  *
  * Scripts may touch keys that they did not declare. Each call is checked against the rights of the user who sent the
  * request, unless that user is unrestricted.
@@ -25,19 +26,27 @@ import {
   SCRIPT_READ_ONLY,
   SCRIPT_UNKNOWN_COMMAND,
   SCRIPT_WRONG_ARITY,
+  tryAgain,
   UNKILLABLE,
   wrongArity,
 } from '../../resp/errors.ts';
 import { ErrorReply, OK, PONG, type Reply, ReplyError } from '../../resp/reply.ts';
 import { PAUSED, type PausedScript, type ScriptHost } from '../../scripting/host.ts';
 import type { Library } from '../../scripting/library.ts';
-import type { CallMode, ScriptLog, ScriptLogLevel, ScriptRun } from '../../scripting/script-run.ts';
+import {
+  type CallMode,
+  type ScriptLog,
+  type ScriptLogLevel,
+  type ScriptRun,
+  SUSPENDED,
+} from '../../scripting/script-run.ts';
 import { parseInt64 } from '../../values/integer.ts';
 import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Namespace } from '../../values/value.ts';
 import { Args } from '../framework/args.ts';
 import { acceptsArguments, type DataCommand } from '../framework/spec.ts';
 import { mustHaveHeadroom, mustHaveHeadroomToGoOn } from '../framework/capacity.ts';
 import { isOfOtherClass } from '../framework/ephemeral.ts';
+import { keyNamesIfValid } from '../framework/key-indices.ts';
 import type { ScriptCaller } from '../framework/script-caller.ts';
 import { CommandLookup, type NodeCommand, type ScriptEntry } from './script-lookup.ts';
 import { type Steps, Unfinished } from '../framework/steps.ts';
@@ -82,6 +91,9 @@ export const WORST_READ = 'We cannot tell how the keys will be used so we assume
 const FIRST_KEY = 3;
 /** Lines that one run may log; more are dropped. */
 const LOG_LINES_MAX = 100;
+/** Paused scripts of a node beyond which no further one is suspended: each holds an engine of several megabytes. */
+const PAUSED_SCRIPTS_MAX = 256;
+const TOO_MANY_PAUSED = tryAgain('too many scripts of this node wait for keys; nothing was applied');
 const NO_VALUES: readonly Buffer[] = [];
 
 /** Shared by the scripts of a partition: the running one, and those that have paused. */
@@ -142,7 +154,8 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
   keys: readonly Buffer[] = NO_VALUES;
   args: readonly Buffer[] = NO_VALUES;
   readOnly = false;
-  readonly isKilled = (): boolean => this.#isKilled;
+  isSpeculative = false;
+  readonly isKilled = (): boolean => this.#isKilled || this.#request?.fetching?.countWork() === false;
   isPauseDue: (() => boolean) | null = null;
   readonly #mayPause = (): boolean => this.#request?.isPauseDue === true;
   readonly #tookPause = (script: PausedScript): void => {
@@ -166,6 +179,7 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
     this.keys = keyCount === 0 ? NO_VALUES : argv.slice(FIRST_KEY, FIRST_KEY + keyCount);
     this.args = argv.slice(FIRST_KEY + keyCount);
     this.readOnly = script.readOnly;
+    this.isSpeculative = view.fetching?.isSpeculative === true;
     this.#caller = script.caller;
     this.isPauseDue = view.mayPause ? this.#mayPause : null;
     this.#isKilled = false;
@@ -175,7 +189,7 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
     const outcome = this.#guarded(() => this.#options.host.run(this, this.#tookPause));
     if (outcome !== PAUSED) return outcome;
     this.#startedMs = this.#options.slow?.clock.monotonicMs() ?? 0;
-    this.#options.paused?.add(this);
+    if (!this.isSpeculative) this.#options.paused?.add(this);
     view.script = this;
     throw new Unfinished(this);
   }
@@ -216,7 +230,7 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
 
   next(): IteratorResult<undefined, Reply> {
     const paused = mustExist(this.#paused, 'the script has paused');
-    const outcome = this.#guarded(() => paused.goOn());
+    const outcome = this.#view.fetching?.isSuspended === true ? PAUSED : this.#guarded(() => paused.goOn());
     return outcome === PAUSED ? { done: false, value: undefined } : { done: true, value: outcome };
   }
 
@@ -270,27 +284,54 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
    * As scriptCall in script.c of Redis 7.2: unknown, arity, allowed at all, allowed to the user, allowed to write; then
    * the command.
    */
-  call(argv: Buffer[], mode: CallMode): Reply {
+  call(argv: Buffer[], mode: CallMode, maySuspend: boolean): Reply | typeof SUSPENDED {
     const entry = this.#entries.find(argv);
     if (entry === undefined) return SCRIPT_UNKNOWN_COMMAND;
+    if (this.isSpeculative) return this.#callSpeculatively(entry, argv, mode);
     const { calls } = this.#options;
     const refusal = refusalOf(entry, argv, mode, this.#caller);
     if (refusal !== null) {
       calls?.refused(entry.name);
       return refusal;
     }
-    if (calls === undefined) return this.#callEntry(entry, argv, mode);
+    if (calls === undefined) return this.#callOrSuspend(entry, argv, mode, maySuspend);
     const startedMs = calls.nowMs();
     const database = this.#database;
-    let isFailed = true;
+    let reply: Reply | typeof SUSPENDED | undefined;
     try {
-      const reply = this.#callEntry(entry, argv, mode);
-      isFailed = reply instanceof ErrorReply;
+      reply = this.#callOrSuspend(entry, argv, mode, maySuspend);
       return reply;
     } finally {
-      calls.ended(entry.name, startedMs, isFailed);
-      if (calls.isWatched) calls.watched(entry.name, argv, entry.name === 'SELECT' ? this.#database : database);
+      if (reply !== SUSPENDED) {
+        calls.ended(entry.name, startedMs, reply === undefined || reply instanceof ErrorReply);
+        if (calls.isWatched) calls.watched(entry.name, argv, entry.name === 'SELECT' ? this.#database : database);
+      }
     }
+  }
+
+  /** Neither counts the call, nor logs a denial, nor runs a command of the node. */
+  #callSpeculatively(entry: ScriptEntry, argv: Buffer[], mode: CallMode): Reply {
+    if (this.#caller?.may(entry.name, argv) === false) return SCRIPT_NOT_ALLOWED;
+    return (
+      refusalOf(entry, argv, mode, this.#caller) ?? (entry.node === null ? this.#callEntry(entry, argv, mode) : null)
+    );
+  }
+
+  #callOrSuspend(entry: ScriptEntry, argv: Buffer[], mode: CallMode, maySuspend: boolean): Reply | typeof SUSPENDED {
+    const view = this.#view;
+    const { fetching } = view;
+    if (fetching === undefined) return this.#callEntry(entry, argv, mode);
+    fetching.countWork();
+    const { spec } = entry;
+    // If it were repeated, a command about all keys could choose other keys each time.
+    if (!maySuspend || spec === null || spec.allKeys !== null) return this.#callEntry(entry, argv, mode);
+    const reply = fetching.suspendable(
+      () => this.#callEntry(entry, argv, mode),
+      () => keyNamesIfValid(spec, argv, view.namespaceOf(this.#database)),
+    );
+    if (reply !== undefined) return reply;
+    if (!this.isPaused && (this.#options.paused?.size ?? 0) >= PAUSED_SCRIPTS_MAX) view.abort(TOO_MANY_PAUSED);
+    return SUSPENDED;
   }
 
   #callEntry(entry: ScriptEntry, argv: Buffer[], mode: CallMode): Reply {
@@ -320,7 +361,7 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
   }
 
   log(level: ScriptLogLevel, message: string): void {
-    if (this.#lines.length < LOG_LINES_MAX) this.#lines.push({ level, message });
+    if (!this.isSpeculative && this.#lines.length < LOG_LINES_MAX) this.#lines.push({ level, message });
   }
 
   /** Drops log lines and calls of a run that is evaluated again, since it repeats them. */

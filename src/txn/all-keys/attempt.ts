@@ -9,7 +9,7 @@
  *      out other cross-partition transactions. Other requests continue.
  *   2. Take the global lock in all partitions, in parallel (partition/evaluate/partition-wide/global-lock-specs.ts).
  *      Now all other requests wait.
- *   3. Evaluate (locked-keyspace.ts). Missing keys are listed or fetched, and the evaluation restarts.
+ *   3. Evaluate (locked-keyspace.ts). Missing keys are listed or fetched (evaluator.ts).
  *   4. Without writes: ask each partition whether the global lock is still held, and release it. With writes: run
  *      two-phase commit in all partitions, each of which checks the global lock instead of key versions.
  *
@@ -33,8 +33,9 @@ import { ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
 import { TRANSACTION_NAMESPACE } from '../../values/value.ts';
 import type { Attempt } from '../attempt.ts';
 import { TransactionView } from '../transaction-view.ts';
-import { declaredKeys, evaluate, type Evaluation, tooManyRounds } from '../evaluate.ts';
-import { FETCH_ROUNDS_MAX, GLOBAL_LOCK_TIMEOUTS_MAX } from '../limits.ts';
+import { declaredKeys, type Evaluation } from '../evaluate.ts';
+import { Evaluator } from '../evaluator.ts';
+import { GLOBAL_LOCK_TIMEOUTS_MAX } from '../limits.ts';
 import type { Participants, Request } from '../participants.ts';
 import { CONFLICT, type TwoPhaseClient } from '../two-phase-client.ts';
 import { NotListed } from './interrupts.ts';
@@ -52,6 +53,7 @@ export class AllKeysAttempt {
   /** The partition locks. */
   readonly #locks: readonly KeyName[];
   readonly #partitions: GlobalLock;
+  readonly #evaluator: Evaluator;
   /** Monotonic ms at which the attempt gives up the global lock. */
   #untilMs = Number.POSITIVE_INFINITY;
 
@@ -71,6 +73,13 @@ export class AllKeysAttempt {
     const deadlineMs = Math.min(request.deadlineMs, participants.clock.monotonicMs() + participants.commandTimeoutMs);
     const attempt = twoPhase.begin(view, { sessionMark: request.mark, sinceMs, deadlineMs, isConfirmed: false });
     this.#attempt = attempt;
+    this.#evaluator = new Evaluator(request, view, participants, {
+      begin: () => view.begin(request.protocol),
+      isWanted: () => {
+        twoPhase.prolong(attempt);
+        return !this.#isLate;
+      },
+    });
     this.#lockablePartitions = participants.lockablePartitions;
     this.#locks = this.#lockablePartitions.map((partition) => ({
       namespace: TRANSACTION_NAMESPACE,
@@ -102,16 +111,16 @@ export class AllKeysAttempt {
       if (thrown instanceof GlobalLockLost) return CONFLICT;
       throw thrown;
     } finally {
+      this.#evaluator.close();
       twoPhase.remoteRequester.free(attempt);
     }
   }
 
   async #evaluateFully(): Promise<Reply> {
     let declared = declaredKeys(this.#request);
-    for (let rounds = 0; ; rounds++) {
+    for (;;) {
       const evaluation = await this.#evaluate();
       if ('reply' in evaluation) return evaluation.reply;
-      if (rounds >= FETCH_ROUNDS_MAX) throw new ReplyError(tooManyRounds(evaluation));
       if (evaluation instanceof NotListed) evaluation.take(await this.#partitions.list(evaluation.request));
       else if ('missing' in evaluation) {
         await this.#partitions.fetch([...evaluation.missing, ...declared]);
@@ -124,13 +133,8 @@ export class AllKeysAttempt {
 
   async #evaluate(): Promise<Evaluation | NotListed> {
     this.#goOn();
-    this.#view.begin(this.#request.protocol);
-    const isWanted = (): boolean => {
-      this.#twoPhase.prolong(this.#attempt);
-      return !this.#isLate;
-    };
     try {
-      const evaluation = await evaluate(this.#request, this.#view, this.#participants, isWanted);
+      const evaluation = await this.#evaluator.next();
       this.#goOn();
       return evaluation;
     } catch (thrown) {

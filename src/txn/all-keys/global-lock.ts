@@ -20,17 +20,17 @@ import type { KeyName } from '../../partition/records/transaction-parts.ts';
 import { allKeysTooLarge } from '../../resp/errors.ts';
 import { ReplyError } from '../../resp/reply.ts';
 import type { Attempt } from '../attempt.ts';
+import { fetchedBytes } from '../fetched-keys.ts';
 import { keysByGroup } from '../keys-by-group.ts';
-import { READ_BYTES_MAX } from '../limits.ts';
+import { FETCHED_KEY_BYTES, READ_BYTES_MAX } from '../limits.ts';
 import type { Participants } from '../participants.ts';
 import { globalLockOf } from '../step-replies.ts';
 import type { LockedKeyspace } from './locked-keyspace.ts';
 
 /** Keys that a partition looks at for one answer. */
 const LISTED_PER_STEP = 20_000;
-/** Memory of a key that was listed or fetched, besides its name and value. */
+/** Memory of a key that was listed, besides its name. */
 const LISTED_KEY_BYTES = 100;
-const FETCHED_KEY_BYTES = 300;
 /**
  * Number of listed keys that are prefetched with the first one that is needed. It quadruples with each further fetch.
  */
@@ -178,7 +178,7 @@ export class GlobalLock {
     if (answer === null || !attempt.take(group, names, answer.fetched)) throw new GlobalLockLost();
     this.#lastSlots[index] = answer.lastSlot;
     source.listings.censuses[index] = answer.namespaces;
-    this.#count(names.reduce((sum, { key }) => sum + key.length + FETCHED_KEY_BYTES, source.bytesOf(names)));
+    this.#count(fetchedBytes(source, names));
     return answer.page;
   }
 

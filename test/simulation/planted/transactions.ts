@@ -57,6 +57,20 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     firstSeed: 1,
   },
   {
+    name: 'what a script reads after a suspension is not compared',
+    plant: () =>
+      method(FetchedKeys.prototype, 'read', (read) => {
+        return function (this: FetchedKeys, namespace, key) {
+          const isSkipped = this.stoppedForMs !== null && this.has({ namespace, key });
+          return isSkipped
+            ? { version: 0, object: this.objectAt({ namespace, key }) }
+            : read.call(this, namespace, key);
+        };
+      }),
+    options: aimed({ ...across, workloads: ['discovery'], faults: ['transfer'], faultTimeMs: 4_000 }),
+    firstSeed: 1,
+  },
+  {
     name: 'a command for a large collection elsewhere goes without the changes before it',
     plant: () =>
       method(callSpec, 'run', (run) => {

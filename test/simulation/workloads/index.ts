@@ -33,6 +33,7 @@ import { PastWorkload } from './past.ts';
 import { PoolWorkload } from './pool.ts';
 import { RegisterWorkload } from './register.ts';
 import { ScanWorkload } from './scan.ts';
+import { DiscoveryWorkload } from './discovery.ts';
 import { ScriptWorkload } from './script.ts';
 import { SequenceWorkload } from './sequence.ts';
 import { TransactionWorkload } from './transaction.ts';
@@ -50,6 +51,7 @@ const CREATE: Readonly<Record<WorkloadName, new (stage: Stage) => Workload>> = {
   scan: ScanWorkload,
   longString: LongStringWorkload,
   script: ScriptWorkload,
+  discovery: DiscoveryWorkload,
   append: AppendWorkload,
   catalog: CatalogWorkload,
   fence: FenceWorkload,

@@ -9,6 +9,7 @@ export const WORKLOADS = [
   'scan',
   'longString',
   'script',
+  'discovery',
   'append',
   'catalog',
   'fence',

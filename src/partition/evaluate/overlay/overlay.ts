@@ -13,6 +13,7 @@ import type { EncodingLimits } from '../../../commands/framework/encoding-limits
 import { KEY_EVENTS, type KeyEventName } from '../../../commands/framework/key-events.ts';
 import type { Publication } from '../../../commands/framework/publication.ts';
 import type {
+  Fetching,
   KeyObject,
   Runnable,
   RunningScript,
@@ -61,6 +62,7 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
   hits = 0;
   misses = 0;
   script: RunningScript | null = null;
+  fetching: Fetching | undefined = undefined;
   mayPause = false;
   /** Is asked between two steps of an evaluation that may pause. */
   isSliceOver: () => boolean = ALWAYS;
@@ -101,7 +103,7 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
   }
 
   get isPauseDue(): boolean {
-    return this.mayPause && this.isSliceOver();
+    return this.mayPause && (this.fetching?.isSuspended === true || this.isSliceOver());
   }
 
   run(command: Runnable, args: Args): Reply {
