@@ -160,6 +160,32 @@ describe('the archive of a running cluster @slow', () => {
     });
   }
 
+  it('follows a large collection that keeps its records when it is renamed or moved', async () => {
+    const world = await open();
+    const { cluster, call, send, backup, target } = world;
+    await call('SADD', 'a', ...range(200));
+    await program(world).catchUp();
+    const steps = [
+      ['RENAME a {a}b'],
+      ['SREM {a}b 1'],
+      ['MULTI', 'SREM {a}b 2', 'RENAME {a}b a', 'SREM a 3', 'RENAME a {a}b', 'EXEC'],
+      ['RENAME {a}b a'],
+      ['MULTI', 'MOVE a 1', 'FLUSHDB', 'EXEC'],
+      ['SWAPDB 0 1', 'SREM a 4'],
+    ];
+    const notes = [];
+    for (const [i, requests] of steps.entries()) {
+      await cluster.finished(Promise.all(requests.map((request) => send(...request.split(' ')))));
+      await cluster.time.pass(600);
+      notes.push(await note(world));
+      if (i === 3) await backup({ isIncremental: true });
+    }
+    await program(world).catchUp();
+    await mustGiveBack(target, notes);
+    assert.equal(await call('SCARD', 'a'), 196);
+    assert.deepEqual(cluster.failures, []);
+  });
+
   it('restores the points in time around a merge, also one within a segment, with a flush and a swap before it', async () => {
     const world = await open(THREE);
     const { cluster, node, call, send, sleep, target } = world;
