@@ -17,10 +17,10 @@ import { unpackEntry } from '../../values/streams/entry.ts';
 import { ID_BYTES, ID_MAX, ID_MIN, type StreamId, formatStreamId } from '../../values/streams/stream-id.ts';
 import type { AnswerSize } from '../framework/answer-size.ts';
 import { type ElementList, type Elements, findElements, type KeyRef, openElements } from '../collections/elements.ts';
+import { elementsIn, elementsOf } from '../collections/name-order.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { KeyEventName } from '../framework/key-events.ts';
 import type { View } from '../framework/view.ts';
-import { elementsIn, elementsOf } from './order.ts';
 
 const SELF = '\0';
 const ENTRY = '\x04';

@@ -50,8 +50,8 @@ export class StoredElements {
   /** The collection, ready for a change of this element. */
   toChange(resident: ResidentKey, name: string): LargeCollection {
     const collection = largeOf(resident);
-    if (collection.isForgetful && !collection.forgetAbsent(resident.changedIndex, this.#host.appliedIndex))
-      throw this.#untilLoaded(resident, null);
+    const isStuck = collection.isForgetful && !collection.forgetAbsent(resident.changedIndex, this.#host.appliedIndex);
+    if (isStuck && !collection.mayRememberMore) throw this.#untilLoaded(resident, null);
     if (this.get(resident, name) === undefined) collection.admitAbsence(name);
     return collection;
   }
@@ -62,7 +62,6 @@ export class StoredElements {
    */
   all(resident: ResidentKey, wanted?: WantedElements): LargeCollection {
     const collection = largeOf(resident);
-    const { index } = collection;
     let isReady = collection.isFullyLoaded;
     if (wanted === 'index') {
       isReady &&= scoreIndexOf(collection).isComplete || collection.count <= INDEXED_AT_ONCE_MAX;
@@ -73,10 +72,13 @@ export class StoredElements {
       // Samples may bring more members into memory than can be put in order at once.
       if (mayOrderPart(collection)) partialOrderOf(collection);
       isReady ||= hasSample(collection, wanted);
-    } else if (wanted !== undefined && 'from' in wanted) isReady = collection.holds(wanted);
-    else if (wanted !== undefined) isReady = collection.page(wanted.cursor, wanted.count) !== undefined;
-    // A new index is charged in full, although the command has yet to build it.
-    if (collection.index !== index) this.#residents.charge(resident);
+    } else if (wanted !== undefined && 'from' in wanted) {
+      // What is missing is determined now: once the evaluation is undone, the elements that it has removed are back.
+      if (!collection.holds(wanted)) throw this.#untilLoaded(resident, collection.missing(wanted));
+      isReady = true;
+    } else if (wanted !== undefined) isReady = collection.page(wanted.cursor, wanted.count) !== undefined;
+    // An index may be new, or may have grown. That of a sorted set is charged in full before the command builds it.
+    if (collection.index !== null) this.#residents.charge(resident);
     if (!isReady) throw this.#untilLoaded(resident, wanted ?? null);
     return collection;
   }

@@ -12,7 +12,7 @@ import type { WantedElements } from '../../commands/framework/view.ts';
 import { KahunaError } from '../../base/errors.ts';
 import { tryAgain, WRONG_PARTITION } from '../../resp/errors.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
-import { RANGES_MAX } from '../../values/collections/name-ranges.ts';
+import { RANGES_MAX, type WantedRange } from '../../values/collections/name-ranges.ts';
 import { OrderCounts, type ReadOrderKeys } from '../../values/collections/order-counts.ts';
 import { isWorthSampling, type Sample, sampleSize, type WantedSample } from '../../values/collections/samples.ts';
 import { scoreIndexOf } from '../../values/collections/score-index.ts';
@@ -38,6 +38,9 @@ import type { LeaderHost } from './leader-host.ts';
 import type { Scheduler } from './scheduler.ts';
 import type { JobHolder, WaitTable } from './wait-table.ts';
 
+/** Elements that a job reads ahead when it continues a range for the second time. */
+const READ_AHEAD_MIN = 64;
+
 interface DiskReadsParts {
   readonly evaluator: Evaluator;
   readonly waitTable: WaitTable;
@@ -50,7 +53,10 @@ export class DiskReads implements JobHolder {
   readonly #host: LeaderHost;
   readonly #parts: DiskReadsParts;
   readonly #pins = new Pins();
-  readonly #shared = new Map<LargeCollection, Promise<void>>();
+  /** Work under way, by the collection if it concerns all elements, and otherwise by a description of the range. */
+  readonly #shared = new Map<LargeCollection | string, Promise<void>>();
+  /** The number of elements that the next read of a job reads ahead in a collection. */
+  readonly #readAhead = new WeakMap<Job, Map<LargeCollection, number>>();
   /** How often each job has waited for elements, by the id of their collection. */
   readonly #rounds = new WeakMap<Job, Map<string, number>>();
 
@@ -147,9 +153,10 @@ export class DiskReads implements JobHolder {
         const round = this.#nextRound(job, collection);
         if (wanted === 'counts') await this.#once(collection, () => this.#count(resident, collection, isOver));
         else if (wanted === null || wanted === 'index') await this.#loadAll(source, collection);
-        else if ('from' in wanted) await readRange(source, collection, wanted);
-        // The order remembers only so many ranges. With more, each round would displace one that the job needs again.
-        else if ('members' in wanted && round >= RANGES_MAX) await this.#loadAll(source, collection);
+        // Only so many ranges are remembered. With more, each round would displace one that the job needs again.
+        else if (('from' in wanted || 'members' in wanted) && round >= RANGES_MAX)
+          await this.#loadAll(source, collection);
+        else if ('from' in wanted) await this.#loadRange(source, collection, wanted, job);
         else if ('members' in wanted) await readMembers(source, collection, wanted.members);
         else if ('drawCount' in wanted) await this.#loadSamples(source, collection, wanted, round);
         else collection.completeRange(await readElements(source, collection, wanted));
@@ -204,12 +211,29 @@ export class DiskReads implements JobHolder {
     return this.#once(collection, () => this.#complete(source, collection));
   }
 
-  /** Several requests that need the same long work share it. */
-  #once(collection: LargeCollection, work: () => Promise<void>): Promise<void> {
-    const present = this.#shared.get(collection);
+  /**
+   * A job that walks through a collection is evaluated again after each read. So it reads twice as far ahead each time
+   * that it continues a range in memory, and all its evaluations together take linear time.
+   */
+  #loadRange(source: ElementSource, collection: LargeCollection, wanted: WantedRange, job: Job): Promise<void> {
+    let { count } = wanted;
+    const isContinued = collection.holds({ ...wanted, count: 0 });
+    if (isContinued) {
+      const counts = this.#readAhead.get(job) ?? new Map<LargeCollection, number>();
+      const ahead = counts.get(collection) ?? 0;
+      this.#readAhead.set(job, counts.set(collection, Math.max(READ_AHEAD_MIN, 2 * ahead)));
+      count += ahead;
+    }
+    const range = { ...wanted, count };
+    return this.#once(collection.id + JSON.stringify(range), () => readRange(source, collection, range));
+  }
+
+  /** Several requests that need the same work share it. */
+  #once(subject: LargeCollection | string, work: () => Promise<void>): Promise<void> {
+    const present = this.#shared.get(subject);
     if (present !== undefined) return present;
-    const begun = work().finally(() => this.#shared.delete(collection));
-    this.#shared.set(collection, begun);
+    const begun = work().finally(() => this.#shared.delete(subject));
+    this.#shared.set(subject, begun);
     return begun;
   }
 
@@ -242,6 +266,7 @@ export class DiskReads implements JobHolder {
   /** The job is done: releases its data. */
   finish(job: Job): void {
     this.#pins.release(job);
+    this.#readAhead.delete(job);
     this.#parts.results.finish(job);
   }
 }

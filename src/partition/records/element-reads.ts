@@ -20,6 +20,8 @@ import { elementPayload } from './subrecords.ts';
 
 /** Bytes that end the name of an element in its record key. */
 const NAME_END_BYTES = 2;
+/** The first chunk of a range has at least this many entries: the next command on a queue needs the next element. */
+const RANGE_CHUNK_MIN = 32;
 
 export interface ElementSource {
   readonly data: RecordSource;
@@ -69,7 +71,8 @@ export async function readSample(
 
 /** Loads a range of names, of a type that is sorted by name. */
 export function readRange(source: ElementSource, collection: LargeCollection, wanted: WantedRange): Promise<void> {
-  return read(source, queryOf(source.slot, collection.id, wanted), (elements) => {
+  const query = queryOf(source.slot, collection.id, { ...wanted, count: Math.max(wanted.count, RANGE_CHUNK_MIN) });
+  return read(source, query, (elements) => {
     for (const { key, payload } of elements) collection.admit(elementNameOf(key), elementPayload(payload));
     collection.completeNames(rangeRead(wanted, elements));
     return collection.holds(wanted);

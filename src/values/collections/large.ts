@@ -165,6 +165,11 @@ export class LargeCollection implements CollectionHead {
     return this.isFullyLoaded || this.#partialTable.holds(wanted);
   }
 
+  /** See PartialTable. */
+  missing(wanted: WantedRange): WantedRange {
+    return this.#partialTable.missing(wanted);
+  }
+
   /** The indexes of the wanted elements, which must be in memory. */
   indexRangeOf(wanted: WantedRange): IndexRange {
     return this.#partialTable.indexRangeOf(wanted);
@@ -288,6 +293,11 @@ export class LargeCollection implements CollectionHead {
   /** True if it remembers so many absent elements that it must forget some, or else be fully loaded. */
   get isForgetful(): boolean {
     return this.#absent !== null && this.#absent.size > ABSENT_MAX;
+  }
+
+  /** True if it is being trimmed, and loading what is left would cost more than the removals did. */
+  get mayRememberMore(): boolean {
+    return isSorted(this.type) && (this.#absent?.size ?? 0) < this.count;
   }
 
   // -------------------------------------------------------------------------------------------------------------

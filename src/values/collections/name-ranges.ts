@@ -18,7 +18,7 @@ export interface WantedRange extends NameRange {
   readonly isAll?: boolean;
 }
 
-/** Beyond this number, ranges are forgotten, the oldest first. */
+/** Beyond this number, a range is forgotten: among the older half, the one that is cheapest to read again. */
 export const RANGES_MAX = 64;
 
 /** From the first up to, not including, the end. */
@@ -48,18 +48,38 @@ export class PartialTable {
         to = known.to > to ? known.to : to;
       }
     }
-    this.#known = [...apart.slice(1 - RANGES_MAX), { from, to }];
+    if (apart.length === RANGES_MAX) {
+      const counts = apart.slice(0, RANGES_MAX / 2).map((known) => this.countIn(known));
+      apart.splice(counts.indexOf(Math.min(...counts)), 1);
+    }
+    this.#known = [...apart, { from, to }];
   }
 
   /** True if all that is wanted is in memory. */
   holds({ from, to, count, isReverse = false, isAll = false }: WantedRange): boolean {
     if (from > to || (isAll && this.countIn({ from, to }) === count)) return true;
-    const start = isReverse ? to : from;
-    const known = this.#known.find((range) => range.from <= start && start <= range.to);
+    const known = this.#knownAt(isReverse ? to : from);
     if (known === undefined) return false;
     if (isReverse ? known.from <= from : known.to >= to) return true;
     const { first, end } = this.#between(isReverse ? { from: known.from, to } : { from, to: known.to });
     return end - first >= count;
+  }
+
+  /**
+   * The part of a wanted range that must still be read. It starts at the last name of the part that is in memory, so
+   * that the two are merged.
+   */
+  missing(wanted: WantedRange): WantedRange {
+    const { from, to, count, isReverse = false } = wanted;
+    const known = this.#knownAt(isReverse ? to : from);
+    if (known === undefined) return wanted;
+    const held = this.countIn(isReverse ? { from: known.from, to } : { from, to: known.to });
+    const rest = isReverse ? { from, to: known.from } : { from: known.to, to };
+    return { ...rest, count: count - held + 1, isReverse };
+  }
+
+  #knownAt(name: string): NameRange | undefined {
+    return this.#known.find((range) => range.from <= name && name <= range.to);
   }
 
   /** The indexes of the wanted elements, which must be in memory. */

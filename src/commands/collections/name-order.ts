@@ -1,18 +1,30 @@
 /** The elements of a collection that is sorted by name, by ranges of their names. */
 import type { LargeCollection } from '../../values/collections/large.ts';
 import type { WantedRange } from '../../values/collections/name-ranges.ts';
-import type { ElementList, Elements } from '../collections/elements.ts';
+import type { ElementList, Elements } from './elements.ts';
 
-/** If more elements of a range than this are needed, the collection is fully loaded instead. */
+/** A range of up to this many elements never makes the whole collection load. */
 const RANGE_MAX = 10_000;
+/** Nor does one of up to this share of the elements. */
+const RANGE_SHARE_MAX = 1 / 8;
+
+/**
+ * A large collection with the wanted elements in memory. If they are a large share of it, it is fully loaded: that
+ * costs only a few times as much, and lets the command be detached.
+ */
+export function loadRange(elements: Elements, wanted: WantedRange): LargeCollection {
+  const countMax = Math.max(RANGE_MAX, Math.floor(elements.heldCount * RANGE_SHARE_MAX));
+  if (wanted.count <= countMax) return elements.ranged(wanted);
+  const collection = elements.ranged({ ...wanted, count: countMax + 1 });
+  const { first, end } = collection.indexRangeOf(wanted);
+  return end - first <= countMax ? collection : elements.large();
+}
 
 /** The elements of a large collection that are wanted, in order. Valid until the collection changes. */
 export function elementsOf(elements: Elements, wanted: WantedRange): ElementList {
-  const first = elements.ranged({ ...wanted, count: Math.min(wanted.count, RANGE_MAX + 1) });
-  if (first.isFullyLoaded) return partOf(first, wanted);
+  const collection = loadRange(elements, wanted);
   // Others may come into memory before all of these were used.
-  const copy = copied(first, wanted);
-  return copy.count <= RANGE_MAX ? copy : partOf(elements.large(), wanted);
+  return collection.isFullyLoaded ? partOf(collection, wanted) : copied(collection, wanted);
 }
 
 function partOf(collection: LargeCollection, wanted: WantedRange): ElementList {
