@@ -15,7 +15,7 @@ import { isCollection } from '../../values/codec.ts';
 import { fieldExpiryOf, hasFieldExpired, valueOf, withFieldExpiry } from '../../values/collections/field-ttl.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import { emptyCollection, type PackedCollection } from '../../values/collections/packed.ts';
-import { NAMES_END, type WantedRange } from '../../values/collections/name-ranges.ts';
+import { NAMES_END, type NameRange, type WantedRange } from '../../values/collections/name-ranges.ts';
 import type { OrderCounts } from '../../values/collections/order-counts.ts';
 import { isWorthSampling, takeSample } from '../../values/collections/samples.ts';
 import { countsOf, mayOrderPart, partialOrderOf } from '../../values/collections/stored-order.ts';
@@ -225,6 +225,14 @@ export class Elements {
   /** The collection with a range of its elements in memory. Only for types that are sorted by name. */
   ranged(wanted: WantedRange): LargeCollection {
     return this.#view.allElements(this.#keyRef.namespace, this.#keyRef.key, wanted);
+  }
+
+  /** Records that a range has no element except the named one, so that the store is not asked for that range. */
+  noteOnly(name: string, range: NameRange): void {
+    const value = this.#value;
+    if (!(value instanceof LargeCollection) || value.holds({ ...range, count: Number.POSITIVE_INFINITY })) return;
+    this.get(name);
+    if (typeof value.find(name) === 'string') value.completeNames(range);
   }
 
   /** True if `partOfOrder` may answer. */

@@ -11,6 +11,8 @@ import { takeEach } from '../framework/steps.ts';
 import { SHORT_COUNT_MAX, shortList, TextList } from '../framework/text-list.ts';
 import { findList } from './list.ts';
 
+const FROM_NEARER_END = 'After LREM or LINSERT, a list that is not in memory is read from its nearer end.';
+
 /** The index counted from 0, which may lie outside of the list. */
 function readIndex(args: Args, count: number): number {
   const index = clampToSafe(args.integer());
@@ -33,7 +35,7 @@ const lindex = defineCommand({
   group: 'list',
   since: '1.0.0',
   summary: 'Returns the element at an index.',
-  complexity: 'O(log(N)) in a list of N elements.',
+  complexity: `O(log(N)) in a list of N elements. ${FROM_NEARER_END}`,
   flags: ['readonly'],
   isQuickRead: true,
   args: [key(), integer('index')],
@@ -50,7 +52,7 @@ const lset = defineCommand({
   group: 'list',
   since: '1.0.0',
   summary: 'Replaces the element at an index.',
-  complexity: 'O(log(N)) in a list of N elements.',
+  complexity: `O(log(N)) in a list of N elements. ${FROM_NEARER_END}`,
   flags: ['write', 'denyoom'],
   keyUses: [UPDATES],
   args: [key(), integer('index'), text('element')],
@@ -69,7 +71,7 @@ const lrange = defineCommand({
   group: 'list',
   since: '1.0.0',
   summary: 'Returns the elements between two indexes, both included.',
-  complexity: 'O(N) for N elements in the reply.',
+  complexity: `O(N) for N elements in the reply. ${FROM_NEARER_END}`,
   flags: ['readonly'],
   args: [key(), integer('start'), integer('stop')],
   run: (view, args): Reply => {
@@ -81,7 +83,7 @@ const lrange = defineCommand({
     const few = end - start <= SHORT_COUNT_MAX ? list.slice(start, end) : null;
     if (few !== null) return shortList(view, few);
     const reply = new TextList(view, 'array', end - start);
-    const read = list.reader(end - start);
+    const read = list.reader(start, end);
     const take = (i: number): void => {
       reply.add(read(start + i));
     };

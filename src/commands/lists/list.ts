@@ -3,14 +3,17 @@
  *
  * A large list that is in memory knows its elements in their order. Its state holds both ends: as long as no position
  * between them is free or off the grid, the element at an index is found by arithmetic, and a push or pop touches one
- * element, however little of the list is in memory. Otherwise all of it is loaded.
+ * element, however little of the list is in memory. Otherwise the list is loaded from the nearer end up to that index.
  */
-import type { InSteps } from '../../base/in-steps.ts';
+import { ELEMENTS_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
+import { NAMES_END } from '../../values/collections/name-ranges.ts';
 import { ORIGIN, positionName, positionOf, SPACING } from '../../values/collections/positions.ts';
 import type { Collection } from '../../values/value.ts';
-import { type Elements, findElements, type KeyRef, openElements } from '../collections/elements.ts';
+import { type ElementList, type Elements, findElements, type KeyRef, openElements } from '../collections/elements.ts';
+import { elementsOf, loadRange } from '../collections/name-order.ts';
 import type { KeyEventName } from '../framework/key-events.ts';
+import { eachInSteps } from '../framework/steps.ts';
 import type { View } from '../framework/view.ts';
 import { LISTPACK_HEAD_BYTES, type ListpackLimit, listpackLimit, packedBytesOf } from './packed-size.ts';
 
@@ -20,9 +23,9 @@ export type Side = 'LEFT' | 'RIGHT';
 export const PUSHES = { LEFT: 'lpush', RIGHT: 'rpush' } as const;
 export const POPS = { LEFT: 'lpop', RIGHT: 'rpop' } as const;
 
-/** Elements per step; reading or moving them may pause between steps. */
-const STEP = 500;
-/** From this many elements on, loading the list is faster than reading them one by one. */
+/** Elements in the first step of a search. Each further step has twice as many, up to ELEMENTS_PER_STEP. */
+const FIRST_STEP = 8;
+/** From this many elements on, loading their range is faster than reading them one by one. */
 const POINTS_MAX = 1000;
 /** Elements that are moved to make a gap for an insertion: this many, or twice as many, and so on. */
 const MOVED_MIN = 8;
@@ -45,8 +48,18 @@ interface Shape extends Ends {
   readonly isQuicklist: boolean;
 }
 
-/** Positions of elements that are to be removed, in order. */
-export type Positions = readonly number[];
+/** Where a search begins, and the limits at which it ends. */
+interface Search {
+  readonly side: Side;
+  readonly matchesMax: number;
+  readonly comparedMax?: number;
+}
+
+/** Elements that were found, in the order of the search. */
+interface Matches {
+  readonly indexes: readonly number[];
+  readonly positions: readonly number[];
+}
 
 export class List {
   readonly #elements: Elements;
@@ -86,48 +99,66 @@ export class List {
     return this.#elements.fullyLoaded?.payloads(start, end) ?? null;
   }
 
-  /** Reads elements by index, about `count` of them. The list must not change meanwhile. */
-  reader(count: number): (index: number) => string {
-    const { packed } = this.#elements;
-    if (packed !== null) {
-      const values = Array.from(packed.entries(), ([, value]) => value);
-      return (index) => values[index] ?? '';
+  /** Reads the elements from one index up to, not including, another. The list must not change meanwhile. */
+  reader(start: number, end: number): (index: number) => string {
+    const { isSmall, fullyLoaded } = this.#elements;
+    if (isSmall || fullyLoaded !== null) {
+      const all = fullyLoaded ?? this.#elements.all();
+      return (index) => all.payloadAt(index);
     }
-    const list = count > POINTS_MAX ? this.#elements.large() : this.#inOrder();
-    return list === null ? (index) => this.at(index) : (index) => list.payloadAt(index);
+    const count = end - start;
+    if (count === 0 || (count <= POINTS_MAX && this.#isEven(this.#shape()))) return (index) => this.at(index);
+    const to = positionName(this.#positionAt(end - 1));
+    const part = elementsOf(this.#elements, { from: positionName(this.#positionAt(start)), to, count });
+    return (index) => part.payloadAt(index - start);
   }
 
   /** All elements. The list must not change meanwhile. */
   *values(): Generator<string, void> {
-    const read = this.reader(this.count);
+    const read = this.reader(0, this.count);
     for (let index = 0; index < this.count; index++) yield read(index);
   }
 
-  /** Where the value is found, in order; in steps. */
-  *find(value: string): InSteps<Positions> {
-    const found: number[] = [];
-    const { packed } = this.#elements;
-    if (packed !== null) {
-      for (const [name, payload] of packed.entries()) if (payload === value) found.push(positionOf(name));
-      return found;
-    }
-    const collection = this.#elements.large();
-    for (let at = 0; at < collection.count; at++) {
-      if (collection.payloadAt(at) === value) found.push(positionOf(collection.nameAt(at)));
-      if (at % STEP === STEP - 1) yield;
+  /** Searches for a value, in steps. */
+  *find(value: string, { side, matchesMax, comparedMax = this.count }: Search): InSteps<Matches> {
+    const { count } = this;
+    const found = { indexes: [] as number[], positions: [] as number[] };
+    const last = Math.min(count, comparedMax);
+    let step = this.#elements.isSmall ? last : FIRST_STEP;
+    for (let compared = 0; compared < last; step = Math.min(2 * step, ELEMENTS_PER_STEP)) {
+      if (step === ELEMENTS_PER_STEP) yield;
+      const end = Math.min(last, compared + step);
+      const list = this.#fromEnd(side, end);
+      for (; compared < end; compared++) {
+        const index = side === 'LEFT' ? compared : count - 1 - compared;
+        if (list.payloadAt(index) !== value) continue;
+        found.indexes.push(index);
+        if (found.positions.push(positionOf(list.nameAt(index))) === matchesMax) return found;
+      }
     }
     return found;
   }
 
-  /** The index of the element at a position. */
-  indexOf(position: number): number {
-    const { packed } = this.#elements;
-    if (packed !== null) {
-      let index = 0;
-      while (positionOf(packed.nameAt(index)) < position) index++;
-      return index;
-    }
-    return this.#inOrder()?.countBelow(positionName(position)) ?? (position - this.#shape().first) / SPACING;
+  /**
+   * The list with at least this many elements at one end in memory. Only those may be read, and only until the list
+   * changes or the evaluation pauses.
+   */
+  #fromEnd(side: Side, count: number): ElementList {
+    const elements = this.#elements;
+    if (elements.isSmall) return elements.all();
+    if (elements.fullyLoaded !== null) return elements.fullyLoaded;
+    const { first, last } = this.#shape();
+    const [from, to] = [positionName(first), positionName(last)];
+    // Beyond the end, the store has only the deleted records of earlier pops, and later pushes are in memory.
+    if (side === 'LEFT') elements.noteOnly(from, { from: '', to: from });
+    else elements.noteOnly(to, { from: to, to: NAMES_END });
+    const held = loadRange(elements, { from, to, count, isReverse: side === 'RIGHT' });
+    const skipped = side === 'LEFT' ? 0 : held.count - held.heldCount;
+    return {
+      count: held.count,
+      nameAt: (index) => held.nameAt(index - skipped),
+      payloadAt: (index) => held.payloadAt(index - skipped),
+    };
   }
 
   #valueAt(position: number): string {
@@ -140,8 +171,9 @@ export class List {
     const shape = this.#shape();
     if (index === 0) return shape.first;
     if (index === this.count - 1) return shape.last;
-    const list = this.#inOrder();
-    return list === null ? shape.first + index * SPACING : positionOf(list.nameAt(index));
+    if (this.#isEven(shape)) return shape.first + index * SPACING;
+    const list = index < this.count / 2 ? this.#fromEnd('LEFT', index + 1) : this.#fromEnd('RIGHT', this.count - index);
+    return positionOf(list.nameAt(index));
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -189,21 +221,8 @@ export class List {
   }
 
   /** Removes elements by their positions, in steps. */
-  *remove(positions: Positions): InSteps<void> {
-    let left = 0;
-    let right = positions.length;
-    let done = 0;
-    // Elements that are removed from the ends leave no gaps.
-    while (left < right) {
-      if (positions[left] === this.#positionAt(0)) this.#drop(positions[left++] as number);
-      else if (positions[right - 1] === this.#positionAt(this.count - 1)) this.#drop(positions[--right] as number);
-      else break;
-      if (++done % STEP === 0) yield;
-    }
-    for (; left < right; left++) {
-      this.#drop(positions[left] as number);
-      if (++done % STEP === 0) yield;
-    }
+  remove(positions: readonly number[]): InSteps<void> {
+    return eachInSteps(positions.length, (i) => this.#drop(positions[i] as number));
   }
 
   /** Moves the elements from an index on to the right, leaving gaps between them. */
@@ -244,12 +263,9 @@ export class List {
       return value;
     }
     const shape = this.#shape();
-    const isEven = this.#isEven(shape);
+    const first = position === shape.first ? this.#positionAt(1) : shape.first;
+    const last = position === shape.last ? this.#positionAt(this.count - 2) : shape.last;
     this.#elements.drop(name);
-    let { first, last } = shape;
-    if (position === first) first = isEven ? first + SPACING : positionOf(this.#elements.large().nameAt(0));
-    else if (position === last)
-      last = isEven ? last - SPACING : positionOf(this.#elements.large().nameAt(this.count - 1));
     const strayCount = shape.strayCount - (isStray(position) ? 1 : 0);
     this.#keep(shape, -packedBytesOf(value), { first, last, strayCount });
     return value;
@@ -267,14 +283,6 @@ export class List {
   /** True if the elements stand on the grid, without a gap. */
   #isEven({ first, last, strayCount }: Shape): boolean {
     return strayCount === 0 && last - first === (this.count - 1) * SPACING;
-  }
-
-  /**
-   * The loaded list, if an element's position cannot be computed from its index; null if the list is evenly spaced and
-   * not in memory.
-   */
-  #inOrder(): LargeCollection | null {
-    return this.#elements.fullyLoaded ?? (this.#isEven(this.#shape()) ? null : this.#elements.large());
   }
 
   #keep(before: Shape, addedBytes: number, { first, last, strayCount }: Ends): void {

@@ -9,7 +9,7 @@ import { readElement, readKeyRef } from '../collections/elements.ts';
 import { after, integer, key, oneOf, optional, text, token } from '../framework/grammar.ts';
 import { EXTENDS, REMOVES_FROM } from '../framework/key-uses.ts';
 import { takeSteps } from '../framework/steps.ts';
-import { findList, type List, type Positions } from './list.ts';
+import { findList, type List } from './list.ts';
 
 const linsert = defineCommand({
   name: 'LINSERT',
@@ -17,7 +17,7 @@ const linsert = defineCommand({
   since: '2.2.0',
   summary:
     'Inserts an element before or after a pivot element. Returns the new length, or -1 if the pivot is not found.',
-  complexity: 'O(N) for a list of N elements.',
+  complexity: 'O(N) for N elements that are compared.',
   flags: ['write', 'denyoom'],
   keyUses: [EXTENDS],
   args: [key(), oneOf('where', token('BEFORE'), token('AFTER')), text('pivot'), text('element')],
@@ -36,10 +36,10 @@ function* insertSteps(
   list: List,
   { isAfter, pivot, value }: { readonly isAfter: boolean; readonly pivot: string; readonly value: string },
 ): InSteps<Reply> {
-  const [first] = yield* list.find(pivot);
-  if (first === undefined) return -1;
+  const [index] = (yield* list.find(pivot, { side: 'LEFT', matchesMax: 1 })).indexes;
+  if (index === undefined) return -1;
   list.expect(1, value.length);
-  list.insert(list.indexOf(first) + (isAfter ? 1 : 0), value);
+  list.insert(index + (isAfter ? 1 : 0), value);
   list.notify('linsert');
   return list.count;
 }
@@ -49,7 +49,7 @@ const lrem = defineCommand({
   group: 'list',
   since: '1.0.0',
   summary: 'Removes the first few, the last few or all occurrences of an element. Returns how many were removed.',
-  complexity: 'O(N) for a list of N elements.',
+  complexity: 'O(N) for N elements that are compared.',
   flags: ['write'],
   keyUses: [REMOVES_FROM],
   args: [key(), integer('count'), text('element')],
@@ -63,11 +63,16 @@ const lrem = defineCommand({
 });
 
 function* removeSteps(list: List, value: string, count: number): InSteps<Reply> {
-  const found = yield* list.find(value);
-  const removed = count < 0 ? found.slice(count) : found.slice(0, count === 0 ? undefined : count);
-  yield* list.remove(removed);
-  if (removed.length > 0) list.notify('lrem');
-  return removed.length;
+  const search = { side: count < 0 ? 'RIGHT' : 'LEFT', matchesMax: orAll(Math.abs(count)) } as const;
+  const { positions } = yield* list.find(value, search);
+  yield* list.remove(positions);
+  if (positions.length > 0) list.notify('lrem');
+  return positions.length;
+}
+
+/** A limit of 0 stands for no limit. */
+function orAll(limit: number): number {
+  return limit === 0 ? Number.POSITIVE_INFINITY : limit;
 }
 
 // ---------------------------------------------------------------------------------------------------------------
@@ -129,17 +134,13 @@ function readRank(args: Args): number {
 
 function* searchSteps(list: List, search: Search): InSteps<Reply> {
   const { rank, count, length } = search;
-  const found = yield* list.find(search.value);
-  const inOrder: Positions = rank < 0 ? found.toReversed() : found;
-  const from = Math.abs(rank) - 1;
-  const wanted = count ?? 1;
-  const indexes: number[] = [];
-  for (const position of inOrder.slice(from, wanted === 0 ? undefined : from + wanted)) {
-    const index = list.indexOf(position);
-    const compared = rank < 0 ? list.count - index : index + 1;
-    if (length !== 0 && compared > length) break;
-    indexes.push(index);
-  }
+  const skipped = Math.abs(rank) - 1;
+  const found = yield* list.find(search.value, {
+    side: rank < 0 ? 'RIGHT' : 'LEFT',
+    matchesMax: skipped + orAll(count ?? 1),
+    comparedMax: orAll(length),
+  });
+  const indexes = found.indexes.slice(skipped);
   return count === undefined ? (indexes[0] ?? null) : indexes;
 }
 
