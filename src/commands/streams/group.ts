@@ -2,23 +2,27 @@
  * A consumer group of a stream: what was delivered last, its pending entries and its consumers, each an element of the
  * stream (stream.ts says which). Times are those of the key's partition.
  */
+import { mustExist } from '../../base/assert.ts';
+import { ELEMENTS_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import { NAMES_END } from '../../values/collections/name-ranges.ts';
 import { varint } from '../../values/collections/packed.ts';
 import { type Int64, parseInt64Text } from '../../values/integer.ts';
+import { type PendingEntry, type PendingIndex, readPending, writePending } from '../../values/streams/pending-index.ts';
 import { ID_BYTES, ID_MAX, ID_MIN, type StreamId } from '../../values/streams/stream-id.ts';
 import type { ElementList, KeyRef } from '../collections/elements.ts';
 import type { View } from '../framework/view.ts';
-import { idOf, type Stream, findStream } from './stream.ts';
+import type { IdRange } from './ids.ts';
+import { idOf, type Stream, findStream, withPrefix } from './stream.ts';
 
 const GROUP = '\x01';
 const CONSUMER = '\x02';
 const PENDING = '\x03';
 const ALL = Number.POSITIVE_INFINITY;
+/** Pending entries in the first page of a walk. Each further page has twice as many, up to ELEMENTS_PER_STEP. */
+const FIRST_PAGE = 16;
 
-export interface PendingEntry {
-  readonly deliveredAtMs: number;
-  readonly count: number;
-  readonly consumer: string;
+export interface Pending extends PendingEntry {
+  readonly id: StreamId;
 }
 
 export interface ConsumerTimes {
@@ -66,8 +70,8 @@ export class Group {
     return payload === undefined ? undefined : readPending(payload);
   }
 
-  setPending(id: StreamId, { deliveredAtMs, count, consumer }: PendingEntry): void {
-    this.#stream.putElement(PENDING + this.#prefix + id, `${deliveredAtMs} ${count} ${consumer}`);
+  setPending(id: StreamId, entry: PendingEntry): void {
+    this.#stream.putElement(PENDING + this.#prefix + id, writePending(entry));
   }
 
   dropPending(id: StreamId): boolean {
@@ -78,6 +82,48 @@ export class Group {
   allPending({ from = ID_MIN, to = ID_MAX, count = ALL } = {}): ElementList {
     const prefix = PENDING + this.#prefix;
     return this.#stream.range({ from: prefix + from, to: prefix + to, count });
+  }
+
+  /** The pending entries between two ids, loaded as they are needed. The stream must not change meanwhile. */
+  *walkPending({ from, to }: IdRange): Generator<Pending, void> {
+    for (let next = from, count = FIRST_PAGE; ; count = Math.min(2 * count, ELEMENTS_PER_STEP)) {
+      // The entry after the page begins the next one.
+      const page = this.allPending({ from: next, to, count: count + 1 });
+      for (let at = 0; at < Math.min(count, page.count); at++) yield pendingAt(page, at);
+      if (page.count <= count) return;
+      next = idOf(page.nameAt(count));
+    }
+  }
+
+  /** The entries with these ids, which are pending. */
+  *pendingWith(ids: Iterable<StreamId>): Generator<Pending, void> {
+    for (const id of ids) yield { id, ...mustExist(this.pending(id), 'an entry in the index is pending') };
+  }
+
+  get pendingCount(): number {
+    return this.#stream.countIn(withPrefix(PENDING + this.#prefix));
+  }
+
+  /** The id of the first or the last pending entry, of which there must be one. */
+  pendingEnd(end: 'first' | 'last'): StreamId {
+    const wanted = { ...withPrefix(PENDING + this.#prefix), count: 1, isReverse: end === 'last' };
+    return idOf(this.#stream.range(wanted).nameAt(0));
+  }
+
+  /** The pending entries by their consumers. Valid until the stream changes. */
+  *byConsumer(): InSteps<PendingIndex> {
+    const prefix = PENDING + this.#prefix;
+    const index = this.#stream.pendingIndex(prefix);
+    while (index.next !== null) {
+      const page = this.allPending({ from: index.next, count: ELEMENTS_PER_STEP + 1 });
+      const count = Math.min(page.count, ELEMENTS_PER_STEP);
+      index.next = page.count > count ? idOf(page.nameAt(count)) : null;
+      for (let at = 0; at < count; at++) index.change(idOf(page.nameAt(at)), undefined, page.payloadAt(at));
+      // An access charges the memory of the index to the key. The evaluation may not continue after a pause.
+      this.#stream.countIn(withPrefix(prefix));
+      if (index.next !== null) yield;
+    }
+    return index;
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -117,9 +163,12 @@ export class Group {
     }));
   }
 
+  get consumerCount(): number {
+    return this.#stream.countIn(withPrefix(CONSUMER + this.#prefix));
+  }
+
   #allConsumers(): ElementList {
-    const prefix = CONSUMER + this.#prefix;
-    return this.#stream.range({ from: prefix, to: prefix + NAMES_END, count: ALL });
+    return this.#stream.range(withPrefix(CONSUMER + this.#prefix));
   }
 
   /** Names of all elements that are the group's. */
@@ -137,9 +186,14 @@ export function findGroup(stream: Stream, name: string): Group | undefined {
   return payload === undefined ? undefined : groupOf(stream, name, payload);
 }
 
-/** In the order of their names. */
+export function groupCountOf(stream: Stream): number {
+  return stream.countIn(withPrefix(GROUP));
+}
+
+/** In the order of their names. Their consumers and pending entries are loaded with them, in one read. */
 export function groupsOf(stream: Stream): readonly Group[] {
-  const all = stream.range({ from: GROUP, to: GROUP + NAMES_END, count: ALL });
+  stream.countIn({ from: GROUP, to: PENDING + NAMES_END, count: ALL });
+  const all = stream.range(withPrefix(GROUP));
   return Array.from({ length: all.count }, (_, i) =>
     groupOf(stream, all.nameAt(i).slice(GROUP.length), all.payloadAt(i)),
   );
@@ -152,18 +206,8 @@ function groupOf(stream: Stream, name: string, payload: string): Group {
   });
 }
 
-export function pendingAt(list: ElementList, at: number): PendingEntry & { readonly id: StreamId } {
+export function pendingAt(list: ElementList, at: number): Pending {
   return { id: idOf(list.nameAt(at)), ...readPending(list.payloadAt(at)) };
-}
-
-function readPending(payload: string): PendingEntry {
-  const countAt = payload.indexOf(' ') + 1;
-  const consumerAt = payload.indexOf(' ', countAt) + 1;
-  return {
-    deliveredAtMs: Number(payload.slice(0, countAt)),
-    count: Number(payload.slice(countAt, consumerAt)),
-    consumer: payload.slice(consumerAt),
-  };
 }
 
 function readTimes(payload: string): ConsumerTimes {

@@ -1,4 +1,5 @@
 /** XGROUP and XACK (t_stream.c, Redis 7.2). */
+import type { InSteps } from '../../base/in-steps.ts';
 import {
   BAD_ENTRIES_READ,
   fail,
@@ -15,12 +16,12 @@ import { defineCommand } from '../framework/define.ts';
 import { type KeyRef, readKeyRef } from '../collections/elements.ts';
 import { after, integer, key, many, oneOf, optional, text, token } from '../framework/grammar.ts';
 import { EXTENDS, REMOVES_FROM, UPDATES } from '../framework/key-uses.ts';
-import { takeEach } from '../framework/steps.ts';
+import { eachInSteps, takeEach, takeSteps } from '../framework/steps.ts';
 import { defineContainerWithHelp } from '../framework/syntax.ts';
 import type { View } from '../framework/view.ts';
-import { findGroup, Group, pendingAt, UNKNOWN, findMembership, type Membership } from './group.ts';
+import { findGroup, Group, UNKNOWN, findMembership, type Membership } from './group.ts';
 import { exactId, looseId, readIds } from './ids.ts';
-import { findStream, openStream, type Stream } from './stream.ts';
+import { findStream, openStream } from './stream.ts';
 
 const NO_BYTES = new Uint8Array(0);
 const idSelector = oneOf('id-selector', text('id'), token('$', 'new-id'));
@@ -95,7 +96,11 @@ const destroy = defineCommand({
     const stream = findStream(view, readKeyRef(args)) ?? fail(GROUP_NEEDS_KEY);
     const group = findGroup(stream, args.text());
     if (group === undefined) return 0;
-    return dropAll(view, stream, group.elementNames(), () => {
+    const names = group.elementNames();
+    const drop = (i: number): void => {
+      stream.dropElement(names[i] ?? '');
+    };
+    return takeEach(view, names.length, drop, () => {
       stream.notify('xgroup-destroy');
       return 1;
     });
@@ -127,7 +132,7 @@ const deleteConsumer = defineCommand({
   group: 'stream',
   since: '5.0.0',
   summary: 'Deletes a consumer of a group, and returns how many entries were pending for it.',
-  complexity: 'O(1)',
+  complexity: 'O(N) for N pending entries of the consumer.',
   flags: ['write'],
   keyUses: [REMOVES_FROM],
   args: [key(), text('group'), text('consumer')],
@@ -136,24 +141,16 @@ const deleteConsumer = defineCommand({
     const { stream, group } = mustFind(view, keyRef, args.text());
     const consumer = args.text();
     if (group.consumer(consumer) === undefined) return 0;
-    const all = group.allPending();
-    const names: string[] = [];
-    for (let at = 0; at < all.count; at++) {
-      if (pendingAt(all, at).consumer === consumer) names.push(all.nameAt(at));
-    }
-    group.dropConsumer(consumer);
-    return dropAll(view, stream, names, () => {
-      stream.notify('xgroup-delconsumer');
-      return names.length;
-    });
+    return takeSteps(view, deleteConsumerSteps({ stream, group }, consumer));
   },
 });
 
-function dropAll(view: View, stream: Stream, names: readonly string[], end: () => Reply): Reply {
-  const drop = (i: number): void => {
-    stream.dropElement(names[i] ?? '');
-  };
-  return takeEach(view, names.length, drop, end);
+function* deleteConsumerSteps({ stream, group }: Membership, consumer: string): InSteps<Reply> {
+  const ids = [...(yield* group.byConsumer()).idsOf(consumer)];
+  group.dropConsumer(consumer);
+  yield* eachInSteps(ids.length, (i) => group.dropPending(ids[i] ?? ID_MIN));
+  stream.notify('xgroup-delconsumer');
+  return ids.length;
 }
 
 function mustFind(view: View, keyRef: KeyRef, name: string): Membership {

@@ -13,7 +13,7 @@ import { after, block, integer, key, optional, text, token } from '../framework/
 import { takeSteps } from '../framework/steps.ts';
 import { defineContainerWithHelp } from '../framework/syntax.ts';
 import type { View } from '../framework/view.ts';
-import { findGroup, type Group, groupsOf, lagOf, pendingAt, type PendingEntry, UNKNOWN } from './group.ts';
+import { findGroup, type Group, groupCountOf, groupsOf, lagOf, type Pending, UNKNOWN } from './group.ts';
 import { entrySteps } from './listing.ts';
 import { findStream, showEntry, type Stream, USUAL_NODE_ENTRIES } from './stream.ts';
 
@@ -28,7 +28,7 @@ const streamInfo = defineCommand({
   group: 'stream',
   since: '5.0.0',
   summary: 'Returns information about a stream; with FULL, also its entries, groups and consumers.',
-  complexity: 'O(1)',
+  complexity: 'O(1); with FULL, O(N) for N items in the reply.',
   flags: ['readonly'],
   args: [key(), optional(block('full-block', token('FULL'), optional(after('COUNT', integer('count')))))],
   run: (view, args): Reply => {
@@ -39,7 +39,7 @@ const streamInfo = defineCommand({
     const size = new AnswerSize(view);
     return new MapReply([
       ...headOf(stream),
-      ['groups', groupsOf(stream).length],
+      ['groups', groupCountOf(stream)],
       ['first-entry', entryAt(stream, stream.firstId, size)],
       ['last-entry', entryAt(stream, stream.topId, size)],
     ]);
@@ -85,25 +85,29 @@ function* fullSteps(view: View, { keyRef, stream, count }: FullInfo): InSteps<Re
   const entries = yield* entrySteps(stream, { from: ID_MIN, to: ID_MAX, count }, new AnswerSize(view));
   const groups: Reply[] = [];
   for (const group of groupsOf(stream)) {
-    const pending = yield* pendingSteps(group, count);
-    const consumers = group.consumers().map((consumer) => {
-      const own = pending.byConsumer.get(consumer.name);
-      return new MapReply([
-        ['name', consumer.name],
-        ['seen-time', toWall(view, consumer.seenAtMs, keyRef)],
-        ['active-time', consumer.activeAtMs === -1 ? -1 : toWall(view, consumer.activeAtMs, keyRef)],
-        ['pel-count', own?.count ?? 0],
-        ['pending', (own?.first ?? []).map((one) => [formatStreamId(one.id), ...timesOf(view, one, keyRef)])],
-      ]);
-    });
+    const index = yield* group.byConsumer();
+    const pending = yield* firstOf(group.walkPending({ from: ID_MIN, to: ID_MAX }), count);
+    const consumers: Reply[] = [];
+    for (const { name, seenAtMs, activeAtMs } of group.consumers()) {
+      const own = yield* firstOf(group.pendingWith(index.idsOf(name)), count);
+      consumers.push(
+        new MapReply([
+          ['name', name],
+          ['seen-time', toWall(view, seenAtMs, keyRef)],
+          ['active-time', activeAtMs === -1 ? -1 : toWall(view, activeAtMs, keyRef)],
+          ['pel-count', index.countOf(name)],
+          ['pending', own.map((one) => [formatStreamId(one.id), ...timesOf(view, one, keyRef)])],
+        ]),
+      );
+    }
     groups.push(
       new MapReply([
         ['name', group.name],
         ['last-delivered-id', formatStreamId(group.lastId)],
         ['entries-read', group.entriesRead === UNKNOWN ? null : group.entriesRead],
         ['lag', lagOf(group, stream)],
-        ['pel-count', pending.count],
-        ['pending', pending.first.map((one) => [formatStreamId(one.id), one.consumer, ...timesOf(view, one, keyRef)])],
+        ['pel-count', index.count],
+        ['pending', pending.map((one) => [formatStreamId(one.id), one.consumer, ...timesOf(view, one, keyRef)])],
         ['consumers', consumers],
       ]),
     );
@@ -111,37 +115,18 @@ function* fullSteps(view: View, { keyRef, stream, count }: FullInfo): InSteps<Re
   return new MapReply([...headOf(stream), ['entries', entries], ['groups', groups]]);
 }
 
-function timesOf(view: View, { deliveredAtMs, count }: PendingEntry, keyRef: KeyRef): readonly Reply[] {
+function timesOf(view: View, { deliveredAtMs, count }: Pending, keyRef: KeyRef): readonly Reply[] {
   return [toWall(view, deliveredAtMs, keyRef), count];
 }
 
-type Pending = PendingEntry & { readonly id: StreamId };
-
-interface PendingList {
-  count: number;
-  /** The first of them, as many as are wanted. */
-  readonly first: Pending[];
-}
-
-/** The pending entries of a group, and of each of its consumers. */
-function* pendingSteps(
-  group: Group,
-  wanted: number,
-): InSteps<PendingList & { readonly byConsumer: ReadonlyMap<string, PendingList> }> {
-  const all: PendingList = { count: 0, first: [] };
-  const byConsumer = new Map<string, PendingList>();
-  const entries = group.allPending();
-  for (let at = 0; at < entries.count; at++) {
-    const pending = pendingAt(entries, at);
-    const own = byConsumer.get(pending.consumer) ?? { count: 0, first: [] };
-    byConsumer.set(pending.consumer, own);
-    for (const list of [all, own]) {
-      list.count++;
-      if (list.first.length < wanted) list.first.push(pending);
-    }
-    if (at % ELEMENTS_PER_STEP === 0) yield;
+/** `count` is at least 1. */
+function* firstOf(entries: Iterable<Pending>, count: number): InSteps<readonly Pending[]> {
+  const first: Pending[] = [];
+  for (const entry of entries) {
+    if (first.push(entry) === count) break;
+    if (first.length % ELEMENTS_PER_STEP === 0) yield;
   }
-  return { ...all, byConsumer };
+  return first;
 }
 
 const groupsInfo = defineCommand({
@@ -149,7 +134,7 @@ const groupsInfo = defineCommand({
   group: 'stream',
   since: '5.0.0',
   summary: 'Lists the consumer groups of a stream.',
-  complexity: 'O(1)',
+  complexity: 'O(N) for N groups.',
   flags: ['readonly'],
   args: [key()],
   run: (view, args): Reply => {
@@ -158,8 +143,8 @@ const groupsInfo = defineCommand({
       (group) =>
         new MapReply([
           ['name', group.name],
-          ['consumers', group.consumers().length],
-          ['pending', group.allPending().count],
+          ['consumers', group.consumerCount],
+          ['pending', group.pendingCount],
           ['last-delivered-id', formatStreamId(group.lastId)],
           ['entries-read', group.entriesRead === UNKNOWN ? null : group.entriesRead],
           ['lag', lagOf(group, stream)],
@@ -173,7 +158,7 @@ const consumersInfo = defineCommand({
   group: 'stream',
   since: '5.0.0',
   summary: 'Lists the consumers of a group.',
-  complexity: 'O(1)',
+  complexity: 'O(N) for N consumers.',
   flags: ['readonly'],
   args: [key(), text('group')],
   run: (view, args): Reply => {
@@ -186,11 +171,11 @@ const consumersInfo = defineCommand({
 });
 
 function* consumerSteps(group: Group, nowMs: number): InSteps<Reply> {
-  const { byConsumer } = yield* pendingSteps(group, 0);
+  const index = yield* group.byConsumer();
   return group.consumers().map(({ name, seenAtMs, activeAtMs }) => {
     return new MapReply([
       ['name', name],
-      ['pending', byConsumer.get(name)?.count ?? 0],
+      ['pending', index.countOf(name)],
       ['idle', Math.max(0, nowMs - seenAtMs)],
       ['inactive', activeAtMs === -1 ? -1 : Math.max(0, nowMs - activeAtMs)],
     ]);

@@ -13,7 +13,7 @@ import { after, block, integer, key, many, optional, text, token, unixTime } fro
 import { REMOVES_FROM, UPDATES } from '../framework/key-uses.ts';
 import { takeSteps } from '../framework/steps.ts';
 import type { View } from '../framework/view.ts';
-import { type Group, pendingAt, findMembership, type Membership } from './group.ts';
+import { type Group, findMembership, type Membership } from './group.ts';
 import { endId, exactId, type IdRange, maybeId, startId } from './ids.ts';
 import { idOf, showEntry } from './stream.ts';
 
@@ -79,21 +79,13 @@ function readFilter(args: Args): PendingFilter {
 }
 
 function* summarySteps(group: Group): InSteps<Reply> {
-  const all = group.allPending();
-  if (all.count === 0) return [0, null, null, NULL_ARRAY];
-  const counts = new Map<string, number>();
-  for (let at = 0; at < all.count; at++) {
-    const { consumer } = pendingAt(all, at);
-    counts.set(consumer, (counts.get(consumer) ?? 0) + 1);
-    if (at % ELEMENTS_PER_STEP === 0) yield;
-  }
-  const names = [...counts.keys()].sort((a, b) => (a < b ? -1 : 1));
-  return [
-    all.count,
-    formatStreamId(pendingAt(all, 0).id),
-    formatStreamId(pendingAt(all, all.count - 1).id),
-    names.map((name) => [name, String(counts.get(name))]),
-  ];
+  const index = yield* group.byConsumer();
+  if (index.count === 0) return [0, null, null, NULL_ARRAY];
+  const counts = group.consumers().flatMap(({ name }) => {
+    const count = index.countOf(name);
+    return count === 0 ? [] : [[name, String(count)]];
+  });
+  return [index.count, formatStreamId(group.pendingEnd('first')), formatStreamId(group.pendingEnd('last')), counts];
 }
 
 function* pendingSteps(
@@ -102,15 +94,17 @@ function* pendingSteps(
   nowMs: number,
 ): InSteps<Reply> {
   const found: Reply[] = [];
-  const isEach = consumer === null && minIdleMs === 0;
-  const all = group.allPending(isEach ? { from, to, count } : { from, to });
-  for (let at = 0; at < all.count && found.length < count; at++) {
-    const entry = pendingAt(all, at);
+  if (count === 0) return found;
+  const entries =
+    consumer === null
+      ? group.walkPending({ from, to })
+      : group.pendingWith((yield* group.byConsumer()).idsOf(consumer, { from, to }));
+  let looked = 0;
+  for (const entry of entries) {
     const idleMs = Math.max(0, nowMs - entry.deliveredAtMs);
-    if ((consumer === null || entry.consumer === consumer) && idleMs >= minIdleMs) {
-      found.push([formatStreamId(entry.id), entry.consumer, idleMs, entry.count]);
-    }
-    if (at % ELEMENTS_PER_STEP === 0) yield;
+    if (idleMs >= minIdleMs) found.push([formatStreamId(entry.id), entry.consumer, idleMs, entry.count]);
+    if (found.length === count) break;
+    if (++looked % ELEMENTS_PER_STEP === 0) yield;
   }
   return found;
 }

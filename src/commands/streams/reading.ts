@@ -33,7 +33,7 @@ import { after, block, integer, key, many, optional, text, token } from '../fram
 import { READS } from '../framework/key-uses.ts';
 import { takeSteps } from '../framework/steps.ts';
 import type { View } from '../framework/view.ts';
-import { advance, pendingAt, findMembership, type Membership } from './group.ts';
+import { advance, findMembership, type Membership } from './group.ts';
 import { exactId } from './ids.ts';
 import { entrySteps } from './listing.ts';
 import { findStream, idOf, showEntry, type Stream } from './stream.ts';
@@ -350,12 +350,7 @@ function* newSteps({ stream, group, reader, count, size, nowMs }: Delivery): InS
 /** Repeats the entries that are pending for the consumer; one that was deleted since has no fields. */
 function* repeatSteps({ stream, group, reader, count, size, nowMs }: Delivery, start: StreamId): InSteps<Reply> {
   const { consumer } = reader;
-  const all = group.allPending({ from: nextStreamId(start) ?? ID_MAX });
-  const pending: StreamId[] = [];
-  for (let at = 0; at < all.count && pending.length < count; at++) {
-    const entry = pendingAt(all, at);
-    if (entry.consumer === consumer) pending.push(entry.id);
-  }
+  const pending = [...(yield* group.byConsumer()).idsOf(consumer, { from: nextStreamId(start) ?? ID_MAX, count })];
   const entries: Reply[] = [];
   for (const id of pending) {
     const packed = stream.entry(id);

@@ -12,8 +12,9 @@
  */
 import { assert } from '../../base/assert.ts';
 import { addInt64, type Int64, parseInt64Text } from '../../values/integer.ts';
-import type { WantedRange } from '../../values/collections/name-ranges.ts';
+import { NAMES_END, type WantedRange } from '../../values/collections/name-ranges.ts';
 import { unpackEntry } from '../../values/streams/entry.ts';
+import { PendingIndex, pendingIndexOf } from '../../values/streams/pending-index.ts';
 import { ID_BYTES, ID_MAX, ID_MIN, type StreamId, formatStreamId } from '../../values/streams/stream-id.ts';
 import type { AnswerSize } from '../framework/answer-size.ts';
 import { type ElementList, type Elements, findElements, type KeyRef, openElements } from '../collections/elements.ts';
@@ -96,6 +97,11 @@ export class Stream {
     return this.range({ from: ENTRY + from, to: ENTRY + to, count, isReverse: isReverse === true });
   }
 
+  /** The number of entries that `entries` would return. */
+  countEntries({ from, to, count }: WantedRange): number {
+    return this.countIn({ from: ENTRY + from, to: ENTRY + to, count });
+  }
+
   /** Undefined if there is no entry. */
   get firstId(): StreamId | undefined {
     const first = this.entries({ from: ID_MIN, to: ID_MAX, count: 1 });
@@ -117,6 +123,20 @@ export class Stream {
     if (!this.#elements.isSmall) return elementsOf(this.#elements, wanted);
     this.#all ??= this.#elements.all();
     return elementsIn(this.#all, wanted);
+  }
+
+  /** The number of elements that `range` would return. It loads them, but does not visit them. */
+  countIn(wanted: WantedRange): number {
+    if (this.#elements.isSmall) return this.range(wanted).count;
+    const { first, end } = this.#elements.ranged(wanted).indexRangeOf(wanted);
+    return end - first;
+  }
+
+  /** The index, complete or not, of the pending entries with this prefix. A small stream does not keep it. */
+  pendingIndex(prefix: string): PendingIndex {
+    const all = withPrefix(prefix);
+    if (this.#elements.isSmall || this.countIn(all) === 0) return new PendingIndex();
+    return pendingIndexOf(this.#elements.ranged(all), prefix);
   }
 
   element(name: string): string | undefined {
@@ -143,6 +163,11 @@ export function findStream(view: View, keyRef: KeyRef): Stream | undefined {
 /** To be changed: without entries if the key is absent; `save` creates it. */
 export function openStream(view: View, keyRef: KeyRef): Stream {
   return new Stream(openElements(view, keyRef, 'stream'));
+}
+
+/** All elements whose names begin with the prefix. */
+export function withPrefix(prefix: string): WantedRange {
+  return { from: prefix, to: prefix + NAMES_END, count: Number.POSITIVE_INFINITY };
 }
 
 /** The id at the end of an element's name. */

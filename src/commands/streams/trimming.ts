@@ -26,6 +26,8 @@ import { idOf, type Stream, USUAL_NODE_ENTRIES } from './stream.ts';
 
 const USUAL_LIMIT = 10_000;
 const USUAL_LIMIT_MAX = 1_000_000;
+/** The oldest entries that MINID looks at first. If all of them are too old, it looks at twice as many. */
+const COUNTED_MIN = 16;
 
 export const trimGrammar = block(
   'trim',
@@ -104,10 +106,13 @@ export function trimStream(view: View, stream: Stream, trim: Trim, end: (count: 
 function trimmedCount(stream: Stream, { threshold, isApproximate, limit }: Trim): number {
   const { length } = stream;
   if (length === 0) return 0;
-  const excess = 'minId' in threshold ? countBelow(stream, threshold.minId) : Math.max(0, length - threshold.lengthMax);
-  if (!isApproximate) return excess;
   const entries = stream.nodeEntriesMax;
-  const most = limit === 0 ? excess : Math.min(excess, limit ?? usualLimit(entries));
+  const countMax = isApproximate && limit !== 0 ? (limit ?? usualLimit(entries)) : length;
+  const most =
+    'minId' in threshold
+      ? countBelow(stream, threshold.minId, countMax)
+      : Math.min(countMax, Math.max(0, length - threshold.lengthMax));
+  if (!isApproximate) return most;
   return most === length ? length : most - (most % (entries || USUAL_NODE_ENTRIES));
 }
 
@@ -115,8 +120,14 @@ function usualLimit(nodeEntries: number): number {
   return nodeEntries === 0 ? USUAL_LIMIT : Math.min(100 * nodeEntries, USUAL_LIMIT_MAX);
 }
 
-function countBelow(stream: Stream, id: StreamId): number {
+/** The number of entries with lower ids, up to `countMax`. */
+function countBelow(stream: Stream, id: StreamId, countMax: number): number {
   const before = previousStreamId(id);
   if (before === undefined) return 0;
-  return stream.entries({ from: ID_MIN, to: before, count: Number.POSITIVE_INFINITY }).count;
+  for (let count = Math.min(COUNTED_MIN, countMax); ; count = Math.min(2 * count, countMax)) {
+    // This loads entries beyond the id as well, so that the next calls, whose ids are a little higher, need no read.
+    stream.countEntries({ from: ID_MIN, to: ID_MAX, count });
+    const below = stream.countEntries({ from: ID_MIN, to: before, count });
+    if (below < count || count === countMax) return below;
+  }
 }

@@ -1,4 +1,4 @@
-import { type CaseGroup, casesOn, type Fixture } from './case.ts';
+import { type CaseGroup, casesOn, except, type Fixture, NOT_IN_MEMORY } from './case.ts';
 
 const stream: Fixture = {
   name: 'a stream',
@@ -9,30 +9,74 @@ const stream: Fixture = {
   ],
 };
 
-export const streamCases: CaseGroup = {
-  cases: casesOn(stream, [
-    'XADD k 9000000000000-$run field value',
-    'XLEN k',
-    'XRANGE k $middle + COUNT 5',
-    'XREVRANGE k + - COUNT 5',
-    'XREAD COUNT 5 STREAMS k $middle',
-    'XREADGROUP GROUP group reader COUNT 1 STREAMS k >',
+/** One consumer has acknowledged none of the entries, except that the last ones went to another. */
+const backlog: Fixture = {
+  name: 'the pending entries of a group',
+  build: (size) => [
+    ...stream.build(size),
+    `XREADGROUP GROUP group reader COUNT ${size - 55} STREAMS k >`,
+    'XREADGROUP GROUP group last STREAMS k >',
+    // The first command that asks for a consumer builds the index.
     'XPENDING k group',
-    'XCLAIM k group other 0 40-0',
-    'XAUTOCLAIM k group other 0 0 COUNT 2',
-    { request: 'XACK k group 1-0', before: ['XCLAIM k group reader 0 1-0 FORCE'] },
-    { request: 'XDEL k 9000000000000-$run', before: ['XADD k 9000000000000-$run field value'] },
-    { request: 'XTRIM k MINID 1', reply: /^:0/ },
-    'XSETID k 9000000000000-$run',
-    'XGROUP CREATE k new$run $',
-    'XGROUP SETID k group 60',
-    'XGROUP CREATECONSUMER k group new$run',
-    { request: 'XGROUP DELCONSUMER k group idle', before: ['XGROUP CREATECONSUMER k group idle'], reply: /^:0/ },
-    'XGROUP HELP',
+  ],
+};
+
+const backlogCases = [
+  ...casesOn(backlog, [
     'XINFO STREAM k',
-    'XINFO GROUPS k',
-    'XINFO CONSUMERS k group',
-    'XINFO HELP',
+    'XPENDING k group $middle + 5',
+    { request: 'XPENDING k group IDLE 1 - + 5', waitMs: 10 },
+    'XCLAIM k group reader 0 $middle-0',
+    'XAUTOCLAIM k group reader 0 $middle COUNT 2',
+    { request: 'XACK k group $middle-0', after: ['XCLAIM k group reader 0 $middle-0 FORCE'] },
+    { request: 'XREADGROUP GROUP group reader STREAMS k >', before: ['XADD k 9000000000000-$run field value'] },
   ]),
+  ...except(
+    { places: NOT_IN_MEMORY, reason: 'Neither the number of pending entries nor their index by consumer is stored.' },
+    casesOn(backlog, [
+      'XPENDING k group',
+      'XPENDING k group - + 5 last',
+      'XREADGROUP GROUP group last COUNT 5 STREAMS k 0',
+      'XINFO GROUPS k',
+      'XINFO CONSUMERS k group',
+      'XINFO STREAM k FULL',
+      { request: 'XGROUP DELCONSUMER k group idle', before: ['XGROUP CREATECONSUMER k group idle'], reply: /^:0/ },
+    ]),
+  ),
+];
+
+export const streamCases: CaseGroup = {
+  cases: [
+    ...backlogCases,
+    ...casesOn(stream, [
+      'XADD k 9000000000000-$run field value',
+      'XLEN k',
+      'XRANGE k $middle + COUNT 5',
+      'XREVRANGE k + - COUNT 5',
+      'XREAD COUNT 5 STREAMS k $middle',
+      'XREADGROUP GROUP group reader COUNT 1 STREAMS k >',
+      'XREADGROUP GROUP group reader COUNT 5 STREAMS k 0',
+      'XPENDING k group',
+      'XCLAIM k group other 0 40-0',
+      'XAUTOCLAIM k group other 0 0 COUNT 2',
+      { request: 'XACK k group 1-0', before: ['XCLAIM k group reader 0 1-0 FORCE'] },
+      { request: 'XDEL k 9000000000000-$run', before: ['XADD k 9000000000000-$run field value'] },
+      { request: 'XTRIM k MINID 1', reply: /^:0/ },
+      'XSETID k 9000000000000-$run',
+      'XGROUP CREATE k new$run $',
+      'XGROUP SETID k group 60',
+      'XGROUP CREATECONSUMER k group new$run',
+      { request: 'XGROUP DELCONSUMER k group idle', before: ['XGROUP CREATECONSUMER k group idle'], reply: /^:0/ },
+      'XGROUP HELP',
+      'XINFO STREAM k',
+      'XINFO GROUPS k',
+      'XINFO CONSUMERS k group',
+      'XINFO STREAM k FULL',
+      'XINFO HELP',
+      'XADD k MINID ~ $middle LIMIT 10 9000000000000-$run field value',
+      'XADD k MAXLEN ~ 10 LIMIT 10 9000000000000-$run field value',
+      { request: 'XTRIM k MINID ~ $middle LIMIT 10', reply: /^:0/ },
+    ]),
+  ],
   dependOnSize: ['XGROUP|DESTROY'],
 };
