@@ -1,5 +1,6 @@
 /** Bugs in collections whose elements are records of their own. */
 import { List } from '../../../src/commands/lists/list.ts';
+import { Elements } from '../../../src/commands/collections/elements.ts';
 import { Group } from '../../../src/commands/streams/group.ts';
 import { CopyChanges } from '../../../src/partition/evaluate/overlay/copy-changes.ts';
 import { EvaluationView } from '../../../src/partition/evaluate/evaluation-view.ts';
@@ -15,6 +16,7 @@ import { NAMES_END } from '../../../src/values/collections/name-ranges.ts';
 import { ScoreIndex } from '../../../src/values/collections/score-index.ts';
 import { FIRST_ORDER_KEY } from '../../../src/values/collections/order-counts.ts';
 import { PartialOrder } from '../../../src/values/collections/stored-order.ts';
+import { PendingIndex } from '../../../src/values/streams/pending-index.ts';
 import { aimed, type PlantedBug } from './bug.ts';
 import { all, getter, method, type Undo } from './patch.ts';
 
@@ -162,6 +164,28 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
         };
       }),
     options: aimed(queueing),
+    firstSeed: 1,
+  },
+  {
+    name: 'the end of a list that is in memory is taken for the whole list',
+    plant: () =>
+      method(Elements.prototype, 'noteOnly', (noteOnly) => {
+        return function (this: Elements, name) {
+          noteOnly.call(this, name, { from: '', to: NAMES_END });
+        };
+      }),
+    options: aimed({ ...hashing, workloads: ['backlog'] }),
+    firstSeed: 1,
+  },
+  {
+    name: 'the index of pending entries does not follow a claim',
+    plant: () =>
+      method(PendingIndex.prototype, 'change', (change) => {
+        return function (this: PendingIndex, id, before, after) {
+          change.call(this, id, before, before === undefined ? after : undefined);
+        };
+      }),
+    options: aimed({ ...hashing, workloads: ['backlog'], residentBytes: 0 }),
     firstSeed: 1,
   },
   {

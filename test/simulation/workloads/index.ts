@@ -3,6 +3,7 @@ import type { WorkloadName } from './names.ts';
 import type { Workload } from '../workload.ts';
 import type { Stage } from './stage.ts';
 import { AppendWorkload, SnapshotWorkload } from './append.ts';
+import { BacklogWorkload } from './backlog.ts';
 import { CacheWorkload } from './cache.ts';
 import { CatalogWorkload } from './catalog.ts';
 import { CensusWorkload } from './census.ts';
@@ -81,6 +82,7 @@ const CREATE: Readonly<Record<WorkloadName, new (stage: Stage) => Workload>> = {
   ephemeral: EphemeralWorkload,
   trim: TrimWorkload,
   pool: PoolWorkload,
+  backlog: BacklogWorkload,
 };
 
 export function createWorkload(name: WorkloadName, stage: Stage): Workload {

@@ -39,5 +39,6 @@ export const WORKLOADS = [
   'ephemeral',
   'trim',
   'pool',
+  'backlog',
 ] as const;
 export type WorkloadName = (typeof WORKLOADS)[number];
