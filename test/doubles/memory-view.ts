@@ -380,10 +380,10 @@ export class MemoryView implements View {
     throw new Aborted(reply);
   }
 
-  waitFor([first]: Parameters<View['waitFor']>[0], deadlineMs: number): never {
+  waitFor([first]: Parameters<View['waitFor']>[0], deadlineMs: number, metAtMs = deadlineMs): never {
     assert(this.mayWait, 'nothing may wait here');
     assert(first !== undefined, 'a command waits for some key');
-    throw new Parked(first.namespace, first.key, deadlineMs);
+    throw new Parked(first.namespace, first.key, Math.min(deadlineMs, metAtMs));
   }
 
   waiterCount(_namespace: Namespace, key: string): number {

@@ -165,15 +165,40 @@ export interface Capabilities {
   readonly past: PastView;
 }
 
+/**
+ * What a key must hold before a blocked command can continue. After a change of the key, the leader checks a condition
+ * once for all commands that wait for it, and evaluates them only while it is met.
+ */
+export interface Condition {
+  /** Not empty. Conditions with the same name are equal, except for their `owner`. */
+  readonly name: string;
+  /** True if the command changes the key, so that it cannot continue while a transaction holds it. */
+  readonly takes: boolean;
+  /** The type of collection that is awaited; null if other changes end the wait too. Other nodes are sent this. */
+  readonly type: CollectionType | null;
+  /** The consumer group that waits for entries. Other nodes are sent this too. */
+  readonly group?: string;
+  /** The command can also continue if the key is a lock with this owner. */
+  readonly owner?: string;
+  /** Partition time from which the condition is met, unless the key changes: 0 if it is met, Infinity if never. */
+  metAtMs(view: View, keyRef: KeyRef): number;
+}
+
+export interface AwaitedKey extends KeyRef {
+  /** Without a condition, any change of the key ends the wait. */
+  readonly condition?: Condition | undefined;
+}
+
 /** What blocking commands need. */
 interface Waiting {
   /** False inside EXEC and scripts: a command that would wait replies there as if it had timed out. */
   mayWait: boolean;
   /**
-   * Parks the command until one of these keys, which are all different, changes or `deadlineMs` (partition time)
-   * passes, then evaluates it again. `type`: only a collection of this type ends the wait. `group`: see Wait.
+   * Parks the command until one of these keys, which are all different, meets its condition, or until `deadlineMs`
+   * passes, then evaluates it again. `metAtMs`: when a condition will be met without a change. Both are partition
+   * times.
    */
-  waitFor(keys: readonly KeyRef[], deadlineMs: number, type?: CollectionType | null, group?: string): never;
+  waitFor(keys: readonly AwaitedKey[], deadlineMs: number, metAtMs?: number): never;
   /** Evaluations of this request that ended in `waitFor` before this one; 0 on the first run. */
   readonly waits: number;
   /**

@@ -21,7 +21,7 @@
  */
 import { Lock } from '../../values/locks/lock.ts';
 import { LOCK_NAMESPACE } from '../../values/value.ts';
-import type { View } from '../framework/view.ts';
+import type { Condition, View } from '../framework/view.ts';
 
 const HOUR_MS = 3_600_000;
 /** The record of a token that SET NX granted is kept for this time after the end of its lease. */
@@ -39,6 +39,17 @@ export function findLock(view: View, name: string): Lock | undefined {
 export function isHeld(view: View, name: string, lock: Lock): boolean {
   return lock.owner !== null && lock.expiresAtMs > view.nowOf(LOCK_NAMESPACE, name);
 }
+
+/** The condition for which a request waits: the lock is free, now or when its grant lapses. */
+export const IS_FREE: Condition = {
+  name: 'free',
+  type: null,
+  takes: true,
+  metAtMs: (view, { key }) => {
+    const lock = findLock(view, key);
+    return lock !== undefined && isHeld(view, key, lock) ? lock.expiresAtMs : 0;
+  },
+};
 
 export function putLock(view: View, name: string, lock: Lock): void {
   if (view.ephemeral === undefined) view.put(LOCK_NAMESPACE, name, lock, 0);

@@ -6,9 +6,9 @@
  * names that only SET NX has granted). A grant is live until that time; after it the lock is free, although the record
  * has not changed.
  *
- * Waiting (WAIT ms): the view parks the request on the resource, and runs it again when the record changes, when its
- * wait ends, or when the grant that blocks it lapses. Fairness has two halves. The view wakes waiting requests in order
- * of arrival; and a new request does not overtake them: it treats the lock as taken while another one waits for it.
+ * Waiting (WAIT ms): the view parks the request on the resource, and runs it again when the lock is free or belongs to
+ * its owner, or when its wait ends. Fairness has two halves. The view wakes waiting requests in order of arrival; and a
+ * new request does not overtake them: it treats the lock as taken while another one waits for it.
  * MACQUIRE holds nothing while it waits, so it cannot take part in a deadlock.
  */
 import { msOfTimestamp } from '../../base/hlc.ts';
@@ -36,9 +36,8 @@ import { after, integer, key, many, optional, pattern, text, token as word } fro
 import { readScanOptions } from '../keys/scans.ts';
 import { defineContainerWithHelp } from '../framework/syntax.ts';
 import type { View } from '../framework/view.ts';
-import { findLock, isHeld, nextToken, putLock } from './lock-tokens.ts';
+import { findLock, IS_FREE, isHeld, nextToken, putLock } from './lock-tokens.ts';
 
-const QUEUE_RECHECK_MS = 50;
 const EPHEMERAL = optional(word('EPHEMERAL'));
 
 interface Claim {
@@ -69,7 +68,7 @@ const acquire = defineCommand({
     const claim = readClaim(args, 'KAHUNA.LOCK|ACQUIRE', view.nowMs);
     const obstacleUntilMs = obstacle(view, resource, claim.owner);
     if (obstacleUntilMs === null) return grant(view, resource, claim);
-    if (mayStillWait(view, claim)) waitForLock(view, resource, wakeTime(view, claim, obstacleUntilMs));
+    if (mayStillWait(view, claim)) waitForLock(view, resource, claim, obstacleUntilMs);
     return null;
   },
 });
@@ -97,7 +96,7 @@ const macquire = defineCommand({
     for (const resource of resources) {
       const obstacleUntilMs = obstacle(view, resource, claim.owner);
       if (obstacleUntilMs === null) continue;
-      if (mayStillWait(view, claim)) waitForLock(view, resource, wakeTime(view, claim, obstacleUntilMs));
+      if (mayStillWait(view, claim)) waitForLock(view, resource, claim, obstacleUntilMs);
       return NULL_ARRAY;
     }
     return resources.map((resource) => grant(view, resource, claim));
@@ -316,9 +315,8 @@ function isHeldBy(
 }
 
 /**
- * Null if the owner may have the lock now; else the time at which to try again. If the lock is free but others wait for
- * it, that time is soon, because if all of them gave up, the record would not change, and the view would wake no
- * waiter.
+ * Null if the owner may have the lock now; else the time at which its grant lapses. Infinity if the lock is free but
+ * others wait for it: the view checks the lock again when one of them leaves the queue.
  */
 function obstacle(view: View, resource: string, owner: string): number | null {
   const lock = findLock(view, resource);
@@ -326,19 +324,16 @@ function obstacle(view: View, resource: string, owner: string): number | null {
     return lock.owner === owner ? null : view.nowMs + lock.expiresAtMs - view.nowOf(LOCK_NAMESPACE, resource);
   }
   const wouldOvertake = view.waits === 0 && view.waiterCount(LOCK_NAMESPACE, resource) > 0;
-  return wouldOvertake ? view.nowMs + QUEUE_RECHECK_MS : null;
+  return wouldOvertake ? Number.POSITIVE_INFINITY : null;
 }
 
-function waitForLock(view: View, key: string, deadlineMs: number): never {
-  return view.waitFor([{ namespace: LOCK_NAMESPACE, key }], deadlineMs);
+function waitForLock(view: View, key: string, { owner, waitMs }: Claim, lapseMs: number): never {
+  const awaited = { namespace: LOCK_NAMESPACE, key, condition: { ...IS_FREE, owner } };
+  return view.waitFor([awaited], view.firstRunMs + waitMs, lapseMs);
 }
 
 function mayStillWait(view: View, claim: Claim): boolean {
   return view.mayWait && view.nowMs < view.firstRunMs + claim.waitMs;
-}
-
-function wakeTime(view: View, claim: Claim, obstacleUntilMs: number): number {
-  return Math.min(view.firstRunMs + claim.waitMs, obstacleUntilMs);
 }
 
 /** Grants the lock anew, or renews the owner's present grant. Returns the token. */

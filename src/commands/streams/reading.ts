@@ -26,13 +26,14 @@ import {
 } from '../../values/streams/stream-id.ts';
 import { AnswerSize } from '../framework/answer-size.ts';
 import { Args, isToken } from '../framework/args.ts';
-import { waitForElements } from '../framework/blocking.ts';
+import { waitForKeys } from '../framework/blocking.ts';
 import { defineCommand } from '../framework/define.ts';
 import type { KeyRef } from '../collections/elements.ts';
 import { after, block, integer, key, many, optional, text, token } from '../framework/grammar.ts';
 import { READS } from '../framework/key-uses.ts';
 import { takeSteps } from '../framework/steps.ts';
 import type { View } from '../framework/view.ts';
+import { hasEntryAfter, hasFrom, hasNewsFor } from './conditions.ts';
 import { advance, findMembership, type Membership } from './group.ts';
 import { exactId } from './ids.ts';
 import { entrySteps } from './listing.ts';
@@ -261,11 +262,14 @@ function* readSteps(view: View, request: Request, starts: readonly StreamId[]): 
 function nothingToRead(view: View, { sources, timeoutMs }: Request, starts: readonly StreamId[]): Reply {
   if (timeoutMs === null) return NULL_ARRAY;
   if (view.mayWait) view.remembered = starts.join('');
-  return waitForElements(view, { keys: sources, type: 'stream', timeoutMs });
-}
-
-function hasFrom(stream: Stream, from: StreamId): boolean {
-  return stream.lastId >= from && (stream.topId ?? ID_MIN) >= from;
+  // A stream that is named several times is awaited from the lowest of its ids.
+  const lowest = new Map<string, StreamId>();
+  const keys = sources.map(({ namespace, key: name }, i) => {
+    const start = starts[i] ?? ID_MIN;
+    if (start <= (lowest.get(name) ?? start)) lowest.set(name, start);
+    return { namespace, key: name, condition: hasEntryAfter(lowest.get(name) ?? start) };
+  });
+  return waitForKeys(view, keys, { timeoutMs });
 }
 
 type Found = readonly [key: string, entries: Reply];
@@ -279,14 +283,6 @@ function shown(view: View, found: readonly Found[]): Reply {
 
 function mustFind(view: View, source: Source, { group }: Reader): Membership {
   return findMembership(view, source, group) ?? fail(noGroup(source.key, group, ' in XREADGROUP with GROUP option'));
-}
-
-/** True if the group has something to deliver from the stream, or if a reader must learn that one of them is gone. */
-export function hasNews(view: View, keyRef: KeyRef, groupName: string): boolean {
-  const found = findMembership(view, keyRef, groupName);
-  if (found === undefined) return true;
-  const from = nextStreamId(found.group.lastId);
-  return from !== undefined && hasFrom(found.stream, from);
 }
 
 /** `starts`: what is pending after these ids is repeated; null: new entries are wanted. */
@@ -316,7 +312,9 @@ function* deliverySteps(
 /** Waits, if the request says so. A waiting client must also learn that the stream or the group is gone. */
 function nothingToDeliver(view: View, { sources, timeoutMs, reader }: Request): Reply {
   if (timeoutMs === null) return NULL_ARRAY;
-  return waitForElements(view, { keys: sources, type: null, group: reader?.group ?? '', timeoutMs });
+  const condition = hasNewsFor(reader?.group ?? '');
+  const keys = sources.map(({ namespace, key: name }) => ({ namespace, key: name, condition }));
+  return waitForKeys(view, keys, { timeoutMs });
 }
 
 interface Delivery extends Membership {

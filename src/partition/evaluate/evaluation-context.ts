@@ -72,11 +72,8 @@ export interface EvaluationContext {
     wakeAtTime(timeMs: number): void;
   };
   readonly waits: {
-    /**
-     * A transaction has released a key. `isGrant`: it held the key's grant, so the waiters behind it may not have
-     * checked the key.
-     */
-    released(name: KeyName, isGrant?: boolean): void;
+    /** A transaction has released a key. */
+    released(name: KeyName): void;
     /** Number of requests that wait for the key. If the present request is one of them, only those before it count. */
     waiterCount(namespace: Namespace, key: string): number;
     /** True if a request that arrived before the present one waits until no participant is prepared. */

@@ -2,7 +2,7 @@
  * Exceptions that end an evaluation without an answer. They pass through command code; the leader or a coordinator
  * (txn/) catches them.
  */
-import { NotResident, type WantedElements } from '../../commands/framework/view.ts';
+import { type AwaitedKey, NotResident, type WantedElements } from '../../commands/framework/view.ts';
 import type { ErrorReply } from '../../resp/reply.ts';
 import type { CollectionType } from '../../values/collections/types.ts';
 import type { KeyName } from '../records/transaction-parts.ts';
@@ -11,10 +11,12 @@ import type { Job } from './job.ts';
 /** A blocking command needs one of its keys to change. */
 export interface ChangeNeed {
   readonly kind: 'change';
-  readonly keys: readonly KeyName[];
+  readonly keys: readonly AwaitedKey[];
   /** Partition time at which the command times out. */
   readonly deadlineMs: number;
-  /** Only a value of this type ends the wait; null: any change does. */
+  /** Partition time at which a condition will be met although its key does not change; Infinity if none will. */
+  readonly metAtMs: number;
+  /** Only a value of this type ends the wait; null: other changes do too. */
   readonly type: CollectionType | null;
   /** The consumer group that waits for new entries; empty if there is none. */
   readonly group: string;
@@ -58,12 +60,12 @@ export function isSuspend<K extends Need['kind']>(
 }
 
 export function untilChanged(
-  keys: readonly KeyName[],
+  keys: readonly AwaitedKey[],
   deadlineMs: number,
-  type: CollectionType | null = null,
-  group = '',
+  metAtMs = Number.POSITIVE_INFINITY,
 ): Suspend {
-  return new Suspend({ kind: 'change', keys, deadlineMs, type, group });
+  const { type = null, group = '' } = keys[0]?.condition ?? {};
+  return new Suspend({ kind: 'change', keys, deadlineMs, metAtMs, type, group });
 }
 
 export function untilReleased({ namespace, key }: KeyName, isForAll = false): Suspend {

@@ -18,6 +18,7 @@ import type { EncodingLimits } from '../../commands/framework/encoding-limits.ts
 import { KEY_EVENTS, type KeyEventName } from '../../commands/framework/key-events.ts';
 import type { Publication } from '../../commands/framework/publication.ts';
 import type {
+  AwaitedKey,
   KeyObject,
   PastView,
   Runnable,
@@ -31,7 +32,6 @@ import type { ErrorReply, Protocol, Reply } from '../../resp/reply.ts';
 import { isCollection } from '../../values/codec.ts';
 import { fieldExpiryOf, hasFieldExpired } from '../../values/collections/field-ttl.ts';
 import { fitted, type LargeCollection } from '../../values/collections/large.ts';
-import type { CollectionType } from '../../values/collections/types.ts';
 import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Namespace, type Value } from '../../values/value.ts';
 import type { PartitionState } from '../records/partition-state.ts';
 import type { KeyName } from '../records/transaction-parts.ts';
@@ -498,8 +498,8 @@ export class EvaluationView implements View {
   // -------------------------------------------------------------------------------------------------------------
   // Waiting
 
-  waitFor(keys: readonly KeyName[], deadlineMs: number, type: CollectionType | null = null): never {
-    throw untilChanged(keys, deadlineMs, type);
+  waitFor(keys: readonly AwaitedKey[], deadlineMs: number, metAtMs?: number): never {
+    throw untilChanged(keys, deadlineMs, metAtMs);
   }
 
   waiterCount(namespace: Namespace, key: string): number {

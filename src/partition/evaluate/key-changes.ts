@@ -70,6 +70,8 @@ export class KeyChanges {
   isDecided = false;
   /** True if a swap has changed the meaning of database numbers. */
   hasSwapped = false;
+  /** The namespaces that were flushed, one bit for each. */
+  flushedBits = 0;
   /** Arguments of the present evaluation that are staged, and not yet the value of a key. */
   stagedStrings: readonly StagedString[] = [];
   holds: HoldState = NO_HOLDS;
@@ -109,6 +111,7 @@ export class KeyChanges {
     while (this.touched.length > 0) this.touched.pop();
     this.isDecided = false;
     this.hasSwapped = false;
+    this.flushedBits = 0;
   }
 
   get isEmpty(): boolean {
@@ -255,6 +258,7 @@ export class KeyChanges {
     const last = namespace === 'all' ? DATABASE_COUNT - 1 : namespace;
     for (let flushed = first; flushed <= last; flushed++) {
       this.undoLog.add().restore = this.#namespaces.flush(flushed, timestamp);
+      this.flushedBits |= 1 << flushed;
     }
     // The flush kills records up to its own timestamp, so later changes of this evaluation need a greater one.
     this.#clock.step();

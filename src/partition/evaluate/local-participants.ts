@@ -251,7 +251,7 @@ export class LocalParticipants {
     for (const lock of this.locks.close(participant)) {
       const resident = this.#residents.get(lock.namespace, lock.key);
       if (resident !== undefined) resident.lock = lock.isHeld ? lock : null;
-      this.#context.waits.released(lock, lock === participant.grant);
+      this.#context.waits.released(lock);
     }
     this.#context.waits.released(ALL_PARTICIPANTS);
   }

@@ -16,6 +16,7 @@ import { Args } from '../../commands/framework/args.ts';
 import { mustHaveHeadroom } from '../../commands/framework/capacity.ts';
 import { KEY_EVENTS } from '../../commands/framework/key-events.ts';
 import { type Steps, Unfinished } from '../../commands/framework/steps.ts';
+import type { Condition } from '../../commands/framework/view.ts';
 import { encodeReply } from '../../resp/encode.ts';
 import { bulkBytes, type Reply } from '../../resp/reply.ts';
 import type { Batch } from '../evaluate/batch.ts';
@@ -28,6 +29,7 @@ import { runTransaction } from '../evaluate/multi-exec.ts';
 import { callSpec } from '../evaluate/steps/transaction-calls.ts';
 import { ANSWER_BYTES_PER_MS, BATCH_BYTES_MAX, LONG_ANSWER_BYTES } from '../limits.ts';
 import { withPublications } from '../records/publications.ts';
+import type { KeyName } from '../records/transaction-parts.ts';
 import { authorOf, ChangeAuthors } from './change-authors.ts';
 import type { JobScans } from './job-scans.ts';
 import type { KeyWaits } from './key-waits.ts';
@@ -126,6 +128,24 @@ export class Evaluator {
     return runTransaction(this.view, this.#args, mustExist(transaction, 'a job holds a call or a transaction'));
   }
 
+  /**
+   * Checks the condition of waiting requests: see Condition.metAtMs. It counts as met if the check fails or needs a
+   * disk read, since the evaluation of a request knows how to continue then.
+   */
+  check(condition: Condition, name: KeyName): number {
+    const { view } = this;
+    this.beginInBackground();
+    view.isNoTouch = true;
+    try {
+      return condition.metAtMs(view, name);
+    } catch (thrown) {
+      if (thrown instanceof AssertionFailure) throw thrown;
+      return 0;
+    } finally {
+      view.undoAll();
+    }
+  }
+
   /** Runs a read. Undoes it and returns undefined if the answer cannot leave now. */
   tryRead(call: JobCall): Reply | undefined {
     const { view } = this;
@@ -202,6 +222,7 @@ export class Evaluator {
       waits.touched(resident);
     }
     if (view.changes.hasSwapped) waits.databasesSwapped();
+    if (view.changes.flushedBits !== 0) waits.databasesFlushed(view.changes.flushedBits);
     view.commit();
     this.#host.wake();
     if (batch.sizeBytes + view.changes.unsavedBytes > BATCH_BYTES_MAX) this.closeBatch();

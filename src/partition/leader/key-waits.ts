@@ -2,44 +2,57 @@
  * Decides which blocked request is woken next. A request is blocked until a key changes (blocking commands, lock
  * queues), or until a cross-partition transaction releases it.
  *
- * Requests are woken one at a time, between evaluations, in the order of the key's queue: an earlier one may change the
- * key so that the next must go on waiting.
+ * Requests are woken one at a time, between evaluations, in the order of the key's queue, and only while the key meets
+ * their condition (wake-round.ts). The cost of a change therefore depends on the requests that it serves and on the
+ * number of different conditions, but not on the number of requests that go on waiting.
+ *
+ * Invariant: whatever may let a waiter continue begins a pass over its queue. That is a change or a flush of the key, a
+ * swap of databases, the end of a transaction's lock or grant, the lapse of a lock, or a departure from a lock's queue.
  */
+import { Deadlines } from '../../base/deadlines.ts';
 import { Queue } from '../../base/queue.ts';
+import type { Condition } from '../../commands/framework/view.ts';
 import { isCollection } from '../../values/codec.ts';
-import type { CollectionType } from '../../values/collections/types.ts';
-import { DATABASE_COUNT, type Namespace } from '../../values/value.ts';
+import { Lock } from '../../values/locks/lock.ts';
+import { DATABASE_COUNT, LOCK_NAMESPACE, type Namespace } from '../../values/value.ts';
 import type { ChangeNeed, ReleaseNeed } from '../evaluate/evaluation-interrupts.ts';
 import type { Job } from '../evaluate/job.ts';
 import type { ResidentTable } from '../evaluate/resident.ts';
 import { LOCK_GRACE_TIMEOUTS, PARKED_REQUESTS_MAX } from '../limits.ts';
-import { ALL_PARTICIPANTS, type KeyLocks } from '../records/key-locks.ts';
+import { ALL_PARTICIPANTS, type KeyLock, type KeyLocks } from '../records/key-locks.ts';
 import type { KeyName } from '../records/transaction-parts.ts';
 import type { LeaderHost } from './leader-host.ts';
-import { Parked } from './parked.ts';
+import type { LeaderTime } from './leader-time.ts';
+import { type KeyQueue, Parked } from './parked.ts';
 import { type JobHolder, TOO_MANY_WAITING, type WaitTable } from './wait-table.ts';
-
-interface ChangedKey extends KeyName {
-  /** The name may stand for another key now: its waiters must check again. */
-  readonly isMoved?: true;
-}
+import { type KeyChecks, WakeRound } from './wake-round.ts';
 
 interface KeyWaitsParts {
   readonly waitTable: WaitTable;
+  readonly time: Pick<LeaderTime, 'wakeAtTime'>;
   readonly residents: ResidentTable;
   readonly locks: KeyLocks;
   /** Called when a transaction has released a key. */
   readonly onRelease: () => void;
+  /** See Evaluator.check. */
+  readonly check: (condition: Condition, name: KeyName) => number;
 }
 
-export class KeyWaits implements JobHolder {
-  readonly parked = new Parked();
+export class KeyWaits implements JobHolder, KeyChecks {
+  readonly parked = new Parked((queue) => {
+    this.#left(queue);
+  });
   readonly #host: LeaderHost;
   readonly #parts: KeyWaitsParts;
-  /** The waiters of the first key are being woken. */
-  readonly #changed = new Queue<ChangedKey>();
-  /** Those of its waiters that are left; null before the first is woken. */
-  #waking: Iterator<Job, undefined> | null = null;
+  /** The queues that are due for a pass, in the order of their changes. */
+  readonly #changed = new Queue<KeyQueue>();
+  /** For each of them: true if all its waiters must be woken. */
+  readonly #wakesAll = new Map<KeyQueue, boolean>();
+  #round: WakeRound | null = null;
+  /** By partition time: the queues whose key will meet a condition without a change. */
+  readonly #lapses = new Deadlines<KeyQueue>();
+  /** Queues in which a request began to wait under the partition lock, which prevents grants. */
+  readonly #behindPartitionLock = new Set<KeyQueue>();
   /** The job that is being evaluated, or was evaluated last. */
   #job: Job | null = null;
 
@@ -70,70 +83,108 @@ export class KeyWaits implements JobHolder {
   // -------------------------------------------------------------------------------------------------------------
   // Waking
 
-  /** The requests that wait for the key will be woken. */
-  touched(name: ChangedKey): void {
-    if (this.parked.count === 0 || !this.parked.hasWaiters(name.namespace, name.key)) return;
-    this.#changed.push(name);
+  /** The requests that wait for the key will be woken, as far as it can serve them. */
+  touched(name: KeyName): void {
+    const queue = this.parked.count === 0 ? undefined : this.parked.queueOf(name);
+    if (queue === undefined) return;
+    if (queue === this.#round?.queue) this.#round.keyChanged();
+    this.#schedule(queue);
+  }
+
+  #schedule(queue: KeyQueue, wakesAll = false): void {
+    const scheduled = this.#wakesAll.get(queue);
+    if (scheduled === undefined) this.#changed.push(queue);
+    this.#wakesAll.set(queue, wakesAll || scheduled === true);
     this.#host.wake();
   }
 
   /** All requests that wait for a key of a database will be woken, because the key may be another one now. */
   databasesSwapped(): void {
-    for (const { namespace, key } of this.parked.keyNames()) {
-      if (namespace < DATABASE_COUNT) this.touched({ namespace, key, isMoved: true });
+    for (const queue of this.parked.queues()) if (queue.namespace < DATABASE_COUNT) this.#schedule(queue, true);
+  }
+
+  /** Readers in a consumer group must learn that their stream is gone. `bits` has one bit for each namespace. */
+  databasesFlushed(bits: number): void {
+    for (const queue of this.parked.queues()) {
+      if (queue.namespace < DATABASE_COUNT && (bits & (1 << queue.namespace)) !== 0) this.#schedule(queue);
     }
   }
 
   /** A transaction has released the key. */
-  released(name: KeyName, isGrant = false): void {
-    // Its type is not known if it has left memory since.
-    const isUnknown = isGrant && this.#parts.residents.get(name.namespace, name.key) === undefined;
-    this.touched(isUnknown ? { ...name, isMoved: true } : name);
+  released(name: KeyName): void {
+    this.touched(name);
+    if (this.#behindPartitionLock.size !== 0 && !this.#parts.locks.isPartitionLocked) {
+      for (const queue of this.#behindPartitionLock) this.#schedule(queue);
+      this.#behindPartitionLock.clear();
+    }
     this.#parts.onRelease();
   }
 
+  #left(queue: KeyQueue): void {
+    if (queue.waiters.length === 0) {
+      this.#lapses.delete(queue);
+      this.#behindPartitionLock.delete(queue);
+    } else if (queue.namespace === LOCK_NAMESPACE) {
+      // A request may wait for a free lock only because this one came before it.
+      this.#schedule(queue);
+    }
+  }
+
+  /** Takes up the queues whose lock has lapsed, and asks to be woken for the others. */
+  runDue(): void {
+    if (this.#lapses.nextMs === Number.POSITIVE_INFINITY) return;
+    for (const queue of this.#lapses.takeDue(this.#host.time.now())) this.#schedule(queue);
+    this.#parts.time.wakeAtTime(this.#lapses.nextMs);
+  }
+
+  /** The queue gets a pass at this partition time, or earlier. */
+  #scheduleAt(queue: KeyQueue, atMs: number): void {
+    if (atMs >= this.#lapses.get(queue)) return;
+    this.#lapses.set(queue, atMs);
+    this.#parts.time.wakeAtTime(atMs);
+  }
+
   get hasWoken(): boolean {
-    return this.#changed.length !== 0;
+    return this.#round !== null || this.#changed.length !== 0;
   }
 
   /** The next request to evaluate because its key has changed; undefined if there is none. */
   takeWoken(): Job | undefined {
-    for (let name = this.#changed.first; name !== undefined; name = this.#changed.first) {
-      this.#waking ??= this.parked.jobsOf(name.namespace, name.key).values();
-      const job = this.#nextWaiter(name, this.#waking);
+    for (;;) {
+      const job = this.#round?.next();
       if (job !== undefined) return job;
-      this.#changed.shift();
-      this.#waking = null;
+      this.#round = null;
+      const queue = this.#changed.shift();
+      if (queue === undefined) return undefined;
+      this.#round = new WakeRound(queue, this, this.#wakesAll.get(queue) === true);
+      this.#wakesAll.delete(queue);
     }
-    return undefined;
   }
 
-  #nextWaiter(name: ChangedKey, waiters: Iterator<Job, undefined>): Job | undefined {
-    // An earlier request may have taken what the others wait for, and there may be very many of them.
-    const type = this.#typeOf(name);
-    if (name.isMoved !== true && !this.parked.isAnyAwaited(type)) return undefined;
-    // Requests that only read a stream need not wait for those that take from it.
-    if (type !== 'stream' && this.#isGranted(name)) return undefined;
-    for (let job = waiters.next().value; job !== undefined; job = waiters.next().value) {
-      // A suspended request keeps its position, but only the end of its suspension continues it.
-      if (job.state !== 'blocked' && job.state !== 'ready') continue;
-      if (name.isMoved === true || this.parked.isAwaited(job, type)) return job;
-    }
-    return undefined;
+  mayServe(queue: KeyQueue, condition: Condition | undefined): boolean {
+    // If a transaction is in the way, its release of the key begins the next pass.
+    const lock = this.#lockOf(queue);
+    if (condition === undefined) return (lock?.taker ?? null) === null || this.#isStream(queue);
+    if (lock !== undefined && (condition.takes || !lock.admits(null, false))) return false;
+    const metAtMs = this.#parts.check(condition, queue);
+    if (metAtMs !== 0) this.#scheduleAt(queue, metAtMs);
+    return metAtMs === 0;
   }
 
-  /**
-   * True if a request holds the key's grant. The others are woken when it has taken its element or released the grant.
-   */
-  #isGranted({ namespace, key }: KeyName): boolean {
+  ownerOf(queue: KeyQueue): string | null {
+    const value = this.#parts.residents.get(queue.namespace, queue.key)?.value;
+    return value instanceof Lock && this.#lockOf(queue) === undefined ? value.owner : null;
+  }
+
+  #lockOf({ namespace, key }: KeyName): KeyLock | undefined {
     const { locks } = this.#parts;
-    return !locks.isEmpty && (locks.find(namespace, key)?.taker ?? null) !== null;
+    return locks.isEmpty ? undefined : locks.find(namespace, key);
   }
 
-  /** Type of the collection at a key that has just changed. */
-  #typeOf({ namespace, key }: KeyName): CollectionType | null {
+  /** Requests that only read a stream need not wait for the one that holds its grant. */
+  #isStream({ namespace, key }: KeyName): boolean {
     const value = this.#parts.residents.get(namespace, key)?.value;
-    return value !== undefined && isCollection(value) ? value.type : null;
+    return value !== undefined && isCollection(value) && value.type === 'stream';
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -153,18 +204,27 @@ export class KeyWaits implements JobHolder {
     }
     if (job.waitsForAll && !isForAll) this.finish(job);
     job.waitsForAll = isForAll;
-    this.awaitChange(job, { keys: [name], deadlineMs: time.now() + Math.ceil(leftMs), type: null });
+    this.#block(job, [name], time.now() + Math.ceil(leftMs));
   }
 
-  awaitChange(job: Job, { keys, deadlineMs, type }: Pick<ChangeNeed, 'keys' | 'deadlineMs' | 'type'>): void {
+  awaitChange(job: Job, { keys, deadlineMs, metAtMs }: ChangeNeed): void {
+    for (const queue of this.#block(job, keys, deadlineMs)) {
+      this.#scheduleAt(queue, metAtMs);
+      if (this.#parts.locks.isPartitionLocked) this.#behindPartitionLock.add(queue);
+    }
+  }
+
+  /** Returns the queues of the keys; none if the job was refused. */
+  #block(job: Job, keys: ChangeNeed['keys'], deadlineMs: number): readonly KeyQueue[] {
     const { waitTable } = this.#parts;
     if (!this.parked.isParked(job) && this.isFull) {
       waitTable.refuse(job, job.refusal(TOO_MANY_WAITING));
-      return;
+      return [];
     }
-    this.parked.park(job, keys, type);
+    const queues = this.parked.park(job, keys);
     waitTable.block(job, deadlineMs);
     waitTable.addHolder(job, this);
+    return queues;
   }
 
   /** True if no more requests may wait, for a key or behind others. */

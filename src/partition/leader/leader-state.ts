@@ -81,7 +81,14 @@ export class LeaderState implements EvaluationContext {
     const onRelease = (): void => {
       this.expiries.takeUpHeld();
     };
-    const waits = new KeyWaits(host, { waitTable, residents: view.residents, locks, onRelease });
+    const waits = new KeyWaits(host, {
+      waitTable,
+      time,
+      residents: view.residents,
+      locks,
+      onRelease,
+      check: (condition, name) => this.#evaluator.check(condition, name),
+    });
     const evaluator = new Evaluator(host, { view, batch, time, scheduler, answers, waits, scans, results });
     const expiries = new Expiries(host, evaluator, time);
     const diskReads = new DiskReads(host, { evaluator, waitTable, scheduler, results, past });
@@ -268,6 +275,7 @@ export class LeaderState implements EvaluationContext {
     const { time, host } = this;
     time.beginDue();
     this.waitTable.runDue();
+    this.waits.runDue();
     this.#requests.runReady();
     if (this.#evaluator.isOver) return Number.POSITIVE_INFINITY;
     // The end of an open evaluation asks for the next run.

@@ -3,132 +3,163 @@
  *
  * Requests for a key are served first come, first served. A request that is woken and must wait again keeps its
  * position. One that has already waited at an earlier leader is inserted according to how long it has waited.
+ *
+ * Each queue is also indexed by the conditions of its waiters, so that those whom a change cannot serve are skipped
+ * together (key-waits.ts).
  */
-import { mustExist } from '../../base/assert.ts';
-import type { CollectionType } from '../../values/collections/types.ts';
+import type { AwaitedKey, Condition } from '../../commands/framework/view.ts';
 import type { Namespace } from '../../values/value.ts';
 import type { Job } from '../evaluate/job.ts';
 import { ALL_PARTICIPANTS } from '../records/key-locks.ts';
 import type { KeyName } from '../records/transaction-parts.ts';
 
-interface Waiter {
+/** A job in the queue of one key. */
+export interface Waiter {
   readonly job: Job;
-  /** The job is in the queue of each of these keys. */
-  keys: readonly KeyName[];
-  /** Only a value of this type ends the wait; null: any change does. */
-  type: CollectionType | null;
+  /** Queues are sorted by this partition time, and then by `number`. */
+  readonly sinceMs: number;
+  readonly number: number;
+  /** Undefined: any change of the key may end the wait. */
+  condition: Condition | undefined;
 }
 
-interface Queue extends KeyName {
-  readonly waiters: Waiter[];
+/** The name under which waiters without a condition are indexed. */
+export const ANY_CHANGE = '';
+
+/** All arrays are in the order of the queue, and the maps hold no empty ones. */
+export class KeyQueue implements KeyName {
+  readonly namespace: Namespace;
+  readonly key: string;
+  readonly waiters: Waiter[] = [];
+  readonly byCondition = new Map<string, Waiter[]>();
+  readonly byOwner = new Map<string, Waiter[]>();
+
+  constructor({ namespace, key }: KeyName) {
+    this.namespace = namespace;
+    this.key = key;
+  }
+
+  add(waiter: Waiter): void {
+    insert(this.waiters, waiter);
+    this.#index(waiter, addTo);
+  }
+
+  remove(waiter: Waiter): void {
+    this.waiters.splice(countBefore(this.waiters, waiter), 1);
+    this.#index(waiter, removeFrom);
+  }
+
+  setCondition(waiter: Waiter, condition: Condition | undefined): void {
+    if (waiter.condition?.name === condition?.name && waiter.condition?.owner === condition?.owner) return;
+    this.#index(waiter, removeFrom);
+    waiter.condition = condition;
+    this.#index(waiter, addTo);
+  }
+
+  #index(waiter: Waiter, change: typeof addTo): void {
+    const { condition } = waiter;
+    change(this.byCondition, condition?.name ?? ANY_CHANGE, waiter);
+    if (condition?.owner !== undefined) change(this.byOwner, condition.owner, waiter);
+  }
 }
 
 export class Parked {
-  readonly #byKey = new Map<string, Queue>();
-  readonly #byJob = new Map<Job, Waiter>();
-
   /** Number of entries in all queues. */
   entryCount = 0;
-  /** Jobs that any change of a key wakes. */
-  #anyTypeCount = 0;
+  readonly #byKey = new Map<string, KeyQueue>();
+  readonly #byJob = new Map<Job, Map<KeyQueue, Waiter>>();
+  readonly #onLeave: (queue: KeyQueue) => void;
+  #lastNumber = 0;
+
+  /** `onLeave` is called when a job has left a queue. A queue that has become empty is never used again. */
+  constructor(onLeave: (queue: KeyQueue) => void) {
+    this.#onLeave = onLeave;
+  }
 
   get count(): number {
     return this.#byJob.size;
   }
 
-  /** Number of jobs that wait for the key. If `job` is one of them, only those before it count. */
-  waitersBefore(job: Job | null, namespace: Namespace, key: string): number {
-    const queue = this.#waitersOf(namespace, key);
-    const index = queue.findIndex((waiter) => waiter.job === job);
-    return index === -1 ? queue.length : index;
+  /** Undefined if no job waits for the key. */
+  queueOf({ namespace, key }: KeyName): KeyQueue | undefined {
+    return this.#byKey.get(nameOf(namespace, key));
   }
 
-  hasWaiters(namespace: Namespace, key: string): boolean {
-    return this.#byKey.has(nameOf(namespace, key));
+  /** In the order in which they began. */
+  queues(): Iterable<KeyQueue> {
+    return this.#byKey.values();
+  }
+
+  /** Number of jobs that wait for the key. If `job` is one of them, only those before it count. */
+  waitersBefore(job: Job | null, namespace: Namespace, key: string): number {
+    const queue = this.queueOf({ namespace, key });
+    if (queue === undefined) return 0;
+    const own = job === null ? undefined : this.#byJob.get(job)?.get(queue);
+    return own === undefined ? queue.waiters.length : countBefore(queue.waiters, own);
   }
 
   isParked(job: Job): boolean {
     return this.#byJob.has(job);
   }
 
-  #waitersOf(namespace: Namespace, key: string): readonly Waiter[] {
-    return this.#byKey.get(nameOf(namespace, key))?.waiters ?? [];
-  }
-
   /**
-   * Adds the job to the queues of the keys. A job that waits there already keeps its positions, also if it waits for
-   * more keys now; one that has waited at an earlier leader, or in several partitions, goes before those that began to
-   * wait later.
+   * Adds the job to the queues of the keys, and returns these queues. A job that waits there already keeps its
+   * positions, also if it waits for more or for fewer keys now; one that has waited at an earlier leader, or in several
+   * partitions, goes before those that began to wait later.
    */
-  park(job: Job, keys: readonly KeyName[], type: CollectionType | null = null): void {
-    const present = this.#byJob.get(job);
-    if (present !== undefined) {
-      const more = without(keys, present.keys);
-      if (more.length === 0 || without(present.keys, keys).length === 0) {
-        this.#anyTypeCount += Number(type === null) - Number(present.type === null);
-        present.type = type;
-        if (more.length > 0) present.keys = [...present.keys, ...more];
-        this.#enqueue(present, more);
-        return;
-      }
-      this.unpark(job);
-    }
-    const waiter: Waiter = { job, keys, type };
-    this.#byJob.set(job, waiter);
-    if (type === null) this.#anyTypeCount++;
-    this.#enqueue(waiter, keys);
+  park(job: Job, keys: readonly AwaitedKey[]): readonly KeyQueue[] {
+    if (this.#waitsElsewhere(job, keys)) this.unpark(job);
+    const own = this.#byJob.get(job) ?? new Map<KeyQueue, Waiter>();
+    this.#byJob.set(job, own);
+    return keys.map((name) => {
+      const queue = this.queueOf(name) ?? this.#beginQueue(name);
+      const present = own.get(queue);
+      if (present === undefined) own.set(queue, this.#enqueue(job, queue, name.condition));
+      else queue.setCondition(present, name.condition);
+      return queue;
+    });
   }
 
-  #enqueue(waiter: Waiter, keys: readonly KeyName[]): void {
-    this.entryCount += keys.length;
-    for (const { namespace, key } of keys) {
-      const name = nameOf(namespace, key);
-      const queue = this.#byKey.get(name);
-      if (queue === undefined) this.#byKey.set(name, { namespace, key, waiters: [waiter] });
-      else queue.waiters.splice(placeOf(waiter.job, queue.waiters), 0, waiter);
-    }
+  /** True if the job names a key for which it does not wait yet, and no longer names one for which it waits. */
+  #waitsElsewhere(job: Job, keys: readonly KeyName[]): boolean {
+    const own = this.#byJob.get(job);
+    if (own === undefined) return false;
+    const kept = keys.map((name) => this.queueOf(name)).filter((queue) => queue !== undefined && own.has(queue));
+    return kept.length < keys.length && kept.length < own.size;
+  }
+
+  #beginQueue(name: KeyName): KeyQueue {
+    const queue = new KeyQueue(name);
+    this.#byKey.set(nameOf(name.namespace, name.key), queue);
+    return queue;
+  }
+
+  #enqueue(job: Job, queue: KeyQueue, condition: Condition | undefined): Waiter {
+    const lastMs = job.waitedMs > 0 ? undefined : queue.waiters.at(-1)?.sinceMs;
+    const sinceMs = Math.max(job.firstRunMs, lastMs ?? job.firstRunMs);
+    const waiter = { job, sinceMs, number: ++this.#lastNumber, condition };
+    queue.add(waiter);
+    this.entryCount++;
+    return waiter;
   }
 
   /** Removes the job from its queues; false if it waits for no key. */
   unpark(job: Job): boolean {
-    const waiter = this.#byJob.get(job);
-    if (waiter === undefined) return false;
+    const own = this.#byJob.get(job);
+    if (own === undefined) return false;
     this.#byJob.delete(job);
-    this.entryCount -= waiter.keys.length;
-    if (waiter.type === null) this.#anyTypeCount--;
-    for (const { namespace, key } of waiter.keys) {
-      const name = nameOf(namespace, key);
-      const { waiters } = mustExist(this.#byKey.get(name), 'a waiter stands in its queues');
-      waiters.splice(waiters.indexOf(waiter), 1);
-      if (waiters.length === 0) this.#byKey.delete(name);
+    this.entryCount -= own.size;
+    for (const [queue, waiter] of own) {
+      queue.remove(waiter);
+      if (queue.waiters.length === 0) this.#byKey.delete(nameOf(queue.namespace, queue.key));
+      this.#onLeave(queue);
     }
     return true;
   }
 
-  /** Jobs that wait for the key, in order. */
-  jobsOf(namespace: Namespace, key: string): readonly Job[] {
-    return this.#waitersOf(namespace, key).map((waiter) => waiter.job);
-  }
-
-  /** False if no job at all waits for a key of this type; null: the key holds no collection. */
-  isAnyAwaited(type: CollectionType | null): boolean {
-    return type !== null || this.#anyTypeCount > 0;
-  }
-
-  /** False if the job waits for a value of another type. */
-  isAwaited(job: Job, type: CollectionType | null): boolean {
-    const waiter = this.#byJob.get(job);
-    return waiter !== undefined && (waiter.type === null || waiter.type === type);
-  }
-
-  /** Keys with waiting jobs, in the order in which their queues began. */
-  keyNames(): readonly KeyName[] {
-    return [...this.#byKey.values()];
-  }
-
   /** True if a job before `job` (any job, if `job` is not waiting) waits until no transaction is prepared. */
   isAllAwaitedBefore(job: Job | null): boolean {
-    for (const waiter of this.#waitersOf(ALL_PARTICIPANTS.namespace, ALL_PARTICIPANTS.key)) {
+    for (const waiter of this.queueOf(ALL_PARTICIPANTS)?.waiters ?? []) {
       if (waiter.job === job) return false;
       if (waiter.job.waitsForAll) return true;
     }
@@ -136,19 +167,40 @@ export class Parked {
   }
 }
 
-function placeOf(job: Job, queue: readonly Waiter[]): number {
-  let index = queue.length;
-  if (job.waitedMs > 0) while (index > 0 && (queue[index - 1] as Waiter).job.firstRunMs > job.firstRunMs) index--;
-  return index;
+export function isBefore(a: Waiter, b: Waiter): boolean {
+  return a.sinceMs === b.sinceMs ? a.number < b.number : a.sinceMs < b.sinceMs;
 }
 
-/** The keys that are not among the others. There may be thousands, but then they usually are in the same order. */
-function without(keys: readonly KeyName[], others: readonly KeyName[]): readonly KeyName[] {
-  return keys.filter((name, i) => !isSame(name, others[i]) && !others.some((other) => isSame(name, other)));
+/** The first of the sorted waiters that comes after `last`, which may have left; the very first if `last` is null. */
+export function waiterAfter(waiters: readonly Waiter[], last: Waiter | null): Waiter | undefined {
+  const index = last === null ? 0 : countBefore(waiters, last);
+  return waiters[waiters[index] === last ? index + 1 : index];
 }
 
-function isSame({ namespace, key }: KeyName, other: KeyName | undefined): boolean {
-  return other?.key === key && other.namespace === namespace;
+function countBefore(waiters: readonly Waiter[], waiter: Waiter): number {
+  let low = 0;
+  for (let high = waiters.length; low < high; ) {
+    const middle = (low + high) >>> 1;
+    if (isBefore(waiters[middle] as Waiter, waiter)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+function insert(waiters: Waiter[], waiter: Waiter): void {
+  waiters.splice(countBefore(waiters, waiter), 0, waiter);
+}
+
+function addTo(index: Map<string, Waiter[]>, name: string, waiter: Waiter): void {
+  const waiters = index.get(name);
+  if (waiters === undefined) index.set(name, [waiter]);
+  else insert(waiters, waiter);
+}
+
+function removeFrom(index: Map<string, Waiter[]>, name: string, waiter: Waiter): void {
+  const waiters = index.get(name) ?? [];
+  waiters.splice(countBefore(waiters, waiter), 1);
+  if (waiters.length === 0) index.delete(name);
 }
 
 function nameOf(namespace: Namespace, key: string): string {

@@ -8,6 +8,7 @@
  * Invariant: nothing is evaluated here. A request that may continue is handed to the scheduler, so any code may end a
  * wait, also within an evaluation or a background task.
  */
+import { Deadlines } from '../../base/deadlines.ts';
 import type { ErrorReply, Reply } from '../../resp/reply.ts';
 import type { Job } from '../evaluate/job.ts';
 import type { LeaderHost } from './leader-host.ts';
@@ -25,11 +26,11 @@ export interface JobHolder {
 
 interface Wait {
   readonly job: Job;
+  /** Increases in order of arrival. */
+  readonly number: number;
   /** Its neighbours in the session. */
   earlier: Wait | null;
   later: Wait | null;
-  /** While the job is blocked: the partition time at which it is evaluated again. */
-  untilMs: number;
   /** While it is deferred or suspended: its answer if its deadline passes. Null if it may wait longer. */
   lateReply: ErrorReply | null;
   readonly holders: JobHolder[];
@@ -49,7 +50,12 @@ export class WaitTable {
   /** In order of arrival. */
   readonly #waits = new Map<Job, Wait>();
   readonly #lastOfSession = new Map<number, Wait>();
+  /** Blocked jobs, by the partition time at which they are evaluated again. Some may have been woken since. */
+  readonly #timeouts = new Deadlines<Wait>();
+  /** The waits that have a `lateReply`. Each ends within the timeout of a command. */
+  readonly #limited = new Set<Wait>();
   #behindCount = 0;
+  #lastNumber = 0;
 
   constructor(host: WaitHost, parts: WaitTableParts) {
     this.#host = host;
@@ -103,8 +109,9 @@ export class WaitTable {
   block(job: Job, untilMs: number): void {
     job.enter('blocked');
     const wait = this.#waitOf(job);
-    wait.untilMs = untilMs;
-    this.#parts.time.wakeAt(this.#dueMs(wait));
+    this.#limited.delete(wait);
+    this.#timeouts.set(wait, untilMs);
+    this.#wakeAtTime(untilMs);
   }
 
   /**
@@ -128,15 +135,18 @@ export class WaitTable {
   }
 
   #refuseIfLate(job: Job, lateReply: ErrorReply | null): void {
-    this.#waitOf(job).lateReply = lateReply;
-    if (lateReply !== null) this.#parts.time.wakeAt(job.deadlineMs);
+    const wait = this.#waitOf(job);
+    wait.lateReply = lateReply;
+    if (lateReply === null) return;
+    this.#limited.add(wait);
+    this.#parts.time.wakeAt(job.deadlineMs);
   }
 
   #waitOf(job: Job): Wait {
     const present = this.#waits.get(job);
     if (present !== undefined) return present;
     const earlier = this.#lastOfSession.get(job.sessionOrder) ?? null;
-    const wait: Wait = { job, earlier, later: null, untilMs: 0, lateReply: null, holders: [] };
+    const wait: Wait = { job, number: ++this.#lastNumber, earlier, later: null, lateReply: null, holders: [] };
     if (earlier !== null) earlier.later = wait;
     this.#lastOfSession.set(job.sessionOrder, wait);
     this.#waits.set(job, wait);
@@ -176,6 +186,8 @@ export class WaitTable {
     const wait = this.isEmpty ? undefined : this.#waits.get(job);
     if (wait === undefined) return;
     this.#waits.delete(job);
+    this.#timeouts.delete(wait);
+    this.#limited.delete(wait);
     if (job.state === 'behind') this.#behindCount--;
     for (const holder of wait.holders) holder.finish(job);
     const { earlier, later } = wait;
@@ -193,6 +205,8 @@ export class WaitTable {
   clear(): readonly Job[] {
     const jobs = [...this.jobs()];
     this.#waits.clear();
+    this.#timeouts.clear();
+    this.#limited.clear();
     this.#lastOfSession.clear();
     this.#behindCount = 0;
     return jobs;
@@ -207,28 +221,27 @@ export class WaitTable {
     job.deadlineMs = Math.max(job.deadlineMs, clock.monotonicMs() + commandTimeoutMs);
   }
 
-  /** Ends the waits whose time has come, and asks to be woken for the others. */
+  /**
+   * Ends the waits whose time has come, and asks to be woken for the others. A busy leader calls it many times a
+   * second, so it does not visit the jobs that stay blocked.
+   */
   runDue(): void {
     if (this.isEmpty) return;
-    const nowMs = this.#host.clock.monotonicMs();
-    const timeMs = this.#host.time.now();
-    for (const wait of this.#waits.values()) {
-      const { job, lateReply } = wait;
-      const dueMs = this.#dueMs(wait, nowMs, timeMs);
+    const { clock, time } = this.#host;
+    const timedOut = this.#timeouts.takeDue(time.now()).sort((a, b) => a.number - b.number);
+    for (const { job } of timedOut) if (job.state === 'blocked') this.resume(job);
+    this.#wakeAtTime(this.#timeouts.nextMs);
+    const nowMs = clock.monotonicMs();
+    for (const { job, lateReply } of this.#limited) {
+      if (lateReply === null || (job.state !== 'deferred' && job.state !== 'suspended')) continue;
+      const dueMs = Math.max(job.deadlineMs, this.#host.graceUntilMs);
       if (dueMs > nowMs) this.#parts.time.wakeAt(dueMs);
-      else if (job.state === 'blocked') this.resume(job);
-      else if (lateReply !== null) this.refuse(job, lateReply);
+      else this.refuse(job, lateReply);
     }
   }
 
-  /** Monotonic ms at which the wait ends by itself; Infinity if it does not. */
-  #dueMs(
-    { job, untilMs, lateReply }: Wait,
-    nowMs = this.#host.clock.monotonicMs(),
-    timeMs = this.#host.time.now(),
-  ): number {
-    if (job.state === 'blocked') return nowMs + Math.max(0, untilMs - timeMs);
-    const mayBeLate = lateReply !== null && (job.state === 'deferred' || job.state === 'suspended');
-    return mayBeLate ? Math.max(job.deadlineMs, this.#host.graceUntilMs) : Number.POSITIVE_INFINITY;
+  #wakeAtTime(timeMs: number): void {
+    const { clock, time } = this.#host;
+    this.#parts.time.wakeAt(clock.monotonicMs() + Math.max(0, timeMs - time.now()));
   }
 }

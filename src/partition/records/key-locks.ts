@@ -210,6 +210,10 @@ export class KeyLocks {
       : null;
   }
 
+  get isPartitionLocked(): boolean {
+    return this.#partitionLockHolder !== null;
+  }
+
   /** True if the participant holds the partition lock. */
   holdsPartitionLock(participant: Participant): boolean {
     return this.#partitionLockHolder === participant;

@@ -8,6 +8,7 @@ import { KeyChanges } from '../../../src/partition/evaluate/key-changes.ts';
 import { MovedCollections } from '../../../src/partition/evaluate/moved-collections.ts';
 import { ResidentTable } from '../../../src/partition/evaluate/resident.ts';
 import { LocalParticipants } from '../../../src/partition/evaluate/local-participants.ts';
+import { KeyWaits } from '../../../src/partition/leader/key-waits.ts';
 import { RequestRunner } from '../../../src/partition/leader/request-runner.ts';
 import type { Participant } from '../../../src/partition/records/key-locks.ts';
 import { ElementTable, ORDER_END } from '../../../src/values/collections/element-table.ts';
@@ -122,10 +123,23 @@ const queueing = {
 
 export const COLLECTION_BUGS: readonly PlantedBug[] = [
   {
+    name: 'waiters that were skipped once are skipped at later changes too',
+    plant: () =>
+      method(KeyWaits.prototype, 'mayServe', (mayServe) => {
+        const skipped = new WeakSet<object>();
+        return function (this: KeyWaits, queue, condition) {
+          if (condition !== undefined && !mayServe.call(this, queue, condition)) skipped.add(queue);
+          return condition === undefined ? mayServe.call(this, queue, condition) : !skipped.has(queue);
+        };
+      }),
+    options: aimed({ ...queueing, partitions: 4, clientCount: 6, thinkMs: 30, faults: [] }),
+    firstSeed: 1,
+  },
+  {
     name: 'a client that waits in several partitions keeps each turn for a second',
     plant: keepsTurns,
     options: aimed({ ...queueing, partitions: 4, clientCount: 6, thinkMs: 30, faults: [] }),
-    firstSeed: 1,
+    firstSeed: 7,
   },
   {
     name: 'a consumer group forgets now and then what it has delivered',

@@ -13,6 +13,7 @@ import type { EncodingLimits } from '../../../commands/framework/encoding-limits
 import { KEY_EVENTS, type KeyEventName } from '../../../commands/framework/key-events.ts';
 import type { Publication } from '../../../commands/framework/publication.ts';
 import type {
+  AwaitedKey,
   Fetching,
   KeyObject,
   Runnable,
@@ -24,7 +25,6 @@ import type {
 import type { ErrorReply, Protocol, Reply } from '../../../resp/reply.ts';
 import type { ValueBlob } from '../../../values/blob.ts';
 import { fitted, LargeCollection } from '../../../values/collections/large.ts';
-import type { CollectionType } from '../../../values/collections/types.ts';
 import { residentBytes } from '../../../values/memory.ts';
 import { DATABASE_COUNT, type Namespace, type Value } from '../../../values/value.ts';
 import type { KeyName } from '../../records/transaction-parts.ts';
@@ -336,8 +336,8 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
     return this.firstAttemptMs === 0 ? this.nowMs : this.firstAttemptMs;
   }
 
-  waitFor(keys: readonly KeyName[], deadlineMs: number, type: CollectionType | null = null, group?: string): never {
-    throw untilChanged(keys, deadlineMs, type, group);
+  waitFor(keys: readonly AwaitedKey[], deadlineMs: number, metAtMs?: number): never {
+    throw untilChanged(keys, deadlineMs, metAtMs);
   }
 
   /** Only leaders know who waits. */

@@ -11,8 +11,10 @@
  * - A grant ends after GRANT_LEASE_MS, or when the client's node or this leader is lost. No data is lost with it: the
  *   element stays in its key until it is taken.
  */
-import { findLock, isHeld } from '../../../commands/locks/lock-tokens.ts';
-import { hasNews } from '../../../commands/streams/reading.ts';
+import { hasElements } from '../../../commands/framework/blocking.ts';
+import type { AwaitedKey, Condition } from '../../../commands/framework/view.ts';
+import { IS_FREE } from '../../../commands/locks/lock-tokens.ts';
+import { hasLaterEntry, hasNewsFor } from '../../../commands/streams/conditions.ts';
 import { isCollection } from '../../../values/codec.ts';
 import { LOCK_NAMESPACE } from '../../../values/value.ts';
 import { GRANT_LEASE_MS } from '../../limits.ts';
@@ -33,18 +35,17 @@ export const awaitSpec = spec(
     view.participants.passExclusiveHolder();
     const keys = located(view, request.keys);
     const untilMs = view.firstRunMs + request.waitMs;
-    let nextMs = untilMs;
-    let isTaken = false;
+    let nextMs = Number.POSITIVE_INFINITY;
     // The answer may leave before the change has committed: what is taken next commits after it.
     view.isUnconfirmed = true;
     for (const [at, key] of keys.entries()) {
       const readyMs = readyAt(view, key, request);
       if (readyMs > view.nowMs) nextMs = Math.min(nextMs, readyMs);
       else if (!takes || claim(view, id, key)) return [at, view.version(key.namespace, key.key)];
-      // The end of the other request's grant wakes this one, also if the key does not change.
-      else isTaken = true;
     }
-    return view.nowMs >= untilMs ? null : view.waitFor(keys, nextMs, isTaken ? null : request.type);
+    if (view.nowMs >= untilMs) return null;
+    const awaited = keys.map((key): AwaitedKey => ({ ...key, condition: conditionOf(view, key, request) }));
+    return view.waitFor(awaited, untilMs, nextMs);
   },
 );
 
@@ -60,15 +61,27 @@ function readyAt(
   { namespace, key, version }: KeyCheck,
   { type, group }: Pick<AwaitRequest, 'type' | 'group'>,
 ): number {
-  if (namespace === LOCK_NAMESPACE) {
-    const lock = findLock(view, key);
-    return lock !== undefined && isHeld(view, key, lock) ? lock.expiresAtMs : 0;
-  }
-  if (group !== '') return hasNews(view, { namespace, key }, group) ? 0 : Number.POSITIVE_INFINITY;
+  if (namespace === LOCK_NAMESPACE) return IS_FREE.metAtMs(view, { namespace, key });
+  if (group !== '') return hasNewsFor(group).metAtMs(view, { namespace, key });
   if (view.isUnchanged(namespace, key, version)) return Number.POSITIVE_INFINITY;
   const value = view.peek(namespace, key)?.value;
   const isAwaited = type === null || (value !== undefined && isCollection(value) && value.type === type);
   return isAwaited ? 0 : Number.POSITIVE_INFINITY;
+}
+
+/**
+ * The request does not carry the ids of an XREAD. But the stream has had nothing for it so far, so only a later entry
+ * can serve it.
+ */
+function conditionOf(
+  view: EvaluationView,
+  key: KeyName,
+  { type, group }: Pick<AwaitRequest, 'type' | 'group'>,
+): Condition | undefined {
+  if (key.namespace === LOCK_NAMESPACE) return IS_FREE;
+  if (group !== '') return hasNewsFor(group);
+  if (type === null) return undefined;
+  return type === 'stream' ? hasLaterEntry(view, key) : hasElements(type);
 }
 
 /** False if another participant holds the key. The key's waiters are woken when that participant ends. */

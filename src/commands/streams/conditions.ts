@@ -1,0 +1,50 @@
+/** The conditions for which XREAD and XREADGROUP wait (framework/blocking.ts). */
+import { nextStreamId, ID_MIN, type StreamId } from '../../values/streams/stream-id.ts';
+import type { KeyRef } from '../collections/elements.ts';
+import { holds, nowOrNever } from '../framework/blocking.ts';
+import type { Condition, View } from '../framework/view.ts';
+import { findMembership } from './group.ts';
+import { findStream, type Stream } from './stream.ts';
+
+/** The key holds a stream with an entry after this id. */
+export function hasEntryAfter(id: StreamId): Condition {
+  return {
+    name: `after ${id}`,
+    type: 'stream',
+    takes: false,
+    metAtMs: (view, keyRef) => nowOrNever(hasAfter(streamAt(view, keyRef), id)),
+  };
+}
+
+/** The key holds a stream with an entry after all that it has now. */
+export function hasLaterEntry(view: View, keyRef: KeyRef): Condition {
+  return hasEntryAfter(streamAt(view, keyRef)?.topId ?? ID_MIN);
+}
+
+/** The group has something to deliver, or its readers must learn that the stream or the group is gone. */
+export function hasNewsFor(group: string): Condition {
+  return {
+    name: `group ${group}`,
+    type: null,
+    group,
+    takes: true,
+    metAtMs: (view, keyRef) => {
+      const found = findMembership(view, keyRef, group);
+      return nowOrNever(found === undefined || hasAfter(found.stream, found.group.lastId));
+    },
+  };
+}
+
+export function hasFrom(stream: Stream, from: StreamId): boolean {
+  return stream.lastId >= from && (stream.topId ?? ID_MIN) >= from;
+}
+
+function hasAfter(stream: Stream | undefined, id: StreamId): boolean {
+  const from = nextStreamId(id);
+  return stream !== undefined && from !== undefined && hasFrom(stream, from);
+}
+
+/** Undefined also if the key holds another type. */
+function streamAt(view: View, keyRef: KeyRef): Stream | undefined {
+  return holds(view, keyRef, 'stream') ? findStream(view, keyRef) : undefined;
+}
