@@ -48,11 +48,13 @@ import {
   measureRestart,
 } from './scenarios.ts';
 import { startDurableRedis } from './trial.ts';
+import { measureWorkloads } from './workloads/table.ts';
 
 const TRIALS = [FIRST_USE_TRIAL, LOADED_LOCK_TRIAL, ...LARGE_VALUE_TRIALS, LARGE_COLLECTION_TRIAL];
 
 const OPTIONS = {
   quick: { default: false, doc: 'one short round, only what the goals need, no etcd, fewer keys: for a first look' },
+  workloads: { default: false, doc: 'only the workloads of applications: queues, BullMQ, sessions, locks …' },
   rounds: { default: 3, doc: 'alternating rounds; the median counts' },
   seconds: { default: 5, doc: 'length of one measurement' },
   match: { default: '', doc: 'only goals and measurements whose name contains this (SET, "1 node", P16, restart …)' },
@@ -91,11 +93,14 @@ async function main(): Promise<void> {
   }
   const [load1 = 0] = loadavg();
   if (load1 > 0.5) console.log(`NOTE: the machine is busy (load ${load1.toFixed(1)}); figures will be low and uneven`);
-  const rates = await measureRates(options, binary);
-  const etcd = await etcdRate(options);
-  const rows = ratioRows(options, rates, etcd);
-  if (!options['no-kahuna']) rows.push(...(await lockRows(options)), ...(await limitRows(options, binary)));
-  console.log(`\n${rateTable(rates)}`);
+  const rates: Rates = options.workloads ? new Map() : await measureRates(options, binary);
+  const etcd = options.workloads ? null : await etcdRate(options);
+  const rows = options.workloads ? [] : ratioRows(options, rates, etcd);
+  if (!options['no-kahuna']) {
+    if (!options.workloads) rows.push(...(await lockRows(options)), ...(await limitRows(options, binary)));
+    if (options.workloads || !options.quick) rows.push(...(await workloadRows(options)));
+  }
+  if (rates.size > 0) console.log(`\n${rateTable(rates)}`);
   if (etcd !== null) console.log(`\netcd, three nodes, etcdctl check perf --load=l: ${etcd} writes/s`);
   const goals = table(
     ['goal', 'measured', 'floor', 'aim', 'reached'],
@@ -262,6 +267,11 @@ function ratioRow(
 ): Row {
   const verdict = ratio === null ? 'not measured' : ratio >= aim ? 'aim' : ratio >= floor ? 'floor' : 'MISSED';
   return { what, ratio, value, floor: `${floor} ×`, aim: `${aim} ×`, verdict };
+}
+
+async function workloadRows({ match, quick, rounds, seconds: length }: Options): Promise<Row[]> {
+  const results = await measureWorkloads({ match, rounds: quick ? 1 : rounds, seconds: quick ? 1.2 : length });
+  return results.map((result) => ratioRow(result, result.ratio, result.value));
 }
 
 async function lockRows(options: Options): Promise<Row[]> {
