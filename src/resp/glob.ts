@@ -18,6 +18,8 @@
 const STEPS_BASE = 100_000;
 const STEPS_PER_CHARACTER = 32;
 const STARS_MAX = 1000;
+/** Number of characters of a pattern in which `prefixOfGlob` looks for its prefix. */
+const PREFIX_LENGTH_MAX = 256;
 
 const STAR = 0x2a;
 const QUESTION = 0x3f;
@@ -39,6 +41,18 @@ export function compileGlob(pattern: string, options: GlobOptions = {}): (text: 
   const prefix = /^([^*?[\\]+)\*$/.exec(pattern)?.[1];
   if (!ignoreCase && prefix !== undefined) return (text) => text.startsWith(prefix);
   return (text) => matchesGlob(pattern, text, options);
+}
+
+/** A text with which every match of the pattern begins, if case matters. */
+export function prefixOfGlob(pattern: string): string {
+  let prefix = '';
+  for (let p = 0; p < Math.min(pattern.length, PREFIX_LENGTH_MAX); p++) {
+    const code = pattern.charCodeAt(p);
+    if (code === STAR || code === QUESTION || code === OPEN) break;
+    if (code === BACKSLASH) p++;
+    prefix += pattern.charAt(p);
+  }
+  return prefix;
 }
 
 export function matchesGlob(pattern: string, text: string, options: GlobOptions = {}): boolean {

@@ -11,6 +11,7 @@ import { cursorAtSlot } from '../../src/partition/records/scanner.ts';
 import { encodeReply } from '../../src/resp/encode.ts';
 import { EncodedReply, ErrorReply, type Reply } from '../../src/resp/reply.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
+import { drainPromises } from '../doubles/stepping.ts';
 import { topologyWith } from './routers.ts';
 
 function spec(name: string): DataCommand {
@@ -37,7 +38,11 @@ function bench(
   const host: FanOutHost = {
     topology: TOPOLOGY,
     router: { submitToGroup: (group, work) => asked.push({ group, work }) },
-    transactions: { changeAllPartitions: () => replies.push('flushed'), submitOverAll: () => assert.fail() },
+    transactions: {
+      changeAllPartitions: () => replies.push('flushed'),
+      submitOverAll: () => assert.fail(),
+      runInOrder: (work, run) => void run().then(work.complete),
+    },
     random,
   };
   const work = workOf([{ name, argv }], (reply) => replies.push(reply));
@@ -73,6 +78,19 @@ function workOf(calls: readonly { name: string; argv: readonly string[] }[], com
   };
 }
 
+function at(slot: number): string {
+  return String(cursorAtSlot(slot));
+}
+
+/** Gives the partitions that are asked these replies, in order. Returns what each was asked, and the client's reply. */
+async function scanned({ asked, replies }: ReturnType<typeof bench>, ...pages: readonly Reply[]): Promise<unknown[]> {
+  for (const [i, page] of pages.entries()) {
+    asked[i]?.work.complete(new EncodedReply(encodeReply(page, 2)));
+    await drainPromises();
+  }
+  return [...asked.map(({ group, work }) => `${group}: ${work.call?.argv.join(' ')}`), ...replies];
+}
+
 function textOf(reply: Reply): string {
   return reply instanceof ErrorReply ? reply.text : 'no error';
 }
@@ -94,38 +112,51 @@ describe('fan-out', () => {
     assert.deepEqual(some.replies, ['k']);
   });
 
-  it('asks only the partitions that the client wants to hear of', () => {
+  it('asks only the partitions that the client wants to hear of', async () => {
     const size = bench(['DBSIZE'], 'DBSIZE', new SeededRandom(1), [2, 4]);
     for (const { work } of size.asked) work.complete(5);
     assert.deepEqual([size.asked.map(({ group }) => group), size.replies], [[2, 4], [10]]);
     const none = (...argv: readonly string[]): Reply[] => bench(argv, argv[0], new SeededRandom(1), []).replies;
     assert.deepEqual([none('DBSIZE'), none('KEYS', '*'), none('RANDOMKEY')], [[0], [[]], [null]]);
-    assert.deepEqual(none('SCAN', '0'), [['0', []]]);
+    const scanned = none('SCAN', '0');
+    await drainPromises();
+    assert.deepEqual(scanned, [['0', []]]);
   });
 
-  it('leads a scan through those partitions alone', () => {
-    const at = (slot: number): string => String(cursorAtSlot(slot));
-    /**
-     * Sends one cursor; the partition answers with another. Returns the requests that the partitions received, and the
-     * client's next cursor.
-     */
-    const page = (cursor: string, next: string): unknown[] => {
-      const { asked, replies } = bench(['SCAN', cursor, 'COUNT', '7'], 'SCAN', new SeededRandom(1), [2, 4]);
-      const [one] = asked;
-      one?.work.complete(new EncodedReply(encodeReply([next, ['k']], 2)));
-      return [one?.group, String(one?.work.call?.argv.slice(1).join(' ')), (replies[0] as Reply[])[0]];
-    };
-    assert.deepEqual(page('0', at(5000)), [2, `${at(4096)} COUNT 7`, at(5000)]);
-    assert.deepEqual(page(at(5000), at(8192)), [2, `${at(5000)} COUNT 7`, at(12_288)]);
-    assert.deepEqual(page(at(12_288), '0'), [4, `${at(12_288)} COUNT 7`, '0']);
-    const last = bench(['SCAN', at(5000)], 'SCAN', new SeededRandom(1), [2]);
-    last.asked[0]?.work.complete([at(8192), ['k']]);
-    assert.deepEqual(last.replies, [['0', ['k']]]);
-    const wrong = bench(['SCAN', 'x'], 'SCAN', new SeededRandom(1), [2]);
-    assert.equal(wrong.asked[0]?.work.call?.argv[1]?.toString(), 'x');
+  it('leads a scan through those partitions alone', async () => {
+    const scan = (cursor: string, own = [2, 4]) => bench(['SCAN', cursor, 'COUNT', '1'], 'SCAN', undefined, own);
+    const asked = (group: number, slot: number): string => `${group}: SCAN ${at(slot)} COUNT 1`;
+    assert.deepEqual(await scanned(scan('0'), [at(5000), ['k']]), [asked(2, 4096), [at(5000), ['k']]]);
+    assert.deepEqual(await scanned(scan(at(5000)), [at(8192), ['k']]), [asked(2, 5000), [at(12_288), ['k']]]);
+    assert.deepEqual(await scanned(scan(at(12_288)), ['0', ['k']]), [asked(4, 12_288), ['0', ['k']]]);
+    assert.deepEqual(await scanned(scan(at(5000), [2]), [at(8192), ['k']]), [asked(2, 5000), ['0', ['k']]]);
+    assert.deepEqual(await scanned(scan('0'), [at(8192), []], ['0', []]), [
+      asked(2, 4096),
+      asked(4, 12_288),
+      ['0', []],
+    ]);
     const refusal = new ErrorReply('ERR invalid cursor');
-    wrong.asked[0].work.complete(refusal);
-    assert.deepEqual(wrong.replies, [refusal]);
+    assert.deepEqual(await scanned(scan('x', [2]), refusal), ['2: SCAN x COUNT 1', refusal]);
+  });
+
+  it('fills a page from the following partitions', async () => {
+    const locks = bench(['KAHUNA.LOCK', 'LIST', '0', 'MATCH', 'count'], 'KAHUNA.LOCK|LIST');
+    assert.deepEqual(await scanned(locks, [at(4096), ['a']], [at(8192), []], [at(12_288), ['b']], ['0', ['c']]), [
+      '1: KAHUNA.LOCK LIST 0 MATCH count',
+      `2: KAHUNA.LOCK LIST ${at(4096)} COUNT 9 MATCH count`,
+      `3: KAHUNA.LOCK LIST ${at(8192)} COUNT 9 MATCH count`,
+      `4: KAHUNA.LOCK LIST ${at(12_288)} COUNT 8 MATCH count`,
+      ['0', ['a', 'b', 'c']],
+    ]);
+  });
+
+  it('ends a page when it is full, when a partition has more keys, and before a partition that fails', async () => {
+    const after = async (second: Reply): Promise<unknown[]> =>
+      (await scanned(bench(['SCAN', '0', 'count', '2']), [at(4096), ['a']], second)).slice(1);
+    const asked = `2: SCAN ${at(4096)} COUNT 1`;
+    assert.deepEqual(await after([at(8192), ['b']]), [asked, [at(8192), ['a', 'b']]]);
+    assert.deepEqual(await after([at(5000), []]), [asked, [at(5000), ['a']]]);
+    assert.deepEqual(await after(new ErrorReply('TRYAGAIN')), [asked, [at(4096), ['a']]]);
   });
 
   it('may answer RANDOMKEY with a key of any partition', () => {
@@ -161,7 +192,6 @@ describe('fan-out', () => {
   });
 
   it('asks the partition at which the cursor stands', () => {
-    const at = (slot: number): string => ((BigInt(slot) << 39n) | 5n).toString();
     const groupOf = (argv: readonly string[], name?: string): number | undefined => bench(argv, name).asked[0]?.group;
     assert.equal(groupOf(['SCAN', '0']), 1);
     assert.equal(groupOf(['SCAN', at(4096)]), 2);
@@ -187,7 +217,11 @@ describe('fan-out', () => {
       fanOut(work, {
         topology: TOPOLOGY,
         router: { submitToGroup: () => assert.fail() },
-        transactions: { changeAllPartitions: () => assert.fail(), submitOverAll: () => replies.push('over all') },
+        transactions: {
+          changeAllPartitions: () => assert.fail(),
+          submitOverAll: () => replies.push('over all'),
+          runInOrder: () => assert.fail(),
+        },
         random: new SeededRandom(1),
       }),
     );
@@ -201,7 +235,11 @@ describe('fan-out', () => {
       fanOut(work, {
         topology: TOPOLOGY,
         router: { submitToGroup: () => assert.fail() },
-        transactions: { changeAllPartitions: () => assert.fail(), submitOverAll: () => assert.fail() },
+        transactions: {
+          changeAllPartitions: () => assert.fail(),
+          submitOverAll: () => assert.fail(),
+          runInOrder: () => assert.fail(),
+        },
         random: new SeededRandom(1),
       }),
       false,

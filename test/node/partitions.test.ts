@@ -32,6 +32,26 @@ describe('a node with several partitions', () => {
     assert.equal(await client.call('DBSIZE'), 0);
   });
 
+  it('returns a small database, and few locks or sequences, in one page', async () => {
+    const client = await open();
+    for (const name of KEYS) await client.call('KAHUNA.LOCK', 'ACQUIRE', name, 'owner', 'PX', '60000');
+    for (const name of KEYS) await client.call('KAHUNA.SEQ', 'CREATE', name);
+    for (const request of ['SCAN 0', 'KAHUNA.SCAN 0 PREFIX ', 'KAHUNA.LOCK LIST 0', 'KAHUNA.SEQ LIST 0']) {
+      const [cursor, keys] = (await client.call(...request.split(' '))) as [string, string[]];
+      assert.deepEqual([cursor, keys.toSorted()], ['0', KEYS], request);
+    }
+  });
+
+  it('keeps a page of several partitions in the order of its pipeline', async () => {
+    const client = await open();
+    client.send('SET', '{a}new', 'x');
+    client.send('SCAN', '0');
+    for (const key of KEYS) client.send('DEL', key);
+    await client.call('PING');
+    const page = client.replies.findLast((reply) => Array.isArray(reply)) as [string, string[]];
+    assert.deepEqual(page[1].toSorted(), [...KEYS, '{a}new']);
+  });
+
   it('explains where a command without keys would run', async () => {
     const client = await open();
     const where = async (...argv: readonly string[]): Promise<string> =>

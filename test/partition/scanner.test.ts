@@ -47,6 +47,7 @@ describe('scanner', () => {
     const keys = Array.from({ length: 25 }, (_, i) => `k${i}`);
     for (const key of keys) await leader.ask('SET', key, 'v');
     for (const count of [1, 2, 7, 100]) {
+      leader.begin();
       assert.deepEqual([...(await scanAll(leader, count, () => Promise.resolve()))].sort(), [...keys].sort());
     }
   });
@@ -62,6 +63,7 @@ describe('scanner', () => {
           const stable = Array.from({ length: 8 }, (_, i) => `{x}s${i}`);
           for (const key of stable) await leader.ask('SET', key, 'v');
           for (let i = 0; i < 10; i += 2) await leader.ask('SET', `{x}v${i}`, 'v');
+          if (areEvicted) leader.evictAll();
           const left = [...changes];
           const found = await scanAll(leader, count, async () => {
             const change = left.shift();
@@ -80,6 +82,7 @@ describe('scanner', () => {
   it('is right at the time of its answer, though the data store lags and is read in the background', async () => {
     const leader = await TestLeader.create();
     for (const key of ['a', 'b', 'c']) await leader.ask('SET', key, 'v');
+    leader.begin();
     leader.submit('keys', ['KEYS', '*'], { sessionOrder: 1 });
     // Changes while the range is read: committed and applied, committed only, and only evaluated.
     leader.submit('set d', ['SET', 'd', 'v'], { sessionOrder: 2 });
@@ -128,6 +131,7 @@ describe('scanner', () => {
     for (let i = 0; i < 500; i++) await leader.ask('KAHUNA.LOCK', 'ACQUIRE', `r${i}`, 'o', 'PX', '1000');
     await leader.ask('SET', 'long', 'x'.repeat(4_000_000));
     for (const key of ['a', 'b', 'c']) await leader.ask('SET', key, 'v');
+    leader.begin();
     let pages = 0;
     const found = await scanAll(leader, 2, () => {
       pages++;
@@ -156,6 +160,7 @@ describe('scanner', () => {
         leader.endTurn();
       }
       await leader.settle();
+      leader.begin();
       let readBytes = 0;
       const iterate = leader.data.iterate.bind(leader.data);
       leader.data.iterate = (range, options) => {
@@ -210,17 +215,17 @@ describe('scanner', () => {
 
   it('reads a page once for a transaction that asks for it repeatedly, and corrects it each time', async () => {
     const leader = await TestLeader.create();
-    await leader.ask('SET', 'a', 'v');
+    await leader.ask('SET', '{x}a', 'v');
     const { scanner } = leader;
     let readCount = 0;
     scanner.scan = (request) => {
       readCount++;
       return Scanner.prototype.scan.call(scanner, request);
     };
-    const keys = ['KEYS', '*'];
-    leader.submitTransaction('both', [keys, ['SET', 'b', 'v'], keys]);
+    const keys = ['KEYS', '{x}*'];
+    leader.submitTransaction('both', [keys, ['SET', '{x}b', 'v'], keys]);
     await leader.settle();
-    assert.deepEqual([leader.answers.at(-1), readCount], ['both: *3 *1 $1 a +OK *2 $1 a $1 b', 1]);
+    assert.deepEqual([leader.answers.at(-1), readCount], ['both: *3 *1 $4 {x}a +OK *2 $4 {x}a $4 {x}b', 1]);
   });
 
   it('gives cursors that a client may keep as floating-point numbers, as node-redis 4 does', async () => {

@@ -1,9 +1,21 @@
 /** Proves the glob matcher by golden cases (probed on Redis), and against a recursive twin written after the C source. */
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
-import { compileGlob, matchesGlob } from '../../src/resp/glob.ts';
+import { compileGlob, matchesGlob, prefixOfGlob } from '../../src/resp/glob.ts';
 
 describe('resp/glob', () => {
+  it('finds a prefix that every match has', () => {
+    const patterns = ['user:*', 'a?b', 'a[bc]', 'a\\*b*', 'a\\', '*a', 'abc'];
+    assert.deepEqual(patterns.map(prefixOfGlob), ['user:', 'a', 'a', 'a*b', 'a', '', 'abc']);
+    const text = fc.string({ unit: fc.constantFrom(...'ab*?[]\\'), maxLength: 4 });
+    const property = fc.property(
+      text,
+      text,
+      (glob, key) => !matchesGlob(glob, key) || key.startsWith(prefixOfGlob(glob)),
+    );
+    fc.assert(property, { numRuns: 5_000 });
+  });
+
   const golden: readonly (readonly [string, string, boolean])[] = [
     ['', '', true],
     ['', 'a', false],

@@ -135,6 +135,11 @@ export class DistributedTransactions implements Participants {
     else work.complete(notAcrossPartitions());
   }
 
+  /** Work that asks several partitions one after the other. Later requests of its session must not overtake it. */
+  runInOrder(work: Work, run: () => Promise<Reply>): void {
+    this.#enqueue({ work, run, count: Number.POSITIVE_INFINITY });
+  }
+
   #enqueue(queued: QueuedWork): void {
     const { mark } = queued.work;
     mark.enqueue(queued);

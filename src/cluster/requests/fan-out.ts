@@ -8,12 +8,11 @@
 import type { GroupId, Slot } from '../../base/ids.ts';
 import type { Random } from '../../base/platform.ts';
 import type { AllKeys } from '../../commands/framework/spec.ts';
-import { cursorAtSlot, slotOfCursor } from '../../partition/records/scanner.ts';
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
-import type { PartitionDescription } from '../status.ts';
 import type { Call, Work } from '../work.ts';
 import type { LiveTopology } from '../topology.ts';
 import { decodedReply } from './decoded-reply.ts';
+import { cursorOf, readScanPage, slotToAsk } from './scan-pages.ts';
 
 /** True for a read that every partition must answer. */
 export function isAboutAllKeys({ call }: Pick<Work, 'call'>): boolean {
@@ -34,6 +33,8 @@ export interface FanOutHost {
     changeAllPartitions(work: Work): void;
     /** Runs EXEC with a command about all keys. */
     submitOverAll(work: Work): void;
+    /** Runs work after the earlier requests of its session, and before the later ones. */
+    runInOrder(work: Work, run: () => Promise<Reply>): void;
   };
 }
 
@@ -47,7 +48,7 @@ export function answerOfNoKeys({ command: { allKeys } }: Call, random: Random): 
 export function slotWithoutKeys(call: Pick<Call, 'command' | 'argv'>): Slot | null {
   const { allKeys } = call.command;
   if (allKeys === null) return 0;
-  return allKeys.kind === 'paged' ? Math.min(16_383, slotOfCursor(cursorOf(call, allKeys.cursorAt))) : null;
+  return allKeys.kind === 'paged' ? slotToAsk(cursorOf(call, allKeys.cursorAt) ?? 0n) : null;
 }
 
 /**
@@ -58,11 +59,14 @@ export function fanOut(work: Work, host: FanOutHost): boolean {
   if (call === null) return fanOutTransaction(work, host);
   const { allKeys } = call.command;
   if (allKeys === null) return false;
-  const partitions = work.partitions ?? null;
   if (allKeys.kind === 'changed') host.transactions.changeAllPartitions(work);
   else if (allKeys.kind === 'joined') askAll(work, allKeys, host);
-  else if (allKeys.isPerMaster === true && partitions !== null) scanWithin(work, call, { partitions, host });
-  else host.router.submitToGroup(host.topology.groupOfSlot(slotWithoutKeys(call) ?? 0), work);
+  else {
+    const partitions = allKeys.isPerMaster === true ? (work.partitions ?? null) : null;
+    host.transactions.runInOrder(work, () =>
+      readScanPage({ work, call, cursorAt: allKeys.cursorAt, partitions }, host),
+    );
+  }
   return true;
 }
 
@@ -97,59 +101,8 @@ function askAll(work: Work, { join }: Extract<AllKeys, { kind: 'joined' }>, host
   });
 }
 
-/** SCAN over some of the partitions: a cursor in another partition continues in the next of these. */
-function scanWithin(
-  work: Work,
-  call: Call,
-  { partitions, host }: { readonly partitions: readonly PartitionDescription[]; readonly host: FanOutHost },
-): void {
-  const within = (cursor: bigint): bigint | null => {
-    const slot = slotOfCursor(cursor);
-    const next = partitions.find(({ lastSlot }) => slot <= lastSlot);
-    if (next === undefined) return null;
-    return slot < next.firstSlot ? cursorAtSlot(next.firstSlot) : cursor;
-  };
-  const word = call.argv[1]?.toString('latin1') ?? '';
-  // A malformed cursor must stay as it is, so that the command itself refuses it.
-  const isNumber = /^\d{1,19}$/.test(word);
-  const asked = isNumber ? BigInt(word) : 0n;
-  const start = within(asked);
-  if (start === null) {
-    work.complete(['0', []]);
-    return;
-  }
-  const argv =
-    start === asked || !isNumber
-      ? call.argv
-      : call.argv.map((word, i) => (i === 1 ? Buffer.from(String(start)) : word));
-  host.router.submitToGroup(host.topology.groupOfSlot(slotOfCursor(start)), {
-    call: { command: call.command, database: call.database, argv },
-    transaction: null,
-    protocol: work.protocol,
-    isNoTouch: work.isNoTouch,
-    deadlineMs: work.deadlineMs,
-    mark: work.mark,
-    complete(reply) {
-      const page = decodedReply(reply);
-      if (!Array.isArray(page)) {
-        work.complete(page);
-        return;
-      }
-      const [next, keys] = page as unknown as readonly [Buffer | string, readonly Reply[]];
-      const cursor = next.toString();
-      work.complete([cursor === '0' ? cursor : String(within(BigInt(cursor)) ?? 0n), keys]);
-    },
-  });
-}
-
 function fanOutTransaction(work: Work, host: FanOutHost): boolean {
   if (work.transaction?.calls.some(({ command }) => command.allKeys !== null) !== true) return false;
   host.transactions.submitOverAll(work);
   return true;
-}
-
-function cursorOf({ argv }: Pick<Call, 'argv'>, at: number): bigint {
-  const text = argv[at]?.toString('latin1') ?? '';
-  // The command itself refuses a malformed cursor, in any partition.
-  return /^\d{1,20}$/.test(text) ? BigInt(text) : 0n;
 }

@@ -151,8 +151,9 @@ export type AllKeys =
   /** Each partition answers, and `join` combines the replies. */
   | { readonly kind: 'joined'; readonly join: (replies: readonly Reply[], random: Random) => Reply }
   /**
-   * The partition that the cursor points into answers. `isPerMaster`: a client of Redis Cluster sends the command to
-   * each master, and expects only the keys of that master.
+   * The partition that the cursor points into answers, and then the next ones until the page is full. The options after
+   * the cursor are pairs, and one may be COUNT. `isPerMaster`: a client of Redis Cluster sends the command to each
+   * master, and expects only the keys of that master.
    */
   | { readonly kind: 'paged'; readonly cursorAt: number; readonly isPerMaster?: true }
   /** All partitions change in one transaction. */

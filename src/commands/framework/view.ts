@@ -348,7 +348,7 @@ export interface ScanRequest {
   readonly namespace: Namespace;
   /** 0n starts; otherwise what an earlier page returned as `next`. */
   readonly cursor: bigint;
-  /** Keys to look at, at least 1; Infinity for all. */
+  /** Keys to look at, at least 1; Infinity for all. Keys without the literal prefix of `filter` need not count. */
   readonly count: number;
   /** Is asked for each key before it is loaded; one character per byte. */
   readonly matches: (key: string) => boolean;

@@ -10,7 +10,7 @@ import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import { after, integer, optional, pattern, text } from '../framework/grammar.ts';
 
-const COUNT_DEFAULT = 10;
+export const SCAN_COUNT_DEFAULT = 10;
 const ANY_KEY = '*';
 /** Without its leading zeros; more digits than 64 bits have would take long to read. */
 const CURSOR = /^(?:[+-]?\d{1,20})?$/;
@@ -41,7 +41,7 @@ export function readScanFilters(
   { takesType, takesNoValues }: { readonly takesType: boolean; readonly takesNoValues: boolean },
 ): Omit<ScanOptions, 'cursor'> & { readonly noValues: boolean } {
   let noValues = false;
-  let count = COUNT_DEFAULT;
+  let count = SCAN_COUNT_DEFAULT;
   let glob = ANY_KEY;
   let type: number | undefined;
   while (args.remaining > 0) {

@@ -20,7 +20,7 @@ import { expiryOf, notifyExpiry, toWall } from '../framework/expiry-time.ts';
 import { after, integer, key, many, oneOf, optional, text, token } from '../framework/grammar.ts';
 import { grantByKey } from '../locks/lock-tokens.ts';
 import { asString } from '../framework/lookup.ts';
-import { readScanCount, readScanCursor } from './scans.ts';
+import { readScanCount, readScanCursor, SCAN_COUNT_DEFAULT } from './scans.ts';
 import type { PastKey, View } from '../framework/view.ts';
 
 /** Versions that HISTORY replies with by default, and at most. */
@@ -206,7 +206,7 @@ const scan = defineCommand({
     const start: string = prefix;
     const matches = (name: string): boolean => name.startsWith(start);
     const filter = `${start.replace(/[*?[\\]/g, '\\$&')}*`;
-    const request = { namespace: args.database, cursor, count: count ?? HISTORY_COUNT_DEFAULT, matches, filter };
+    const request = { namespace: args.database, cursor, count: count ?? SCAN_COUNT_DEFAULT, matches, filter };
     const page = at === null ? view.keyspace.scan(request) : view.past.scanAt(request, at);
     return [String(page.next), page.keys];
   },

@@ -1,7 +1,7 @@
 /**
- * Pages of the keys of a partition, for evaluations. A page is read from LevelDB while the evaluation is suspended
- * (read-results.ts). It is corrected by all changes since the read began, committed or not, so it is exact at the time
- * of the evaluation.
+ * Pages of the keys of a partition, for evaluations. A page comes from a list in memory (key-lists.ts), or is read
+ * while the evaluation is suspended (read-results.ts). It is corrected by all changes that it may lack, committed or
+ * not, so it is exact at the time of the evaluation.
  *
  * Invariant: a change is remembered until LevelDB holds it and no page is older than it.
  */
@@ -14,7 +14,9 @@ import type { EvaluationView } from '../evaluate/evaluation-view.ts';
 import type { ReadResults } from '../evaluate/read-results.ts';
 import type { ResidentKey } from '../evaluate/resident-key.ts';
 import { liveKeys, nameOfScan, type ScannedRange } from '../records/scanner.ts';
+import { KeyLists } from './key-lists.ts';
 import type { LeaderHost } from './leader-host.ts';
+import type { Scheduler } from './scheduler.ts';
 
 /** Number of keys among which RANDOMKEY chooses. */
 const RANDOM_PAGE_KEYS = 64;
@@ -30,24 +32,35 @@ interface Touched {
   readonly keys: readonly ResidentKey[];
 }
 
+interface JobScansParts {
+  readonly view: EvaluationView;
+  readonly results: ReadResults;
+  readonly scheduler: Scheduler;
+}
+
 export class JobScans {
   readonly #host: LeaderHost;
   readonly #view: EvaluationView;
   readonly #results: ReadResults;
+  readonly #lists: KeyLists;
   #touchedInBatch: ResidentKey[] = [];
   #touched: Touched[] = [];
 
-  constructor(host: LeaderHost, view: EvaluationView, results: ReadResults) {
+  constructor(host: LeaderHost, { view, results, scheduler }: JobScansParts) {
     this.#host = host;
     this.#view = view;
     this.#results = results;
+    this.#lists = new KeyLists(host, { view, scheduler, unapplied: () => this.#touchedAfter(host.appliedIndex) });
   }
 
-  /** RANDOMKEY: chooses from one page of keys, which begins at a random position. */
+  /** RANDOMKEY: chooses from one page of keys, which begins at a random position unless it has all keys. */
   randomKey(namespace: Namespace): string | undefined {
     const { random, scanner } = this.#host;
     // Each evaluation of a job must begin at the same cursor.
-    let cursor = this.#results.result<bigint>('random cursor', () => Promise.resolve(scanner.randomCursor(random)));
+    let cursor =
+      this.#view.namespaces.keyCount(namespace) <= RANDOM_PAGE_KEYS
+        ? 0n
+        : this.#results.result<bigint>('random cursor', () => Promise.resolve(scanner.randomCursor(random)));
     for (let hasWrapped = false; ; ) {
       const page = this.#view.keyspace.scan({
         namespace,
@@ -69,20 +82,15 @@ export class JobScans {
 
   /** A page with all changes since it was read. Throws Suspend. */
   page(request: ScanRequest, nowMs: number): ScanPage {
-    const range = this.#results.result<Page>(nameOfScan(request), async () => {
-      const { appliedIndex, scanner } = this.#host;
-      return { ...(await scanner.scan(request)), appliedIndex };
-    });
+    const { range, missed } = this.#uncorrected(request);
     const changed = new Set<string>();
-    const lists: (readonly ResidentKey[])[] = this.#touched
-      .filter((touched) => touched.index > range.appliedIndex)
-      .map((touched) => touched.keys);
-    lists.push(this.#touchedInBatch, this.#view.changes.touched);
-    for (const list of lists) {
+    for (const list of [missed, this.#view.changes.touched]) {
       for (const resident of list) if (resident.namespace === request.namespace) changed.add(resident.key);
     }
     const flushedAt = this.#view.namespaces.flushedAt(request.namespace);
-    const keys = liveKeys(range, request, { flushedAt, nowMs }).filter((key) => !changed.has(key));
+    const keys = liveKeys(range, request, { flushedAt, nowMs }).filter(
+      (key) => !changed.has(key) && request.matches(key),
+    );
     for (const key of changed) {
       if (!isWithin(encodeRecordKey(this.#host.slotOf(key), request.namespace, key), range) || !request.matches(key))
         continue;
@@ -93,12 +101,28 @@ export class JobScans {
     return { keys, next: range.next };
   }
 
+  /** A page, and the keys that earlier evaluations have changed since it was read. */
+  #uncorrected(request: ScanRequest): { readonly range: ScannedRange; readonly missed: readonly ResidentKey[] } {
+    const listed = this.#lists.pageAtOnce(request);
+    if (listed !== undefined) return { range: listed, missed: [] };
+    const range = this.#results.result<Page>(nameOfScan(request), async () => {
+      const { appliedIndex } = this.#host;
+      return { ...(await this.#lists.read(request)), appliedIndex };
+    });
+    return { range, missed: this.#touchedAfter(range.appliedIndex) };
+  }
+
   // -------------------------------------------------------------------------------------------------------------
   // Changes since pages were read
 
   /** An evaluation whose changes are kept has changed the key. */
   touched(resident: ResidentKey): void {
     this.#touchedInBatch.push(resident);
+    this.#lists.touched(resident);
+  }
+
+  #touchedAfter(index: LogIndex): readonly ResidentKey[] {
+    return this.#touched.flatMap((touched) => (touched.index > index ? touched.keys : [])).concat(this.#touchedInBatch);
   }
 
   /** The open batch became the entry at `index`. */
@@ -113,6 +137,7 @@ export class JobScans {
     let count = 0;
     while (count < this.#touched.length && (this.#touched[count] as Touched).index <= floor) count++;
     if (count > 0) this.#touched.splice(0, count);
+    this.#lists.dropUnused();
   }
 
   clear(): void {

@@ -1,29 +1,45 @@
 /** What scans and the sweeper need to know about a record: whose it is, and when it expires. */
 import type { Slot, Timestamp } from '../../base/ids.ts';
+import type { KeyObject } from '../../commands/framework/view.ts';
 import { decodeRecordKey, isElement } from '../../storage/data/keys.ts';
 import type { Version } from '../../storage/data/mvcc-iterator.ts';
-import { decodeKeyRecord, isCollection } from '../../values/codec.ts';
+import { decodeKeyRecord, isCollection, typeOf } from '../../values/codec.ts';
 import { earlierOf, fieldExpiryOf } from '../../values/collections/field-ttl.ts';
 import { type Namespace, VALUE_TYPES } from '../../values/value.ts';
 import { elementPayload } from './subrecords.ts';
 
-export interface ScannedRecord {
-  readonly recordKey: Uint8Array;
-  /** False for the pages of long values. */
-  readonly isKeyRecord: boolean;
-  readonly slot: Slot;
-  readonly namespace: Namespace;
+export interface ScannedKey {
   readonly key: string;
   /** Type number; 0 if it is not a key record. */
   readonly type: number;
   /** When the key expires, or the last element of a collection has expired; 0 = never. */
   readonly expiresAtMs: number;
+  readonly timestamp: Timestamp;
+}
+
+export interface ScannedRecord extends ScannedKey {
+  readonly recordKey: Uint8Array;
+  /** False for the pages of long values. */
+  readonly isKeyRecord: boolean;
+  readonly slot: Slot;
+  readonly namespace: Namespace;
   /**
    * When something of the record expires: the key, the first element within it, or the element that it holds; 0 =
    * never.
    */
   readonly dueAtMs: number;
-  readonly timestamp: Timestamp;
+}
+
+/** What the record of a key in memory says, or will say once it is written. */
+export function scannedKey({
+  key,
+  value,
+  expiresAtMs,
+  version,
+}: Pick<KeyObject, 'value' | 'expiresAtMs' | 'version'> & { readonly key: string }): ScannedKey {
+  const lastFieldExpiryMs = isCollection(value) ? value.lastFieldExpiryMs : 0;
+  const type = VALUE_TYPES[typeOf(value)];
+  return { key, type, expiresAtMs: earlierOf(expiresAtMs, lastFieldExpiryMs), timestamp: version };
 }
 
 /**

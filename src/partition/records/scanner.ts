@@ -9,6 +9,9 @@
  * are the same in each of these states, so the reads of a page need no common snapshot. The leader keeps the lists of
  * changed keys for as long as a scan needs them. A scan as of a timestamp needs no correction.
  *
+ * Only keys that begin with the literal prefix of the pattern count towards the size of a page. If that prefix has a
+ * hash tag, only its slot is read.
+ *
  * Cursors are numbers of 53 bits, because some clients read them as floating-point numbers: slot * 2^39 + a hash of 39
  * bits of the last key. The hash finds the position in the order of keys within the slot: usually in a small table of
  * recent cursors, otherwise by reading the slot from its beginning. If the key was deleted meanwhile, the slot is read
@@ -16,27 +19,31 @@
  */
 import { crc32 } from '../../base/checksum.ts';
 import { msOfTimestamp } from '../../base/hlc.ts';
-import type { Slot, Timestamp } from '../../base/ids.ts';
+import { SLOT_COUNT, type Slot, type Timestamp } from '../../base/ids.ts';
 import type { Random } from '../../base/platform.ts';
+import { slotOfPrefix } from '../../base/slots.ts';
 import type { ScanPage, ScanRequest } from '../../commands/framework/view.ts';
+import { prefixOfGlob } from '../../resp/glob.ts';
 import { READ_BYTES_MAX } from '../../storage/data/key-value-store.ts';
 import {
   afterRecord,
   encodeRecordKey,
+  intersection,
+  keyPrefixRange,
   keysEnd,
   recordKeyLength,
   slotEnd,
   slotOfRecord,
   slotStart,
 } from '../../storage/data/keys.ts';
-import { type Cursor, MvccIterator, type Query } from '../../storage/data/mvcc-iterator.ts';
+import { type Budget, type Cursor, MvccIterator, type Query } from '../../storage/data/mvcc-iterator.ts';
 import { selectKeys } from '../../storage/data/selectors.ts';
 import { chunksOf } from '../../storage/data/snapshot.ts';
 import type { RecordRange, RecordSource } from '../../storage/data/types.ts';
 import { hasFieldExpired } from '../../values/collections/field-ttl.ts';
 import { SCAN_CURSORS_MAX } from '../limits.ts';
 import { flushedAsOf, type PastSource } from './past-source.ts';
-import { type ScannedRecord, scannedRecord } from './scanned-record.ts';
+import { type ScannedKey, scannedRecord } from './scanned-record.ts';
 import type { SlotSpan } from './slot-spans.ts';
 
 const HASH_BITS = 39n;
@@ -47,11 +54,23 @@ export const FROM_SLOT_START = 1n;
 const BUDGET_ENTRIES = 20_000;
 const BUDGET_BYTES = 16 * 1024 * 1024;
 const KEYS_PER_BUDGET = 1_000;
+const SHARE_MIN = 1 / 32;
+/** Clients expect a small database in one page, so such a page gets this many budgets. */
+const WHOLE_BUDGETS = 32;
 
 /** The matching keys that are stored in a range of record keys, dead ones included. */
 export interface ScannedRange extends RecordRange {
-  readonly keys: readonly ScannedRecord[];
+  readonly keys: readonly ScannedKey[];
   readonly next: bigint;
+}
+
+interface ScanOptions {
+  /** Records up to this timestamp are dead, and do not count as keys of the page. */
+  readonly flushedAt?: Timestamp;
+  /** True if all keys of the namespace fit into the page. */
+  readonly isWhole?: boolean;
+  /** True once a page must end. It is ignored if the request is for all keys. */
+  readonly isLate?: () => boolean;
 }
 
 export class Scanner {
@@ -70,17 +89,17 @@ export class Scanner {
   }
 
   /** A page of the newest keys. It has the size that was asked for, as KEYS requires, unless few records are keys. */
-  scan(request: ScanRequest): Promise<ScannedRange> {
-    const factor = Math.ceil(request.count / KEYS_PER_BUDGET);
-    return this.#read(this.#data, request, {
-      budget: { entries: factor * BUDGET_ENTRIES, bytes: factor * BUDGET_BYTES },
-    });
+  scan(request: ScanRequest, { flushedAt = 0, isWhole = false, isLate }: ScanOptions = {}): Promise<ScannedRange> {
+    const budget = budgetOf(Math.max(request.count / KEYS_PER_BUDGET, this.#share * (isWhole ? WHOLE_BUDGETS : 1)));
+    const isTimed = isLate !== undefined && Number.isFinite(request.count);
+    return this.#read(this.#data, request, { deadUpTo: flushedAt, budget: isTimed ? { ...budget, isLate } : budget });
   }
 
   /** A page of the keys that existed at a timestamp. Rejects with HistoryGone. */
   async scanAt({ snapshot, state }: PastSource, request: ScanRequest, at: Timestamp): Promise<ScanPage> {
-    const range = await this.#read(snapshot, request, { at, budget: { entries: BUDGET_ENTRIES, bytes: BUDGET_BYTES } });
     const flushedAt = flushedAsOf(state, request.namespace, at);
+    const budget = budgetOf(this.#share);
+    const range = await this.#read(snapshot, request, { at, deadUpTo: flushedAt, budget });
     return { keys: liveKeys(range, request, { flushedAt, nowMs: msOfTimestamp(at) }), next: range.next };
   }
 
@@ -94,26 +113,53 @@ export class Scanner {
     return cursor !== 0n && slotOfCursor(cursor) <= this.#slots.last;
   }
 
-  async #read(source: RecordSource, request: ScanRequest, query: Pick<Query, 'at' | 'budget'>): Promise<ScannedRange> {
-    const start = await this.#startOf(source, request.cursor);
-    const { last } = this.#slots;
-    const range = { start, end: slotEnd(last) };
-    const select = selectKeys(request.namespace);
-    const iterator = new MvccIterator(source, { ...query, range, select, countMax: request.count });
-    const keys: ScannedRecord[] = [];
-    for await (const page of iterator) keys.push(...page.map(scannedRecord).filter(({ key }) => request.matches(key)));
-    if (iterator.cursor !== null) return { start, keys, ...this.#endAt(iterator.cursor) };
-    return { ...range, keys, next: last >= this.#endSlot ? 0n : cursorAtSlot(last + 1) };
-  }
-
-  async #startOf(source: RecordSource, cursor: bigint): Promise<Uint8Array> {
+  /** Where the page of a cursor begins; undefined if that takes a search. */
+  knownStartOf(cursor: bigint): Uint8Array | undefined {
     const { first, last } = this.#slots;
     const { slot, hash } = positionOfCursor(cursor);
     if (cursor === 0n || slot < first) return slotStart(first);
     if (slot > last) return slotEnd(last);
-    if (hash === FROM_SLOT_START) return slotStart(slot);
-    const known = this.#cursorKeys.get(cursor);
-    if (known !== undefined) return known;
+    return hash === FROM_SLOT_START ? slotStart(slot) : this.#cursorKeys.get(cursor);
+  }
+
+  /** The range of a page, and the cursor for the client. `stop` is null if the partition has no further key. */
+  extentOf({ filter }: ScanRequest, start: Uint8Array, stop: Cursor | null): Omit<ScannedRange, 'keys'> {
+    if (stop !== null) return { start, ...this.#endAt(stop) };
+    const { last } = this.#slots;
+    const onlySlot = slotOfPrefix(prefixOfGlob(filter));
+    const nextSlot = onlySlot ?? last + 1;
+    return {
+      start,
+      end: slotEnd(last),
+      next: nextSlot > last && nextSlot <= this.#endSlot ? cursorAtSlot(nextSlot) : 0n,
+    };
+  }
+
+  /** The partition's share of a budget, because a client's page may span many partitions. */
+  get #share(): number {
+    return Math.max(SHARE_MIN, (this.#slots.last - this.#slots.first + 1) / SLOT_COUNT);
+  }
+
+  async #read(
+    source: RecordSource,
+    request: ScanRequest,
+    query: Pick<Query, 'at' | 'deadUpTo' | 'budget'>,
+  ): Promise<ScannedRange> {
+    const { namespace, cursor, count, filter } = request;
+    const start = this.knownStartOf(cursor) ?? (await this.#search(source, cursor));
+    const prefix = prefixOfGlob(filter);
+    const onlySlot = slotOfPrefix(prefix);
+    const rest = { start, end: slotEnd(this.#slots.last) };
+    const range = onlySlot === null ? rest : intersection(rest, keyPrefixRange(onlySlot, namespace, prefix));
+    const select = selectKeys(namespace, namespace, prefix);
+    const iterator = new MvccIterator(source, { ...query, range, select, countMax: count });
+    const keys: ScannedKey[] = [];
+    for await (const page of iterator) keys.push(...page.map(scannedRecord).filter(({ key }) => request.matches(key)));
+    return { keys, ...this.extentOf(request, start, iterator.cursor) };
+  }
+
+  async #search(source: RecordSource, cursor: bigint): Promise<Uint8Array> {
+    const slot = slotOfCursor(cursor);
     // The record of the cursor may have nothing but older versions.
     const iterator = source.iterate({ start: slotStart(slot), end: keysEnd(slot) }, { keysOnly: true });
     for await (const chunk of chunksOf(iterator, KEYS_PER_BUDGET, READ_BYTES_MAX)) {
@@ -137,6 +183,10 @@ export class Scanner {
     if (oldest !== undefined && this.#cursorKeys.size > SCAN_CURSORS_MAX) this.#cursorKeys.delete(oldest);
     return { end, next };
   }
+}
+
+function budgetOf(factor: number): Budget {
+  return { entries: factor * BUDGET_ENTRIES, bytes: factor * BUDGET_BYTES };
 }
 
 /** The keys of the wanted type that were neither flushed nor have expired. */

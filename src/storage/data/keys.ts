@@ -365,6 +365,14 @@ export function isWithin(key: Uint8Array, range: RecordRange): boolean {
   return Buffer.compare(key, range.start) >= 0 && Buffer.compare(key, range.end) < 0;
 }
 
+/** If the ranges do not overlap, its start is not before its end. */
+export function intersection(a: RecordRange, b: RecordRange): RecordRange {
+  return {
+    start: Buffer.compare(a.start, b.start) > 0 ? a.start : b.start,
+    end: Buffer.compare(a.end, b.end) < 0 ? a.end : b.end,
+  };
+}
+
 /** Position of the 0x00 0x01 that ends the user key. */
 function userKeyEnd(stored: Uint8Array): number {
   return textEnd(stored, HEADER_BYTES);

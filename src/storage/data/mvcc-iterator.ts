@@ -43,6 +43,8 @@ export interface Query {
   readonly after?: Timestamp;
   /** Replaces `at` for the record at the start of the range, for a reader that has stopped among its versions. */
   readonly resumeAt?: Timestamp;
+  /** Versions at or before this timestamp are omitted, and do not count towards `countMax`. Not with `keysOnly`. */
+  readonly deadUpTo?: Timestamp;
   /** The iterator stops after the record with which it has returned this many versions. */
   readonly countMax?: number;
   /** The number of entries that the caller expects to need; it sizes the first chunk. Default: `countMax`, or a few. */
@@ -243,6 +245,7 @@ export class MvccIterator implements AsyncIterable<readonly Version[]> {
   }
 
   #add(version: Version): void {
+    if (version.timestamp <= (this.#query.deadUpTo ?? -1)) return;
     this.#page.push(version);
     this.#count++;
   }

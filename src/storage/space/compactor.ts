@@ -16,7 +16,7 @@ import { messageOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Platform, TimerHandle } from '../../base/platform.ts';
 import { isEndOfRange, readEntries, type KeyValueStore, type StoreRange } from '../data/key-value-store.ts';
-import { allRecords, METADATA_SLOT, slotRange } from '../data/keys.ts';
+import { allRecords, intersection, METADATA_SLOT, slotRange } from '../data/keys.ts';
 import type { DiskSpace } from './disk-space.ts';
 
 const KB = 1024;
@@ -235,13 +235,6 @@ export class Compactor {
       this.#timer = this.#options.platform.timers.after(ms, resolve);
     });
   }
-}
-
-function intersection(a: StoreRange, b: StoreRange): StoreRange {
-  return {
-    start: Buffer.compare(a.start, b.start) > 0 ? a.start : b.start,
-    end: Buffer.compare(a.end, b.end) < 0 ? a.end : b.end,
-  };
 }
 
 /** The key halfway between two others; null if their leading bytes leave no key between them. */

@@ -7,6 +7,7 @@ import { EvaluationView } from '../../../src/partition/evaluate/evaluation-view.
 import { Job } from '../../../src/partition/evaluate/job.ts';
 import { ResidentTable } from '../../../src/partition/evaluate/resident.ts';
 import type { ResidentKey } from '../../../src/partition/evaluate/resident-key.ts';
+import { KeyList } from '../../../src/partition/leader/key-list.ts';
 import { Lease } from '../../../src/partition/leader/lease.ts';
 import { ReadRounds } from '../../../src/partition/leader/read-rounds.ts';
 import { LeaderTime } from '../../../src/partition/leader/leader-time.ts';
@@ -373,5 +374,11 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
       partitions: 1,
     }),
     firstSeed: 11,
+  },
+  {
+    name: 'a list of keys keeps those that are deleted',
+    plant: () => method(KeyList.prototype, 'delete', () => () => undefined),
+    options: aimed({ workloads: ['scan'], faults: ['transfer'], faultTimeMs: 3_000, thinkMs: 20 }),
+    firstSeed: 1,
   },
 ];

@@ -1,12 +1,20 @@
 /**
  * Clients that list keys while others change them: SCAN finds every key that stays, and KEYS and DBSIZE are atomic.
- * Keys with the prefix `stable:` are created first and never changed.
+ * Keys with the prefix `stable:` are created first and never changed. Each client also lists keys that only it changes.
  */
 import { Actor, type Workload } from '../workload.ts';
 import { plain, type Stage } from './stage.ts';
 
 const STABLE = Array.from({ length: 20 }, (_, i) => `stable:${i}`);
 const VOLATILE_COUNT = 30;
+const OWN_COUNT_MAX = 8;
+
+interface OwnKeys {
+  readonly prefix: string;
+  /** The keys whose last change was acknowledged. The others may or may not exist. */
+  readonly exists: Map<string, boolean>;
+  nextNumber: number;
+}
 
 export class ScanWorkload implements Workload {
   readonly name = 'scan';
@@ -20,17 +28,19 @@ export class ScanWorkload implements Workload {
   }
 
   start(): readonly Promise<void>[] {
-    return Array.from({ length: 2 }, (_, i) => this.#run(new Actor(this.#stage, `scanner${i}`)));
+    return Array.from({ length: 2 }, (_, i) => this.#run(new Actor(this.#stage, `scanner${i}`), `own${i}:`));
   }
 
-  async #run(actor: Actor): Promise<void> {
+  async #run(actor: Actor, prefix: string): Promise<void> {
+    const own: OwnKeys = { prefix, exists: new Map(), nextNumber: 0 };
     this.#made ??= this.#make(actor);
     await this.#made;
     while (await actor.think()) {
-      const kind = actor.random.below(8);
+      const kind = actor.random.below(11);
       if (kind === 0) await this.#keys(actor);
       else if (kind === 1) await this.#scan(actor);
       else if (kind === 2) await this.#count(actor);
+      else if (kind >= 8) await this.#changeAndList(actor, own);
       else if (kind < 5) await this.#note(actor, 'DEL', volatileKey(actor));
       else await this.#note(actor, 'SET', volatileKey(actor), 'x');
     }
@@ -76,6 +86,23 @@ export class ScanWorkload implements Workload {
     if (missing.length > 0) this.#tell(`SCAN COUNT ${count} missed ${missing.join()}`);
     const strange = [...found].filter((key) => !STABLE.includes(key));
     if (strange.length > 0) this.#tell(`SCAN found what was never written: ${strange.join()}`);
+  }
+
+  /** No name is used twice, so a request whose outcome is unknown cannot undo a later one. */
+  async #changeAndList(actor: Actor, own: OwnKeys): Promise<void> {
+    const { prefix, exists } = own;
+    const present = [...exists.keys()].filter((key) => exists.get(key));
+    const deleted = present[actor.random.below(OWN_COUNT_MAX)];
+    const key = deleted ?? `${prefix}${own.nextNumber++}`;
+    exists.delete(key);
+    const change = await (deleted === undefined ? actor.call('SET', key, 'x') : actor.call('DEL', key));
+    if (change.outcome.kind === 'ok') exists.set(key, deleted === undefined);
+    const { outcome } = await actor.call('KEYS', `${prefix}*`);
+    if (outcome.kind !== 'ok' || !Array.isArray(outcome.reply)) return;
+    this.okCount++;
+    const found = new Set(outcome.reply.map(String));
+    const wrong = [...exists.keys()].filter((one) => found.has(one) !== exists.get(one));
+    if (wrong.length > 0) this.#tell(`KEYS is wrong about ${wrong.join()}`);
   }
 
   async #count(actor: Actor): Promise<void> {
