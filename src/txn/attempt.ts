@@ -32,7 +32,7 @@ export class Attempt {
   readonly id: TransactionId;
   readonly view: TransactionView;
   /** The session's mark; it receives the position of the last write. */
-  readonly sessionMark: Mark;
+  sessionMark: Mark;
   /** Keeps the steps that lock, prepare and release in order. */
   readonly mark: Mark;
   readonly participants: Map<GroupId, ParticipantProgress>;
@@ -121,6 +121,10 @@ export class KeySet {
 
   addAll(names: readonly KeyName[]): void {
     for (const name of names) this.add(name);
+  }
+
+  has({ namespace, key }: KeyName): boolean {
+    return this.#known.get(namespace, key) === true;
   }
 
   add({ namespace, key }: KeyName): void {

@@ -32,6 +32,8 @@
  * client is told so. If this node fails, the prepared participants resolve the transaction through the anchor
  * (recovery.ts).
  *
+ * Requests that contend for keys at this node share these steps (group-commit/group-commit.ts).
+ *
  * A request that turns out to concern all keys restarts under the global lock (all-keys/attempt.ts).
  */
 import { TAKES } from '../commands/framework/key-uses.ts';
@@ -45,35 +47,23 @@ import { TRANSACTION_NAMESPACE } from '../values/value.ts';
 import { AllKeysAttempt } from './all-keys/attempt.ts';
 import { AllKeysNeeded } from './all-keys/interrupts.ts';
 import { type Attempt, KeySet } from './attempt.ts';
+import type { FirstAttempt, Result } from './attempt-result.ts';
 import { FetchedKeys } from './fetched-keys.ts';
+import { GroupCommit } from './group-commit/group-commit.ts';
+import { ALONE, type Candidate, mayJoin } from './group-commit/member.ts';
 import { declaredKeys, evaluateAtOnce, isReadOnly } from './evaluate.ts';
 import { evaluateCompletely, type FetchingAttempt } from './key-discovery.ts';
-import { CONFLICT_PAUSE_MAX_MS, CONFLICT_PAUSE_STEP_MS, LOCK_FREE_READS_MS, READ_ROUNDS_MAX } from './limits.ts';
+import { LOCK_FREE_READS_MS, READ_ROUNDS_MAX } from './limits.ts';
 import type { Participants, Request } from './participants.ts';
 import { CONFLICT, type TwoPhaseClient } from './two-phase-client.ts';
 import { TransactionView } from './transaction-view.ts';
-import { takeFromFirst, type Waiting, waitForGrant } from './waiting.ts';
-
-/**
- * The outcome of one attempt: an answer, a conflict with another transaction (the attempt is repeated), or a wait for a
- * key.
- */
-type Result = { readonly reply: Reply } | typeof CONFLICT | { readonly waitsFor: Waiting };
+import { type EndOfWaiting, takeFromFirst, type Waiting, waitForGrant } from './waiting.ts';
 
 interface Try {
   /** The number of the attempt; it restarts at 0 after each wait. */
   readonly count: number;
   /** Holds the grant of a key for which the request has waited; null if there is none. */
   readonly grant: Attempt | null;
-}
-
-/** What later attempts of a blocking request know about the first attempt. */
-interface FirstAttempt {
-  /** Monotonic ms at which the request began. */
-  readonly sinceMs: number;
-  /** Partition time at that instant. */
-  ms: number;
-  remembered: string;
 }
 
 interface KeyedAttempt extends FetchingAttempt {
@@ -83,10 +73,12 @@ interface KeyedAttempt extends FetchingAttempt {
 export class Coordinator {
   readonly #participants: Participants;
   readonly #twoPhase: TwoPhaseClient;
+  readonly #groupCommit: GroupCommit;
 
   constructor(participants: Participants, twoPhase: TwoPhaseClient) {
     this.#participants = participants;
     this.#twoPhase = twoPhase;
+    this.#groupCommit = new GroupCommit({ participants, twoPhase });
   }
 
   /** Answers as if the request were evaluated atomically at one instant between call and answer. */
@@ -108,8 +100,22 @@ export class Coordinator {
       const attempt = grant ?? this.#begin(request, keys, { sinceMs, isConfirmed: isLockFree });
       return this.#attempt(request, { attempt, keys, first, isOrdered: !isLockFree && count > 0 });
     };
+    const waitAfter: Candidate['waitAfter'] = (view, need) => this.#waitAfter(request, { view, first }, need);
+    const candidate: Candidate = { request, keys, first, waitAfter };
+    let isAlone = false;
+    const byKeysOrInGroup = async ({ count, grant }: Try): Promise<Result> => {
+      if (count === 0) isAlone = false;
+      if (isAlone || !mayJoin(candidate)) return byKeys({ count, grant });
+      let made = count;
+      const result = await this.#groupCommit.run(candidate, grant, () => byKeys({ count: made++, grant }));
+      if (result !== ALONE) return result;
+      isAlone = true;
+      return clock.monotonicMs() < request.deadlineMs ? byKeys({ count: made, grant: null }) : CONFLICT;
+    };
     try {
-      return await this.#again(request, byKeys);
+      return await (isReadOnly(request)
+        ? this.#again(request, byKeys)
+        : this.#again(request, byKeysOrInGroup, candidate));
     } catch (thrown) {
       if (!(thrown instanceof AllKeysNeeded)) throw thrown;
     }
@@ -137,25 +143,42 @@ export class Coordinator {
 
   /**
    * Repeats the attempt until there is an answer or the deadline has passed. After a conflict, requests queue for their
-   * keys.
+   * keys. `candidate` is the request as a group may serve it while it waits.
    */
-  async #again(request: Request, attempt: (one: Try) => Promise<Result>): Promise<Reply> {
+  async #again(request: Request, attempt: (one: Try) => Promise<Result>, candidate?: Candidate): Promise<Reply> {
     let grant: Attempt | null = null;
     for (let count = 0; ; count++) {
-      if (count > 1) await this.#pause(count);
+      if (count > 1) await this.#twoPhase.pause(count);
       if (this.#participants.clock.monotonicMs() >= request.deadlineMs) {
         return tryAgain('other transactions kept its keys; nothing was applied');
       }
-      const result = await attempt({ count, grant }).catch(conflictAfterSplit);
+      let result: Result = await attempt({ count, grant }).catch(conflictAfterSplit);
       grant = null;
-      if (result === CONFLICT) continue;
-      if ('reply' in result) return result.reply;
-      const end = await waitForGrant(this.#participants, request, result.waitsFor);
-      if ('reply' in end) return end.reply;
-      grant = end.grant;
-      if (grant !== null) this.#twoPhase.renew(grant);
-      count = -1;
+      while (result !== CONFLICT && 'waitsFor' in result) {
+        const end = await this.#wait(request, result.waitsFor, candidate);
+        count = -1;
+        if (end !== CONFLICT && 'grant' in end) {
+          grant = end.grant;
+          if (grant !== null) this.#twoPhase.renew(grant);
+          result = CONFLICT;
+        } else result = end;
+      }
+      if (result !== CONFLICT) return result.reply;
     }
+  }
+
+  /** Waits for a grant. If a group recalls the request meanwhile, its attempt there gives the result. */
+  async #wait(request: Request, waiting: Waiting, candidate?: Candidate): Promise<EndOfWaiting | Result> {
+    if (candidate === undefined || !mayJoin(candidate)) return waitForGrant(this.#participants, request, waiting);
+    const recalled: Promise<Result | typeof ALONE>[] = [];
+    const whileQueued = (leave: () => void): (() => void) =>
+      this.#groupCommit.blocks(candidate, (result) => {
+        recalled.push(result);
+        leave();
+      });
+    const end = await waitForGrant(this.#participants, request, { ...waiting, whileQueued });
+    const result = await (recalled[0] ?? end);
+    return result === ALONE ? CONFLICT : result;
   }
 
   /** Runs FLUSHALL, FLUSHDB or SWAPDB in every partition atomically. */
@@ -193,11 +216,6 @@ export class Coordinator {
     return timestamp === CONFLICT ? CONFLICT : { reply: timestamp };
   }
 
-  #pause(tries: number): Promise<void> {
-    const most = Math.min(CONFLICT_PAUSE_MAX_MS, tries * CONFLICT_PAUSE_STEP_MS);
-    return new Promise((resolve) => this.#participants.after(this.#participants.random.u32() % (most + 1), resolve));
-  }
-
   /** Evaluates the request, then commits its changes or confirms what it has read. */
   async #attempt(request: Request, keyed: KeyedAttempt): Promise<Result> {
     const { attempt, first } = keyed;
@@ -209,7 +227,7 @@ export class Coordinator {
       const evaluation = await evaluateCompletely(this.#participants, this.#twoPhase, request, keyed);
       if (evaluation === CONFLICT || 'waitsFor' in evaluation) {
         this.#twoPhase.release(attempt);
-        return evaluation === CONFLICT ? CONFLICT : this.#waitAfter(request, keyed, evaluation.waitsFor);
+        return evaluation === CONFLICT ? CONFLICT : this.#waitAfter(request, { view, first }, evaluation.waitsFor);
       }
       if (attempt.isConfirmed || !view.hasChanged) {
         const isCurrent = attempt.isOfOneSnapshot || (await this.#twoPhase.confirm(attempt, view.source.reads()));
@@ -248,7 +266,11 @@ export class Coordinator {
     return this.#twoPhase.begin(view, { sessionMark: mark, sinceMs, deadlineMs, isConfirmed });
   }
 
-  #waitAfter(request: Request, { attempt: { view }, first }: KeyedAttempt, { keys, type, group }: ChangeNeed): Result {
+  #waitAfter(
+    request: Request,
+    { view, first }: { readonly view: TransactionView; readonly first: FirstAttempt },
+    { keys, type, group }: ChangeNeed,
+  ): Result {
     first.ms = view.firstRunMs;
     first.remembered = view.remembered;
     const attempt = this.#begin(request, new KeySet(keys), first);

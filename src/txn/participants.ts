@@ -57,6 +57,8 @@ export interface Participants {
   readonly lockablePartitions: readonly LockablePartition[];
   /** False while a node runs a build that does not support the global lock (all-keys/attempt.ts). */
   readonly mayLockGlobally: boolean;
+  /** True while this node keeps old versions, for `version-retention` or for a hold. */
+  readonly keepsHistory: boolean;
   newMark(): Mark;
   after(ms: number, callback: () => void): TimerHandle;
   /**

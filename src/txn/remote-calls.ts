@@ -92,6 +92,8 @@ export interface AnsweredCall extends Pick<Answered, 'reply' | 'changes'> {
 }
 
 export class RemoteCalls {
+  /** Answers the calls instead, while several requests send theirs together (group-commit/call-batch.ts). */
+  batch: { call(sent: SentCall, name: KeyName): Reply } | null = null;
   readonly #source: FetchedKeys;
   readonly #writes: WriteSet;
   readonly #groupOf: (key: string) => GroupId;
@@ -246,6 +248,7 @@ export class RemoteCalls {
     { view, at }: { readonly view: Overlay; readonly at: number },
   ): Reply {
     this.#readWritten(names);
+    if (this.batch !== null) return this.batch.call(sent, mustExist(names[0], 'a remote call has a key'));
     const answer = this.#answers[this.#used];
     if (answer === undefined || !this.#isAnswerTo(answer, sent, view.protocol)) {
       this.#answers.length = this.#used;

@@ -50,7 +50,7 @@ export class RemoteRequester {
     for (const remoteRequest of long)
       this.#hold(attempt, attempt.view.remote.headAt(keyOf(remoteRequest)).fullyLoadedBytes);
     const [answers, copies] = await Promise.all([
-      Promise.all(short.map((remoteRequest) => this.#ask(attempt, remoteRequest))),
+      Promise.all(short.map((remoteRequest) => this.call(attempt, remoteRequest))),
       Promise.all(long.map((remoteRequest) => beginCopy(this.#participants, attempt, remoteRequest, this.#newId()))),
     ]);
     if (answers.includes(null) || copies.includes(null)) return false;
@@ -71,8 +71,8 @@ export class RemoteRequester {
     return !collections.includes(null);
   }
 
-  /** Null if a key has changed. */
-  async #ask(attempt: Attempt, remoteRequest: RemoteRequest): Promise<Called | null> {
+  /** Sends one request that needs no copy, and returns its answer. Null if a key has changed. */
+  async call(attempt: Attempt, remoteRequest: RemoteRequest): Promise<Called | null> {
     const { names, written, protocol, calls } = remoteRequest;
     const { id, view, isConfirmed, deadlineMs, mark } = attempt;
     const group = this.#participants.groupOf(keyOf(remoteRequest).key);

@@ -26,7 +26,7 @@ import { blobSize } from '../values/blob.ts';
 import { Attempt, byKey } from './attempt.ts';
 import { ClosedTimestamps } from './closed-timestamps.ts';
 import { Decisions } from './decisions.ts';
-import { WRITTEN_BYTES_MAX } from './limits.ts';
+import { CONFLICT_PAUSE_MAX_MS, CONFLICT_PAUSE_STEP_MS, WRITTEN_BYTES_MAX } from './limits.ts';
 import { type Mark, type Participants, type PartitionStep, stepAlone } from './participants.ts';
 import { withStagedValue } from './staging.ts';
 import { RemoteRequester } from './remote-requester.ts';
@@ -90,6 +90,12 @@ export class TwoPhaseClient {
     const mark = this.#participants.newMark();
     const { groups } = this.#participants;
     return new Attempt(view, { id, sessionMark, mark, groups, sinceMs, deadlineMs, isConfirmed, leaseUntilMs });
+  }
+
+  /** A random pause after this many conflicts, so that attempts which interfere with each other drift apart. */
+  pause(conflicts: number): Promise<void> {
+    const most = Math.min(CONFLICT_PAUSE_MAX_MS, conflicts * CONFLICT_PAUSE_STEP_MS);
+    return new Promise((resolve) => this.#participants.after(this.#participants.random.u32() % (most + 1), resolve));
   }
 
   #newId(): TransactionId {
@@ -442,7 +448,7 @@ function sizeOf({ key, object, elements }: KeyWrite): number {
   return key.length + (object === null ? 0 : blobSize(object)) + elementsSize(elements ?? []);
 }
 
-function isUncertain({ text }: ErrorReply): boolean {
+export function isUncertain({ text }: ErrorReply): boolean {
   return text.startsWith('UNCERTAIN');
 }
 

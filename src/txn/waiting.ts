@@ -9,7 +9,7 @@
  *
  * First come, first served: the position in a queue is determined by the start time of the request, so the queues of
  * all partitions have the same order, and a new leader has it too. No request holds a grant while it waits for a lock,
- * so no cycle can form.
+ * so no cycle can form. One grant may serve several moves of a node (group-commit/blocked-moves.ts).
  */
 import { assert, mustExist } from '../base/assert.ts';
 import type { GroupId } from '../base/ids.ts';
@@ -39,10 +39,17 @@ export interface Waiting {
   readonly sinceMs: number;
   /** An attempt that has not begun; it gets the grant. */
   readonly attempt: Attempt;
+  /**
+   * Is called when the request has entered the queues; the function that it returns is called when it leaves them.
+   * `leave` ends the wait without a grant.
+   */
+  readonly whileQueued?: (leave: () => void) => () => void;
 }
 
 /** The answer, or the attempt with which the request is to be evaluated again; null: with a new one. */
 export type EndOfWaiting = { readonly reply: Reply } | { readonly grant: Attempt | null };
+
+type EndOfQueuing = Call | EndOfWait | 'left' | ErrorReply;
 
 interface Call {
   readonly group: GroupId;
@@ -61,6 +68,7 @@ export async function waitForGrant(
   let { keys } = waiting;
   for (;;) {
     const end = await nextCall(participants, request, { ...waiting, keys, takes });
+    if (end === 'left') return { grant: null };
     if (end === 'gone') return { reply: null };
     if (end === 'error') return { reply: UNBLOCKED };
     if (end === 'timeout') return { reply: NULL_ARRAY };
@@ -125,19 +133,21 @@ async function findFirst(
 function nextCall(
   participants: Participants,
   request: Request,
-  { keys, type, group: consumers, sinceMs, attempt, takes }: Waiting & { readonly takes: boolean },
-): Promise<Call | EndOfWait | ErrorReply> {
+  { keys, type, group: consumers, sinceMs, attempt, takes, whileQueued }: Waiting & { readonly takes: boolean },
+): Promise<EndOfQueuing> {
   const { call } = request;
   const waitMs = call?.command.waitMsOf?.(call.argv) ?? 0;
   const { id, mark } = attempt;
   const { deadlineMs } = request;
   return new Promise((resolve) => {
     const withdrawals = new Map<GroupId, () => void>();
+    let onEnd = (): void => undefined;
     let hasEnded = false;
     const isOver = (): boolean => hasEnded;
-    const end = (how: Call | EndOfWait | ErrorReply, from: GroupId = 0): void => {
+    const end = (how: EndOfQueuing, from: GroupId = 0): void => {
       if (hasEnded) return;
       hasEnded = true;
+      onEnd();
       participants.waitsNoMore(request);
       for (const [group, withdraw] of withdrawals) {
         if (group === from) continue;
@@ -159,6 +169,11 @@ function nextCall(
       });
       if (isOver()) return;
       withdrawals.set(group, withdraw);
+    }
+    if (whileQueued !== undefined) {
+      onEnd = whileQueued(() => {
+        end('left');
+      });
     }
     participants.waits(request, end);
   });

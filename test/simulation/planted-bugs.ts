@@ -9,6 +9,7 @@ import { COLLECTION_BUGS } from './planted/collections.ts';
 import { EPHEMERAL_BUGS } from './planted/ephemeral.ts';
 import { FUNCTION_BUGS } from './planted/functions.ts';
 import { FEED_BUGS } from './planted/feed.ts';
+import { GROUP_COMMIT_BUGS } from './planted/group-commit.ts';
 import { HISTORY_BUGS } from './planted/history.ts';
 import { MEMBER_BUGS } from './planted/members.ts';
 import { MERGE_BUGS } from './planted/merges.ts';
@@ -32,6 +33,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...EPHEMERAL_BUGS,
   ...FUNCTION_BUGS,
   ...FEED_BUGS,
+  ...GROUP_COMMIT_BUGS,
   ...HISTORY_BUGS,
   ...MEMBER_BUGS,
   ...MERGE_BUGS,

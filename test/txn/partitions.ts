@@ -102,6 +102,7 @@ export class Partitions implements Participants {
   readonly groups: readonly GroupId[];
   /** Each leader here has all slots, so their keys cannot be listed in order. */
   readonly mayLockGlobally = false;
+  keepsHistory = false;
   readonly log: Logger;
   readonly clock = { monotonicMs: () => this.nowMs, wallMs: () => 1_700_000_000_000 + this.nowMs };
   nowMs = 0;

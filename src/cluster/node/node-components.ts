@@ -235,6 +235,7 @@ export class NodeComponents {
       eventDemand: this.eventDemand,
       encodingLimits: () => settings.values,
       commandTimeoutMs,
+      keepsHistory: () => data.keepsHistory,
       topology,
       version,
       replicas: durable.replicas,

@@ -62,6 +62,7 @@ export interface DistributedTransactionsHost {
   readonly eventDemand: EventDemand;
   readonly encodingLimits: () => EncodingLimits;
   readonly commandTimeoutMs: number;
+  readonly keepsHistory: () => boolean;
   readonly topology: LiveTopology;
   readonly version: { has(feature: Feature): boolean };
   readonly replicas: ReadonlyMap<GroupId, Replica>;
@@ -221,6 +222,10 @@ export class DistributedTransactions implements Participants {
 
   get mayLockGlobally(): boolean {
     return this.#host.version.has('globalLocks');
+  }
+
+  get keepsHistory(): boolean {
+    return this.#host.keepsHistory();
   }
 
   newMark(): WriteMark {

@@ -23,6 +23,7 @@ import { WatchWorkload } from './watch.ts';
 import { CounterWorkload } from './counter.ts';
 import { ExpiryWorkload } from './expiry.ts';
 import { FieldExpiryWorkload } from './field-expiry.ts';
+import { JobsWorkload } from './jobs.ts';
 import { LargeWorkload } from './large.ts';
 import { HashWorkload } from './hash.ts';
 import { LockWorkload } from './lock.ts';
@@ -83,6 +84,7 @@ const CREATE: Readonly<Record<WorkloadName, new (stage: Stage) => Workload>> = {
   trim: TrimWorkload,
   pool: PoolWorkload,
   backlog: BacklogWorkload,
+  jobs: JobsWorkload,
 };
 
 export function createWorkload(name: WorkloadName, stage: Stage): Workload {

@@ -40,5 +40,6 @@ export const WORKLOADS = [
   'trim',
   'pool',
   'backlog',
+  'jobs',
 ] as const;
 export type WorkloadName = (typeof WORKLOADS)[number];

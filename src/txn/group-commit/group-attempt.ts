@@ -1,0 +1,242 @@
+/**
+ * One attempt of a group: it locks the keys of its members, evaluates them, and commits them in one two-phase commit.
+ *
+ * The group waits in the leaders' queues only for keys that several members need, and then takes the others without
+ * waiting. So a key that one member needs rarely holds up the others. After a conflict it waits for all keys, but only
+ * for a short time if its members differ.
+ *
+ * Most of an attempt on a contended key is spent waiting for the lock, so requests may join until it is granted. The
+ * keys are then fetched again, because a TTL must not be measured from a time before its request arrived.
+ */
+import { allWhenSettled } from '../../base/when-settled.ts';
+import { KeyMap } from '../../partition/records/key-map.ts';
+import type { KeyName } from '../../partition/records/transaction-parts.ts';
+import { ErrorReply, ReplyError } from '../../resp/reply.ts';
+import { isWrongPartition } from '../../resp/wrong-partition.ts';
+import { type Attempt, KeySet } from '../attempt.ts';
+import { FetchedKeys } from '../fetched-keys.ts';
+import { CONFLICT, isUncertain } from '../two-phase-client.ts';
+import { type Evaluated, GroupEvaluation, type GroupTools, GroupView } from './group-evaluation.ts';
+import { FOREIGN_LOCK_TIMEOUTS, MEMBERS_MAX, TIME_LEFT_TIMEOUTS_MIN } from './limits.ts';
+import { ALONE, byAge, type Member } from './member.ts';
+
+/** Where a group finds more members once it has its first locks. Each function returns at most `countMax`. */
+export interface Joiners {
+  /** Blocked requests for which the fetched keys have elements. */
+  blocked(members: readonly Member[], fetched: FetchedKeys, countMax: number): readonly Member[];
+  /** Requests that wait for the group, and that `accepts` returns true for. */
+  queued(accepts: (member: Member) => boolean, countMax: number): readonly Member[];
+}
+
+export class GroupAttempt {
+  readonly #tools: GroupTools;
+  readonly #view: GroupView;
+  readonly #attempt: Attempt;
+  readonly #hasGrant: boolean;
+  /** The members that have no result yet, oldest first. */
+  #members: readonly Member[];
+  /** Monotonic ms before which none of the fetched keys was asked for. */
+  #askedMs = 0;
+
+  /** `grant`: the attempt that holds the grant of a member which has waited for a key. */
+  constructor(tools: GroupTools, members: readonly Member[], grant: Attempt | null) {
+    const { participants, twoPhase } = tools;
+    this.#tools = tools;
+    this.#members = members;
+    this.#hasGrant = grant !== null;
+    this.#view = new GroupView(participants, new FetchedKeys(participants));
+    this.#view.source.partitions = participants;
+    const sinceMs = Math.min(...members.map(({ first }) => first.sinceMs));
+    const fields = { sessionMark: participants.newMark(), sinceMs, deadlineMs: this.#deadlineMs(), isConfirmed: false };
+    this.#attempt = grant?.over(this.#view) ?? twoPhase.begin(this.#view, fields);
+    // The session that has waited for the grant may write nothing.
+    this.#attempt.sessionMark = fields.sessionMark;
+  }
+
+  /** Gives members their results, and returns those that need another attempt. Never rejects. */
+  async run(joiners: Joiners): Promise<readonly Member[]> {
+    const { twoPhase } = this.#tools;
+    try {
+      const later = (await this.#lock(joiners)) ? await this.#evaluateAndCommit() : CONFLICT;
+      if (later !== CONFLICT) return later;
+      twoPhase.release(this.#attempt);
+    } catch (thrown) {
+      twoPhase.release(this.#attempt);
+      if (!(thrown instanceof ReplyError && isWrongPartition(thrown.reply))) {
+        this.#fail(thrown);
+        return [];
+      }
+    } finally {
+      twoPhase.remoteRequester.free(this.#attempt);
+    }
+    for (const member of this.#members) member.conflicts++;
+    return this.#members;
+  }
+
+  /** After an error reply nothing was applied. One member may have caused it, so each of several tries alone. */
+  #fail(thrown: unknown): void {
+    for (const { request, resolve, reject } of this.#members) {
+      if (thrown instanceof ReplyError && this.#members.length > 1 && this.#nowMs < request.deadlineMs) resolve(ALONE);
+      else reject(thrown);
+    }
+  }
+
+  /** The earliest deadline of the members, but no more than this many command timeouts from now. */
+  #deadlineMs(timeouts = 1): number {
+    const { clock, commandTimeoutMs } = this.#tools.participants;
+    const latestMs = clock.monotonicMs() + Math.ceil(timeouts * commandTimeoutMs);
+    return Math.min(latestMs, ...this.#members.map(({ request }) => request.deadlineMs));
+  }
+
+  /** Limits the time for locking these keys, unless every member needs all of them. */
+  #limitWaitFor(names: readonly KeyName[]): void {
+    const isCommon = this.#members.every(({ keys }) => names.every((name) => keys.has(name)));
+    this.#attempt.deadlineMs = this.#deadlineMs(isCommon ? 1 : FOREIGN_LOCK_TIMEOUTS);
+  }
+
+  /** Locks the keys of all members, including those that join meanwhile. False after a conflict. */
+  async #lock(joiners: Joiners): Promise<boolean> {
+    const { twoPhase } = this.#tools;
+    const { source } = this.#view;
+    if (this.#conflictCount > 1) await twoPhase.pause(this.#conflictCount);
+    const shared = this.#conflictCount > 0 ? [] : sharedKeys(this.#members);
+    const awaited = shared.length > 0 ? shared : keysOf(this.#members);
+    this.#limitWaitFor(awaited);
+    this.#askedMs = this.#nowMs;
+    // The holder of a grant must not wait for a lock (waiting.ts).
+    const isLocked = await (this.#hasGrant
+      ? twoPhase.lockAtOnce(this.#attempt, awaited)
+      : this.#queueFor(awaited, joiners));
+    // Blocked requests join even after a conflict. Otherwise each would get the grant in turn and fail likewise.
+    this.#add(joiners.blocked(this.#members, source, MEMBERS_MAX - this.#members.length));
+    if (!isLocked) return false;
+    if (this.#hasGrant) this.#admit(joiners, awaited);
+    const isStale = this.#isStale;
+    const rest = keysOf(this.#members).filter((name) => isStale || !source.has(name));
+    if (rest.length > 0) {
+      this.#limitWaitFor(rest);
+      if (!(await twoPhase.lockAtOnce(this.#attempt, rest))) return false;
+    }
+    this.#attempt.deadlineMs = this.#deadlineMs();
+    return true;
+  }
+
+  /**
+   * Locks the keys in order. The long wait is usually in the first partition, so requests join after it, and its keys
+   * are fetched again while the others are locked.
+   */
+  async #queueFor(names: readonly KeyName[], joiners: Joiners): Promise<boolean> {
+    const { participants, twoPhase } = this.#tools;
+    const attempt = this.#attempt;
+    const firstGroup = Math.min(...names.map(({ key }) => participants.groupOf(key)));
+    const first = names.filter(({ key }) => participants.groupOf(key) === firstGroup);
+    const others = names.filter(({ key }) => participants.groupOf(key) !== firstGroup);
+    const startMs = this.#nowMs;
+    if (!(await twoPhase.lockInOrder(attempt, first))) return false;
+    // After a split, the remaining keys may come earlier in the order.
+    if (attempt.groups !== participants.groups) return false;
+    this.#admit(joiners, names);
+    if (others.length === 0) return true;
+    const grantedMs = this.#nowMs;
+    const locking = [twoPhase.lockInOrder(attempt, others)];
+    if (this.#isStale) {
+      this.#askedMs = grantedMs;
+      locking.push(twoPhase.lockAtOnce(attempt, first));
+    }
+    // A release must not overtake a lock request.
+    if ((await allWhenSettled(locking)).includes(false)) return false;
+    if (this.#nowMs - grantedMs > grantedMs - startMs) this.#admit(joiners, names);
+    return true;
+  }
+
+  /** Takes in queued requests. A retry takes none with other keys than `names`, so that these cannot fail it again. */
+  #admit(joiners: Joiners, names: readonly KeyName[]): void {
+    if (this.#deadlineMs() - this.#nowMs < TIME_LEFT_TIMEOUTS_MIN * this.#tools.participants.commandTimeoutMs) return;
+    const awaited = new KeySet(names);
+    const isRetry = this.#conflictCount > 0;
+    const accepts = ({ keys, conflicts }: Member): boolean =>
+      (!isRetry && conflicts === 0) || keys.names.every((name) => awaited.has(name));
+    this.#add(joiners.queued(accepts, MEMBERS_MAX - this.#members.length));
+  }
+
+  /** True if a member has arrived since the fetched keys were asked for. */
+  get #isStale(): boolean {
+    return this.#members.some(({ first }) => first.sinceMs > this.#askedMs);
+  }
+
+  get #conflictCount(): number {
+    return Math.max(...this.#members.map(({ conflicts }) => conflicts));
+  }
+
+  get #nowMs(): number {
+    return this.#tools.participants.clock.monotonicMs();
+  }
+
+  #add(members: readonly Member[]): void {
+    if (members.length > 0) this.#members = [...this.#members, ...members].sort(byAge);
+  }
+
+  /** Returns the members that are left to the next group. Throws ReplyError if nothing was applied. */
+  async #evaluateAndCommit(): Promise<readonly Member[] | typeof CONFLICT> {
+    const { participants, twoPhase } = this.#tools;
+    const [attempt, view] = [this.#attempt, this.#view];
+    const evaluation = new GroupEvaluation(this.#tools, attempt, view);
+    const later = await evaluation.run(this.#members);
+    if (later === CONFLICT) return CONFLICT;
+    const { evaluated, alone } = evaluation;
+    this.#members = this.#members.filter((member) => !alone.includes(member));
+    for (const { resolve } of alone) resolve(ALONE);
+    if (view.hasChanged) {
+      // The first write determines the anchor, which releases its locks first. The next group asks for them first.
+      const writes = view.keyWrites().toSorted((a, b) => participants.groupOf(a.key) - participants.groupOf(b.key));
+      const timestamp = await twoPhase.commit(attempt, { reads: view.source.reads(), writes });
+      if (timestamp === CONFLICT) return CONFLICT;
+      if (timestamp instanceof ErrorReply && !isUncertain(timestamp)) throw new ReplyError(timestamp);
+      // The commit has counted one transaction.
+      const otherCount = evaluated.filter(({ mayHaveWritten }) => mayHaveWritten).length - 1;
+      participants.stats[timestamp instanceof ErrorReply ? 'uncertain' : 'committed'] += otherCount;
+      if (timestamp instanceof ErrorReply) return [...this.#endUncertain(evaluated, timestamp), ...later];
+    } else {
+      // A request that goes on to wait reveals nothing of what it has read.
+      const reveals = evaluated.some(({ result }) => result !== CONFLICT && 'reply' in result);
+      if (reveals && !(await twoPhase.confirm(attempt, view.source.reads()))) return CONFLICT;
+      twoPhase.release(attempt);
+    }
+    for (const one of evaluated) this.#end(one);
+    return later;
+  }
+
+  #end({ member, result, mayHaveWritten, publications, hits, misses }: Evaluated): void {
+    const { participants } = this.#tools;
+    const { group, index } = this.#attempt.sessionMark;
+    if (mayHaveWritten && index > 0) member.request.mark.wrote(group, index);
+    participants.keyspaceStats.count({ hits, misses });
+    participants.publish(publications);
+    member.resolve(result);
+  }
+
+  /**
+   * Returns the members that have written nothing. Their results may rest on changes that were not committed, and they
+   * can safely be evaluated again.
+   */
+  #endUncertain(evaluated: readonly Evaluated[], reply: ErrorReply): readonly Member[] {
+    for (const { member, mayHaveWritten } of evaluated) if (mayHaveWritten) member.resolve({ reply });
+    return evaluated.filter(({ mayHaveWritten }) => !mayHaveWritten).map(({ member }) => member);
+  }
+}
+
+export function keysOf(members: readonly Member[]): readonly KeyName[] {
+  return new KeySet(members.flatMap(({ keys }) => keys.names)).names;
+}
+
+/** The keys that more than one member needs. */
+function sharedKeys(members: readonly Member[]): readonly KeyName[] {
+  const counts = new KeyMap<number>();
+  return members
+    .flatMap(({ keys }) => keys.names)
+    .filter(({ namespace, key }) => {
+      const count = (counts.get(namespace, key) ?? 0) + 1;
+      counts.set(namespace, key, count);
+      return count === 2;
+    });
+}

@@ -1,0 +1,197 @@
+/**
+ * Group commit for cross-partition transactions that contend for keys.
+ *
+ * A transaction holds its locks through a whole two-phase commit, so a key passes only one commit at a time. Requests
+ * that name a key of an attempt which is running at this node therefore wait for it here. They then form a *group*,
+ * which is evaluated in order of arrival on one overlay and committed as one transaction (group-attempt.ts). The
+ * participants cannot tell a group from a single request. Groups of different nodes take turns at the leaders' locks.
+ *
+ * Why this is strictly serializable: no member is answered before the decision, and each had arrived before the
+ * preparation compared the versions that the group has read. So all members take effect at the decision, in the order
+ * of their evaluation. A session has one cross-partition request under way at most, so any order is permitted.
+ *
+ * A request that meets no other makes its first attempt by itself, and pays only for noting its keys here.
+ */
+import { mustExist } from '../../base/assert.ts';
+import type { TimerHandle } from '../../base/platform.ts';
+import { KeyMap } from '../../partition/records/key-map.ts';
+import type { KeyName } from '../../partition/records/transaction-parts.ts';
+import type { Attempt } from '../attempt.ts';
+import type { Result } from '../attempt-result.ts';
+import { CONFLICT } from '../two-phase-client.ts';
+import { BlockedMoves } from './blocked-moves.ts';
+import { GroupAttempt, keysOf } from './group-attempt.ts';
+import type { GroupTools } from './group-evaluation.ts';
+import { MEMBER_CONFLICTS_MAX, MEMBERS_MAX, QUEUE_WAIT_MS, TIME_LEFT_TIMEOUTS_MIN } from './limits.ts';
+import { ALONE, byAge, type Candidate, mayJoin, type Member } from './member.ts';
+
+/** The requests that wait for a running attempt. */
+class Queue {
+  /** The keys under which requests find this queue. */
+  names: readonly KeyName[] = [];
+  waiting: Member[] = [];
+  /** Counts the attempts that have started. Only the end of the latest starts the next. */
+  turn = 0;
+  /** Is set while requests wait. */
+  timer: TimerHandle | null = null;
+}
+
+export class GroupCommit {
+  readonly #tools: GroupTools;
+  readonly #queues = new KeyMap<Queue>();
+  readonly #blocked = new BlockedMoves();
+
+  constructor(tools: GroupTools) {
+    this.#tools = tools;
+  }
+
+  /**
+   * Makes attempts for a request that writes, in groups if it contends with others. `byItself` makes its first attempt
+   * without a group, with the grant if it has one. After ALONE, the grant is released.
+   */
+  async run(
+    candidate: Candidate,
+    grant: Attempt | null,
+    byItself: () => Promise<Result>,
+  ): Promise<Result | typeof ALONE> {
+    const found = this.#queueOf(candidate.keys.names);
+    if (grant !== null && (found !== undefined || this.#blocked.hasSameAs(candidate))) {
+      // The running attempt may be waiting for this grant, so the request cannot wait for that attempt.
+      return this.#join(candidate, (member) => {
+        const queue = found ?? this.#open(candidate.keys.names);
+        this.#runGroup(queue, new GroupAttempt(this.#tools, [member], grant), found === undefined);
+      });
+    }
+    if (found !== undefined) {
+      return this.#join(candidate, (member) => {
+        this.#wait(found, [member]);
+      });
+    }
+    const queue = this.#open(candidate.keys.names);
+    const { turn } = queue;
+    let retried: Promise<Result | typeof ALONE>;
+    try {
+      const result = await byItself();
+      if (result !== CONFLICT) return result;
+      retried = this.#join(candidate, (member) => {
+        this.#retry([member], queue.turn === turn ? queue : undefined);
+      });
+    } finally {
+      if (queue.turn === turn) this.#next(queue);
+    }
+    return retried;
+  }
+
+  /**
+   * Registers a blocked request that a group may serve, and returns the function that removes it. `recall` must end the
+   * wait and call that function; it gets the result of the request.
+   */
+  blocks(candidate: Candidate, recall: (result: Promise<Result | typeof ALONE>) => void): () => void {
+    return this.#blocked.add({
+      candidate,
+      recall: () => {
+        const { member, result } = memberOf(candidate);
+        recall(result);
+        return member;
+      },
+    });
+  }
+
+  #join(candidate: Candidate, add: (member: Member) => void): Promise<Result | typeof ALONE> {
+    const { member, result } = memberOf(candidate);
+    add(member);
+    return result;
+  }
+
+  #queueOf(names: readonly KeyName[]): Queue | undefined {
+    for (const { namespace, key } of names) {
+      const queue = this.#queues.get(namespace, key);
+      if (queue !== undefined) return queue;
+    }
+    return undefined;
+  }
+
+  #open(names: readonly KeyName[]): Queue {
+    const queue = new Queue();
+    this.#claim(queue, names);
+    return queue;
+  }
+
+  /** A key that another queue has stays there; the leader's lock decides between the two attempts. */
+  #claim(queue: Queue, names: readonly KeyName[]): void {
+    for (const { namespace, key } of queue.names) this.#queues.delete(namespace, key);
+    queue.names = names.filter(({ namespace, key }) => this.#queues.get(namespace, key) === undefined);
+    for (const { namespace, key } of queue.names) this.#queues.set(namespace, key, queue);
+  }
+
+  #wait(queue: Queue, members: readonly Member[]): void {
+    queue.waiting.push(...members);
+    if (queue.waiting.length === 0) return;
+    queue.timer ??= this.#tools.participants.after(QUEUE_WAIT_MS, () => {
+      this.#next(queue);
+    });
+  }
+
+  /** Queues members for another attempt. `ending` is their queue if it is about to start its next attempt. */
+  #retry(members: readonly Member[], ending: Queue | undefined): void {
+    if (members.length === 0) return;
+    const running = ending ?? this.#queueOf(keysOf(members));
+    const queue = running ?? new Queue();
+    this.#wait(queue, members);
+    if (running === undefined) this.#next(queue);
+  }
+
+  /** Starts a group of the requests that wait. If there are none, the queue ends. */
+  #next(queue: Queue): void {
+    queue.turn++;
+    const members = this.#take(queue, () => true, MEMBERS_MAX);
+    this.#claim(queue, members.length === 0 ? [] : keysOf(members));
+    if (members.length > 0) this.#runGroup(queue, new GroupAttempt(this.#tools, members, null), true);
+  }
+
+  /** Removes the oldest requests that are accepted. Those that no longer qualify for a group continue alone. */
+  #take(queue: Queue, accepts: (member: Member) => boolean, countMax: number): readonly Member[] {
+    if (queue.waiting.length === 0) return [];
+    const { clock, commandTimeoutMs } = this.#tools.participants;
+    const deadlineMinMs = clock.monotonicMs() + TIME_LEFT_TIMEOUTS_MIN * commandTimeoutMs;
+    const taken: Member[] = [];
+    const left: Member[] = [];
+    for (const member of queue.waiting.sort(byAge)) {
+      if (member.request.deadlineMs < deadlineMinMs || member.conflicts >= MEMBER_CONFLICTS_MAX) member.resolve(ALONE);
+      else if (taken.length === countMax || !accepts(member)) left.push(member);
+      else if (mayJoin(member)) taken.push(member);
+      else member.resolve(ALONE);
+    }
+    queue.timer?.cancel();
+    queue.timer = null;
+    queue.waiting = [];
+    this.#wait(queue, left);
+    return taken;
+  }
+
+  /** `isAwaited`: the queue starts its next attempt when this one ends. */
+  #runGroup(queue: Queue, attempt: GroupAttempt, isAwaited: boolean): void {
+    const { turn } = queue;
+    attempt
+      .run({
+        blocked: (members, fetched, countMax) => this.#blocked.recall(members, fetched, countMax),
+        queued: (accepts, countMax) => this.#take(queue, accepts, countMax),
+      })
+      .then((left) => {
+        const isLatest = isAwaited && queue.turn === turn;
+        this.#retry(left, isLatest ? queue : undefined);
+        if (isLatest) this.#next(queue);
+      })
+      .catch((error: unknown) => {
+        this.#tools.participants.log.error('starting a group of transactions failed', { error });
+      });
+  }
+}
+
+function memberOf(candidate: Candidate): { readonly member: Member; readonly result: Promise<Result | typeof ALONE> } {
+  let member: Member | undefined;
+  const result = new Promise<Result | typeof ALONE>((resolve, reject) => {
+    member = { ...candidate, conflicts: 0, resolve, reject };
+  });
+  return { member: mustExist(member, 'the executor of a promise runs at once'), result };
+}

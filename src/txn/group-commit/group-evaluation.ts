@@ -1,0 +1,243 @@
+/**
+ * Evaluates the members of a group one after the other on one overlay, each on top of the changes of those before it.
+ *
+ * A member that cannot share the commit is rolled back and affects no other. It either continues alone, or is left to
+ * the next group.
+ */
+import { mustExist } from '../../base/assert.ts';
+import type { Args } from '../../commands/framework/args.ts';
+import type { Announcement } from '../../commands/framework/publication.ts';
+import type { Runnable } from '../../commands/framework/view.ts';
+import type { WrittenKey } from '../../partition/evaluate/overlay/write-set.ts';
+import { type Reply, ReplyError } from '../../resp/reply.ts';
+import { isCollection } from '../../values/codec.ts';
+import { AllKeysNeeded } from '../all-keys/interrupts.ts';
+import type { Attempt } from '../attempt.ts';
+import type { Result } from '../attempt-result.ts';
+import type { Evaluation, Lack } from '../evaluate.ts';
+import { Evaluator } from '../evaluator.ts';
+import type { Participants } from '../participants.ts';
+import { TransactionView } from '../transaction-view.ts';
+import { CONFLICT, type TwoPhaseClient } from '../two-phase-client.ts';
+import { CallBatch } from './call-batch.ts';
+import {
+  BATCH_ROUNDS_MAX,
+  GROUP_BYTES_MAX,
+  GROUP_EVALUATION_MS,
+  MEMBER_BYTES_MAX,
+  MEMBER_KEYS_MAX,
+  MEMBER_ROUNDS_MAX,
+} from './limits.ts';
+import { ALONE, type Member } from './member.ts';
+
+/** The member is left to the next group. */
+const LATER = Symbol('later');
+
+/** What a member gets if the group commits. */
+export interface Evaluated {
+  readonly member: Member;
+  readonly result: Result;
+  /** False if it has certainly changed nothing. */
+  readonly mayHaveWritten: boolean;
+  readonly publications: readonly Announcement[];
+  readonly hits: number;
+  readonly misses: number;
+}
+
+export interface GroupTools {
+  readonly participants: Participants;
+  readonly twoPhase: TwoPhaseClient;
+}
+
+/** The overlay of a group. It notices a script that calls a command which `mayJoin` keeps out of groups. */
+export class GroupView extends TransactionView {
+  hasRunOwnCommand = false;
+
+  override run(command: Runnable, args: Args): Reply {
+    if ('group' in command && command.group === 'kahuna') this.hasRunOwnCommand = true;
+    return super.run(command, args);
+  }
+}
+
+export class GroupEvaluation {
+  /** The members whose changes are in the overlay, in their order. */
+  readonly evaluated: Evaluated[] = [];
+  /** The members that must continue alone. */
+  readonly alone: Member[] = [];
+  readonly #tools: GroupTools;
+  readonly #attempt: Attempt;
+  readonly #view: GroupView;
+
+  /** `view` is that of the attempt. */
+  constructor(tools: GroupTools, attempt: Attempt, view: GroupView) {
+    this.#tools = tools;
+    this.#attempt = attempt;
+    this.#view = view;
+  }
+
+  /** Evaluates members, whose keys are locked, and returns those that are left to the next group. Throws ReplyError. */
+  async run(members: readonly Member[]): Promise<readonly Member[] | typeof CONFLICT> {
+    const { clock } = this.#tools.participants;
+    const untilMs = clock.monotonicMs() + GROUP_EVALUATION_MS;
+    let batchedMax = members.length;
+    let at = 0;
+    while (at < members.length) {
+      if (at > 0 && (this.#view.writes.bytes > GROUP_BYTES_MAX || clock.monotonicMs() > untilMs)) break;
+      const batched = this.#batchOf(members.slice(at, at + batchedMax));
+      if (batched !== null) {
+        const isDone = await this.#evaluateBatched(batched.members, batched.batch);
+        if (isDone === CONFLICT) return CONFLICT;
+        if (isDone) at += batched.members.length;
+        else batchedMax = Math.floor(batched.members.length / 2);
+        continue;
+      }
+      const member = mustExist(members[at], 'a member is left');
+      const outcome = await this.#evaluateCompletely(member);
+      if (outcome === CONFLICT) return CONFLICT;
+      if (outcome === LATER) break;
+      if (outcome === ALONE) this.alone.push(member);
+      else this.evaluated.push(outcome);
+      at++;
+    }
+    return members.slice(at);
+  }
+
+  /** The first members, if there are several whose remote calls can be sent together. */
+  #batchOf(members: readonly Member[]): { readonly members: readonly Member[]; readonly batch: CallBatch } | null {
+    const [first] = members;
+    if (first === undefined || !this.#view.source.hasHeads) return null;
+    const batch = new CallBatch(this.#view, first.request.protocol, this.#tools.participants);
+    const refusedAt = members.findIndex(({ request }) => !batch.admits(request));
+    const admitted = refusedAt === -1 ? members : members.slice(0, refusedAt);
+    return admitted.length < 2 || batch.isEmpty ? null : { members: admitted, batch };
+  }
+
+  /** False if the members cannot be evaluated in one batch; nothing has changed then. */
+  async #evaluateBatched(members: readonly Member[], batch: CallBatch): Promise<boolean | typeof CONFLICT> {
+    const view = this.#view;
+    const start = view.savepoint();
+    for (let rounds = 0; ; rounds++) {
+      const evaluated = await this.#evaluateWith(batch, members);
+      const requests = evaluated === null ? null : batch.unanswered();
+      if (evaluated !== null && requests?.length === 0) {
+        batch.apply();
+        this.evaluated.push(...evaluated);
+        return true;
+      }
+      view.rollback(start);
+      if (requests === null || rounds === BATCH_ROUNDS_MAX) return false;
+      const { remoteRequester } = this.#tools.twoPhase;
+      const answers = await Promise.allSettled(requests.map((one) => remoteRequester.call(this.#attempt, one)));
+      let isUsable = true;
+      for (const [i, answer] of answers.entries()) {
+        if (answer.status === 'fulfilled') {
+          if (answer.value === null) return CONFLICT;
+          isUsable &&= batch.answered(mustExist(requests[i], 'an answer belongs to a request'), answer.value);
+        } else if (answer.reason instanceof ReplyError) {
+          // The replies may be too large together. Any other error occurs again without a batch.
+          isUsable = false;
+        } else throw answer.reason;
+      }
+      if (!isUsable) return false;
+    }
+  }
+
+  /** Null if a member needs more than the replies of the batch. */
+  async #evaluateWith(batch: CallBatch, members: readonly Member[]): Promise<readonly Evaluated[] | null> {
+    const evaluated: Evaluated[] = [];
+    batch.begin();
+    this.#view.remote.batch = batch;
+    try {
+      for (const member of members) {
+        const outcome = await this.#evaluate(member);
+        if (typeof outcome === 'symbol' || !('result' in outcome)) return null;
+        evaluated.push(outcome);
+      }
+      return evaluated;
+    } finally {
+      this.#view.remote.batch = null;
+    }
+  }
+
+  /** Fetches what the evaluation of the member lacks and repeats it. The members before it are not evaluated again. */
+  async #evaluateCompletely(member: Member): Promise<Evaluated | typeof ALONE | typeof LATER | typeof CONFLICT> {
+    const { twoPhase } = this.#tools;
+    this.#view.remote.forget();
+    for (let rounds = 0; ; rounds++) {
+      const outcome = await this.#evaluate(member);
+      if (typeof outcome === 'symbol' || 'result' in outcome) return outcome;
+      if (rounds === MEMBER_ROUNDS_MAX) return ALONE;
+      if ('missing' in outcome) {
+        if (outcome.missing.length > MEMBER_KEYS_MAX) return ALONE;
+        member.keys.addAll(outcome.missing);
+        if (!(await twoPhase.lockAtOnce(this.#attempt, outcome.missing))) return CONFLICT;
+      } else {
+        // Copying a collection takes long, and is done without locks.
+        if (outcome.remoteRequests.some(({ kind }) => kind === 'copy')) return ALONE;
+        if (!(await twoPhase.remoteRequester.ask(this.#attempt, outcome.remoteRequests))) return CONFLICT;
+      }
+    }
+  }
+
+  /** Evaluates the member once. The overlay keeps its changes only if the outcome has a result. */
+  async #evaluate(member: Member): Promise<Evaluated | Lack | typeof ALONE | typeof LATER> {
+    const { participants, twoPhase } = this.#tools;
+    const { request } = member;
+    const view = this.#view;
+    const { writes } = view;
+    const [start, bytesBefore, isFirstWriter] = [writes.savepoint(), writes.bytes, !view.hasChanged];
+    const versions = participants.keepsHistory ? writes.keys().filter(needsOwnRevision) : [];
+    const evaluator = new Evaluator(request, view, participants, {
+      begin: () => {
+        this.#begin(member);
+      },
+      isWanted: () => {
+        twoPhase.prolong(this.#attempt);
+        return true;
+      },
+    });
+    let evaluation: Evaluation;
+    try {
+      evaluation = await evaluator.next();
+    } catch (thrown) {
+      if (thrown instanceof AllKeysNeeded) return ALONE;
+      throw thrown;
+    } finally {
+      evaluator.close();
+    }
+    if ('missing' in evaluation || 'remoteRequests' in evaluation) return evaluation;
+    // As the first writer of a later group, it sees only committed revisions, and no other change adds to its size.
+    const mustBeFirst = view.hasRunOwnCommand || writes.bytes - bytesBefore > MEMBER_BYTES_MAX;
+    const replaces = versions.some(({ namespace, key, written }) => writes.at(namespace, key) !== written);
+    if (replaces || (mustBeFirst && !isFirstWriter)) {
+      writes.rollback(start);
+      return LATER;
+    }
+    return {
+      member,
+      result: 'reply' in evaluation ? evaluation : member.waitAfter(view, evaluation.waitsFor),
+      mayHaveWritten: writes.savepoint() > start,
+      publications: view.outbox.takeAll(),
+      hits: view.hits,
+      misses: view.misses,
+    };
+  }
+
+  #begin({ request, first }: Member): void {
+    const view = this.#view;
+    view.next(request.protocol);
+    view.outbox.clear();
+    view.mayWait = request.call !== null;
+    view.firstAttemptMs = first.ms;
+    view.remembered = first.remembered;
+    view.hasRunOwnCommand = false;
+  }
+}
+
+/**
+ * A group writes one version of each key. History and the change feed show each value of a string and each deletion, so
+ * while history is kept, no later member may replace these.
+ */
+function needsOwnRevision({ written: { object } }: WrittenKey): boolean {
+  return object === null || !isCollection(object.value);
+}

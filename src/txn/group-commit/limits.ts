@@ -1,0 +1,30 @@
+/** Limits of group commit, with unit and reason. None of them fails a request: it waits for a later attempt. */
+
+/** Requests in one group. They are evaluated without a pause between them. */
+export const MEMBERS_MAX = 128;
+/** Keys of a request that may join a group. A larger request gains little, and would delay the others. */
+export const MEMBER_KEYS_MAX = 64;
+/** The same for its arguments, and for what it writes, in bytes. */
+export const MEMBER_BYTES_MAX = 256 * 1024;
+/** A group that has written this many bytes leaves its remaining members to the next one. */
+export const GROUP_BYTES_MAX = 4 * 1024 * 1024;
+/** The same for the time that it has spent evaluating, in ms: other nodes wait for its locks. */
+export const GROUP_EVALUATION_MS = 100;
+/** Round trips that the evaluation of one member may need while the others wait. */
+export const MEMBER_ROUNDS_MAX = 32;
+/** Round trips for a batch of remote calls. A move between two large lists needs two. */
+export const BATCH_ROUNDS_MAX = 3;
+/** Conflicts in groups after which a request continues alone. */
+export const MEMBER_CONFLICTS_MAX = 4;
+/**
+ * Time for which requests wait for the running attempt, in ms. After that they start a group beside it, because it may
+ * be waiting for a key or a partition that they do not need.
+ */
+export const QUEUE_WAIT_MS = 100;
+/** Time for which a group waits for keys that only some of its members need, in command timeouts. */
+export const FOREIGN_LOCK_TIMEOUTS = 0.25;
+/**
+ * Time that a request must have left to join a group, in command timeouts. The earliest deadline of the members is that
+ * of the group.
+ */
+export const TIME_LEFT_TIMEOUTS_MIN = 0.5;
