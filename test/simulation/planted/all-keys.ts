@@ -33,6 +33,6 @@ export const ALL_KEYS_BUGS: readonly PlantedBug[] = [
       faultGapMs: 50,
       latencyMs: { min: 0.2, max: 1 },
     }),
-    firstSeed: 13,
+    firstSeed: 5,
   },
 ];
