@@ -133,3 +133,19 @@ describe('sorted sets at a leader', () => {
     }
   });
 });
+
+describe('a large sorted set that a transaction has created', () => {
+  it('can be read in order by the same transaction', async () => {
+    const leader = await TestLeader.create();
+    const members = Array.from({ length: 5_000 }, (_, i) => [String(i), `m${i}`]).flat();
+    leader.submitTransaction('exec', [
+      ['ZADD', 'z', ...members],
+      ['RENAME', 'z', '{z}2'],
+      ['ZRANGE', '{z}2', '0', '0'],
+      ['ZUNIONSTORE', 'union', '1', '{z}2'],
+      ['ZRANK', 'union', 'm4000'],
+    ]);
+    await leader.settle();
+    assert.deepEqual(leader.answers, ['exec: *5 :5000 +OK *1 $2 m0 :5000 :4000']);
+  });
+});

@@ -64,7 +64,11 @@ export class StoredElements {
     const collection = largeOf(resident);
     let isReady = collection.isFullyLoaded;
     if (wanted === 'index') {
-      isReady &&= scoreIndexOf(collection).isComplete || collection.count <= INDEXED_AT_ONCE_MAX;
+      // A suspension would undo a new collection, so the command builds its index, in steps.
+      isReady &&=
+        scoreIndexOf(collection).isComplete ||
+        collection.count <= INDEXED_AT_ONCE_MAX ||
+        this.#undoLog.isNew(resident, collection);
       if (isReady && collection.storedOrder === null) this.#context.orders.want(resident, collection);
     } else if (wanted === 'counts') isReady ||= countsOf(collection)?.isComplete === true;
     else if (wanted !== undefined && 'members' in wanted) isReady ||= partialOrderOf(collection).holds(wanted.members);

@@ -109,6 +109,13 @@ export class UndoLog {
     return null;
   }
 
+  /** True if this evaluation has made the key's value, which is therefore gone once the evaluation is undone. */
+  isNew(resident: ResidentKey, value: Value): boolean {
+    const holder = this.firstHolderOf(value) ?? resident;
+    for (let i = 0; i < this.count; i++) if (this.at(i).resident === holder) return this.at(i).value !== value;
+    return false;
+  }
+
   /** The keys that this evaluation has changed; one may come several times. */
   *keys(): Generator<string, void, undefined> {
     for (let i = 0; i < this.count; i++) {
