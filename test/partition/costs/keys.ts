@@ -1,4 +1,4 @@
-import { type CaseGroup, casesOn, type Exception, filling, type Fixture, PLACES } from './case.ts';
+import { type CaseGroup, casesOn, type Exception, filling, type Fixture, NOT_IN_MEMORY, PLACES } from './case.ts';
 import { set } from './sets.ts';
 
 export const database: Fixture = {
@@ -19,6 +19,8 @@ const OTHER_SLOT: Exception = {
   places: PLACES,
   reason: 'The records of the elements begin with the slot of their key, so that a partition is one range of records.',
 };
+
+const AMONG_KEYS = 'Locks and sequences are stored among the keys of each slot, which a scan of the store must pass.';
 
 const held = ['KAHUNA.LOCK ACQUIRE lock$run owner PX 60000'];
 const sequence = ['KAHUNA.SEQ CREATE sequence$run'];
@@ -47,6 +49,8 @@ export const keyCases: CaseGroup = {
         'KAHUNA.LOCK TOKEN lock$run',
         'KAHUNA.FENCE lock$run 1',
       ].map((request) => ({ request, before: held })),
+      { request: 'KAHUNA.LOCK LIST 0', exception: { places: NOT_IN_MEMORY, reason: AMONG_KEYS } },
+      { request: 'KAHUNA.SEQ LIST 0', exception: { places: ['on disk'], reason: AMONG_KEYS } },
       'KAHUNA.LOCK HELP',
       ...sequence,
       ...['NEXT sequence$run', 'RESERVE sequence$run 10', 'GET sequence$run', 'DELETE sequence$run'].map((words) => ({
