@@ -101,6 +101,7 @@ class World {
       encodingLimits: () => DEFAULT_ENCODING_LIMITS,
       commandTimeoutMs: 5_000,
       topology: TOPOLOGY,
+      keepsHistory: () => false,
       version: { has: () => true },
       replicas: new Map(),
       transport: { isUp: () => true, silenceMs: () => 0 },
