@@ -244,7 +244,7 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
     name: 'a node that was suspended repeats what leaders have forgotten',
     plant: () => method(SuspendWatch.prototype, 'wasSuspended', () => () => false),
     options: aimed({ ...suspended, workloads: ['counter'] }),
-    firstSeed: 34,
+    firstSeed: 12,
   },
   {
     name: 'times of the wall clock are taken for those of the partition',
