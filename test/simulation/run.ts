@@ -380,6 +380,7 @@ class Run {
     const hashes = new Map<string, string>();
     const indices = new Set<number>();
     const replicas = this.#replicasOf(group);
+    const isApplying = replicas.some(({ replica }) => replica.commits.handedIndex > replica.applier.index);
     // Read all at the same instant, because leaders write the time into their logs at intervals.
     for (const { machine, running, replica } of replicas) {
       machine.boot?.enter(() => {
@@ -397,8 +398,10 @@ class Run {
     }
     if (!(await this.#within('hashes are made', () => hashes.size === replicas.length))) return true;
     if (indices.size > 1) return false;
-    if (new Set(hashes.values()).size > 1)
-      world.violation(`group ${group}: records differ: ${JSON.stringify([...hashes])}`);
+    if (new Set(hashes.values()).size <= 1) return true;
+    // A snapshot includes a batch that is being written, although the applier has not counted it yet.
+    if (isApplying) return false;
+    world.violation(`group ${group}: records differ: ${JSON.stringify([...hashes])}`);
     return true;
   }
 }
