@@ -62,7 +62,7 @@ export class SpreadBankWorkload implements Workload {
       const kind = actor.random.below(6);
       if (kind === 0) await this.#move(actor);
       else if (kind <= 2) await this.#transact(actor);
-      else if (kind === 3) await this.#total(actor);
+      else if (kind === 3) for (const way of ['MGET', 'EXEC', 'TX'] as const) await this.#total(actor, way);
       else if (kind === 4) await this.#noteTime(actor);
       else if (this.#moments.length > 0) await this.#look(actor, actor.random.pick(this.#moments), 'ASOF');
       actor.maybeReconnect();
@@ -102,8 +102,7 @@ export class SpreadBankWorkload implements Workload {
   // -------------------------------------------------------------------------------------------------------------
   // Totals
 
-  async #total(actor: Actor): Promise<void> {
-    const way = actor.random.pick(['MGET', 'EXEC', 'TX'] as const);
+  async #total(actor: Actor, way: Way): Promise<void> {
     if (way === 'MGET') this.#add(way, await actor.call('MGET', ...KEYS));
     else if (way === 'EXEC') this.#add(way, await actor.exec(KEYS.map((key) => ['GET', key])));
     else {
