@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { Redis } from 'ioredis';
+import { newestOf, VERSIONS } from '../../src/cluster/versions.ts';
 import { percentile, seconds, table } from '../harness/report.ts';
 import { findTool } from '../harness/tools.ts';
 import { pause, waitFor } from '../harness/wait.ts';
@@ -29,8 +30,7 @@ const STEPS: readonly Step[] = [
   [1, 'current'],
   [3, 'released', 'wiped'],
   [3, 'current'],
-  // Back after the upgrade. This step must go once the build knows a later cluster version than the release.
-  [2, 'released'],
+  // The cluster version has risen. A restart and a snapshot now meet the new data format.
   [2, 'current'],
   [1, 'current', 'wiped'],
 ];
@@ -86,6 +86,7 @@ export async function rollThrough(builds: Builds): Promise<string> {
   await Promise.all(clients.map(({ running }) => running));
   balancer.close();
   assert.deepEqual(errors(), []);
+  for (const node of nodes) await expectNewestVersion(node);
   for (const node of nodes) await compareAt(node, [...writers.values(), cli]);
   await Promise.all(nodes.map((node) => node.kill()));
   const rows = clients.map(({ name, findings: { latenciesMs } }) => [
@@ -103,6 +104,12 @@ async function restart(node: UpgradableNode, server: string, isWiped: boolean): 
   node.startWith(server);
   await node.untilVoting();
   if (isWiped) assert.ok(node.logged(/snapshot/).length > 0, `${node.name} was refilled without a snapshot`);
+}
+
+function expectNewestVersion(node: UpgradableNode): Promise<void> {
+  return node.withClient(async (client) => {
+    assert.match(await client.info('kahuna'), new RegExp(`^cluster_version:${newestOf(VERSIONS).number}\r$`, 'm'));
+  });
 }
 
 /** Reads are answered by leaders, so the node gets all partitions first. */

@@ -43,6 +43,12 @@ export const VERSIONS: KnownVersions = [
     layouts: '467762318230d92c',
     features: ['indirectRecords', 'moves', 'splits', 'merges', 'quiescence', 'globalLocks', 'ephemeral'],
   },
+  {
+    number: 4,
+    dataFormat: 7,
+    layouts: 'e3b0c44298fc1c14',
+    features: [],
+  },
 ];
 
 export function newestOf(known: KnownVersions): Version {
